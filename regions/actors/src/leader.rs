@@ -9,11 +9,16 @@ mod commands;
 mod continuation;
 mod drafts;
 mod group_commit;
+pub(crate) mod intake;
+pub(crate) mod journal;
 mod layers;
+pub(crate) mod materializer;
 mod messages;
 mod open_run;
+pub(crate) mod record_expiry;
 mod remote_changes;
 mod repair;
+pub(crate) mod retention;
 mod transfer;
 
 use std::sync::Arc;
@@ -39,16 +44,16 @@ pub(crate) use self::messages::{
 pub(crate) use self::open_run::OpenRun;
 pub(crate) use self::repair::{ItemRepairError, RepairCounts, RepairItems};
 pub(crate) use self::transfer::{RunTransferStep, TransferStep, TransferStepError};
-use crate::clock::instant;
 use crate::error::SubmitError;
-use crate::journal::LeaderJournal;
-use crate::materializer::{Close, MaterializerActor};
-use crate::membership_status::MembershipStatus;
-use crate::membership_view::MembershipView;
-use crate::metrics::RegionMetrics;
-use crate::observer::{Authored, ObserverSlot};
-use crate::supervisor::Supervisor;
-use crate::watch;
+use crate::host::clock::instant;
+use crate::host::supervisor::Supervisor;
+use crate::host::watch;
+use crate::leader::journal::LeaderJournal;
+use crate::leader::materializer::{Close, MaterializerActor};
+use crate::status::membership_status::MembershipStatus;
+use crate::status::membership_view::MembershipView;
+use crate::status::metrics::RegionMetrics;
+use crate::status::observer::{Authored, ObserverSlot};
 
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Limits {

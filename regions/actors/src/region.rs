@@ -20,21 +20,21 @@ use tombolo_storage::journal::JournalReader;
 use tombolo_storage::{Exhausted, StorageError, View};
 use tombolo_topology::Settings;
 
-use crate::backups::{CompletedBackup, LastBackups, RegionBackupError};
-use crate::catalog_order::ConfirmationScope;
+use crate::boot;
+use crate::boot::region_parts::RegionParts;
+use crate::cluster::catalog_order::ConfirmationScope;
+use crate::cluster::homes::Homes;
+use crate::cluster::tables::TableAnswer;
 use crate::error::{StartError, SubmitError, TableError, UnknownPeer};
-use crate::health::Impairment;
-use crate::homes::Homes;
+use crate::host::clock;
 use crate::leader::{Recall, Stop, Submit, WriteAnswer};
-use crate::links::{Link, LinkStatus};
-use crate::metrics::RegionMetrics;
-use crate::observer::Observer;
-use crate::region_parts::RegionParts;
-use crate::tables::TableAnswer;
-use crate::verification::{PeerVerification, Verification, VerifyError};
-use crate::{boot, clock};
+use crate::peers::links::{Link, LinkStatus};
+use crate::recovery::backups::{CompletedBackup, LastBackups, RegionBackupError};
+use crate::recovery::verification::{PeerVerification, Verification, VerifyError};
+use crate::status::health::Impairment;
+use crate::status::metrics::RegionMetrics;
+use crate::status::observer::Observer;
 
-pub use self::agreement::AgreementReport;
 pub use self::members::MembershipReport;
 pub use self::waits::{Routed, WaitPermit};
 

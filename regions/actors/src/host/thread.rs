@@ -10,7 +10,7 @@ use actix_rt::{Arbiter, ArbiterHandle};
 use tokio::sync::mpsc;
 
 use super::with_simulated;
-use crate::supervisor::{Supervisor, spawn_isolated};
+use crate::host::supervisor::{Supervisor, spawn_isolated};
 
 /// The capacity of a mailbox unless its actor sets another. It equals actix's default.
 const MAILBOX_CAPACITY: usize = 16;

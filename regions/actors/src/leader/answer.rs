@@ -8,7 +8,7 @@ use tombolo_replication::idempotency::{LedgerRecord, RecordedBody};
 use tombolo_replication::{ConflictRecord, ItemKey};
 use tombolo_resolvers::{ResolverKind, VisibleItem};
 
-use crate::metrics::WriteTimes;
+use crate::status::metrics::WriteTimes;
 
 /// The result of a write, new or repeated.
 #[derive(Clone, Debug)]

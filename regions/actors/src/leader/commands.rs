@@ -8,9 +8,9 @@ use tombolo_replication::leader::{Decided, ItemCommand};
 use tombolo_storage::{StorageError, with_causes};
 
 use super::{ItemAfterWrite, LeaderActor, Submit, Waiter, WriteAnswer, send_reply};
-use crate::clock::{instant, wall_ms};
 use crate::error::SubmitError;
-use crate::metrics::WriteTimes;
+use crate::host::clock::{instant, wall_ms};
+use crate::status::metrics::WriteTimes;
 
 impl LeaderActor {
     pub(super) fn submit(&mut self, submit: Submit, ctx: &mut Context<Self>) {

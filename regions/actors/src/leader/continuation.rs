@@ -8,7 +8,7 @@ use actix::prelude::*;
 use tokio::task::yield_now;
 
 use super::LeaderActor;
-use crate::supervisor::spawn;
+use crate::host::supervisor::spawn;
 
 type Continuation = dyn FnOnce(&mut LeaderActor, &mut Context<LeaderActor>) + Send;
 

@@ -7,8 +7,8 @@ use tombolo_replication::leader::{CatalogCommand, Draft, WriteRefusal};
 use tombolo_replication::{Catalog, RunningHash};
 
 use super::LeaderActor;
-use crate::clock::wall_ms;
 use crate::error::SubmitError;
+use crate::host::clock::wall_ms;
 
 /// Drafts `command` as the next change of `stream`. The region must have applied `frontier`.
 #[derive(Debug, Message)]

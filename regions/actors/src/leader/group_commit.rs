@@ -9,8 +9,8 @@ use tombolo_storage::journal::JournalPosition;
 use tombolo_storage::{CommitGroup, Exhausted, SPACE_RETRY_INTERVAL};
 
 use super::{LeaderActor, Waiters};
-use crate::clock::instant;
 use crate::host;
+use crate::host::clock::instant;
 
 /// A group that accepts no more changes, with its waiters.
 pub(super) struct PendingGroup {

@@ -4,7 +4,7 @@ use actix::prelude::*;
 use tombolo_storage::{MaterializedLayer, SealedLayer};
 
 use super::LeaderActor;
-use crate::materializer::{Materialize, Retire};
+use crate::leader::materializer::{Materialize, Retire};
 
 impl LeaderActor {
     pub(super) fn materialize(&mut self, sealed: SealedLayer, ctx: &mut Context<Self>) {

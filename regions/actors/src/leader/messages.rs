@@ -16,8 +16,8 @@ use tombolo_replication::leader::{
 use tombolo_replication::{Change, MemberCommand, Streams, TableName};
 
 use super::{LeaderActor, OpenRun, Waiter, WriteAnswer};
-use crate::clock::wall_ms;
 use crate::error::SubmitError;
+use crate::host::clock::wall_ms;
 
 /// A client's command. The reply comes when it is durable.
 #[derive(Debug, Message)]

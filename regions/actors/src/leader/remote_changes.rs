@@ -12,8 +12,8 @@ use tombolo_storage::StorageError;
 
 use super::messages::RemainingRun;
 use super::{ApplyRun, LeaderActor, RejectedChange, Waiter};
-use crate::clock::instant;
-use crate::observer::Applied;
+use crate::host::clock::instant;
+use crate::status::observer::Applied;
 
 /// The number of changes applied at a time: about a millisecond's work, during which clients wait.
 const CHUNK_CHANGES: usize = 128;

@@ -1,48 +1,11 @@
 //! Operators inspect the agreement and promote surviving regions.
 
-use tombolo_agreement::{Role, Status};
 use tombolo_causality::RegionId;
-use tombolo_topology::Settings;
 
 use super::Region;
+use crate::cluster::agreement::AgreementReport;
 use crate::error::{MemberError, SubmitError};
-use crate::supervisor::spawn;
-
-/// The agreement at one moment, as far as one region knows.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct AgreementReport {
-    /// False while the first member still orders alone.
-    pub has_begun: bool,
-    /// The leader, if one is known.
-    pub leader: Option<RegionId>,
-    /// The highest term known.
-    pub term: u64,
-    /// The regions that vote.
-    pub voters: Vec<RegionId>,
-    /// The regions that follow the log without a vote.
-    pub learners: Vec<RegionId>,
-    /// The witnesses in this region's settings.
-    pub witnesses: Vec<RegionId>,
-    /// Members and witnesses that are reachable neither directly nor through another region.
-    pub silent: Vec<RegionId>,
-    /// Members and witnesses that run an earlier release.
-    pub upgrade_needed: Vec<RegionId>,
-}
-
-impl AgreementReport {
-    pub(crate) fn new(status: &Status, settings: &Settings) -> Self {
-        Self {
-            has_begun: status.term > 0,
-            leader: status.leadership.map(|leadership| leadership.leader),
-            term: status.term,
-            voters: status.voters(),
-            learners: status.regions_with_role(Role::Learner),
-            witnesses: settings.cluster.witnesses.iter().map(|witness| witness.name).collect(),
-            silent: status.silent.clone(),
-            upgrade_needed: Vec::new(),
-        }
-    }
-}
+use crate::host::supervisor::spawn;
 
 impl Region {
     /// Returns the agreement's status as this region knows it.

@@ -3,9 +3,9 @@
 use tombolo_replication::leader::{TableCommand, TableOperation};
 
 use super::Region;
-use crate::catalog_order::ConfirmationScope;
+use crate::cluster::catalog_order::ConfirmationScope;
+use crate::cluster::tables::TableAnswer;
 use crate::error::TableError;
-use crate::tables::TableAnswer;
 
 impl Region {
     /// Answers a `command` that repeats the definition which created its table. It changes nothing.

@@ -12,12 +12,12 @@ use tombolo_replication::{
 use tombolo_topology::settings::PeerAddress;
 
 use super::Region;
-use crate::catalog_order::ConfirmationScope;
-use crate::connection::ConnectionError;
-use crate::endpoint::Endpoint;
+use crate::cluster::catalog_order::ConfirmationScope;
+use crate::cluster::members::MemberAnswer;
 use crate::error::MemberError;
-use crate::handshake::{dial, hello};
-use crate::members::MemberAnswer;
+use crate::peers::connection::ConnectionError;
+use crate::peers::endpoint::Endpoint;
+use crate::peers::handshake::{dial, hello};
 
 /// The time that a region which was just started gets to listen.
 const START_WAIT: Duration = Duration::from_secs(1);

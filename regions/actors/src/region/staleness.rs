@@ -15,7 +15,7 @@ use tombolo_replication::{Acks, majority};
 use tombolo_storage::View;
 
 use super::Region;
-use crate::clock::monotonic_ms;
+use crate::host::clock::monotonic_ms;
 
 /// The highest staleness against the members that a read concerns.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -16,9 +16,9 @@ use tombolo_replication::read_router::{
 
 use super::Region;
 use super::staleness::HomeEvidence;
-use crate::clock::{instant, monotonic_ms, ms};
 use crate::error::{RouteError, Shortfall};
-use crate::forwarding::{ForwardError, ForwardHandler, ForwardReply, ForwardRequest};
+use crate::host::clock::{instant, monotonic_ms, ms};
+use crate::peers::forwarding::{ForwardError, ForwardHandler, ForwardReply, ForwardRequest};
 
 /// The region that should answer a request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -189,7 +189,7 @@ impl Region {
                         biased;
                         changed = published.changed(), if !is_here => changed,
                         changed = acknowledged.changed() => changed,
-                        _ = self.failed() => Err(crate::watch::Closed),
+                        _ = self.failed() => Err(crate::host::watch::Closed),
                         () = sleep_until_ms(until_ms) => Ok(()),
                     };
                     if changed.is_err() {

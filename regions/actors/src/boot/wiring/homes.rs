@@ -7,11 +7,11 @@ use tombolo_storage::journal::JournalReader;
 
 use super::Wiring;
 use crate::boot::threads::Threads;
-use crate::clock::{monotonic_ms, ms};
-use crate::forwarding::ForwardHandlers;
-use crate::homes::Homes;
-use crate::listener::OpenRegion;
-use crate::replicas::Replicas;
+use crate::cluster::homes::Homes;
+use crate::cluster::replicas::Replicas;
+use crate::host::clock::{monotonic_ms, ms};
+use crate::peers::forwarding::ForwardHandlers;
+use crate::replication::listener::OpenRegion;
 
 impl Wiring<'_> {
     /// Starts answering probes, and starts the task that watches the homes.

@@ -1,0 +1,61 @@
+//! All handles of a running region share these parts.
+
+use std::net::SocketAddr;
+use std::sync::Arc;
+
+use actix::Addr;
+use arc_swap::ArcSwap;
+use tokio::sync::Semaphore;
+use tombolo_storage::disk::Disk;
+use tombolo_storage::journal::JournalReader;
+use tombolo_storage::{DiskSpace, Identity, View};
+use tombolo_topology::Settings;
+
+use crate::cluster::homes::Homes;
+use crate::cluster::members::MemberCalls;
+use crate::cluster::replicas::Replicas;
+use crate::cluster::tables::TableCalls;
+use crate::host::Thread;
+use crate::host::supervisor::Supervisor;
+use crate::host::watch;
+use crate::leader::LeaderActor;
+use crate::peers::forwarding::ForwardHandlers;
+use crate::peers::links::Links;
+use crate::recovery::backups::Backups;
+use crate::recovery::verification::Verifier;
+use crate::status::membership_status::MembershipStatus;
+use crate::status::membership_view::MembershipView;
+use crate::status::metrics::RegionMetrics;
+use crate::status::observer::ObserverSlot;
+use crate::status::transfer_status::TransferStatus;
+
+#[derive(Debug)]
+pub(crate) struct RegionParts {
+    pub(crate) settings: Settings,
+    pub(crate) identity: Identity,
+    pub(crate) started_at_ms: u64,
+    pub(crate) replication_address: SocketAddr,
+    pub(crate) disk: Arc<dyn Disk>,
+    pub(crate) disk_space: Arc<DiskSpace>,
+    pub(crate) views: Arc<ArcSwap<View>>,
+    pub(crate) journal: JournalReader,
+    pub(crate) metrics: Arc<RegionMetrics>,
+    pub(crate) leader: Addr<LeaderActor>,
+    pub(crate) links: Arc<Links>,
+    pub(crate) membership: Arc<MembershipView>,
+    pub(crate) membership_status: Arc<MembershipStatus>,
+    pub(crate) tables: TableCalls,
+    pub(crate) members: MemberCalls,
+    pub(crate) replicas: Arc<Replicas>,
+    pub(crate) homes: Arc<Homes>,
+    pub(crate) handlers: ForwardHandlers,
+    pub(crate) verifier: Verifier,
+    pub(crate) backups: Backups,
+    pub(crate) transfer: Arc<TransferStatus>,
+    pub(crate) observer_slot: ObserverSlot,
+    pub(crate) published: watch::Receiver<u64>,
+    /// The permits for requests that wait for other regions.
+    pub(crate) wait_permits: Arc<Semaphore>,
+    pub(crate) supervisor: Supervisor,
+    pub(crate) threads: Vec<Thread>,
+}

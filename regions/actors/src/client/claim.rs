@@ -1,0 +1,170 @@
+//! A global claim creates an item once in the world, on a table without a home.
+//!
+//! The consensus leader decides it: it reads the item from a majority, writes it to a majority, and confirms
+//! its term again. So the leader of any later term finds the claim. The term is part of the claim's stamp.
+//! A leader that finds a claim of an earlier term rewrites it in its own before it answers, so every claim
+//! that it did not find loses.
+
+use std::time::Duration;
+
+use tokio::time::{Instant, sleep};
+use tombolo_causality::{RegionId, VersionVector};
+use tombolo_datatypes::ItemState;
+use tombolo_replication::idempotency::LedgerRecord;
+use tombolo_replication::leader::{Condition, ItemCommand, WriteRefusal};
+use tombolo_replication::majority;
+use tombolo_replication::read_router::Hop;
+use tombolo_storage::View;
+
+use super::forwarding::{ForwardOutcome, misdirected};
+use super::{ConfirmedWrite, Coordinator, Served};
+use crate::Leadership;
+use crate::cluster::replicas::RETRY;
+use crate::error::{RequestError, Shortfall, SubmitError, TableError};
+use crate::leader::ItemAfterWrite;
+use crate::peers::forwarding::ForwardRequest;
+
+const NO_MAJORITY: &str = "no majority of the regions can be reached";
+
+impl<F: Fn(Duration) -> ForwardRequest> Coordinator<'_, F> {
+    pub(super) async fn claim(
+        &mut self,
+        command: ItemCommand,
+    ) -> Result<Served<ConfirmedWrite>, RequestError> {
+        if command.condition != Some(Condition::Absent) {
+            return Err(RequestError::Unsupported(
+                "`scope=global` needs `If-None-Match: *`; only a leader_follower table decides other conditions globally",
+            ));
+        }
+        let deadline = Instant::now() + self.guarantees.timeout;
+        let _permit = self.wait_permit()?;
+        let catalog_order = &self.region.0.tables.catalog_order;
+        catalog_order.upgraded().await.map_err(|error| match error {
+            TableError::UpgradeNeeded { .. } => error.into(),
+            _ => RequestError::ClaimUndecided(error.to_string()),
+        })?;
+        loop {
+            let mut cause = NO_MAJORITY.to_owned();
+            match catalog_order.leadership() {
+                Some(leadership) if leadership.leader == self.region.name() => {
+                    return self.grant(command, leadership, deadline).await.map(Served::Here);
+                }
+                _ if self.client.hop == Hop::Forwarded => {
+                    return Ok(Served::Elsewhere(misdirected()));
+                }
+                Some(Leadership { leader, .. }) => {
+                    if let ForwardOutcome::Answered(reply) =
+                        self.forward(leader, self.guarantees.timeout).await?
+                    {
+                        return Ok(Served::Elsewhere(reply));
+                    }
+                    cause = format!(
+                        "{leader} decides claims: {}",
+                        self.region.0.replicas.cause(leader)
+                    );
+                }
+                None => {}
+            }
+            if Instant::now() >= deadline {
+                return Err(RequestError::ClaimUndecided(cause));
+            }
+            sleep(RETRY).await;
+        }
+    }
+
+    async fn grant(
+        &mut self,
+        command: ItemCommand,
+        leadership: Leadership,
+        deadline: Instant,
+    ) -> Result<ConfirmedWrite, RequestError> {
+        let majority = majority(self.members());
+        let w = majority.max(self.copies(&*self.table(command.item.table)?));
+        let read = self.read_quorum(Some(command.item.clone()), majority, deadline).await;
+        read.map_err(|error| RequestError::ClaimUndecided(error.to_string()))?;
+        self.client.is_decided_globally = true;
+        let (item, is_idempotent) = (command.item.clone(), command.request.is_some());
+        let found = self.region.view().get(&item)?;
+        let submitted = self.submit(ItemCommand { claim: leadership.term, ..command }).await;
+        let view = self.region.view();
+        let state = view.get(&item)?;
+        let is_open = state.as_deref().is_some_and(|it| view.catalog().open_claim(it).is_some());
+        let mut changes = state.as_deref().map(|it| it.context().clone()).unwrap_or_default();
+        let answer = match submitted {
+            Ok(answer) => answer,
+            // The claim that refuses this one must stand for good.
+            Err(RequestError::Submit(SubmitError::Refused(WriteRefusal::VersionMismatch)))
+                if is_open =>
+            {
+                let confirmed = self.confirm((&changes, majority), leadership, deadline).await;
+                return Err(confirmed.map_or_else(
+                    |shortfall| RequestError::ClaimUndecided(shortfall.to_string()),
+                    |_| SubmitError::Refused(WriteRefusal::VersionMismatch).into(),
+                ));
+            }
+            Err(error) => return Err(error),
+        };
+        changes.learn(answer.dot);
+        let holders =
+            self.confirm((&changes, w), leadership, deadline).await.map_err(|shortfall| {
+                self.region.metrics().concerns_unmet.inc();
+                RequestError::ConcernUnmet { shortfall, is_leaderless: true, is_idempotent }
+            })?;
+        // This call's own rewrite raises the term, and says nothing about who has won.
+        let time = |state: &ItemState| state.latest_write().map(|(latest, _)| latest.stamp.time());
+        let found =
+            found.filter(|found| state.as_deref().is_some_and(|now| time(now) == time(found)));
+        if let (ItemAfterWrite::Repeated(record), Some(state)) = (&answer.after, found.or(state))
+            && self.has_lost(record, &state).await?
+        {
+            return Err(SubmitError::Refused(WriteRefusal::VersionMismatch).into());
+        }
+        Ok(ConfirmedWrite { answer, holders: Some(holders) })
+    }
+
+    /// Waits until `copies` members hold `changes`, and a majority confirms that this region still leads.
+    async fn confirm(
+        &self,
+        (changes, copies): (&VersionVector, usize),
+        leadership: Leadership,
+        deadline: Instant,
+    ) -> Result<Vec<RegionId>, Shortfall> {
+        let replicas = &self.region.0.replicas;
+        let holders = |view: &View| replicas.holders(view, changes);
+        let is_held = |view: &View| Some(holders(view)).filter(|it| it.len() >= copies);
+        let Some(holders) = replicas.until(deadline, is_held).await else {
+            return Err(replicas.shortfall(copies, holders(&self.region.view())));
+        };
+        let confirmed =
+            self.region.0.tables.catalog_order.read_index(deadline - Instant::now()).await;
+        if confirmed.is_ok_and(|confirmed| confirmed == leadership) {
+            return Ok(holders);
+        }
+        let mut shortfall = replicas.shortfall(copies, holders);
+        let cause = "no majority confirms that it still leads";
+        shortfall.causes.insert(leadership.leader, cause.to_owned());
+        Err(shortfall)
+    }
+
+    /// Returns true unless the recorded claim is the item's latest, or no later term has written the item.
+    async fn has_lost(
+        &self,
+        record: &LedgerRecord,
+        state: &ItemState,
+    ) -> Result<bool, RequestError> {
+        if let Some((latest, _)) = state.latest_write()
+            && latest.stamp.time() == record.stamp
+        {
+            // A rewrite replaces its claim. One that is still beside the latest write only shares its time.
+            let is_beside = state.write_ids().iter().any(|it| it.dot == record.dot);
+            return Ok(is_beside && latest.dot != record.dot);
+        }
+        let Some(latest) = state.latest_stamp() else { return Ok(false) };
+        let epoch = self.region.homes().epoch_of(record.dot).await?;
+        // Without the journal, a claim has lost if it is still beside the latest write.
+        Ok(epoch.map_or_else(
+            || state.write_ids().iter().any(|it| it.stamp.time() == record.stamp),
+            |epoch| epoch < latest.epoch(),
+        ))
+    }
+}

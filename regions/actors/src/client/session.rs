@@ -1,0 +1,132 @@
+//! A region that is behind a session waits, then forwards, then refuses.
+//!
+//! The session drops lost and stranded changes. Otherwise its requests would be refused for ever.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use tombolo_causality::{ReplicaId, VersionVector};
+use tombolo_replication::read_router::Hop;
+use tombolo_replication::{Consistency, Strategy, TableDefinition};
+use tombolo_resolvers::ResolverKind;
+
+use super::Coordinator;
+use super::forwarding::ForwardOutcome;
+use crate::error::{RequestError, RouteError};
+use crate::peers::forwarding::{ForwardReply, ForwardRequest, NOT_DONE};
+use crate::region::Routed;
+
+/// The status by which earlier releases refuse a read level that they lack.
+const UNSUPPORTED: u16 = 422;
+
+/// The changes that a region must have applied before it answers.
+#[derive(Clone, Copy)]
+pub(super) struct Demand<'a> {
+    /// The table, if this region knows it.
+    pub(super) table: Option<&'a TableDefinition>,
+    /// The level that picks the session's changes.
+    pub(super) level: Consistency,
+    pub(super) staleness_ms_max: Option<u64>,
+    /// The changes that a condition names.
+    pub(super) version: Option<&'a VersionVector>,
+    /// True if only this region may answer.
+    pub(super) is_pinned: bool,
+    /// True if the request is refused when `version` does not arrive. Otherwise that counts as a mismatch.
+    pub(super) needs_version: bool,
+}
+
+impl<'a> Demand<'a> {
+    pub(super) fn new(
+        table: Option<&'a TableDefinition>,
+        level: Consistency,
+        version: Option<&'a VersionVector>,
+    ) -> Self {
+        // Among siblings a version names what a write replaces. An unknown table may have siblings.
+        let needs_version =
+            table.is_none_or(|table| table.shape.resolver == ResolverKind::Siblings);
+        Self { table, level, staleness_ms_max: None, version, is_pinned: false, needs_version }
+    }
+}
+
+impl<F: Fn(Duration) -> ForwardRequest> Coordinator<'_, F> {
+    /// Returns `None` once this region satisfies `demand`, or the reply of a region that does.
+    pub(super) async fn satisfy(
+        &mut self,
+        demand: Demand<'_>,
+    ) -> Result<Option<ForwardReply>, RequestError> {
+        let is_free = demand.staleness_ms_max.is_none() && demand.version.is_none();
+        if is_free && self.client.session.is_empty() {
+            return Ok(None);
+        }
+        if let Some(table) = demand.table {
+            self.drop_stranded(table);
+        }
+        let met = Box::pin(self.route(demand, self.guarantees.wait)).await;
+        // The sender of a forwarded request may find the version elsewhere.
+        let is_mismatch = demand.version.is_some()
+            && matches!(met, Err(RequestError::Route(RouteError::Stale)))
+            && (demand.is_pinned || self.client.hop == Hop::First)
+            && !demand.needs_version;
+        if is_mismatch {
+            return Box::pin(self.route(Demand { version: None, ..demand }, Duration::ZERO)).await;
+        }
+        met
+    }
+
+    async fn route(
+        &mut self,
+        demand: Demand<'_>,
+        mut wait: Duration,
+    ) -> Result<Option<ForwardReply>, RequestError> {
+        let mut required = demand.level.level().required(&self.client.session);
+        if let Some(version) = demand.version {
+            required.join(version);
+        }
+        if self.client.hop == Hop::Forwarded && !demand.is_pinned {
+            // Answer before the sender's timeout expires.
+            wait = wait.min(self.region.settings().replication.forward_timeout / 2);
+        }
+        let hop = if demand.is_pinned { Hop::Forwarded } else { self.client.hop };
+        let mut router = self.region.router(required, wait, hop);
+        if let Some(max) = demand.staleness_ms_max {
+            router = router.no_staler_than(max).of_table(demand.table.map(|table| table.id));
+        }
+        let is_local =
+            demand.table.is_none_or(|table| table.shape.strategy == Strategy::MultiLeader)
+                && self.guarantees.w.max(self.guarantees.r).is_none_or(|regions| regions == 1);
+        let peer_wait = if is_local { Duration::ZERO } else { self.guarantees.timeout };
+        loop {
+            let found = self.region.route(&mut router).await;
+            self.truncate_session(router.last_seqs().clone());
+            let Routed::There(peer) = found? else { return Ok(None) };
+            if let ForwardOutcome::Answered(reply) = self.forward(peer, peer_wait).await?
+                && reply.status != NOT_DONE
+                && !(router.is_bounded() && reply.status == UNSUPPORTED)
+            {
+                return Ok(Some(reply));
+            }
+            router.failed(peer);
+        }
+    }
+
+    /// Drops from the session the changes that only an unreachable, deposed home has.
+    fn drop_stranded(&mut self, table: &TableDefinition) {
+        let mut ends = BTreeMap::new();
+        for end in &table.reign.ends {
+            let region = end.replica.region;
+            if table.reign.deposed.contains(&region) && !self.region.0.replicas.is_usable(region) {
+                let applied = self.region.view().vector().get(&end.replica);
+                ends.insert(end.replica, applied.max(end.accepted));
+            }
+        }
+        self.truncate_session(ends);
+    }
+
+    fn truncate_session(&mut self, ends: BTreeMap<ReplicaId, u64>) {
+        for (replica, end) in ends {
+            if self.client.session.truncate(&BTreeMap::from([(replica, end)])) > 0 {
+                self.client.lost.insert(replica, end);
+            }
+        }
+    }
+}

@@ -1,0 +1,10 @@
+//! The regions decide these things together: tables, members, homes and quorums.
+
+pub(crate) mod agreement;
+pub(crate) mod catalog_order;
+pub(crate) mod homes;
+pub(crate) mod horizon_proposer;
+pub(crate) mod members;
+pub(crate) mod replicas;
+pub(crate) mod tables;
+pub(crate) mod witness;

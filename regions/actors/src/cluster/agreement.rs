@@ -1,0 +1,143 @@
+//! These tasks run the agreement's state machine, on members and witnesses alike.
+//!
+//! ```text
+//! CatalogOrder ─ proposals, reads ─▶ Driver ─ packets ─▶ Transport ═▶ peers
+//!      ▲                              │  └─ record ─▶ disk
+//!      └─────────── status ◀──────────┴─ agreed changes ─▶ IntakeActor ─▶ LeaderActor
+//! ```
+
+mod driver;
+mod member;
+mod report;
+mod transport;
+
+use std::sync::Arc;
+
+use tokio::sync::{Mutex, mpsc};
+use tombolo_agreement::{Node, Options, Packet, Proposal, Status, VoterRecord};
+use tombolo_causality::{Partition, RegionId, ReplicaId};
+use tombolo_storage::disk::Disk;
+use tombolo_storage::{StorageError, voter_record, with_causes};
+use tombolo_topology::Settings;
+
+pub(crate) use self::driver::Driver;
+pub(crate) use self::member::LocalMember;
+pub use self::report::AgreementReport;
+pub(crate) use self::transport::Transport;
+use crate::error::{StartError, SubmitError};
+use crate::host::clock::{ms, random, wall_ms};
+use crate::host::watch;
+use crate::peers::links::Links;
+
+/// The capacity of the driver's queue. Senders wait while it is full.
+const INPUTS_MAX: usize = 256;
+
+#[derive(Debug)]
+pub(crate) enum Input {
+    /// A packet arrived on the connection with that region.
+    Packet(RegionId, Box<Packet>),
+    /// A connection has begun or ended.
+    Connections,
+    Propose(Box<Proposal>),
+    /// The leader is heard, but cannot serve.
+    TakeLead,
+    DeclareLost(RegionId),
+    WithdrawLoss(RegionId),
+}
+
+/// The handle of a running driver.
+#[derive(Debug)]
+pub(crate) struct AgreementHandle {
+    pub(crate) status: watch::Receiver<Arc<Status>>,
+    pub(crate) transport: Arc<Transport>,
+    /// Serializes this region's proposals, which would otherwise displace each other.
+    pub(crate) proposal_lock: Mutex<()>,
+    /// Held while the sequencer decides, so that no group is founded meanwhile.
+    pub(crate) sequencer_lock: Mutex<()>,
+    inputs: mpsc::Sender<Input>,
+    /// The number of the latest read.
+    reads: watch::Sender<u64>,
+}
+
+/// A voter's state at startup.
+#[derive(Debug)]
+pub(crate) struct Voter {
+    pub(crate) own: ReplicaId,
+    pub(crate) record: VoterRecord,
+    /// True if every member has confirmed the directory.
+    pub(crate) is_confirmed: bool,
+}
+
+impl AgreementHandle {
+    /// Creates the handle and its driver. The caller runs the driver.
+    pub(crate) fn new(
+        settings: &Settings,
+        Voter { own, record, is_confirmed }: Voter,
+        links: &Arc<Links>,
+        disk: &Arc<dyn Disk>,
+    ) -> Result<(Arc<Self>, Driver), StartError> {
+        let tick = settings.replication.heartbeat;
+        let election_ticks = ms(settings.replication.silence_max) / ms(tick).max(1);
+        let options = Options {
+            region: own.region,
+            stream: (!settings.is_witness())
+                .then_some(ReplicaId { partition: Partition::AGREED, ..own }),
+            witnesses: settings.cluster.witnesses.iter().map(|witness| witness.name).collect(),
+            election_ticks: usize::try_from(election_ticks).unwrap_or_default().max(3),
+            nonce: random().map_err(StartError::Random)?,
+            // Minutes since 1970 outrun the elections of any working cluster.
+            recovery_term: u32::try_from(wall_ms() / 60_000).unwrap_or_default(),
+            is_confirmed,
+        };
+        let first = Arc::new(Status { term: record.term, ..Status::default() });
+        let (publish, status) = watch::channel(first);
+        let (inputs, receiver) = mpsc::channel(INPUTS_MAX);
+        let transport = Transport::new(settings, own, links, status.clone(), inputs.clone());
+        let agreement = Arc::new(Self {
+            status,
+            transport: Arc::new(transport),
+            proposal_lock: Mutex::default(),
+            sequencer_lock: Mutex::default(),
+            inputs,
+            reads: watch::Sender::new(0),
+        });
+        let driver = Driver {
+            node: Node::new(options, record)?,
+            agreement: Arc::clone(&agreement),
+            inputs: receiver,
+            publish,
+            disk: Arc::clone(disk),
+            tick,
+        };
+        Ok((agreement, driver))
+    }
+
+    pub(crate) fn status(&self) -> Arc<Status> {
+        Arc::clone(&self.status.borrow())
+    }
+
+    pub(crate) async fn send(&self, input: Input) -> Result<(), SubmitError> {
+        self.inputs.send(input).await.map_err(|_| SubmitError::Stopping)
+    }
+
+    /// Begins a read and returns its number.
+    pub(crate) fn begin_read(&self) -> u64 {
+        let mut read = 0;
+        self.reads.send_modify(|latest| {
+            *latest += 1;
+            read = *latest;
+        });
+        read
+    }
+}
+
+/// Reads the voter's record. A damaged one counts as lost: the region rejoins under a new id.
+pub(crate) fn read_record(disk: &dyn Disk) -> Result<VoterRecord, StorageError> {
+    match voter_record::read(disk) {
+        Err(error) if error.is_damage() => {
+            tracing::warn!(error = with_causes(&error), "this region takes a new voter id");
+            Ok(VoterRecord::default())
+        }
+        read => read,
+    }
+}

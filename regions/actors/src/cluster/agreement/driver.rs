@@ -1,0 +1,137 @@
+//! The driver runs the agreement's state machine and syncs the voter's record.
+//!
+//! On a full disk it sends nothing until the record is written. The other voters continue without it.
+
+use core::convert::Infallible;
+use core::time::Duration;
+use std::sync::Arc;
+
+use tokio::sync::mpsc;
+use tokio::time::{MissedTickBehavior, interval, sleep};
+use tombolo_agreement::{AgreementError, Node, NodeStep, RegionFacts, Status, VoterRecord};
+use tombolo_storage::disk::Disk;
+use tombolo_storage::{SPACE_RETRY_INTERVAL, StorageError, voter_record};
+
+use super::{AgreementHandle, INPUTS_MAX, Input, LocalMember};
+use crate::host;
+use crate::host::watch;
+
+/// The task that owns the agreement's state machine.
+#[derive(Debug)]
+pub(crate) struct Driver {
+    pub(super) node: Node,
+    pub(super) agreement: Arc<AgreementHandle>,
+    pub(super) inputs: mpsc::Receiver<Input>,
+    pub(super) publish: watch::Sender<Arc<Status>>,
+    pub(super) disk: Arc<dyn Disk>,
+    pub(super) tick: Duration,
+}
+
+#[derive(Debug, thiserror::Error)]
+enum DriverError {
+    #[error(transparent)]
+    Machine(#[from] AgreementError),
+    #[error(transparent)]
+    Storage(#[from] StorageError),
+    #[error(transparent)]
+    Thread(#[from] tokio::task::JoinError),
+}
+
+impl Driver {
+    /// Runs until an error, which stops the region. `member` is `None` on a witness.
+    pub(crate) async fn run(mut self, member: Option<LocalMember>) {
+        let Err(error) = self.drive(member).await;
+        let error = &error as &dyn std::error::Error;
+        tracing::error!(error, "the region cannot go on and stops");
+    }
+
+    async fn drive(&mut self, mut member: Option<LocalMember>) -> Result<Infallible, DriverError> {
+        let mut ticks = interval(self.tick);
+        ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
+        let mut reads = self.agreement.reads.subscribe();
+        let mut catalog = member.as_ref().map(|member| member.membership.watch_catalog());
+        let transport = Arc::clone(&self.agreement.transport);
+        let mut inputs = Vec::new();
+        loop {
+            tokio::select! {
+                biased;
+                _ = ticks.tick() => {
+                    self.node.tick();
+                    transport.dial_missing();
+                }
+                _ = self.inputs.recv_many(&mut inputs, INPUTS_MAX) => {}
+                Ok(()) = reads.changed() => {}
+                Some(()) = async { catalog.as_mut()?.changed().await.ok() } => {}
+            }
+            let agreement = Arc::clone(&self.agreement);
+            // Hold the lock until the status is published, so that a waiting sequencer sees the new group.
+            let fence = agreement.sequencer_lock.try_lock();
+            transport.require(member.as_ref().map_or(0, |member| member.membership.protocol()));
+            let facts = member.as_mut().map(LocalMember::facts).unwrap_or_default();
+            let is_ready = facts.is_ready && fence.is_ok();
+            self.node.observe(RegionFacts { is_ready, connected: transport.connected(), ..facts });
+            self.node.read(*reads.borrow_and_update());
+            inputs.drain(..).try_for_each(|input| self.handle_input(input))?;
+            self.perform().await?;
+        }
+    }
+
+    fn handle_input(&mut self, input: Input) -> Result<(), AgreementError> {
+        match input {
+            Input::Packet(via, packet) => self.node.receive(via, *packet)?,
+            Input::Propose(proposal) => self.node.propose(*proposal)?,
+            Input::TakeLead => self.node.take_lead()?,
+            Input::DeclareLost(region) => self.node.declare_lost(region),
+            Input::WithdrawLoss(region) => self.node.withdraw_loss(region),
+            Input::Connections => {}
+        }
+        Ok(())
+    }
+
+    async fn perform(&mut self) -> Result<(), DriverError> {
+        loop {
+            match self.node.poll()? {
+                NodeStep::Persist(record) => {
+                    self.persist(record.into()).await?;
+                    self.node.synced();
+                }
+                NodeStep::Proceed(packets, status) => {
+                    for (via, packet) in packets {
+                        self.agreement.transport.send(via, packet);
+                    }
+                    self.publish_status(*status);
+                    return Ok(());
+                }
+            }
+        }
+    }
+
+    async fn persist(&mut self, record: Arc<VoterRecord>) -> Result<(), DriverError> {
+        loop {
+            let (disk, record) = (Arc::clone(&self.disk), Arc::clone(&record));
+            match host::blocking(move || voter_record::write(&*disk, &record)).await? {
+                Err(error) if error.exhausted().is_some() => {
+                    let before = Status::clone(&self.agreement.status());
+                    self.publish_status(Status { leadership: None, stream: None, ..before });
+                    sleep(SPACE_RETRY_INTERVAL).await;
+                    // Drop queued inputs: they are stale, and their senders repeat them.
+                    while self.inputs.try_recv().is_ok() {}
+                }
+                written => return Ok(written?),
+            }
+        }
+    }
+
+    fn publish_status(&self, status: Status) {
+        let before = self.agreement.status();
+        if *before == status {
+            return;
+        }
+        let (leader, term) = (status.leadership.map(|it| it.leader), status.term);
+        if before.leadership != status.leadership || before.voters() != status.voters() {
+            let (leader, voters) = (leader.map(tracing::field::display), status.voters());
+            tracing::info!(leader, term, ?voters, "the agreement has changed");
+        }
+        self.publish.send_replace(Arc::new(status));
+    }
+}

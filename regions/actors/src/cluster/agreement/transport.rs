@@ -1,0 +1,248 @@
+//! The transport carries the agreement's packets on separate connections, so that no backlog delays a vote.
+//!
+//! Either end dials if it has no connection, and both directions share one. If both have dialled, they use
+//! the connection of the smaller name and leave the other idle. A witness only listens.
+
+use core::time::Duration;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+use tokio::sync::mpsc;
+use tokio::time::sleep;
+use tombolo_agreement::{PACKET_BYTES_MAX, Packet, REGIONS_MAX, Status};
+use tombolo_causality::{RegionId, ReplicaId, VersionVector};
+use tombolo_protocol::{Frame, HandshakeRefusal, Hello, Protocols, Purpose, RefusalCode, Welcome};
+use tombolo_replication::StreamPosition;
+use tombolo_topology::Settings;
+
+use super::Input;
+use crate::host::supervisor::spawn;
+use crate::host::watch;
+use crate::peers::connection::{ConnectionError, FrameReader, FrameWriter};
+use crate::peers::endpoint::Endpoint;
+use crate::peers::handshake::{dial, hello};
+use crate::peers::links::Links;
+
+/// The queue capacity of one connection. Excess packets are dropped, and Raft repeats them.
+const OUTBOX_PACKETS_MAX: usize = 256;
+
+#[derive(Debug)]
+pub(crate) struct Transport {
+    cluster: String,
+    own: ReplicaId,
+    links: Arc<Links>,
+    witnesses: BTreeMap<RegionId, Endpoint>,
+    silence_max: Duration,
+    dial_timeout: Duration,
+    status: watch::Receiver<Arc<Status>>,
+    inputs: mpsc::Sender<Input>,
+    connections: Mutex<Connections>,
+}
+
+#[derive(Debug, Default)]
+struct Connections {
+    /// Keyed by peer and dialler.
+    outboxes: BTreeMap<(RegionId, RegionId), mpsc::Sender<Box<Packet>>>,
+    dialled: BTreeSet<RegionId>,
+    /// The protocol of each witness's last handshake.
+    witness_protocols: BTreeMap<RegionId, u8>,
+    /// The protocol that the catalog records.
+    required: u8,
+}
+
+impl Transport {
+    pub(super) fn new(
+        settings: &Settings,
+        own: ReplicaId,
+        links: &Arc<Links>,
+        status: watch::Receiver<Arc<Status>>,
+        inputs: mpsc::Sender<Input>,
+    ) -> Self {
+        let witnesses = settings.cluster.witnesses.iter().map(|witness| {
+            (witness.name, Endpoint::new(witness.replication.host(), witness.replication.port()))
+        });
+        Self {
+            cluster: settings.cluster.id.as_str().to_owned(),
+            own,
+            links: Arc::clone(links),
+            witnesses: witnesses.collect(),
+            silence_max: settings.replication.silence_max,
+            dial_timeout: settings.replication.dial_timeout,
+            status,
+            inputs,
+            connections: Mutex::default(),
+        }
+    }
+
+    fn connections(&self) -> MutexGuard<'_, Connections> {
+        self.connections.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn is_witness(&self) -> bool {
+        self.witnesses.contains_key(&self.own.region)
+    }
+
+    pub(super) fn connected(&self) -> BTreeSet<RegionId> {
+        self.connections().outboxes.keys().map(|(peer, _)| *peer).collect()
+    }
+
+    /// Returns each witness with its protocol, if it has been heard.
+    pub(crate) fn witness_protocols(&self) -> Vec<(RegionId, Option<u8>)> {
+        let heard = &self.connections().witness_protocols;
+        self.witnesses.keys().map(|witness| (*witness, heard.get(witness).copied())).collect()
+    }
+
+    /// Refuses regions with an earlier protocol from now on.
+    pub(super) fn require(&self, protocol: u8) {
+        self.connections().required = protocol;
+    }
+
+    /// Records the protocol of a handshake, and refuses an outdated one.
+    fn check_protocol(&self, peer: RegionId, protocol: u8) -> Result<(), HandshakeRefusal> {
+        if let Some(link) = self.links.get(&peer) {
+            link.facts().protocol = Some(protocol);
+        }
+        let mut connections = self.connections();
+        if self.witnesses.contains_key(&peer) {
+            connections.witness_protocols.insert(peer, protocol);
+        }
+        Protocols::require_recorded(peer, protocol, connections.required)
+    }
+
+    pub(super) fn send(&self, peer: RegionId, packet: Packet) {
+        let connections = self.connections();
+        let outbox = connections.outboxes.iter().find(|((to, _), _)| *to == peer);
+        if outbox.is_none_or(|(_, outbox)| outbox.try_send(Box::new(packet)).is_err()) {
+            tracing::debug!(%peer, "a packet of the agreement was dropped");
+        }
+    }
+
+    pub(super) fn dial_missing(self: &Arc<Self>) {
+        if self.is_witness() {
+            return;
+        }
+        let (links, connected) = (self.links.all(), self.connected());
+        let members = links.iter().filter(|link| !link.is_closed() && !link.lacks_agreement());
+        let all = members.map(|link| (&link.peer, &link.endpoint)).chain(&self.witnesses);
+        for (peer, endpoint) in all.filter(|(peer, _)| !connected.contains(peer)) {
+            if self.connections().dialled.insert(*peer) {
+                spawn(Arc::clone(self).dial(*peer, endpoint.clone()));
+            }
+        }
+    }
+
+    async fn dial(self: Arc<Self>, peer: RegionId, endpoint: Endpoint) {
+        let pause = sleep(self.silence_max / 2);
+        let hello = hello(&self.cluster, self.own, VersionVector::new(), Purpose::Agree);
+        let reason = match dial(&endpoint, hello, peer, self.dial_timeout).await {
+            Ok((reader, writer, welcome)) => match self.check_protocol(peer, welcome.protocol) {
+                Ok(()) => self.run_connection((peer, self.own.region), reader, writer).await,
+                Err(refusal) => refusing(refusal),
+            },
+            Err(error) => error,
+        };
+        tracing::debug!(%peer, %reason, "a connection of the agreement ended");
+        pause.await;
+        self.connections().dialled.remove(&peer);
+    }
+
+    /// Answers a hello and serves the connection until it ends.
+    pub(crate) async fn accept(
+        &self,
+        hello: &Hello,
+        reader: FrameReader,
+        mut writer: FrameWriter,
+    ) -> ConnectionError {
+        let protocol = match self.admit(hello) {
+            Ok(protocol) => protocol,
+            Err(reason) => return writer.end(refusing(reason), self.silence_max).await,
+        };
+        let welcome = Welcome {
+            replica: self.own,
+            protocol,
+            vector: VersionVector::new(),
+            horizon: VersionVector::new(),
+            dialer_position: StreamPosition::default(),
+            knows_more_members: false,
+        };
+        match writer.write(&Frame::Welcome(welcome)).await {
+            Ok(_) => self.run_connection((hello.region, hello.region), reader, writer).await,
+            Err(error) => error,
+        }
+    }
+
+    fn admit(&self, hello: &Hello) -> Result<u8, HandshakeRefusal> {
+        let protocol = Protocols::SUPPORTED.admit_voter(&self.cluster, hello)?;
+        if self.connected().len() >= REGIONS_MAX / 2 {
+            return Err((RefusalCode::Unavailable, "too many regions are connected".to_owned()));
+        }
+        self.check(hello.region)?;
+        self.check_protocol(hello.region, protocol).map(|()| protocol)
+    }
+
+    /// Checks that `peer` may exchange packets. A witness knows no members, and a removed member must still
+    /// hand over its vote.
+    fn check(&self, peer: RegionId) -> Result<(), HandshakeRefusal> {
+        let own = self.own.region;
+        let is_voter = || self.status.borrow().voters().contains(&peer);
+        match self.links.get(&peer) {
+            Some(link) if link.is_paused() => {
+                Err((RefusalCode::Paused, format!("{own} has paused the link")))
+            }
+            Some(_) => Ok(()),
+            None if self.is_witness() || self.witnesses.contains_key(&peer) || is_voter() => Ok(()),
+            None => Err((RefusalCode::UnknownRegion, format!("{own} knows no voter {peer}"))),
+        }
+    }
+
+    async fn run_connection(
+        &self,
+        (peer, dialler): (RegionId, RegionId),
+        reader: FrameReader,
+        writer: FrameWriter,
+    ) -> ConnectionError {
+        let (outbox, packets) = mpsc::channel(OUTBOX_PACKETS_MAX);
+        self.connections().outboxes.insert((peer, dialler), outbox);
+        let ended = tokio::select! {
+            biased;
+            ended = self.write(peer, writer, packets) => ended,
+            ended = self.read(peer, reader) => ended,
+        };
+        self.connections().outboxes.retain(|_, outbox| !outbox.is_closed());
+        let sent = self.send_to_driver(Input::Connections).await;
+        sent.and(ended).err().unwrap_or(ConnectionError::Replaced)
+    }
+
+    async fn write(
+        &self,
+        peer: RegionId,
+        mut writer: FrameWriter,
+        mut packets: mpsc::Receiver<Box<Packet>>,
+    ) -> Result<(), ConnectionError> {
+        while let Some(packet) = packets.recv().await {
+            self.check(peer).map_err(refusing)?;
+            writer.write(&Frame::Agreement(packet)).await?;
+        }
+        Ok(())
+    }
+
+    async fn read(&self, peer: RegionId, mut reader: FrameReader) -> Result<(), ConnectionError> {
+        self.send_to_driver(Input::Connections).await?;
+        loop {
+            let Frame::Agreement(packet) = reader.read(PACKET_BYTES_MAX, self.silence_max).await?
+            else {
+                return Err(ConnectionError::Unexpected { what: "a frame of another purpose" });
+            };
+            self.check(peer).map_err(refusing)?;
+            self.send_to_driver(Input::Packet(peer, packet)).await?;
+        }
+    }
+
+    async fn send_to_driver(&self, input: Input) -> Result<(), ConnectionError> {
+        self.inputs.send(input).await.map_err(|_| ConnectionError::Stopped)
+    }
+}
+
+fn refusing((code, detail): HandshakeRefusal) -> ConnectionError {
+    ConnectionError::Refusing { code, detail }
+}

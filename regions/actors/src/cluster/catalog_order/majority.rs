@@ -1,0 +1,137 @@
+//! These methods query the agreement: whether it has begun, who leads, and whether a majority confirms that.
+
+use core::time::Duration;
+use std::sync::Arc;
+
+use tokio::time::timeout;
+use tombolo_agreement::{ConfirmedRead, Leadership, Status};
+use tombolo_causality::{RegionId, VersionVector};
+
+use super::CatalogOrder;
+use crate::cluster::agreement::Input;
+use crate::error::{MemberError, SubmitError, TableError};
+
+/// No majority of the voters has answered in time.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("no majority of the voters has answered in time")]
+pub struct NoMajority;
+
+impl CatalogOrder {
+    /// Returns the last known leader, which may have been deposed.
+    pub(crate) fn leadership(&self) -> Option<Leadership> {
+        self.agreement.status.borrow().leadership
+    }
+
+    /// The number of voters; 0 until agreement has begun.
+    pub(crate) fn voters(&self) -> usize {
+        self.agreement.status().voters().len()
+    }
+
+    /// Returns once a majority has confirmed the leader since the call began, and this region has applied
+    /// every catalog change agreed before that.
+    pub(crate) async fn read_index(&self, wait: Duration) -> Result<Leadership, NoMajority> {
+        let confirmed = timeout(wait, self.confirm_leader()).await.ok().and_then(Result::ok);
+        confirmed.map(|confirmed| confirmed.leadership).ok_or(NoMajority)
+    }
+
+    pub(super) async fn confirm_leader(&self) -> Result<ConfirmedRead, SubmitError> {
+        let read = self.agreement.begin_read();
+        let confirmed = self.until(|status| status.confirmed.clone().filter(|it| it.read >= read));
+        let confirmed = confirmed.await?;
+        self.until_applied(&confirmed.frontier).await?;
+        Ok(confirmed)
+    }
+
+    /// Returns true if the cluster agrees by majority. It never goes back to the sequencer.
+    pub(crate) fn has_begun(&self) -> bool {
+        self.agreement.status.borrow().term > 0 || self.membership.has_agreed()
+    }
+
+    /// Succeeds once agreement has begun, so that all members read this release's formats.
+    pub(crate) async fn upgraded(&self) -> Result<(), TableError> {
+        if self.begins_within(self.wait).await {
+            return Ok(());
+        }
+        self.sequencer()?;
+        let regions = self.earlier_releases();
+        Err(if regions.is_empty() {
+            TableError::Unsettled { regions: self.agreement.status().silent.clone() }
+        } else {
+            TableError::UpgradeNeeded { regions }
+        })
+    }
+
+    /// Returns true if calls go to the agreement. A new cluster gets a moment to found its group.
+    pub(crate) async fn is_by_majority(&self) -> bool {
+        self.begins_within(self.wait / 2).await
+    }
+
+    async fn begins_within(&self, wait: Duration) -> bool {
+        let may_begin = || self.earlier_releases().is_empty() && self.sequencer().is_ok();
+        self.until_none(|| (!self.has_begun() && may_begin()).then_some(()), wait).await.ok();
+        self.has_begun()
+    }
+
+    /// The members that are known to run a release without agreement.
+    pub(crate) fn earlier_releases(&self) -> Vec<RegionId> {
+        let links = self.links.all();
+        links.iter().filter(|link| link.lacks_agreement()).map(|link| link.peer).collect()
+    }
+
+    /// Founds a group of the reachable regions, unless a majority answers in time. Returns the regions left
+    /// out.
+    pub(crate) async fn promote(
+        &self,
+        majority_timeout: Duration,
+    ) -> Result<Vec<RegionId>, MemberError> {
+        self.check_writable().await?;
+        // A sole voter that waits for a member confirms reads, but takes no proposals.
+        let works = async || {
+            self.until(|status| status.stream).await?;
+            self.confirm_leader().await
+        };
+        if let Ok(confirmed) = timeout(majority_timeout, works()).await {
+            confirmed?;
+            return Ok(Vec::new());
+        }
+        let silent = self.agreement.status().silent.clone();
+        // A region that still ships changes is alive, even if it does not vote.
+        let ships = |it: &RegionId| self.links.get(it).is_some_and(|it| it.facts().is_connected());
+        let alive: Vec<_> = silent.iter().copied().filter(ships).collect();
+        if !alive.is_empty() {
+            return Err(MemberError::StillConnected { regions: alive });
+        }
+        for region in &silent {
+            self.agreement.send(Input::DeclareLost(*region)).await?;
+        }
+        let confirmed = timeout(self.wait, works()).await;
+        for region in &silent {
+            self.agreement.send(Input::WithdrawLoss(*region)).await?;
+        }
+        confirmed.map_err(|_| MemberError::NotPromoted)??;
+        Ok(silent)
+    }
+
+    /// Waits until `find` finds something in the status.
+    pub(super) async fn until<T>(
+        &self,
+        find: impl Fn(&Status) -> Option<T>,
+    ) -> Result<T, SubmitError> {
+        let mut status = self.agreement.status.clone();
+        loop {
+            let now = Arc::clone(&status.borrow_and_update());
+            if let Some(found) = find(&now) {
+                return Ok(found);
+            }
+            status.changed().await.map_err(|_| SubmitError::Stopping)?;
+        }
+    }
+
+    pub(super) async fn until_applied(&self, changes: &VersionVector) -> Result<(), SubmitError> {
+        let mut published = self.published.clone();
+        while !self.views.load().vector().descends(changes) {
+            published.changed().await.map_err(|_| SubmitError::Stopping)?;
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,210 @@
+//! Each region watches the homes of all leader-follower tables and plays its part in their reigns.
+//!
+//! ```text
+//! catalog ─▶ leadership event ─▶ observers: log, metrics, others
+//!                     └─▶ this region's duty: take over │ serve │ follow
+//! ```
+//!
+//! One task performs each duty for all its tables, so their steps share probes and agreed changes. Every
+//! step is conditional, so a step that comes too late changes nothing.
+
+mod calls;
+mod events;
+mod failover;
+mod handover;
+mod moves;
+mod obstacles;
+mod outage;
+mod redundancy;
+mod retries;
+mod steps;
+mod stranded;
+mod takeover;
+
+use std::collections::BTreeMap;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Mutex, Weak};
+use std::time::Duration;
+
+use tokio::task::JoinHandle;
+use tokio::time::sleep;
+use tombolo_causality::{Dot, RegionId};
+use tombolo_replication::leader::ReignStep;
+use tombolo_replication::{LeaderFollower, Reconfiguration, TableDefinition, TableId, Takeover};
+use tombolo_storage::journal::JournalReader;
+
+pub use self::calls::HomeReport;
+pub use self::events::{LeadershipEvent, LeadershipObserver};
+pub use self::moves::MovePreview;
+pub use self::stranded::StrandedWrite;
+use crate::cluster::replicas::Replicas;
+use crate::cluster::tables::TableCalls;
+use crate::host::clock::monotonic_ms;
+use crate::host::supervisor::spawn;
+use crate::host::watch;
+
+/// The pause between two rounds of a duty.
+const TICK: Duration = Duration::from_millis(100);
+/// The timeout for one round of answers from other regions.
+const ROUND: Duration = Duration::from_secs(2);
+/// A process that was suspended for longer may have missed a failover.
+const PAUSE_MS_MAX: u64 = 1_000;
+
+/// This region's part in the reigns of all leader-follower tables.
+#[derive(Debug)]
+pub struct Homes {
+    replicas: Arc<Replicas>,
+    tables: TableCalls,
+    journal: JournalReader,
+    observers: Mutex<Vec<Weak<dyn LeadershipObserver>>>,
+    /// This region trusts its catalog until then, in monotonic ms.
+    trusted_until_ms: AtomicU64,
+    /// The last time that a serving home could not agree with a majority, in monotonic ms.
+    isolated_ms: AtomicU64,
+}
+
+/// This region's part in the reign of a table.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Duty {
+    /// It watches that home.
+    Follow(RegionId),
+    /// It gathers the writes from before that fence.
+    TakeOver(Dot),
+    /// It has restarted, and may lack writes that its former incarnation acknowledged.
+    Reclaim,
+    Serve,
+}
+
+/// One version of a leader-follower table.
+#[derive(Clone, Debug)]
+struct Watched {
+    table: Arc<TableDefinition>,
+    settings: LeaderFollower,
+    /// The time at which this region learned of the version, in monotonic ms.
+    since_ms: u64,
+}
+
+impl Watched {
+    fn step(&self, change: Reconfiguration) -> ReignStep {
+        ReignStep::after(&self.table, change)
+    }
+}
+
+/// Dropping the guard ends its task.
+struct TaskGuard(JoinHandle<()>);
+
+impl Drop for TaskGuard {
+    fn drop(&mut self) {
+        self.0.abort();
+    }
+}
+
+impl Homes {
+    pub(crate) fn new(replicas: Arc<Replicas>, tables: TableCalls, journal: JournalReader) -> Self {
+        let metrics: Weak<dyn LeadershipObserver> =
+            Arc::<crate::status::metrics::RegionMetrics>::downgrade(&tables.metrics);
+        Self {
+            replicas,
+            tables,
+            journal,
+            observers: Mutex::new(vec![metrics]),
+            trusted_until_ms: AtomicU64::new(0),
+            isolated_ms: AtomicU64::new(0),
+        }
+    }
+
+    /// Returns true if this region accepts writes to `table` now.
+    pub(crate) fn serves(&self, table: &TableDefinition) -> bool {
+        table.reign.is_held_by(self.replicas.own)
+            && self.trusts_catalog()
+            && !self.replicas.health.is_stalled()
+    }
+
+    fn trusts_catalog(&self) -> bool {
+        monotonic_ms() < self.trusted_until_ms.load(Ordering::Relaxed)
+    }
+
+    /// Follows the catalog for as long as the region runs.
+    pub(crate) async fn watch(self: Arc<Self>) {
+        let mut catalogs = self.replicas.membership.watch_catalog();
+        let mut known = BTreeMap::<TableId, Watched>::new();
+        let mut tasks = BTreeMap::<Duty, (watch::Sender<Arc<[Watched]>>, TaskGuard)>::new();
+        let mut awake = None;
+        loop {
+            let catalog = Arc::clone(&catalogs.borrow_and_update());
+            let mut before = core::mem::take(&mut known);
+            let mut duties = BTreeMap::<Duty, Vec<Watched>>::new();
+            for table in catalog.iter() {
+                let Some(settings) = table.shape.strategy.leader_follower() else { continue };
+                let watched = match before.remove(&table.id) {
+                    Some(same) if same.table == *table => same,
+                    other => {
+                        self.announce(other.as_ref().map(|it| &*it.table), table, settings);
+                        Watched { table: Arc::clone(table), settings, since_ms: monotonic_ms() }
+                    }
+                };
+                duties.entry(self.duty(&watched)).or_default().push(watched.clone());
+                known.insert(table.id, watched);
+                awake.get_or_insert_with(|| {
+                    let order = self.tables.catalog_order.clone();
+                    let vetting = spawn(Arc::clone(&self.replicas).vet_followers(order));
+                    [spawn(Arc::clone(&self).keep_catalog_trusted()), vetting].map(TaskGuard)
+                });
+            }
+            tasks.retain(|duty, _| duties.contains_key(duty));
+            for (duty, tables) in duties {
+                let (sender, _) = tasks.entry(duty).or_insert_with(|| {
+                    let (sender, tables) = watch::channel(Arc::default());
+                    (sender, TaskGuard(spawn(Arc::clone(&self).perform(duty, tables))))
+                });
+                sender.send_replace(tables.into());
+            }
+            if catalogs.changed().await.is_err() {
+                return;
+            }
+        }
+    }
+
+    /// Confirms the catalog with a majority after a start or a suspension, before this region serves again.
+    ///
+    /// Safety does not depend on this. It keeps a former `async` home from stranding more writes. Without a
+    /// majority the region serves anyway, as a partitioned `async` home does.
+    async fn keep_catalog_trusted(self: Arc<Self>) {
+        loop {
+            if !self.trusts_catalog() && self.tables.catalog_order.read_index(ROUND).await.is_err()
+            {
+                tracing::warn!("no majority confirms the homes of the tables");
+            }
+            self.trusted_until_ms.store(monotonic_ms() + PAUSE_MS_MAX, Ordering::Relaxed);
+            sleep(TICK).await;
+        }
+    }
+
+    fn duty(&self, Watched { table, settings, .. }: &Watched) -> Duty {
+        match table.reign.takeover {
+            _ if settings.home != self.replicas.own.region => Duty::Follow(settings.home),
+            Some(_) => Duty::TakeOver(table.last_changed_by()),
+            None if table.reign.is_held_by(self.replicas.own) => Duty::Serve,
+            None => Duty::Reclaim,
+        }
+    }
+
+    /// Proposes the next steps for the tables of `duty`, for as long as it has any.
+    async fn perform(self: Arc<Self>, duty: Duty, tables: watch::Receiver<Arc<[Watched]>>) {
+        let reclaim = Reconfiguration::Home(self.replicas.own.region, Takeover::Unplanned);
+        loop {
+            let tables = Arc::clone(&tables.borrow());
+            let steps = match duty {
+                _ if self.replicas.transfer.is_running() => Vec::new(),
+                Duty::Follow(home) => self.follow(home, &tables).await,
+                Duty::TakeOver(fence) => self.take_over(fence, &tables).await,
+                Duty::Reclaim => tables.iter().map(|it| it.step(reclaim.clone())).collect(),
+                Duty::Serve => self.serve(&tables).await,
+            };
+            if let Err(error) = self.propose(steps).await {
+                tracing::debug!(?duty, %error, "a step of a reign is tried again");
+            }
+            sleep(TICK).await;
+        }
+    }
+}

@@ -1,0 +1,177 @@
+//! Operators change tables, and ask for their homes and stranded writes.
+
+use std::sync::Arc;
+
+use tokio::time::Instant;
+use tombolo_causality::RegionId;
+use tombolo_replication::leader::{TableCommand, TableOperation};
+use tombolo_replication::{
+    Cut, Holder, Reconfiguration, ReignEnd, Strategy, TableDefinition, Takeover,
+};
+
+use super::obstacles::Transition;
+use super::stranded::{StrandedWrite, search};
+use super::{Homes, MovePreview, ROUND};
+use crate::cluster::catalog_order::ConfirmationScope;
+use crate::cluster::tables::TableAnswer;
+use crate::error::{RequestError, SubmitError, TableError};
+use crate::host;
+
+pub(super) const NO_HOME: RequestError =
+    RequestError::Unsupported("only a leader_follower table has a home");
+
+/// The reign of a table, and its stranded writes.
+#[derive(Clone, Debug)]
+pub struct HomeReport {
+    /// The table's current definition.
+    pub table: Arc<TableDefinition>,
+    /// Its home.
+    pub home: RegionId,
+    /// The stranded writes that this region knows.
+    pub stranded: Vec<StrandedWrite>,
+    /// The reason why there may be more.
+    pub incomplete: Option<String>,
+    /// The result of the move, in a dry run.
+    pub preview: Option<MovePreview>,
+}
+
+impl Homes {
+    /// Executes a client's table call, and waits until the table's new guarantees hold.
+    pub(crate) async fn call_table(
+        &self,
+        command: TableCommand,
+        scope: ConfirmationScope,
+    ) -> Result<TableAnswer, TableError> {
+        if command.operation.needs_upgrade() {
+            self.tables.catalog_order.upgraded().await?;
+        }
+        self.check_call(&command).await?;
+        let sets_quorums = matches!(&command.operation, TableOperation::Reconfigure(change)
+            if matches!(**change, Reconfiguration::Strategy(Strategy::Quorum(_), _)));
+        let mut answer = self.tables.call(command, scope).await?;
+        if sets_quorums && scope == ConfirmationScope::Everywhere {
+            // Earlier writes may have too few copies for the new R.
+            let copied =
+                self.replicas.synchronize(Instant::now() + self.tables.catalog_order.wait).await;
+            copied.map_err(|shortfall| TableError::Pending {
+                regions: shortfall.causes.into_keys().collect(),
+            })?;
+        }
+        if let Some(table) = &mut answer.table
+            && let Some(home) = table.shape.strategy.home()
+        {
+            if table.reign.takeover.is_some() {
+                let served =
+                    self.wait_for_takeovers(core::slice::from_ref(table), home).await?.pop();
+                *table = served.ok_or(TableError::Gone)?;
+            }
+            self.tables.catalog_order.confirm(table.last_changed_by(), scope).await?;
+        }
+        Ok(answer)
+    }
+
+    /// Refuses a change of strategy that could not complete. The agreement finds all other refusals.
+    async fn check_call(&self, command: &TableCommand) -> Result<(), TableError> {
+        let TableOperation::Reconfigure(change) = &command.operation else { return Ok(()) };
+        let table = self.replicas.views.load().catalog().by_name(command.name.as_str()).cloned();
+        let Some(before) = table.as_deref() else { return Ok(()) };
+        let Ok(after) = before.reconfigured((**change).clone()) else { return Ok(()) };
+        let is_harmless = match after.shape.strategy {
+            Strategy::MultiLeader => true,
+            Strategy::LeaderFollower(_) => after.reign.epoch == before.reign.epoch,
+            quorum @ Strategy::Quorum(_) => quorum == before.shape.strategy,
+        };
+        if !is_harmless && self.tables.recall(command.request).await?.is_none() {
+            self.check(&[Transition { before, after, needs_former: false }]).await?;
+        }
+        Ok(())
+    }
+
+    /// Reports the reign of `table` and the writes that its failovers have stranded.
+    pub async fn report(&self, table: Arc<TableDefinition>) -> Result<HomeReport, RequestError> {
+        self.report_until(table, Instant::now() + ROUND).await
+    }
+
+    /// Reports many tables. It searches the journal for one round, however many they are.
+    pub(super) async fn report_all(
+        &self,
+        tables: Vec<Arc<TableDefinition>>,
+    ) -> Result<Vec<HomeReport>, RequestError> {
+        let (mut reports, deadline) = (Vec::new(), Instant::now() + ROUND);
+        for table in tables.into_iter().filter(|table| table.shape.strategy.home().is_some()) {
+            reports.push(self.report_until(table, deadline).await?);
+        }
+        Ok(reports)
+    }
+
+    async fn report_until(
+        &self,
+        table: Arc<TableDefinition>,
+        deadline: Instant,
+    ) -> Result<HomeReport, RequestError> {
+        let ends = table.reign.ends.iter().filter(|end| end.fenced_by.is_some()).copied().collect();
+        // A deposed follower has stranded nothing, and neither has a home that handed over.
+        let has_stranded = |region: &&RegionId| {
+            let mut ends = table.reign.ends.iter();
+            **region != self.replicas.own.region
+                && (table.reign.takeover.is_some()
+                    || ends.any(|end| end.fenced_by.is_some() && end.replica.region == **region))
+        };
+        let away = table.reign.deposed.iter().find(has_stranded).copied();
+        self.list(table, ends, away, deadline).await
+    }
+
+    /// Reports the writes that only the `former` home is known to have, and that `takeover` strands.
+    pub(super) async fn report_unshipped(
+        &self,
+        table: Arc<TableDefinition>,
+        (former, takeover): (Option<Holder>, Takeover),
+        deadline: Instant,
+    ) -> Result<HomeReport, RequestError> {
+        let Some(former) = former else {
+            return self.list(table, Vec::new(), None, deadline).await;
+        };
+        let (replicas, home) = (&self.replicas, former.replica.region);
+        // The new home inherits from all followers.
+        let followers = replicas.links.all().into_iter().filter(|link| link.peer != home);
+        let held = followers.map(|link| link.facts().known.vector().get(&former.replica));
+        let own = (home != replicas.own.region)
+            .then(|| replicas.views.load().vector().get(&former.replica));
+        let accepted = held.chain(own).max().unwrap_or(0);
+        let cut = (!table.reign.may_strand(takeover)).then_some(Cut::Open);
+        let end = ReignEnd {
+            epoch: former.epoch,
+            replica: former.replica,
+            accepted,
+            fenced_by: None,
+            cut,
+        };
+        self.list(table, vec![end], Some(home).filter(|home| !replicas.is_usable(*home)), deadline)
+            .await
+    }
+
+    async fn list(
+        &self,
+        table: Arc<TableDefinition>,
+        ends: Vec<ReignEnd>,
+        away: Option<RegionId>,
+        deadline: Instant,
+    ) -> Result<HomeReport, RequestError> {
+        let home = table.shape.strategy.home().ok_or(NO_HOME)?;
+        if !ends.is_empty() && Instant::now() >= deadline {
+            let incomplete = Some("too many tables to search; ask for this one alone".to_owned());
+            return Ok(HomeReport { table, home, stranded: Vec::new(), incomplete, preview: None });
+        }
+        let (view, log, id) = (self.replicas.views.load_full(), self.journal.log(), table.id);
+        let searched = host::blocking(move || search((&view, log), id, &ends)).await;
+        let (stranded, is_whole) = searched.map_err(|_| SubmitError::Stopping)??;
+        let incomplete = match away {
+            Some(away) => Some(format!(
+                "{away} is away, and only it knows the writes that it has not shipped: ask it, or ask again when it is back"
+            )),
+            None if is_whole => None,
+            None => Some("the list is cut short, or the journal has moved on; the former home lists all void writes, and merged writes that lost are open conflicts".to_owned()),
+        };
+        Ok(HomeReport { table, home, stranded, incomplete, preview: None })
+    }
+}

@@ -1,0 +1,102 @@
+//! A follower takes over when the home is unfit and the other followers agree. The agreement's lead moves by
+//! the same rule.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::time::sleep;
+use tombolo_causality::RegionId;
+use tombolo_protocol::ProbeReply;
+use tombolo_replication::leader::ReignStep;
+use tombolo_replication::{LeaderFollower, Reconfiguration, Takeover, majority, successor};
+
+use super::{Homes, ROUND, Watched};
+use crate::cluster::agreement::Input;
+use crate::host::clock::monotonic_ms;
+
+/// With fewer voters no majority is left when the home fails.
+const VOTERS_MIN: usize = 3;
+
+impl Homes {
+    /// Returns the delay of a table's automatic failover, or `None` if it has none.
+    pub(super) fn failover_after_ms(&self, settings: LeaderFollower) -> Option<u64> {
+        settings.failover_after_ms.filter(|_| self.tables.catalog_order.voters() >= VOTERS_MIN)
+    }
+
+    /// The delay after which a region is replaced where no table's setting applies. A dead leader of the
+    /// agreement has been replaced by then.
+    fn patience_ms(&self) -> u64 {
+        2 * self.replicas.silence_ms_max
+    }
+
+    /// Returns the failovers that are due among the tables of `home`.
+    pub(super) async fn follow(&self, home: RegionId, tables: &[Watched]) -> Vec<ReignStep> {
+        let replicas = &self.replicas;
+        let (own, members) = (replicas.own.region, replicas.membership.members());
+        let (unfit_ms, now_ms) = (replicas.unfit_ms(home), monotonic_ms());
+        let has_lasted = |it: &Watched, after_ms| unfit_ms.min(now_ms - it.since_ms) >= after_ms;
+        if !replicas.is_fit(own) {
+            return Vec::new();
+        }
+        let (mut steps, mut due) = (Vec::new(), Vec::new());
+        for watched in tables {
+            let is_handed_over = watched.table.reign.is_handed_over_by(replicas.own);
+            // A removed home never returns, so its tables move whatever their settings say.
+            let after_ms = if members.contains(home) {
+                self.failover_after_ms(watched.settings)
+            } else {
+                Some(0)
+            };
+            if is_handed_over && has_lasted(watched, self.patience_ms()) {
+                // The new home has failed before it served, so the former one goes on.
+                steps.push(watched.step(Reconfiguration::Home(own, Takeover::Planned)));
+            } else if let Some(after_ms) = after_ms.filter(|ms| has_lasted(watched, *ms)) {
+                due.push((watched, after_ms));
+            }
+        }
+        let replies =
+            if due.is_empty() { Vec::new() } else { replicas.poll(Some(home), ROUND).await };
+        for (watched, after_ms) in due {
+            let suspects = self.suspects(&replies, after_ms);
+            if successor(&watched.table.reign, &members, &suspects) == Some(own) {
+                steps.push(watched.step(Reconfiguration::Home(own, Takeover::Unplanned)));
+            }
+        }
+        steps
+    }
+
+    /// Returns this region, and the peers that have found the suspect unfit for `after_ms`.
+    fn suspects(&self, replies: &[ProbeReply], after_ms: u64) -> BTreeSet<RegionId> {
+        let agreeing = replies.iter().filter(|reply| reply.silence_ms >= after_ms);
+        agreeing.map(|reply| reply.replica.region).chain([self.replicas.own.region]).collect()
+    }
+
+    /// Takes the lead of the agreement from a leader that a majority finds unfit. Raft keeps such a leader,
+    /// because its packets need only one connection, but claims cannot reach it or get their copies.
+    pub(crate) async fn watch_lead(self: Arc<Self>, interval: Duration) {
+        let (replicas, catalog_order) = (&self.replicas, &self.tables.catalog_order);
+        let (own, after_ms) = (replicas.own.region, self.patience_ms());
+        loop {
+            sleep(interval).await;
+            let Some(leadership) = catalog_order.leadership() else { continue };
+            if replicas.unfit_ms(leadership.leader) < after_ms || !replicas.is_fit(own) {
+                continue;
+            }
+            let replies = replicas.poll(Some(leadership.leader), ROUND).await;
+            let (suspects, members) =
+                (self.suspects(&replies, after_ms), replicas.membership.members());
+            let mut regions = members.members().iter().map(|member| member.region);
+            if suspects.len() >= majority(members.members().len())
+                && regions.find(|region| suspects.contains(region)) == Some(own)
+                && catalog_order.leadership() == Some(leadership)
+            {
+                tracing::warn!(leader = %leadership.leader, "the agreement's leader cannot serve");
+                if catalog_order.agreement.send(Input::TakeLead).await.is_err() {
+                    return;
+                }
+                sleep(ROUND).await;
+            }
+        }
+    }
+}

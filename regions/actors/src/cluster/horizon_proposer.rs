@@ -1,0 +1,62 @@
+//! The sequencer periodically proposes the horizon up to which tombstones are collected.
+//!
+//! [`collection::horizon`] computes the horizon, the leader decides on it, and the log carries it to all regions.
+
+use core::time::Duration;
+use std::sync::Arc;
+
+use tokio::time::{Instant, MissedTickBehavior, interval_at};
+use tombolo_causality::VersionVector;
+use tombolo_replication::collection;
+
+use crate::cluster::catalog_order::{CallOrigin, CatalogOrder, SequencerLocation};
+use crate::leader::ProposeHorizon;
+use crate::status::transfer_status::TransferStatus;
+
+#[derive(Debug)]
+pub(crate) struct HorizonProposer {
+    pub(crate) catalog_order: CatalogOrder,
+    pub(crate) transfer: Arc<TransferStatus>,
+    pub(crate) interval: Duration,
+}
+
+impl HorizonProposer {
+    pub(crate) async fn run(self) {
+        let mut due = interval_at(Instant::now() + self.interval, self.interval);
+        due.set_missed_tick_behavior(MissedTickBehavior::Delay);
+        loop {
+            due.tick().await;
+            let Some(horizon) = self.horizon().await else { continue };
+            if self.catalog_order.leader.send(ProposeHorizon { horizon }).await.is_err() {
+                return;
+            }
+        }
+    }
+
+    /// Returns the horizon to propose, if this region is the sequencer and is ready.
+    async fn horizon(&self) -> Option<VersionVector> {
+        let catalog_order = &self.catalog_order;
+        let is_sequencer = || {
+            !self.transfer.is_running()
+                && matches!(catalog_order.sequencer(), Ok(SequencerLocation::Here))
+        };
+        // A sequencer that has lost its earlier changes does not know the previous horizon.
+        if !is_sequencer()
+            || catalog_order.wait_until_ready(None, CallOrigin::Here).await.is_err()
+            || !is_sequencer()
+        {
+            return None;
+        }
+        let view = catalog_order.views.load_full();
+        let announced = |peer| catalog_order.links.get(&peer)?.facts().announced.stable().cloned();
+        #[cfg(feature = "planted-bugs")]
+        let announced = crate::planted::announced(announced, view.vector());
+        let members = catalog_order.membership.members();
+        let horizon =
+            collection::horizon(catalog_order.links.own(), view.vector(), &members, announced)?;
+        let peers = catalog_order.links.all().into_iter();
+        let quarantined = peers.map(|link| link.facts().known.quarantined().clone());
+        let quarantined: Vec<_> = quarantined.chain([view.exceptions().dots().collect()]).collect();
+        Some(collection::undisputed(&horizon, &quarantined))
+    }
+}

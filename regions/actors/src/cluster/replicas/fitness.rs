@@ -1,0 +1,92 @@
+//! A region is fit if it can get writes confirmed: it is heard, connected both ways, and not impaired.
+//!
+//! Every probe and every reply names its sender's impairment. An impaired region probes its peers with each
+//! heartbeat, so that they learn of it. Healthy regions send nothing extra.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::future::join_all;
+use tokio::time::{Instant, sleep_until};
+use tombolo_causality::RegionId;
+use tombolo_protocol::{Probe, ProbeReply};
+
+use super::Replicas;
+use crate::status::health::Impairment;
+
+const IMPAIRED: &str = "impaired";
+
+impl Replicas {
+    /// Returns the impairment of this region, or the one that a peer reports.
+    pub(crate) fn impairment(&self, region: RegionId) -> Option<Impairment> {
+        if region == self.own.region {
+            return self.health.impairment();
+        }
+        self.links.get(&region)?.facts().impairment().map(|(impairment, _)| impairment)
+    }
+
+    /// Returns true if `region` reports that it cannot commit.
+    pub(crate) fn is_blocked(&self, region: RegionId) -> bool {
+        self.impairment(region).is_some_and(Impairment::blocks_commits)
+    }
+
+    pub(crate) fn is_fit(&self, region: RegionId) -> bool {
+        self.is_usable(region)
+            && self.impairment(region).is_none()
+            && self.links.get(&region).is_none_or(|link| link.facts().is_connected())
+    }
+
+    /// Returns the time for which a peer has been silent or impaired.
+    pub(crate) fn absent_ms(&self, region: RegionId) -> u64 {
+        let impaired = self.links.get(&region).and_then(|link| link.facts().impairment());
+        self.silence_ms(region).max(impaired.map_or(0, |(_, lasted_ms)| lasted_ms))
+    }
+
+    /// Returns the time for which a peer has been silent, impaired, or not connected both ways.
+    pub(crate) fn unfit_ms(&self, region: RegionId) -> u64 {
+        let link = self.links.get(&region);
+        self.absent_ms(region).max(link.and_then(|it| it.facts().disconnected_ms()).unwrap_or(0))
+    }
+
+    /// Probes the usable peers, and returns the replies of those that are fit.
+    pub(crate) async fn poll(&self, suspect: Option<RegionId>, wait: Duration) -> Vec<ProbeReply> {
+        let (probe, deadline) = (Probe { item: None, suspect }, Instant::now() + wait);
+        let peers = self.links.all().into_iter().map(|link| link.peer);
+        let peers = peers.filter(|peer| Some(*peer) != suspect && self.is_usable(*peer));
+        let replies = join_all(peers.map(|peer| self.probe(peer, &probe, deadline))).await;
+        let replies = replies.into_iter().flatten().map(|probed| probed.reply);
+        replies.filter(|reply| self.is_fit(reply.replica.region)).collect()
+    }
+
+    /// Tells the peers of this region's impairments and of their end, for as long as the region runs.
+    pub(crate) async fn announce_impairments(self: Arc<Self>, interval: Duration) {
+        let mut before = None;
+        loop {
+            let (next, now) = (Instant::now() + interval, self.health.impairment());
+            if now == Some(Impairment::DiskStalled) && now != before {
+                tracing::error!("the disk does not respond; writes wait for it");
+            } else if before == Some(Impairment::DiskStalled) && now != before {
+                tracing::info!("the disk responds again");
+            }
+            if now.or(before).is_some() {
+                self.poll(None, interval).await;
+            }
+            before = now;
+            sleep_until(next).await;
+        }
+    }
+
+    /// The headers of a probe or of its reply.
+    pub(super) fn own_headers(&self) -> Vec<(String, String)> {
+        let impairment = self.health.impairment().into_iter();
+        impairment.map(|it| (IMPAIRED.to_owned(), it.name().to_owned())).collect()
+    }
+
+    pub(super) fn record_headers(&self, peer: RegionId, headers: &[(String, String)]) {
+        let named = headers.iter().find(|(name, _)| name == IMPAIRED);
+        let impairment = named.and_then(|(_, value)| Impairment::from_name(value));
+        if let Some(link) = self.links.get(&peer) {
+            link.facts().record_impairment(impairment, self.silence_ms_max);
+        }
+    }
+}

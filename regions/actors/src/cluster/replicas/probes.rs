@@ -1,0 +1,151 @@
+//! Probes ask all peers at once and never wait for more answers than they need.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::StreamExt;
+use futures_util::stream::FuturesUnordered;
+use tokio::time::{Instant, sleep, timeout_at};
+use tombolo_causality::{RegionId, VersionVector};
+use tombolo_protocol::{Probe, ProbeReply};
+use tombolo_replication::ItemKey;
+use tombolo_storage::View;
+
+use super::Replicas;
+use super::amnesia::AMNESIA;
+use crate::error::Shortfall;
+use crate::peers::forwarding::{
+    ForwardAnswer, ForwardHandler, ForwardReply, ForwardRequest, NOT_DONE,
+};
+
+/// The pause before a peer is asked again.
+pub(crate) const RETRY: Duration = Duration::from_millis(25);
+const ANSWERED: u16 = 200;
+/// The status of a reply from a region with amnesia.
+const NOT_AUTHORITATIVE: u16 = 203;
+
+pub(crate) struct ProbeResult {
+    pub(crate) reply: ProbeReply,
+    /// True if the peer has every write that it acknowledged, and so counts towards a quorum.
+    pub(crate) counts: bool,
+}
+
+impl Replicas {
+    /// Asks `peer` once. The error is the cause in words.
+    pub(crate) async fn probe(
+        &self,
+        peer: RegionId,
+        probe: &Probe,
+        deadline: Instant,
+    ) -> Result<ProbeResult, String> {
+        let request = ForwardRequest {
+            method: Probe::METHOD.to_owned(),
+            target: String::new(),
+            headers: self.own_headers(),
+            body: probe.encode().map_err(|error| error.to_string())?,
+            timeout: deadline.saturating_duration_since(Instant::now()),
+        };
+        let link = self.counted_link(peer);
+        let forwarder = link.as_ref().and_then(|link| link.forwarder());
+        let asked = forwarder.ok_or_else(|| self.cause(peer))?.forward(request).await;
+        let reply = asked.map_err(|_| self.cause(peer))?;
+        self.record_headers(peer, &reply.headers);
+        match reply.status {
+            ANSWERED | NOT_AUTHORITATIVE => Ok(ProbeResult {
+                reply: ProbeReply::decode(&reply.body).map_err(|error| error.to_string())?,
+                counts: reply.status == ANSWERED,
+            }),
+            NOT_DONE => Err("it is not ready".to_owned()),
+            _ => Err("it runs an earlier release: upgrade it".to_owned()),
+        }
+    }
+
+    /// Returns once this region has applied all changes that `needed` regions hold of `item`, or of all
+    /// items.
+    ///
+    /// Unreachable peers are retried until `retry_until`.
+    pub(crate) async fn read_quorum(
+        &self,
+        item: Option<ItemKey>,
+        needed: usize,
+        retry_until: Instant,
+        deadline: Instant,
+    ) -> Result<(), Shortfall> {
+        let probe = Probe { item, suspect: None };
+        let ask = async |peer| loop {
+            match self.probe(peer, &probe, deadline).await {
+                Ok(ProbeResult { reply, counts })
+                    if self.wait_until_applied(&reply.vector, deadline).await =>
+                {
+                    return (peer, Ok(counts));
+                }
+                Ok(_) => return (peer, Err("its writes did not arrive in time".to_owned())),
+                Err(_) if Instant::now() < retry_until => sleep(RETRY).await,
+                Err(cause) => return (peer, Err(cause)),
+            }
+        };
+        let (own, list) = (self.own.region, self.membership.members());
+        let counted = list.members().iter().map(|member| member.region);
+        let mut asked: FuturesUnordered<_> = counted.filter(|it| *it != own).map(ask).collect();
+        let (mut received, mut uncounted, mut causes) = (Vec::new(), Vec::new(), Vec::new());
+        let mut members = asked.len();
+        if !list.is_joining(own) {
+            members += 1;
+            if self.has_amnesia() { &mut uncounted } else { &mut received }.push(own);
+        }
+        // All members together have every write that still exists.
+        while received.len() < needed && received.len() + uncounted.len() < members {
+            match timeout_at(deadline, asked.next()).await {
+                Ok(Some((peer, Ok(true)))) => received.push(peer),
+                Ok(Some((peer, Ok(false)))) => uncounted.push(peer),
+                Ok(Some((peer, Err(cause)))) => causes.push((peer, cause)),
+                Ok(None) | Err(_) => {
+                    let mut shortfall = self.shortfall(needed, received);
+                    shortfall.causes.extend(causes);
+                    shortfall
+                        .causes
+                        .extend(uncounted.into_iter().map(|region| (region, AMNESIA.to_owned())));
+                    return Err(shortfall);
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns the changes to `item` in `view`, or the whole vector without an item.
+    pub(crate) fn changes(
+        view: &View,
+        item: Option<&ItemKey>,
+    ) -> Result<VersionVector, tombolo_storage::StorageError> {
+        Ok(match item {
+            Some(item) => view.get(item)?.map(|state| state.context().clone()).unwrap_or_default(),
+            None => (**view.vector()).clone(),
+        })
+    }
+
+    fn reply_to(&self, body: &[u8]) -> Result<Vec<u8>, Box<dyn std::error::Error>> {
+        let Probe { item, suspect } = Probe::decode(body)?;
+        let vector = Self::changes(&self.views.load(), item.as_ref())?;
+        // Check this last: a state transfer may have begun while the view was read.
+        if self.transfer.is_running() {
+            return Err("the region catches up".into());
+        }
+        let silence_ms = suspect.map_or(0, |region| self.unfit_ms(region));
+        Ok(ProbeReply { replica: self.own, vector, silence_ms }.encode()?)
+    }
+}
+
+impl ForwardHandler for Replicas {
+    fn answer(self: Arc<Self>, from: RegionId, request: ForwardRequest) -> ForwardAnswer {
+        self.record_headers(from, &request.headers);
+        let headers = self.own_headers();
+        let status = if self.has_amnesia() { NOT_AUTHORITATIVE } else { ANSWERED };
+        Box::pin(core::future::ready(match self.reply_to(&request.body) {
+            Ok(body) => ForwardReply { status, headers, body },
+            Err(error) => {
+                tracing::debug!(%from, %error, "a probe is refused");
+                ForwardReply { headers, ..ForwardReply::without_content(NOT_DONE) }
+            }
+        }))
+    }
+}

@@ -1,0 +1,48 @@
+//! Startup and the offline commands share these functions to open a data directory.
+
+use tombolo_causality::Incarnation;
+use tombolo_replication::idempotency::LedgerLimits;
+use tombolo_storage::journal::JournalOptions;
+use tombolo_storage::{Identity, OverlayOptions, StorageError, StoreOptions};
+use tombolo_topology::Settings;
+
+use crate::error::StartError;
+use crate::host;
+use crate::host::clock;
+
+/// Checks that the directory belongs to the region and cluster in `settings`.
+pub(crate) fn check_owner(identity: &Identity, settings: &Settings) -> Result<(), StorageError> {
+    let (cluster, region) = (settings.cluster.id.as_str(), settings.region.name);
+    if identity.cluster != cluster || identity.replica.region != region {
+        return Err(StorageError::Foreign {
+            found: format!("{} of cluster {}", identity.replica.region, identity.cluster),
+            expected: format!("{region} of cluster {cluster}"),
+        });
+    }
+    Ok(())
+}
+
+pub(crate) fn store_options(settings: &Settings) -> Result<StoreOptions, StartError> {
+    let mut journal = JournalOptions::new(clock::random().map_err(StartError::Random)?);
+    journal.segment_bytes = settings.journal.segment_bytes;
+    Ok(StoreOptions {
+        journal,
+        overlay: OverlayOptions {
+            seal_bytes: settings.overlay.seal_bytes,
+            sealed_layers_max: settings.overlay.sealed_layers_max,
+            replay_bytes: settings.overlay.replay_bytes,
+            recent_bytes_max: settings.overlay.recent_bytes_max,
+        },
+        cache_bytes: settings.state.cache_bytes,
+        has_state_thread: !host::is_simulated(),
+        requests: LedgerLimits {
+            ttl_ms: u64::try_from(settings.requests.idempotency_ttl.as_millis())
+                .unwrap_or(u64::MAX),
+            bytes_max: settings.requests.idempotency_bytes_max,
+        },
+    })
+}
+
+pub(crate) fn new_incarnation() -> Result<Incarnation, StartError> {
+    clock::random().map(Incarnation).map_err(StartError::Random)
+}

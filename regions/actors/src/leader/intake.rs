@@ -1,0 +1,274 @@
+//! The intake actor hands incoming changes to the leader in causal order. A region has only one, because a
+//! change from one peer may depend on a change from another.
+//!
+//! It hands over one run at a time and extends it until the leader starts on it. Changes that arrive during a
+//! sync thus share the next one. Later inputs queue until the leader has accepted the run. Each connection
+//! bounds its queued inputs; the rest stays in its socket.
+
+use std::collections::VecDeque;
+use std::sync::Arc;
+
+use actix::prelude::*;
+use tokio::sync::oneshot;
+use tombolo_causality::ReplicaId;
+use tombolo_protocol::{Frame, RefusalCode};
+use tombolo_replication::StreamPosition;
+use tombolo_replication::intake::{BatchRefusal, DeliveredChange, Input, Intake, Output};
+
+use crate::host::clock::monotonic_ms;
+use crate::leader::{ApplyRun, LeaderActor, OpenRun, RejectedChange, send_reply};
+use crate::peers::links::Links;
+use crate::status::metrics::RegionMetrics;
+
+#[derive(Debug)]
+pub(crate) struct IntakeActor {
+    machine: Intake,
+    leader: Addr<LeaderActor>,
+    links: Arc<Links>,
+    metrics: Arc<RegionMetrics>,
+    /// The run that the leader has not accepted yet.
+    handed_over: Option<OpenRun>,
+    /// The bytes added to that run since the handover.
+    added_bytes: usize,
+    queue: VecDeque<Queued>,
+}
+
+#[derive(Debug)]
+enum Queued {
+    Input(Input, oneshot::Sender<Result<(), BatchRefusal>>),
+    Position(ReplicaId, oneshot::Sender<StreamPosition>),
+}
+
+impl Queued {
+    fn is_abandoned(&self) -> bool {
+        match self {
+            Self::Input(_, reply) => reply.is_closed(),
+            Self::Position(_, reply) => reply.is_closed(),
+        }
+    }
+
+    /// Returns the size of the message's changes.
+    fn bytes(&self) -> usize {
+        let Self::Input(Input::Received { batch, .. }, _) = self else { return 0 };
+        batch.change_bytes()
+    }
+}
+
+/// The most bytes added to a run after its handover. The leader may block while they are processed.
+const ADDED_BYTES_MAX: usize = 32 << 10;
+
+/// Delivers an input to the intake. The reply follows its processing, which may wait for the leader. A
+/// refusal means that the connection must close. The input is skipped if its sender has left.
+#[derive(Debug, Message)]
+#[rtype(result = "()")]
+pub(crate) struct DeliverInput {
+    pub(crate) input: Input,
+    pub(crate) reply: oneshot::Sender<Result<(), BatchRefusal>>,
+}
+
+/// Requests a stream's position, including held-back changes. The reply follows all earlier inputs.
+#[derive(Debug, Message)]
+#[rtype(result = "()")]
+pub(crate) struct GetStreamPosition {
+    pub(crate) replica: ReplicaId,
+    pub(crate) reply: oneshot::Sender<StreamPosition>,
+}
+
+impl IntakeActor {
+    pub(crate) fn new(
+        machine: Intake,
+        leader: Addr<LeaderActor>,
+        links: Arc<Links>,
+        metrics: Arc<RegionMetrics>,
+    ) -> Self {
+        Self {
+            machine,
+            leader,
+            links,
+            metrics,
+            handed_over: None,
+            added_bytes: 0,
+            queue: VecDeque::new(),
+        }
+    }
+}
+
+impl Actor for IntakeActor {
+    type Context = Context<Self>;
+}
+
+impl Handler<DeliverInput> for IntakeActor {
+    type Result = ();
+
+    fn handle(&mut self, DeliverInput { input, reply }: DeliverInput, ctx: &mut Self::Context) {
+        if matches!(input, Input::Disconnected { .. }) {
+            // Drop a lost connection's inputs, even while the leader accepts nothing.
+            self.queue.retain(|waiting| !waiting.is_abandoned());
+        }
+        self.queue.push_back(Queued::Input(input, reply));
+        self.process_queue(ctx);
+    }
+}
+
+impl Handler<GetStreamPosition> for IntakeActor {
+    type Result = ();
+
+    fn handle(
+        &mut self,
+        GetStreamPosition { replica, reply }: GetStreamPosition,
+        ctx: &mut Self::Context,
+    ) {
+        self.queue.push_back(Queued::Position(replica, reply));
+        self.process_queue(ctx);
+    }
+}
+
+impl IntakeActor {
+    /// Processes queued messages until one must wait for the leader.
+    fn process_queue(&mut self, ctx: &mut Context<Self>) {
+        if let Some(handed_over) = self.handed_over.clone() {
+            // The leader may block on this lock. Skip a large backlog, since one change can release all of
+            // it.
+            if self.machine.held_bytes() <= ADDED_BYTES_MAX
+                && let Some(run) = &mut *handed_over.lock()
+            {
+                self.extend_run(run, ADDED_BYTES_MAX);
+            }
+            return;
+        }
+        let mut run = Vec::new();
+        let is_open = self.extend_run(&mut run, usize::MAX);
+        if !run.is_empty() {
+            self.hand_over(run, is_open, ctx);
+        }
+    }
+
+    /// Adds up to `bytes_max` of queued changes to `run`. Returns true if the run may be extended later.
+    fn extend_run(&mut self, run: &mut Vec<DeliveredChange>, bytes_max: usize) -> bool {
+        while let Some(next) = self.queue.pop_front() {
+            if next.is_abandoned() {
+                continue;
+            }
+            let (needs_own_run, bytes) = (self.needs_own_run(&next), next.bytes());
+            if self.added_bytes.saturating_add(bytes) > bytes_max
+                || needs_own_run && !run.is_empty()
+            {
+                self.queue.push_front(next);
+                return true;
+            }
+            self.added_bytes += bytes;
+            match next {
+                Queued::Input(input, reply) => send_reply(reply, self.handle_input(input, run)),
+                Queued::Position(replica, reply) => {
+                    send_reply(reply, self.machine.stream_position(&replica));
+                }
+            }
+            if needs_own_run && !run.is_empty() {
+                return false;
+            }
+        }
+        true
+    }
+
+    /// Returns true if the leader must first accept all earlier changes. A batch that may be refused also
+    /// runs alone, because a refusal discards the rest of its run.
+    fn needs_own_run(&self, next: &Queued) -> bool {
+        match next {
+            Queued::Input(Input::Received { batch, .. }, _) => {
+                self.machine.is_refused(monotonic_ms(), &batch.origin)
+            }
+            Queued::Input(Input::Heartbeat { .. }, _) => false,
+            Queued::Input(..) | Queued::Position(..) => true,
+        }
+    }
+
+    fn handle_input(
+        &mut self,
+        input: Input,
+        run: &mut Vec<DeliveredChange>,
+    ) -> Result<(), BatchRefusal> {
+        #[cfg(feature = "planted-bugs")]
+        let input = crate::planted::alter_input(input);
+        let outputs = self.machine.handle(monotonic_ms(), input);
+        let performed = self.perform(outputs, run);
+        self.metrics.held_back_bytes.set(self.machine.held_bytes() as u64);
+        performed
+    }
+
+    /// Performs the state machine's outputs. Changes for the leader go into `run`.
+    fn perform(
+        &self,
+        outputs: Vec<Output>,
+        run: &mut Vec<DeliveredChange>,
+    ) -> Result<(), BatchRefusal> {
+        let mut refused = Ok(());
+        for output in outputs {
+            match output {
+                Output::Apply(changes) => run.extend(changes),
+                Output::Request { peer, origin, after, up_to } => {
+                    let frame = Frame::RequestChanges { origin, after, up_to };
+                    let sent = self.links.get(&peer).is_some_and(|link| link.try_send(frame));
+                    if !sent {
+                        // The request is repeated at the peer's next message.
+                        tracing::debug!(%peer, %origin, "missing changes could not be asked for");
+                    }
+                }
+                Output::Refuse { peer, reason } => {
+                    tracing::warn!(%peer, %reason, "a batch was refused");
+                    refused = Err(reason);
+                }
+            }
+        }
+        refused
+    }
+
+    fn hand_over(&mut self, run: Vec<DeliveredChange>, is_open: bool, ctx: &mut Context<Self>) {
+        let run = OpenRun::new(run);
+        self.handed_over = Some(if is_open { run.clone() } else { OpenRun::default() });
+        self.added_bytes = 0;
+        let leader = self.leader.clone();
+        let reply = async move {
+            let (reply, accepted) = oneshot::channel();
+            leader.send(ApplyRun { run, reply }).await.ok()?;
+            accepted.await.ok()
+        };
+        ctx.spawn(reply.into_actor(self).map(|reply, actor, ctx| {
+            match reply {
+                Some(Ok(())) => {}
+                Some(Err(rejected)) => actor.handle_rejection(&rejected),
+                // The leader has stopped, so no change can be applied.
+                None => return ctx.stop(),
+            }
+            actor.handed_over = None;
+            actor.process_queue(ctx);
+        }));
+    }
+
+    /// Rewinds to the leader's position and closes the connection that sent the rejected change.
+    fn handle_rejection(&mut self, rejected: &RejectedChange) {
+        let RejectedChange { dot, sender, code, detail, streams } = rejected;
+        let refusal = Frame::Refused { code: *code, detail: detail.clone() };
+        let link = self.links.get(sender);
+        if !link.is_some_and(|link| link.try_send(refusal)) {
+            tracing::debug!(%dot, "the connection of what was not taken has ended");
+        }
+        // If the sender was merely removed, other members may still relay the change.
+        if *code != RefusalCode::Unavailable {
+            self.machine.record_refusal(monotonic_ms(), dot.replica);
+        }
+        let outputs = self.machine.rewind(monotonic_ms(), (*dot, *sender), streams);
+        // These outputs only request changes: none refuses or applies any.
+        self.perform(outputs, &mut Vec::new()).ok();
+        self.metrics.held_back_bytes.set(self.machine.held_bytes() as u64);
+    }
+}
+
+/// Delivers `input` to the intake and waits for the result. Returns `None` if the region is stopping.
+pub(crate) async fn deliver_to_intake(
+    intake: &Addr<IntakeActor>,
+    input: Input,
+) -> Option<Result<(), BatchRefusal>> {
+    let (reply, answered) = oneshot::channel();
+    intake.send(DeliverInput { input, reply }).await.ok()?;
+    answered.await.ok()
+}

@@ -1,0 +1,104 @@
+//! The leader's journal commits each group with one write and one fdatasync.
+//!
+//! An error is fatal: the group may or may not be durable, a sync is never retried, and the process must
+//! stop.
+//!
+//! A full disk and exhausted file descriptors are not fatal. They occur while the next segment is prepared; a
+//! copy-on-write file system can also fill up during a write. The region then accepts nothing new, and an
+//! unwritten group waits.
+
+use std::sync::Arc;
+
+use tombolo_protocol::encode_position;
+use tombolo_storage::journal::{Journal, JournalPosition, Preparer};
+use tombolo_storage::{CommitGroup, DiskSpace, Exhausted, Shortage, StorageError};
+
+use crate::host::clock::instant;
+use crate::status::health::Health;
+use crate::status::metrics::RegionMetrics;
+
+#[derive(Debug)]
+pub(crate) struct LeaderJournal {
+    log: Journal,
+    metrics: Arc<RegionMetrics>,
+    disk_space: Arc<DiskSpace>,
+    pub(crate) health: Arc<Health>,
+    is_preparing: bool,
+    /// Set while a resource is exhausted.
+    shortage: Option<Shortage>,
+}
+
+impl LeaderJournal {
+    pub(crate) fn new(
+        log: Journal,
+        disk_space: Arc<DiskSpace>,
+        health: Arc<Health>,
+        metrics: Arc<RegionMetrics>,
+    ) -> Self {
+        Self { log, metrics, disk_space, health, is_preparing: false, shortage: None }
+    }
+
+    /// Makes a group durable, blocking on the disk. Returns the journal's new end, or the exhausted resource.
+    pub(crate) fn append(
+        &mut self,
+        group: &CommitGroup,
+    ) -> Result<Result<JournalPosition, Exhausted>, StorageError> {
+        self.health.begin_commit();
+        let written = self.write(group);
+        self.health.end_commit();
+        match written {
+            Ok(end) => Ok(Ok(end)),
+            Err(error) => match error.exhausted() {
+                Some(exhausted) if self.disk_space.waits() => Ok(Err(exhausted)),
+                _ => Err(error),
+            },
+        }
+    }
+
+    fn write(&mut self, group: &CommitGroup) -> Result<JournalPosition, StorageError> {
+        let head = encode_position(group.before())?;
+        let began = instant();
+        self.log.append(&[&group.payload], || head)?;
+        self.log.sync()?;
+        self.metrics.sync.observe((instant() - began).as_secs_f64());
+        self.metrics.journal_bytes.inc_by(group.payload.len() as u64);
+        Ok(self.log.end())
+    }
+
+    pub(crate) fn release_before(&mut self, segment: u64) {
+        self.log.release_before(segment);
+    }
+
+    /// Returns the preparer to run on another thread, if it has work and is not running.
+    pub(crate) fn begin_preparation(&mut self) -> Option<Preparer> {
+        let preparer = self.log.preparer();
+        let begins = !self.is_preparing && preparer.has_work();
+        self.is_preparing |= begins;
+        begins.then_some(preparer)
+    }
+
+    pub(crate) fn end_preparation(&mut self) {
+        self.is_preparing = false;
+    }
+
+    pub(crate) fn is_preparing(&self) -> bool {
+        self.is_preparing
+    }
+
+    /// Stops the region from accepting writes. Returns true if the shortage is new.
+    pub(crate) fn begin_shortage(&mut self, resource: Exhausted) -> bool {
+        let is_new = self.shortage.is_none();
+        if is_new {
+            self.shortage = Some(self.disk_space.shortage(resource));
+        }
+        is_new
+    }
+
+    pub(crate) fn end_shortage(&mut self) {
+        self.shortage = None;
+    }
+
+    pub(crate) fn has_shortage(&self) -> bool {
+        self.shortage.is_some()
+    }
+}

@@ -1,0 +1,80 @@
+//! The materializer actor moves sealed layers into the state database.
+//!
+//! It runs on its own low-priority thread, so that requests come first on a busy machine.
+
+use std::sync::Arc;
+
+use actix::prelude::*;
+use tokio::sync::oneshot;
+use tombolo_storage::{MaterializedLayer, Materializer, RetiredLayer, SealedLayer, StorageError};
+
+use crate::host::clock::instant;
+use crate::host::lower_priority;
+use crate::status::metrics::RegionMetrics;
+
+#[derive(Debug)]
+pub(crate) struct MaterializerActor {
+    machine: Materializer,
+    metrics: Arc<RegionMetrics>,
+    /// Signals the close. It must be dropped after `machine`, which owns the database.
+    closed: Option<oneshot::Sender<()>>,
+}
+
+#[derive(Debug, Message)]
+#[rtype(result = "Result<MaterializedLayer, StorageError>")]
+pub(crate) struct Materialize(pub(crate) SealedLayer);
+
+/// Frees a retired layer off the leader's thread.
+#[derive(Debug, Message)]
+#[rtype(result = "()")]
+pub(crate) struct Retire(pub(crate) RetiredLayer);
+
+/// Closes the database and stops the actor. Dropping `closed` signals the end.
+#[derive(Debug, Message)]
+#[rtype(result = "()")]
+pub(crate) struct Close {
+    pub(crate) closed: oneshot::Sender<()>,
+}
+
+impl MaterializerActor {
+    pub(crate) fn new(machine: Materializer, metrics: Arc<RegionMetrics>) -> Self {
+        Self { machine, metrics, closed: None }
+    }
+}
+
+impl Actor for MaterializerActor {
+    type Context = Context<Self>;
+
+    fn started(&mut self, _: &mut Self::Context) {
+        lower_priority("the materializer");
+    }
+}
+
+impl Handler<Materialize> for MaterializerActor {
+    type Result = Result<MaterializedLayer, StorageError>;
+
+    fn handle(&mut self, Materialize(sealed): Materialize, _: &mut Self::Context) -> Self::Result {
+        let began = instant();
+        let installed = self.machine.materialize(&sealed)?;
+        self.metrics.materialize.observe((instant() - began).as_secs_f64());
+        self.metrics.items_collected.inc_by(installed.collected);
+        Ok(installed)
+    }
+}
+
+impl Handler<Retire> for MaterializerActor {
+    type Result = ();
+
+    fn handle(&mut self, Retire(retired): Retire, _: &mut Self::Context) {
+        drop(retired);
+    }
+}
+
+impl Handler<Close> for MaterializerActor {
+    type Result = ();
+
+    fn handle(&mut self, Close { closed }: Close, ctx: &mut Self::Context) {
+        self.closed = Some(closed);
+        ctx.stop();
+    }
+}

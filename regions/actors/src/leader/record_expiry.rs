@@ -1,0 +1,112 @@
+//! The expiry task marks when changes were applied, and expires old conflicts and idempotency records.
+//!
+//! It takes the time from several clocks. A region with peers expires nothing until one of them reports its
+//! clock.
+
+use core::time::Duration;
+use std::sync::Arc;
+
+use actix::Addr;
+use arc_swap::ArcSwap;
+use tokio::time::{Instant, MissedTickBehavior, interval_at};
+use tombolo_causality::VersionVector;
+use tombolo_replication::Timeline;
+use tombolo_replication::clock_skew::Clocks;
+use tombolo_replication::leader::ExpiredChanges;
+use tombolo_storage::disk::Disk;
+use tombolo_storage::{View, applied_at, with_causes};
+
+use crate::host::clock::{monotonic_us, ms, wall_ms};
+use crate::leader::{Expire, LeaderActor};
+use crate::peers::links::{Link, Links};
+
+/// The number of marks within the shortest retention period.
+const MARKS_PER_PERIOD: u32 = 16;
+
+/// The longest time between two marks.
+const INTERVAL_MAX: Duration = Duration::from_mins(10);
+
+/// The shortest time between two marks.
+const INTERVAL_MIN: Duration = Duration::from_millis(50);
+
+pub(crate) struct ExpiryTask {
+    pub(crate) links: Arc<Links>,
+    pub(crate) views: Arc<ArcSwap<View>>,
+    pub(crate) disk: Arc<dyn Disk>,
+    pub(crate) leader: Addr<LeaderActor>,
+    pub(crate) idempotency_ttl: Duration,
+    pub(crate) conflict_retention: Duration,
+}
+
+/// The delay before the first round. A machine may correct its clock soon after it starts, and the peers have
+/// yet to report theirs.
+const INITIAL_DELAY: Duration = Duration::from_secs(5);
+
+impl ExpiryTask {
+    /// Runs until its thread ends, and may block that thread.
+    pub(crate) async fn run(self) {
+        let mut timeline = applied_at::read(&*self.disk).unwrap_or_else(|error| {
+            let error = with_causes(&error);
+            tracing::warn!(error, "conflicts and idempotency keys are kept for longer");
+            Timeline::default()
+        });
+        // The last mark gives a lower bound for the present time.
+        let marked_ms = timeline.marks().last().and_then(|last| last.clocks.reached_ms());
+        let started = Instant::now();
+        let known =
+            ExpiredChanges { now_ms: marked_ms.unwrap_or_default(), ..ExpiredChanges::default() };
+        if self.leader.send(Expire(known)).await.is_err() {
+            return;
+        }
+        let every = self.idempotency_ttl.min(self.conflict_retention) / MARKS_PER_PERIOD;
+        let every = every.clamp(INTERVAL_MIN, INTERVAL_MAX);
+        let mut due = interval_at(started + every.min(INITIAL_DELAY), every);
+        due.set_missed_tick_behavior(MissedTickBehavior::Delay);
+        loop {
+            due.tick().await;
+            let clocks = self.clocks();
+            if clocks.reached_ms().is_some() {
+                self.mark(&mut timeline, &clocks);
+            }
+            let now_ms = clocks.reached_ms().unwrap_or_else(|| {
+                marked_ms.unwrap_or_default().saturating_add(ms(started.elapsed()))
+            });
+            let expired = self.expired(&timeline, &clocks, now_ms);
+            if self.leader.send(Expire(expired)).await.is_err() {
+                return;
+            }
+        }
+    }
+
+    /// Reads this region's clock and the known clocks of its peers.
+    fn clocks(&self) -> Clocks {
+        let (links, now_us) = (self.links.all(), monotonic_us());
+        let peer_clock =
+            |link: &Arc<Link>| Some((link.peer, link.facts().clock_skew.peer_ms(now_us)?));
+        let peers = links.iter().filter_map(peer_clock);
+        Clocks::new(peers.chain([(self.links.own(), wall_ms())]), links.is_empty())
+    }
+
+    fn mark(&self, timeline: &mut Timeline, now: &Clocks) {
+        // Keep only the vector: holding the view would keep old state from being freed.
+        let applied = Arc::clone(self.views.load().vector());
+        let age_max = self.idempotency_ttl.max(self.conflict_retention);
+        if timeline.mark(now, &applied, ms(age_max))
+            && let Err(error) = applied_at::write(&*self.disk, timeline)
+        {
+            let error = with_causes(&error);
+            tracing::warn!(error, "conflicts and idempotency keys may be kept for longer");
+        }
+    }
+
+    fn expired(&self, timeline: &Timeline, now: &Clocks, now_ms: u64) -> ExpiredChanges {
+        let applied_before = |kept: Duration| -> VersionVector {
+            timeline.applied_before(now, ms(kept)).cloned().unwrap_or_default()
+        };
+        ExpiredChanges {
+            now_ms,
+            requests: applied_before(self.idempotency_ttl),
+            conflicts: applied_before(self.conflict_retention),
+        }
+    }
+}

@@ -1,0 +1,85 @@
+//! The retention actor periodically releases journal segments that are no longer needed or exceed the size
+//! limit.
+
+use core::time::Duration;
+use std::sync::Arc;
+
+use actix::prelude::*;
+use tombolo_causality::VersionVector;
+use tombolo_protocol::decode_position;
+use tombolo_replication::retention::{Segment, release_before};
+use tombolo_storage::journal::{JournalPosition, JournalReader};
+
+use crate::host::watch;
+use crate::leader::{LeaderActor, ReleaseSegments};
+use crate::peers::links::Links;
+
+const INTERVAL: Duration = Duration::from_millis(500);
+
+#[derive(Debug)]
+pub(crate) struct RetentionActor {
+    pub(crate) reader: JournalReader,
+    pub(crate) leader: Addr<LeaderActor>,
+    pub(crate) links: Arc<Links>,
+    /// The position from which a restart would replay.
+    pub(crate) replay_from: watch::Receiver<Option<JournalPosition>>,
+    pub(crate) journal_bytes_max: u64,
+}
+
+impl RetentionActor {
+    fn release(&mut self) {
+        let Some(replay_from) = *self.replay_from.borrow() else { return };
+        let segments = self.reader.segments();
+        let Some((open, closed)) = segments.split_last() else { return };
+        // A segment ends where the next one begins.
+        let ends = segments.iter().skip(1).map(|next| decode_position(&next.head));
+        let closed = closed.iter().zip(ends).map(|(segment, end)| {
+            let end = end.map(|position| position.streams.vector());
+            end.map(|end| Segment { number: segment.number, bytes: segment.file_bytes, end })
+        });
+        let closed: Vec<Segment> = match closed.collect() {
+            Ok(closed) => closed,
+            Err(error) => {
+                tracing::error!(%error, "a segment's head cannot be read: nothing is released");
+                return;
+            }
+        };
+        let acknowledged: Vec<_> =
+            self.links.all().iter().map(|link| link.facts().known.direct().clone()).collect();
+        let before = release_before(
+            &closed,
+            open.number,
+            open.file_bytes,
+            replay_from.segment,
+            &acknowledged,
+            self.journal_bytes_max,
+        );
+        self.mark_peers_needing_snapshot(&closed, before);
+        let first = closed.first().map_or(open.number, |segment| segment.number);
+        if before > first && self.leader.try_send(ReleaseSegments { before }).is_err() {
+            tracing::debug!("the leader is busy: segments are released later");
+        }
+    }
+
+    /// Marks the peers that lack local changes from released segments: they need a state transfer.
+    fn mark_peers_needing_snapshot(&self, closed: &[Segment], before: u64) {
+        let Some(last) = closed.iter().rfind(|segment| segment.number < before) else { return };
+        let own = self.links.own();
+        let gone = last.end.iter().filter(|(replica, _)| replica.region == own);
+        let gone = gone.collect::<VersionVector>();
+        for link in self.links.all() {
+            let mut facts = link.facts();
+            if !facts.known.direct().descends(&gone) {
+                facts.needs_snapshot = true;
+            }
+        }
+    }
+}
+
+impl Actor for RetentionActor {
+    type Context = Context<Self>;
+
+    fn started(&mut self, ctx: &mut Self::Context) {
+        ctx.run_interval(INTERVAL, |actor, _| actor.release());
+    }
+}

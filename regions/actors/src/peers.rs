@@ -1,0 +1,9 @@
+//! These modules connect a region to its peers, and record what it knows of each.
+
+pub(crate) mod connection;
+pub(crate) mod endpoint;
+pub(crate) mod forwarding;
+pub(crate) mod handshake;
+pub(crate) mod lag_recorder;
+pub(crate) mod links;
+pub(crate) mod quarantine_announcer;

@@ -1,0 +1,276 @@
+//! The frame reader and writer carry frames over a TCP connection.
+//!
+//! Silence is measured in bytes, not frames, because a large frame on a slow link can outlast the timeout. A
+//! partial frame must still make progress: otherwise a damaged length would swallow all later frames while
+//! heartbeats keep the connection up.
+
+use core::cell::Cell;
+use core::time::Duration;
+use std::io;
+use std::rc::Rc;
+
+use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
+use tokio::time::timeout;
+use tombolo_protocol::{
+    DecodeError, EncodeError, FRAME_HEADER_BYTES, Frame, FrameError, FrameHeader, RefusalCode,
+    decode_frame, encode_frame,
+};
+
+use crate::peers::endpoint::DialError;
+
+/// The allowance for a frame's size beyond its content.
+const OVERHEAD_BYTES: usize = 1 << 10;
+
+/// The most buffer space reserved ahead of arriving bytes.
+const RESERVE_BYTES_MAX: usize = 64 << 10;
+
+/// The minimum progress of a partial frame per silence timeout. Heartbeats alone stay below it.
+pub(crate) const PROGRESS_BYTES: usize = 16 << 10;
+
+/// The frame size limit during the handshake. A hello or a welcome holds up to two vectors.
+pub(crate) const HELLO_BYTES_MAX: usize = 128 << 10;
+
+#[derive(Debug, thiserror::Error)]
+#[non_exhaustive]
+pub(crate) enum ConnectionError {
+    #[error(transparent)]
+    Dial(#[from] DialError),
+    #[error("the handshake failed: {0}")]
+    Handshake(#[source] Box<Self>),
+    #[error("the connection was closed")]
+    Closed,
+    #[error("the connection failed: {0}")]
+    Io(#[source] io::Error),
+    #[error("it sent what is no frame: {0}")]
+    Frame(#[from] FrameError),
+    #[error("it cannot be encoded: {0}")]
+    Encode(#[from] EncodeError),
+    #[error("it was silent for too long")]
+    Silent,
+    #[error("it refused: {detail}")]
+    Refused { code: RefusalCode, detail: String },
+    #[error("it was refused: {detail}")]
+    Refusing { code: RefusalCode, detail: String },
+    #[error("it said {what} where that has no place")]
+    Unexpected { what: &'static str },
+    #[error("the journal cannot be read: {0}")]
+    Storage(#[from] tombolo_storage::StorageError),
+    #[error("a thread of this region has ended")]
+    Stopped,
+    #[error("another connection of the same region took its place")]
+    Replaced,
+}
+
+impl ConnectionError {
+    /// Returns true if the peer, or its name server, did not answer in time.
+    pub(crate) fn is_silence(&self) -> bool {
+        match self {
+            Self::Dial(error) => error.is_timeout(),
+            Self::Handshake(error) => error.is_silence(),
+            error => matches!(error, Self::Silent),
+        }
+    }
+
+    /// Returns true if the connection did not open or broke, as it does while the peer starts.
+    pub(crate) fn is_unreachable(&self) -> bool {
+        match self {
+            Self::Handshake(error) => error.is_unreachable(),
+            error => matches!(error, Self::Dial(_) | Self::Closed | Self::Io(_)),
+        }
+    }
+}
+
+impl From<io::Error> for ConnectionError {
+    fn from(error: io::Error) -> Self {
+        match error.kind() {
+            io::ErrorKind::UnexpectedEof
+            | io::ErrorKind::ConnectionReset
+            | io::ErrorKind::BrokenPipe => Self::Closed,
+            _ => Self::Io(error),
+        }
+    }
+}
+
+impl From<DecodeError> for ConnectionError {
+    fn from(error: DecodeError) -> Self {
+        Self::Frame(error.into())
+    }
+}
+
+pub(crate) struct FrameReader {
+    half: Box<dyn AsyncRead + Unpin>,
+    payload: Vec<u8>,
+    bytes_read: Rc<Cell<u64>>,
+}
+
+impl FrameReader {
+    pub(crate) fn new(half: Box<dyn AsyncRead + Unpin>) -> Self {
+        Self { half, payload: Vec::new(), bytes_read: Rc::default() }
+    }
+
+    /// Reads a frame of at most `content_bytes_max` plus overhead. Fails if it stalls for `silence_max`. Not
+    /// cancel safe.
+    pub(crate) async fn read(
+        &mut self,
+        content_bytes_max: usize,
+        silence_max: Duration,
+    ) -> Result<Frame, ConnectionError> {
+        self.fill(FRAME_HEADER_BYTES, silence_max).await?;
+        let mut header = [0; FRAME_HEADER_BYTES];
+        header.copy_from_slice(&self.payload);
+        let header = FrameHeader::decode(header, content_bytes_max + OVERHEAD_BYTES)?;
+        self.fill(header.payload_bytes, silence_max).await?;
+        let frame = decode_frame(header, &self.payload)?;
+        if self.payload.capacity() > 4 * OVERHEAD_BYTES.max(self.payload.len()) {
+            self.payload.shrink_to(self.payload.len());
+        }
+        Ok(frame)
+    }
+
+    /// Reads a frame, but tolerates silence before its first byte while `is_awaited` returns true.
+    pub(crate) async fn read_awaited(
+        &mut self,
+        content_bytes_max: usize,
+        silence_max: Duration,
+        is_awaited: impl Fn() -> bool,
+    ) -> Result<Frame, ConnectionError> {
+        loop {
+            let before = self.bytes_read.get();
+            match self.read(content_bytes_max, silence_max).await {
+                Err(ConnectionError::Silent) if self.bytes_read.get() == before && is_awaited() => {
+                }
+                read => return read,
+            }
+        }
+    }
+
+    /// Replaces the buffer with the next `bytes` bytes. The buffer grows with the data, not with the
+    /// announced size.
+    async fn fill(&mut self, bytes: usize, silence_max: Duration) -> Result<(), ConnectionError> {
+        self.payload.clear();
+        while self.payload.len() < bytes {
+            let goal = bytes.min(self.payload.len() + PROGRESS_BYTES);
+            let read = timeout(silence_max, self.fill_to(goal, bytes)).await;
+            read.map_err(|_| ConnectionError::Silent)??;
+        }
+        Ok(())
+    }
+
+    /// Reads until the buffer holds at least `goal` bytes, and at most `bytes`.
+    async fn fill_to(&mut self, goal: usize, bytes: usize) -> Result<(), ConnectionError> {
+        while self.payload.len() < goal {
+            let missing = bytes - self.payload.len();
+            self.payload.reserve(missing.min(RESERVE_BYTES_MAX));
+            let mut half = (&mut self.half).take(missing as u64);
+            match half.read_buf(&mut self.payload).await? {
+                0 => return Err(ConnectionError::Closed),
+                read => self.bytes_read.set(self.bytes_read.get() + read as u64),
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns the counter of bytes read, including partial frames.
+    pub(crate) fn bytes_read(&self) -> Rc<Cell<u64>> {
+        Rc::clone(&self.bytes_read)
+    }
+}
+
+pub(crate) struct FrameWriter {
+    half: Box<dyn AsyncWrite + Unpin>,
+}
+
+impl FrameWriter {
+    pub(crate) fn new(half: Box<dyn AsyncWrite + Unpin>) -> Self {
+        Self { half }
+    }
+
+    /// Sends a frame and returns its size on the wire.
+    pub(crate) async fn write(&mut self, frame: &Frame) -> Result<u64, ConnectionError> {
+        let bytes = encode_frame(frame)?;
+        self.half.write_all(&bytes).await?;
+        Ok(bytes.len() as u64)
+    }
+
+    /// Sends the reason to the peer if `ended` is this region's refusal, waiting at most `wait`. Returns
+    /// `ended`.
+    pub(crate) async fn end(&mut self, ended: ConnectionError, wait: Duration) -> ConnectionError {
+        if let ConnectionError::Refusing { code, detail } = &ended {
+            let refusal = Frame::Refused { code: *code, detail: detail.clone() };
+            if !matches!(timeout(wait, self.write(&refusal)).await, Ok(Ok(_))) {
+                tracing::debug!(reason = %ended, "the reason for closing was not delivered");
+            }
+        }
+        ended
+    }
+}
+
+/// Converts an invalid frame into the refusal that closes the connection.
+pub(crate) fn malformed(error: &FrameError) -> ConnectionError {
+    let code = match error {
+        FrameError::Decode(
+            DecodeError::UnknownKind { .. }
+            | DecodeError::UnknownName { .. }
+            | DecodeError::UnknownVersion { .. },
+        ) => RefusalCode::UnknownKind,
+        _ => RefusalCode::Malformed,
+    };
+    ConnectionError::Refusing { code, detail: error.to_string() }
+}
+
+#[cfg(test)]
+mod tests {
+    use tokio::net::{TcpListener, TcpStream};
+    use tokio::sync::Notify;
+
+    use super::*;
+
+    #[tokio::test]
+    async fn silence_ends_a_connection_unless_a_frame_is_awaited() {
+        let listener = TcpListener::bind(("127.0.0.1", 0)).await.unwrap();
+        let dialled = TcpStream::connect(listener.local_addr().unwrap()).await.unwrap();
+        let (accepted, _) = listener.accept().await.unwrap();
+        let ((read, _kept_open), (_, write)) = (dialled.into_split(), accepted.into_split());
+        let (mut reader, mut writer) =
+            (FrameReader::new(Box::new(read)), FrameWriter::new(Box::new(write)));
+        let silence_max = Duration::from_millis(1);
+        let (frame, was_silent) = (Frame::Quarantined { dots: Vec::new() }, Notify::new());
+        let late = async {
+            was_silent.notified().await;
+            writer.write(&frame).await
+        };
+        let is_awaited = || {
+            was_silent.notify_one();
+            true
+        };
+        let read = reader.read_awaited(OVERHEAD_BYTES, silence_max, is_awaited);
+        let (read, written) = tokio::join!(read, late);
+        assert!(written.is_ok());
+        assert_eq!(read.ok(), Some(frame));
+        let read = reader.read_awaited(OVERHEAD_BYTES, silence_max, || false).await;
+        assert!(matches!(read, Err(ConnectionError::Silent)), "{read:?}");
+    }
+
+    /// A damaged length would otherwise swallow all that follows.
+    #[tokio::test(start_paused = true)]
+    async fn a_trickling_frame_ends_the_connection() {
+        let (near, mut far) = tokio::io::duplex(1 << 20);
+        let (read, _kept_open) = tokio::io::split(near);
+        let mut reader = FrameReader::new(Box::new(read));
+        let mut bytes = encode_frame(&Frame::Quarantined { dots: Vec::new() }).unwrap();
+        bytes[..4].copy_from_slice(&(1_u32 << 20).to_le_bytes());
+        let drip = async {
+            loop {
+                far.write_all(&bytes).await.unwrap();
+                tokio::time::sleep(Duration::from_millis(100)).await;
+            }
+        };
+        let silence_max = Duration::from_secs(1);
+        tokio::select! {
+            read = reader.read(1 << 20, silence_max) => {
+                assert!(matches!(read, Err(ConnectionError::Silent)), "{read:?}");
+            }
+            () = drip => {}
+        }
+    }
+}

@@ -1,0 +1,221 @@
+//! An endpoint is a peer's host and port, with the addresses that its name last resolved to.
+//!
+//! A name is resolved on a thread of its own, so a slow or failing name server delays only the first dial.
+//! Every dial starts a new look-up and uses the last good addresses meanwhile. The address at which the peer
+//! last answered comes first, and one that accepted a connection without answering comes last.
+
+mod race;
+
+use core::time::Duration;
+use std::io;
+use std::net::{IpAddr, SocketAddr, ToSocketAddrs as _};
+use std::rc::Rc;
+use std::sync::Arc;
+use std::thread;
+
+use tokio::time::{Instant, timeout};
+
+use self::race::race;
+use crate::host::watch;
+use crate::host::{self, Connection};
+
+/// The most addresses that are kept of one name.
+const ADDRESSES_MAX: usize = 32;
+
+/// The shortest time between the starts of two look-ups of one name.
+const LOOKUP_INTERVAL_MIN: Duration = Duration::from_millis(250);
+
+/// Resolves a host and a port. It may block.
+type Resolver = dyn Fn(&str, u16) -> io::Result<Vec<SocketAddr>> + Send + Sync;
+
+/// The place where a peer listens. Cloning shares its addresses.
+#[derive(Clone)]
+pub(crate) struct Endpoint {
+    host: Arc<str>,
+    port: u16,
+    /// `None` if the host is an address.
+    resolver: Option<Arc<Resolver>>,
+    state: watch::Sender<State>,
+}
+
+#[derive(Debug, Default)]
+struct State {
+    /// The last good addresses, in the order in which they are dialled.
+    addresses: Vec<SocketAddr>,
+    /// The reason why the last look-up failed.
+    failure: Option<String>,
+    is_resolving: bool,
+    looked_up_at: Option<Instant>,
+}
+
+/// The step that kept a connection from opening.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum DialError {
+    #[error("cannot resolve the name {host}: {reason}")]
+    Resolve { host: Arc<str>, reason: String, is_timeout: bool },
+    #[error("cannot connect to {attempts}")]
+    Connect { attempts: String, is_timeout: bool },
+}
+
+/// The use of one address. Unless it is confirmed, the next dial tries the other addresses first.
+#[derive(Debug)]
+pub(crate) struct Attempt<'a> {
+    /// The end of the time for this dial.
+    pub(crate) deadline: Instant,
+    address: Option<SocketAddr>,
+    endpoint: &'a Endpoint,
+    is_confirmed: bool,
+}
+
+impl Endpoint {
+    pub(crate) fn new(host: &str, port: u16) -> Self {
+        let Ok(address) = host.parse::<IpAddr>() else {
+            let resolver = |host: &str, port| Ok((host, port).to_socket_addrs()?.collect());
+            return Self::with_resolver(host, port, Arc::new(resolver));
+        };
+        let state = State { addresses: vec![(address, port).into()], ..State::default() };
+        Self { host: host.into(), port, resolver: None, state: watch::Sender::new(state) }
+    }
+
+    fn with_resolver(host: &str, port: u16, resolver: Arc<Resolver>) -> Self {
+        Self { host: host.into(), port, resolver: Some(resolver), state: watch::Sender::default() }
+    }
+
+    /// Returns true if it was made from this host and port.
+    pub(crate) fn is_at(&self, (host, port): &(String, u16)) -> bool {
+        *self.host == **host && self.port == *port
+    }
+
+    /// Opens a connection. The first look-up may take `wait`, and the connection as long again.
+    pub(crate) async fn connect(
+        &self,
+        wait: Duration,
+    ) -> Result<(Connection, Attempt<'_>), DialError> {
+        self.resolve(wait).await?;
+        let deadline = Instant::now() + wait;
+        let (address, connection) = if let Some(host) = host::with_simulated(Rc::clone) {
+            (None, race(&[&*self.host], deadline, |name| host.connect(name, self.port)).await?.1)
+        } else {
+            let addresses = self.state.borrow().addresses.clone();
+            let connected = race(&addresses, deadline, host::connect).await;
+            let (address, connection) = connected.map_err(|error| self.explain(error))?;
+            (Some(address), connection)
+        };
+        Ok((connection, Attempt { deadline, address, endpoint: self, is_confirmed: false }))
+    }
+
+    /// Starts a look-up. Waits for it only if no address is known, and for `wait` at most.
+    pub(crate) async fn resolve(&self, wait: Duration) -> Result<(), DialError> {
+        let Some(resolver) = self.resolver.as_ref().filter(|_| !host::is_simulated()) else {
+            return Ok(());
+        };
+        self.start_lookup(resolver);
+        let mut changes = self.state.subscribe();
+        let is_over = |state: &State| !state.addresses.is_empty() || !state.is_resolving;
+        let is_timeout = timeout(wait, changes.wait_for(is_over)).await.is_err();
+        let state = self.state.borrow();
+        if !state.addresses.is_empty() {
+            return Ok(());
+        }
+        let pending = || "the look-up has not answered yet".to_owned();
+        let reason = state.failure.clone().unwrap_or_else(pending);
+        Err(DialError::Resolve { host: Arc::clone(&self.host), reason, is_timeout })
+    }
+
+    fn start_lookup(&self, resolver: &Arc<Resolver>) {
+        let mut is_due = false;
+        self.state.send_if_modified(|state| {
+            let is_recent = state.looked_up_at.is_some_and(|at| at.elapsed() < LOOKUP_INTERVAL_MIN);
+            is_due = !state.is_resolving && !is_recent;
+            if is_due {
+                (state.is_resolving, state.looked_up_at) = (true, Some(Instant::now()));
+            }
+            false
+        });
+        if !is_due {
+            return;
+        }
+        let (endpoint, resolver) = (self.clone(), Arc::clone(resolver));
+        // A runtime that stops waits for its blocking pool, but not for this thread.
+        let lookup = move || endpoint.record(resolver(&endpoint.host, endpoint.port));
+        if let Err(error) = thread::Builder::new().name("resolver".to_owned()).spawn(lookup) {
+            self.record(Err(error));
+        }
+    }
+
+    fn record(&self, found: io::Result<Vec<SocketAddr>>) {
+        self.state.send_modify(|state| {
+            state.is_resolving = false;
+            let reason = match found {
+                Ok(found) if !found.is_empty() => return state.update(&found),
+                Ok(_) => "it has no address".to_owned(),
+                Err(error) => error.to_string(),
+            };
+            if state.failure.is_none() {
+                let (host, kept) = (&*self.host, &state.addresses);
+                tracing::warn!(host, reason, ?kept, "a peer's name cannot be resolved");
+            }
+            state.failure = Some(reason);
+        });
+    }
+
+    /// Adds the name to a failure, and says so if its addresses may be outdated.
+    fn explain(&self, mut error: DialError) -> DialError {
+        if let (DialError::Connect { attempts, .. }, Some(_)) = (&mut error, &self.resolver) {
+            let host = &self.host;
+            *attempts = match &self.state.borrow().failure {
+                Some(_) => format!("{host}, which no longer resolves, at {attempts}"),
+                None => format!("{host} at {attempts}"),
+            };
+        }
+        error
+    }
+}
+
+impl State {
+    /// Replaces the addresses. Those that remain keep their order.
+    fn update(&mut self, found: &[SocketAddr]) {
+        self.failure = None;
+        self.addresses.retain(|address| found.contains(address));
+        for address in found {
+            if self.addresses.len() < ADDRESSES_MAX && !self.addresses.contains(address) {
+                self.addresses.push(*address);
+            }
+        }
+    }
+}
+
+impl Attempt<'_> {
+    /// Records that the peer has answered at this address, so that the next dial begins with it.
+    pub(crate) fn confirm(mut self) {
+        self.is_confirmed = true;
+    }
+}
+
+impl Drop for Attempt<'_> {
+    fn drop(&mut self) {
+        self.endpoint.state.send_if_modified(|state| {
+            // The sort is stable, so it moves only this address.
+            state.addresses.sort_by_key(|it| (Some(*it) == self.address) != self.is_confirmed);
+            false
+        });
+    }
+}
+
+impl DialError {
+    pub(crate) fn is_timeout(&self) -> bool {
+        matches!(
+            self,
+            Self::Resolve { is_timeout: true, .. } | Self::Connect { is_timeout: true, .. }
+        )
+    }
+}
+
+impl core::fmt::Debug for Endpoint {
+    fn fmt(&self, f: &mut core::fmt::Formatter<'_>) -> core::fmt::Result {
+        write!(f, "{}:{}", self.host, self.port)
+    }
+}
+
+#[cfg(test)]
+mod tests;

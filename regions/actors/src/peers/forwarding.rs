@@ -1,0 +1,71 @@
+//! Forwarding lets a peer answer a request that this region cannot.
+//!
+//! Requests use their own connection, so none waits behind a batch. Their number, size and time are bounded.
+//! Pausing a link aborts them. The API layer supplies the handler, because this crate does not know the API.
+
+mod client;
+mod in_flight;
+mod server;
+
+use core::fmt::Debug;
+use core::pin::Pin;
+use std::sync::{Arc, OnceLock, Weak};
+
+use tombolo_causality::RegionId;
+use tombolo_protocol::Probe;
+
+pub(crate) use self::client::ForwardClient;
+pub(crate) use self::server::{ForwardServer, is_safe};
+pub use crate::peers::links::{ForwardError, ForwardReply, ForwardRequest};
+
+/// The status of an empty reply that means "nothing was done".
+pub(crate) const NOT_DONE: u16 = 503;
+
+/// The status of an empty reply that means "possibly done, but the answer is too large to send".
+const UNKNOWN: u16 = 504;
+
+/// The method of a health check. Any answer passes, even an older release's refusal.
+const HEALTH_CHECK: &str = "PING";
+
+/// The future reply to a forwarded request.
+pub type ForwardAnswer = Pin<Box<dyn Future<Output = ForwardReply>>>;
+
+/// A handler for requests that peers forward.
+pub trait ForwardHandler: Debug + Send + Sync {
+    /// Answers a request from the region `from`. It must not forward the request again.
+    fn answer(self: Arc<Self>, from: RegionId, request: ForwardRequest) -> ForwardAnswer;
+}
+
+/// Weak references to the handlers of client requests and of probes.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct ForwardHandlers {
+    requests: Arc<OnceLock<Weak<dyn ForwardHandler>>>,
+    probes: Arc<OnceLock<Weak<dyn ForwardHandler>>>,
+    /// Each client's request holds a weak reference until it is answered.
+    running: Arc<()>,
+}
+
+impl ForwardHandlers {
+    /// Sets the handler of client requests. Only the first call has an effect.
+    pub(crate) fn set_request_handler(&self, handler: &Arc<dyn ForwardHandler>) {
+        self.requests.get_or_init(|| Arc::downgrade(handler));
+    }
+
+    /// Sets the handler of probes. Only the first call has an effect.
+    pub(crate) fn set_probe_handler(&self, handler: Weak<dyn ForwardHandler>) {
+        self.probes.get_or_init(|| handler);
+    }
+
+    /// Returns true if no forwarded request of a client is running.
+    pub(crate) fn is_idle(&self) -> bool {
+        Arc::weak_count(&self.running) == 0
+    }
+
+    fn get(&self, method: &str) -> Option<Arc<dyn ForwardHandler>> {
+        let handler = if method == Probe::METHOD { &self.probes } else { &self.requests };
+        handler.get()?.upgrade()
+    }
+}
+
+#[cfg(test)]
+mod tests;

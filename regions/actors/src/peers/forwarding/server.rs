@@ -1,0 +1,185 @@
+//! The forwarding server answers one peer's requests on one connection.
+//!
+//! Handlers run on a separate thread, so disk reads delay no heartbeat. Client requests over their limit are
+//! refused, so that probes behind them are still read. At the limit of probes, reading pauses. A request
+//! holds its permit until its answer is sent, which also bounds the buffered answers.
+
+use core::time::Duration;
+use std::sync::Arc;
+
+use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
+use tokio::time::{sleep, timeout};
+use tombolo_protocol::{Forward, Forwarded, Frame, RefusalCode};
+
+use super::client::{IDLE_MAX, wait_for_silence};
+use super::{ForwardHandlers, ForwardReply, ForwardRequest, HEALTH_CHECK, NOT_DONE, UNKNOWN};
+use crate::host::Thread;
+use crate::host::supervisor::spawn_isolated;
+use crate::peers::connection::{ConnectionError, FrameReader, FrameWriter};
+use crate::peers::links::{Link, PROBES_IN_FLIGHT_MAX, RequestPath};
+
+const HEALTHY: u16 = 204;
+
+#[derive(Debug)]
+pub(crate) struct ForwardServer {
+    pub(crate) link: Arc<Link>,
+    pub(crate) handlers: ForwardHandlers,
+    /// The thread that runs the handlers.
+    pub(crate) thread: Thread,
+    pub(crate) in_flight_max: usize,
+    pub(crate) request_bytes_max: usize,
+    /// The size limit of an answer's body.
+    pub(crate) answer_bytes_max: usize,
+    /// The cap on the timeout that the peer requests.
+    pub(crate) timeout_max: Duration,
+    pub(crate) silence_max: Duration,
+}
+
+type Answered = (Forwarded, OwnedSemaphorePermit);
+
+impl ForwardServer {
+    /// Serves a peer that has been welcomed, until the connection ends.
+    pub(crate) async fn run(self, reader: FrameReader, mut writer: FrameWriter) -> ConnectionError {
+        let mut replaced = self.link.replace_forward_connection();
+        let (to_writer, mut answered) = mpsc::channel(self.in_flight_max + PROBES_IN_FLIGHT_MAX);
+        let ended = tokio::select! {
+            biased;
+            ended = self.receive(reader, to_writer) => ended,
+            ended = self.send(&mut writer, &mut answered) => ended,
+            // The sender lives as long as the link.
+            _ = replaced.changed() => ConnectionError::Replaced,
+            closed = self.link.closed() => closed,
+        };
+        writer.end(ended, self.silence_max).await
+    }
+
+    async fn receive(
+        &self,
+        mut reader: FrameReader,
+        to_writer: mpsc::Sender<Answered>,
+    ) -> ConnectionError {
+        let in_flight = Arc::new(Semaphore::new(self.in_flight_max));
+        // Permits for immediate answers: probes, health checks and refusals.
+        let immediate = Arc::new(Semaphore::new(PROBES_IN_FLIGHT_MAX));
+        let is_needed = || {
+            in_flight.available_permits() < self.in_flight_max || self.link.facts().is_connected()
+        };
+        let (bytes_read, mut counted) = (reader.bytes_read(), 0);
+        let mut last_request = 0;
+        loop {
+            // An idle connection stays open for as long as the peer replicates to this region.
+            let frame = tokio::select! {
+                biased;
+                frame = reader.read_awaited(self.request_bytes_max, 2 * IDLE_MAX, is_needed) => frame,
+                () = self.wait_for_cut() => Err(ConnectionError::Silent),
+            };
+            self.link.facts().bytes_received += bytes_read.get() - counted;
+            counted = bytes_read.get();
+            let forward = match frame {
+                Ok(Frame::Forward(forward)) => forward,
+                Ok(Frame::Refused { code, detail }) => {
+                    return ConnectionError::Refused { code, detail };
+                }
+                Ok(_) => {
+                    return ConnectionError::Refusing {
+                        code: RefusalCode::Malformed,
+                        detail: "something else than a request".to_owned(),
+                    };
+                }
+                Err(error) => return error,
+            };
+            if forward.request <= last_request {
+                // The request may already have run, and must not run twice.
+                return ConnectionError::Refusing {
+                    code: RefusalCode::Malformed,
+                    detail: "a request that came before".to_owned(),
+                };
+            }
+            last_request = forward.request;
+            let may_wait = RequestPath::of(&forward.method) == RequestPath::Forwarding
+                && forward.method != HEALTH_CHECK;
+            let is_refused = may_wait && in_flight.available_permits() == 0;
+            let permits = if may_wait && !is_refused { &in_flight } else { &immediate };
+            let Ok(permit) = Arc::clone(permits).acquire_owned().await else {
+                return ConnectionError::Stopped;
+            };
+            if is_refused || forward.method == HEALTH_CHECK {
+                let status = if is_refused { NOT_DONE } else { HEALTHY };
+                let answer = Forwarded {
+                    request: forward.request,
+                    status,
+                    headers: Vec::new(),
+                    body: Vec::new(),
+                };
+                if to_writer.send((answer, permit)).await.is_err() {
+                    return ConnectionError::Stopped;
+                }
+                continue;
+            }
+            if !self.answer(forward, permit, to_writer.clone()) {
+                return ConnectionError::Stopped;
+            }
+        }
+    }
+
+    /// Ends when the link goes silent after a pause on this connection. The peer gives up its requests then,
+    /// and the network must not deliver them long after their clients have gone on.
+    async fn wait_for_cut(&self) {
+        sleep(self.silence_max / 2).await;
+        wait_for_silence(&self.link).await;
+    }
+
+    /// Runs the handler on its thread. Returns false if that thread has ended.
+    fn answer(
+        &self,
+        forward: Forward,
+        permit: OwnedSemaphorePermit,
+        to_writer: mpsc::Sender<Answered>,
+    ) -> bool {
+        let (handlers, from) = (self.handlers.clone(), self.link.peer);
+        let bytes_max = self.answer_bytes_max;
+        let wait = Duration::from_millis(forward.timeout_ms).min(self.timeout_max);
+        let is_client = RequestPath::of(&forward.method) == RequestPath::Forwarding;
+        let running = is_client.then(|| Arc::downgrade(&handlers.running));
+        self.thread.call(move || {
+            spawn_isolated(async move {
+                let Forward { request, method, target, headers, body, .. } = forward;
+                let oversize_status = if is_safe(&method) { NOT_DONE } else { UNKNOWN };
+                let incoming = ForwardRequest { method, target, headers, body, timeout: wait };
+                let answered =
+                    async { Some(handlers.get(&incoming.method)?.answer(from, incoming).await) };
+                // After the timeout no answer is sent. Work that has begun is not undone.
+                if let Ok(reply) = timeout(wait, answered).await {
+                    let reply = match reply {
+                        Some(reply) if reply.body.len() <= bytes_max => reply,
+                        Some(_) => ForwardReply::without_content(oversize_status),
+                        None => ForwardReply::without_content(NOT_DONE),
+                    };
+                    let ForwardReply { status, headers, body } = reply;
+                    let answer = Forwarded { request, status, headers, body };
+                    to_writer.send((answer, permit)).await.ok();
+                }
+                drop(running);
+            });
+        })
+    }
+
+    async fn send(
+        &self,
+        writer: &mut FrameWriter,
+        answered: &mut mpsc::Receiver<Answered>,
+    ) -> ConnectionError {
+        while let Some((answer, _permit)) = answered.recv().await {
+            match writer.write(&Frame::Forwarded(answer)).await {
+                Ok(bytes) => self.link.facts().bytes_sent += bytes,
+                Err(error) => return error,
+            }
+        }
+        ConnectionError::Stopped
+    }
+}
+
+/// Returns true if the method has no side effects, so that another peer may be tried.
+pub(crate) fn is_safe(method: &str) -> bool {
+    matches!(method, "GET" | "HEAD")
+}

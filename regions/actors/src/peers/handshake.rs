@@ -1,0 +1,56 @@
+//! The dialling side performs the same handshake for every kind of connection.
+
+use core::time::Duration;
+
+use tokio::time::timeout_at;
+use tombolo_causality::{RegionId, ReplicaId, VersionVector};
+use tombolo_protocol::{Frame, Hello, Protocols, Purpose, Welcome};
+
+use crate::peers::connection::{ConnectionError, FrameReader, FrameWriter, HELLO_BYTES_MAX};
+use crate::peers::endpoint::Endpoint;
+
+/// Builds the hello of `own`, which has applied `vector`.
+pub(crate) fn hello(
+    cluster: &str,
+    own: ReplicaId,
+    vector: VersionVector,
+    purpose: Purpose,
+) -> Hello {
+    Hello {
+        cluster: cluster.to_owned(),
+        region: own.region,
+        replica: own,
+        protocol_min: Protocols::SUPPORTED.min,
+        protocol_max: Protocols::SUPPORTED.max,
+        vector,
+        purpose,
+    }
+}
+
+/// Dials `endpoint`, sends `hello`, and returns the connection with the peer's welcome. The connection and the
+/// handshake together may take `wait`.
+pub(crate) async fn dial(
+    endpoint: &Endpoint,
+    hello: Hello,
+    expected: RegionId,
+    wait: Duration,
+) -> Result<(FrameReader, FrameWriter, Welcome), ConnectionError> {
+    let ((read, write), attempt) = endpoint.connect(wait).await?;
+    let (mut reader, mut writer) = (FrameReader::new(read), FrameWriter::new(write));
+    let answer = timeout_at(attempt.deadline, async {
+        writer.write(&Frame::Hello(hello)).await?;
+        reader.read(HELLO_BYTES_MAX, Duration::MAX).await
+    });
+    let answer = answer.await.unwrap_or(Err(ConnectionError::Silent));
+    match answer.map_err(|error| ConnectionError::Handshake(Box::new(error)))? {
+        Frame::Welcome(welcome) => match Protocols::SUPPORTED.check(&welcome, expected) {
+            Ok(()) => {
+                attempt.confirm();
+                Ok((reader, writer, welcome))
+            }
+            Err((code, detail)) => Err(ConnectionError::Refusing { code, detail }),
+        },
+        Frame::Refused { code, detail } => Err(ConnectionError::Refused { code, detail }),
+        _ => Err(ConnectionError::Unexpected { what: "something else than a welcome" }),
+    }
+}

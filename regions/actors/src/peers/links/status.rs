@@ -1,0 +1,152 @@
+//! The link status describes a link to operators.
+
+use core::fmt;
+
+use tombolo_causality::{RegionId, ReplicaId, VersionVector};
+use tombolo_replication::circuit_breaker::BreakerState;
+use tombolo_replication::clock_skew::WrongClock;
+
+use super::{BreakerStatus, Link};
+use crate::host::clock::{monotonic_ms, wall_ms};
+use crate::status::health::Impairment;
+
+/// The health of a link.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum LinkState {
+    /// The peer's changes arrive with about the network's latency.
+    Up,
+    /// Connected, but behind.
+    Lagging,
+    /// An operator has paused it, here or there.
+    Paused,
+    /// The peer is silent or disconnected.
+    Down,
+    /// The peer needs changes that the journal no longer holds.
+    NeedsSnapshot,
+}
+
+impl fmt::Display for LinkState {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Self::Up => "up",
+            Self::Lagging => "lagging",
+            Self::Paused => "paused",
+            Self::Down => "down",
+            Self::NeedsSnapshot => "needs_snapshot",
+        })
+    }
+}
+
+/// A link at one moment.
+#[derive(Clone, Debug)]
+pub struct LinkStatus {
+    /// The region at its other end.
+    pub peer: RegionId,
+    /// Its state.
+    pub state: LinkState,
+    /// The time at which that state began, in ms since 1970.
+    pub since_ms: u64,
+    /// The reason why the link is not up.
+    pub reason: Option<String>,
+    /// The impairment that the peer reports.
+    pub impairment: Option<Impairment>,
+    /// The state of the replication breaker.
+    pub breaker: BreakerState,
+    /// The breakers of replication, forwarding and quorums.
+    pub breakers: [BreakerStatus; 3],
+    /// This region's lag behind the peer, in ms.
+    pub inbound_lag_ms: u64,
+    /// The time since the peer was last active, in ms.
+    pub last_heard_ms: Option<u64>,
+    /// The local changes that the peer has not acknowledged. All count if it has been silent since the start.
+    pub outbound_pending_changes: u64,
+    /// The approximate size of those changes.
+    pub outbound_pending_bytes: u64,
+    /// Sent and not yet acknowledged, in bytes.
+    pub in_flight_bytes: u64,
+    /// The last round trip, in ms.
+    pub rtt_ms: Option<f64>,
+    /// The peer's wall clock minus this region's, in ms, if known.
+    pub clock_skew_ms: Option<i64>,
+    /// The clock at fault, if the skew exceeds the limit.
+    pub wrong_clock: Option<WrongClock>,
+    /// The total of bytes sent.
+    pub bytes_sent: u64,
+    /// The total of bytes received.
+    pub bytes_received: u64,
+    /// The total of batches sent.
+    pub batches_sent: u64,
+}
+
+/// The lag above which a link counts as lagging. It allows for the latency and a few heartbeats.
+const LAGGING_MS: u64 = 1_000;
+
+impl Link {
+    /// Returns the current status. `visible` is this region's vector, and `bytes_after` gives the size of a
+    /// local stream after a sequence.
+    pub(crate) fn status(
+        &self,
+        visible: &VersionVector,
+        silence_ms_max: u64,
+        bytes_after: impl Fn(&ReplicaId, u64) -> u64,
+    ) -> LinkStatus {
+        let now_ms = monotonic_ms();
+        let paused = self.is_paused();
+        let mut facts = self.facts();
+        facts.lag.record_visible(visible);
+        let inbound_lag_ms = facts.lag.at(now_ms);
+        let last_heard_ms = facts.last_heard_ms.map(|at| now_ms.saturating_sub(at));
+        let silent = last_heard_ms.is_none_or(|ago| ago > silence_ms_max);
+        let (state, reason) = if paused {
+            (LinkState::Paused, Some("paused here".to_owned()))
+        } else if facts.paused_by_peer {
+            (LinkState::Paused, Some(format!("paused by {}", self.peer)))
+        } else if facts.needs_snapshot {
+            let reason = "the journal no longer holds what the peer lacks";
+            (LinkState::NeedsSnapshot, Some(reason.to_owned()))
+        } else if silent || facts.breaker != BreakerState::Closed {
+            let reason = facts.reason.clone().unwrap_or_else(|| "nothing is heard".to_owned());
+            (LinkState::Down, Some(reason))
+        } else if facts.disconnected_ms().is_some_and(|ms| ms > silence_ms_max) {
+            (LinkState::Down, Some(format!("{} cannot dial this region", self.peer)))
+        } else if inbound_lag_ms > LAGGING_MS {
+            (LinkState::Lagging, Some("more arrives than is shown yet".to_owned()))
+        } else {
+            (LinkState::Up, None)
+        };
+        let own = visible.iter().filter(|(replica, _)| replica.region == self.own);
+        let own = own.map(|(own, seq)| (own, seq, facts.known.direct().get(&own)));
+        let pending: Vec<_> = own.filter(|(_, seq, acknowledged)| acknowledged < seq).collect();
+        let (breakers, wall_ms) = (self.breakers.status(facts.breaker), wall_ms());
+        let heard_at_ms = last_heard_ms.map(|ago| wall_ms.saturating_sub(ago));
+        let breaker_since_ms = breakers[0].history.since_ms();
+        let mut status = LinkStatus {
+            peer: self.peer,
+            state,
+            since_ms: facts.state_change.observe(state, wall_ms, heard_at_ms, breaker_since_ms),
+            reason,
+            impairment: facts.impairment().map(|(impairment, _)| impairment),
+            breaker: facts.breaker,
+            breakers,
+            inbound_lag_ms,
+            last_heard_ms,
+            outbound_pending_changes: pending.iter().map(|(_, seq, known)| seq - known).sum(),
+            outbound_pending_bytes: 0,
+            in_flight_bytes: facts.in_flight_bytes,
+            #[expect(clippy::cast_precision_loss, reason = "a round trip has few digits")]
+            rtt_ms: facts.rtt_us.map(|us| us as f64 / 1_000.0),
+            clock_skew_ms: facts.clock_skew.ms(),
+            // The caller fills this in, because it needs all links.
+            wrong_clock: None,
+            bytes_sent: facts.bytes_sent,
+            bytes_received: facts.bytes_received,
+            batches_sent: facts.batches_sent,
+        };
+        // Release the lock, because computing the sizes takes a moment.
+        drop(facts);
+        let bytes = pending.iter().map(|(own, _, acknowledged)| bytes_after(own, *acknowledged));
+        status.outbound_pending_bytes = bytes.sum();
+        status
+    }
+}

@@ -1,0 +1,256 @@
+//! A running region writes backups, one at a time.
+//!
+//! A low-priority thread copies the view that was current when the backup began. It continues if the caller
+//! leaves, and aborts only if the region stops. An incomplete backup is removed, and never has a manifest.
+
+use core::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use core::time::Duration;
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::thread;
+
+use tokio::sync::{OwnedSemaphorePermit, Semaphore, oneshot};
+use tombolo_causality::ReplicaId;
+use tombolo_storage::backup::{self, BackupManifest, BackupTarget, BackupTargetError};
+use tombolo_storage::{Exhausted, View, lower_thread_priority, with_causes};
+
+use crate::host::clock::{instant, wall_ms};
+
+const RUNS_MAX: u32 = 1;
+
+/// A complete, durable backup.
+#[derive(Clone, Debug)]
+pub struct CompletedBackup {
+    /// The backup's directory.
+    pub path: PathBuf,
+    /// The description of its content.
+    pub manifest: BackupManifest,
+    /// The time taken to write it.
+    pub duration: Duration,
+}
+
+/// The reason why no backup was written.
+#[derive(Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum RegionBackupError {
+    /// The region has no directory for backups.
+    #[error("the setting backup.directory names no directory for backups")]
+    NotConfigured,
+    /// The destination cannot be used.
+    #[error(transparent)]
+    Place(BackupTargetError),
+    /// Another backup is running.
+    #[error("a backup is being written already")]
+    Running,
+    /// A state transfer is in progress.
+    #[error("the region catches up with the others: until it has, its items do not fit together")]
+    CatchingUp,
+    /// The destination's disk is full.
+    #[error("there is no room for the backup {}", path.display())]
+    Full {
+        /// The backup's directory.
+        path: PathBuf,
+    },
+    /// Reading the region or writing the backup failed.
+    #[error("the backup failed: {detail}")]
+    Failed {
+        /// The cause.
+        detail: String,
+    },
+    /// The region is stopping.
+    #[error("the region is stopping")]
+    Stopping,
+}
+
+/// The times of the latest backups since the region started, in ms since 1970.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct LastBackups {
+    /// The latest success, or 0.
+    pub succeeded_at_ms: u64,
+    /// The latest failure, or 0.
+    pub failed_at_ms: u64,
+}
+
+/// The handle that starts and stops backups. Cloning shares it.
+#[derive(Clone, Debug)]
+pub(crate) struct Backups(Arc<Shared>);
+
+#[derive(Debug)]
+struct Shared {
+    cluster: String,
+    author: ReplicaId,
+    root: Option<PathBuf>,
+    permits: Arc<Semaphore>,
+    is_stopping: AtomicBool,
+    succeeded_at_ms: AtomicU64,
+    failed_at_ms: AtomicU64,
+}
+
+impl Backups {
+    pub(crate) fn new(cluster: &str, author: ReplicaId, root: Option<PathBuf>) -> Self {
+        Self(Arc::new(Shared {
+            cluster: cluster.to_owned(),
+            author,
+            root,
+            permits: Arc::new(Semaphore::new(RUNS_MAX as usize)),
+            is_stopping: AtomicBool::new(false),
+            succeeded_at_ms: AtomicU64::new(0),
+            failed_at_ms: AtomicU64::new(0),
+        }))
+    }
+
+    /// Makes existing backups unreadable for other users, on a separate thread.
+    pub(crate) fn restrict_permissions(&self) {
+        let Some(root) = self.0.root.clone() else { return };
+        let work = move || {
+            lower_thread_priority("what looks at backups");
+            backup::make_backups_private(&root);
+        };
+        let started = thread::Builder::new().name("backup".to_owned()).spawn(work);
+        if let Err(error) = started {
+            tracing::warn!(%error, "backups that are there may be open to others");
+        }
+    }
+
+    pub(crate) fn last(&self) -> LastBackups {
+        LastBackups {
+            succeeded_at_ms: self.0.succeeded_at_ms.load(Ordering::Relaxed),
+            failed_at_ms: self.0.failed_at_ms.load(Ordering::Relaxed),
+        }
+    }
+
+    /// Writes a backup of `view` to `path`. Returns once it is durable.
+    pub(crate) async fn write(
+        &self,
+        path: PathBuf,
+        view: Arc<View>,
+    ) -> Result<CompletedBackup, RegionBackupError> {
+        let permit = self.try_acquire()?;
+        if self.0.root.is_none() {
+            return Err(RegionBackupError::NotConfigured);
+        }
+        let (reply, written) = oneshot::channel();
+        let shared = Arc::clone(&self.0);
+        let work = move || shared.run(path, &view, permit, reply);
+        let started = thread::Builder::new().name("backup".to_owned()).spawn(work);
+        started.map_err(|error| failed(&error))?;
+        written.await.unwrap_or(Err(RegionBackupError::Stopping))
+    }
+
+    fn try_acquire(&self) -> Result<OwnedSemaphorePermit, RegionBackupError> {
+        Arc::clone(&self.0.permits).try_acquire_owned().map_err(|_| RegionBackupError::Running)
+    }
+
+    /// Aborts the running backup and waits for it to end. Later backups abort too.
+    pub(crate) async fn stop(&self) {
+        self.0.is_stopping.store(true, Ordering::Relaxed);
+        // The semaphore is never closed.
+        self.0.permits.acquire_many(RUNS_MAX).await.ok();
+    }
+}
+
+impl Shared {
+    fn run(
+        &self,
+        path: PathBuf,
+        view: &View,
+        permit: OwnedSemaphorePermit,
+        reply: oneshot::Sender<Result<CompletedBackup, RegionBackupError>>,
+    ) {
+        lower_thread_priority("what writes a backup");
+        let written = self.write(path, view);
+        match &written {
+            Ok(CompletedBackup { path, manifest, duration }) => {
+                self.succeeded_at_ms.store(wall_ms(), Ordering::Relaxed);
+                let (bytes, items) = (manifest.state_bytes, manifest.items);
+                tracing::info!(path = %path.display(), bytes, items, ?duration, "backed up");
+            }
+            // The backup never began, so it does not count as failed.
+            Err(RegionBackupError::Place(error)) => tracing::warn!(%error, "a backup was refused"),
+            Err(error) => {
+                self.failed_at_ms.store(wall_ms(), Ordering::Relaxed);
+                tracing::error!(%error, "a backup failed");
+            }
+        }
+        drop(permit);
+        // The caller may have left. The result is logged above.
+        reply.send(written).ok();
+    }
+
+    fn write(&self, path: PathBuf, view: &View) -> Result<CompletedBackup, RegionBackupError> {
+        let Some(root) = &self.root else { return Err(RegionBackupError::NotConfigured) };
+        let (taken_at_ms, began) = (wall_ms(), instant());
+        let full = || RegionBackupError::Full { path: path.clone() };
+        let target = BackupTarget::create(root, &path).map_err(|error| match error {
+            error if error.is_full_disk() => full(),
+            error => RegionBackupError::Place(error),
+        })?;
+        let disk = target.open().map_err(|error| match error.exhausted() {
+            Some(Exhausted::Space) => full(),
+            _ => failed(&error),
+        })?;
+        let should_continue = || !self.is_stopping.load(Ordering::Relaxed);
+        let source = (&*self.cluster, self.author, taken_at_ms);
+        match backup::back_up(view, &disk, source, &should_continue) {
+            Ok(manifest) => Ok(CompletedBackup { path, manifest, duration: began.elapsed() }),
+            Err(error) => {
+                target.remove();
+                Err(match error {
+                    backup::BackupWriteError::Full => full(),
+                    backup::BackupWriteError::Cancelled => RegionBackupError::Stopping,
+                    error => failed(&error),
+                })
+            }
+        }
+    }
+}
+
+fn failed(error: &(dyn std::error::Error + 'static)) -> RegionBackupError {
+    RegionBackupError::Failed { detail: with_causes(error) }
+}
+
+#[cfg(test)]
+mod tests {
+    use tombolo_causality::{Incarnation, RegionId};
+    use tombolo_storage::disk::{Disk, DiskOpenError, RealDisk};
+    use tombolo_storage::{OpenMode, Store};
+    use tombolo_topology::Settings;
+
+    use super::*;
+    use crate::host::data_directory::store_options;
+
+    fn author() -> ReplicaId {
+        ReplicaId::new(RegionId::new("us-east").unwrap(), Incarnation(1))
+    }
+
+    /// The process that holds the lock may be about to write there too.
+    #[test]
+    fn a_locked_destination_is_left_untouched() {
+        let directory = tempfile::tempdir().unwrap();
+        let (data, root) = (directory.path().join("data"), directory.path().join("backups"));
+        let mut settings = Settings::for_region(author().region, &data);
+        settings.journal.segment_bytes = 64 << 10;
+        let disk: Arc<dyn Disk> = Arc::new(RealDisk::open(data).unwrap());
+        let store =
+            Store::open(&disk, OpenMode::Create, &store_options(&settings).unwrap()).unwrap();
+        let view = store.overlay.views().load_full();
+
+        let path = root.join("daily");
+        let held = RealDisk::open(&path).unwrap();
+        let backups = Backups::new("tombolo", author(), Some(root));
+        let refused = backups.0.write(path.clone(), &view);
+        assert!(matches!(refused, Err(RegionBackupError::Failed { .. })), "{refused:?}");
+        assert!(matches!(RealDisk::open(&path), Err(DiskOpenError::Locked { .. })));
+        drop(held);
+        backups.0.write(path, &view).unwrap();
+    }
+
+    #[test]
+    fn one_backup_is_written_at_a_time() {
+        let backups = Backups::new("tombolo", author(), None);
+        let first = backups.try_acquire().unwrap();
+        assert!(matches!(backups.try_acquire(), Err(RegionBackupError::Running)));
+        drop(first);
+        assert!(backups.try_acquire().is_ok());
+    }
+}

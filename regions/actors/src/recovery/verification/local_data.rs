@@ -1,0 +1,139 @@
+//! Verifications and state transfers read local data in small chunks, on a low-priority thread.
+
+use core::cell::Cell;
+use core::time::Duration;
+use std::sync::Arc;
+
+use actix::Addr;
+use arc_swap::ArcSwap;
+use tokio::sync::oneshot;
+use tokio::time::timeout;
+use tombolo_causality::{RegionId, VersionVector};
+use tombolo_datatypes::ItemState;
+use tombolo_protocol::RefusalCode;
+use tombolo_replication::leader::MergeAuthority;
+use tombolo_replication::reconciler::{ItemCopy, Listing, LogTimeout, Span};
+use tombolo_replication::{Key, TableId};
+use tombolo_storage::{ListingLimits, StorageError, View};
+
+use crate::host::Thread;
+use crate::host::watch;
+use crate::leader::{ItemRepairError, LeaderActor, RepairCounts, RepairItems};
+use crate::peers::connection::ConnectionError;
+use crate::status::metrics::RegionMetrics;
+use crate::status::transfer_status::TransferStatus;
+
+/// The handle that reads and repairs local data. Cloning shares it.
+#[derive(Clone, Debug)]
+pub(crate) struct LocalData {
+    pub(crate) own: RegionId,
+    pub(crate) views: Arc<ArcSwap<View>>,
+    pub(crate) published: watch::Receiver<u64>,
+    pub(crate) leader: Addr<LeaderActor>,
+    pub(crate) thread: Thread,
+    pub(crate) metrics: Arc<RegionMetrics>,
+    pub(crate) row_bytes_max: usize,
+    pub(crate) transfer: Arc<TransferStatus>,
+}
+
+impl LocalData {
+    pub(super) fn view(&self) -> Arc<View> {
+        self.views.load_full()
+    }
+
+    /// Waits briefly until `vector` is applied. Skips the wait after an earlier timeout, since the log is
+    /// then too far behind.
+    pub(super) async fn wait_until_applied(
+        &self,
+        vector: &VersionVector,
+        lag_timeout: &Cell<LogTimeout>,
+    ) -> Result<(), ConnectionError> {
+        let mut published = self.published.clone();
+        let caught_up = async {
+            loop {
+                published.mark_seen();
+                if self.views.load().vector().descends(vector) {
+                    return Ok(());
+                }
+                published.changed().await.map_err(|_| ConnectionError::Stopped)?;
+            }
+        };
+        let wait = Duration::from_millis(lag_timeout.get().wait_ms());
+        let caught_up = timeout(wait, caught_up).await;
+        lag_timeout.set(lag_timeout.get().after(caught_up.is_ok()));
+        caught_up.unwrap_or(Ok(()))
+    }
+
+    pub(crate) fn limits(&self, (items_max, bytes_max): (usize, usize)) -> ListingLimits {
+        ListingLimits { items_max, bytes_max, row_bytes_max: self.row_bytes_max }
+    }
+
+    /// Fails during a state transfer, when the local data is inconsistent.
+    pub(super) fn check(&self) -> Result<(), ConnectionError> {
+        if self.transfer.is_running() {
+            let detail = "the region catches up by state".to_owned();
+            return Err(ConnectionError::Refusing { code: RefusalCode::Unavailable, detail });
+        }
+        Ok(())
+    }
+
+    /// Lists the start of `span` and returns the remaining span. Returns `None` if the table does not exist.
+    pub(super) async fn list(
+        &self,
+        span: Span,
+        chunk: (usize, usize),
+    ) -> Result<Option<(Listing, Option<Span>)>, ConnectionError> {
+        let limits = self.limits(chunk);
+        self.read(move |view| view.list(span, limits)).await
+    }
+
+    /// Returns the view's vector, the collection horizon, and the states of the first `keys` that fit the
+    /// limits.
+    pub(super) async fn load(
+        &self,
+        table: TableId,
+        keys: Vec<Key>,
+        chunk: (usize, usize),
+    ) -> Result<(VersionVector, VersionVector, Vec<ItemCopy>), ConnectionError> {
+        let limits = self.limits(chunk);
+        let load = move |view: &View| {
+            let (vector, horizon) = (view.vector(), view.catalog().horizon_in(&table));
+            Ok((
+                VersionVector::clone(vector),
+                horizon.clone(),
+                view.item_copies(table, keys, limits)?,
+            ))
+        };
+        self.read(load).await
+    }
+
+    /// Joins a peer's states through the leader. Returns once they are durable and it has capacity for more.
+    pub(super) async fn join(
+        &self,
+        table: TableId,
+        items: Vec<(Key, Arc<ItemState>)>,
+        authority: MergeAuthority,
+    ) -> Result<RepairCounts, ItemRepairError> {
+        let ((reply, joined), (capacity, has_capacity)) = (oneshot::channel(), oneshot::channel());
+        let stopping = || ItemRepairError::Closed(crate::SubmitError::Stopping);
+        let sent = self.leader.send(RepairItems { table, items, authority, reply, capacity }).await;
+        sent.map_err(|_| stopping())?;
+        let joined = joined.await.map_err(|_| stopping())?;
+        has_capacity.await.map_err(|_| stopping())?;
+        joined
+    }
+
+    /// Runs a read of the current view on the background thread.
+    pub(crate) async fn read<T: Send + 'static>(
+        &self,
+        read: impl FnOnce(&View) -> Result<T, StorageError> + Send + 'static,
+    ) -> Result<T, ConnectionError> {
+        let (reply, answer) = oneshot::channel();
+        let views = Arc::clone(&self.views);
+        self.thread.call(move || {
+            // The caller may have left.
+            reply.send(read(&views.load_full())).ok();
+        });
+        Ok(answer.await.map_err(|_| ConnectionError::Stopped)??)
+    }
+}

@@ -1,0 +1,257 @@
+//! A replication actor maintains the outbound connection to one peer.
+//!
+//! Its circuit breaker schedules the attempts. A pause closes the connection at once and survives a restart.
+//! If the peer has paused the link, the actor retries periodically. Catalog calls wait for the link unless it
+//! is paused. The actor stops when the peer is removed.
+
+use std::sync::Arc;
+
+use actix::prelude::*;
+use tokio::sync::mpsc;
+use tombolo_protocol::RefusalCode;
+use tombolo_replication::circuit_breaker::{BreakerFault, BreakerState, Cause, CircuitBreaker};
+use tombolo_replication::shipper::{Limits, Shipper};
+use tombolo_storage::journal::JournalReader;
+
+use crate::host::clock::{monotonic_ms, random};
+use crate::peers::connection::ConnectionError;
+use crate::peers::links::{CatalogCall, PauseChanged, PeerConnected, Reconnect, SendCall};
+use crate::replication::outbound::OutboundConnection;
+use crate::status::membership_status::MembershipStatus;
+
+#[derive(Debug)]
+pub(crate) struct ReplicationActor {
+    membership_status: Arc<MembershipStatus>,
+    outbound: OutboundConnection,
+    limits: Limits,
+    journal: JournalReader,
+    breaker: CircuitBreaker,
+    /// The current connection and its queue of catalog calls.
+    connection: Option<(SpawnHandle, mpsc::Sender<CatalogCall>)>,
+    attempt: Option<SpawnHandle>,
+    /// The number of the latest scheduled attempt; events of earlier ones are ignored. A cancelled timer
+    /// still fires if it is already due, and two connections would replace each other for ever.
+    round: u64,
+    /// Catalog calls for the next connection.
+    queued_calls: Vec<CatalogCall>,
+}
+
+const QUEUED_CALLS_MAX: usize = 64;
+
+impl ReplicationActor {
+    pub(crate) fn new(
+        membership_status: Arc<MembershipStatus>,
+        outbound: OutboundConnection,
+        limits: Limits,
+        journal: JournalReader,
+        breaker: CircuitBreaker,
+    ) -> Self {
+        Self {
+            membership_status,
+            outbound,
+            limits,
+            journal,
+            breaker,
+            connection: None,
+            attempt: None,
+            round: 0,
+            queued_calls: Vec::new(),
+        }
+    }
+
+    fn schedule(&mut self, ctx: &mut Context<Self>) {
+        self.publish_breaker();
+        if self.connection.is_some() {
+            return;
+        }
+        if let Some(attempt) = self.attempt.take() {
+            ctx.cancel_future(attempt);
+        }
+        self.round += 1;
+        if self.outbound.link.is_closed() {
+            self.outbound.link.breakers.link_down(&BreakerFault::new(Cause::Paused, "paused here"));
+            return;
+        }
+        let Some(at_ms) = self.breaker.attempt_at_ms() else { return };
+        let wait = core::time::Duration::from_millis(at_ms.saturating_sub(monotonic_ms()));
+        let round = self.round;
+        self.attempt = Some(ctx.run_later(wait, move |actor, ctx| {
+            if actor.round == round {
+                actor.attempt = None;
+                actor.attempt(ctx);
+            }
+        }));
+    }
+
+    fn attempt(&mut self, ctx: &mut Context<Self>) {
+        self.breaker.attempt();
+        self.publish_breaker();
+        let (calls, receiver) = mpsc::channel(QUEUED_CALLS_MAX);
+        let outbound = self.outbound.clone();
+        let tail = (**outbound.views.load().vector()).clone();
+        let shipper = Shipper::new(outbound.own.region, tail, self.limits)
+            .with_peer_added_by(outbound.link.since);
+        let (address, round) = (ctx.address(), self.round);
+        let connected = move || {
+            // Shipping does not depend on the delivery of this notice.
+            address.try_send(Connected { round }).ok();
+        };
+        let run = outbound.run(shipper, self.journal.log(), receiver, connected);
+        let ended = run.into_actor(self).map(move |ended, actor, ctx| {
+            if actor.round == round {
+                actor.handle_disconnect(&ended, ctx);
+            }
+        });
+        self.connection = Some((ctx.spawn(ended), calls));
+    }
+
+    fn handle_disconnect(&mut self, ended: &ConnectionError, ctx: &mut Context<Self>) {
+        self.connection = None;
+        let link = Arc::clone(&self.outbound.link);
+        link.breakers.link_down(&BreakerFault::from(ended));
+        {
+            let mut facts = link.facts();
+            let changed = facts.reason.as_deref() != Some(&*ended.to_string());
+            facts.reason = Some(ended.to_string());
+            facts.in_flight_bytes = 0;
+            facts.paused_by_peer =
+                matches!(ended, ConnectionError::Refused { code: RefusalCode::Paused, .. });
+            if matches!(ended, ConnectionError::Refused { code: RefusalCode::UnknownRegion, .. }) {
+                facts.known.record_denial();
+            }
+            if changed {
+                tracing::info!(peer = %link.peer, reason = %ended, "the link is down");
+            }
+        }
+        if matches!(ended, ConnectionError::Refused { code: RefusalCode::Removed, .. }) {
+            self.membership_status.record_removal(link.peer);
+        }
+        if link.facts().paused_by_peer {
+            self.queued_calls.clear();
+        }
+        if matches!(ended, ConnectionError::Refused { .. }) {
+            self.breaker.refused();
+        }
+        self.breaker.failed(monotonic_ms(), random().unwrap_or_default());
+        self.schedule(ctx);
+    }
+
+    fn publish_breaker(&self) {
+        let mut facts = self.outbound.link.facts();
+        facts.breaker = self.breaker.state();
+        facts.record_directions();
+    }
+}
+
+#[derive(Debug, Message)]
+#[rtype(result = "()")]
+struct Connected {
+    round: u64,
+}
+
+impl Actor for ReplicationActor {
+    type Context = Context<Self>;
+
+    fn started(&mut self, ctx: &mut Self::Context) {
+        self.schedule(ctx);
+    }
+}
+
+impl Handler<Connected> for ReplicationActor {
+    type Result = ();
+
+    fn handle(&mut self, Connected { round }: Connected, _: &mut Self::Context) {
+        if round != self.round {
+            return;
+        }
+        self.breaker.record_message(monotonic_ms());
+        self.outbound.link.breakers.link_up();
+        {
+            let mut facts = self.outbound.link.facts();
+            facts.reason = None;
+            facts.paused_by_peer = false;
+        }
+        self.publish_breaker();
+        if let Some((_, calls)) = &self.connection {
+            // The connection's queue has capacity for all of them.
+            self.queued_calls.drain(..).for_each(|call| drop(calls.try_send(call)));
+        }
+        tracing::info!(peer = %self.outbound.link.peer, "the link is up");
+    }
+}
+
+impl Handler<PauseChanged> for ReplicationActor {
+    type Result = ();
+
+    fn handle(&mut self, _: PauseChanged, ctx: &mut Self::Context) {
+        if self.outbound.link.is_closed() {
+            self.queued_calls.clear();
+            if let Some((handle, _)) = self.connection.take() {
+                ctx.cancel_future(handle);
+                self.breaker.failed(monotonic_ms(), 0);
+                let link = &self.outbound.link;
+                let reason = if link.has_ended() { "no longer a member" } else { "paused" };
+                tracing::info!(peer = %link.peer, reason, "the link is down");
+            }
+            if self.outbound.link.has_ended() {
+                return ctx.stop();
+            }
+        } else {
+            self.breaker.try_now(monotonic_ms());
+        }
+        self.schedule(ctx);
+    }
+}
+
+impl Handler<Reconnect> for ReplicationActor {
+    type Result = ();
+
+    fn handle(&mut self, _: Reconnect, ctx: &mut Self::Context) {
+        let link = &self.outbound.link;
+        if !link.facts().needs_snapshot || link.is_closed() {
+            return;
+        }
+        if let Some((handle, _)) = self.connection.take() {
+            ctx.cancel_future(handle);
+            self.breaker.failed(monotonic_ms(), 0);
+            link.breakers.link_down(&BreakerFault::new(Cause::Errors, "it needs a snapshot"));
+            tracing::info!(peer = %link.peer, reason = "made anew", "the link is down");
+        }
+        self.breaker.try_now(monotonic_ms());
+        self.schedule(ctx);
+    }
+}
+
+impl Handler<PeerConnected> for ReplicationActor {
+    type Result = ();
+
+    fn handle(&mut self, _: PeerConnected, ctx: &mut Self::Context) {
+        self.outbound.link.facts().paused_by_peer = false;
+        if self.connection.is_none() {
+            self.breaker.try_now(monotonic_ms());
+            self.schedule(ctx);
+        }
+    }
+}
+
+impl Handler<SendCall> for ReplicationActor {
+    type Result = bool;
+
+    fn handle(&mut self, SendCall(call): SendCall, _: &mut Self::Context) -> bool {
+        let link = &self.outbound.link;
+        if link.is_closed() || link.facts().paused_by_peer {
+            return false;
+        }
+        match &self.connection {
+            Some((_, calls)) if self.breaker.state() == BreakerState::Closed => {
+                calls.try_send(call).is_ok()
+            }
+            _ => {
+                self.queued_calls.retain(|waiting| !waiting.is_closed());
+                let has_capacity = self.queued_calls.len() < QUEUED_CALLS_MAX;
+                self.queued_calls.extend(has_capacity.then_some(call));
+                has_capacity
+            }
+        }
+    }
+}

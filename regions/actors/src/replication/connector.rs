@@ -1,0 +1,87 @@
+//! The connector opens a link: it starts the peer's replication actor and forwarding client.
+
+use std::sync::Arc;
+
+use arc_swap::ArcSwap;
+use tombolo_causality::ReplicaId;
+use tombolo_replication::circuit_breaker::{self, CircuitBreaker};
+use tombolo_replication::shipper;
+use tombolo_storage::View;
+use tombolo_storage::journal::JournalReader;
+use tombolo_topology::settings::Replication;
+
+use crate::host::Thread;
+use crate::host::clock::ms;
+use crate::host::watch;
+use crate::peers::forwarding::ForwardClient;
+use crate::peers::links::{Forwarder, Link, Links, ReplicationHandle};
+use crate::replication::actor::ReplicationActor;
+use crate::replication::outbound::OutboundConnection;
+use crate::status::membership_status::MembershipStatus;
+use crate::status::membership_view::MembershipView;
+use crate::status::observer::ObserverSlot;
+
+/// The dependencies that every link needs.
+#[derive(Debug)]
+pub(crate) struct LinkConnector {
+    pub(crate) cluster: String,
+    pub(crate) own: ReplicaId,
+    pub(crate) settings: Replication,
+    pub(crate) membership_status: Arc<MembershipStatus>,
+    pub(crate) reader: JournalReader,
+    pub(crate) links: Arc<Links>,
+    pub(crate) membership: Arc<MembershipView>,
+    pub(crate) views: Arc<ArcSwap<View>>,
+    pub(crate) observer_slot: ObserverSlot,
+    pub(crate) published: watch::Receiver<u64>,
+    pub(crate) thread: Thread,
+}
+
+impl LinkConnector {
+    pub(crate) fn open(&self, link: &Arc<Link>) {
+        let replication = self.replication(link);
+        let replication = self.thread.actor(|_| replication);
+        let (forwarder, jobs) =
+            Forwarder::new(self.settings.forwards_in_flight_max, Arc::clone(&link.breakers));
+        let client = ForwardClient {
+            cluster: self.cluster.clone(),
+            own: self.own,
+            link: Arc::clone(link),
+            jobs,
+            dial_timeout: self.settings.dial_timeout,
+            silence_max: self.settings.silence_max,
+            forwards_in_flight_max: self.settings.forwards_in_flight_max,
+            frame_bytes_max: self.settings.frame_bytes_max,
+        };
+        self.thread.run(move || client.run());
+        link.attach(ReplicationHandle::new(&replication), forwarder);
+    }
+
+    fn replication(&self, link: &Arc<Link>) -> ReplicationActor {
+        let settings = &self.settings;
+        let outbound = OutboundConnection {
+            cluster: self.cluster.clone(),
+            own: self.own,
+            link: Arc::clone(link),
+            links: Arc::clone(&self.links),
+            membership: Arc::clone(&self.membership),
+            views: Arc::clone(&self.views),
+            published: self.published.clone(),
+            observer_slot: self.observer_slot.clone(),
+            heartbeat: settings.heartbeat,
+            silence_max: settings.silence_max,
+            dial_timeout: settings.dial_timeout,
+            batch_bytes: settings.batch_bytes,
+            compression_level: settings.compression_level,
+        };
+        let limits = shipper::Limits { window_bytes_max: settings.window_bytes_max };
+        let breaker = CircuitBreaker::new(circuit_breaker::Limits {
+            silence_ms_max: ms(settings.silence_max),
+            backoff_ms_min: ms(settings.backoff_min),
+            backoff_ms_max: ms(settings.backoff_max),
+        });
+        let (membership_status, reader) =
+            (Arc::clone(&self.membership_status), self.reader.clone());
+        ReplicationActor::new(membership_status, outbound, limits, reader, breaker)
+    }
+}

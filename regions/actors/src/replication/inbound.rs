@@ -1,0 +1,293 @@
+//! The inbound connection receives one peer's changes, passes them to the intake, and acknowledges them.
+
+mod calls;
+mod intake_window;
+
+use core::cell::Cell;
+use core::mem::replace;
+use core::time::Duration;
+use std::rc::Rc;
+use std::sync::Arc;
+
+use actix::Addr;
+use arc_swap::ArcSwap;
+use tokio::sync::{Notify, mpsc};
+use tokio::time::{Instant, MissedTickBehavior, interval, timeout};
+use tombolo_causality::{ReplicaId, VersionVector};
+use tombolo_protocol::calls::UNAVAILABLE;
+use tombolo_protocol::{Echo, Frame, MemberReply, RefusalCode, TableReply};
+use tombolo_replication::intake::Input;
+use tombolo_replication::state_transfer::EndOfLog;
+use tombolo_storage::View;
+
+use self::intake_window::IntakeWindow;
+use crate::cluster::members::MemberCalls;
+use crate::cluster::tables::TableCalls;
+use crate::error::SubmitError;
+use crate::host::clock::{monotonic_ms, wall_us};
+use crate::host::pacer::FramePacer;
+use crate::host::watch;
+use crate::leader::intake::{IntakeActor, deliver_to_intake};
+use crate::peers::connection::{ConnectionError, FrameReader, FrameWriter, malformed};
+use crate::peers::links::{Link, Links};
+use crate::peers::quarantine_announcer::{self, QuarantineAnnouncer};
+use crate::status::transfer_status::TransferStatus;
+
+/// The accepting end of a replication connection.
+#[derive(Debug, Clone)]
+pub(crate) struct InboundConnection {
+    pub(crate) link: Arc<Link>,
+    /// The replica named in the peer's hello.
+    pub(crate) peer_replica: ReplicaId,
+    pub(crate) links: Arc<Links>,
+    pub(crate) views: Arc<ArcSwap<View>>,
+    pub(crate) published: watch::Receiver<u64>,
+    pub(crate) intake: Addr<IntakeActor>,
+    pub(crate) tables: TableCalls,
+    pub(crate) members: MemberCalls,
+    pub(crate) transfer: Arc<TransferStatus>,
+    pub(crate) silence_max: Duration,
+    pub(crate) frame_bytes_max: usize,
+}
+
+/// The state that the reading half shares with the writing half.
+#[derive(Debug)]
+struct ReadProgress {
+    /// The latest heartbeat that has not been echoed.
+    sent_us: Cell<Option<u64>>,
+    heartbeat: Notify,
+    /// The bytes read, including partial frames.
+    bytes_read: Rc<Cell<u64>>,
+    /// True while a frame waits for the intake.
+    is_busy: Cell<bool>,
+}
+
+impl InboundConnection {
+    /// Serves a peer that has been welcomed, until the connection ends.
+    pub(crate) async fn run(
+        mut self,
+        reader: FrameReader,
+        mut writer: FrameWriter,
+    ) -> ConnectionError {
+        let link = Arc::clone(&self.link);
+        let (connection, outbox) = link.open_outbox();
+        let echo = ReadProgress {
+            sent_us: Cell::default(),
+            heartbeat: Notify::new(),
+            bytes_read: reader.bytes_read(),
+            is_busy: Cell::default(),
+        };
+        let receiver = self.clone();
+        let ended = tokio::select! {
+            // Poll the sender first, so that a replaced connection accepts nothing more.
+            biased;
+            ended = self.send(&mut writer, &echo, outbox) => ended,
+            ended = receiver.receive(reader, &echo) => ended,
+            closed = link.closed() => closed,
+        };
+        link.close_outbox(connection);
+        if link.has_ended() {
+            timeout(self.silence_max, self.send_final_acknowledgement(&mut writer)).await.ok();
+        }
+        let ended = writer.end(ended, self.silence_max).await;
+        let lost = Input::Disconnected { peer: link.peer };
+        if !matches!(ended, ConnectionError::Replaced)
+            && deliver_to_intake(&self.intake, lost).await.is_none()
+        {
+            return ConnectionError::Stopped;
+        }
+        ended
+    }
+
+    /// Sends a last acknowledgement to a removed peer. If it ordered its own removal, it thus learns that the
+    /// change has arrived.
+    async fn send_final_acknowledgement(&self, writer: &mut FrameWriter) {
+        let view = self.views.load_full();
+        let acknowledge = Frame::Acknowledge { vector: (**view.vector()).clone(), echo: None };
+        for frame in [quarantine_announcer::announcement(&view), acknowledge] {
+            if writer.write(&frame).await.is_err() {
+                return;
+            }
+        }
+    }
+
+    async fn receive(self, mut reader: FrameReader, echo: &ReadProgress) -> ConnectionError {
+        let (mut counted, mut window) = (0, IntakeWindow::default());
+        loop {
+            let frame = match reader.read(self.frame_bytes_max, self.silence_max).await {
+                Ok(frame) => frame,
+                Err(ConnectionError::Frame(error)) => return malformed(&error),
+                Err(error) => return error,
+            };
+            {
+                let mut facts = self.link.facts();
+                facts.record_activity();
+                facts.bytes_received += echo.bytes_read.get() - counted;
+                counted = echo.bytes_read.get();
+            }
+            echo.is_busy.set(true);
+            if let Err(error) = self.handle_frame(frame, echo, &mut window).await {
+                return error;
+            }
+            echo.is_busy.set(false);
+        }
+    }
+
+    async fn handle_frame(
+        &self,
+        frame: Frame,
+        echo: &ReadProgress,
+        window: &mut IntakeWindow,
+    ) -> Result<(), ConnectionError> {
+        match frame {
+            Frame::Batch(batch) => {
+                let batch = batch.unpack(self.frame_bytes_max).map_err(|e| malformed(&e.into()))?;
+                window.send(&self.intake, Input::Received { peer: self.link.peer, batch }).await
+            }
+            Frame::Heartbeat { sent_us, watermark, others } => {
+                self.record_watermark(&watermark);
+                self.links.record_relayed_vectors(&others);
+                echo.sent_us.set(Some(sent_us));
+                echo.heartbeat.notify_one();
+                let input = Input::Heartbeat { peer: self.link.peer, vector: watermark };
+                window.send(&self.intake, input).await
+            }
+            Frame::Sequencer { region } => {
+                self.link.facts().sequencer = Some(region);
+                match self.tables.catalog_order.sequencer() {
+                    Err(error @ SubmitError::SettingsDiffer { region })
+                        if region == self.link.peer =>
+                    {
+                        tracing::error!(%error, "tables and members cannot be changed");
+                    }
+                    _ => {}
+                }
+                Ok(())
+            }
+            Frame::TableRequest { request, what } => {
+                let (tables, code) = (self.tables.clone(), UNAVAILABLE.to_owned());
+                let answer = move |reply| Frame::TableReply { request, reply };
+                calls::answer(&self.link, answer(TableReply::Refused { code }), async move {
+                    answer(tables.decide_for_peer(what).await)
+                });
+                Ok(())
+            }
+            Frame::MemberRequest { request, what } => {
+                let (members, code) = (self.members.clone(), UNAVAILABLE.to_owned());
+                let answer = move |reply| Frame::MemberReply { request, reply };
+                calls::answer(&self.link, answer(MemberReply::Refused { code }), async move {
+                    answer(members.decide_for_peer(what).await)
+                });
+                Ok(())
+            }
+            Frame::Quarantined { dots } => {
+                self.link.record_quarantined(self.peer_replica, &dots);
+                Ok(())
+            }
+            Frame::OutOfLog { origin, after } => {
+                let end = EndOfLog { peer: self.link.peer, origin, after };
+                self.transfer.report_end_of_log(end);
+                window.send(&self.intake, Input::OutOfLog(end)).await
+            }
+            Frame::Refused { code, detail } => Err(ConnectionError::Refused { code, detail }),
+            _ => Err(ConnectionError::Refusing {
+                code: RefusalCode::Malformed,
+                detail: "a frame of the serving side".to_owned(),
+            }),
+        }
+    }
+
+    fn record_watermark(&self, watermark: &VersionVector) {
+        let view = self.views.load();
+        let peer = self.link.peer;
+        let own = watermark.iter().filter(|(replica, _)| replica.region == peer).collect();
+        self.link.acknowledge(watermark);
+        let mut facts = self.link.facts();
+        let one_way_ms = facts.rtt_us.unwrap_or_default() / 2_000;
+        facts.lag.record_heartbeat(monotonic_ms(), one_way_ms, own, view.vector());
+        let is_new_incarnation =
+            facts.announced.record_heartbeat(self.peer_replica, watermark, view.vector());
+        drop(facts);
+        if is_new_incarnation {
+            self.links.reset_announcements();
+        }
+    }
+
+    /// Sends queued frames, and acknowledges durable changes after a commit and after each heartbeat.
+    /// Quarantined changes are announced first.
+    ///
+    /// It also acknowledges periodically while the peer's data is in transit or queued, because the peer's
+    /// heartbeats are stuck behind that data.
+    async fn send(
+        &mut self,
+        writer: &mut FrameWriter,
+        echo: &ReadProgress,
+        mut outbox: mpsc::Receiver<Frame>,
+    ) -> ConnectionError {
+        let peer = self.link.peer;
+        let (mut acknowledged, mut announcer) =
+            (VersionVector::new(), QuarantineAnnouncer::default());
+        let mut pacer = FramePacer::default();
+        let mut keepalive = interval(self.silence_max / 3);
+        keepalive.set_missed_tick_behavior(MissedTickBehavior::Delay);
+        let mut bytes_read = 0;
+        loop {
+            let frame = tokio::select! {
+                biased;
+                frame = outbox.recv() => match frame {
+                    Some(Frame::Refused { code, detail }) => {
+                        return ConnectionError::Refusing { code, detail };
+                    }
+                    Some(frame) => Some(frame),
+                    None => return ConnectionError::Replaced,
+                },
+                () = echo.heartbeat.notified() => None,
+                _ = keepalive.tick() => {
+                    let before = replace(&mut bytes_read, echo.bytes_read.get());
+                    if before < bytes_read {
+                        self.link.facts().record_activity();
+                    } else if echo.is_busy.get() {
+                        // Reading is paused, so the peer may be alive or dead.
+                        self.link.facts().last_heard_ms = Some(monotonic_ms());
+                    } else {
+                        continue;
+                    }
+                    None
+                }
+                changed = async { pacer.ready().await; self.published.changed().await } => {
+                    if changed.is_err() {
+                        return ConnectionError::Stopped;
+                    }
+                    // Pace even if nothing is sent: under load most groups are local.
+                    pacer.record_send(Instant::now());
+                    let view = self.views.load();
+                    let theirs = |(replica, seq): (ReplicaId, u64)| {
+                        replica.region == peer && seq > acknowledged.get(&replica)
+                    };
+                    if !view.vector().iter().any(theirs) {
+                        continue;
+                    }
+                    None
+                }
+            };
+            let frames = if let Some(frame) = frame {
+                [None, Some(frame)]
+            } else {
+                let view = self.views.load_full();
+                acknowledged.clone_from(view.vector());
+                pacer.record_send(Instant::now());
+                let sent_us = echo.sent_us.take();
+                let echo = sent_us.map(|sent_us| Echo { sent_us, wall_us: wall_us() });
+                let acknowledge = Frame::Acknowledge { vector: acknowledged.clone(), echo };
+                [announcer.due(&view), Some(acknowledge)]
+            };
+            for frame in frames.iter().flatten() {
+                match writer.write(frame).await {
+                    Ok(bytes) => self.link.facts().bytes_sent += bytes,
+                    Err(error) => return error,
+                }
+            }
+            keepalive.reset();
+        }
+    }
+}

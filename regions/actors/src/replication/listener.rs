@@ -1,0 +1,384 @@
+//! The replication listener accepts peers' connections and dispatches them by purpose. It limits the number
+//! of connections that have not identified themselves.
+
+use std::sync::Arc;
+
+use actix::Addr;
+use arc_swap::ArcSwap;
+use core::time::Duration;
+use tokio::sync::{OwnedSemaphorePermit, Semaphore, oneshot};
+use tokio::time::timeout;
+use tombolo_causality::{RegionId, ReplicaId};
+use tombolo_protocol::{
+    Frame, HandshakePolicy, HandshakeRefusal, Hello, Protocols, Purpose, RefusalCode, Welcome,
+};
+use tombolo_replication::StreamPosition;
+use tombolo_replication::intake::Input;
+use tombolo_storage::View;
+use tombolo_storage::journal::JournalReader;
+
+use crate::cluster::members::MemberCalls;
+use crate::cluster::tables::TableCalls;
+use crate::host::clock::monotonic_ms;
+use crate::host::supervisor::spawn_isolated;
+use crate::host::watch;
+use crate::host::{Connection, Socket, Thread};
+use crate::leader::intake::{GetStreamPosition, IntakeActor, deliver_to_intake};
+use crate::leader::{AwaitDurable, LeaderActor};
+use crate::peers::connection::{ConnectionError, FrameReader, FrameWriter, HELLO_BYTES_MAX};
+use crate::peers::forwarding::{ForwardHandlers, ForwardServer};
+use crate::peers::links::{Link, Links};
+use crate::recovery::duplicate_process::still_runs;
+use crate::recovery::forks::serve_history;
+use crate::recovery::state_transfer::DonorSession;
+use crate::recovery::verification::{self, LocalData};
+use crate::replication::inbound::InboundConnection;
+use crate::status::membership_view::MembershipView;
+use crate::status::transfer_status::TransferStatus;
+
+/// The parts of a region that exist after its identity check.
+#[derive(Clone, Debug)]
+pub(crate) struct OpenRegion {
+    pub(crate) own: ReplicaId,
+    pub(crate) leader: Addr<LeaderActor>,
+    pub(crate) intake: Addr<IntakeActor>,
+    pub(crate) tables: TableCalls,
+    pub(crate) members: MemberCalls,
+    pub(crate) published: watch::Receiver<u64>,
+    pub(crate) local_data: LocalData,
+}
+
+/// A peer that has passed the handshake policy.
+#[derive(Debug)]
+struct AdmittedPeer {
+    link: Arc<Link>,
+    hello: Hello,
+    /// The negotiated protocol version.
+    protocol: u8,
+}
+
+/// The reason why a connection ended: `Ok` after it was served, `Err` before.
+type Ended = Result<ConnectionError, ConnectionError>;
+
+#[derive(Clone, Debug)]
+pub(crate) struct ReplicationListener {
+    pub(crate) cluster: String,
+    pub(crate) region: RegionId,
+    /// The replica of the last run. The region uses this id until it is open.
+    pub(crate) previous_replica: ReplicaId,
+    pub(crate) links: Arc<Links>,
+    pub(crate) membership: Arc<MembershipView>,
+    pub(crate) views: Arc<ArcSwap<View>>,
+    pub(crate) journal: JournalReader,
+    pub(crate) transfer: Arc<TransferStatus>,
+    pub(crate) open: watch::Receiver<Option<OpenRegion>>,
+    pub(crate) handshake_permits: Arc<Semaphore>,
+    pub(crate) hello_timeout: Duration,
+    /// The time to watch for a duplicate process of a starting peer.
+    pub(crate) duplicate_wait: Duration,
+    pub(crate) silence_max: Duration,
+    pub(crate) frame_bytes_max: usize,
+    pub(crate) handlers: ForwardHandlers,
+    pub(crate) handler_thread: Thread,
+    pub(crate) forwards_in_flight_max: usize,
+    pub(crate) forward_bytes_max: usize,
+    pub(crate) forward_timeout_max: Duration,
+}
+
+impl ReplicationListener {
+    pub(crate) async fn run(self, mut socket: Socket) {
+        loop {
+            match socket.accept().await {
+                Ok((connection, from)) => {
+                    let Ok(permit) = Arc::clone(&self.handshake_permits).try_acquire_owned() else {
+                        tracing::warn!(%from, "too many connections that say nothing: closed");
+                        continue;
+                    };
+                    let listener = self.clone();
+                    spawn_isolated(async move {
+                        let (Ok(reason) | Err(reason)) =
+                            listener.handle_connection(connection, permit).await;
+                        tracing::debug!(%from, %reason, "a peer's connection ended");
+                    });
+                }
+                Err(error) => {
+                    // File descriptors have probably run out. Wait for some to close.
+                    tracing::warn!(%error, "no connection could be accepted");
+                    tokio::time::sleep(self.hello_timeout / 10).await;
+                }
+            }
+        }
+    }
+
+    async fn handle_connection(
+        self,
+        (read, write): Connection,
+        permit: OwnedSemaphorePermit,
+    ) -> Ended {
+        let (mut reader, mut writer) = (FrameReader::new(read), FrameWriter::new(write));
+        let first = reader.read(HELLO_BYTES_MAX, self.hello_timeout);
+        let first = timeout(self.hello_timeout, first).await;
+        let Frame::Hello(hello) = first.map_err(|_| ConnectionError::Silent)?? else {
+            return Err(ConnectionError::Unexpected { what: "something before its hello" });
+        };
+        if hello.purpose == Purpose::Agree {
+            drop(permit);
+            return self.serve_agreement(&hello, reader, writer).await;
+        }
+        let caller = match self.admit(hello) {
+            Ok(caller) => caller,
+            Err(reason) => return Err(self.refuse(&mut writer, reason).await),
+        };
+        // Other purposes need no permit, because a new connection replaces the previous one.
+        let needs_permit = matches!(caller.hello.purpose, Purpose::Identify | Purpose::History);
+        let _permit = needs_permit.then_some(permit);
+        match caller.hello.purpose {
+            Purpose::Identify => {
+                self.identify(&caller, &mut writer).await?;
+                Ok(self.serve_hashes(reader, writer).await)
+            }
+            Purpose::History => {
+                self.send_welcome(&caller, &mut writer).await?;
+                Ok(self.serve_hashes(reader, writer).await)
+            }
+            Purpose::Replicate => self.serve_replication(caller, reader, writer).await,
+            Purpose::Forward => self.serve_forwarding(caller, reader, writer).await,
+            Purpose::Verify => self.serve_verification(caller, reader, writer).await,
+            Purpose::CatchUp => self.serve_state_transfer(caller, reader, writer).await,
+            Purpose::Agree => self.serve_agreement(&caller.hello, reader, writer).await,
+        }
+    }
+
+    /// The agreement has its own rules of admission: a removed member may still hold a vote.
+    async fn serve_agreement(
+        &self,
+        hello: &Hello,
+        reader: FrameReader,
+        mut writer: FrameWriter,
+    ) -> Ended {
+        let agreement =
+            self.open.borrow().as_ref().map(|it| Arc::clone(&it.tables.catalog_order.agreement));
+        match agreement {
+            Some(agreement) => Ok(agreement.transport.accept(hello, reader, writer).await),
+            None => Err(self.refuse(&mut writer, starting()).await),
+        }
+    }
+
+    fn admit(&self, hello: Hello) -> Result<AdmittedPeer, HandshakeRefusal> {
+        let members = self.membership.members();
+        let policy = HandshakePolicy {
+            cluster: &self.cluster,
+            region: self.region,
+            protocols: Protocols::SUPPORTED,
+            members: &members,
+        };
+        let link = self.links.get(&hello.region);
+        let (link, protocol) = policy.admit(&hello, link, |link| link.is_paused())?;
+        link.facts().protocol = Some(protocol);
+        if self.open.borrow().as_ref().is_some_and(|open| open.tables.catalog_order.has_begun()) {
+            Protocols::require_agreement(hello.region, protocol)?;
+        }
+        Protocols::require_recorded(hello.region, protocol, self.membership.protocol())?;
+        Ok(AdmittedPeer { link, hello, protocol })
+    }
+
+    async fn refuse(
+        &self,
+        writer: &mut FrameWriter,
+        (code, detail): HandshakeRefusal,
+    ) -> ConnectionError {
+        writer.end(ConnectionError::Refusing { code, detail }, self.hello_timeout).await
+    }
+
+    /// Reports to a starting peer how much of its stream is known here. First makes sure that nothing more
+    /// can arrive from its previous process.
+    async fn identify(
+        &self,
+        caller: &AdmittedPeer,
+        writer: &mut FrameWriter,
+    ) -> Result<(), ConnectionError> {
+        let link = &caller.link;
+        if still_runs(link, self.duplicate_wait).await {
+            let detail = format!("{} still runs", caller.hello.region);
+            return Err(self.refuse(writer, (RefusalCode::Running, detail)).await);
+        }
+        link.close_inbound();
+        self.links.reset_announcements();
+        self.transfer.record_peer_start();
+        let open = self.open.borrow().clone();
+        let mut received = StreamPosition::default();
+        if let Some(open) = &open {
+            let barrier =
+                deliver_to_intake(&open.intake, Input::Disconnected { peer: link.peer }).await;
+            barrier.ok_or(ConnectionError::Stopped)?.ok();
+            let (reply, position) = oneshot::channel();
+            let sent =
+                open.intake.send(GetStreamPosition { replica: caller.hello.replica, reply }).await;
+            sent.map_err(|_| ConnectionError::Stopped)?;
+            received = position.await.map_err(|_| ConnectionError::Stopped)?;
+            let (reply, durable) = oneshot::channel();
+            let sent = open.leader.send(AwaitDurable { reply }).await;
+            sent.map_err(|_| ConnectionError::Stopped)?;
+            durable.await.map_err(|_| ConnectionError::Stopped)?.ok();
+        }
+        let own = open.map_or(self.previous_replica, |open| open.own);
+        link.facts().identified_at_ms = Some(monotonic_ms());
+        let mut welcome = self.welcome(own, caller);
+        // Count held-back changes too: they are applied once their dependencies arrive.
+        welcome.dialer_position = welcome.dialer_position.or_further(received);
+        writer.write(&Frame::Welcome(welcome)).await?;
+        Ok(())
+    }
+
+    /// Serves history requests against the current stream positions.
+    async fn serve_hashes(self, reader: FrameReader, writer: FrameWriter) -> ConnectionError {
+        let position = Arc::clone(self.views.load().position());
+        serve_history(&position.streams, self.journal, reader, writer, self.silence_max).await
+    }
+
+    async fn serve_replication(
+        &self,
+        caller: AdmittedPeer,
+        reader: FrameReader,
+        mut writer: FrameWriter,
+    ) -> Ended {
+        let open = self.welcome_if_ready(&caller, &mut writer).await?;
+        let AdmittedPeer { link, hello, protocol } = caller;
+        link.record_hello(hello.replica, &hello.vector);
+        if protocol < Protocols::WITH_SEQUENCER {
+            // Discard the sequencer that the peer reported under a newer protocol.
+            link.facts().sequencer = None;
+        }
+        if let Some(replication) = link.replication()
+            && replication.peer_connected().await.is_err()
+        {
+            return Err(ConnectionError::Stopped);
+        }
+        let inbound = InboundConnection {
+            link,
+            peer_replica: hello.replica,
+            links: Arc::clone(&self.links),
+            views: Arc::clone(&self.views),
+            published: open.published.clone(),
+            intake: open.intake.clone(),
+            tables: open.tables.clone(),
+            members: open.members.clone(),
+            transfer: open.local_data.transfer.clone(),
+            silence_max: self.silence_max,
+            frame_bytes_max: self.frame_bytes_max,
+        };
+        Ok(inbound.run(reader, writer).await)
+    }
+
+    /// Welcomes a peer for an exchange of changes or states. Refuses it during startup, or if the histories
+    /// have forked.
+    async fn welcome_if_ready(
+        &self,
+        caller: &AdmittedPeer,
+        writer: &mut FrameWriter,
+    ) -> Result<OpenRegion, ConnectionError> {
+        let open = self.open.borrow().clone();
+        let checked = open.ok_or_else(starting).and_then(|open| {
+            let fork_reason = self.fork_reason(caller, open.own);
+            fork_reason.map_or(Ok(open), |detail| Err((RefusalCode::Forked, detail)))
+        });
+        match checked {
+            Ok(open) => {
+                writer.write(&Frame::Welcome(self.welcome(open.own, caller))).await?;
+                Ok(open)
+            }
+            Err(reason) => Err(self.refuse(writer, reason).await),
+        }
+    }
+
+    /// Returns a reason to refuse a peer that knows a different history of this replica. Its data depends on
+    /// dots that name other changes here.
+    fn fork_reason(&self, caller: &AdmittedPeer, own: ReplicaId) -> Option<String> {
+        let AdmittedPeer { link, hello, .. } = caller;
+        let ours = self.views.load().vector().get(&own);
+        let theirs = hello.vector.get(&own);
+        let is_forked = theirs > ours || link.facts().is_forked;
+        is_forked.then(|| format!("{} knows another history of {own}", hello.region))
+    }
+
+    async fn serve_forwarding(
+        &self,
+        caller: AdmittedPeer,
+        reader: FrameReader,
+        mut writer: FrameWriter,
+    ) -> Ended {
+        self.send_welcome(&caller, &mut writer).await?;
+        let server = ForwardServer {
+            link: caller.link,
+            handlers: self.handlers.clone(),
+            thread: self.handler_thread.clone(),
+            in_flight_max: self.forwards_in_flight_max,
+            request_bytes_max: self.forward_bytes_max,
+            // Leave space in the frame for the headers.
+            answer_bytes_max: self.frame_bytes_max - HELLO_BYTES_MAX,
+            timeout_max: self.forward_timeout_max,
+            silence_max: self.silence_max,
+        };
+        Ok(server.run(reader, writer).await)
+    }
+
+    async fn serve_verification(
+        &self,
+        caller: AdmittedPeer,
+        reader: FrameReader,
+        mut writer: FrameWriter,
+    ) -> Ended {
+        let open = self.welcome_if_ready(&caller, &mut writer).await?;
+        let server = verification::VerifyResponder {
+            link: caller.link,
+            local_data: open.local_data,
+            frame_bytes_max: self.frame_bytes_max,
+            silence_max: self.silence_max,
+        };
+        Ok(server.run(reader, writer).await)
+    }
+
+    async fn serve_state_transfer(
+        &self,
+        caller: AdmittedPeer,
+        reader: FrameReader,
+        mut writer: FrameWriter,
+    ) -> Ended {
+        let open = self.welcome_if_ready(&caller, &mut writer).await?;
+        let (local_data, silence_max) = (open.local_data, self.silence_max);
+        Ok(DonorSession { link: caller.link, local_data, silence_max }.run(reader, writer).await)
+    }
+
+    /// Welcomes a caller whether the region is open or not.
+    async fn send_welcome(
+        &self,
+        caller: &AdmittedPeer,
+        writer: &mut FrameWriter,
+    ) -> Result<(), ConnectionError> {
+        let own = self.open.borrow().as_ref().map_or(self.previous_replica, |open| open.own);
+        writer.write(&Frame::Welcome(self.welcome(own, caller))).await?;
+        Ok(())
+    }
+
+    fn welcome(&self, own: ReplicaId, caller: &AdmittedPeer) -> Welcome {
+        let view = self.views.load();
+        Welcome {
+            replica: own,
+            protocol: caller.protocol,
+            vector: (**view.vector()).clone(),
+            horizon: view.catalog().horizon().clone(),
+            dialer_position: self
+                .transfer
+                .knowledge()
+                .known(&caller.hello.replica, view.position().streams.get(&caller.hello.replica)),
+            knows_more_members: self
+                .membership
+                .members()
+                .has_additions_beyond(&caller.hello.vector),
+        }
+    }
+}
+
+fn starting() -> HandshakeRefusal {
+    (RefusalCode::Unavailable, "the region is starting".to_owned())
+}

@@ -1,0 +1,355 @@
+//! The outbound connection dials one peer and ships this region's changes to it.
+//!
+//! One half reads the peer's frames, and the other sends the shipper's batches. They run concurrently and end
+//! together, also if the peer stays silent for too long.
+
+mod fork_check;
+mod pending_calls;
+
+use core::time::Duration;
+use std::sync::Arc;
+
+use arc_swap::ArcSwap;
+use tokio::sync::mpsc;
+use tokio::time::{Instant, MissedTickBehavior, interval};
+use tombolo_causality::{ReplicaId, VersionVector};
+use tombolo_protocol::{BatchFrame, Frame, Protocols, Purpose, RefusalCode, Welcome};
+use tombolo_replication::clock_skew::RoundTrip;
+use tombolo_replication::shipper::{BatchExtent, Input, Output, Shipper};
+use tombolo_storage::{LogRead, LogReader, View};
+
+use self::pending_calls::PendingCalls;
+use crate::host::clock::{monotonic_us, wall_us};
+use crate::host::pacer::FramePacer;
+use crate::host::watch;
+use crate::peers::connection::{ConnectionError, FrameReader, FrameWriter, HELLO_BYTES_MAX};
+use crate::peers::handshake::{dial, hello};
+use crate::peers::links::{CatalogCall, Link, Links};
+use crate::peers::quarantine_announcer::QuarantineAnnouncer;
+use crate::status::membership_view::MembershipView;
+use crate::status::observer::ObserverSlot;
+
+/// The queue capacity for the peer's frames, excluding acknowledgements.
+const INCOMING_FRAMES_MAX: usize = 128;
+
+/// The dialling end of a replication connection.
+#[derive(Debug, Clone)]
+pub(crate) struct OutboundConnection {
+    pub(crate) cluster: String,
+    pub(crate) own: ReplicaId,
+    pub(crate) link: Arc<Link>,
+    pub(crate) links: Arc<Links>,
+    pub(crate) membership: Arc<MembershipView>,
+    pub(crate) views: Arc<ArcSwap<View>>,
+    pub(crate) published: watch::Receiver<u64>,
+    pub(crate) observer_slot: ObserverSlot,
+    pub(crate) heartbeat: Duration,
+    pub(crate) silence_max: Duration,
+    pub(crate) dial_timeout: Duration,
+    pub(crate) batch_bytes: usize,
+    pub(crate) compression_level: i32,
+}
+
+impl OutboundConnection {
+    /// Dials the peer and ships until the connection ends. Calls `connected` after the handshake and its
+    /// checks.
+    pub(crate) async fn run(
+        mut self,
+        mut shipper: Shipper,
+        log: LogReader,
+        calls: mpsc::Receiver<CatalogCall>,
+        connected: impl FnOnce(),
+    ) -> ConnectionError {
+        let vector = (**self.views.load().vector()).clone();
+        let hello = hello(&self.cluster, self.own, vector, Purpose::Replicate);
+        let dialled = dial(&self.link.endpoint, hello, self.link.peer, self.dial_timeout);
+        let (reader, mut writer, welcome) = match dialled.await {
+            Ok(dialled) => dialled,
+            Err(error) => return error,
+        };
+        self.link.facts().protocol = Some(welcome.protocol);
+        if self.membership.has_agreed()
+            && let Err((code, detail)) =
+                Protocols::require_agreement(self.link.peer, welcome.protocol)
+        {
+            return ConnectionError::Refusing { code, detail };
+        }
+        if let Err((code, detail)) = Protocols::require_recorded(
+            self.link.peer,
+            welcome.protocol,
+            self.membership.protocol(),
+        ) {
+            return ConnectionError::Refusing { code, detail };
+        }
+        if let Err(error) = self.check_incarnation(&welcome) {
+            return error;
+        }
+        let log = match self.check_history(log, &welcome).await {
+            Ok(log) => log,
+            Err(error) => return error,
+        };
+        if welcome.protocol >= Protocols::WITH_SEQUENCER
+            && let Some(region) = self.membership.founding_sequencer()
+            && let Err(error) = writer.write(&Frame::Sequencer { region }).await
+        {
+            return error;
+        }
+        connected();
+        self.link.record_welcome(welcome.replica, &welcome.vector);
+        let (acknowledged, from_acknowledged) = watch::channel(welcome.vector.clone());
+        let first = shipper.handle(Input::Acknowledged { vector: welcome.vector });
+        let (to_sender, from_reader) = mpsc::channel(INCOMING_FRAMES_MAX);
+        let link = Arc::clone(&self.link);
+        let silence_max = self.silence_max;
+        let sender = SendHalf {
+            shipper,
+            log,
+            writer,
+            calls,
+            pending_calls: PendingCalls::default(),
+            acknowledged: from_acknowledged,
+            incoming: from_reader,
+        };
+        let peer_replica = welcome.replica;
+        let views = Arc::clone(&self.views);
+        let observer_slot = self.observer_slot.clone();
+        let receiver = ReceiveHalf {
+            reader,
+            link,
+            views,
+            observer_slot,
+            peer_replica,
+            acknowledged,
+            to_sender,
+        };
+        tokio::select! {
+            // Sending is bounded by the peer's acknowledgements, so neither starves the other.
+            biased;
+            ended = sender.run(&mut self, first) => ended,
+            ended = receiver.run(silence_max) => ended,
+        }
+    }
+
+    /// Checks that the peer's directory belongs to the member that was added under its name.
+    fn check_incarnation(&self, welcome: &Welcome) -> Result<(), ConnectionError> {
+        let members = self.membership.members();
+        let checked = members.check_incarnation(self.link.peer, &welcome.vector);
+        let refusing = |detail| ConnectionError::Refusing { code: RefusalCode::Removed, detail };
+        checked.map_err(|flaw| refusing(flaw.to_string()))
+    }
+}
+
+/// The reading half. It never waits for the sending half, so it receives even while a large batch is sent.
+struct ReceiveHalf {
+    reader: FrameReader,
+    link: Arc<Link>,
+    views: Arc<ArcSwap<View>>,
+    observer_slot: ObserverSlot,
+    /// The replica named in the peer's welcome.
+    peer_replica: ReplicaId,
+    acknowledged: watch::Sender<VersionVector>,
+    to_sender: mpsc::Sender<Frame>,
+}
+
+impl ReceiveHalf {
+    async fn run(mut self, silence_max: Duration) -> ConnectionError {
+        let (bytes_read, mut counted) = (self.reader.bytes_read(), 0);
+        loop {
+            let frame = match self.reader.read(HELLO_BYTES_MAX, silence_max).await {
+                Ok(Frame::Refused { code, detail }) => {
+                    return ConnectionError::Refused { code, detail };
+                }
+                Ok(frame) => frame,
+                Err(error) => return error,
+            };
+            {
+                let mut facts = self.link.facts();
+                facts.record_activity();
+                facts.bytes_received += bytes_read.get() - counted;
+                counted = bytes_read.get();
+            }
+            match frame {
+                Frame::Acknowledge { vector, echo } => {
+                    if let Some(echo) = echo {
+                        let now_us = monotonic_us();
+                        let rtt_us = now_us.saturating_sub(echo.sent_us);
+                        let (peer_wall_us, wall_us) = (echo.wall_us, wall_us());
+                        let trip = RoundTrip { rtt_us, peer_wall_us, wall_us, now_us };
+                        let mut facts = self.link.facts();
+                        facts.rtt_us = Some(rtt_us);
+                        facts.clock_skew.record(trip);
+                        drop(facts);
+                        self.link.record_heartbeat_reply(
+                            rtt_us,
+                            vector.clone(),
+                            self.views.load().vector(),
+                        );
+                    }
+                    if let Some(observer) = self.observer_slot.get() {
+                        observer.acknowledged(self.link.peer, &vector);
+                    }
+                    self.link.acknowledge(&vector);
+                    self.acknowledged.send_modify(|acknowledged| acknowledged.join(&vector));
+                }
+                Frame::Quarantined { dots } => {
+                    self.link.record_quarantined(self.peer_replica, &dots);
+                }
+                frame => {
+                    // The requester repeats a dropped request.
+                    if self.to_sender.try_send(frame).is_err() {
+                        tracing::debug!(peer = %self.link.peer, "the peer asks too much at once");
+                    }
+                }
+            }
+        }
+    }
+}
+
+struct SendHalf {
+    shipper: Shipper,
+    log: LogReader,
+    writer: FrameWriter,
+    acknowledged: watch::Receiver<VersionVector>,
+    incoming: mpsc::Receiver<Frame>,
+    calls: mpsc::Receiver<CatalogCall>,
+    pending_calls: PendingCalls,
+}
+
+impl SendHalf {
+    async fn run(
+        mut self,
+        outbound: &mut OutboundConnection,
+        first: Option<Output>,
+    ) -> ConnectionError {
+        let Err(error) = self.send(outbound, first).await;
+        error
+    }
+
+    async fn send(
+        &mut self,
+        outbound: &mut OutboundConnection,
+        first: Option<Output>,
+    ) -> Result<core::convert::Infallible, ConnectionError> {
+        let (mut announcer, mut pacer) = (QuarantineAnnouncer::default(), FramePacer::default());
+        let mut heartbeat = interval(outbound.heartbeat);
+        heartbeat.set_missed_tick_behavior(MissedTickBehavior::Delay);
+        self.perform(outbound, first).await?;
+        loop {
+            let output = tokio::select! {
+                // Poll rare events first, so that frequent ones cannot starve them.
+                biased;
+                _ = heartbeat.tick() => {
+                    let view = outbound.views.load_full();
+                    if let Some(frame) = announcer.due(&view) {
+                        self.write(outbound, &frame).await?;
+                    }
+                    let watermark = (**view.vector()).clone();
+                    let others = outbound.links.vectors_to_relay(outbound.link.peer);
+                    let frame = Frame::Heartbeat { sent_us: monotonic_us(), watermark, others };
+                    self.write(outbound, &frame).await?;
+                    None
+                }
+                frame = self.incoming.recv() => {
+                    let frame = frame.ok_or(ConnectionError::Stopped)?;
+                    self.incoming(frame)?
+                }
+                changed = self.acknowledged.changed() => {
+                    changed.map_err(|_| ConnectionError::Stopped)?;
+                    let vector = self.acknowledged.borrow_and_update().clone();
+                    self.shipper.handle(Input::Acknowledged { vector })
+                }
+                changed = async { pacer.ready().await; outbound.published.changed().await } => {
+                    changed.map_err(|_| ConnectionError::Stopped)?;
+                    pacer.record_send(Instant::now());
+                    let vector = (**outbound.views.load().vector()).clone();
+                    self.shipper.handle(Input::Appended { vector })
+                }
+                Some(call) = self.calls.recv() => {
+                    let frame = self.pending_calls.register(call);
+                    self.write(outbound, &frame).await?;
+                    None
+                }
+            };
+            self.perform(outbound, output).await?;
+        }
+    }
+
+    fn incoming(&mut self, frame: Frame) -> Result<Option<Output>, ConnectionError> {
+        match frame {
+            Frame::RequestChanges { origin, after, up_to } => {
+                Ok(self.shipper.handle(Input::Requested { origin, after, up_to }))
+            }
+            Frame::TableReply { request, reply } => {
+                self.pending_calls.table_answered(request, reply);
+                Ok(None)
+            }
+            Frame::MemberReply { request, reply } => {
+                self.pending_calls.member_answered(request, reply);
+                Ok(None)
+            }
+            _ => Err(ConnectionError::Unexpected { what: "a frame of the shipping side" }),
+        }
+    }
+
+    /// Performs the shipper's outputs until it has no more.
+    async fn perform(
+        &mut self,
+        outbound: &OutboundConnection,
+        mut output: Option<Output>,
+    ) -> Result<(), ConnectionError> {
+        while let Some(wanted) = output {
+            output = match wanted {
+                Output::NeedsSnapshot { origin, after } => {
+                    tracing::warn!(peer = %outbound.link.peer, %origin, "the peer needs a snapshot");
+                    self.write(outbound, &Frame::OutOfLog { origin, after }).await?;
+                    None
+                }
+                Output::NotHeld { origin, after } => {
+                    self.write(outbound, &Frame::OutOfLog { origin, after }).await?;
+                    None
+                }
+                Output::Load { origin, after, up_to } => {
+                    let input = self.load(outbound, origin, after, up_to).await?;
+                    self.shipper.handle(input)
+                }
+            };
+            if output.is_some() {
+                // Let other tasks on this thread run between two batches.
+                tokio::task::yield_now().await;
+            }
+        }
+        let mut facts = outbound.link.facts();
+        facts.in_flight_bytes = self.shipper.in_flight_bytes() as u64;
+        facts.needs_snapshot = self.shipper.needs_snapshot();
+        Ok(())
+    }
+
+    async fn load(
+        &mut self,
+        outbound: &OutboundConnection,
+        origin: ReplicaId,
+        after: u64,
+        up_to: u64,
+    ) -> Result<Input, ConnectionError> {
+        let run = match self.log.read(origin, after, up_to, outbound.batch_bytes)? {
+            LogRead::ChangeRun(run) => run,
+            // Treat an applied change that the log lacks as released, or it would be read for ever.
+            LogRead::Released | LogRead::Nothing => return Ok(Input::Released { origin, after }),
+        };
+        let changes = run.changes.iter().map(Vec::as_slice);
+        let batch = BatchFrame::pack(origin, run.hash_before, changes, outbound.compression_level)?;
+        self.write(outbound, &Frame::Batch(batch)).await?;
+        outbound.link.facts().batches_sent += 1;
+        Ok(Input::Loaded { origin, extent: BatchExtent { last: run.last, bytes: run.bytes } })
+    }
+
+    async fn write(
+        &mut self,
+        outbound: &OutboundConnection,
+        frame: &Frame,
+    ) -> Result<(), ConnectionError> {
+        let bytes = self.writer.write(frame).await?;
+        outbound.link.facts().bytes_sent += bytes;
+        Ok(())
+    }
+}

@@ -1,0 +1,8 @@
+//! A region publishes these facts about itself. Any part may read them.
+
+pub(crate) mod health;
+pub(crate) mod membership_status;
+pub(crate) mod membership_view;
+pub mod metrics;
+pub(crate) mod observer;
+pub(crate) mod transfer_status;

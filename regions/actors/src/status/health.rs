@@ -1,0 +1,111 @@
+//! A region knows whether it can take writes, and why not.
+//!
+//! Deliberately absent: test writes. A hanging disk shows only once a commit waits for it.
+
+use core::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use core::time::Duration;
+use std::sync::Arc;
+
+use tombolo_storage::{DiskSpace, Exhausted};
+
+use crate::host::clock::{monotonic_ms, ms};
+
+/// The reason why a region that runs and is heard cannot be a home.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum Impairment {
+    /// Its disk has no space.
+    #[error("its disk is full")]
+    DiskFull,
+    /// It cannot open files.
+    #[error("it has run out of file descriptors")]
+    OutOfDescriptors,
+    /// A commit has waited for longer than `replication.silence_ms_max`.
+    #[error("its disk does not respond")]
+    DiskStalled,
+    /// It hands its duties over, and then stops.
+    #[error("it is stopping")]
+    Stopping,
+}
+
+impl Impairment {
+    /// Its name between regions and in the API.
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::DiskFull => "disk_full",
+            Self::OutOfDescriptors => "out_of_descriptors",
+            Self::DiskStalled => "disk_stalled",
+            Self::Stopping => "stopping",
+        }
+    }
+
+    pub(crate) fn from_name(name: &str) -> Option<Self> {
+        let all = [Self::DiskFull, Self::OutOfDescriptors, Self::DiskStalled, Self::Stopping];
+        all.into_iter().find(|impairment| impairment.name() == name)
+    }
+
+    /// Returns true if the region applies no changes, and so confirms none.
+    pub(crate) fn blocks_commits(self) -> bool {
+        self != Self::Stopping
+    }
+}
+
+/// The mark of a journal that commits nothing at present.
+const IDLE: u64 = u64::MAX;
+
+#[derive(Debug)]
+pub(crate) struct Health {
+    disk_space: Arc<DiskSpace>,
+    stall_ms: u64,
+    /// The start of the running commit, in monotonic ms.
+    committing_since_ms: AtomicU64,
+    is_stopping: AtomicBool,
+    has_given_up_lead: AtomicBool,
+}
+
+impl Health {
+    pub(crate) fn new(disk_space: &Arc<DiskSpace>, stall: Duration) -> Self {
+        let (disk_space, stall_ms) = (Arc::clone(disk_space), ms(stall));
+        Self {
+            disk_space,
+            stall_ms,
+            committing_since_ms: IDLE.into(),
+            is_stopping: false.into(),
+            has_given_up_lead: false.into(),
+        }
+    }
+
+    pub(crate) fn begin_commit(&self) {
+        self.committing_since_ms.fetch_min(monotonic_ms(), Ordering::Relaxed);
+    }
+
+    pub(crate) fn end_commit(&self) {
+        self.committing_since_ms.store(IDLE, Ordering::Relaxed);
+    }
+
+    pub(crate) fn begin_stop(&self) {
+        self.is_stopping.store(true, Ordering::Relaxed);
+    }
+
+    /// The last step of a stop: the region no longer wants to lead the agreement.
+    pub(crate) fn give_up_lead(&self) {
+        self.has_given_up_lead.store(true, Ordering::Relaxed);
+    }
+
+    pub(crate) fn has_given_up_lead(&self) -> bool {
+        self.has_given_up_lead.load(Ordering::Relaxed)
+    }
+
+    pub(crate) fn is_stalled(&self) -> bool {
+        let since_ms = self.committing_since_ms.load(Ordering::Relaxed);
+        monotonic_ms().saturating_sub(since_ms) > self.stall_ms
+    }
+
+    pub(crate) fn impairment(&self) -> Option<Impairment> {
+        match self.disk_space.exhausted() {
+            _ if self.is_stalled() => Some(Impairment::DiskStalled),
+            Some(Exhausted::Space) => Some(Impairment::DiskFull),
+            Some(Exhausted::Descriptors) => Some(Impairment::OutOfDescriptors),
+            None => self.is_stopping.load(Ordering::Relaxed).then_some(Impairment::Stopping),
+        }
+    }
+}
