@@ -37,6 +37,8 @@ pub use self::answer::{ItemAfterWrite, WriteAnswer};
 pub(crate) use self::drafts::{CheckWritable, DraftChange, Drafted};
 use self::group_commit::PendingGroup;
 pub(crate) use self::group_commit::ReleaseSegments;
+use self::journal::LeaderJournal;
+use self::materializer::{Close, MaterializerActor};
 pub(crate) use self::messages::{
     ApplyRun, AwaitDurable, DecideMembers, DecideTable, Expire, MembersDecision, ProposeHorizon,
     Recall, RejectedChange, Stop, Submit, TableDecision,
@@ -48,8 +50,6 @@ use crate::error::SubmitError;
 use crate::host::clock::instant;
 use crate::host::supervisor::Supervisor;
 use crate::host::watch;
-use crate::leader::journal::LeaderJournal;
-use crate::leader::materializer::{Close, MaterializerActor};
 use crate::status::membership_status::MembershipStatus;
 use crate::status::membership_view::MembershipView;
 use crate::status::metrics::RegionMetrics;

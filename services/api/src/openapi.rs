@@ -8,6 +8,7 @@ mod console;
 mod items;
 mod operations;
 mod operators;
+pub(crate) mod pages;
 mod parameters;
 mod problems;
 mod schemas;
@@ -27,9 +28,9 @@ use utoipa::openapi::{
 
 use self::operations::{BodySpec, OperationSpec, ResponseSpec};
 use self::parameters::{Param, ParamLocation};
-use crate::context::ApiContext;
+use crate::http::route::{ListenerKind, RouteClass, Verb};
 use crate::request::ApiRequest;
-use crate::route::{ListenerKind, RouteClass, Verb};
+use crate::request::context::ApiContext;
 
 const ABOUT: &str = "\
 Tombolo is a geo-replicated store with multi-leader, leader-follower and quorum tables. Every route that \

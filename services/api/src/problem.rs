@@ -20,7 +20,7 @@ use tombolo_storage::StorageError;
 
 pub(crate) use self::reply::ProblemBody;
 pub(crate) use self::table::ProblemEntry;
-use crate::percent::PercentError;
+use crate::http::percent::PercentError;
 
 /// An error of this crate, or one passed up from the region.
 #[derive(Debug, thiserror::Error)]

@@ -1,5 +1,18 @@
 //! A request gives its handler the path's variables, the guarantees and the body.
 
+pub mod bodies;
+pub(crate) mod body;
+pub(crate) mod conditions;
+pub(crate) mod context;
+pub(crate) mod definition;
+pub(crate) mod forwarding;
+pub(crate) mod guarantees;
+pub(crate) mod idempotency;
+pub(crate) mod patch;
+pub(crate) mod permits;
+pub(crate) mod query;
+pub(crate) mod sessions;
+
 use std::borrow::Cow;
 
 use actix_web::dev::Payload;
@@ -12,14 +25,13 @@ use tombolo_datatypes::JsonText;
 use tombolo_replication::idempotency::RequestIdentity;
 use tombolo_replication::{Key, SpanContext};
 
-use crate::body::{Media, read_json};
-use crate::context::ApiContext;
-use crate::percent::{Plus, decode};
+use self::body::{Media, read_json};
+use self::context::ApiContext;
+use self::query::Query;
+use crate::http::percent::{Plus, decode};
+use crate::http::route::{KeyLocation, ListenerKind, Route};
 use crate::problem::Problem;
-use crate::query::Query;
-use crate::route::{KeyLocation, ListenerKind, Route};
-use crate::traces::RequestSpan;
-use crate::{guarantees, idempotency};
+use crate::telemetry::traces::RequestSpan;
 
 /// A request from a client, a peer or the console.
 pub(crate) struct ApiRequest<'a> {

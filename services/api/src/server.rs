@@ -1,8 +1,13 @@
 //! This module starts and stops a region's two HTTP servers.
 
+pub(crate) mod api;
 mod capacity;
 mod client;
+pub(crate) mod cors;
 mod framing;
+pub(crate) mod host_check;
+pub(crate) mod send_budget;
+pub(crate) mod startup_gate;
 
 use core::future::ready;
 use core::time::Duration;
@@ -25,13 +30,13 @@ use tombolo_actors::{ForwardHandler, Region, Supervisor};
 use tombolo_topology::Settings;
 use tombolo_topology::settings::Http;
 
+use self::api::Api;
 use self::capacity::Capacity;
 pub use self::capacity::UNAUTHENTICATED_DIVISOR;
 use self::client::{ClientStream, Timeouts};
-use crate::api::Api;
-use crate::connections::Connections;
-use crate::route::ListenerKind;
-use crate::startup_gate::StartupGate;
+use self::startup_gate::StartupGate;
+use crate::http::connections::Connections;
+use crate::http::route::ListenerKind;
 
 /// The longest time for a request's head to arrive.
 const HEAD_TIMEOUT: Duration = Duration::from_secs(5);

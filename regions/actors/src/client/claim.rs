@@ -18,11 +18,11 @@ use tombolo_storage::View;
 
 use super::forwarding::{ForwardOutcome, misdirected};
 use super::{ConfirmedWrite, Coordinator, Served};
-use crate::Leadership;
 use crate::cluster::replicas::RETRY;
 use crate::error::{RequestError, Shortfall, SubmitError, TableError};
 use crate::leader::ItemAfterWrite;
 use crate::peers::forwarding::ForwardRequest;
+use tombolo_agreement::Leadership;
 
 const NO_MAJORITY: &str = "no majority of the regions can be reached";
 

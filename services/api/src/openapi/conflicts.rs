@@ -8,7 +8,7 @@ use super::parameters::{
 use super::problems::{
     BEHIND, CONCERN, CONDITIONS, GUARANTEES, ITEM_KEY, READ_ROWS, UNANSWERED, UNMET, WRITE_ITEM,
 };
-use crate::route::{RouteClass, Verb};
+use crate::http::route::{RouteClass, Verb};
 
 static SETTLE_PARAMS: &[&[&Param]] =
     &[&[&CONFLICT], &CONFLICT_HINTS, &WRITE, &ORDERED, &WRITE_CONDITIONS];

@@ -2,8 +2,8 @@
 
 use super::operations::{BodySpec, OperationSpec, ResponseSpec, json, read};
 use super::parameters::{LOCATION, PAGE};
-use crate::console::FORM;
-use crate::route::{RouteClass, Verb};
+use crate::admin::console::FORM;
+use crate::http::route::{RouteClass, Verb};
 
 const fn html(status: u16, meaning: &'static str) -> ResponseSpec {
     ResponseSpec { status, meaning, body: Some(("text/html", "Text")), headers: &[] }

@@ -9,7 +9,7 @@ use super::problems::{
     BEHIND, CONCERN, CONDITIONS, GUARANTEES, ITEM_KEY, JSON_BODY, READ_ITEM, READ_ROWS, TABLE_PATH,
     UNANSWERED, UNMET, WRITE_ITEM,
 };
-use crate::route::{RouteClass, Verb};
+use crate::http::route::{RouteClass, Verb};
 
 const READ_HEADERS: &[&Param] = &[&ETAG, &SCOPE];
 const WRITE_HEADERS: &[&Param] = &[&ETAG, &ACKS, &SCOPE];

@@ -2,7 +2,7 @@
 
 use super::parameters::Param;
 use super::{conflicts, console, items, operators, tables};
-use crate::route::{RouteClass, Verb};
+use crate::http::route::{RouteClass, Verb};
 
 #[derive(Debug)]
 pub(super) struct OperationSpec {

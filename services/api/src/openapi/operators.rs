@@ -5,7 +5,7 @@ use super::parameters::{LOST, MEMBER, PEER, Param, TABLE_IN_QUERY};
 use super::problems::{
     ADD_MEMBER, BACK_UP, JSON_BODY, LINK_ACTION, MEMBERS, REMOVE_MEMBER, TABLE_QUERY,
 };
-use crate::route::{RouteClass, Verb};
+use crate::http::route::{RouteClass, Verb};
 
 const fn page(meaning: &'static str, media: &'static str) -> ResponseSpec {
     ResponseSpec { status: 200, meaning, body: Some((media, "Text")), headers: &[] }

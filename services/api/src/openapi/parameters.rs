@@ -8,7 +8,7 @@ use utoipa::openapi::header::Header;
 use utoipa::openapi::path::{Parameter, ParameterBuilder, ParameterIn};
 use utoipa::openapi::schema::{ObjectBuilder, Schema, Type};
 
-use crate::conflicts;
+use crate::data::conflicts;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum ParamLocation {

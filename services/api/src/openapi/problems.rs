@@ -14,7 +14,7 @@ use tombolo_replication::TableName;
 use tombolo_replication::leader::WriteRefusal;
 use tombolo_storage::backup::BackupTargetError;
 
-use crate::percent::{Plus, decode};
+use crate::http::percent::{Plus, decode};
 use crate::problem::{Problem, ProblemEntry};
 
 type Codes = &'static [&'static str];

@@ -12,10 +12,19 @@ use utoipa::openapi::schema::Schema;
 use utoipa::{PartialSchema, ToSchema};
 
 use super::parameters;
-use crate::{
-    backups, counts, digests, homes, links, members, problem, region, series, settings, tables,
-    verify, vocabulary,
-};
+use crate::admin::backups;
+use crate::admin::counts;
+use crate::admin::digests;
+use crate::admin::homes;
+use crate::admin::links;
+use crate::admin::members;
+use crate::admin::region;
+use crate::admin::settings;
+use crate::admin::verify;
+use crate::data::tables;
+use crate::http::vocabulary;
+use crate::problem;
+use crate::telemetry::series;
 
 /// Any JSON value, nested at most 64 deep. Numbers keep their digits.
 #[derive(Serialize, ToSchema)]
@@ -147,7 +156,7 @@ pub(super) fn all() -> Vec<(String, RefOr<Schema>)> {
     add::<links::LinksBody>(&mut all);
     add::<members::MembersBody>(&mut all);
     add::<members::Member>(&mut all);
-    add::<crate::agreement::Promotion>(&mut all);
+    add::<crate::admin::agreement::Promotion>(&mut all);
     add::<NewMember>(&mut all);
     add::<problem::ProblemBody<'_>>(&mut all);
     all

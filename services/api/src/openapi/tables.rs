@@ -8,7 +8,7 @@ use super::problems::{
     ALTER, BEHIND, CONCERN, CONDITIONS, DEFINE, GUARANTEES, JSON_BODY, TABLE_CHANGE, TABLE_PATH,
     UNMET,
 };
-use crate::route::{RouteClass, Verb};
+use crate::http::route::{RouteClass, Verb};
 
 const READ_HEADERS: &[&Param] = &[&TABLE_ETAG, &SCOPE];
 const HOME: &[ResponseSpec] = &[json(200, "The home.", "Home")];

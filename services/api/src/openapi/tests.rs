@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 
 use super::*;
-use crate::route::Route;
-use crate::vocabulary::PARAMETERS;
+use crate::http::route::Route;
+use crate::http::vocabulary::PARAMETERS;
 
 /// Returns a path of `class` with its variables filled in.
 fn sample(class: RouteClass) -> String {

@@ -12,7 +12,7 @@ use utoipa::ToSchema;
 
 use super::Problem;
 use super::table::{ProblemEntry, Retry};
-use crate::reply::{ResponseHeaders, set_acks, with_global_scope, with_region_scope};
+use crate::http::reply::{ResponseHeaders, set_acks, with_global_scope, with_region_scope};
 
 /// The default delay before a retry.
 const RETRY_AFTER_S: HeaderValue = HeaderValue::from_static("1");

@@ -16,7 +16,7 @@ use actix_web::rt::time::{Sleep, sleep};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
 use super::framing::Framing;
-use crate::connections::OpenConnection;
+use crate::http::connections::OpenConnection;
 
 /// The longest waits for a client.
 #[derive(Clone, Copy, Debug)]
@@ -104,7 +104,7 @@ mod tests {
     use tokio::time::{Instant, timeout};
 
     use super::*;
-    use crate::connections::Connections;
+    use crate::http::connections::Connections;
 
     const HEAD_TIMEOUT: Duration = Duration::from_millis(50);
     const TIMEOUTS: Timeouts = Timeouts { head: HEAD_TIMEOUT, idle: Duration::from_mins(1) };

@@ -115,7 +115,7 @@ impl LocalData {
         authority: MergeAuthority,
     ) -> Result<RepairCounts, ItemRepairError> {
         let ((reply, joined), (capacity, has_capacity)) = (oneshot::channel(), oneshot::channel());
-        let stopping = || ItemRepairError::Closed(crate::SubmitError::Stopping);
+        let stopping = || ItemRepairError::Closed(crate::error::SubmitError::Stopping);
         let sent = self.leader.send(RepairItems { table, items, authority, reply, capacity }).await;
         sent.map_err(|_| stopping())?;
         let joined = joined.await.map_err(|_| stopping())?;

@@ -1,0 +1,13 @@
+//! These handlers let operators inspect and control the region and its cluster.
+
+pub(crate) mod agreement;
+pub(crate) mod backups;
+pub(crate) mod console;
+pub(crate) mod counts;
+pub(crate) mod digests;
+pub(crate) mod homes;
+pub(crate) mod links;
+pub(crate) mod members;
+pub(crate) mod region;
+pub(crate) mod settings;
+pub(crate) mod verify;

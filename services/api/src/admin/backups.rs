@@ -1,0 +1,105 @@
+//! This handler backs up the running region to a directory on its machine.
+//!
+//! One backup runs at a time. It is answered once it is durable, and continues if the client leaves.
+
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+
+use actix_web::HttpResponse;
+use actix_web::http::StatusCode;
+use serde::{Deserialize, Serialize};
+use tombolo_actors::CompletedBackup;
+use tombolo_datatypes::JsonText;
+use utoipa::ToSchema;
+
+use crate::admin::region::vector_object;
+use crate::http::rfc3339;
+use crate::problem::{Problem, excerpt};
+use crate::request::ApiRequest;
+use crate::request::context::ApiContext;
+
+/// The destination of a backup.
+#[derive(Debug, Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+#[schema(as = BackupRequest)]
+pub(crate) struct BackupRequestBody {
+    /// The absolute path of an empty or missing directory below the setting `backup.directory`.
+    path: String,
+}
+
+/// A durable backup.
+#[derive(Serialize, ToSchema)]
+#[schema(as = Backup)]
+pub(crate) struct BackupBody {
+    path: String,
+    /// Exactly the changes that were visible when the backup began.
+    vector: BTreeMap<String, u64>,
+    /// Their digest, as `/v1/digests` computes it.
+    digest: String,
+    /// The number of items in the digest.
+    items: u64,
+    /// The length of its state file.
+    bytes: u64,
+    #[schema(format = DateTime)]
+    taken_at: String,
+    duration_ms: u64,
+}
+
+impl From<CompletedBackup> for BackupBody {
+    fn from(CompletedBackup { path, manifest, duration }: CompletedBackup) -> Self {
+        Self {
+            path: path.display().to_string(),
+            vector: vector_object(&manifest.vector),
+            digest: manifest.digest.to_string(),
+            items: manifest.items,
+            bytes: manifest.state_bytes,
+            taken_at: rfc3339::text(manifest.taken_at_ms),
+            duration_ms: u64::try_from(duration.as_millis()).unwrap_or(u64::MAX),
+        }
+    }
+}
+
+/// Answers `POST /v1/backups`.
+pub(crate) async fn write(
+    cx: &ApiContext,
+    request: &mut ApiRequest<'_>,
+) -> Result<HttpResponse, Problem> {
+    let path = parse(&request.json(cx).await?)?;
+    let body = BackupBody::from(cx.region.back_up(path).await?);
+    Ok(cx.responses.serialize(StatusCode::CREATED, &body))
+}
+
+fn parse(text: &JsonText) -> Result<PathBuf, Problem> {
+    let bad = |detail: String| Problem::BadBackup { detail };
+    let request: BackupRequestBody =
+        serde_json::from_str(text.as_str()).map_err(|error| bad(excerpt(&error.to_string())))?;
+    if request.path.is_empty() || request.path.contains('\0') {
+        return Err(bad("`path` is none".to_owned()));
+    }
+    Ok(request.path.into())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_backup_request_has_only_a_path() {
+        let parsed = |text: &str| {
+            let path = parse(&JsonText::parse(text.as_bytes()).unwrap());
+            path.map_err(|problem| problem.entry().code)
+        };
+        assert_eq!(parsed(r#"{"path":"/a"}"#), Ok("/a".into()));
+        for bad in [
+            "{}",
+            "[]",
+            "null",
+            r#"{"path":1}"#,
+            r#"{"path":""}"#,
+            r#"{"path":"/a\u0000"}"#,
+            r#"{"path":"/a","table":"t"}"#,
+        ] {
+            assert_eq!(parsed(bad), Err("bad_backup"), "{bad}");
+        }
+    }
+}

@@ -1,0 +1,90 @@
+//! A cache holds the number of items and open conflicts of each table.
+//!
+//! Writes maintain no counters. A request that finds the cache stale starts a count in the background.
+//! Conflicts are counted apart from items, so a large table does not delay them.
+
+mod counter;
+mod slice;
+
+use core::time::Duration;
+
+use actix_web::HttpResponse;
+use actix_web::http::StatusCode;
+use serde::Serialize;
+use tokio::time::timeout;
+use tombolo_actors::Region;
+use utoipa::ToSchema;
+
+use self::counter::TableCounter;
+use crate::http::rfc3339;
+use crate::request::context::ApiContext;
+
+/// The time that a request waits for a new count. Small tables are counted within it.
+const GRACE: Duration = Duration::from_millis(20);
+
+/// Counting items takes at most 1/N of one core.
+const ITEMS_DUTY_DIVISOR: u32 = 10;
+/// The same for conflicts.
+const CONFLICTS_DUTY_DIVISOR: u32 = 4;
+
+#[derive(Debug)]
+pub(crate) struct Counts {
+    items: TableCounter,
+    conflicts: TableCounter,
+}
+
+/// The latest counts. They are approximate while tables are written.
+#[derive(Serialize, ToSchema)]
+#[schema(as = Counts)]
+pub(crate) struct CountsBody {
+    /// The time at which the oldest of these counts began.
+    #[schema(required, format = DateTime)]
+    counted_at: Option<String>,
+    /// True if newer counts are under way. Ask again to get them.
+    counting: bool,
+    tables: Vec<TableCount>,
+}
+
+/// The counts of one table. They are null before the first count and during a catch-up.
+#[derive(Serialize, ToSchema)]
+struct TableCount {
+    table: String,
+    #[schema(required)]
+    items: Option<u64>,
+    #[schema(required)]
+    open_conflicts: Option<u64>,
+}
+
+impl Counts {
+    pub(crate) fn new() -> Self {
+        Self {
+            items: TableCounter::new(slice::items, ITEMS_DUTY_DIVISOR),
+            conflicts: TableCounter::new(slice::open_conflicts, CONFLICTS_DUTY_DIVISOR),
+        }
+    }
+
+    /// Counts on demand, until the future is dropped.
+    pub(crate) async fn run(&self, region: &Region) {
+        tokio::join!(self.items.run(region), self.conflicts.run(region));
+    }
+
+    /// Answers `GET /v1/counts`.
+    pub(crate) async fn get(&self, cx: &ApiContext) -> HttpResponse {
+        let view = cx.region.view();
+        let is_consistent = !cx.region.is_catching_up();
+        let refresh =
+            async { tokio::join!(self.items.refresh(&view), self.conflicts.refresh(&view)) };
+        let is_fresh = is_consistent && timeout(GRACE, refresh).await.is_ok();
+        let [items, conflicts] = [&self.items, &self.conflicts]
+            .map(|counter| counter.latest().filter(|_| is_consistent));
+        let tables = view.catalog().iter().map(|table| TableCount {
+            table: table.name.as_str().to_owned(),
+            items: items.as_ref().and_then(|count| count.for_table(&table.id)),
+            open_conflicts: conflicts.as_ref().and_then(|count| count.for_table(&table.id)),
+        });
+        let at_ms = items.iter().chain(&conflicts).map(|count| count.at_ms).min();
+        let counted_at = at_ms.map(rfc3339::text);
+        let body = CountsBody { counted_at, counting: !is_fresh, tables: tables.collect() };
+        cx.responses.serialize(StatusCode::OK, &body)
+    }
+}

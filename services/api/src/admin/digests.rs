@@ -1,0 +1,52 @@
+//! Digests show whether two regions hold the same data, without transferring it.
+//!
+//! A digest reads all that it covers. One runs at a time, on a blocking thread, and the others wait.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use actix_web::HttpResponse;
+use actix_web::http::StatusCode;
+use serde::Serialize;
+use utoipa::ToSchema;
+
+use crate::admin::region::{ExceptionBody, exceptions, vector_object};
+use crate::data::tables;
+use crate::problem::Problem;
+use crate::request::ApiRequest;
+use crate::request::context::ApiContext;
+use crate::request::permits::run_blocking;
+
+/// A hash of all visible data.
+#[derive(Serialize, ToSchema)]
+#[schema(as = Digest)]
+pub(crate) struct DigestBody {
+    version_vector: BTreeMap<String, u64>,
+    /// The quarantined (set aside) changes.
+    #[schema(max_items = 1000)]
+    exceptions: Vec<ExceptionBody>,
+    digest: String,
+    /// The number of items that it covers.
+    items: u64,
+}
+
+/// Answers `GET /v1/digests?table=`.
+pub(crate) async fn get(
+    cx: &ApiContext,
+    request: &mut ApiRequest<'_>,
+) -> Result<HttpResponse, Problem> {
+    let name = request.query().non_empty("table")?;
+    let permit =
+        Arc::clone(&cx.digest_permits).acquire_owned().await.map_err(|_| Problem::Stopping)?;
+    let view = cx.region.view();
+    let table = match name {
+        Some(name) => Some(tables::find(&view, name)?.id),
+        None => None,
+    };
+    request.client.session.record_read(view.vector());
+    let (version_vector, exceptions) = (vector_object(view.vector()), exceptions(&view));
+    let (digest, items) = run_blocking(permit, move || view.digest(table.as_ref())).await??;
+    let digest = digest.to_string();
+    let body = DigestBody { version_vector, exceptions, digest, items };
+    Ok(cx.responses.serialize(StatusCode::OK, &body))
+}

@@ -1,0 +1,277 @@
+//! These handlers report and move the homes of tables.
+
+use actix_web::HttpResponse;
+use actix_web::http::StatusCode;
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+use serde_json::value::RawValue;
+use tombolo_actors::{HomeReport, MovePreview, StrandedWrite};
+use tombolo_causality::RegionId;
+use tombolo_datatypes::{Element, Operation};
+use tombolo_replication::Takeover;
+use utoipa::ToSchema;
+
+use crate::data::tables;
+use crate::http::rfc3339;
+use crate::problem::{Problem, excerpt};
+use crate::request::ApiRequest;
+use crate::request::context::ApiContext;
+use crate::request::definition::strategy;
+
+/// A move of a table's home.
+#[derive(Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+#[schema(as = HomeRequest)]
+pub(crate) struct HomeRequestBody {
+    /// The new home.
+    region: String,
+    #[serde(default)]
+    #[schema(inline)]
+    kind: Kind,
+    /// Shows the result of the move and the writes that it would strand, and changes nothing.
+    #[serde(default)]
+    dry_run: bool,
+    /// Lets an unplanned move go on with the regions that answer. It may strand acknowledged writes.
+    #[serde(default)]
+    force: bool,
+}
+
+/// A move of all tables of one home.
+#[derive(Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+#[schema(as = FailoverRequest)]
+pub(crate) struct FailoverRequestBody {
+    /// The present home.
+    from: String,
+    /// The new home.
+    to: String,
+    #[serde(default)]
+    #[schema(inline)]
+    kind: Kind,
+    /// Shows the result of the move, and changes nothing.
+    #[serde(default)]
+    dry_run: bool,
+    /// Lets an unplanned move go on with the regions that answer. It may strand acknowledged writes.
+    #[serde(default)]
+    force: bool,
+}
+
+/// The tables of a move.
+#[derive(Serialize, ToSchema)]
+#[schema(as = Failover)]
+pub(crate) struct FailoverBody {
+    dry_run: bool,
+    tables: Vec<HomeBody>,
+}
+
+/// A planned move needs the former home and strands nothing.
+#[derive(Default, Deserialize, ToSchema)]
+#[serde(rename_all = "snake_case")]
+enum Kind {
+    #[default]
+    Planned,
+    Unplanned,
+}
+
+impl Kind {
+    fn takeover(&self, force: bool) -> Result<Takeover, String> {
+        match (self, force) {
+            (Self::Planned, false) => Ok(Takeover::Planned),
+            (Self::Planned, true) => Err("only an unplanned move can be forced".to_owned()),
+            (Self::Unplanned, false) => Ok(Takeover::Unplanned),
+            (Self::Unplanned, true) => Ok(Takeover::Forced),
+        }
+    }
+}
+
+/// The home of a table.
+#[derive(Serialize, ToSchema)]
+#[schema(as = Home)]
+pub(crate) struct HomeBody {
+    table: String,
+    home: String,
+    epoch: u32,
+    /// `serving`, `taking_over`, or `unavailable` if writes through this region cannot be confirmed.
+    state: &'static str,
+    /// The cause of an outage.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    reason: Option<String>,
+    /// Former homes and followers that are away. Writes do not wait for them.
+    deposed: Vec<String>,
+    /// The result of the move, in a dry run.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    result: Option<MoveResult>,
+    dry_run: bool,
+    stranded: Vec<Stranded>,
+    /// True if `stranded` lists all stranded writes.
+    stranded_complete: bool,
+    /// The reason why the list may be incomplete.
+    note: Option<String>,
+}
+
+/// The home of a table after a move.
+#[derive(Serialize, ToSchema)]
+struct MoveResult {
+    home: String,
+    epoch: u32,
+    deposed: Vec<String>,
+    /// The reason why this region would refuse the move.
+    refusal: Option<String>,
+}
+
+/// A write that its home made and the next home did not have.
+#[derive(Serialize, ToSchema)]
+#[schema(as = StrandedWrite)]
+struct Stranded {
+    key: String,
+    change: String,
+    written_in: String,
+    #[schema(format = DateTime)]
+    written_at: String,
+    /// True if the write has no effect. Otherwise it merges as a concurrent one.
+    void: bool,
+    /// The method of a request to the item that has the write's effect: `PUT`, `PATCH` or `DELETE`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    method: Option<&'static str>,
+    /// The body of that request.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Option<Value>)]
+    value: Option<Box<RawValue>>,
+}
+
+/// Answers `GET /v1/tables/{table}/home`.
+pub(crate) async fn get(
+    cx: &ApiContext,
+    request: &mut ApiRequest<'_>,
+) -> Result<HttpResponse, Problem> {
+    let table = tables::find(&cx.region.view(), request.name()?)?.clone();
+    let report = cx.region.homes().report(table).await?;
+    Ok(cx.responses.serialize(StatusCode::OK, &HomeBody::new(cx, report)))
+}
+
+/// Answers `POST /v1/tables/{table}/home`.
+pub(crate) async fn fail_over(
+    cx: &ApiContext,
+    request: &mut ApiRequest<'_>,
+) -> Result<HttpResponse, Problem> {
+    let table = tables::find(&cx.region.view(), request.name()?)?.clone();
+    let text = request.json(cx).await?;
+    let bad = |detail: String| Problem::BadHome { detail: excerpt(&detail) };
+    let requested: HomeRequestBody = object(text.as_str()).map_err(bad)?;
+    let to = strategy::member(&requested.region, &cx.regions())?;
+    let takeover = requested.kind.takeover(requested.force).map_err(bad)?;
+    let homes = cx.region.homes();
+    let report = if requested.dry_run {
+        homes.preview(&[table], to, takeover).await?.swap_remove(0)
+    } else {
+        homes.move_home(&table, to, takeover).await?
+    };
+    Ok(cx.responses.serialize(StatusCode::OK, &HomeBody::new(cx, report)))
+}
+
+/// Answers `POST /v1/failover`.
+pub(crate) async fn fail_over_all(
+    cx: &ApiContext,
+    request: &mut ApiRequest<'_>,
+) -> Result<HttpResponse, Problem> {
+    let text = request.json(cx).await?;
+    let bad = |detail: String| Problem::BadFailover { detail: excerpt(&detail) };
+    let FailoverRequestBody { from, to, kind, dry_run, force } =
+        object(text.as_str()).map_err(bad)?;
+    let view = cx.region.view();
+    let tables = view.catalog().iter();
+    let tables =
+        tables.filter(|it| it.shape.strategy.home().is_some_and(|home| home.as_str() == from));
+    let tables: Vec<_> = tables.cloned().collect();
+    // A removed member may still be a home.
+    let from = match tables.first().and_then(|table| table.shape.strategy.home()) {
+        Some(home) => home,
+        None => strategy::member(&from, &cx.regions())?,
+    };
+    let (to, takeover) =
+        (strategy::member(&to, &cx.regions())?, kind.takeover(force).map_err(bad)?);
+    let homes = cx.region.homes();
+    let reports = if dry_run {
+        homes.preview(&tables, to, takeover).await?
+    } else {
+        homes.move_all(from, to, takeover).await?
+    };
+    let tables = reports.into_iter().map(|report| HomeBody::new(cx, report)).collect();
+    Ok(cx.responses.serialize(StatusCode::OK, &FailoverBody { dry_run, tables }))
+}
+
+/// Parses a JSON object. Serde alone would also accept an array of the fields.
+fn object<T: DeserializeOwned>(text: &str) -> Result<T, String> {
+    if !text.trim_start().starts_with('{') {
+        return Err("it is not an object".to_owned());
+    }
+    serde_json::from_str(text).map_err(|error| error.to_string())
+}
+
+fn names(regions: impl IntoIterator<Item = RegionId>) -> Vec<String> {
+    regions.into_iter().map(|region| region.to_string()).collect()
+}
+
+impl HomeBody {
+    fn new(cx: &ApiContext, report: HomeReport) -> Self {
+        let HomeReport { table, home, stranded, incomplete, preview } = report;
+        let reason = cx.region.homes().outage(&table);
+        Self {
+            table: table.name.to_string(),
+            home: home.to_string(),
+            epoch: table.reign.epoch,
+            state: match (table.reign.takeover, &reason) {
+                (Some(_), _) => "taking_over",
+                (None, Some(_)) => "unavailable",
+                (None, None) => "serving",
+            },
+            reason,
+            deposed: names(table.reign.deposed.iter().copied()),
+            dry_run: preview.is_some(),
+            result: preview.map(MoveResult::from),
+            stranded: stranded.into_iter().map(Stranded::from).collect(),
+            stranded_complete: incomplete.is_none(),
+            note: incomplete,
+        }
+    }
+}
+
+impl From<MovePreview> for MoveResult {
+    fn from(MovePreview { home, epoch, deposed, obstacle }: MovePreview) -> Self {
+        let refusal = obstacle.map(|obstacle| obstacle.to_string());
+        Self { home: home.to_string(), epoch, deposed: names(deposed), refusal }
+    }
+}
+
+impl From<StrandedWrite> for Stranded {
+    fn from(write: StrandedWrite) -> Self {
+        let (method, body) = write.operation.and_then(request_for).unzip();
+        Self {
+            key: write.key.as_str().to_owned(),
+            change: write.change.to_string(),
+            written_in: write.change.replica.region.to_string(),
+            written_at: rfc3339::text(write.written_at_ms),
+            void: write.is_void,
+            method,
+            value: body.flatten().and_then(|body| RawValue::from_string(body).ok()),
+        }
+    }
+}
+
+/// Returns the method and the body of a request that performs `operation`.
+fn request_for(operation: Operation) -> Option<(&'static str, Option<String>)> {
+    let list = |elements: &[Element]| {
+        elements.iter().map(|element| element.text().as_str()).collect::<Vec<_>>().join(",")
+    };
+    Some(match operation {
+        Operation::Put(value) => ("PUT", Some(value.as_str().to_owned())),
+        Operation::Switch(value) => ("PUT", Some(value.to_string())),
+        Operation::Increment(by) => ("PATCH", Some(format!(r#"{{"increment":{by}}}"#))),
+        Operation::Elements { added, removed } => {
+            let body = format!(r#"{{"add":[{}],"remove":[{}]}}"#, list(&added), list(&removed));
+            ("PATCH", Some(body))
+        }
+        Operation::Delete => ("DELETE", None),
+        Operation::Settle(_) => return None,
+    })
+}

@@ -1,0 +1,226 @@
+//! These handlers list, add and remove the cluster's members.
+
+use std::collections::BTreeMap;
+
+use actix_web::HttpResponse;
+use actix_web::http::StatusCode;
+use actix_web::http::header::HeaderValue;
+use serde::Serialize;
+use serde_json::{Map, Value};
+use tombolo_actors::{MemberAnswer, MembershipReport};
+use tombolo_causality::RegionId;
+use tombolo_replication::{MemberAddress, MemberCommand};
+use tombolo_topology::settings::PeerAddress;
+use utoipa::ToSchema;
+
+use crate::admin::agreement::{Agreement, names};
+use crate::problem::{Problem, excerpt};
+use crate::request::ApiRequest;
+use crate::request::context::ApiContext;
+use crate::request::guarantees::WARNING;
+
+/// The most tables that a warning names. It must fit a header.
+const NAMED_TABLES_MAX: usize = 50;
+
+/// The members, in their order.
+#[derive(Serialize, ToSchema)]
+#[schema(as = Members)]
+pub(crate) struct MembersBody {
+    /// The number of changes to the list since the cluster began.
+    epoch: u64,
+    /// The first member. It orders tables and members until agreement has begun.
+    orderer: String,
+    members: Vec<Member>,
+    /// Regions that were members, and were not added again.
+    removed: Vec<RemovedMember>,
+    agreement: Agreement,
+    /// Names the tables whose fixed numbers do not survive the loss of one region.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    warnings: Vec<String>,
+}
+
+/// A member of the cluster.
+#[derive(Serialize, ToSchema)]
+pub(crate) struct Member {
+    region: String,
+    /// The address that the others dial.
+    replication: String,
+    /// Members that have not confirmed that it was added.
+    unconfirmed_by: Vec<String>,
+    /// True until it has caught up. It counts for no acknowledgement, quorum, bound or failover meanwhile.
+    joining: bool,
+    /// After an addition: nobody answers at the address, or tables do not survive the loss of one region.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    warnings: Vec<String>,
+}
+
+/// A former member.
+#[derive(Serialize, ToSchema)]
+struct RemovedMember {
+    region: String,
+    /// Members that have not confirmed that it was removed.
+    unconfirmed_by: Vec<String>,
+    /// The ends of its streams: the highest sequence that any member has, per replica.
+    last: BTreeMap<String, u64>,
+    /// Members that have not reached those ends yet.
+    behind: Vec<String>,
+}
+
+/// Answers `GET /v1/members`.
+pub(crate) fn list(cx: &ApiContext) -> HttpResponse {
+    let MembershipReport { members, unconfirmed, left } = cx.region.membership_report();
+    let orderer = members.sequencer().unwrap_or(cx.region.name());
+    let removed =
+        members.removed().iter().zip(left).map(|(removed, (unconfirmed, convergence))| {
+            let ends = convergence.last_seqs.into_iter();
+            RemovedMember {
+                region: removed.region.to_string(),
+                unconfirmed_by: names(&unconfirmed),
+                last: ends.map(|(replica, seq)| (replica.to_string(), seq)).collect(),
+                behind: names(&convergence.behind),
+            }
+        });
+    let listed = members.listed().iter().zip(&unconfirmed).map(|(member, unconfirmed)| Member {
+        region: member.region.to_string(),
+        replication: member.address.as_str().to_owned(),
+        unconfirmed_by: names(unconfirmed),
+        joining: members.is_joining(member.region),
+        warnings: Vec::new(),
+    });
+    let body = MembersBody {
+        epoch: members.epoch(),
+        orderer: orderer.to_string(),
+        members: listed.collect(),
+        removed: removed.collect(),
+        agreement: cx.region.agreement().into(),
+        warnings: fragile_tables(cx).into_iter().collect(),
+    };
+    cx.responses.serialize(StatusCode::OK, &body)
+}
+
+/// Answers `POST /v1/members`. Adding a member again changes nothing but a joining region's address.
+pub(crate) async fn add(
+    cx: &ApiContext,
+    request: &mut ApiRequest<'_>,
+) -> Result<HttpResponse, Problem> {
+    let (region, address) = parse(request.json(cx).await?.as_str())?;
+    let replication = address.as_str().to_owned();
+    let was_joining = cx.region.members().is_joining(region);
+    let status = match cx.region.call_members(MemberCommand::Add { region, address }).await? {
+        MemberAnswer::Changed if !was_joining => StatusCode::CREATED,
+        MemberAnswer::Changed | MemberAnswer::Unchanged => StatusCode::OK,
+    };
+    let unanswered = match replication.parse() {
+        Ok(address) if region != cx.region.name() => {
+            cx.region.check_address(region, &address).await
+        }
+        _ => None,
+    };
+    let joining = cx.region.members().is_joining(region);
+    let remedy = if joining { "repeat the call with the right address" } else { "remove it" };
+    let unanswered = unanswered.map(|cause| format!("{cause}; start {region} there, or {remedy}"));
+    let warnings: Vec<_> = unanswered.into_iter().chain(fragile_tables(cx)).collect();
+    let region = region.to_string();
+    let member = Member { region, replication, unconfirmed_by: Vec::new(), joining, warnings };
+    Ok(with_warnings(cx.responses.serialize(status, &member), &member.warnings))
+}
+
+/// Answers `DELETE /v1/members/{region}`. Removing a region again changes nothing.
+pub(crate) async fn remove(
+    cx: &ApiContext,
+    request: &mut ApiRequest<'_>,
+) -> Result<HttpResponse, Problem> {
+    let name = request.name()?;
+    let region = RegionId::new(&name).ok();
+    let region = region.ok_or_else(|| Problem::NoSuchMember { name: excerpt(&name) })?;
+    let command = MemberCommand::Remove { region, is_lost: request.query().flag("lost")? };
+    cx.region.call_members(command).await?;
+    Ok(with_warnings(cx.responses.no_content(), fragile_tables(cx).as_slice()))
+}
+
+/// Warns of the tables whose fixed numbers need every member, once the joining ones count.
+fn fragile_tables(cx: &ApiContext) -> Option<String> {
+    let (view, members) = (cx.region.view(), cx.region.members().listed().len());
+    let tables = view.catalog().iter();
+    let fragile = tables.filter(|table| table.shape.strategy.has_fixed_need_of_all(members));
+    describe_fragile(&fragile.map(|table| table.name.as_str()).collect::<Vec<_>>(), members)
+}
+
+fn describe_fragile(tables: &[&str], members: usize) -> Option<String> {
+    let (named, more) = tables.split_at(tables.len().min(NAMED_TABLES_MAX));
+    let more = if more.is_empty() { String::new() } else { format!(" and {} more", more.len()) };
+    (!named.is_empty()).then(|| {
+        format!(
+            "these tables have fixed numbers that need all {members} members, and do not survive the loss \
+             of one: {}{more}; give them a preset or lower numbers",
+            named.join(", ")
+        )
+    })
+}
+
+/// Adds each warning as a header, unless a peer's text in it does not fit one.
+fn with_warnings(mut response: HttpResponse, warnings: &[String]) -> HttpResponse {
+    for value in warnings.iter().filter_map(|text| HeaderValue::try_from(text).ok()) {
+        response.headers_mut().append(WARNING.clone(), value);
+    }
+    response
+}
+
+/// Parses a new member's name and address. Refuses other fields.
+fn parse(text: &str) -> Result<(RegionId, MemberAddress), Problem> {
+    let bad = |detail: &str| Problem::BadMember { detail: detail.to_owned() };
+    let members: Map<String, Value> =
+        serde_json::from_str(text).map_err(|_| bad("it is not an object"))?;
+    if let Some(name) = members.keys().find(|name| *name != "region" && *name != "replication") {
+        return Err(Problem::UnknownMember { name: excerpt(name) });
+    }
+    let text_of = |name: &str| members.get(name).and_then(Value::as_str);
+    let region = text_of("region").ok_or_else(|| bad("`region` is not a text"))?;
+    let region = RegionId::new(region).map_err(|error| bad(&error.to_string()))?;
+    let address = text_of("replication").ok_or_else(|| bad("`replication` is not a text"))?;
+    let parsed: PeerAddress = address.parse().map_err(|error| bad(&format!("{error}")))?;
+    if parsed.port() == 0 {
+        return Err(bad("`replication` has port 0, which cannot be dialled"));
+    }
+    let address = MemberAddress::new(&parsed.to_string()).map_err(|error| bad(&error.to_string()));
+    Ok((region, address?))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_member_has_a_name_and_an_address_that_can_be_dialled() {
+        let (region, address) =
+            parse(r#"{"region":"ap-south","replication":"[::1]:7403"}"#).unwrap();
+        assert_eq!((region.as_str(), address.as_str()), ("ap-south", "[::1]:7403"));
+    }
+
+    #[test]
+    fn a_warning_names_a_bounded_number_of_tables() {
+        assert_eq!(describe_fragile(&[], 3), None);
+        let warning = describe_fragile(&["t1"; NAMED_TABLES_MAX + 2], 3).unwrap();
+        assert_eq!(warning.matches("t1").count(), NAMED_TABLES_MAX);
+        assert!(warning.contains("t1 and 2 more;"), "{warning}");
+    }
+
+    #[test]
+    fn a_malformed_member_is_refused() {
+        let bad = [
+            "[]",
+            r#"{"region":"a"}"#,
+            r#"{"replication":"a:1"}"#,
+            r#"{"region":"A","replication":"a:1"}"#,
+            r#"{"region":"a","replication":"a"}"#,
+            r#"{"region":"a","replication":"a:0"}"#,
+            r#"{"region":"a","replication":1}"#,
+        ];
+        for text in bad {
+            let refused = parse(text).unwrap_err();
+            assert!(matches!(refused, Problem::BadMember { .. }), "{text}: {refused:?}");
+        }
+        let unknown = parse(r#"{"region":"a","replication":"a:1","weight":2}"#).unwrap_err();
+        assert!(matches!(unknown, Problem::UnknownMember { name } if name == "weight"));
+    }
+}

@@ -1,0 +1,129 @@
+//! These handlers report the region's identity, progress and health.
+
+use std::collections::BTreeMap;
+
+use actix_web::HttpResponse;
+use actix_web::http::StatusCode;
+use serde::Serialize;
+use tombolo_actors::Impairment;
+use tombolo_causality::VersionVector;
+use tombolo_storage::View;
+use utoipa::ToSchema;
+
+use crate::http::reply::ResponseHeaders;
+use crate::http::rfc3339;
+use crate::problem::Problem;
+use crate::request::context::ApiContext;
+
+/// A region and its progress.
+#[derive(Serialize, ToSchema)]
+#[schema(as = Region)]
+pub(crate) struct RegionBody<'a> {
+    region: &'a str,
+    /// False if the region was removed. It then accepts no writes.
+    is_member: bool,
+    /// The members in their order, as far as this region knows.
+    members: Vec<String>,
+    /// The number of membership changes since the cluster began.
+    membership_epoch: u64,
+    /// The incarnation of its data directory.
+    incarnation: String,
+    /// The id of its process.
+    pid: u32,
+    /// The highest visible sequence of each replica.
+    version_vector: BTreeMap<String, u64>,
+    /// The quarantined (set aside) changes.
+    #[schema(max_items = 1000)]
+    exceptions: Vec<ExceptionBody>,
+    /// The time of its hybrid clock.
+    #[schema(format = DateTime)]
+    clock: String,
+    #[schema(format = DateTime)]
+    started_at: String,
+    /// The release that it runs.
+    version: &'static str,
+    /// Degrees north: from `admin.coordinates`, or of the place that the region is named after.
+    #[schema(required)]
+    latitude: Option<f64>,
+    /// Degrees east.
+    #[schema(required)]
+    longitude: Option<f64>,
+    /// True if it refuses writes because its disk is full.
+    storage_full: bool,
+    /// True while it copies a peer's state. It serves no items meanwhile.
+    catching_up: bool,
+    /// The reason why it cannot be a home: `disk_full`, `disk_stalled`, `out_of_descriptors` or `stopping`.
+    #[schema(required)]
+    impairment: Option<&'static str>,
+}
+
+/// A passed health check.
+#[derive(Serialize, ToSchema)]
+pub(crate) struct Health {
+    status: &'static str,
+}
+
+/// A change that the region has and could not apply.
+#[derive(Serialize, ToSchema)]
+#[schema(as = Exception)]
+pub(crate) struct ExceptionBody {
+    /// The replica that made the change, and its sequence.
+    dot: String,
+    /// The reason why it could not be applied.
+    #[schema(value_type = String, pattern = "^[a-z_]+$")]
+    reason: &'static str,
+}
+
+/// Lists the quarantined changes: the vector of `view` covers them, but they are not visible.
+pub(crate) fn exceptions(view: &View) -> Vec<ExceptionBody> {
+    let exceptions = view.exceptions().iter();
+    exceptions
+        .map(|(dot, reason)| ExceptionBody { dot: dot.to_string(), reason: reason.name() })
+        .collect()
+}
+
+/// Converts a vector to an object of replica to sequence, without zeros.
+pub(crate) fn vector_object(vector: &VersionVector) -> BTreeMap<String, u64> {
+    vector.iter().map(|(replica, seq)| (replica.to_string(), seq)).collect()
+}
+
+/// Answers `GET /v1/region`.
+pub(crate) fn get(cx: &ApiContext) -> HttpResponse {
+    let region = &cx.region;
+    let (name, view) = (region.name(), region.view());
+    let members = region.members();
+    let (latitude, longitude) = region.settings().coordinates().unzip();
+    let body = RegionBody {
+        region: name.as_str(),
+        is_member: region.is_member(),
+        members: members.listed().iter().map(|member| member.region.to_string()).collect(),
+        membership_epoch: members.epoch(),
+        incarnation: format!("{:016x}", region.replica().incarnation.0),
+        pid: std::process::id(),
+        version_vector: vector_object(view.vector()),
+        exceptions: exceptions(&view),
+        clock: rfc3339::text(region.hybrid_clock_ms()),
+        started_at: rfc3339::text(region.started_at_ms()),
+        version: env!("CARGO_PKG_VERSION"),
+        latitude,
+        longitude,
+        storage_full: region.is_storage_full(),
+        catching_up: region.is_catching_up(),
+        impairment: region.impairment().map(Impairment::name),
+    };
+    cx.responses.serialize(StatusCode::OK, &body)
+}
+
+/// Answers `GET /livez`.
+pub(crate) fn live(responses: &ResponseHeaders) -> HttpResponse {
+    responses.serialize(StatusCode::OK, &Health { status: "live" })
+}
+
+/// Answers `GET /readyz` with 200 if the region accepts commands. Peers do not affect it.
+pub(crate) fn ready(cx: &ApiContext) -> Result<HttpResponse, Problem> {
+    if cx.region.is_ready() {
+        Ok(cx.responses.serialize(StatusCode::OK, &Health { status: "ready" }))
+    } else {
+        Err(Problem::NotReady { region: cx.region.name(), cause: cx.region.impairment() })
+    }
+}

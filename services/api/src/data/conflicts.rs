@@ -1,0 +1,96 @@
+//! These handlers list and settle conflicts.
+//!
+//! A page is read from one view on a blocking thread. It ends with a cursor at a limit of items or bytes.
+
+mod page;
+mod record;
+mod settlement;
+
+use actix_web::HttpResponse;
+use actix_web::http::StatusCode;
+use serde::Serialize;
+use tombolo_actors::Served;
+use tombolo_datatypes::Outcome;
+use tombolo_protocol::{decode_conflict_cursor, encode_conflict_cursor};
+use tombolo_replication::Key;
+use tombolo_storage::View;
+
+use self::page::{ConflictQuery, FoundConflict};
+pub(crate) use self::record::{ConflictBody, ConflictSideBody, raw};
+pub(crate) use self::settlement::settle;
+use crate::data::tables;
+use crate::problem::Problem;
+use crate::request::ApiRequest;
+use crate::request::context::ApiContext;
+use crate::request::forwarding::{coordinator, from_forward_reply};
+use crate::request::permits::run_blocking;
+use crate::request::query::Query;
+
+const LIMIT: &str = "limit";
+const LIMIT_DEFAULT: u64 = 100;
+const LIMIT_MAX: u64 = 1_000;
+
+pub(crate) const STATES: [Outcome; 3] = [Outcome::Open, Outcome::Restored, Outcome::Dismissed];
+
+#[derive(Serialize)]
+struct List<'a> {
+    conflicts: Vec<ConflictBody<'a>>,
+    next: Option<String>,
+}
+
+/// Answers `GET /v1/conflicts?table=&key=&state=&cursor=&limit=`.
+pub(crate) async fn list(
+    cx: &ApiContext,
+    request: &mut ApiRequest<'_>,
+) -> Result<HttpResponse, Problem> {
+    let query = request.query();
+    let guarantees = request.read_guarantees(cx)?;
+    let name = query.non_empty("table")?.filter(|_| guarantees.consistency.is_some());
+    let read = coordinator(cx, request, guarantees, &[]).read(name.as_deref(), None, None).await?;
+    let view = match read {
+        Served::Here(view) => view,
+        Served::Elsewhere(reply) => return Ok(from_forward_reply(cx, reply)),
+    };
+
+    let permit = cx.conflict_page_permits.acquire().await?;
+    request.client.session.record_read(view.vector());
+    let selection = page_query(&view, query)?;
+    let page = run_blocking(permit, move || page::page(&view, &selection)).await??;
+    let next = page.next.as_ref().map(encode_conflict_cursor).transpose()?;
+    let conflicts = page.found.iter().map(FoundConflict::record).collect();
+    Ok(cx.responses.serialize(StatusCode::OK, &List { conflicts, next }))
+}
+
+fn page_query(view: &View, query: Query<'_>) -> Result<ConflictQuery, Problem> {
+    let limit = query.number(LIMIT)?.unwrap_or(LIMIT_DEFAULT);
+    if !(1..=LIMIT_MAX).contains(&limit) {
+        let detail = format!("it is 1 to {LIMIT_MAX}");
+        return Err(Problem::BadParameter { name: LIMIT, detail });
+    }
+    let table = match query.non_empty("table")? {
+        Some(name) => Some(tables::find(view, name)?.clone()),
+        None => None,
+    };
+    let key = query.key()?.filter(|key| !key.is_empty());
+    let key = key.map(|key| Key::new(&key)).transpose()?;
+    let outcome = query.get("state")?.map(|name| parse_outcome(&name)).transpose()?;
+    let start = query.non_empty("cursor")?.map(|text| decode_conflict_cursor(&text)).transpose();
+    let start = start.map_err(Problem::BadCursor)?;
+    let cursor_matches = start.as_ref().is_none_or(|cursor| {
+        table.as_ref().is_none_or(|table| table.id == cursor.item.table)
+            && key.as_ref().is_none_or(|key| *key == cursor.item.key)
+    });
+    if !cursor_matches {
+        return Err(Problem::ForeignCursor);
+    }
+    let limit = usize::try_from(limit).unwrap_or(1);
+    Ok(ConflictQuery { table, key, outcome, start, limit })
+}
+
+fn parse_outcome(name: &str) -> Result<Outcome, Problem> {
+    let mut states = STATES.into_iter();
+    states.find(|state| state.name() == name).ok_or_else(|| {
+        let detail = format!("it is one of {}", STATES.map(Outcome::name).join(", "));
+        Problem::BadParameter { name: "state", detail }
+    })
+}

@@ -1,0 +1,152 @@
+//! This handler explains an item's value by its writes and conflicts.
+
+use std::collections::BTreeMap;
+
+use actix_web::HttpResponse;
+use actix_web::http::StatusCode;
+use serde::Serialize;
+use serde_json::value::RawValue;
+use tombolo_actors::Served;
+use tombolo_datatypes::{CounterState, ItemState, Outcome, Tally, TypeState};
+use tombolo_protocol::encode_version;
+use tombolo_replication::{
+    ConflictId, ConflictRecord, HistoryWrite, ItemKey, RecordedWrite, WriteEffect, conflicts,
+    history,
+};
+
+use crate::data::conflicts::{ConflictBody, ConflictSideBody, raw};
+use crate::data::tables;
+use crate::http::reply::with_etag;
+use crate::http::rfc3339;
+use crate::problem::Problem;
+use crate::request::ApiRequest;
+use crate::request::context::ApiContext;
+use crate::request::forwarding::{coordinator, from_forward_reply};
+
+/// The most writes in a history, and the most conflicts.
+const WRITES_MAX: usize = 1_000;
+
+#[derive(Serialize)]
+struct Body<'a> {
+    key: &'a str,
+    version: &'a str,
+    writes: Vec<Write<'a>>,
+    /// Each replica's contribution to a counter since a deletion last covered it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    totals: Option<BTreeMap<String, String>>,
+    conflicts: Vec<ConflictBody<'a>>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    replaced: Vec<Replaced<'a>>,
+}
+
+#[derive(Serialize)]
+struct Replaced<'a> {
+    conflict: String,
+    #[serde(flatten)]
+    write: ConflictSideBody<'a>,
+}
+
+#[derive(Serialize)]
+struct Write<'a> {
+    path: &'a str,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    value: Option<&'a RawValue>,
+    #[serde(skip_serializing_if = "core::ops::Not::not")]
+    deleted: bool,
+    change: String,
+    region: &'a str,
+    written_at: String,
+    stands: bool,
+}
+
+/// Answers `GET /v1/tables/{table}/items/{key}/history`. A deleted item has one until it is collected.
+pub(crate) async fn get(
+    cx: &ApiContext,
+    request: &mut ApiRequest<'_>,
+) -> Result<HttpResponse, Problem> {
+    let key = request.key()?;
+    let guarantees = request.read_guarantees(cx)?;
+    let name = request.name()?;
+    let read =
+        coordinator(cx, request, guarantees, &[]).read(Some(&name), Some(&key), None).await?;
+    let view = match read {
+        Served::Here(view) => view,
+        Served::Elsewhere(reply) => return Ok(from_forward_reply(cx, reply)),
+    };
+
+    let table = tables::find(&view, name)?;
+    let item = ItemKey { table: table.id, key };
+    // An item whose only writes are void has an empty context.
+    let state = view.get(&item)?.filter(|state| !state.context().is_empty());
+    let state = state.ok_or(Problem::NoSuchItem)?;
+    request.client.session.record_read(state.context());
+    let resolver = table.shape.resolver;
+    let writes = history(&state, resolver, WRITES_MAX);
+    let mut records = conflicts(&table.id, &item.key, &state, resolver);
+    records.truncate(WRITES_MAX);
+    let (name, key) = (table.name.as_str(), item.key.as_str());
+    let version = encode_version(state.context())?;
+    let replaced = replaced(&state, &records);
+    let replaced = replaced.iter().map(|(id, write)| Replaced {
+        conflict: id.to_string(),
+        write: ConflictSideBody::new(write),
+    });
+    let body = Body {
+        key,
+        version: &version,
+        writes: writes.iter().map(Write::new).collect(),
+        totals: totals(&state),
+        conflicts: records.iter().map(|record| ConflictBody::new(name, key, record)).collect(),
+        replaced: replaced.collect(),
+    };
+    Ok(with_etag(cx.responses.serialize(StatusCode::OK, &body), &version))
+}
+
+impl<'a> Write<'a> {
+    fn new(write: &'a HistoryWrite) -> Self {
+        let (value, deleted) = match &write.effect {
+            WriteEffect::Value(value) => (raw(value), false),
+            WriteEffect::Removal => (None, true),
+            WriteEffect::Part => (None, false),
+        };
+        Self {
+            path: &write.path,
+            value,
+            deleted,
+            change: write.written.dot.to_string(),
+            region: write.written.dot.replica.region.as_str(),
+            written_at: rfc3339::text(write.written.stamp.millis()),
+            stands: write.wins,
+        }
+    }
+}
+
+/// Returns the writes of a register that undoing a restored conflict would bring back.
+fn replaced(state: &ItemState, records: &[ConflictRecord]) -> Vec<(ConflictId, RecordedWrite)> {
+    let TypeState::Register(register) = state.value() else { return Vec::new() };
+    let mut restorations = state.restorations();
+    restorations.retain(|restored| state.outcome(None, &restored.by.dot) == Some(Outcome::Open));
+    let covered = register.live.all().filter_map(|entry| {
+        let settled = entry.settled.as_ref().filter(|mark| mark.outcome == Outcome::Covered)?;
+        let restoration = restorations.iter().find(|restored| restored.by == settled.by)?;
+        let record = records.iter().find(|record| record.lost.written == restoration.lost)?;
+        let write = RecordedWrite { value: entry.value.value.clone(), written: entry.written() };
+        Some((record.id, write))
+    });
+    covered.take(WRITES_MAX).collect()
+}
+
+/// Returns a counter's totals as strings, because they may be too large for a JSON client.
+fn totals(state: &ItemState) -> Option<BTreeMap<String, String>> {
+    let TypeState::Counter(CounterState { totals, bases, .. }) = state.value() else { return None };
+    let since = |replica, total: &Tally| {
+        let base: Tally = bases.get(replica).copied().unwrap_or_default();
+        total.since(base).net().to_string()
+    };
+    Some(
+        totals
+            .iter()
+            .map(|(replica, total)| (replica.to_string(), since(replica, total)))
+            .collect(),
+    )
+}

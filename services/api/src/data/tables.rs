@@ -1,0 +1,280 @@
+//! These handlers define, read, list, alter and drop tables.
+
+mod tag;
+mod update;
+
+use std::borrow::Cow;
+use std::sync::Arc;
+
+use actix_web::HttpResponse;
+use actix_web::http::{Method, StatusCode};
+use serde::Serialize;
+use tombolo_actors::{
+    ConfirmationScope, Guarantees, RequestError, Served, SubmitError, TableError,
+};
+use tombolo_causality::{RegionId, Session};
+use tombolo_datatypes::JsonText;
+use tombolo_replication::leader::{Condition, TableCommand, TableOperation, WriteRefusal};
+use tombolo_replication::{Consistency, Strategy, TableDefinition, TableName, Takeover};
+use tombolo_storage::View;
+use utoipa::ToSchema;
+
+use self::tag::RegionsTag;
+use crate::http::reply::{set_acks, with_etag, with_global_scope, with_region_scope};
+use crate::problem::Problem;
+use crate::request::ApiRequest;
+use crate::request::conditions;
+use crate::request::context::ApiContext;
+use crate::request::definition;
+use crate::request::definition::strategy::StrategyBody;
+use crate::request::forwarding::{coordinator, from_forward_reply};
+use crate::request::guarantees;
+use crate::request::idempotency::IDEMPOTENCY_KEY;
+
+/// A table's definition with its defaults filled in.
+#[derive(Serialize, ToSchema)]
+#[schema(as = Table)]
+struct Definition<'a> {
+    name: &'a str,
+    /// The change that defined it.
+    id: String,
+    r#type: &'a str,
+    resolver: &'a str,
+    strategy: StrategyBody,
+    regions: &'a [&'a str],
+    fields: Fields,
+    consistency: &'a str,
+    /// The fencing number of its home.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    epoch: Option<u32>,
+    /// Former homes that are away. Writes do not wait for them.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    deposed: Vec<String>,
+    /// A warning if its read and write quorums do not overlap.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    warning: Option<String>,
+}
+
+/// A table's fields. No data type of this version has any.
+#[derive(Serialize, ToSchema)]
+#[schema(as = TableFields)]
+struct Fields {}
+
+/// All tables.
+#[derive(Serialize, ToSchema)]
+#[schema(as = Tables)]
+pub(crate) struct TablesBody<'a> {
+    tables: Vec<Definition<'a>>,
+}
+
+impl<'a> Definition<'a> {
+    fn new(table: &'a TableDefinition, regions: &'a [&'a str]) -> Self {
+        Self {
+            name: table.name.as_str(),
+            id: table.id.to_string(),
+            r#type: table.shape.data_type.name(),
+            resolver: table.shape.resolver.name(),
+            strategy: StrategyBody::new(table.shape.strategy, regions.len()),
+            epoch: table.shape.strategy.home().map(|_| table.reign.epoch),
+            deposed: table.reign.deposed.iter().map(ToString::to_string).collect(),
+            warning: match table.shape.strategy {
+                Strategy::Quorum(quorum) => Some(quorum.among(regions.len()))
+                    .filter(|it| !it.overlaps())
+                    .map(guarantees::warning),
+                _ => None,
+            },
+            regions,
+            fields: Fields {},
+            consistency: table.shape.consistency.name(),
+        }
+    }
+}
+
+pub(crate) fn find<'v>(
+    view: &'v View,
+    name: Cow<'_, str>,
+) -> Result<&'v Arc<TableDefinition>, Problem> {
+    // The name is validated only if it is not found.
+    view.catalog().by_name(&name).ok_or_else(|| match TableName::new(&name) {
+        Ok(_) => Problem::NoSuchTable { name: name.into_owned() },
+        Err(error) => error.into(),
+    })
+}
+
+/// Answers `GET /v1/tables`, sorted by name.
+pub(crate) async fn list(
+    cx: &ApiContext,
+    request: &mut ApiRequest<'_>,
+) -> Result<HttpResponse, Problem> {
+    let guarantees = request.read_guarantees(cx)?;
+    let read = coordinator(cx, request, guarantees, &[]).read(None, None, None).await?;
+    let view = match read {
+        Served::Here(view) => view,
+        Served::Elsewhere(reply) => return Ok(from_forward_reply(cx, reply)),
+    };
+
+    let regions = cx.regions();
+    let regions = names(&regions);
+    let tables = view.catalog().iter().map(|table| Definition::new(table, &regions)).collect();
+    Ok(cx.responses.serialize(StatusCode::OK, &TablesBody { tables }))
+}
+
+/// Answers `GET` of a table.
+pub(crate) async fn get(
+    cx: &ApiContext,
+    request: &mut ApiRequest<'_>,
+) -> Result<HttpResponse, Problem> {
+    let guarantees = request.read_guarantees(cx)?;
+    let read = coordinator(cx, request, guarantees, &[]).read(None, None, None).await?;
+    if let Served::Elsewhere(reply) = read {
+        return Ok(from_forward_reply(cx, reply));
+    }
+
+    let regions = cx.regions();
+    let regions = RegionsTag::new(&names(&regions));
+    let condition = conditions::for_read_with(request.headers, &|tag| regions.version(tag))?;
+    let view = cx.region.view();
+    let table = find(&view, request.name()?)?;
+    let version = table.version();
+    if let Some(Condition::Versions(versions)) = &condition
+        && !versions.contains(&version)
+    {
+        return Err(SubmitError::Refused(WriteRefusal::VersionMismatch).into());
+    }
+    let tag = regions.tag(&version)?;
+    if conditions::is_not_modified(request.headers, &tag) {
+        return Ok(with_region_scope(with_etag(cx.responses.not_modified(), &tag)));
+    }
+    let response = respond(cx, StatusCode::OK, table)?;
+    Ok(if condition.is_some() { with_region_scope(response) } else { response })
+}
+
+/// Answers `PUT`, `PATCH` and `DELETE` of a table.
+pub(crate) async fn write(
+    cx: &ApiContext,
+    request: &mut ApiRequest<'_>,
+) -> Result<HttpResponse, Problem> {
+    let guarantees = request.write_guarantees(cx)?;
+    if guarantees.consistency == Some(Consistency::Strong) {
+        return Err(Problem::StrongNeedsHome);
+    }
+    let (command, kind) = read_command(cx, request).await?;
+    let is_conditional = command.condition.is_some();
+    let reply = if command.operation == TableOperation::Drop {
+        drop_table(cx, command, guarantees, &mut request.client.session).await?
+    } else {
+        // Every region confirms the change, so any write concern is met.
+        let done = match &kind {
+            CallKind::Alteration(body) => update::alter(cx, command, body).await?,
+            CallKind::Repetition => cx.region.repeat_definition(command).await?,
+            CallKind::Complete => {
+                cx.region.call_table(command, ConfirmationScope::Everywhere).await?
+            }
+        };
+        request.client.session.record_write(done.dot);
+        let status = if done.existed { StatusCode::OK } else { StatusCode::CREATED };
+        let table = done.table.ok_or(TableError::Gone)?;
+        let mut reply = respond(cx, status, &table)?;
+        let is_repetition = matches!(kind, CallKind::Repetition);
+        set_acks(
+            &mut reply,
+            &if is_repetition { cx.region.holders(&table.id.0) } else { cx.regions() },
+        );
+        reply
+    };
+    Ok(if is_conditional { with_global_scope(reply) } else { reply })
+}
+
+/// The input that a call needs besides its command.
+enum CallKind {
+    /// Nothing.
+    Complete,
+    /// The body of a PATCH, whose meaning depends on the table.
+    Alteration(JsonText),
+    /// The call repeats the definition that created the table.
+    Repetition,
+}
+
+/// Returns true if `text` created the table `name`, and the table or the members have changed since.
+fn repeats_original(cx: &ApiContext, name: &TableName, text: &JsonText) -> bool {
+    let (view, members) = (cx.region.view(), cx.region.members());
+    view.catalog().by_name(name.as_str()).is_some_and(|table| {
+        table.reign.takeover != Some(Takeover::First)
+            && (table.altered.is_some() || members.epoch() > 0)
+            && definition::original::is_given_by(text, &table.original(), &members)
+    })
+}
+
+async fn read_command(
+    cx: &ApiContext,
+    request: &mut ApiRequest<'_>,
+) -> Result<(TableCommand, CallKind), Problem> {
+    let ApiRequest { method, headers, .. } = *request;
+    let regions = cx.regions();
+    let regions = RegionsTag::new(&names(&regions));
+    let condition = conditions::for_write_with(headers, &|tag| regions.version(tag))?;
+    // A repeated idempotent request is answered even if its table has been dropped since.
+    if method == Method::PATCH && !headers.contains_key(&IDEMPOTENCY_KEY) {
+        find(&cx.region.view(), request.name()?)?;
+    }
+    let name = TableName::new(&request.name()?)?;
+    let sent = if method == Method::DELETE { None } else { Some(request.json(cx).await?) };
+    let body = sent.as_ref().map_or(&[][..], |sent| sent.as_str().as_bytes());
+    let identity = request.identity(body)?;
+    let (operation, kind) = match (method, sent) {
+        (&Method::PUT, Some(text)) if repeats_original(cx, &name, &text) => {
+            (TableOperation::Alter(None), CallKind::Repetition)
+        }
+        (&Method::PUT, Some(text)) => {
+            (TableOperation::Define(definition::parse(&text, &cx.regions())?), CallKind::Complete)
+        }
+        (&Method::PATCH, Some(text)) => (TableOperation::Alter(None), CallKind::Alteration(text)),
+        _ => (TableOperation::Drop, CallKind::Complete),
+    };
+    Ok((TableCommand { name, operation, condition, request: identity }, kind))
+}
+
+/// Drops a table and waits for `w` regions. If `w` is 1, it waits a while for all, but needs only this one.
+async fn drop_table(
+    cx: &ApiContext,
+    command: TableCommand,
+    guarantees: Guarantees,
+    session: &mut Session,
+) -> Result<HttpResponse, Problem> {
+    let (region, w) = (&cx.region, guarantees.w.unwrap_or(1));
+    let is_idempotent = command.request.is_some();
+    let holders = if w == 1 {
+        let done = region.call_table(command, ConfirmationScope::AtLeastHere).await?;
+        session.record_write(done.dot);
+        region.holders(&done.dot)
+    } else {
+        let permit = region.wait_permit().ok_or(SubmitError::Overloaded)?;
+        let done = region.call_table(command, ConfirmationScope::Here).await?;
+        session.record_write(done.dot);
+        let held = region.wait_for_copies(done.dot, w, guarantees.timeout, permit).await;
+        held.map_err(|shortfall| RequestError::ConcernUnmet {
+            shortfall,
+            is_leaderless: false,
+            is_idempotent,
+        })?
+    };
+    let mut reply = cx.responses.no_content();
+    set_acks(&mut reply, &holders);
+    Ok(reply)
+}
+
+fn respond(
+    cx: &ApiContext,
+    status: StatusCode,
+    table: &TableDefinition,
+) -> Result<HttpResponse, Problem> {
+    let regions = cx.regions();
+    let regions = names(&regions);
+    let tag = RegionsTag::new(&regions).tag(&table.version())?;
+    let response = cx.responses.serialize(status, &Definition::new(table, &regions));
+    Ok(with_etag(response, &tag))
+}
+
+fn names(regions: &[RegionId]) -> Vec<&str> {
+    regions.iter().map(RegionId::as_str).collect()
+}

@@ -1,0 +1,54 @@
+//! A PATCH changes only the members of a strategy that it names.
+//!
+//! This region fills in the others from its own catalog, which may have missed a failover. So the change
+//! is decided on the condition that the table is still the same, and is worked out again if it is not.
+
+use tombolo_actors::{ConfirmationScope, SubmitError, TableAnswer, TableError};
+use tombolo_datatypes::JsonText;
+use tombolo_replication::TableDefinition;
+use tombolo_replication::leader::{Condition, TableCommand, TableOperation, WriteRefusal};
+
+use crate::problem::Problem;
+use crate::request::context::ApiContext;
+use crate::request::definition::alteration;
+
+/// The attempts of one PATCH. If other changes overtake them all, it is refused with `overloaded`.
+const ATTEMPTS_MAX: usize = 8;
+
+/// Alters the table as `body` says. `requested` gives its name, the condition and the idempotency key.
+pub(super) async fn alter(
+    cx: &ApiContext,
+    requested: TableCommand,
+    body: &JsonText,
+) -> Result<TableAnswer, Problem> {
+    let region = &cx.region;
+    for _ in 0..ATTEMPTS_MAX {
+        let table = region.view().catalog().by_name(requested.name.as_str()).cloned();
+        let current = table.as_ref().map(|table| table.shape.strategy).unwrap_or_default();
+        let operation = alteration::parse(body, current, &cx.regions())?;
+        let mut command = TableCommand { operation, ..requested.clone() };
+        if !matches!(command.operation, TableOperation::Reconfigure(_)) {
+            return Ok(region.call_table(command, ConfirmationScope::Everywhere).await?);
+        }
+        command.condition = Some(unchanged(table.as_deref(), requested.condition.as_ref()));
+        match region.call_table(command, ConfirmationScope::Everywhere).await {
+            Err(TableError::Submit(SubmitError::Refused(WriteRefusal::VersionMismatch))) => {}
+            decided => return Ok(decided?),
+        }
+        // An empty alteration checks the client's own condition, and brings the agreed table here.
+        let operation = TableOperation::Alter(None);
+        let check = TableCommand { operation, request: None, ..requested.clone() };
+        region.call_table(check, ConfirmationScope::Here).await?;
+    }
+    Err(SubmitError::Overloaded.into())
+}
+
+/// Returns the condition that `table` keeps its version and meets the client's condition.
+fn unchanged(table: Option<&TableDefinition>, client_condition: Option<&Condition>) -> Condition {
+    let version = table.map(TableDefinition::version).filter(|version| match client_condition {
+        None | Some(Condition::Present) => true,
+        Some(Condition::Absent) => false,
+        Some(Condition::Versions(versions)) => versions.contains(version),
+    });
+    Condition::Versions(version.into_iter().collect())
+}

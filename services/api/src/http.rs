@@ -1,0 +1,10 @@
+//! These modules read and write the syntax of HTTP: paths, headers and responses. They know no handler.
+
+pub(crate) mod connections;
+pub(crate) mod entity_tags;
+pub(crate) mod percent;
+pub(crate) mod reply;
+pub(crate) mod rfc3339;
+pub(crate) mod route;
+pub(crate) mod unread;
+pub(crate) mod vocabulary;

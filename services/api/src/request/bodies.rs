@@ -1,0 +1,66 @@
+//! These functions give tools the server's body parsers without a server.
+//!
+//! The caller must bound the size of a body.
+
+use tombolo_causality::RegionId;
+use tombolo_datatypes::{DataType, JsonText, Operation};
+use tombolo_replication::leader::TableOperation;
+use tombolo_replication::{Strategy, TableShape};
+
+use crate::problem::Problem;
+use crate::request::body::parse_json;
+use crate::request::definition;
+use crate::request::patch;
+
+/// The error for a refused body.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+#[error("{status} {code}: {detail}")]
+pub struct BodyRefusal {
+    /// The HTTP status.
+    pub status: u16,
+    /// The stable code of the contract.
+    pub code: &'static str,
+    /// The explanation for people.
+    pub detail: String,
+}
+
+/// Parses the body of a PATCH of an item of `data_type`.
+pub fn parse_patch(body: &[u8], data_type: DataType) -> Result<Operation, BodyRefusal> {
+    patch::parse(&json(body)?, data_type).map_err(|problem| refusal(&problem))
+}
+
+/// Parses the body of a table's PUT, in a cluster of `regions`.
+pub fn parse_definition(body: &[u8], regions: &[RegionId]) -> Result<TableShape, BodyRefusal> {
+    definition::parse(&json(body)?, regions).map_err(|problem| refusal(&problem))
+}
+
+/// Parses the body of a multi-leader table's PATCH, in a cluster of `regions`.
+pub fn parse_alteration(body: &[u8], regions: &[RegionId]) -> Result<TableOperation, BodyRefusal> {
+    definition::alteration::parse(&json(body)?, Strategy::MultiLeader, regions)
+        .map_err(|problem| refusal(&problem))
+}
+
+fn json(body: &[u8]) -> Result<JsonText, BodyRefusal> {
+    parse_json(body).map_err(|problem| refusal(&problem))
+}
+
+fn refusal(problem: &Problem) -> BodyRefusal {
+    let entry = problem.entry();
+    BodyRefusal { status: entry.status.as_u16(), code: entry.code, detail: problem.to_string() }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn refusals_match_those_of_the_server() {
+        let refused = |body: &str| parse_patch(body.as_bytes(), DataType::Counter).unwrap_err();
+        let seen = ["{", "[]", r#"{"add":[1]}"#].map(refused);
+        let seen = seen.each_ref().map(|refused| (refused.status, refused.code));
+        let expected = [(400, "malformed_json"), (400, "bad_patch"), (422, "wrong_type_operation")];
+        assert_eq!(seen, expected);
+        assert_eq!(parse_definition(b"{}", &[]).unwrap_err().code, "bad_definition");
+        assert_eq!(parse_alteration(b"{}", &[]).unwrap_err().code, "bad_definition");
+    }
+}

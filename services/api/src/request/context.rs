@@ -1,0 +1,54 @@
+//! The context holds the state that all handlers share. It knows no handler.
+
+use std::sync::Arc;
+
+use tokio::sync::Semaphore;
+use tombolo_actors::Region;
+use tombolo_causality::RegionId;
+
+use crate::http::connections::Connections;
+use crate::http::reply::ResponseHeaders;
+use crate::request::body::BodyLimits;
+use crate::request::guarantees::WaitLimits;
+use crate::request::permits::{CONCURRENT_PAGES, ReadPermits};
+use crate::telemetry::traces::Tracer;
+
+/// The region, and the limits under which it is served.
+#[derive(Debug)]
+pub(crate) struct ApiContext {
+    pub(crate) region: Region,
+    pub(crate) responses: ResponseHeaders,
+    pub(crate) body_limits: BodyLimits,
+    pub(crate) wait_limits: WaitLimits,
+    /// The connections of the API listener and of the admin listener.
+    pub(crate) connections: [Arc<Connections>; 2],
+    pub(crate) tracer: Tracer,
+    pub(crate) scan_permits: ReadPermits,
+    pub(crate) conflict_page_permits: ReadPermits,
+    /// Unlike a page, a search may read all conflicts.
+    pub(crate) conflict_search_permits: ReadPermits,
+    pub(crate) digest_permits: Arc<Semaphore>,
+}
+
+impl ApiContext {
+    pub(crate) fn new(region: Region, connections: [Arc<Connections>; 2]) -> Self {
+        let http = &region.settings().http;
+        Self {
+            responses: ResponseHeaders::new(region.name()),
+            body_limits: BodyLimits { bytes_max: http.value_bytes_max, timeout: http.body_timeout },
+            wait_limits: WaitLimits { wait_max: http.wait_max, timeout_max: http.timeout_max },
+            connections,
+            tracer: Tracer::start(&region),
+            scan_permits: ReadPermits::new(CONCURRENT_PAGES),
+            conflict_page_permits: ReadPermits::new(CONCURRENT_PAGES),
+            conflict_search_permits: ReadPermits::new(1),
+            digest_permits: Arc::new(Semaphore::new(1)),
+            region,
+        }
+    }
+
+    /// Returns the members that count, in their order.
+    pub(crate) fn regions(&self) -> Vec<RegionId> {
+        self.region.members().members().iter().map(|member| member.region).collect()
+    }
+}

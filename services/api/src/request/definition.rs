@@ -1,0 +1,187 @@
+//! This module parses a table's definition strictly, and gives a reason for every refusal.
+//!
+//! It checks syntax and vocabulary (400), then fit (422), then support (422 `not_supported_yet`).
+
+pub(crate) mod alteration;
+pub(crate) mod original;
+pub(crate) mod strategy;
+
+use serde_json::{Map, Value};
+use tombolo_causality::RegionId;
+use tombolo_datatypes::{DataType, JsonText};
+use tombolo_replication::{Consistency, Strategy, TableShape};
+use tombolo_resolvers::ResolverKind;
+
+use crate::http::vocabulary::{self, DataTypeWords, StrategyMember};
+use crate::problem::{Problem, excerpt};
+
+/// A definition whose words are all in the contract.
+struct RequestedDefinition<'a> {
+    data_type: &'static DataTypeWords,
+    resolver: &'a str,
+    mode: &'a str,
+    strategy: Option<&'a Map<String, Value>>,
+    regions: Option<Vec<&'a str>>,
+    has_fields: bool,
+    consistency: Option<Consistency>,
+}
+
+/// Reads the definition in `text` for a cluster of `regions`.
+pub(crate) fn parse(text: &JsonText, regions: &[RegionId]) -> Result<TableShape, Problem> {
+    let value = serde_json::from_str(text.as_str());
+    let value: Value = value.map_err(|error| bad(format!("it cannot be read: {error}")))?;
+    let members = value.as_object().ok_or_else(|| bad("it is not an object"))?;
+    let requested = RequestedDefinition::read(members)?;
+    let unknown = |name: &&String| !vocabulary::DEFINITION_MEMBERS.contains(&name.as_str());
+    if let Some(name) = members.keys().find(unknown) {
+        return Err(Problem::UnknownMember { name: excerpt(name) });
+    }
+    requested.check_fit(regions)?;
+    requested.shape(regions)
+}
+
+impl<'a> RequestedDefinition<'a> {
+    fn read(members: &'a Map<String, Value>) -> Result<Self, Problem> {
+        let name = text_of(members, "type")?.ok_or_else(|| bad("`type` is missing"))?;
+        let data_type = vocabulary::data_type(name);
+        let data_type = data_type.ok_or_else(|| {
+            let known = vocabulary::DATA_TYPES.each_ref().map(|data_type| data_type.name);
+            unknown_word("type", name, &known)
+        })?;
+        let resolver = text_of(members, "resolver")?.unwrap_or(data_type.resolvers[0]);
+        if !vocabulary::is_resolver(resolver) {
+            return Err(unknown_word("resolver", resolver, data_type.resolvers));
+        }
+        let strategy = object_of(members, "strategy")?;
+        let mode = strategy.map_or(Ok(vocabulary::STRATEGY_MODES[0]), mode_of)?;
+        strategy.map_or(Ok(()), |strategy| check_words(strategy, mode))?;
+        let consistency = consistency_of(members)?;
+        let regions = regions_of(members)?;
+        let has_fields = object_of(members, "fields")?.is_some_and(|fields| !fields.is_empty());
+        Ok(Self { data_type, resolver, mode, strategy, regions, has_fields, consistency })
+    }
+
+    /// Checks that the parts fit each other and the cluster.
+    fn check_fit(&self, cluster: &[RegionId]) -> Result<(), Problem> {
+        if !self.data_type.resolvers.contains(&self.resolver) {
+            return Err(Problem::ResolverMismatch {
+                data_type: self.data_type.name,
+                resolver: excerpt(self.resolver),
+                fitting: self.data_type.resolvers,
+            });
+        }
+        if self.has_fields && self.data_type.name != "document" {
+            return Err(Problem::FieldsMismatch { data_type: self.data_type.name });
+        }
+        self.strategy.map_or(Ok(()), |strategy| check_members(strategy, self.mode))?;
+        let region_names = self.regions.as_deref().unwrap_or_default();
+        if self.regions.is_some() && region_names.is_empty() {
+            return Err(Problem::RegionsMismatch { detail: "`regions` names none".to_owned() });
+        }
+        for (at, name) in region_names.iter().enumerate() {
+            if !cluster.iter().any(|region| region.as_str() == *name) {
+                let detail = format!("{:?} is no region of this cluster", excerpt(name));
+                return Err(Problem::RegionsMismatch { detail });
+            }
+            if region_names[..at].contains(name) {
+                let detail = format!("`regions` names {name:?} twice");
+                return Err(Problem::RegionsMismatch { detail });
+            }
+        }
+        Ok(())
+    }
+
+    /// Builds the table's shape. Refuses features that this version lacks.
+    fn shape(&self, cluster: &[RegionId]) -> Result<TableShape, Problem> {
+        let name = self.data_type.name;
+        let data_type = name.parse::<DataType>().map_err(|()| not_yet(format!("type {name:?}")))?;
+        let resolver = self.resolver.parse::<ResolverKind>();
+        let resolver = resolver.map_err(|_| not_yet(format!("resolver {:?}", self.resolver)))?;
+        let strategy =
+            self.strategy.map(|requested| strategy::parse(requested, Strategy::default(), cluster));
+        let strategy = strategy.transpose()?.unwrap_or_default();
+        let consistency = self.consistency.unwrap_or(Consistency::default_of(strategy));
+        if !consistency.fits(strategy) {
+            return Err(Problem::StrongNeedsHome);
+        }
+        if self.regions.as_ref().is_some_and(|region_names| region_names.len() < cluster.len()) {
+            return Err(not_yet("a table that only some regions hold"));
+        }
+        Ok(TableShape { data_type, resolver, strategy, consistency })
+    }
+}
+
+fn mode_of(strategy: &Map<String, Value>) -> Result<&str, Problem> {
+    let mode = text_of(strategy, "mode")?.ok_or_else(|| bad("`strategy` has no `mode`"))?;
+    if vocabulary::STRATEGY_MODES.contains(&mode) {
+        return Ok(mode);
+    }
+    Err(unknown_word("mode", mode, &vocabulary::STRATEGY_MODES))
+}
+
+fn consistency_of(members: &Map<String, Value>) -> Result<Option<Consistency>, Problem> {
+    let Some(word) = text_of(members, "consistency")? else { return Ok(None) };
+    word.parse()
+        .map(Some)
+        .map_err(|_| unknown_word("consistency", word, &vocabulary::CONSISTENCIES))
+}
+
+/// Returns the other members of a strategy of `mode`.
+fn strategy_members(mode: &str) -> &'static [StrategyMember] {
+    let members = vocabulary::STRATEGY_MEMBERS.into_iter().find(|(of, _)| *of == mode);
+    members.map_or(&[], |(_, members)| members)
+}
+
+/// Checks that each enumerated member of a strategy has an allowed value.
+fn check_words(strategy: &Map<String, Value>, mode: &str) -> Result<(), Problem> {
+    for (name, words) in strategy_members(mode).iter().filter(|(_, words)| !words.is_empty()) {
+        match text_of(strategy, name)? {
+            Some(word) if !words.contains(&word) => return Err(unknown_word(name, word, words)),
+            _ => {}
+        }
+    }
+    Ok(())
+}
+
+fn check_members(strategy: &Map<String, Value>, mode: &str) -> Result<(), Problem> {
+    let members = strategy_members(mode);
+    let is_unknown = |name: &&String| *name != "mode" && members.iter().all(|(m, _)| m != name);
+    match strategy.keys().find(is_unknown) {
+        Some(name) => Err(Problem::UnknownMember { name: format!("strategy.{}", excerpt(name)) }),
+        None => Ok(()),
+    }
+}
+
+fn text_of<'a>(members: &'a Map<String, Value>, name: &str) -> Result<Option<&'a str>, Problem> {
+    let Some(value) = members.get(name) else { return Ok(None) };
+    value.as_str().map(Some).ok_or_else(|| bad(format!("`{name}` is not a string")))
+}
+
+fn object_of<'a>(
+    members: &'a Map<String, Value>,
+    name: &str,
+) -> Result<Option<&'a Map<String, Value>>, Problem> {
+    let Some(value) = members.get(name) else { return Ok(None) };
+    value.as_object().map(Some).ok_or_else(|| bad(format!("`{name}` is not an object")))
+}
+
+fn regions_of(members: &Map<String, Value>) -> Result<Option<Vec<&str>>, Problem> {
+    let Some(value) = members.get("regions") else { return Ok(None) };
+    let names = value.as_array().and_then(|names| names.iter().map(Value::as_str).collect());
+    names.map(Some).ok_or_else(|| bad("`regions` is not a list of names"))
+}
+
+fn bad(detail: impl Into<String>) -> Problem {
+    Problem::BadDefinition { detail: detail.into() }
+}
+
+fn not_yet(what: impl Into<String>) -> Problem {
+    Problem::NotSupportedYet { what: what.into() }
+}
+
+fn unknown_word(member: &'static str, word: &str, known: &[&str]) -> Problem {
+    bad(format!("`{member}` {:?} is none of {}", excerpt(word), known.join(", ")))
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,114 @@
+//! This module parses a table's PATCH, as strictly as a definition and in the same order.
+
+use serde_json::Value;
+use tombolo_causality::RegionId;
+use tombolo_datatypes::JsonText;
+use tombolo_replication::leader::TableOperation;
+use tombolo_replication::{Reconfiguration, Strategy};
+
+use super::{
+    bad, check_members, check_words, consistency_of, mode_of, not_yet, object_of, strategy,
+};
+use crate::http::vocabulary;
+use crate::problem::{Problem, excerpt};
+
+/// Reads the alteration of a table that has the strategy `present`.
+pub(crate) fn parse(
+    text: &JsonText,
+    current: Strategy,
+    cluster: &[RegionId],
+) -> Result<TableOperation, Problem> {
+    let value = serde_json::from_str(text.as_str());
+    let value: Value = value.map_err(|error| bad(format!("it cannot be read: {error}")))?;
+    let members = value.as_object().ok_or_else(|| bad("it is not an object"))?;
+    if members.is_empty() {
+        return Err(bad("it names nothing to change"));
+    }
+    let strategy = object_of(members, "strategy")?;
+    let mode = strategy.map(mode_of).transpose()?;
+    let consistency = consistency_of(members)?;
+
+    let fixed = vocabulary::FIXED_MEMBERS.iter().find(|name| members.contains_key(**name));
+    if let Some(name) = fixed {
+        return Err(Problem::FixedMember { name });
+    }
+    let unknown = |name: &&String| !vocabulary::ALTERATION_MEMBERS.contains(&name.as_str());
+    if let Some(name) = members.keys().find(unknown) {
+        return Err(Problem::UnknownMember { name: excerpt(name) });
+    }
+    if let (Some(strategy), Some(mode)) = (strategy, mode) {
+        check_words(strategy, mode)?;
+        check_members(strategy, mode)?;
+    }
+    if members.contains_key("resolver_version") {
+        return Err(not_yet("a resolver of several versions"));
+    }
+    let strategy =
+        strategy.map(|requested| strategy::parse(requested, current, cluster)).transpose()?;
+    if consistency.is_some_and(|level| !level.fits(strategy.unwrap_or(current))) {
+        return Err(Problem::StrongNeedsHome);
+    }
+    // A table that stays multi-leader needs no format that earlier releases lack.
+    Ok(match strategy.filter(|requested| [*requested, current] != [Strategy::MultiLeader; 2]) {
+        Some(strategy) => {
+            TableOperation::Reconfigure(Box::new(Reconfiguration::Strategy(strategy, consistency)))
+        }
+        None => TableOperation::Alter(consistency),
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use tombolo_replication::Consistency;
+
+    use super::*;
+
+    fn parsed(text: &str) -> Result<TableOperation, &'static str> {
+        let alteration = parse(
+            &JsonText::parse(text.as_bytes()).unwrap(),
+            Strategy::MultiLeader,
+            &[RegionId::new("us-east").unwrap()],
+        );
+        alteration.map_err(|problem| problem.entry().code)
+    }
+
+    #[test]
+    fn every_consistency_that_is_built_can_be_set() {
+        for consistency in Consistency::ALL.into_iter().filter(|it| *it != Consistency::Strong) {
+            let text = format!(r#"{{"consistency":"{}"}}"#, consistency.name());
+            assert_eq!(parsed(&text), Ok(TableOperation::Alter(Some(consistency))));
+        }
+        let both = r#"{"strategy":{"mode":"multi_leader"},"consistency":"session"}"#;
+        assert_eq!(parsed(both), Ok(TableOperation::Alter(Some(Consistency::Session))));
+        assert_eq!(
+            parsed(r#"{"strategy":{"mode":"multi_leader"}}"#),
+            Ok(TableOperation::Alter(None))
+        );
+    }
+
+    #[test]
+    fn each_bad_alteration_gets_its_code() {
+        for (text, code) in [
+            ("[]", "bad_definition"),
+            ("null", "bad_definition"),
+            ("{}", "bad_definition"),
+            (r#"{"consistency":"best"}"#, "bad_definition"),
+            (r#"{"consistency":null}"#, "bad_definition"),
+            (r#"{"strategy":"multi_leader"}"#, "bad_definition"),
+            (r#"{"strategy":{"mode":"none"}}"#, "bad_definition"),
+            (r#"{"strategy":{}}"#, "bad_definition"),
+            (r#"{"type":"register"}"#, "fixed_member"),
+            (r#"{"resolver":"max","consistency":"session"}"#, "fixed_member"),
+            (r#"{"regions":["us-east"]}"#, "fixed_member"),
+            (r#"{"fields":{}}"#, "fixed_member"),
+            (r#"{"ttl":5,"consistency":"session"}"#, "unknown_member"),
+            (r#"{"strategy":{"mode":"multi_leader","n":3}}"#, "unknown_member"),
+            (r#"{"strategy":{"mode":"quorum","n":3}}"#, "strategy_mismatch"),
+            (r#"{"strategy":{"mode":"leader_follower","home":"a"}}"#, "regions_mismatch"),
+            (r#"{"resolver_version":2}"#, "not_supported_yet"),
+            (r#"{"consistency":"strong"}"#, "strong_needs_home"),
+        ] {
+            assert_eq!(parsed(text), Err(code), "{text}");
+        }
+    }
+}

@@ -1,0 +1,216 @@
+//! A request with an `Idempotency-Key` takes effect once.
+//!
+//! The method, the resource and the key identify it. The query does not, because it only controls waiting;
+//! the `key` of `/item?key=` is part of the resource. Reusing a key with another body or other conditions is
+//! refused.
+
+use std::borrow::Cow;
+
+use actix_web::http::Method;
+use actix_web::http::header::{HeaderMap, HeaderName, HeaderValue, IF_MATCH, IF_NONE_MATCH};
+use tombolo_replication::idempotency::{
+    IdempotencyKeyHash, IdempotentRequest, RequestHash, RequestIdentity,
+};
+
+use crate::http::percent::{Plus, decode, encode};
+use crate::http::route::{KeyLocation, ListenerKind, Route};
+use crate::problem::Problem;
+use crate::request::body::Media;
+use crate::request::query::Query;
+
+pub(crate) static IDEMPOTENCY_KEY: HeaderName = HeaderName::from_static("idempotency-key");
+
+const KEY_CHARS_MAX: usize = 255;
+
+/// Identifies a request, if it has an idempotency key.
+pub(crate) fn read(
+    method: &Method,
+    target: &str,
+    headers: &HeaderMap,
+    body: &[u8],
+) -> Result<Option<RequestIdentity>, Problem> {
+    let mut keys = headers.get_all(&IDEMPOTENCY_KEY);
+    let Some(key) = keys.next() else { return Ok(None) };
+    let key = key.as_bytes();
+    let fits = (1..=KEY_CHARS_MAX).contains(&key.len()) && key.iter().all(u8::is_ascii_graphic);
+    if !fits || keys.next().is_some() {
+        let detail = format!("it is one text of 1 to {KEY_CHARS_MAX} visible ASCII letters");
+        return Err(Problem::BadHeader { name: "idempotency-key".to_owned(), detail });
+    }
+    let method = method.as_str().as_bytes();
+    let name = |target: &str| IdempotencyKeyHash(hash(&[method, target.as_bytes(), key]));
+    let media = [u8::from(Media::declared(headers) == Media::MergePatch)];
+    let hash = RequestHash(hash(&[
+        &media,
+        &joined(headers, &IF_MATCH),
+        &joined(headers, &IF_NONE_MATCH),
+        body,
+    ]));
+    let path = canonical_path(target)?;
+    let legacy_key = (path != target).then(|| name(target));
+    let request = IdempotentRequest { key: name(&path), hash };
+    Ok(Some(RequestIdentity { request, legacy_key }))
+}
+
+/// Joins the lines of `name` like [`crate::http::entity_tags::joined`], but accepts any bytes.
+fn joined(headers: &HeaderMap, name: &HeaderName) -> Vec<u8> {
+    let lines: Vec<_> = headers.get_all(name).map(HeaderValue::as_bytes).collect();
+    lines.join(&b", "[..])
+}
+
+/// Returns the one path that all spellings of `target` share.
+///
+/// Earlier releases hash the target as sent. They find this release's records only if the target is this
+/// exact path: without parameters, and escaped like [`encode`]. The command line sends that form; other
+/// clients may send `/items/user:17` for `/items/user%3A17`.
+fn canonical_path(target: &str) -> Result<String, Problem> {
+    let (path, query) = target.split_once('?').unwrap_or((target, ""));
+    if let Some(Route::Item { table, key: KeyLocation::Query }) =
+        Route::parse(path, ListenerKind::Api)
+    {
+        let key = Query(query).key()?.ok_or(Problem::NoKey)?;
+        return Ok(format!("/v1/tables/{}/items/{}", normalized(table), encode(&key)));
+    }
+    Ok(path.split('/').map(normalized).collect::<Vec<_>>().join("/"))
+}
+
+/// Re-encodes a segment canonically. The handler refuses a segment that cannot be decoded.
+fn normalized(segment: &str) -> String {
+    encode(&decode(segment, Plus::Literal).unwrap_or(Cow::Borrowed(segment)))
+}
+
+/// Hashes each part after its length, so that different sequences have different input.
+fn hash(parts: &[&[u8]]) -> [u8; 16] {
+    let mut hasher = blake3::Hasher::new();
+    for part in parts {
+        hasher.update(&(part.len() as u64).to_be_bytes());
+        hasher.update(part);
+    }
+    let mut out = [0; 16];
+    out.copy_from_slice(&hasher.finalize().as_bytes()[..16]);
+    out
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const ITEM: &str = "/v1/tables/t/items/page";
+
+    fn identity(method: &Method, target: &str, key: &str, body: &[u8]) -> Option<RequestIdentity> {
+        let mut headers = HeaderMap::new();
+        headers.insert(IDEMPOTENCY_KEY.clone(), HeaderValue::from_str(key).unwrap());
+        read(method, target, &headers, body).ok().flatten()
+    }
+
+    fn name(target: &str) -> IdempotencyKeyHash {
+        identity(&Method::PATCH, target, "k", b"1").unwrap().request.key
+    }
+
+    #[test]
+    fn method_resource_and_key_identify_a_request() {
+        let request = identity(&Method::PATCH, ITEM, "k", b"1").unwrap().request;
+        let other_body = identity(&Method::PATCH, ITEM, "k", b"2").unwrap().request;
+        assert_eq!(other_body.key, request.key);
+        assert_ne!(other_body.hash, request.hash);
+        for (method, target, key) in [
+            (Method::PUT, ITEM, "k"),
+            (Method::PATCH, "/v1/tables/t/items/Page", "k"),
+            (Method::PATCH, "/v1/tables/t", "k"),
+            (Method::PATCH, ITEM, "l"),
+        ] {
+            assert_ne!(identity(&method, target, key, b"1").unwrap().request.key, request.key);
+        }
+    }
+
+    #[test]
+    fn a_resource_has_one_path_however_it_is_written() {
+        for (path, targets) in [
+            (
+                ITEM,
+                &[
+                    "/v1/tables/t/items/page?",
+                    "/v1/tables/t/items/page?w=2&timeout_ms=9&wait_ms=1&consistency=eventual",
+                    "/v1/tables/t/items/page?session=abc",
+                    "/v1/tables/t/items/p%61ge",
+                    "/v1/tables/%74/items/page",
+                    "/v1/tables/t/item?w=2&key=page",
+                    "/v1/tables/%74/item?k%65y=p%61ge",
+                ][..],
+            ),
+            (
+                "/v1/tables/t/items/a%2Fb%20c%2B%C3%A9",
+                &[
+                    "/v1/tables/t/items/a%2fb%20c+%c3%a9",
+                    "/v1/tables/t/items/a%2Fb%20c%2Bé",
+                    "/v1/tables/t/item?key=a/b+c%2B%C3%A9",
+                    "/v1/tables/t/item?key=a%2Fb%20c%2bé",
+                ],
+            ),
+            ("/v1/tables/t", &["/v1/tables/t?w=2", "/v1/tables/%74"]),
+            ("/v1/conflicts/0f/undo", &["/v1/conflicts/0f/undo?w=2"]),
+        ] {
+            for target in [path].iter().chain(targets) {
+                assert_eq!(canonical_path(target).ok().as_deref(), Some(path), "{target}");
+            }
+        }
+        // A key that looks like an escape is a different key.
+        assert_ne!(name("/v1/tables/t/items/%2561"), name("/v1/tables/t/items/a"));
+        // The key in the query counts only if the path has none.
+        assert_eq!(name("/v1/tables/t/items/page?key=other"), name(ITEM));
+    }
+
+    #[test]
+    fn a_non_canonical_target_has_a_legacy_key() {
+        let [escaped, literal] = ["user%3A17", "user:17"].map(|key| {
+            let target = format!("/v1/tables/t/items/{key}");
+            identity(&Method::PATCH, &target, "k", b"1").unwrap()
+        });
+        assert_eq!(literal.request, escaped.request);
+        assert_eq!(escaped.legacy_key, None);
+        assert!(literal.legacy_key.is_some_and(|name| name != escaped.request.key));
+    }
+
+    /// These hashes are in the logs of running clusters, so they must never change.
+    #[test]
+    fn canonical_and_legacy_keys_are_stable() {
+        let plain = identity(&Method::PATCH, ITEM, "k", b"1").unwrap();
+        assert_eq!(plain.legacy_key, None);
+        assert_eq!(hex(plain.request.key), "8178a3270b773056fed228622eef611c");
+        let with_query = identity(&Method::PATCH, &format!("{ITEM}?w=2"), "k", b"1").unwrap();
+        assert_eq!(with_query.request, plain.request);
+        let legacy = with_query.legacy_key.map(hex);
+        assert_eq!(legacy.as_deref(), Some("904e9d7a236fe3de4258924c87e69d34"));
+    }
+
+    /// These hashes, too, are in the logs of running clusters.
+    #[test]
+    fn lists_of_tags_are_hashed_as_a_forwarded_request_has_them() {
+        let hash = |lines: &[&str]| {
+            let mut headers = HeaderMap::new();
+            headers.insert(IDEMPOTENCY_KEY.clone(), HeaderValue::from_static("k"));
+            for line in lines {
+                headers.append(IF_MATCH, HeaderValue::from_str(line).unwrap());
+            }
+            let RequestHash(hash) =
+                read(&Method::PUT, ITEM, &headers, b"1").ok().flatten().unwrap().request.hash;
+            format!("{:032x}", u128::from_be_bytes(hash))
+        };
+        assert_eq!(hash(&[]), "ae6e9dec8b957bb2cde89d4b7ee56877");
+        assert_eq!(hash(&["\"a\""]), "f5ba6cf1c0e73733f4a637eebcf5a7f2");
+        assert_eq!(hash(&["\"a\"", "\"b\""]), hash(&["\"a\", \"b\""]));
+        assert_ne!(hash(&["\"a\"", "\"b\""]), hash(&["\"a\"", "\"c\""]));
+    }
+
+    fn hex(IdempotencyKeyHash(name): IdempotencyKeyHash) -> String {
+        format!("{:032x}", u128::from_be_bytes(name))
+    }
+
+    #[test]
+    fn a_key_has_1_to_255_visible_letters() {
+        assert!(identity(&Method::PUT, "/", &"k".repeat(255), b"").is_some());
+        for key in ["", "a b", &"k".repeat(256)] {
+            assert_eq!(identity(&Method::PUT, "/", key, b""), None, "{key}");
+        }
+    }
+}

@@ -1,0 +1,81 @@
+//! A session token carries a client's reads and writes from one request to the next.
+//!
+//! Every response has the current token, including errors, and the client sends back the latest. A damaged or
+//! forged token is refused, and that response begins a new session.
+
+use actix_web::HttpResponse;
+use actix_web::http::header::{HeaderMap, HeaderName, HeaderValue};
+use tombolo_actors::{ClientContext, Region};
+use tombolo_causality::{Session, VersionVector};
+use tombolo_protocol::{SessionKey, SessionToken, decode_session, encode_session};
+use tombolo_topology::settings::ClusterSettings;
+
+use crate::problem::Problem;
+use crate::request::query::Query;
+
+pub(crate) static SESSION: HeaderName = HeaderName::from_static("tombolo-session");
+/// The number of replicas for which the token omits changes, because they are lost or did not fit.
+static SESSION_LOST: HeaderName = HeaderName::from_static("tombolo-session-lost");
+
+/// The decoder and signer of session tokens.
+#[derive(Debug)]
+pub(crate) struct Sessions {
+    key: SessionKey,
+    /// The token of an empty session.
+    empty: HeaderValue,
+}
+
+impl Sessions {
+    pub(crate) fn new(cluster: &ClusterSettings) -> Self {
+        let key = SessionKey::derive(cluster.id.as_str(), cluster.session_secret.as_str());
+        let empty = encode_session(&key, &Session::new(), VersionVector::new);
+        // A token is base64, so it is a valid header value.
+        let empty = empty.ok().and_then(|token| HeaderValue::try_from(token.text).ok());
+        Self { key, empty: empty.unwrap_or_else(|| HeaderValue::from_static("")) }
+    }
+
+    /// Decodes the session from the header or the query.
+    pub(crate) fn read(
+        &self,
+        headers: &HeaderMap,
+        query: Query<'_>,
+    ) -> Result<Option<Session>, Problem> {
+        if let Some(token) = headers.get(&SESSION) {
+            return Ok(Some(decode_session(&self.key, token.as_bytes())?));
+        }
+        let token = query.get("session")?;
+        Ok(token.map(|token| decode_session(&self.key, token.as_bytes())).transpose()?)
+    }
+
+    /// Copies the request's token, or the empty one, into a response that touched no data.
+    pub(crate) fn echo(&self, headers: &HeaderMap, query: Query<'_>, reply: &mut HttpResponse) {
+        let in_query = || {
+            let token = query.get("session").ok().flatten()?;
+            HeaderValue::try_from(&*token).ok()
+        };
+        let token = headers.get(&SESSION).cloned().or_else(in_query);
+        reply.headers_mut().insert(SESSION.clone(), token.unwrap_or_else(|| self.empty.clone()));
+    }
+
+    /// Adds the client's token, unless the region that served the request has added one.
+    pub(crate) fn sign(&self, reply: &mut HttpResponse, client: &ClientContext, region: &Region) {
+        let (session, lost) = (&client.session, client.lost.len());
+        let headers = reply.headers_mut();
+        if headers.contains_key(&SESSION) {
+            return;
+        }
+        let (token, dropped) = if session.is_empty() {
+            (self.empty.clone(), 0)
+        } else {
+            // Encoding small sorted entries cannot fail.
+            let token = encode_session(&self.key, session, || region.applied_everywhere());
+            let Ok(SessionToken { text, dropped }) = token else { return };
+            let Ok(text) = HeaderValue::try_from(text) else { return };
+            (text, dropped)
+        };
+        headers.insert(SESSION.clone(), token);
+        if lost + dropped > 0 {
+            headers.insert(SESSION_LOST.clone(), HeaderValue::from(lost + dropped));
+        }
+    }
+}

@@ -1,0 +1,272 @@
+//! The API checks each request and dispatches it to its handler.
+//!
+//! It is the default service and does its own routing ([`crate::http::route`]). A request passes no lock, log line
+//! or middleware.
+
+mod console_backend;
+mod forwarded;
+
+use std::borrow::Cow;
+use std::net::IpAddr;
+use std::sync::Arc;
+use std::time::Instant;
+
+use actix_web::dev::Payload;
+use actix_web::http::{Method, StatusCode};
+use actix_web::{HttpRequest, HttpResponse};
+use tombolo_actors::{ClientContext, Region, SubmitError};
+use tombolo_causality::Session;
+use tombolo_replication::read_router::Hop;
+
+use crate::admin::agreement;
+use crate::admin::backups;
+use crate::admin::console::ConsoleMount;
+use crate::admin::counts::Counts;
+use crate::admin::digests;
+use crate::admin::homes;
+use crate::admin::links;
+use crate::admin::members;
+use crate::admin::region;
+use crate::admin::settings;
+use crate::admin::verify;
+use crate::data::conflicts;
+use crate::data::history;
+use crate::data::items;
+use crate::data::scan;
+use crate::data::tables;
+use crate::http::connections::Connections;
+use crate::http::reply::add_accept_patch;
+use crate::http::route::{self, ListenerKind, PATH_BYTES_MAX, Route, RouteClass, Verb};
+use crate::http::unread;
+use crate::openapi;
+use crate::openapi::pages;
+use crate::problem::{Problem, excerpt};
+use crate::request::ApiRequest;
+use crate::request::context::ApiContext;
+use crate::request::guarantees;
+use crate::request::query::Query;
+use crate::request::sessions::Sessions;
+use crate::server::cors::Cors;
+use crate::server::host_check;
+use crate::server::send_budget::SendBudget;
+use crate::telemetry::metrics;
+use crate::telemetry::metrics::RequestMetrics;
+use crate::telemetry::series::Series;
+use crate::telemetry::traces::RequestSpan;
+
+/// The REST API of one region. Cloning shares it.
+#[derive(Clone, Debug)]
+pub(crate) struct Api(Arc<Shared>);
+
+#[derive(Debug)]
+struct Shared {
+    cx: ApiContext,
+    console: ConsoleMount,
+    counts: Counts,
+    series: Series,
+    send_budget: SendBudget,
+    sessions: Sessions,
+    requests: RequestMetrics,
+    cors: Cors,
+}
+
+impl Api {
+    pub(crate) fn new(region: Region, connections: [Arc<Connections>; 2]) -> Self {
+        let settings = region.settings();
+        let [_, admin_connections] = &connections;
+        Self(Arc::new(Shared {
+            console: ConsoleMount::new(settings, admin_connections.limit),
+            counts: Counts::new(),
+            series: Series::default(),
+            send_budget: SendBudget::new(settings.http.unsent_bytes_max),
+            sessions: Sessions::new(&settings.cluster),
+            requests: RequestMetrics::new(),
+            cors: Cors::new(settings.http.cors_allow_origins.clone()),
+            cx: ApiContext::new(region, connections),
+        }))
+    }
+
+    /// Answers an HTTP request, and records its metrics and its span.
+    pub(crate) async fn answer(
+        &self,
+        listener: ListenerKind,
+        own_host: IpAddr,
+        http: &HttpRequest,
+        payload: Payload,
+    ) -> HttpResponse {
+        let began = Instant::now();
+        let (cx, method, uri, headers) = (self.cx(), http.method(), http.uri(), http.headers());
+        let route = Route::parse(uri.path(), listener);
+        let (class, verb) = (route.map(Route::class), Verb::from_method(method));
+        let span = cx.tracer.begin(class, verb, uri, headers, Hop::First, began);
+        let mut request = ApiRequest {
+            listener,
+            method,
+            uri,
+            route,
+            headers,
+            payload,
+            client: ClientContext::new(Hop::First, Session::new()),
+            span: span.as_ref().and_then(RequestSpan::context),
+            trace: span.as_ref(),
+            times: None,
+        };
+        let cors = (listener == ListenerKind::Api).then_some(&self.0.cors);
+        let preflight = cors.and_then(|cors| cors.preflight(route, method, headers, &cx.responses));
+        let mut reply = if let Some(mut reply) = preflight {
+            // A browser sends a preflight by itself, without a session.
+            self.0.sessions.sign(&mut reply, &request.client, &cx.region);
+            reply
+        } else {
+            self.reply(&mut request, own_host).await
+        };
+        if let Some(cors) = cors {
+            cors.add_headers(headers, &mut reply);
+        }
+        let now = Instant::now();
+        if let Some(times) = request.times {
+            self.0.requests.record_write(began, times, now);
+        }
+        if let Some(span) = &span {
+            span.end(reply.status(), request.times, now);
+        }
+        let duration = now.saturating_duration_since(began);
+        self.0.requests.record_request(class, verb, reply.status(), duration);
+        unread::close_if_unread(reply, request.payload)
+    }
+
+    /// Answers the request and adds the updated session token.
+    async fn reply(&self, request: &mut ApiRequest<'_>, own_host: IpAddr) -> HttpResponse {
+        let result = self.handle(request, own_host).await;
+        let mut reply = result.unwrap_or_else(|problem| problem.reply(&self.cx().responses));
+        if reply.status() == StatusCode::UNSUPPORTED_MEDIA_TYPE && request.method == Method::PATCH {
+            add_accept_patch(&mut reply);
+        }
+        guarantees::add_headers(&mut reply, &request.client);
+        self.0.sessions.sign(&mut reply, &request.client, &self.cx().region);
+        reply
+    }
+
+    /// Makes the checks that all routes share, and dispatches the request.
+    async fn handle(
+        &self,
+        request: &mut ApiRequest<'_>,
+        own_host: IpAddr,
+    ) -> Result<HttpResponse, Problem> {
+        let ApiRequest { listener, method, headers, .. } = *request;
+        let token = self.0.sessions.read(headers, request.query());
+        let token = token.map(|session| request.client.session = session.unwrap_or_default());
+        let path = request.uri.path();
+        if path.len() > PATH_BYTES_MAX {
+            return Err(Problem::PathTooLong { bytes_max: PATH_BYTES_MAX });
+        }
+        let escaped = || route::escaped(path, Verb::from_method(method));
+        let route = request.route.ok_or_else(|| Problem::NoSuchRoute { escaped: escaped() })?;
+        let verb = Verb::from_method(method).filter(|verb| route.accepts(*verb));
+        let verb = verb.ok_or_else(|| Problem::MethodNotAllowed {
+            method: method.clone(),
+            allow: route.allow(),
+            escaped: escaped(),
+        })?;
+        if listener == ListenerKind::Admin && !verb.is_safe() {
+            let names = &self.cx().region.settings().admin.hosts_allowed;
+            host_check::check(headers, own_host, names)?;
+        }
+        // Check the token last, so that unknown routes stay 404.
+        token?;
+        let needs_data = route.needs_data();
+        self.check_caught_up(needs_data)?;
+        check_parameters(request.query(), route.class(), verb)?;
+        let result = self.dispatch(request, route, verb).await;
+        // A state transfer may have begun during the read, which then saw a partial state.
+        self.check_caught_up(needs_data && verb.is_safe())?;
+        if needs_data { self.0.send_budget.admit(result?, verb) } else { result }
+    }
+
+    /// Refuses a request for data during a state transfer.
+    fn check_caught_up(&self, needs_data: bool) -> Result<(), Problem> {
+        if needs_data && self.cx().region.is_catching_up() {
+            return Err(SubmitError::CatchingUp.into());
+        }
+        Ok(())
+    }
+
+    /// Calls the handler. Rare calls are boxed, so that a call on an item does not carry their state.
+    async fn dispatch(
+        &self,
+        request: &mut ApiRequest<'_>,
+        route: Route<'_>,
+        verb: Verb,
+    ) -> Result<HttpResponse, Problem> {
+        let Shared { cx, console, counts, series, requests, .. } = &*self.0;
+        let is_read = verb.is_safe();
+        match route {
+            Route::Item { .. } if is_read => items::get(cx, request).await,
+            Route::Item { .. } => items::write(cx, request).await,
+            Route::Items { .. } => Box::pin(scan::list(cx, request)).await,
+            Route::History { .. } => Box::pin(history::get(cx, request)).await,
+            Route::Tables => Box::pin(tables::list(cx, request)).await,
+            Route::Table { .. } if is_read => Box::pin(tables::get(cx, request)).await,
+            Route::Table { .. } => Box::pin(tables::write(cx, request)).await,
+            Route::Home { .. } if is_read => Box::pin(homes::get(cx, request)).await,
+            Route::Home { .. } => Box::pin(homes::fail_over(cx, request)).await,
+            Route::Conflicts => Box::pin(conflicts::list(cx, request)).await,
+            Route::Conflict { id, action } => {
+                Box::pin(conflicts::settle(cx, request, id, action)).await
+            }
+            Route::Region => Ok(region::get(cx)),
+            Route::Live => Ok(region::live(&cx.responses)),
+            Route::Ready => region::ready(cx),
+            Route::OpenApi => Ok(openapi::get(cx, request)),
+            Route::Docs => Ok(pages::docs(cx)),
+            Route::DocsScript => Ok(pages::docs_script(cx)),
+            Route::Console | Route::ConsoleScript | Route::ConsolePage => {
+                Box::pin(console.answer(cx, request, Arc::new(self.clone()))).await
+            }
+            Route::Settings => Ok(settings::list(cx)),
+            Route::Counts => Ok(Box::pin(counts.get(cx)).await),
+            Route::Series => Ok(cx.responses.serialize(StatusCode::OK, &series.body())),
+            Route::Metrics => {
+                let tally = cx.tracer.tally();
+                Ok(metrics::get(&cx.region, requests, &cx.connections, tally, &cx.responses))
+            }
+            Route::Digests => Box::pin(digests::get(cx, request)).await,
+            Route::Verify => Box::pin(verify::run(cx)).await,
+            Route::Verifications => Ok(verify::history(cx)),
+            Route::Backups => Box::pin(backups::write(cx, request)).await,
+            Route::Links => Ok(links::list(cx)),
+            Route::Link { action, .. } => Box::pin(links::act(cx, request, action)).await,
+            Route::Members if is_read => Ok(members::list(cx)),
+            Route::Members => Box::pin(members::add(cx, request)).await,
+            Route::Member { .. } => Box::pin(members::remove(cx, request)).await,
+            Route::Failover => Box::pin(homes::fail_over_all(cx, request)).await,
+            Route::Promotion => Box::pin(agreement::promote(cx)).await,
+        }
+    }
+
+    /// Samples the series and counts on demand, until the future is dropped.
+    pub(crate) async fn gather_statistics(self) {
+        let Shared { cx, counts, series, requests, .. } = &*self.0;
+        tokio::join!(series.run(&cx.region, requests), counts.run(&cx.region));
+    }
+
+    pub(crate) fn console(&self) -> &ConsoleMount {
+        &self.0.console
+    }
+
+    pub(crate) fn cx(&self) -> &ApiContext {
+        &self.0.cx
+    }
+}
+
+/// Refuses unknown parameters, and selectors on a call that changes a whole table.
+fn check_parameters(query: Query<'_>, class: RouteClass, verb: Verb) -> Result<(), Problem> {
+    let changes_table = class == RouteClass::Table && !verb.is_safe();
+    let selector = || query.selector().filter(|_| changes_table).map(Cow::Borrowed);
+    let unknown = query.unknown().filter(|_| class.refuses_unknown_parameters()).or_else(selector);
+    if let Some(name) = unknown {
+        let read = openapi::parameters_read(class, verb);
+        return Err(Problem::UnknownParameter { name: excerpt(&name), read });
+    }
+    Ok(())
+}

@@ -1,0 +1,96 @@
+//! Peers and the console send requests as messages, without an HTTP connection.
+//!
+//! They are answered like a client's, but not counted. A peer's request is not forwarded again.
+
+use std::net::{IpAddr, Ipv4Addr};
+use std::sync::Arc;
+use std::time::Instant;
+
+use actix_web::dev::Payload;
+use actix_web::http::header::{HeaderMap, HeaderName, HeaderValue};
+use actix_web::http::{Method, Uri};
+use actix_web::web::Bytes;
+use tombolo_actors::{ClientContext, ForwardAnswer, ForwardHandler, ForwardReply, ForwardRequest};
+use tombolo_causality::{RegionId, Session};
+use tombolo_replication::read_router::Hop;
+
+use super::Api;
+use crate::http::route::{ListenerKind, Route, Verb};
+use crate::problem::Problem;
+use crate::request::ApiRequest;
+use crate::request::forwarding::to_forward_reply;
+use crate::telemetry::traces::RequestSpan;
+
+impl ForwardHandler for Api {
+    fn answer(self: Arc<Self>, _from: RegionId, request: ForwardRequest) -> ForwardAnswer {
+        Box::pin(
+            async move { self.answer_message(request, ListenerKind::Api, Hop::Forwarded).await },
+        )
+    }
+}
+
+impl Api {
+    /// Answers a call of the console as the admin listener would.
+    pub(crate) async fn answer_console(&self, mut request: ForwardRequest) -> ForwardReply {
+        // The browser's `Host` and `Origin` were checked when its form arrived.
+        request.headers.push(("host".to_owned(), "localhost".to_owned()));
+        self.answer_message(request, ListenerKind::Admin, Hop::First).await
+    }
+
+    async fn answer_message(
+        &self,
+        request: ForwardRequest,
+        listener: ListenerKind,
+        hop: Hop,
+    ) -> ForwardReply {
+        let began = Instant::now();
+        let ForwardRequest { method, target, headers: sent, body, .. } = request;
+        let method = Method::from_bytes(method.as_bytes());
+        let (Ok(method), Ok(uri)) = (method, target.parse::<Uri>()) else {
+            let problem = Problem::NoSuchRoute { escaped: None };
+            return to_forward_reply(problem.reply(&self.cx().responses)).await;
+        };
+        let is_open = |route: &Route<'_>| {
+            listener == ListenerKind::Admin
+                || route.class().is_open_to_peers(Verb::from_method(&method))
+        };
+        let mut headers = HeaderMap::with_capacity(sent.len());
+        for (name, value) in sent {
+            if let (Ok(name), Ok(value)) =
+                (HeaderName::try_from(name), HeaderValue::try_from(value))
+            {
+                headers.insert(name, value);
+            }
+        }
+        let route = Route::parse(uri.path(), ListenerKind::Admin).filter(is_open);
+        let span = self.cx().tracer.begin(
+            route.map(Route::class),
+            Verb::from_method(&method),
+            &uri,
+            &headers,
+            hop,
+            began,
+        );
+        let mut request = ApiRequest {
+            listener,
+            method: &method,
+            uri: &uri,
+            headers: &headers,
+            payload: Payload::from(Bytes::from(body)),
+            client: ClientContext::new(hop, Session::new()),
+            times: None,
+            route,
+            span: span.as_ref().and_then(RequestSpan::context),
+            trace: span.as_ref(),
+        };
+        let reply = self.reply(&mut request, IpAddr::V4(Ipv4Addr::LOCALHOST)).await;
+        if let Some(times) = request.times {
+            // The receiving region counts the request. The writing region counts its steps.
+            self.0.requests.record_write(began, times, Instant::now());
+        }
+        if let Some(span) = &span {
+            span.end(reply.status(), request.times, Instant::now());
+        }
+        to_forward_reply(reply).await
+    }
+}

@@ -1,0 +1,98 @@
+//! CORS lets pages of the configured origins call the API listener. It is off by default.
+//!
+//! Browsers enforce it: the server answers a request from any origin. There are no cookies, so no credentials
+//! are allowed. The admin listener is never opened to other sites ([`crate::server::host_check`]).
+
+use actix_web::HttpResponse;
+use actix_web::http::Method;
+use actix_web::http::header::{self, HeaderMap, HeaderName, HeaderValue};
+use tombolo_topology::settings::WebOrigin;
+
+use crate::http::reply::ResponseHeaders;
+use crate::http::route::Route;
+
+/// The extra headers that a page may send. Tracing libraries add the last three by themselves, and a browser
+/// sends no request if one of its headers is missing here.
+const REQUEST_HEADERS: HeaderValue = HeaderValue::from_static(
+    "content-type, if-match, if-none-match, idempotency-key, last-event-id, tombolo-session, \
+     traceparent, tracestate, baggage",
+);
+/// The extra headers that a page may read.
+const EXPOSED_HEADERS: HeaderValue = HeaderValue::from_static(
+    "accept-patch, allow, etag, location, retry-after, tombolo-acks, tombolo-condition-scope, tombolo-region, \
+     tombolo-served-by, tombolo-session, tombolo-session-lost, tombolo-warning",
+);
+/// The request headers on which answers depend if only some sites are allowed.
+const VARY: HeaderValue = HeaderValue::from_static("origin, tombolo-session");
+/// The time for which a browser may cache a preflight.
+const MAX_AGE_S: HeaderValue = HeaderValue::from_static("600");
+
+#[derive(Debug)]
+pub(crate) struct Cors {
+    origins: Vec<WebOrigin>,
+}
+
+impl Cors {
+    pub(crate) fn new(mut origins: Vec<WebOrigin>) -> Self {
+        if origins.iter().any(WebOrigin::is_any) {
+            // The wildcard makes the other origins redundant.
+            origins.retain(WebOrigin::is_any);
+        }
+        Self { origins }
+    }
+
+    /// Answers a preflight. Returns `None` for other requests, unknown routes and disallowed origins.
+    pub(crate) fn preflight(
+        &self,
+        route: Option<Route<'_>>,
+        method: &Method,
+        headers: &HeaderMap,
+        responses: &ResponseHeaders,
+    ) -> Option<HttpResponse> {
+        if self.origins.is_empty() || method != Method::OPTIONS {
+            return None;
+        }
+        headers.get(header::ACCESS_CONTROL_REQUEST_METHOD)?;
+        self.allowed(headers)?;
+        let allow = HeaderValue::from_static(route?.allow());
+        let mut reply = responses.no_content();
+        for (name, value) in [
+            (header::ALLOW, allow.clone()),
+            (header::ACCESS_CONTROL_ALLOW_METHODS, allow),
+            (header::ACCESS_CONTROL_ALLOW_HEADERS, REQUEST_HEADERS),
+            (header::ACCESS_CONTROL_MAX_AGE, MAX_AGE_S),
+        ] {
+            reply.headers_mut().insert(name, value);
+        }
+        Some(reply)
+    }
+
+    /// Adds the headers that let the requesting page read `reply`.
+    pub(crate) fn add_headers(&self, headers: &HeaderMap, reply: &mut HttpResponse) {
+        if self.origins.is_empty() {
+            return;
+        }
+        if !self.origins.iter().any(WebOrigin::is_any) {
+            // A cache must not serve one site's response to another.
+            reply.headers_mut().insert(header::VARY, VARY);
+        }
+        if let Some(origin) = self.allowed(headers) {
+            let rules: [(HeaderName, HeaderValue); 2] = [
+                (header::ACCESS_CONTROL_ALLOW_ORIGIN, origin),
+                (header::ACCESS_CONTROL_EXPOSE_HEADERS, EXPOSED_HEADERS),
+            ];
+            for (name, value) in rules {
+                reply.headers_mut().insert(name, value);
+            }
+        }
+    }
+
+    /// Returns the value of `Access-Control-Allow-Origin`, if the origin is allowed.
+    fn allowed(&self, headers: &HeaderMap) -> Option<HeaderValue> {
+        let origin = headers.get(header::ORIGIN)?;
+        let page = origin.to_str().ok()?.parse::<WebOrigin>().ok();
+        let is_allowed = |allowed: &&WebOrigin| allowed.is_any() || page.as_ref() == Some(*allowed);
+        let allowed = self.origins.iter().find(is_allowed)?;
+        Some(if allowed.is_any() { HeaderValue::from_static("*") } else { origin.clone() })
+    }
+}

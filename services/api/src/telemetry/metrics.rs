@@ -1,0 +1,127 @@
+//! This handler serves `/metrics` to Prometheus.
+//!
+//! The [catalog] gives each metric its name, type, help text and source. Most gauges are read from the region
+//! during the scrape, so there is no registry. No label holds a table or a key.
+
+mod catalog;
+#[cfg(test)]
+mod monitoring_tests;
+mod requests;
+mod samples;
+
+use core::sync::atomic::AtomicU64;
+use std::sync::Arc;
+
+use actix_web::HttpResponse;
+use actix_web::http::StatusCode;
+use actix_web::http::header::HeaderValue;
+use prometheus::proto::MetricType;
+use tombolo_actors::{LinkStatus, Region};
+
+pub(crate) use self::requests::RequestMetrics;
+use self::samples::Samples;
+use crate::http::connections::Connections;
+use crate::http::reply::ResponseHeaders;
+use crate::telemetry::traces::TraceTally;
+
+/// The text format that every collector reads.
+const CONTENT_TYPE: HeaderValue =
+    HeaderValue::from_static("text/plain; version=0.0.4; charset=utf-8");
+
+/// The lines that this process could not write to standard error or standard output. Its log counts them.
+pub static DROPPED_LOG_LINES: AtomicU64 = AtomicU64::new(0);
+
+struct Metric {
+    name: &'static str,
+    kind: MetricType,
+    help: &'static str,
+    collect: fn(&Scrape<'_>, &mut Samples),
+}
+
+/// The sources that one scrape reads.
+struct Scrape<'a> {
+    region: &'a Region,
+    links: Vec<LinkStatus>,
+    requests: &'a RequestMetrics,
+    /// Each listener's name and connections.
+    connections: [(&'static str, &'a Connections); 2],
+    tally: &'a TraceTally,
+}
+
+/// Answers `GET /metrics`. `connections` are those of the API listener and of the admin listener.
+pub(crate) fn get(
+    region: &Region,
+    requests: &RequestMetrics,
+    connections: &[Arc<Connections>; 2],
+    tally: &TraceTally,
+    responses: &ResponseHeaders,
+) -> HttpResponse {
+    let [applications, operators] = connections;
+    let connections = [("api", &**applications), ("admin", &**operators)];
+    let scrape = Scrape { region, links: region.links(), requests, connections, tally };
+    let mut page = String::with_capacity(16 << 10);
+    for metric in catalog::all() {
+        let mut samples = Samples::default();
+        (metric.collect)(&scrape, &mut samples);
+        page += &samples.encode(metric);
+    }
+    responses.reply(StatusCode::OK, CONTENT_TYPE, page.into_bytes())
+}
+
+/// Answers `GET /metrics` of a witness, which has only the metric of its log.
+pub(crate) fn get_for_witness() -> HttpResponse {
+    let mut samples = Samples::default();
+    catalog::dropped_log_lines(&mut samples);
+    HttpResponse::Ok().content_type(CONTENT_TYPE).body(samples.encode(&catalog::LOG))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_manual_lists_every_metric() {
+        let rows = catalog::all().map(|Metric { name, kind, help, .. }| {
+            format!("| `{name}` | {} | {help} |", samples::type_name(*kind))
+        });
+        let manual = include_str!("../../../../docs/metrics.md");
+        let listed: Vec<_> = manual.lines().filter(|line| line.starts_with("| `")).collect();
+        assert_eq!(listed, rows.collect::<Vec<_>>());
+    }
+
+    #[test]
+    fn names_end_in_their_unit() {
+        const UNITS: [&str; 3] = ["_seconds", "_bytes", "_changes"];
+        const COUNTS: [&str; 9] = [
+            "_members",
+            "_epoch",
+            "_term",
+            "_voters",
+            "_regions",
+            "_connections",
+            "_connections_max",
+            "_layers",
+            "_tables",
+        ];
+        for Metric { name, kind, help, .. } in catalog::all() {
+            let measured = name.trim_end_matches("_total");
+            let endings = match help.split(' ').next().unwrap() {
+                "Time" | "Unix" | "Lead" => vec!["_seconds"],
+                "Bytes" | "Size" => vec!["_bytes"],
+                // Flags and counters of events have no unit.
+                "1" | "Always" => continue,
+                _ if *kind == MetricType::COUNTER => continue,
+                _ => [&UNITS[..], &COUNTS].concat(),
+            };
+            assert!(endings.iter().any(|ending| measured.ends_with(ending)), "{name}: {help}");
+        }
+    }
+
+    #[test]
+    fn only_counters_end_in_total_and_help_needs_no_escapes() {
+        for Metric { name, kind, help, .. } in catalog::all() {
+            assert_eq!(name.ends_with("_total"), *kind == MetricType::COUNTER, "{name}");
+            assert!(help.ends_with('.') && !help.contains(['\n', '\\', '|']), "{name}");
+        }
+    }
+}

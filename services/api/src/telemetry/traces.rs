@@ -1,0 +1,131 @@
+//! The tracer records writes with the OpenTelemetry SDK. `docs/traces.md` lists the spans.
+//!
+//! ```text
+//!  request, ship and apply spans ─▶ queue (the SDK's batches) ─▶ exporter ─ OTLP/HTTP ─▶ collector
+//! ```
+//!
+//! Without a collector the SDK is not started, and a write reads no header and creates no span. With one, no
+//! write waits for it: spans that cannot be queued or delivered are dropped and counted.
+
+mod backoff;
+mod config;
+mod environment;
+mod exporter;
+mod propagation;
+mod queue;
+mod redaction;
+mod replication;
+mod request;
+mod tally;
+mod wall_clock;
+
+use std::convert::Infallible;
+use std::sync::Arc;
+use std::sync::mpsc::Sender;
+use std::time::Instant;
+
+use actix_web::http::Uri;
+use actix_web::http::header::HeaderMap;
+use opentelemetry::trace::TracerProvider as _;
+use opentelemetry::{Context, InstrumentationScope};
+use opentelemetry_sdk::trace::{Sampler, SdkTracer, SdkTracerProvider};
+use tombolo_actors::{Observer, Region};
+use tombolo_replication::read_router::Hop;
+
+use self::config::Config;
+use self::environment::Environment;
+use self::exporter::Exporter;
+pub(crate) use self::propagation::{TRACEPARENT, TRACESTATE};
+use self::queue::SpanQueue;
+use self::replication::ReplicationSpans;
+pub(crate) use self::request::RequestSpan;
+pub(crate) use self::tally::TraceTally;
+use crate::http::route::{RouteClass, Verb};
+
+#[derive(Debug, Default)]
+pub(crate) struct Tracer {
+    pipeline: Option<Pipeline>,
+    tally: Arc<TraceTally>,
+}
+
+#[derive(Debug)]
+struct Pipeline {
+    /// Samples the requests of clients.
+    sampling: SdkTracer,
+    /// Follows the parent's decision. Sampling a write again would break its trace and its links.
+    following: SdkTracer,
+    continues_traces: bool,
+    queue: SpanQueue,
+    /// The region holds its observer only weakly.
+    _replication: Arc<ReplicationSpans>,
+    /// Dropping it ends the retries of the exporter.
+    _running: Sender<Infallible>,
+}
+
+impl Tracer {
+    /// Starts tracing `region` if its settings or the environment name a collector.
+    pub(crate) fn start(region: &Region) -> Self {
+        let (config, warnings) =
+            Config::read(&region.settings().telemetry, region.name(), Environment::of_process());
+        for (variable, reason) in warnings {
+            tracing::warn!(variable, reason, "an environment variable is ignored");
+        }
+        let Some(config) = config else { return Self::default() };
+        let tally = Arc::new(TraceTally::default());
+        let (exporter, running) = Exporter::new(&config, Arc::clone(&tally));
+        let queue = SpanQueue::start(&config, exporter, Arc::clone(&tally));
+        let tracer = |sampler: Sampler| {
+            let scope = InstrumentationScope::builder("tombolo");
+            SdkTracerProvider::builder()
+                .with_span_processor(queue.clone())
+                .with_span_limits(config.limits)
+                .with_sampler(sampler)
+                .build()
+                .tracer_with_scope(scope.with_version(env!("CARGO_PKG_VERSION")).build())
+        };
+        let following = tracer(Sampler::ParentBased(Box::new(Sampler::AlwaysOn)));
+        let replication = Arc::new(ReplicationSpans::new(following.clone(), Arc::clone(&tally)));
+        region.set_observer(&(Arc::clone(&replication) as Arc<dyn Observer>));
+        let pipeline = Pipeline {
+            sampling: tracer(config.sampler.clone()),
+            following,
+            continues_traces: config.continues_traces,
+            queue,
+            _replication: replication,
+            _running: running,
+        };
+        Self { pipeline: Some(pipeline), tally }
+    }
+
+    /// Begins the span of a request, if there is a collector and the request is a write to a known route.
+    pub(crate) fn begin(
+        &self,
+        class: Option<RouteClass>,
+        verb: Option<Verb>,
+        uri: &Uri,
+        headers: &HeaderMap,
+        hop: Hop,
+        began: Instant,
+    ) -> Option<RequestSpan<'_>> {
+        let Pipeline { sampling, following, continues_traces, .. } = self.pipeline.as_ref()?;
+        let span = request::describe(class?, verb.filter(|verb| !verb.is_safe())?, uri.query());
+        let is_decided = hop == Hop::Forwarded && propagation::is_decided(headers);
+        let has_parent = is_decided || *continues_traces;
+        let parent = if has_parent { propagation::extract(headers) } else { Context::new() };
+        let sampling = if is_decided { following } else { sampling };
+        Some(RequestSpan::begin(span, &parent, sampling, following, began))
+    }
+
+    pub(crate) fn tally(&self) -> &TraceTally {
+        &self.tally
+    }
+
+    /// Waits until the spans that have ended are sent or dropped.
+    pub(crate) async fn flush(&self) {
+        if let Some(pipeline) = &self.pipeline
+            && let Err(error) = pipeline.queue.flush().await
+        {
+            tracing::warn!(%error, "the last traces were not sent");
+        }
+    }
+}
