@@ -2,7 +2,7 @@
 
 use tombolo_tidy::{
     Tree, crates_are_members, crates_obey_the_workspace, dependencies_point_down,
-    external_crates_are_confined, report,
+    external_crates_are_confined, modules_point_down, report,
 };
 
 #[test]
@@ -21,5 +21,11 @@ fn frameworks_stay_where_they_belong() {
 fn every_crate_is_a_member_under_the_lints_with_a_description() {
     let tree = Tree::of_this_repository().unwrap();
     let found = [crates_are_members(&tree), crates_obey_the_workspace(&tree)].concat();
+    assert!(found.is_empty(), "{}", report(&found));
+}
+
+#[test]
+fn modules_use_only_those_before_them() {
+    let found = modules_point_down(&Tree::of_this_repository().unwrap());
     assert!(found.is_empty(), "{}", report(&found));
 }
