@@ -49,13 +49,13 @@ const REQUEST_LIMITS: ListingLimits =
 #[non_exhaustive]
 pub enum BackupWriteError {
     /// The destination disk is full.
-    #[error("there is no room for the backup")]
+    #[error("not enough disk space for the backup")]
     Full,
     /// Reading the region or writing the backup failed.
     #[error(transparent)]
     Storage(#[from] StorageError),
     /// The caller cancelled the backup.
-    #[error("the backup was broken off")]
+    #[error("the backup was cancelled")]
     Cancelled,
 }
 

@@ -82,7 +82,7 @@ impl DiskSpace {
             self.space_waiters.fetch_add(1, Ordering::AcqRel);
         }
         if self.waiters.fetch_add(1, Ordering::AcqRel) == 0 {
-            tracing::error!("{resource}: writes are refused until that changes, reads go on");
+            tracing::error!("{resource}; refusing writes, still serving reads");
         }
         Shortage { disk_space: Arc::clone(self), resource }
     }
@@ -118,7 +118,7 @@ impl Drop for Shortage {
             self.disk_space.space_waiters.fetch_sub(1, Ordering::AcqRel);
         }
         if self.disk_space.waiters.fetch_sub(1, Ordering::AcqRel) == 1 {
-            tracing::info!("writes are taken again: nothing waits for the disk any more");
+            tracing::info!("storage is available again; accepting writes");
         }
     }
 }

@@ -13,22 +13,22 @@ use crate::journal::{self, OpenError, ReadError};
 #[non_exhaustive]
 pub enum StorageError {
     /// The state database failed.
-    #[error("the state database failed")]
+    #[error("state file error")]
     State(#[source] Box<redb::Error>),
     /// The journal could not be opened.
-    #[error("the journal could not be opened")]
+    #[error("cannot open the journal")]
     JournalOpen(#[from] OpenError),
     /// The state database has damage that its own checks missed.
-    #[error("the state database is damaged")]
+    #[error("the state file is corrupt")]
     StateDamaged,
     /// The journal could not be read.
-    #[error("the journal could not be read")]
+    #[error("cannot read the journal")]
     JournalRead(#[from] ReadError),
     /// The journal could not be written.
-    #[error("the journal could not be written")]
+    #[error("cannot write the journal")]
     JournalAppend(#[from] journal::AppendError),
     /// Stored data cannot be decoded.
-    #[error("stored {what} cannot be understood")]
+    #[error("cannot decode the stored {what}")]
     Decode {
         /// The kind of data.
         what: &'static str,
@@ -36,28 +36,28 @@ pub enum StorageError {
         source: DecodeError,
     },
     /// A value cannot be encoded and was not written.
-    #[error("it cannot be encoded")]
+    #[error("cannot encode data for storage")]
     Encode(#[from] EncodeError),
     /// Stored data is inconsistent, for example because the journal and the state date from different times.
-    #[error("journal and state do not fit together: {detail}")]
+    #[error("inconsistent data directory: {detail}")]
     Mismatched {
         /// A description of the inconsistency.
         detail: String,
     },
     /// The remaining files prove that a part is missing. An identity implies a state and a journal; changes
     /// imply an identity.
-    #[error("the data directory has lost its {what}")]
+    #[error("the data directory is missing its {what}")]
     Lost {
         /// The missing part.
         what: &'static str,
     },
     /// A restore into this directory did not finish.
     #[error(
-        "the data directory is half restored: remove what is in it, and restore the backup again"
+        "the data directory holds an unfinished restore; empty it and restore the backup again"
     )]
     HalfRestored,
     /// The directory belongs to another region or another cluster.
-    #[error("the data directory is that of {found}, not of {expected}")]
+    #[error("the data directory belongs to {found}, not to {expected}")]
     Foreign {
         /// The directory's owner.
         found: String,
@@ -65,7 +65,7 @@ pub enum StorageError {
         expected: String,
     },
     /// The identity file could not be read or written.
-    #[error("the identity file failed")]
+    #[error("cannot access the identity file")]
     Identity(#[source] io::Error),
     /// The identity file is malformed.
     #[error("the identity file is malformed: {detail}")]
@@ -74,13 +74,13 @@ pub enum StorageError {
         detail: String,
     },
     /// The identity file has a format of a newer release.
-    #[error("the identity file has format {format}, which is not known here")]
+    #[error("the identity file has format {format}, which needs a newer release")]
     IdentityNewer {
         /// The format found.
         format: u32,
     },
     /// Another disk operation failed.
-    #[error("the disk failed")]
+    #[error("disk error")]
     Disk(#[source] io::Error),
 }
 
@@ -216,7 +216,7 @@ mod tests {
         for unknown in [
             DecodeError::UnknownVersion { what: "catalog", version: 9 },
             DecodeError::UnknownKind { what: "frames", kind: 9 },
-            DecodeError::UnknownName { what: "the table's data type" },
+            DecodeError::UnknownName { what: "data type" },
         ] {
             assert_eq!(found(unknown), (true, false));
         }
@@ -228,7 +228,7 @@ mod tests {
         let full = StorageError::Disk(io::Error::other("no space left on device"));
         assert_eq!(
             with_causes(&RestoreError::from(full)),
-            "the data directory could not be written, and is to be removed: the disk failed: \
+            "cannot write the data directory; remove it before you retry: disk error: \
              no space left on device"
         );
     }

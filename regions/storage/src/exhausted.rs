@@ -34,7 +34,7 @@ impl core::fmt::Display for Exhausted {
     fn fmt(&self, f: &mut core::fmt::Formatter<'_>) -> core::fmt::Result {
         f.write_str(match self {
             Self::Space => "the disk is full",
-            Self::Descriptors => "the process has no file descriptor left",
+            Self::Descriptors => "the process is out of file descriptors",
         })
     }
 }

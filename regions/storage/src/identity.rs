@@ -46,7 +46,7 @@ impl Identity {
             |detail: &str| StorageError::IdentityMalformed { detail: detail.to_owned() };
         let bytes = small_file::read(disk, FILE).map_err(StorageError::Identity)?;
         let Some(bytes) = bytes else { return Ok(None) };
-        let text = core::str::from_utf8(&bytes).map_err(|_| malformed("it is not text"))?;
+        let text = core::str::from_utf8(&bytes).map_err(|_| malformed("invalid UTF-8"))?;
         let IdentityFormat { format } =
             toml::from_str(text).map_err(|error| malformed(error.message()))?;
         if format > FORMAT {
@@ -54,7 +54,7 @@ impl Identity {
         }
         let file: File = toml::from_str(text).map_err(|error| malformed(error.message()))?;
         let nonce = u64::from_str_radix(&file.incarnation, 16);
-        let nonce = nonce.map_err(|_| malformed("its incarnation is not a hex number"))?;
+        let nonce = nonce.map_err(|_| malformed("the incarnation is not a hexadecimal number"))?;
         let replica = ReplicaId::new(file.region, Incarnation(nonce));
         Ok(Some(Self { cluster: file.cluster, replica }))
     }

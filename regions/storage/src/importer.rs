@@ -30,7 +30,7 @@ pub enum StateImportError {
     #[error(transparent)]
     Adopt(#[from] AdoptionError),
     /// The import would exceed the stream limit.
-    #[error("there would be more streams than there may be")]
+    #[error("the import would exceed the limit on replicas")]
     TooManyStreams,
     /// Reading the local state or staging the result failed.
     #[error(transparent)]

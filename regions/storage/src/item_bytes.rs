@@ -23,7 +23,9 @@ pub(crate) fn item_bytes(item: &ItemKey) -> ItemBytes {
 pub(crate) fn key_of(bytes: &[u8]) -> Result<Key, StorageError> {
     let text = bytes.get(TABLE_BYTES..).and_then(|bytes| core::str::from_utf8(bytes).ok());
     let key = text.and_then(|text| Key::new(text).ok());
-    key.ok_or_else(|| StorageError::Mismatched { detail: "a stored key is none".to_owned() })
+    key.ok_or_else(|| StorageError::Mismatched {
+        detail: "corrupt key in the state file".to_owned(),
+    })
 }
 
 /// Returns a table's key prefix: a hash of its id, short and equal in all regions. At the limit of 10,000

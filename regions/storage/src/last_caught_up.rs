@@ -22,7 +22,7 @@ pub struct LastCaughtUp {
 impl LastCaughtUp {
     /// Reads the times. A missing file yields an empty map.
     pub fn read(disk: &dyn Disk) -> Result<Self, StorageError> {
-        let stored = small_file::read_toml(disk, FILE, "the file of when peers were level")?;
+        let stored = small_file::read_toml(disk, FILE, "invalid replication lag file")?;
         Ok(stored.unwrap_or_default())
     }
 

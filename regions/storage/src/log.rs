@@ -215,7 +215,7 @@ impl Search {
                 continue;
             }
             if dot.seq != at.seq + 1 {
-                let detail = format!("the journal lacks what comes before {dot}");
+                let detail = format!("the journal has a gap before change {dot}");
                 return Err(StorageError::Mismatched { detail });
             }
             if at.seq >= self.after && !self.try_push(dot.seq, *at, bytes) {

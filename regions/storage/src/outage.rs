@@ -59,7 +59,7 @@ impl RunMarker {
     /// Removes the marker after the state has closed cleanly.
     pub(crate) fn clear(self) {
         if let Err(error) = small_file::remove(&*self.disk, MARKER) {
-            tracing::debug!(%error, "the next start looks through the state");
+            tracing::debug!(%error, "cannot record a clean stop; the next start checks the state");
         }
     }
 }

@@ -23,7 +23,7 @@ struct File {
 impl PausedLinks {
     /// Reads the paused links. A missing file yields an empty set.
     pub fn read(disk: &dyn Disk) -> Result<Self, StorageError> {
-        let file = small_file::read_toml::<File>(disk, FILE, "the file of paused links")?;
+        let file = small_file::read_toml::<File>(disk, FILE, "invalid list of paused links")?;
         Ok(file.map(|file| Self(file.paused.into_iter().collect())).unwrap_or_default())
     }
 

@@ -50,13 +50,14 @@ impl PendingTransfer {
             return Ok(None);
         };
         let malformed = |detail: &str| StorageError::Mismatched {
-            detail: format!("the file that says what the region catches up with: {detail}"),
+            detail: format!("invalid state transfer progress file: {detail}"),
         };
         let mut parts = bytes.splitn(2, |byte| *byte == b'\n');
         let line = parts.next().and_then(|line| core::str::from_utf8(line).ok());
         let (word, from) = line.and_then(|line| line.split_once(' ')).unwrap_or_default();
         let is_adopted = PHASES.iter().find(|(_, adopted)| *adopted == word);
-        let (is_adopted, _) = is_adopted.ok_or_else(|| malformed("no such line"))?;
+        let (is_adopted, _) =
+            is_adopted.ok_or_else(|| malformed("missing or unknown first line"))?;
         let from = RegionId::new(from).map_err(|error| malformed(&error.to_string()))?;
         let position = decode_position(parts.next().unwrap_or_default());
         let RegionPosition { streams, stamp_floor } =

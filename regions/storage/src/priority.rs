@@ -6,6 +6,6 @@ const NICENESS: i32 = 10;
 pub fn lower_thread_priority(who: &str) {
     let thread = rustix::thread::gettid();
     if let Err(error) = rustix::process::setpriority_process(Some(thread), NICENESS) {
-        tracing::warn!(%error, who, "it runs at the same priority as requests");
+        tracing::warn!(%error, who, "cannot lower a background thread's priority; it competes with requests");
     }
 }

@@ -18,7 +18,7 @@ impl ReadAlarm {
     }
 
     pub(crate) fn raise(&self, error: &io::Error) {
-        tracing::error!(%error, "the state cannot be read any more before the region starts again");
+        tracing::error!(%error, "cannot read the state file; the region must restart");
         if let Some(callback) = self.0.get() {
             callback();
         }

@@ -102,7 +102,7 @@ impl ReauthoredReader {
         if self.at == self.length {
             return Ok(None);
         }
-        let what = "file of changes to be taken in";
+        let what = "fork recovery file";
         let mut header = [0; FRAME_HEADER_BYTES];
         self.file.read_exact_at(&mut header, self.at).map_err(StorageError::Disk)?;
         let header = FrameHeader::decode(header, BATCH_BYTES_MAX)

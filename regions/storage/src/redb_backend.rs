@@ -66,9 +66,9 @@ impl RedbBackend {
         let spawn = || {
             let pages = Arc::clone(&pages);
             thread::Builder::new().name("state".to_owned()).spawn(move || {
-                lower_thread_priority("what writes the state");
+                lower_thread_priority("state file writer");
                 if let Err(error) = pages.run_writer() {
-                    tracing::error!(%error, "the state cannot be written");
+                    tracing::error!(%error, "cannot write the state file");
                 }
             })
         };

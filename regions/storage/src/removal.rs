@@ -19,7 +19,7 @@ pub struct Removal {
 impl Removal {
     /// Reads the notice, or returns `None` if there is none.
     pub fn read(disk: &dyn Disk) -> Result<Option<Self>, StorageError> {
-        small_file::read_toml(disk, FILE, "the file that says that the region was removed")
+        small_file::read_toml(disk, FILE, "invalid removal notice")
     }
 
     /// Writes the notice; durable at return.

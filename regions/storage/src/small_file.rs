@@ -79,8 +79,8 @@ pub(crate) fn read_toml<T: DeserializeOwned>(
 ) -> Result<Option<T>, StorageError> {
     let Some(bytes) = read(disk, name).map_err(StorageError::Disk)? else { return Ok(None) };
     let malformed =
-        |detail: &str| StorageError::Mismatched { detail: format!("{what}, `{name}`: {detail}") };
-    let text = core::str::from_utf8(&bytes).map_err(|_| malformed("it is not text"))?;
+        |detail: &str| StorageError::Mismatched { detail: format!("{what} `{name}`: {detail}") };
+    let text = core::str::from_utf8(&bytes).map_err(|_| malformed("invalid UTF-8"))?;
     toml::from_str(text).map(Some).map_err(|error| malformed(error.message()))
 }
 

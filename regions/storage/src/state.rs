@@ -201,7 +201,7 @@ impl StateDatabase {
         }
         if let Some(bytes) = meta.get(REPLAY_FROM)? {
             let at: ReplayFrom = postcard::from_bytes(bytes.value()).map_err(|_| {
-                let detail = "the journal position in the state is malformed".to_owned();
+                let detail = "the state file has a malformed journal position".to_owned();
                 StorageError::Mismatched { detail }
             })?;
             checkpoint.replay_from =
@@ -256,7 +256,7 @@ fn write_meta(
     if let Some(JournalPosition { segment, offset }) = after.replay_from {
         let bytes = postcard::to_stdvec(&ReplayFrom { segment, offset });
         let bytes = bytes.map_err(|_| StorageError::Mismatched {
-            detail: "the journal position cannot be written".to_owned(),
+            detail: "cannot encode the journal position".to_owned(),
         })?;
         meta.insert(REPLAY_FROM, &*bytes)?;
     }

@@ -228,7 +228,8 @@ fn replay_from(
         None => Ok(first),
         Some(from) if from > end => Err(StorageError::Lost { what: "journal" }),
         Some(from) if from.segment < first.segment => {
-            let detail = format!("the state ends at {from}, the journal begins at {first}");
+            let detail =
+                format!("the state file ends at {from}, but the journal starts at {first}");
             Err(StorageError::Mismatched { detail })
         }
         Some(from) => Ok(from),

@@ -21,7 +21,7 @@ pub(crate) fn rewrite_if_suspect(disk: &dyn Disk, folders: &[&str]) -> io::Resul
     if !disk.exists(MARKER)? {
         return Ok(false);
     }
-    tracing::warn!("a sync has failed in this directory: everything is written anew");
+    tracing::warn!("an fsync failed before this start; rewriting all data files");
     for folder in folders {
         for name in disk.list(folder)? {
             let name = if folder.is_empty() { name } else { format!("{folder}/{name}") };
@@ -130,7 +130,7 @@ impl DiskFile for SyncWatchFile {
             && let Err(error) = self.disk.create(MARKER)
             && error.kind() != io::ErrorKind::AlreadyExists
         {
-            tracing::error!(%error, "a sync has failed, and the directory cannot be marked for it");
+            tracing::error!(%error, "an fsync failed, and the marker for the next start cannot be written");
         }
         result
     }

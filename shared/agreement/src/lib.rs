@@ -31,9 +31,9 @@ pub use status::{ConfirmedRead, Leadership, Status};
 #[derive(Debug, thiserror::Error)]
 pub enum AgreementError {
     /// Raft rejected a configuration.
-    #[error("the agreement cannot go on: {0}")]
+    #[error("Raft failed: {0}")]
     Raft(#[from] raft::Error),
     /// This process cannot decode an entry or snapshot that it encoded.
-    #[error("the agreement cannot read its own log: {0}")]
+    #[error("corrupt Raft log: {0}")]
     Encoding(#[from] postcard::Error),
 }

@@ -13,6 +13,6 @@ pub(crate) fn deserialize<'a, D: Deserializer<'a>>(from: D) -> Result<VersionVec
     if pairs.is_sorted_by(|a, b| a.0 < b.0) && pairs.iter().all(|(_, seq)| *seq > 0) {
         Ok(pairs.into_iter().collect())
     } else {
-        Err(D::Error::custom("a vector is out of order"))
+        Err(D::Error::custom("version vector is not sorted"))
     }
 }

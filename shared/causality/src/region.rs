@@ -17,13 +17,13 @@ pub struct RegionId([u8; RegionId::BYTES_MAX]);
 #[non_exhaustive]
 pub enum RegionIdError {
     /// The name is empty or exceeds [`RegionId::BYTES_MAX`] bytes.
-    #[error("a region's name has 1 to {max} bytes, this one {actual}", max = RegionId::BYTES_MAX)]
+    #[error("a region name must have 1 to {max} bytes, not {actual}", max = RegionId::BYTES_MAX)]
     Length {
         /// The name's length in bytes.
         actual: usize,
     },
     /// The name does not match `[a-z][a-z0-9-]*`.
-    #[error("a region's name is made of a-z, 0-9 and -, and begins with a letter")]
+    #[error("a region name must start with a letter and contain only a-z, 0-9 and -")]
     Alphabet,
 }
 
@@ -127,7 +127,7 @@ impl<'de> Deserialize<'de> for RegionId {
             type Value = RegionId;
 
             fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-                f.write_str("a region's name, such as us-east")
+                f.write_str("a region name, such as us-east")
             }
 
             fn visit_str<E: serde::de::Error>(self, name: &str) -> Result<RegionId, E> {

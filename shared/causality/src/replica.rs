@@ -41,7 +41,9 @@ pub struct ReplicaId {
 #[non_exhaustive]
 pub enum ParseReplicaError {
     /// The text does not have the form `region:incarnation:partition`.
-    #[error("a replica is written region:incarnation:partition, the incarnation in 16 hex digits")]
+    #[error(
+        "a replica id must be region:incarnation:partition, with 16 hex digits as the incarnation"
+    )]
     Form,
     /// The region name is invalid.
     #[error(transparent)]

@@ -36,13 +36,13 @@ pub enum JsonFault {
     #[error("the text is not UTF-8")]
     NotUtf8,
     /// The text ends within a value.
-    #[error("the text ends too early")]
+    #[error("unexpected end of input")]
     EndsEarly,
     /// A character that is not allowed at this position.
     #[error("unexpected character")]
     Unexpected,
     /// Something follows the value.
-    #[error("something follows the value")]
+    #[error("trailing characters")]
     Trailing,
     /// A number outside the grammar.
     #[error("malformed number")]
@@ -51,10 +51,10 @@ pub enum JsonFault {
     #[error("malformed string")]
     Text,
     /// Arrays and objects nested deeper than [`JsonText::DEPTH_MAX`].
-    #[error("nested deeper than {max}", max = JsonText::DEPTH_MAX)]
+    #[error("nested deeper than {max} levels", max = JsonText::DEPTH_MAX)]
     TooDeep,
     /// A member name that appears twice in one object.
-    #[error("member name {name:?} stands twice in one object")]
+    #[error("duplicate field {:?}", name.chars().take(80).collect::<String>())]
     DuplicateName {
         /// The name, unescaped.
         name: String,

@@ -87,7 +87,7 @@ impl Operation {
             Self::Elements { .. } => "add or remove",
             Self::Switch(_) => "enable or disable",
             Self::Delete => "delete",
-            Self::Settle(_) => "settling of conflicts",
+            Self::Settle(_) => "conflict resolution",
         }
     }
 
@@ -101,7 +101,7 @@ impl Operation {
 #[non_exhaustive]
 pub enum OperationError {
     /// The data type has no such operation.
-    #[error("a {data_type} takes no {operation}")]
+    #[error("a {data_type} does not support {operation}")]
     Unsupported {
         /// The table's data type.
         data_type: DataType,
@@ -109,19 +109,19 @@ pub enum OperationError {
         operation: &'static str,
     },
     /// The value is valid JSON of the wrong kind for the data type.
-    #[error("a {data_type} holds {holds}", holds = data_type.accepted_values())]
+    #[error("the value of a {data_type} must be {holds}", holds = data_type.accepted_values())]
     WrongValue {
         /// The table's data type.
         data_type: DataType,
     },
     /// The set, or this change to it, would exceed the size limit.
-    #[error("the set or this change of it would be longer than {bytes_max} bytes")]
+    #[error("the set or this update would exceed {bytes_max} bytes")]
     TooLarge {
         /// The limit on a value's size.
         bytes_max: usize,
     },
     /// The counter would leave ± (2⁵³ − 1).
-    #[error("the counter stands at {value}; {by:+} would leave the range of ±(2^53 - 1)")]
+    #[error("adding {by} to {value} would exceed the counter's range of ±(2^53 - 1)")]
     CounterOverflow {
         /// The current value.
         value: i64,
@@ -129,23 +129,24 @@ pub enum OperationError {
         by: i64,
     },
     /// The item to delete does not exist.
-    #[error("there is no such item")]
+    #[error("item not found")]
     NoSuchItem,
     /// The table's writes are permanent.
-    #[error("what is written in this table stands for ever")]
+    #[error("items of a `first_write_wins` table cannot be deleted")]
     Immutable,
     /// The item already has a first write, which wins forever.
-    #[error("the item is already written, and what was written first stands")]
+    #[error("the item already exists, and a `first_write_wins` table keeps the first value")]
     AlreadyWritten,
     /// The item already has the most siblings allowed.
-    #[error("the item would have more than {max} siblings; replace some of them first")]
+    #[error("the item would have more than {max} siblings; replace some by writing with If-Match")]
     TooManySiblings {
         /// The limit on siblings.
         max: usize,
     },
     /// The operation would replace more writes than one delta may list.
     #[error(
-        "it would replace more than {max} writes at once; replace some of them first, by an earlier version"
+        "the write would replace more than {max} concurrent writes; replace some first, with an earlier \
+         version in If-Match"
     )]
     TooManyReplaced {
         /// The limit on replaced writes.
@@ -153,17 +154,17 @@ pub enum OperationError {
     },
     /// The siblings together would exceed their size limit.
     #[error(
-        "the item's siblings would have more than {bytes_max} bytes; replace some of them first"
+        "the item's siblings would exceed {bytes_max} bytes; replace some by writing with If-Match"
     )]
     SiblingsTooLong {
         /// The limit on their total size.
         bytes_max: usize,
     },
     /// The lost write was dropped or never existed.
-    #[error("there is no such conflict")]
+    #[error("conflict not found")]
     NoSuchConflict,
     /// The conflict is already settled.
-    #[error("the conflict is {} already; undo that first", outcome.name())]
+    #[error("the conflict is already {}; undo that first", outcome.name())]
     AlreadySettled {
         /// The earlier outcome.
         outcome: Outcome,
@@ -172,10 +173,10 @@ pub enum OperationError {
     #[error("the conflict is open, so there is nothing to undo")]
     NotSettled,
     /// The restored value wins until it is outranked or deleted, so an undo would have no effect.
-    #[error("what was restored stands for ever, or until the item is deleted")]
+    #[error("the restore cannot be undone, because the table's resolver keeps the winning value")]
     NotUndoable,
     /// The restored write would lose again.
-    #[error("it would lose again: {reason}")]
+    #[error("the restored value would lose to the current value again ({reason})")]
     WouldLoseAgain {
         /// The reason why it would lose.
         reason: &'static str,

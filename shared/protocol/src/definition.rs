@@ -68,13 +68,13 @@ pub(crate) fn decode_definition(bytes: &[u8], id: Dot) -> Result<TableDefinition
     };
     let name = TableName::new(wire.name).map_err(|_| DecodeError::Malformed { what: WHAT })?;
     let unknown = |what| DecodeError::UnknownName { what };
-    let data_type = wire.data_type.parse().map_err(|()| unknown("the table's data type"))?;
-    let resolver = wire.resolver.parse().map_err(|_| unknown("the table's resolver"))?;
+    let data_type = wire.data_type.parse().map_err(|()| unknown("data type"))?;
+    let resolver = wire.resolver.parse().map_err(|_| unknown("resolver"))?;
     if wire.strategy != strategy.mode() {
-        return Err(unknown("the table's replication strategy"));
+        return Err(unknown("replication strategy"));
     }
     if !wire.regions.is_empty() {
-        return Err(unknown("a table that some regions only hold"));
+        return Err(unknown("table placement"));
     }
     let consistency = decode_consistency(wire.consistency)?;
     let shape = TableShape { data_type, resolver, strategy, consistency };
@@ -109,7 +109,7 @@ pub(crate) fn decode_table(
 }
 
 pub(crate) fn decode_consistency(name: &str) -> Result<Consistency, DecodeError> {
-    let unknown = |_| DecodeError::UnknownName { what: "the table's default consistency" };
+    let unknown = |_| DecodeError::UnknownName { what: "default consistency" };
     name.parse().map_err(unknown)
 }
 

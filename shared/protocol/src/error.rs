@@ -10,10 +10,10 @@ use crate::rules::FormatViolation;
 #[non_exhaustive]
 pub enum DecodeError {
     /// The input is empty or truncated.
-    #[error("the encoding ends too early")]
+    #[error("unexpected end of data")]
     EndsEarly,
     /// A format version that this program does not know.
-    #[error("format version {version} of {what} is not known here")]
+    #[error("unsupported version {version} of {what}")]
     UnknownVersion {
         /// The format's name.
         what: &'static str,
@@ -21,7 +21,7 @@ pub enum DecodeError {
         version: u8,
     },
     /// An unknown kind. The enclosing data may be stored or relayed, but never acknowledged and dropped.
-    #[error("kind {kind} of {what} is not known here")]
+    #[error("unsupported kind {kind} of {what}")]
     UnknownKind {
         /// The family of kinds.
         what: &'static str,
@@ -29,7 +29,7 @@ pub enum DecodeError {
         kind: u8,
     },
     /// A well-formed but unknown name. As with [`Self::UnknownKind`], a later release may have written it.
-    #[error("{what} is not known here")]
+    #[error("unsupported {what}")]
     UnknownName {
         /// The field that holds the name.
         what: &'static str,
@@ -41,7 +41,7 @@ pub enum DecodeError {
         what: &'static str,
     },
     /// Extra bytes follow the encoding.
-    #[error("{bytes} bytes follow the encoding of {what}")]
+    #[error("{bytes} trailing bytes after {what}")]
     Trailing {
         /// The format's name.
         what: &'static str,
@@ -49,7 +49,7 @@ pub enum DecodeError {
         bytes: usize,
     },
     /// A size or count exceeds its limit.
-    #[error("{what}: {actual}, at most {max} are allowed")]
+    #[error("limit exceeded for {what}: {actual}, at most {max}")]
     TooLarge {
         /// The limited quantity.
         what: &'static str,
@@ -65,7 +65,7 @@ pub enum DecodeError {
 #[non_exhaustive]
 pub enum EncodeError {
     /// The serializer rejected the value.
-    #[error("{what} cannot be encoded")]
+    #[error("cannot encode {what}")]
     Unencodable {
         /// The format's name.
         what: &'static str,
@@ -77,7 +77,7 @@ pub enum EncodeError {
         what: &'static str,
     },
     /// A size or count exceeds its limit.
-    #[error("{what}: {actual}, at most {max} are allowed")]
+    #[error("limit exceeded for {what}: {actual}, at most {max}")]
     TooLarge {
         /// The limited quantity.
         what: &'static str,
@@ -87,7 +87,7 @@ pub enum EncodeError {
         max: usize,
     },
     /// The compressor failed.
-    #[error("a batch cannot be compressed")]
+    #[error("cannot compress a batch")]
     Compression,
 }
 

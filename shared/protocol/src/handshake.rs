@@ -51,7 +51,7 @@ impl Protocols {
             return Ok(());
         }
         let detail = format!(
-            "{region} runs an earlier release, and this cluster agrees by majority: upgrade {region}"
+            "{region} runs a release without Raft, which this cluster uses; upgrade {region}"
         );
         Err((RefusalCode::Protocol, detail))
     }
@@ -66,7 +66,8 @@ impl Protocols {
             return Ok(());
         }
         let detail = format!(
-            "{region} speaks protocol {protocol}, and this cluster needs protocol {recorded}: upgrade {region}"
+            "{region} supports protocol {protocol}, but this cluster needs protocol {recorded}; upgrade \
+             {region}"
         );
         Err((RefusalCode::Protocol, detail))
     }
@@ -74,10 +75,14 @@ impl Protocols {
     /// Checks the hello of an agreement connection. Returns the negotiated protocol.
     pub fn admit_voter(self, cluster: &str, hello: &Hello) -> Result<u8, HandshakeRefusal> {
         if hello.cluster != cluster {
-            return Err((RefusalCode::WrongCluster, format!("this is cluster {cluster:?}")));
+            return Err((
+                RefusalCode::WrongCluster,
+                format!("wrong cluster: this address belongs to cluster {cluster:?}"),
+            ));
         }
         if hello.purpose != Purpose::Agree {
-            let detail = "this is a witness: list it in cluster.witnesses".to_owned();
+            let detail =
+                "this address belongs to a witness; list it in cluster.witnesses".to_owned();
             return Err((RefusalCode::Unavailable, detail));
         }
         self.negotiate(hello)
@@ -86,7 +91,10 @@ impl Protocols {
     fn negotiate(self, hello: &Hello) -> Result<u8, HandshakeRefusal> {
         let theirs = Self { min: hello.protocol_min, max: hello.protocol_max };
         self.common(theirs).ok_or_else(|| {
-            (RefusalCode::Protocol, format!("protocol {self} is spoken here, {theirs} there"))
+            (
+                RefusalCode::Protocol,
+                format!("no common protocol version: one side supports {self}, the other {theirs}"),
+            )
         })
     }
 
@@ -100,11 +108,14 @@ impl Protocols {
     pub fn check(self, welcome: &Welcome, expected: RegionId) -> Result<(), HandshakeRefusal> {
         let Welcome { replica, protocol, .. } = welcome;
         if replica.region != expected {
-            let detail = format!("{} answers where {expected} should", replica.region);
+            let detail =
+                format!("expected region {expected} at this address, but found {}", replica.region);
             return Err((RefusalCode::UnknownRegion, detail));
         }
         if !(self.min..=self.max).contains(protocol) {
-            let detail = format!("{expected} chose protocol {protocol}; {self} is spoken here");
+            let detail = format!(
+                "no common protocol version: {expected} chose {protocol}, but this region supports {self}"
+            );
             return Err((RefusalCode::Protocol, detail));
         }
         Ok(())
@@ -128,11 +139,12 @@ impl HandshakePolicy<'_> {
         is_paused: impl FnOnce(&L) -> bool,
     ) -> Result<(L, u8), HandshakeRefusal> {
         if hello.cluster != self.cluster {
-            let detail = format!("this is cluster {:?}", self.cluster);
+            let detail =
+                format!("wrong cluster: this address belongs to cluster {:?}", self.cluster);
             return Err((RefusalCode::WrongCluster, detail));
         }
         if hello.replica.region != hello.region {
-            let detail = "the replica is not of the region".to_owned();
+            let detail = "the handshake names a replica of another region".to_owned();
             return Err((RefusalCode::Malformed, detail));
         }
         self.check_member(hello)?;
@@ -146,7 +158,7 @@ impl HandshakePolicy<'_> {
     }
 
     fn unknown(&self, region: RegionId) -> HandshakeRefusal {
-        let detail = format!("{region} is not a member, as far as {} has heard", self.region);
+        let detail = format!("{region} is not in the member list of {}", self.region);
         (RefusalCode::UnknownRegion, detail)
     }
 
@@ -156,16 +168,16 @@ impl HandshakePolicy<'_> {
             (Admission::Unknown, _) => Err(self.unknown(*region)),
             (Admission::Removed, _) => {
                 let detail = format!(
-                    "{region} was removed; to take part again it begins in a new directory"
+                    "{region} was removed from the cluster; it needs an empty data directory to rejoin"
                 );
                 Err((RefusalCode::Removed, detail))
             }
             (Admission::Joining, Purpose::Identify) => {
-                let detail = format!("{region} is to take first what the others show");
+                let detail = format!("{region} is a new member and must copy a snapshot first");
                 Err((RefusalCode::Newcomer, detail))
             }
             (Admission::Joining, Purpose::Verify) => {
-                let detail = format!("{region} has not yet taken what the others show");
+                let detail = format!("{region} is a new member and has not copied a snapshot yet");
                 Err((RefusalCode::Unavailable, detail))
             }
             (Admission::Joining | Admission::Member, _) => Ok(()),

@@ -14,7 +14,7 @@ use crate::{DecodeError, EncodeError};
 const VERSION: u8 = 1;
 /// The version that appends the table and the epoch of a tentative change.
 const TENTATIVE: u8 = 2;
-const WHAT: &str = "request record";
+const WHAT: &str = "idempotency record";
 
 #[derive(Serialize, Deserialize)]
 struct LedgerRecordV1<'a> {

@@ -60,13 +60,13 @@ impl SessionKey {
 #[non_exhaustive]
 pub enum SessionTokenError {
     /// The text is longer than any token.
-    #[error("a session token has at most {TOKEN_BYTES_MAX} bytes, this one {actual}")]
+    #[error("the session token has {actual} bytes; the limit is {TOKEN_BYTES_MAX}")]
     TooLong {
         /// The text's length in bytes.
         actual: usize,
     },
     /// The base64 or the hash is invalid: the token is corrupt, forged, or from another cluster.
-    #[error("the session token is damaged, or no region of this cluster has issued it")]
+    #[error("the session token is corrupt or belongs to another cluster")]
     Damaged,
     /// The token is authentic, but this release cannot decode it.
     #[error(transparent)]

@@ -13,8 +13,8 @@ use crate::rules::{FormatViolation, ascending, at_most, require};
 use crate::wire::{DeltaDecisionsV1, RowDecisionV1};
 use crate::{DecodeError, EncodeError};
 
-const DELTA_DECISIONS: &str = "settling of a delta";
-const ROW_DECISIONS: &str = "settled writes of a row";
+const DELTA_DECISIONS: &str = "conflict decision of a delta";
+const ROW_DECISIONS: &str = "settled conflicts of a row";
 
 pub(crate) fn encode_decisions<'a>(
     decisions: &'a ConflictDecisions,

@@ -284,7 +284,7 @@ fn a_claimed_length_of_2_to_the_60_costs_nothing() {
 
 #[test]
 fn an_oversized_batch_is_refused_before_decompression() {
-    let (what, actual, max) = ("bytes of an unpacked batch", 4_294_967_295, 1_000);
+    let (what, actual, max) = ("bytes of an uncompressed batch", 4_294_967_295, 1_000);
     let refused = Err(DecodeError::TooLarge { what, actual, max });
     assert_eq!(batch(u32::MAX, b"not even compressed".to_vec()).unpack(max), refused);
     assert_eq!(batch(1_000, b"not even compressed".to_vec()).unpack(max), Err(BAD_BATCH));

@@ -148,7 +148,7 @@ fn outcomes_that_a_delta_decides() {
         let item = ((0_u32, 1_u64), "k", none, 1_u8, &[0_u8][..], Some((None::<u8>, outcomes)));
         decode(&[replica(1)], 1, &[item].as_slice())
     };
-    assert_limit("settling of a delta", REPLACED_MAX, encoded, decoded);
+    assert_limit("conflict decision of a delta", REPLACED_MAX, encoded, decoded);
 }
 
 #[test]
@@ -262,9 +262,9 @@ fn items_of_a_comparison() {
         let horizon = VersionVector::new();
         encode_frame(&Frame::Offered(Offered { request: 1, vector, horizon, items })).map(drop)
     };
-    let (compared, _) = refused("answer to a comparison", LISTED_MAX);
+    let (compared, _) = refused("comparison response", LISTED_MAX);
     let (offer, _) = refused("offer", LISTED_MAX);
-    let (answer, _) = refused("answer to an offer", LISTED_MAX);
+    let (answer, _) = refused("repair response", LISTED_MAX);
     let max = LISTED_MAX;
     assert_eq!([encoded(max), offered(max), answered(max)], [Ok(()), Ok(()), Ok(())]);
     let max = LISTED_MAX + 1;
@@ -281,7 +281,7 @@ fn items_of_a_comparison() {
         let header = FrameHeader::decode(header, payload.len()).unwrap();
         decode_frame(header, &payload).map(drop)
     };
-    let (_, refused) = refused("answer to an offer", LISTED_MAX);
+    let (_, refused) = refused("repair response", LISTED_MAX);
     assert_eq!((decoded(LISTED_MAX), decoded(max)), (Ok(()), Err(refused.into())));
 }
 

@@ -192,15 +192,15 @@ fn a_definition_needs_its_own_dot_and_known_names() {
     let unknown = |what| Err(DecodeError::UnknownName { what });
     assert!(decode("register", "last_write_wins", "multi_leader", &[]).is_ok());
     let resolver = decode("register", "custom", "multi_leader", &[]);
-    assert_eq!(resolver, unknown("the table's resolver"));
+    assert_eq!(resolver, unknown("resolver"));
     let data_type = decode("text", "merge", "multi_leader", &[]);
-    assert_eq!(data_type, unknown("the table's data type"));
+    assert_eq!(data_type, unknown("data type"));
     let strategy = decode("counter", "merge", "quorum", &[]);
-    assert_eq!(strategy, unknown("the table's replication strategy"));
+    assert_eq!(strategy, unknown("replication strategy"));
     let consistency = decoded(&("users", "counter", "merge", "multi_leader", "best", &[]));
-    assert_eq!(consistency, unknown("the table's default consistency"));
+    assert_eq!(consistency, unknown("default consistency"));
     let regions = decode("counter", "merge", "multi_leader", &["a"]);
-    assert_eq!(regions, unknown("a table that some regions only hold"));
+    assert_eq!(regions, unknown("table placement"));
     let mismatched = decode("counter", "last_write_wins", "multi_leader", &[]);
     assert_eq!(mismatched, malformed("definition"));
 
@@ -234,7 +234,7 @@ fn an_alteration_needs_a_valid_table_and_a_known_consistency() {
     let consistency = Consistency::Session;
     assert_eq!(decode((1, 7), "session"), Ok(Body::Alter { table, consistency }));
     for word in ["best", "", "Session", "session "] {
-        let what = "the table's default consistency";
+        let what = "default consistency";
         assert_eq!(decode((1, 7), word), Err(DecodeError::UnknownName { what }), "{word:?}");
     }
     assert_eq!(decode((1, 0), "session"), malformed("dot"));
@@ -281,7 +281,7 @@ fn delta_decisions_must_be_sorted_and_fit_the_data_type() {
         let item = ((1_u32, 1_u64), "k", ctx, kind, delta, Some(decisions));
         decode_change(&change_bytes(&[], 1, &bytes(&[item].as_slice()))).map(drop)
     };
-    let what = "settling of a delta";
+    let what = "conflict decision of a delta";
     let (one, other) = (((1, 1), 0), ((1, 2), 3));
     assert_eq!(decoded(1, DELETION, (None, &[one, other])), Ok(()));
     assert_eq!(decoded(1, DELETION, (None, &[other, one])), malformed(what));
@@ -313,7 +313,7 @@ fn row_decisions_must_match_its_writes_in_order() {
         decode_row(&[vec![1, 1], bytes(&wire)].concat()).map(drop)
     };
     let decision = |seq| (None, (0, seq), ((0, 3), 9), 2);
-    let what = "settled writes of a row";
+    let what = "settled conflicts of a row";
     assert_eq!(row(&[decision(1)]), Ok(()));
     assert_eq!(row(&[decision(1), decision(2)]), Ok(()));
     assert_eq!(row(&[decision(2), decision(1)]), malformed(what));
@@ -380,7 +380,7 @@ fn a_comparison_needs_a_valid_table_and_sorted_keys() {
     };
     assert_eq!(compared(&["a", "b"]), Ok(()));
     for keys in [["b", "a"], ["a", "a"]] {
-        assert_eq!(compared(&keys), malformed("answer to a comparison"), "{keys:?}");
+        assert_eq!(compared(&keys), malformed("comparison response"), "{keys:?}");
     }
 }
 

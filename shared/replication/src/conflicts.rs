@@ -48,7 +48,7 @@ pub struct ConflictRecord {
 
 /// The error for a malformed conflict id.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("a conflict is named by 32 hexadecimal digits")]
+#[error("a conflict id must be 32 hexadecimal digits")]
 pub struct ConflictIdError;
 
 /// Returns an item's open and settled conflicts, ordered by the losing write's (stamp, dot), then by id.

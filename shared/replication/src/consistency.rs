@@ -26,7 +26,7 @@ pub enum Consistency {
 
 /// The error for an unknown level name.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-#[error("no such consistency is known here")]
+#[error("unknown consistency level")]
 pub struct UnknownConsistency;
 
 impl Consistency {

@@ -15,13 +15,13 @@ pub struct Key(Arc<str>);
 #[non_exhaustive]
 pub enum KeyError {
     /// Empty, or more than [`Key::BYTES_MAX`] bytes.
-    #[error("a key has 1 to {max} bytes, this one {actual}", max = Key::BYTES_MAX)]
+    #[error("a key must have 1 to {max} bytes, not {actual}", max = Key::BYTES_MAX)]
     Length {
         /// The length in bytes.
         actual: usize,
     },
     /// `.` or `..`, which have a special meaning in paths.
-    #[error("`.` and `..` are not keys")]
+    #[error("a key cannot be `.` or `..`")]
     Dots,
 }
 
@@ -58,7 +58,9 @@ pub struct TableName(Arc<str>);
 
 /// The error for an invalid table name.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("{name:?} is not a table's name: 1 to 63 of a-z, 0-9, _ and -, the first a letter")]
+#[error(
+    "invalid table name {name:?}: use 1 to 63 characters of a-z, 0-9, _ and -, starting with a letter"
+)]
 pub struct TableNameError {
     /// The rejected text, truncated to fit a log line.
     pub name: String,

@@ -32,7 +32,7 @@ pub struct MemberAddress(String);
 
 /// The error for an invalid member address.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-#[error("a member's address has the form host:port and at most {max} bytes", max = MemberAddress::ADDRESS_BYTES_MAX)]
+#[error("a member address must be host:port, in at most {max} bytes", max = MemberAddress::ADDRESS_BYTES_MAX)]
 pub struct MemberAddressError;
 
 impl MemberAddress {
@@ -103,7 +103,7 @@ pub enum Admission {
 
 /// The error for a peer that runs on the directory of a removed incarnation.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-#[error("{region} runs on the directory of a life that was removed")]
+#[error("{region} uses a data directory from before its removal from the cluster")]
 pub struct RemovedIncarnation {
     /// The region.
     pub region: RegionId,
@@ -111,7 +111,7 @@ pub struct RemovedIncarnation {
 
 /// The error for an invalid membership list.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-#[error("a list of members breaks the rule: {rule}")]
+#[error("invalid member list: {rule}")]
 pub struct InvalidMembership {
     /// The violated rule.
     pub rule: &'static str,
@@ -138,19 +138,19 @@ impl Membership {
     ) -> Result<Self, InvalidMembership> {
         let rule = |rule| Err(InvalidMembership { rule });
         if epoch == 0 {
-            return rule("its epoch is not that of the settings");
+            return rule("the epoch is 0");
         }
         if members.is_empty() || members.len() > Self::MEMBERS_MAX {
-            return rule("it has a member and not too many");
+            return rule("no members, or too many");
         }
         if removed.len() > Self::REMOVED_MAX {
-            return rule("it names not too many regions of before");
+            return rule("too many removed regions");
         }
         let names = members.iter().map(|member| member.region);
         let mut names: Vec<_> = names.chain(removed.iter().map(|gone| gone.region)).collect();
         names.sort_unstable();
         if !names.is_sorted_by(|before, after| before < after) {
-            return rule("it names a region once");
+            return rule("a region appears twice");
         }
         Ok(Self { epoch, members, removed, ..Self::default() })
     }
@@ -158,7 +158,7 @@ impl Membership {
     /// Validates the rest of a decoded list, whose last `joining` members have not caught up.
     pub fn with_joining(self, revision: u64, joining: usize) -> Result<Self, InvalidMembership> {
         if joining >= self.members.len() {
-            return Err(InvalidMembership { rule: "one member counts" });
+            return Err(InvalidMembership { rule: "every member is still joining" });
         }
         Ok(Self { revision, joining, ..self })
     }

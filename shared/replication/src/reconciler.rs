@@ -42,7 +42,7 @@ use crate::{Digest, TableId};
 
 /// The error for a response that does not match its request.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-#[error("{what} does not fit what was asked")]
+#[error("{what} does not match the request")]
 pub struct UnexpectedResponse {
     /// The kind of response.
     pub what: &'static str,
@@ -114,7 +114,7 @@ impl Reconciler {
     /// Handles one event.
     pub fn handle(&mut self, input: Input) -> Result<Vec<Output>, UnexpectedResponse> {
         let mut outputs = Vec::new();
-        let unexpected = UnexpectedResponse { what: "an answer" };
+        let unexpected = UnexpectedResponse { what: "a response" };
         match input {
             Input::Read { listing, rest } => outputs.extend(self.read(listing, rest)),
             Input::Compared(compared) => outputs.extend(self.compared(compared)?),
@@ -202,7 +202,7 @@ impl Reconciler {
 
     fn compared(&mut self, compared: Compared) -> Result<Option<Output>, UnexpectedResponse> {
         let Compared { request, vector, answer } = compared;
-        let unexpected = UnexpectedResponse { what: "a comparison" };
+        let unexpected = UnexpectedResponse { what: "a comparison response" };
         let (_, mut listing) = self
             .pending
             .pop_front()

@@ -184,7 +184,7 @@ impl StateTransfer {
                 self.stage = Stage::Done;
                 outputs.push(Output::Done);
             }
-            _ => return Err(UnexpectedResponse { what: "an answer" }),
+            _ => return Err(UnexpectedResponse { what: "a response" }),
         }
         self.advance(&mut outputs);
         Ok(outputs)
@@ -224,7 +224,7 @@ impl StateTransfer {
     }
 
     fn pulled(&mut self, pulled: Pulled) -> Result<(), UnexpectedResponse> {
-        let unexpected = UnexpectedResponse { what: "a part" };
+        let unexpected = UnexpectedResponse { what: "a snapshot part" };
         let Pulled { request, until, content, is_last } = pulled;
         let (expected, part) = self.pulling.take().ok_or(unexpected)?;
         if expected != request {
@@ -278,26 +278,26 @@ impl StateTransfer {
 #[non_exhaustive]
 pub enum AdoptionError {
     /// The donor has a different history of a stream, or a longer history of this replica.
-    #[error("the peer knows another history of {origin}")]
+    #[error("the peer has a forked history of replica {origin}")]
     Forked {
         /// The stream.
         origin: ReplicaId,
     },
     /// The donor applied a change that is quarantined here, and its states may include the effects.
-    #[error("the peer shows {dot}, which is set aside here")]
+    #[error("the peer has applied change {dot}, which is quarantined here")]
     Quarantined {
         /// The change.
         dot: Dot,
     },
     /// The donor's quarantined changes would exceed the local limit.
-    #[error("with those of the peer more than {max} changes would be set aside")]
+    #[error("the peer's quarantined changes would exceed this region's limit of {max}")]
     TooManyExceptions {
         /// The maximum number of quarantined changes.
         max: usize,
     },
     /// The donor lists this region as a member but, still catching up itself, has not applied the addition.
     /// With its streams, this region would be mistaken for an earlier incarnation.
-    #[error("the peer has yet to apply {since}, which added this region")]
+    #[error("the peer has not yet applied change {since}, which added this region")]
     BeforeTheAddition {
         /// The change.
         since: Dot,

@@ -41,7 +41,7 @@ pub enum ResolverKind {
 
 /// An unknown resolver name.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("there is no resolver {name:?}")]
+#[error("unknown resolver {name:?}")]
 pub struct ResolverKindError {
     /// The name.
     pub name: String,

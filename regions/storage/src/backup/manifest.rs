@@ -46,16 +46,16 @@ pub struct BackupManifest {
 #[non_exhaustive]
 pub enum ManifestError {
     /// The last line is not the hash of the rest.
-    #[error("it is damaged or cut off")]
+    #[error("the file is corrupt or truncated")]
     Damaged,
     /// A newer release wrote the manifest.
-    #[error("its format {format} is not known to this version")]
+    #[error("format {format} needs a newer release")]
     Format {
         /// The format number.
         format: u32,
     },
     /// A field is missing or invalid.
-    #[error("it is malformed: {detail}")]
+    #[error("malformed content: {detail}")]
     Malformed {
         /// A description of the defect.
         detail: String,
@@ -118,7 +118,7 @@ impl BackupManifest {
         }
         let text: Text = toml::from_str(text).map_err(|error| malformed(error.message()))?;
         let nonce = u64::from_str_radix(&text.incarnation, 16);
-        let nonce = nonce.map_err(|_| malformed("its incarnation is not a hex number"))?;
+        let nonce = nonce.map_err(|_| malformed("the incarnation is not a hexadecimal number"))?;
         let vector = decode_version(&text.vector);
         let digest = u128::from_str_radix(&text.digest, 16);
         let state_hash = blake3::Hash::from_hex(&text.state_blake3);
@@ -126,11 +126,11 @@ impl BackupManifest {
             cluster: text.cluster,
             author: ReplicaId::new(text.region, Incarnation(nonce)),
             taken_at_ms: text.taken_at_ms,
-            vector: vector.map_err(|_| malformed("its vector is none"))?,
+            vector: vector.map_err(|_| malformed("invalid version vector"))?,
             items: text.items,
-            digest: Digest(digest.map_err(|_| malformed("its digest is none"))?.to_be_bytes()),
+            digest: Digest(digest.map_err(|_| malformed("invalid digest"))?.to_be_bytes()),
             state_bytes: text.state_bytes,
-            state_hash: *state_hash.map_err(|_| malformed("a hash is none"))?.as_bytes(),
+            state_hash: *state_hash.map_err(|_| malformed("invalid state file hash"))?.as_bytes(),
         })
     }
 }

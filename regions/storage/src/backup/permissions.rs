@@ -27,11 +27,11 @@ pub fn make_backups_private(root: &Path) {
             Ok(directories) => found.extend(directories),
             Err(error) => {
                 let directory = directory.display();
-                tracing::warn!(%directory, %error, "backups there may be open to others");
+                tracing::warn!(%directory, %error, "cannot restrict the permissions of backups");
             }
         }
     }
-    tracing::warn!(root = %root.display(), "not all backups there were closed to others: too many directories");
+    tracing::warn!(root = %root.display(), "too many backups to restrict the permissions of all");
 }
 
 fn is_backup(directory: &Path) -> bool {

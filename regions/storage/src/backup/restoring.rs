@@ -50,7 +50,7 @@ pub struct RestoreOptions {
 #[non_exhaustive]
 pub enum RestoreError {
     /// The manifest is missing or unreadable.
-    #[error("{} is no backup: its manifest cannot be read: {source}", path.display())]
+    #[error("{} is not a backup: cannot read its manifest: {source}", path.display())]
     NoBackup {
         /// The backup directory.
         path: PathBuf,
@@ -58,16 +58,16 @@ pub enum RestoreError {
         source: io::Error,
     },
     /// The manifest is invalid.
-    #[error("the backup's manifest is not to be relied on: {0}")]
+    #[error("invalid backup manifest: {0}")]
     Manifest(#[from] ManifestError),
     /// The state file cannot be read.
-    #[error("the backup's state file cannot be read: {0}")]
+    #[error("cannot read the backup's state file: {0}")]
     Unreadable(#[source] io::Error),
     /// The state file does not match the manifest.
-    #[error("the backup's state file is not what its manifest says: it is damaged")]
+    #[error("the backup's state file is corrupt: it does not match the manifest")]
     Damaged,
     /// The backup belongs to another region or cluster.
-    #[error("the backup is of {found}, not of {expected}")]
+    #[error("the backup belongs to {found}, not to {expected}")]
     Foreign {
         /// The backup's region and cluster.
         found: String,
@@ -75,7 +75,7 @@ pub enum RestoreError {
         expected: String,
     },
     /// The data directory is not empty.
-    #[error("the data directory {} is not empty: it is left as it is", path.display())]
+    #[error("the data directory {} is not empty; restore into an empty one", path.display())]
     NotEmpty {
         /// The directory.
         path: PathBuf,
@@ -84,10 +84,10 @@ pub enum RestoreError {
     #[error(transparent)]
     Directory(#[from] DiskOpenError),
     /// The data directory could not be written; it is marked as half restored.
-    #[error("the data directory could not be written, and is to be removed: {0}")]
+    #[error("cannot write the data directory; remove it before you retry: {0}")]
     Storage(#[from] StorageError),
     /// The restored store opens, but its content does not match the manifest.
-    #[error("what was restored shows something else than the backup says")]
+    #[error("the restored data does not match the backup's manifest")]
     ContentMismatch,
 }
 

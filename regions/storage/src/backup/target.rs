@@ -28,7 +28,7 @@ pub struct BackupTarget {
 #[non_exhaustive]
 pub enum BackupTargetError {
     /// The path is outside the backup root, or escapes from it.
-    #[error("{} is not a path below {}: {detail}", path.display(), root.display())]
+    #[error("the backup path {:?} must be inside {}: {detail}", path.display(), root.display())]
     Outside {
         /// The requested path.
         path: PathBuf,
@@ -38,13 +38,13 @@ pub enum BackupTargetError {
         detail: &'static str,
     },
     /// The directory exists and is not empty.
-    #[error("{} is there already, and not empty", path.display())]
+    #[error("the backup path {:?} already exists and is not empty", path.display())]
     NotEmpty {
         /// The requested path.
         path: PathBuf,
     },
     /// A file system call failed.
-    #[error("{} cannot be made: {source}", path.display())]
+    #[error("cannot create the backup directory {:?}: {source}", path.display())]
     Io {
         /// The affected path.
         path: PathBuf,
@@ -69,13 +69,14 @@ impl BackupTarget {
             detail,
         };
         if !path.is_absolute() {
-            return Err(outside("it is not absolute"));
+            return Err(outside("the path is not absolute"));
         }
-        let below = path.strip_prefix(root).map_err(|_| outside("it lies elsewhere"))?;
+        let below =
+            path.strip_prefix(root).map_err(|_| outside("the path is outside that directory"))?;
         let names: Option<Vec<&OsStr>> = below.components().map(normal_name).collect();
-        let names = names.ok_or_else(|| outside("it goes up"))?;
+        let names = names.ok_or_else(|| outside("the path contains `..`"))?;
         if names.is_empty() {
-            return Err(outside("it is that directory itself"));
+            return Err(outside("the path is that directory itself"));
         }
         let directory = root.canonicalize();
         let directory =
@@ -87,7 +88,7 @@ impl BackupTarget {
                 Ok(true) => {}
                 Ok(false) => {
                     target.remove_created();
-                    return Err(outside("something on the way is no directory, or a link"));
+                    return Err(outside("a part of the path is a file or a symbolic link"));
                 }
                 Err(source) => {
                     let path = target.directory.clone();
@@ -139,7 +140,7 @@ impl BackupTarget {
             if let Err(error) = fs::remove_file(self.directory.join(name))
                 && error.kind() != io::ErrorKind::NotFound
             {
-                tracing::warn!(%error, name, "what is left of a backup cannot be removed");
+                tracing::warn!(%error, name, "cannot remove a file of an unfinished backup");
             }
         }
         self.remove_created();

@@ -44,7 +44,7 @@ pub enum DiskOpenError {
     },
     /// The file system is read-only.
     #[error(
-        "the data directory {} is on a read-only file system; mount that for writing, and start again",
+        "the data directory {} is on a read-only file system; remount it read-write and restart",
         directory.display()
     )]
     ReadOnly {
@@ -52,7 +52,7 @@ pub enum DiskOpenError {
         directory: PathBuf,
     },
     /// Creating, opening or locking the directory failed.
-    #[error("the data directory {} cannot be opened", directory.display())]
+    #[error("cannot open the data directory {}", directory.display())]
     Io {
         /// The data directory.
         directory: PathBuf,
@@ -119,7 +119,10 @@ impl RealDisk {
     /// refused.
     fn path(&self, name: &str) -> io::Result<PathBuf> {
         if name.split('/').count() > 2 || !name.split('/').all(is_plain) {
-            return Err(io::Error::new(io::ErrorKind::InvalidInput, format!("bad name {name:?}")));
+            return Err(io::Error::new(
+                io::ErrorKind::InvalidInput,
+                format!("invalid file name {name:?}"),
+            ));
         }
         Ok(self.directory.join(name))
     }

@@ -18,14 +18,15 @@ pub enum OpenError {
         segment: u64,
     },
     /// A started segment has no intact head frame.
-    #[error("the head of journal segment {segment} is damaged: durable data is lost")]
+    #[error("the header of journal segment {segment} is damaged: durable data is lost")]
     HeadDamaged {
         /// The segment number.
         segment: u64,
     },
     /// A frame is damaged, and a later frame proves that it was durable. A power cut alone cannot cause this.
     #[error(
-        "frame {number} at {position} is damaged, yet frame {later_frame} was written after it was durable"
+        "journal frame {number} at {position} is corrupt, and the later frame {later_frame} shows that it \
+         was durable"
     )]
     FrameDamaged {
         /// The start of the damaged frame.
@@ -36,9 +37,7 @@ pub enum OpenError {
         later_frame: u64,
     },
     /// A later release wrote this journal.
-    #[error(
-        "journal segment {segment} has format version {version}, newer than this program knows"
-    )]
+    #[error("journal segment {segment} has format {version}, which needs a newer release")]
     VersionUnknown {
         /// The segment number.
         segment: u64,
@@ -54,13 +53,13 @@ pub enum OpenError {
         segment_bytes: u64,
     },
     /// The head for the first segment is larger than a segment.
-    #[error("the segment head takes {head_bytes} bytes, more than a segment has")]
+    #[error("the segment header of {head_bytes} bytes does not fit in a journal segment")]
     HeadTooLarge {
         /// The size of the head.
         head_bytes: usize,
     },
     /// The disk failed.
-    #[error("journal file {name} failed while the journal was opened")]
+    #[error("cannot open journal file {name}")]
     Io {
         /// The file or folder.
         name: String,
@@ -75,25 +74,25 @@ pub enum OpenError {
 pub enum AppendError {
     /// The disk has no space for the next segment or for this write. Nothing was appended, and existing
     /// frames stay readable. Retry once space is available.
-    #[error("the disk is full: there is no room for journal segment {segment}")]
+    #[error("the disk is full: no space for journal segment {segment}")]
     DiskFull {
         /// The segment number.
         segment: u64,
     },
     /// No file descriptor is free for the next segment. Nothing was appended. Retry once one is available.
-    #[error("no file descriptor is left for journal segment {segment}")]
+    #[error("out of file descriptors for journal segment {segment}")]
     OutOfDescriptors {
         /// The number of the next segment.
         segment: u64,
     },
     /// The payload, or a segment's head, is too large for any frame. Nothing was appended.
-    #[error("a payload of {payload_bytes} bytes is larger than {PAYLOAD_BYTES_MAX}")]
+    #[error("a journal payload of {payload_bytes} bytes exceeds the limit of {PAYLOAD_BYTES_MAX}")]
     PayloadTooLarge {
         /// The size of the payload.
         payload_bytes: usize,
     },
     /// Preparing the next segment failed for a reason other than exhaustion. Nothing was appended.
-    #[error("journal file {name} could not be prepared")]
+    #[error("cannot create journal file {name}")]
     Prepare {
         /// The file or folder.
         name: String,
@@ -102,7 +101,7 @@ pub enum AppendError {
     },
     /// A write or a sync failed and poisoned the journal. Only reopening reveals which unsynced frames
     /// survived.
-    #[error("journal file {name} failed; what was being made durable may or may not be")]
+    #[error("cannot write or sync journal file {name}; the latest writes may not be durable")]
     Failed {
         /// The file or folder.
         name: String,
@@ -110,7 +109,7 @@ pub enum AppendError {
         source: io::Error,
     },
     /// A write or a sync failed earlier. Nothing was done.
-    #[error("the journal failed earlier and takes nothing more")]
+    #[error("the journal refuses writes after an earlier disk error; restart the region")]
     Poisoned,
 }
 
@@ -139,7 +138,7 @@ impl AppendError {
 #[non_exhaustive]
 pub enum ReadError {
     /// The segment was released. A peer that needs its changes must use a state transfer.
-    #[error("position {position} is no longer kept; the journal begins at {first}")]
+    #[error("journal position {position} was already deleted; the journal starts at {first}")]
     Released {
         /// The requested position.
         position: JournalPosition,
@@ -148,7 +147,7 @@ pub enum ReadError {
     },
     /// The position lies past the durable end. If an earlier run stored it, the journal has lost durable
     /// data.
-    #[error("position {position} is past the durable end {end}")]
+    #[error("journal position {position} is past the durable end {end}")]
     PastEnd {
         /// The requested position.
         position: JournalPosition,
@@ -156,13 +155,13 @@ pub enum ReadError {
         end: JournalPosition,
     },
     /// No intact frame starts here. Either the disk lost it or the position is not a frame boundary.
-    #[error("no whole frame begins at {position}")]
+    #[error("corrupt or incomplete journal frame at {position}")]
     FrameDamaged {
         /// The requested position.
         position: JournalPosition,
     },
     /// The disk failed.
-    #[error("journal segment {segment} cannot be read")]
+    #[error("cannot read journal segment {segment}")]
     Io {
         /// The segment number.
         segment: u64,

@@ -256,7 +256,7 @@ impl SegmentPool {
     /// counts as a full disk.
     fn remove_unstarted(&self, name: &str, number: u64) -> Result<(), AppendError> {
         self.disk.remove(name).map_err(|error| {
-            tracing::warn!(%error, name, "an unfinished journal segment cannot be removed yet");
+            tracing::warn!(%error, name, "cannot remove an unfinished journal segment; retrying later");
             AppendError::DiskFull { segment: number }
         })
     }

@@ -130,7 +130,7 @@ fn create_first(disk: &dyn Disk, options: &JournalOptions, head: &[u8]) -> Resul
     if written.is_err()
         && let Err(error) = disk.remove(&new)
     {
-        tracing::debug!(%error, "the next start removes what is left of a segment");
+        tracing::debug!(%error, "cannot remove a partial journal segment; the next start removes it");
     }
     written.map_err(io_error(&new))?;
     disk.sync_dir(FOLDER).map_err(io_error(FOLDER))?;

@@ -193,7 +193,7 @@ impl BufferedFile {
     fn check(&self) -> io::Result<()> {
         match self.failure.get() {
             Some(kind) => {
-                Err(io::Error::new(*kind, "a write or sync of the state has failed before"))
+                Err(io::Error::new(*kind, "an earlier write or sync of the state file failed"))
             }
             None => Ok(()),
         }

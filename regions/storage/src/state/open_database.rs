@@ -73,21 +73,21 @@ impl Deref for OpenDatabase {
 
     #[expect(clippy::expect_used, reason = "it is taken only where this is dropped")]
     fn deref(&self) -> &Database {
-        self.database.as_ref().expect("a database that is not dropped")
+        self.database.as_ref().expect("the database is open until it is dropped")
     }
 }
 
 impl DerefMut for OpenDatabase {
     #[expect(clippy::expect_used, reason = "it is taken only where this is dropped")]
     fn deref_mut(&mut self) -> &mut Database {
-        self.database.as_mut().expect("a database that is not dropped")
+        self.database.as_mut().expect("the database is open until it is dropped")
     }
 }
 
 impl Drop for OpenDatabase {
     fn drop(&mut self) {
         if let Err(error) = self.close_once() {
-            tracing::warn!(%error, "the state was not closed in good order");
+            tracing::warn!(%error, "cannot close the state file cleanly");
         }
     }
 }

@@ -61,7 +61,7 @@ pub(super) fn scan(
 
 fn decode(record: &[u8]) -> Result<LedgerRecord, StorageError> {
     let decoded = decode_ledger_record(record);
-    decoded.map_err(|source| StorageError::Decode { what: "request record", source })
+    decoded.map_err(|source| StorageError::Decode { what: "idempotency record", source })
 }
 
 fn key(stamp: HybridTimestamp, key_hash: [u8; 16]) -> [u8; KEY_BYTES] {

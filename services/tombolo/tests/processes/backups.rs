@@ -156,18 +156,18 @@ fn a_refused_restore_has_an_exit_code_and_leaves_no_files() {
     let of_c = of_c.map(|(name, path)| [name, path.to_str().unwrap()]).concat();
     let of_c = [&["restore"], &of_c[..], &["--to", to.to_str().unwrap()]].concat();
     let foreign = CliRun::standalone(&of_c).expect(4);
-    assert!(foreign.errors.contains("is of b of cluster tombolo, not of c"), "{foreign:?}");
+    assert!(foreign.errors.contains("belongs to b of cluster tombolo, not to c"), "{foreign:?}");
     CliRun::standalone(&[&of_c[..], &["--foreign"]].concat()).expect(0);
     let (from, file) = (path.to_str().unwrap(), path.join("state.redb/to"));
     let below_a_file = ["restore", "--from", from, "--to", file.to_str().unwrap()];
     let refused = CliRun::standalone(&below_a_file).expect(1);
-    assert!(refused.errors.contains("cannot be opened: Not a directory"), "{refused:?}");
+    assert!(refused.errors.contains("state.redb/to: Not a directory"), "{refused:?}");
 
     let file = path.join("state.redb");
     let mut bytes = fs::read(&file).unwrap();
     bytes[4_096] ^= 1;
     fs::write(&file, &bytes).unwrap();
-    assert!(restore(cluster.at("b"), &path).expect(1).errors.contains("damaged"));
+    assert!(restore(cluster.at("b"), &path).expect(1).errors.contains("corrupt"));
     assert!(!cluster.at("b").data_dir.exists());
     bytes[4_096] ^= 1;
     fs::write(&file, &bytes).unwrap();
@@ -180,7 +180,7 @@ fn a_refused_restore_has_an_exit_code_and_leaves_no_files() {
         tombolo().arg("serve").arg("--config").arg(&cluster.at("b").settings_file).output();
     let output = output.unwrap();
     assert_eq!(output.status.code(), Some(1));
-    assert!(String::from_utf8_lossy(&output.stderr).contains("is half restored"), "{output:?}");
+    assert!(String::from_utf8_lossy(&output.stderr).contains("unfinished restore"), "{output:?}");
     fs::remove_file(mark).unwrap();
     cluster.at_mut("b").start();
     assert_eq!(cluster.converge().items, 1);

@@ -112,9 +112,9 @@ fn failing(arguments: &[&str]) -> (Option<i32>, String) {
 fn invalid_demo_arguments_are_usage_errors() {
     let cases: [(&[&str], &str); 6] = [
         (&["--regions", "us-east,mars"], "mars is none of the known places"),
-        (&["--regions", "us-east,Mars"], "made of a-z, 0-9 and -"),
+        (&["--regions", "us-east,Mars"], "contain only a-z, 0-9 and -"),
         (&["--regions", "us-east,us-east"], "names us-east twice"),
-        (&["--regions", "us-east,"], "a region's name has 1 to"),
+        (&["--regions", "us-east,"], "a region name must have 1 to"),
         (&["--base-port", "65530"], "--base-port 65530 leaves no room"),
         (&["--base-port", "65536"], "65536 is not in 0..=65535"),
     ];

@@ -149,7 +149,7 @@ fn a_directory_that_has_lost_a_part_is_refused_and_says_how_to_recover() {
         for _ in 0..2 {
             let output = serve(&b.settings_file, &[]);
             let reason = refused(&output);
-            assert!(reason.contains(&format!("has lost its {part}")), "{reason}");
+            assert!(reason.contains(&format!("is missing its {part}")), "{reason}");
             assert!(reason.contains("restore it from a backup"), "{reason}");
         }
         if there.is_dir() {
@@ -177,7 +177,7 @@ fn the_directory_of_another_region_or_cluster_is_refused() {
         let mut environment = OTHER_PORTS.to_vec();
         environment.push((variable, value));
         let output = serve(settings_file, &environment);
-        let reason = format!("is that of b of cluster tombolo, not of {expected}");
+        let reason = format!("belongs to b of cluster tombolo, not to {expected}");
         assert!(refused(&output).contains(&reason), "{output:?}");
     }
     cluster.at_mut("b").start();

@@ -106,7 +106,9 @@ fn a_fourth_region_is_added_under_load_and_then_takes_part_in_everything() {
     assert_eq!(d.call("PUT", &item("marks", "d"), Some(&json!(1))).body["code"], "catching_up");
     assert_eq!(d.call("GET", "/readyz", None).status, 503);
     eventually("it is told why", || {
-        d.link("a")["reason"].as_str().is_some_and(|reason| reason.contains("not a member"))
+        d.link("a")["reason"]
+            .as_str()
+            .is_some_and(|reason| reason.contains("not in the member list"))
     });
     wait_for_writes(a);
 
@@ -257,7 +259,7 @@ fn stranded_writes_of_a_removed_region_are_refused_but_stay_readable() {
     for region in [a, b] {
         eventually("it is refused", || {
             let reason = region.link("c")["reason"].as_str().unwrap_or_default().to_owned();
-            reason.contains("life that was removed")
+            reason.contains("from before its removal")
         });
         assert_eq!(region.value("notes", "stranded"), Value::Null);
         assert_eq!(applied_of(region, "c"), 1);

@@ -65,9 +65,9 @@ pub(super) fn decode(
     let item = ItemKey { table: TableId(replicas.dot(wire.table)?), key };
     let element = wire.element.map(decode_element).transpose()?;
     let unknown = |what| DecodeError::UnknownName { what };
-    let resolver = wire.resolver.parse().map_err(|_| unknown("the resolver of a conflict"))?;
+    let resolver = wire.resolver.parse().map_err(|_| unknown("conflict resolver"))?;
     let reason = LossReason::ALL.into_iter().find(|reason| reason.name() == wire.reason);
-    let reason = reason.ok_or(unknown("the reason of a conflict"))?;
+    let reason = reason.ok_or(unknown("conflict reason"))?;
     let why = (reason, outcome(wire.outcome)?);
     let record =
         ConflictRecord::new((&item.table, &item.key), element, (lost, kept), resolver, why);

@@ -35,7 +35,7 @@ impl BatchFrame {
         for bytes in changes {
             append_prefixed("a change", &mut plain, bytes)?;
         }
-        let unpacked_bytes = length("an unpacked batch", plain.len())?;
+        let unpacked_bytes = length("an uncompressed batch", plain.len())?;
         let packed = compress(&plain, compression_level).map_err(|_| EncodeError::Compression)?;
         Ok(Self { origin, hash_before, unpacked_bytes, packed })
     }
@@ -46,7 +46,7 @@ impl BatchFrame {
     /// against the claim. The intake must check that the changes belong to `origin` and have no gap.
     pub fn unpack(&self, unpacked_bytes_max: usize) -> Result<Batch, DecodeError> {
         let claimed = to_usize(self.unpacked_bytes);
-        at_most("bytes of an unpacked batch", claimed, unpacked_bytes_max)?;
+        at_most("bytes of an uncompressed batch", claimed, unpacked_bytes_max)?;
         let plain = decompress(&self.packed, claimed).map_err(|_| MALFORMED)?;
         if plain.len() != claimed {
             return Err(MALFORMED);

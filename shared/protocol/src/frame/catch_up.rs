@@ -24,7 +24,7 @@ use crate::{
 };
 
 const PULL: &str = "pull";
-const PULLED: &str = "answer to a pull";
+const PULLED: &str = "state transfer response";
 
 pub(super) fn encode_pull(out: Vec<u8>, pull: &Pull) -> Result<Vec<u8>, EncodeError> {
     let part = match &pull.part {

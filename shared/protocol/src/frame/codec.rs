@@ -38,7 +38,7 @@ pub struct FrameHeader {
 #[non_exhaustive]
 pub enum FrameError {
     /// The header does not match the payload: the data is corrupt or not a frame.
-    #[error("the checksum of a frame does not fit")]
+    #[error("frame checksum mismatch")]
     Checksum,
     /// The payload cannot be decoded.
     #[error(transparent)]
@@ -145,7 +145,7 @@ pub fn encode_frame(frame: &Frame) -> Result<Vec<u8>, EncodeError> {
             append("forwarded request", begin(kind::FORWARD), &encode_forward(forward)?)
         }
         Frame::Forwarded(answer) => {
-            append("forwarded answer", begin(kind::FORWARDED), &encode_forwarded(answer)?)
+            append("forwarded response", begin(kind::FORWARDED), &encode_forwarded(answer)?)
         }
         Frame::Compare(compare) => encode_compare(begin(kind::COMPARE), compare),
         Frame::Compared(compared) => encode_compared(begin(kind::COMPARED), compared),
@@ -169,7 +169,7 @@ pub fn encode_frame(frame: &Frame) -> Result<Vec<u8>, EncodeError> {
             encode_pulled(begin(kind), pulled)
         }
         Frame::OutOfLog { origin, after } => {
-            append("end of a log", begin(kind::OUT_OF_LOG), &(origin, after))
+            append("end-of-log notice", begin(kind::OUT_OF_LOG), &(origin, after))
         }
         Frame::MemberRequest { request, what } => {
             append("member request", begin(kind::MEMBER_REQUEST), &(request, what))
@@ -181,7 +181,7 @@ pub fn encode_frame(frame: &Frame) -> Result<Vec<u8>, EncodeError> {
             append("exceptions", begin(kind::QUARANTINED), &encode_dots(dots)?)
         }
         Frame::RequestHistory { origin, seq } => {
-            append("question of history", begin(kind::REQUEST_HISTORY), &(origin, seq))
+            append("history request", begin(kind::REQUEST_HISTORY), &(origin, seq))
         }
         Frame::History { seq, hash } => {
             append("history", begin(kind::HISTORY), &(seq, hash.map(|hash| hash.0)))
@@ -252,7 +252,7 @@ fn decode_content(kind: u8, body: &[u8]) -> Result<Frame, DecodeError> {
         }
         kind::FORWARD => Frame::Forward(decode_forward(&decode_exact("forwarded request", body)?)?),
         kind::FORWARDED => {
-            Frame::Forwarded(decode_forwarded(&decode_exact("forwarded answer", body)?)?)
+            Frame::Forwarded(decode_forwarded(&decode_exact("forwarded response", body)?)?)
         }
         kind::COMPARE => Frame::Compare(decode_compare(body)?),
         kind::COMPARED => Frame::Compared(decode_compared(body)?),
@@ -268,14 +268,14 @@ fn decode_content(kind: u8, body: &[u8]) -> Result<Frame, DecodeError> {
             Frame::Pulled(decode_pulled(body, kind == kind::PULLED_WITH_HORIZON)?)
         }
         kind::OUT_OF_LOG => {
-            let (origin, after) = decode_exact("end of a log", body)?;
+            let (origin, after) = decode_exact("end-of-log notice", body)?;
             Frame::OutOfLog { origin, after }
         }
         kind::QUARANTINED => {
             Frame::Quarantined { dots: decode_dots(&decode_exact("exceptions", body)?)? }
         }
         kind::REQUEST_HISTORY => {
-            let (origin, seq) = decode_exact("question of history", body)?;
+            let (origin, seq) = decode_exact("history request", body)?;
             Frame::RequestHistory { origin, seq }
         }
         kind::HISTORY => {
@@ -345,13 +345,13 @@ fn decode_welcome(kind: u8, body: &[u8]) -> Result<Welcome, DecodeError> {
 }
 
 fn encode_holders(others: &[(ReplicaId, VersionVector)]) -> Result<Vec<HolderV1>, EncodeError> {
-    at_most("peers that a heartbeat tells of", others.len(), HOLDERS_MAX)?;
+    at_most("peers in a heartbeat", others.len(), HOLDERS_MAX)?;
     ascending("heartbeat", others.iter().map(|(holder, _)| holder))?;
     others.iter().map(|(holder, vector)| Ok((*holder, encode_vector(vector)?))).collect()
 }
 
 fn decode_holders(others: Vec<HolderV1>) -> Result<Vec<(ReplicaId, VersionVector)>, DecodeError> {
-    at_most("peers that a heartbeat tells of", others.len(), HOLDERS_MAX)?;
+    at_most("peers in a heartbeat", others.len(), HOLDERS_MAX)?;
     ascending("heartbeat", others.iter().map(|(holder, _)| holder))?;
     others.into_iter().map(|(holder, vector)| Ok((holder, decode_vector(vector)?))).collect()
 }

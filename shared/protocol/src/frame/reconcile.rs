@@ -19,9 +19,9 @@ use crate::wire::{CompareV1, ComparedV1, ComparisonV1, ItemCopyV1, OfferV1, Offe
 use crate::{DecodeError, EncodeError, encode_row};
 
 const COMPARE: &str = "comparison";
-const COMPARED: &str = "answer to a comparison";
+const COMPARED: &str = "comparison response";
 const OFFER: &str = "offer";
-const OFFERED: &str = "answer to an offer";
+const OFFERED: &str = "repair response";
 
 pub(super) fn encode_compare(out: Vec<u8>, compare: &Compare) -> Result<Vec<u8>, EncodeError> {
     check_span(&compare.span)?;
@@ -72,7 +72,7 @@ pub(super) fn decode_compared(body: &[u8]) -> Result<Compared, DecodeError> {
 }
 
 pub(super) fn encode_offer(out: Vec<u8>, offer: &Offer) -> Result<Vec<u8>, EncodeError> {
-    at_most("regions that are spoken for", offer.authority.len(), HOLDERS_MAX)?;
+    at_most("regions in a repair offer", offer.authority.len(), HOLDERS_MAX)?;
     check_keys(OFFER, offer.items.iter().map(|(key, _)| key))?;
     require(OFFER, offer.table.0.seq > 0)?;
     let rows = encode_rows(offer.items.iter().map(|(_, copy)| copy))?;
@@ -89,7 +89,7 @@ pub(super) fn encode_offer(out: Vec<u8>, offer: &Offer) -> Result<Vec<u8>, Encod
 
 pub(super) fn decode_offer(body: &[u8], has_horizon: bool) -> Result<Offer, DecodeError> {
     let (wire, rest) = take::<OfferV1<'_>>(OFFER, body)?;
-    at_most("regions that are spoken for", wire.authority.len(), HOLDERS_MAX)?;
+    at_most("regions in a repair offer", wire.authority.len(), HOLDERS_MAX)?;
     let items =
         wire.items.into_iter().map(|(key, copy)| Ok((decode_key(key)?, decode_copy(&copy)?)));
     let items: Vec<_> = items.collect::<Result<_, DecodeError>>()?;

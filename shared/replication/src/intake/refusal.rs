@@ -9,7 +9,7 @@ use super::{Batch, Intake};
 #[non_exhaustive]
 pub enum BatchRefusal {
     /// The stream's history differs from the one known here.
-    #[error("the history of {origin} differs from what is known here at or before {seq}")]
+    #[error("the history of replica {origin} has forked at or before change {seq}")]
     Forked {
         /// The stream.
         origin: ReplicaId,
@@ -17,13 +17,13 @@ pub enum BatchRefusal {
         seq: u64,
     },
     /// The sequences in the batch are not consecutive, or of more than one stream.
-    #[error("a batch of {origin} has a gap or another stream within it")]
+    #[error("a batch from replica {origin} has a gap or a change of another replica")]
     Malformed {
         /// The stream.
         origin: ReplicaId,
     },
     /// The stream is new, and the stream limit is reached.
-    #[error("{origin} is new, and there are {max} replicas here, which is the most")]
+    #[error("cannot accept new replica {origin}: the limit of {max} replicas is reached")]
     TooManyStreams {
         /// The stream.
         origin: ReplicaId,
@@ -31,7 +31,7 @@ pub enum BatchRefusal {
         max: usize,
     },
     /// The batch holds changes of this very replica that it has not written.
-    #[error("{origin} is this replica, and has not written {seq}")]
+    #[error("received change {seq} of this region's own replica {origin}, which never wrote it")]
     OwnFuture {
         /// This replica.
         origin: ReplicaId,

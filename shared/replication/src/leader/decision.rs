@@ -120,47 +120,49 @@ impl Decided {
 #[non_exhaustive]
 pub enum WriteRefusal {
     /// The table does not exist.
-    #[error("there is no such table")]
+    #[error("table not found")]
     NoSuchTable,
     /// A different table has that name.
-    #[error("a table of that name exists and is defined otherwise")]
+    #[error("the table already exists with a different definition")]
     TableExists,
     /// The call needs a table with a home.
-    #[error("only a leader_follower table has a home, and only a home answers `strong` reads")]
+    #[error(
+        "the table has no home region; `strong` reads and failovers need a leader_follower table"
+    )]
     NoHome,
     /// The table limit is reached.
-    #[error("there are {max} tables, which is the most", max = crate::Catalog::TABLES_MAX)]
+    #[error("the limit of {max} tables is reached; drop one first", max = crate::Catalog::TABLES_MAX)]
     TooManyTables,
     /// The item or table does not meet the client's condition.
-    #[error("it is not as the condition says")]
+    #[error("the If-Match or If-None-Match condition failed")]
     VersionMismatch,
     /// A different request used the same idempotency key.
-    #[error("the idempotency key was given to another request")]
+    #[error("the idempotency key was already used for a different request")]
     IdempotencyKeyReused,
     /// The idempotency ledger is full.
-    #[error("there is no room to remember more idempotency keys")]
+    #[error("too many idempotency keys are stored; retry when older ones expire")]
     TooManyIdempotencyKeys {
         /// The time until space may be free, or 0 if unknown.
         retry_after_ms: u64,
     },
     /// A member of that name exists with a different address.
-    #[error("a region of that name is a member and has another address")]
+    #[error("the region is already a member with a different address")]
     MemberExists,
     /// No region of that name is or was a member.
-    #[error("there is no such member")]
+    #[error("member not found")]
     NoSuchMember,
     /// The member limit is reached.
-    #[error("there are {max} members, which is the most", max = crate::Membership::MEMBERS_MAX)]
+    #[error("the limit of {max} members is reached", max = crate::Membership::MEMBERS_MAX)]
     TooManyMembers,
     /// The only member cannot be removed.
-    #[error("it is the only member")]
+    #[error("the last member cannot be removed")]
     LastMember,
     /// This region was removed, so its writes would reach no peer.
-    #[error("this region is no longer a member")]
+    #[error("this region was removed from the cluster; use another region")]
     NotAMember,
     /// The first write of this replica would exceed the replica limit.
     #[error(
-        "{max} replicas are known here, which is the most: as one more this region cannot write",
+        "this region cannot write: the cluster has reached its limit of {max} replicas",
         max = crate::Streams::REPLICAS_MAX
     )]
     TooManyReplicas,
@@ -189,14 +191,14 @@ pub struct AppliedChange {
 #[non_exhaustive]
 pub enum ApplyError<E> {
     /// A predecessor or dependency is missing, which indicates a bug in the intake.
-    #[error("{dot} was handed over before what it depends on")]
+    #[error("change {dot} was delivered before its dependencies")]
     OutOfOrder {
         /// The change.
         dot: Dot,
     },
     /// The change depends on a local change that does not exist. Its author is faulty, or this replica lost
     /// data.
-    #[error("{dot} depends on change {seq} of this region, which has not written it")]
+    #[error("change {dot} depends on change {seq} of this region, which this region never wrote")]
     OwnFuture {
         /// The change.
         dot: Dot,
@@ -206,16 +208,15 @@ pub enum ApplyError<E> {
     /// The author had not applied removals whose tombstones are collected, so the change could resurrect
     /// deleted data. Only a region that lost acknowledged data writes such a change.
     #[error(
-        "{dot} was written by a region that had lost removals which all others have forgotten since"
+        "change {dot} could restore deleted data: its author lost deletions whose tombstones are already \
+         purged"
     )]
     BeforeHorizon {
         /// The change.
         dot: Dot,
     },
     /// The change cannot be applied, and the quarantine is full.
-    #[error(
-        "{dot} cannot be applied ({reason}), and {max} changes are set aside, which is the most"
-    )]
+    #[error("cannot apply change {dot} ({reason}), and the quarantine is full at {max} changes")]
     TooManyExceptions {
         /// The change.
         dot: Dot,
@@ -225,6 +226,6 @@ pub enum ApplyError<E> {
         max: usize,
     },
     /// A state could not be read.
-    #[error("the present state could not be read")]
+    #[error("cannot read the stored item")]
     State(#[source] E),
 }

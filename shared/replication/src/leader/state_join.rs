@@ -42,22 +42,22 @@ pub enum JoinScope {
 #[non_exhaustive]
 pub enum StateJoinError {
     /// The table does not exist.
-    #[error("there is no such table")]
+    #[error("table not found")]
     NoSuchTable,
     /// The state's data type differs from the table's.
-    #[error("the state is of another data type than its table's")]
+    #[error("the peer's item has a different data type than its table")]
     WrongType,
     /// It has seen changes that are not applied here yet.
-    #[error("the state has seen what is not here yet")]
+    #[error("the peer's item includes changes that have not arrived here yet")]
     Ahead,
     /// The state has a stamp later than that of any applied change.
-    #[error("the state tells of a write that nobody has stamped so")]
+    #[error("the peer's item has a timestamp later than any applied change")]
     UnknownStamp,
     /// The state may include a change that is quarantined here but not at the peer.
-    #[error("the state may show what is set aside here")]
+    #[error("the peer's item may include a change that is quarantined here")]
     Quarantined,
     /// The states disagree about a write, and neither side has authority over it.
-    #[error("two regions tell differently of a write of a third")]
+    #[error("two regions hold different contents for the same write of a third region")]
     Disputed,
 }
 

@@ -121,17 +121,17 @@ fn invalid_lists_are_refused() {
     let refused =
         |epoch, members, removed| Membership::from_parts(epoch, members, removed).unwrap_err().rule;
     let (members, removed) = parts();
-    assert_eq!(refused(0, members, removed), "its epoch is not that of the settings");
-    assert_eq!(refused(1, vec![], vec![]), "it has a member and not too many");
+    assert_eq!(refused(0, members, removed), "the epoch is 0");
+    assert_eq!(refused(1, vec![], vec![]), "no members, or too many");
     let many = |n: usize| {
         let names: Vec<_> = (0..n).map(|n| format!("r{n}")).collect();
         founding(&names.iter().map(String::as_str).collect::<Vec<_>>()).members
     };
     assert!(Membership::from_parts(1, many(64), vec![]).is_ok());
-    assert_eq!(refused(1, many(65), vec![]), "it has a member and not too many");
+    assert_eq!(refused(1, many(65), vec![]), "no members, or too many");
     let (members, _) = parts();
     let twice = vec![Removed { region: region("a"), by: dot("a", 1) }];
-    assert_eq!(refused(1, members, twice), "it names a region once");
+    assert_eq!(refused(1, members, twice), "a region appears twice");
 }
 
 #[test]

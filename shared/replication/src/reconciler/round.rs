@@ -72,7 +72,7 @@ impl RepairRound {
         let fit = matches!(self.stage, Stage::Loading)
             && (1..=self.suspects.keys.len()).contains(&items.len());
         if !fit {
-            return Err(UnexpectedResponse { what: "what was loaded" });
+            return Err(UnexpectedResponse { what: "the list of loaded items" });
         }
         let keys = self.suspects.keys.drain(..items.len());
         let items = keys.zip(items).collect();
@@ -90,7 +90,7 @@ impl RepairRound {
         peer_only_quarantined: &[Dot],
         findings: &mut Findings,
     ) -> Result<Option<Output>, UnexpectedResponse> {
-        let unexpected = UnexpectedResponse { what: "an answer to an offer" };
+        let unexpected = UnexpectedResponse { what: "a repair response" };
         let Stage::Offered(offer) = core::mem::replace(&mut self.stage, Stage::Next) else {
             return Err(unexpected);
         };

@@ -164,10 +164,10 @@ fn ambiguous_objects_are_refused() {
         (r#"{"items":[1]}"#, "not an item"),
         (r#"{"items":[{"items":[]}]}"#, "an object without `key`"),
         (r#"{"items":[],"colour":1}"#, "\"colour\" next to `items`"),
-        (r#"{"key":"a","key":"b","value":1}"#, "\"key\" stands twice"),
-        (r#"{"a":1,"a":2}"#, "\"a\" stands twice"),
+        (r#"{"key":"a","key":"b","value":1}"#, "duplicate field \"key\""),
+        (r#"{"a":1,"a":2}"#, "duplicate field \"a\""),
         (r#"{"":1}"#, "the key is empty"),
-        (r#"{"..":1}"#, "`.` and `..` are not keys"),
+        (r#"{"..":1}"#, "a key cannot be `.` or `..`"),
         ("[1]", "not an item"),
     ] {
         assert!(refused(text).contains(expected), "{text}: {}", refused(text));

@@ -49,7 +49,7 @@ fn typos_are_explained_with_their_position() {
         ("{\"a\":\"x\n\"}", "line 1, column 8: the text does not end on its line"),
         ("[[1]", "line 1, column 1: this is never closed"),
         ("\"abc", "line 1, column 1: this is never closed"),
-        ("{\"a\":1,\"a\":2}", "line 1, column 8: member name \"a\" stands twice"),
+        ("{\"a\":1,\"a\":2}", "line 1, column 8: duplicate field \"a\""),
         (",", "line 1, column 1: the character ',' cannot stand here"),
     ] {
         let refused = refused(text);
@@ -80,7 +80,7 @@ proptest! {
             prop_assert_eq!(&ours.collect::<Result<Vec<serde_json::Value>, _>>().unwrap(), oracle);
         }
         // Only this reader refuses duplicate names. The parsers may also disagree on adjacent values.
-        let is_stricter = ours.as_ref().is_err_and(|refused| refused.contains("stands twice"));
+        let is_stricter = ours.as_ref().is_err_and(|refused| refused.contains("duplicate field"));
         let is_one = oracle.is_ok_and(|values| values.len() < 2);
         prop_assert!(ours.is_ok() || !is_one || is_stricter, "{:?}", ours);
     }

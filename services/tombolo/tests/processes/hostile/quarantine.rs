@@ -164,7 +164,7 @@ fn a_full_quarantine_refuses_the_connection_and_loses_nothing() {
     eventually("as many are set aside as may be", || count() == 1_000);
     ship(&mut stream, &forged[..1_000], &forged[1_000..]);
     let refused = super::read_to_the_end(&mut stream);
-    let expected = "1000 changes are set aside, which is the most";
+    let expected = "the quarantine is full at 1000 changes";
     assert!(String::from_utf8_lossy(&refused).contains(expected), "{refused:?}");
     assert_eq!(count(), 1_000);
     let vector = a.describe()["version_vector"].clone();
@@ -192,7 +192,7 @@ fn a_dependency_on_an_unwritten_local_change_is_refused() {
     let mut stream = connect_as_b(a, Purpose::Replicate);
     ship(&mut stream, &[], &[forged]);
     let refused = super::read_to_the_end(&mut stream);
-    let expected = "which has not written it";
+    let expected = "which this region never wrote";
     assert!(String::from_utf8_lossy(&refused).contains(expected), "{refused:?}");
     a.put("notes", "k", 2);
     eventually("what a writes arrives", || cluster.at("c").value("notes", "k") == 2);

@@ -75,12 +75,12 @@ pub enum AbortReason {
     #[error(transparent)]
     UnexpectedResponse(#[from] UnexpectedResponse),
     /// The donor is behind the parts already received, as after a restart on an old or empty directory.
-    #[error("it shows less than it did")]
+    #[error("the peer lost changes during the transfer")]
     DonorBehind,
     /// Its streams cannot be adopted.
     #[error(transparent)]
     NotAdopted(#[from] AdoptionError),
     /// The leader could not merge its state.
-    #[error("what it shows could not be taken")]
+    #[error("cannot merge the peer's snapshot")]
     NotMerged,
 }

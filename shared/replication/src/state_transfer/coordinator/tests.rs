@@ -328,7 +328,7 @@ fn a_second_transfer_completes_before_the_log_resumes() {
     let begins = [TransferAction::Persist { from: region("b"), goal }, TransferAction::Suspend];
     assert_eq!(actions[..2], begins);
     world.handle(TransferEvent::Merged);
-    let reason = AbortReason::UnexpectedResponse(UnexpectedResponse { what: "a part" });
+    let reason = AbortReason::UnexpectedResponse(UnexpectedResponse { what: "a snapshot part" });
     let unexpected = pulled(2, &theirs, PartContent::NoSuchTable);
     assert_eq!(world.handle(unexpected), [TransferAction::Disconnect(Some(reason))]);
     assert_eq!(world.later(SECOND), [pull_from("a", 1, PartSelector::StateHead)]);
@@ -353,7 +353,7 @@ fn any_peer_qualifies_before_the_first_merge() {
 fn an_aborted_transfer_switches_donors_after_the_leader_responds() {
     let mut world = World::new(None);
     start_transfer(&mut world, "a");
-    let reason = AbortReason::UnexpectedResponse(UnexpectedResponse { what: "a part" });
+    let reason = AbortReason::UnexpectedResponse(UnexpectedResponse { what: "a snapshot part" });
     let unexpected = pulled(2, &[("a", 9)], PartContent::NoSuchTable);
     assert_eq!(world.handle(unexpected), [TransferAction::Disconnect(Some(reason))]);
     assert_eq!(world.later(SECOND), [], "the leader still takes the first part");
