@@ -1,112 +1,182 @@
-//! The pages in `docs/limits` list every bound and the tests that reach it.
+//! Checks that the pages in `docs/limits` give every limit, with the number that the code has.
 //!
-//! Their rows are `| what | bound | when it is reached | tests |`. A bound is a setting, written as
-//! `` `section.name` = `default` ``, or a constant, written as a link: ``[`NAME`](file)``.
+//! A row is `| what | limit | at the limit |`. Its second cell gives a setting as ``1 MiB (`section.name`)``
+//! and a constant as its bare value. `ops/tidy/limits.toml` names each row's constants and tests.
 
-use std::collections::BTreeSet;
+mod arithmetic;
+mod constants;
+mod quantity;
 
-use crate::code::{code, without_tests, words};
-use crate::links::resolve;
+use std::collections::{BTreeMap, BTreeSet};
+
+use toml::{Table, Value};
+
+use self::constants::Constants;
+use self::quantity::quantity;
+use crate::code::words;
 use crate::{Finding, Tree};
 
 const PAGES: &str = "docs/limits/";
 const SETTINGS: &str = "regions/topology/tombolo.example.toml";
+const SOURCES: &str = "ops/tidy/limits.toml";
 
-/// The product's folders. Limits of tools, tests and the simulation are not listed.
-const PRODUCT: [&str; 5] =
-    ["shared/", "regions/topology/", "regions/storage/", "regions/actors/", "services/"];
+/// The section of [`SOURCES`] whose limits have no row.
+const INTERNAL: &str = "internal";
 
-/// The prefix of the reason why no test reaches a bound.
-const UNREACHED: &str = "none: ";
-
-/// Checks that every limit is documented, and that every documented bound and test exists.
+/// Checks that every limit is documented, that every number is true, and that every named test exists.
 pub fn limits_are_documented(tree: &Tree) -> Vec<Finding> {
-    let pages: Vec<_> =
-        tree.texts_ending(".md").filter(|(path, _)| path.starts_with(PAGES)).collect();
-    if pages.is_empty() {
-        return vec![Finding::of(PAGES, "is missing")];
-    }
-    let is_listed = |bound: &str| pages.iter().any(|(_, text)| text.contains(bound));
-    let Some(settings) = tree.text(SETTINGS) else {
-        return vec![Finding::of(SETTINGS, "is missing")];
+    let read = |path| match tree.text(path).map(str::parse::<Table>) {
+        Some(parsed) => parsed.map_err(|error| Finding::of(path, error.to_string())),
+        None => Err(Finding::of(path, "is missing")),
     };
-    let settings = values(settings);
-    let mut findings = Vec::new();
-    for (key, value) in settings.iter().filter(|(key, _)| key.ends_with("_max")) {
-        if !is_listed(&bound(key, value)) {
-            findings.push(Finding::of(PAGES, format!("does not list {}", bound(key, value))));
-        }
-    }
-    let constants = constants(tree);
-    for (file, line, name) in &constants {
-        if !is_listed(&format!("[`{name}`](../../{file})")) {
-            findings.push(Finding::at(*file, *line, format!("{PAGES} does not list `{name}`")));
-        }
-    }
+    let (sources, settings) = match (read(SOURCES), read(SETTINGS)) {
+        (Ok(sources), Ok(settings)) => (sources, defaults(&settings)),
+        (Err(finding), _) | (_, Err(finding)) => return vec![finding],
+    };
+    let constants = Constants::of(tree);
+    let mut findings = undocumented(tree, &sources, &settings, &constants);
     let tests = functions(tree);
-    let lines = pages.iter().flat_map(|&(page, text)| {
-        (1..).zip(text.lines()).map(move |(line, row)| (page, line, row))
-    });
-    for (page, line, row) in lines.filter(|(_, _, row)| row.starts_with("| ")) {
-        let cells: Vec<_> = row.trim_matches('|').split('|').map(str::trim).collect();
-        let [what, bounds, _, reached_by] = cells[..] else {
-            findings.push(Finding::at(page, line, "a row has four cells"));
+    let mut unused = BTreeMap::new();
+    for (section, what, entry) in entries(&sources) {
+        let faults = faults_of_entry(entry, &constants, &tests).into_iter();
+        findings.extend(faults.map(|fault| Finding::of(SOURCES, format!("\"{what}\": {fault}"))));
+        if section != INTERNAL {
+            unused.insert((format!("{PAGES}{section}.md"), what), entry);
+        }
+    }
+    for (page, line, cells) in rows(tree) {
+        let [what, limit, _] = cells[..] else {
+            findings.push(Finding::at(page, line, "a row is `| what | limit | at the limit |`"));
             continue;
         };
-        if what == "what" || what.starts_with("--") {
-            continue;
+        let checked = match unused.remove(&(page.to_owned(), what)) {
+            Some(entry) => check_numbers(limit, entry, &settings, &constants),
+            None => Err(format!(
+                "add `\"{what}\" = {{ shown = [\"CONSTANT\"], tests = [\"test\"] }}` to this page's \
+                 section of {SOURCES}; a setting needs no `shown`"
+            )),
+        };
+        findings.extend(checked.err().map(|fault| Finding::at(page, line, fault)));
+    }
+    let rowless = |(page, what)| Finding::of(SOURCES, format!("{page} has no row \"{what}\""));
+    findings.extend(unused.into_keys().map(rowless));
+    findings
+}
+
+/// Finds the settings and constants whose names end in `max` and that no row or entry names.
+fn undocumented(
+    tree: &Tree,
+    sources: &Table,
+    settings: &BTreeMap<String, String>,
+    constants: &Constants<'_>,
+) -> Vec<Finding> {
+    let mut findings = Vec::new();
+    for (key, written) in settings.iter().filter(|(key, _)| key.ends_with("_max")) {
+        let is_limit = |cells: &[&str]| cells.get(1).is_some_and(|cell| cell.contains(key));
+        if !rows(tree).any(|(_, _, cells)| is_limit(&cells)) {
+            let remedy = format!("add a row `| what | {written} | at the limit |`");
+            findings.push(Finding::of(PAGES, remedy));
         }
-        let stale = stale(page, bounds, &settings, tree).into_iter();
-        findings.extend(stale.map(|what| Finding::at(page, line, what)));
-        if reached_by.starts_with(UNREACHED) {
-            continue;
-        }
-        let mut named = spans(reached_by).peekable();
-        if named.peek().is_none() {
-            findings.push(Finding::at(page, line, "names no test, nor why there is none"));
-        }
-        for test in named.filter(|test| !tests.contains(test)) {
-            findings.push(Finding::at(page, line, format!("there is no test `{test}`")));
-        }
+    }
+    let references = entries(sources).flat_map(|(_, _, entry)| references(entry));
+    let listed: Vec<_> = references.filter_map(|name| constants.find(name).ok()).collect();
+    for constant in constants.limits().filter(|constant| !listed.contains(constant)) {
+        let name = &constant.name;
+        let value = constants.written(constant).unwrap_or_else(|_| "its value".to_owned());
+        let remedy = format!(
+            "add a row `| what | {value} | at the limit |` to a page of {PAGES}, and \
+             `\"what\" = {{ shown = [\"{name}\"], tests = [\"test\"] }}` to that page's section of \
+             {SOURCES}; a limit that no user meets needs only an entry under [{INTERNAL}]"
+        );
+        findings.push(Finding::at(constant.file, constant.line, remedy));
     }
     findings
 }
 
-fn bound(key: &str, value: &str) -> String {
-    format!("`{key}` = `{value}`")
+fn faults_of_entry(
+    entry: &Value,
+    constants: &Constants<'_>,
+    tests: &BTreeSet<&str>,
+) -> Vec<String> {
+    let mut faults: Vec<_> =
+        references(entry).filter_map(|name| constants.find(name).err()).collect();
+    let missing = list(entry, "tests").filter(|test| !tests.contains(test));
+    faults.extend(missing.map(|test| format!("there is no test `{test}`")));
+    if list(entry, "tests").next().is_none() && entry.get("untested").is_none() {
+        faults.push("name its `tests`, or say in `untested` why it has none".to_owned());
+    }
+    faults
 }
 
-/// Lists a file's settings as `section.name` with their literal values.
-fn values(toml: &str) -> Vec<(String, &str)> {
-    let mut section = "";
-    let mut values = Vec::new();
-    for line in toml.lines() {
-        if let Some(name) = line.strip_prefix('[') {
-            section = name.trim_end_matches(']');
-        } else if let Some((key, value)) = line.split_once(" = ")
-            && !line.starts_with('#')
-        {
-            values.push((format!("{section}.{key}"), value));
-        }
+/// Checks that `cell` gives the values of its settings and shown constants, and no other number.
+fn check_numbers(
+    cell: &str,
+    entry: &Value,
+    settings: &BTreeMap<String, String>,
+    constants: &Constants<'_>,
+) -> Result<(), String> {
+    let mut rest = cell.to_owned();
+    for (_, written) in settings.iter().filter(|(key, _)| cell.contains(&format!("(`{key}`)"))) {
+        let (before, after) = around(&rest, written)?;
+        rest = format!("{before} {after}");
     }
-    values
+    let (mut rest, mut prose) = (rest.as_str(), String::new());
+    for name in list(entry, "shown") {
+        let (before, after) = around(rest, &constants.written(constants.find(name)?)?)?;
+        prose.push_str(before);
+        rest = after;
+    }
+    prose.push_str(rest);
+    if prose == cell {
+        Err("the limit names no setting, and its entry shows no constant".to_owned())
+    } else if prose.contains(|c: char| c.is_ascii_digit()) {
+        Err(format!("a number in \"{}\" comes from no setting or shown constant", prose.trim()))
+    } else {
+        Ok(())
+    }
 }
 
-/// Lists the product's constants that end in `_MAX`.
-fn constants(tree: &Tree) -> Vec<(&str, usize, String)> {
-    let mut found = Vec::new();
-    let is_product =
-        |path: &str| PRODUCT.iter().any(|part| path.starts_with(part)) && path.contains("/src/");
-    let is_test = |path: &str| path.ends_with("/tests.rs");
-    let sources = tree.texts_ending(".rs").filter(|(path, _)| is_product(path) && !is_test(path));
-    for (path, text) in sources {
-        let code = without_tests(&code(text));
-        let pairs = words(&code).zip(words(&code).skip(1));
-        let limits =
-            pairs.filter(|((_, word), (_, name))| *word == "const" && name.ends_with("_MAX"));
-        found.extend(limits.map(|(_, (line, name))| (path, line, name.to_owned())));
-    }
-    found
+/// Splits `text` around `value`. A part of a longer number stays behind, and is reported as unknown.
+fn around<'a>(text: &'a str, value: &str) -> Result<(&'a str, &'a str), String> {
+    text.split_once(value).ok_or_else(|| format!("the limit must say \"{value}\""))
+}
+
+/// Maps each numeric setting to its default, as a row writes it.
+fn defaults(settings: &Table) -> BTreeMap<String, String> {
+    let numbers = entries(settings).filter_map(|(section, name, value)| {
+        let key = format!("{section}.{name}");
+        let written = format!("{} (`{key}`)", quantity(&key, value.as_integer()?.into()));
+        Some((key, written))
+    });
+    numbers.collect()
+}
+
+/// Lists the section, key and value of every entry of a TOML file.
+fn entries(file: &Table) -> impl Iterator<Item = (&str, &str, &Value)> {
+    file.iter().flat_map(|(section, table)| {
+        let table = table.as_table().into_iter().flatten();
+        table.map(|(key, value)| (section.as_str(), key.as_str(), value))
+    })
+}
+
+fn list<'a>(entry: &'a Value, field: &str) -> impl Iterator<Item = &'a str> + use<'a> {
+    entry.get(field).and_then(Value::as_array).into_iter().flatten().filter_map(Value::as_str)
+}
+
+fn references(entry: &Value) -> impl Iterator<Item = &str> {
+    list(entry, "shown").chain(list(entry, "hidden"))
+}
+
+/// Lists the page, line and cells of every row below a table's head.
+fn rows(tree: &Tree) -> impl Iterator<Item = (&str, usize, Vec<&str>)> {
+    let pages = tree.texts_ending(".md").filter(|(path, _)| path.starts_with(PAGES));
+    pages.flat_map(|(page, text)| {
+        let is_row = |row: &str| row.starts_with("| ") && !row.starts_with("| what |");
+        let rows = (1..).zip(text.lines()).filter(move |(_, row)| is_row(row));
+        rows.map(move |(line, row)| {
+            (page, line, row.trim_matches('|').split('|').map(str::trim).collect())
+        })
+    })
 }
 
 /// The names of all functions.
@@ -116,103 +186,63 @@ fn functions(tree: &Tree) -> BTreeSet<&str> {
     named.filter(|((_, word), _)| *word == "fn").map(|(_, (_, name))| name).collect()
 }
 
-/// Lists the code spans in `cell`.
-fn spans(cell: &str) -> impl Iterator<Item = &str> {
-    cell.split('`').skip(1).step_by(2)
-}
-
-/// Reports the bounds in `cell` that do not match the code.
-fn stale(page: &str, cell: &str, settings: &[(String, &str)], tree: &Tree) -> Vec<String> {
-    let mut findings = Vec::new();
-    let mut found = 0;
-    for bound in cell.split(", ") {
-        let spans: Vec<_> = spans(bound).collect();
-        let link = bound.split_once("](").and_then(|(_, rest)| rest.split_once(')'));
-        let is_true = match (&spans[..], link) {
-            ([name], Some((file, _))) => resolve(page, file)
-                .and_then(|file| tree.text(&file))
-                .is_some_and(|text| text.contains(&format!("const {name}:"))),
-            ([key, value], None) => {
-                settings.iter().any(|(known, default)| known == key && default == value)
-            }
-            _ => continue,
-        };
-        found += 1;
-        if !is_true {
-            findings.push(format!("{bound} is not so"));
-        }
-    }
-    if found == 0 {
-        findings.push("names no bound".to_owned());
-    }
-    findings
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    const CODE: &str = "pub const KEYS_MAX: usize = 1;\n#[cfg(test)]\nconst NO_MAX: u8 = 1;";
-    const TRUE: &str = "| keys | [`KEYS_MAX`](../../shared/x/src/k.rs) | refused | `keys_are_few` |\n\
-                        | items | `a.items_max` = `2` (two), `a.time_ms` = `5` | 503 | none: `why` |\n";
+    const CODE: &str = "pub const KEY_BYTES_MAX: usize = 2 << 10;\nconst QUEUE_MAX: u8 = 1;\n\
+                        #[cfg(test)]\nconst NO_MAX: u8 = 1;";
+    const PAGE: &str = "| what | limit | at the limit |\n|---|---|---|\n\
+                        | keys | 2 KiB | 400 |\n\
+                        | items | 2 (`a.items_max`) in 5 ms (`a.time_ms`) | 503 |\n";
+    const ENTRIES: &str = "[a]\nkeys = { shown = ['KEY_BYTES_MAX'], tests = ['keys_are_short'] }\n\
+                           items = { untested = 'why' }\n\
+                           [internal]\nqueue = { hidden = ['QUEUE_MAX'], untested = 'why' }";
 
-    fn found(table: &str) -> Vec<String> {
-        let tree = Tree::sample([
-            ("docs/limits/a.md", "# Another page"),
-            ("docs/limits/b.md", table),
+    /// The findings after `was` has become `is` in every file.
+    fn found(was: &str, is: &str) -> Vec<String> {
+        let files = [
+            ("docs/limits/a.md", PAGE),
+            (SOURCES, ENTRIES),
             (SETTINGS, "# b_max = 1\n[a]\nitems_max = 2\ntime_ms = 5\n"),
             ("shared/x/src/k.rs", CODE),
             ("regions/wan/src/k.rs", CODE),
-            ("shared/x/tests/k.rs", "#[test]\nfn keys_are_few() {}"),
-        ]);
+            ("shared/x/tests/k.rs", "#[test]\nfn keys_are_short() {}"),
+        ];
+        let files = files.map(|(path, text)| (path, text.replace(was, is)));
+        let tree = Tree::sample(files.each_ref().map(|(path, text)| (*path, text.as_str())));
         limits_are_documented(&tree).iter().map(ToString::to_string).collect()
     }
 
     #[test]
-    fn an_accurate_table_passes() {
-        let head = "| what | bound | when it is reached | tests |\n|---|---|---|---|\n";
-        assert_eq!(found(&format!("Text.\n\n{head}{TRUE}")), [] as [&str; 0]);
+    fn true_pages_pass() {
+        assert_eq!(found("400", "413"), [] as [&str; 0]);
     }
 
     #[test]
-    fn undocumented_limits_are_found() {
-        assert_eq!(
-            found(""),
-            [
-                "docs/limits/: does not list `a.items_max` = `2`",
-                "shared/x/src/k.rs:1: docs/limits/ does not list `KEYS_MAX`"
-            ]
-        );
-    }
-
-    #[test]
-    fn stale_rows_are_found() {
+    fn each_fault_is_found_and_names_its_remedy() {
         for (was, is, expected) in [
-            ("`keys_are_few`", "`gone`", "docs/limits/b.md:1: there is no test `gone`"),
-            ("`keys_are_few`", "", "docs/limits/b.md:1: names no test, nor why there is none"),
-            (
-                "`a.time_ms` = `5`",
-                "`a.time_ms` = `6`",
-                "docs/limits/b.md:2: `a.time_ms` = `6` is not so",
-            ),
-            ("`a.time_ms` = `5`", "`a.gone` = `5`", "docs/limits/b.md:2: `a.gone` = `5` is not so"),
-            ("| 503 ", "", "docs/limits/b.md:2: a row has four cells"),
+            ("2 << 10", "4 << 10", "a.md:3: the limit must say \"4 KiB\""),
+            ("2 KiB", "12 KiB", "a.md:3: a number in \"1\" comes from no setting"),
+            ("time_ms = 5", "time_ms = 6", "a.md:4: the limit must say \"6 ms (`a.time_ms`)\""),
+            ("`a.time_ms`", "`a.gone`", "a.md:4: a number in \"in 5 ms (`a.gone`)\""),
+            ("shown", "hidden", "a.md:3: the limit names no setting"),
+            ("| 503 ", "", "a.md:4: a row is `| what | limit | at the limit |`"),
+            ("| items", "| rows", "a.md:4: add `\"rows\" = { shown"),
+            ("| items", "| rows", "docs/limits/a.md has no row \"items\""),
+            ("# b_max = 1", "[b]\nb_max = 1", "add a row `| what | 1 (`b.b_max`) | at"),
+            ("#[cfg(test)]", "", "k.rs:4: add a row `| what | 1 | at the limit |`"),
+            ("const QUEUE_MAX", "const QUEUE", "\"queue\": there is no constant `QUEUE_MAX`"),
+            ("fn keys_are_short", "fn gone", "\"keys\": there is no test `keys_are_short`"),
+            ("items = { untested", "items = { other", "\"items\": name its `tests`"),
         ] {
-            assert_eq!(found(&TRUE.replace(was, is)), [expected]);
+            let found = found(was, is);
+            assert!(found.iter().any(|one| one.contains(expected)), "{expected}: {found:?}");
         }
-        let gone = "| keys | [`GONE`](../../shared/x/src/k.rs) | refused | `keys_are_few` |";
-        let gone = found(&format!("{TRUE}{gone}\n| more | nothing | never | `keys_are_few` |"));
-        assert_eq!(
-            gone,
-            [
-                "docs/limits/b.md:3: [`GONE`](../../shared/x/src/k.rs) is not so",
-                "docs/limits/b.md:4: names no bound"
-            ]
-        );
     }
 
     #[test]
-    fn a_missing_table_is_found() {
-        assert_eq!(limits_are_documented(&Tree::default()), [Finding::of(PAGES, "is missing")]);
+    fn missing_sources_are_found() {
+        assert_eq!(limits_are_documented(&Tree::default()), [Finding::of(SOURCES, "is missing")]);
     }
 }

@@ -64,7 +64,7 @@ fn has_scheme(target: &str) -> bool {
 }
 
 /// Resolves `target` relative to the document `from`. Returns `None` if it leaves the repository.
-pub(crate) fn resolve(from: &str, target: &str) -> Option<String> {
+fn resolve(from: &str, target: &str) -> Option<String> {
     // A leading slash resolves differently on each host that renders the document.
     if target.starts_with('/') {
         return None;
