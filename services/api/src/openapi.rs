@@ -182,4 +182,6 @@ fn with_headers(mut response: ResponseBuilder, headers: &[&Param]) -> ResponseBu
 }
 
 #[cfg(test)]
+mod manual_tests;
+#[cfg(test)]
 mod tests;
