@@ -13,7 +13,7 @@ const PAGE: &str = include_str!("../../../../docs/errors.md");
 /// A code with its status and one of its outcomes.
 type Row = (&'static str, u16, &'static str);
 
-/// The samples of the OpenAPI document cover each code once. These add the other outcomes and the fallback.
+/// [`problems::entries`] covers each code once. These add the other outcomes and the fallback.
 fn further_samples() -> [Problem; 6] {
     let shortfall = Shortfall::default();
     [
