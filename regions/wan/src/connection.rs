@@ -63,7 +63,7 @@ async fn connect(link: &WanLink) -> Option<TcpStream> {
         Ok(upstream)
     });
     connected
-        .inspect_err(|error| tracing::debug!(upstream = %link.upstream, %error, "not connected"))
+        .inspect_err(|error| tracing::debug!(upstream = %link.upstream, %error, "cannot connect"))
         .ok()
 }
 
@@ -123,6 +123,6 @@ async fn exchange(
 /// Makes the next close send a reset instead of an end of stream.
 fn reset(stream: &TcpStream) {
     if let Err(error) = stream.set_zero_linger() {
-        tracing::debug!(%error, "closed without a reset");
+        tracing::debug!(%error, "cannot reset the connection; closing it normally");
     }
 }

@@ -10,13 +10,13 @@ use crate::shape::ShapeError;
 #[non_exhaustive]
 pub enum WanError {
     /// A link refers to a place that the plan does not define.
-    #[error("the plan has a link of {place}, but no such place")]
+    #[error("a link of the simulated network names the unknown place {place}")]
     UnknownPlace {
         /// The name in the link.
         place: String,
     },
     /// The plan has a path in one direction only; a connection needs both.
-    #[error("there is a path from {from} to {to}, but none back")]
+    #[error("the simulated network has a path from {from} to {to}, but no return path")]
     NoReturnPath {
         /// The source place.
         from: String,
@@ -24,7 +24,7 @@ pub enum WanError {
         to: String,
     },
     /// A port assignment or a call refers to a link that the plan does not define.
-    #[error("there is no link from {from} to {to}")]
+    #[error("the simulated network has no link from {from} to {to}")]
     UnknownLink {
         /// The source place.
         from: String,
@@ -32,7 +32,7 @@ pub enum WanError {
         to: String,
     },
     /// A path's shape is invalid.
-    #[error("the path from {from} to {to} cannot be shaped like this")]
+    #[error("invalid delay or jitter for the path from {from} to {to}")]
     Shape {
         /// The source place.
         from: String,
@@ -42,7 +42,7 @@ pub enum WanError {
         source: ShapeError,
     },
     /// The listener of a link could not be opened.
-    #[error("cannot listen at {address} for the link from {from} to {to}")]
+    #[error("cannot listen on {address} for the link from {from} to {to}")]
     Listen {
         /// The source place.
         from: String,
@@ -54,7 +54,7 @@ pub enum WanError {
         source: io::Error,
     },
     /// A thread or the runtime could not be started.
-    #[error("cannot run the relay")]
+    #[error("cannot start the proxy that simulates the network")]
     Run {
         /// The underlying error.
         source: io::Error,

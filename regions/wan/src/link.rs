@@ -84,7 +84,7 @@ impl WanLink {
                     self.spawn(client, slot, &timers);
                 }
                 Err(error) => {
-                    tracing::warn!(address = %self.address, %error, "accepting failed");
+                    tracing::warn!(address = %self.address, %error, "the proxy cannot accept a connection");
                     tokio::time::sleep(ACCEPT_PAUSE).await;
                 }
             }
@@ -99,7 +99,7 @@ impl WanLink {
     ) {
         self.accepted.fetch_add(1, Ordering::Relaxed);
         if let Err(error) = client.set_nodelay(true) {
-            tracing::debug!(%error, "the client is gone already");
+            tracing::debug!(%error, "the client has already disconnected");
             return;
         }
         let (link, timers) = (Arc::clone(self), Arc::clone(timers));

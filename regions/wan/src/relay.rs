@@ -44,7 +44,7 @@ impl RelayThread {
         let relay = Self { stop: Some(stop), thread: Some(thread) };
         match reported.recv() {
             Ok(started) => started.map(|()| relay),
-            Err(_) => Err(io::Error::other("the relay thread ended before it served")),
+            Err(_) => Err(io::Error::other("the proxy thread exited during startup")),
         }
     }
 }
@@ -53,7 +53,7 @@ impl Drop for RelayThread {
     fn drop(&mut self) {
         drop(self.stop.take());
         if self.thread.take().is_some_and(|thread| thread.join().is_err()) {
-            tracing::error!("the relay thread panicked");
+            tracing::error!("the proxy thread panicked");
         }
     }
 }

@@ -41,7 +41,7 @@ pub struct LinkShape {
 #[non_exhaustive]
 pub enum ShapeError {
     /// The delay exceeds the limit.
-    #[error("a delay of {delay:?} is longer than {max:?}")]
+    #[error("a delay of {delay:?} exceeds the maximum of {max:?}")]
     DelayTooLong {
         /// The requested delay.
         delay: Duration,
@@ -49,7 +49,7 @@ pub enum ShapeError {
         max: Duration,
     },
     /// The jitter exceeds the limit.
-    #[error("a jitter of {jitter:?} is larger than {max:?}")]
+    #[error("a jitter of {jitter:?} exceeds the maximum of {max:?}")]
     JitterTooLarge {
         /// The requested jitter.
         jitter: Duration,

@@ -61,7 +61,7 @@ impl Drop for TimerThread {
         self.timers.lock().closed = true;
         self.timers.changed.notify_one();
         if self.thread.take().is_some_and(|thread| thread.join().is_err()) {
-            tracing::error!("the alarm thread of the relay panicked");
+            tracing::error!("the proxy's timer thread panicked");
         }
     }
 }

@@ -15,14 +15,14 @@ pub struct PeerAddress {
 
 /// A text that is not `host:port`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-#[error("an address has the form {}", PeerAddress::FORM)]
+#[error("expected {}", PeerAddress::FORM)]
 pub struct PeerAddressError;
 
 impl PeerAddress {
     /// The longest host name that DNS carries, in bytes.
     pub const HOST_BYTES_MAX: usize = 253;
 
-    pub(super) const FORM: &'static str = "host:port, an IPv6 host in brackets";
+    pub(super) const FORM: &'static str = "host:port, with an IPv6 host in brackets";
 
     /// The host, without brackets.
     pub fn host(&self) -> &str {

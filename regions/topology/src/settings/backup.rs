@@ -17,7 +17,7 @@ pub struct BackupDirectory(Option<PathBuf>);
 #[error("not an absolute path")]
 pub struct BackupDirectoryError;
 
-const DIRECTORY: Allowed = Allowed::Form("an absolute path, or an empty text for none");
+const DIRECTORY: Allowed = Allowed::Form("an absolute path, or an empty string for none");
 
 impl BackupDirectory {
     /// Returns the directory, if one is set.

@@ -23,7 +23,7 @@ pub struct ClusterId(String);
 
 /// A text that is not a cluster's id.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-#[error("a cluster's id has 1 to {max} of a-z, 0-9 and -", max = ClusterId::BYTES_MAX)]
+#[error("a cluster id must have 1 to {max} characters of a-z, 0-9 and -", max = ClusterId::BYTES_MAX)]
 pub struct ClusterIdError;
 
 impl ClusterId {
@@ -63,7 +63,7 @@ pub struct SessionSecret(String);
 
 /// A text that is too long for a secret.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-#[error("a secret has at most {max} bytes", max = SessionSecret::BYTES_MAX)]
+#[error("a secret must not exceed {max} bytes", max = SessionSecret::BYTES_MAX)]
 pub struct SessionSecretError;
 
 impl SessionSecret {
@@ -127,16 +127,16 @@ pub struct ClusterSettings {
 const ID: Fact = Fact {
     key: "cluster.id",
     unit: Unit::None,
-    allowed: Allowed::Form("1 to 64 of a-z, 0-9 and -"),
-    meaning: "The name that separates this cluster from others. All regions use the same.",
+    allowed: Allowed::Form("1 to 64 characters of a-z, 0-9 and -"),
+    meaning: "The name that separates this cluster from others. It must be the same in all regions.",
 };
 pub(super) const SESSION_SECRET: Fact = Fact {
     key: "cluster.session_secret",
     unit: Unit::None,
-    allowed: Allowed::Form("text of at most 256 bytes"),
-    meaning: "The secret that signs session tokens. All regions use the same. Without it, anyone \
-              who knows the cluster's id can forge a token, which grants no access and can only \
-              make a region wait. Changing it ends all sessions.",
+    allowed: Allowed::Form("a string of at most 256 bytes"),
+    meaning: "The secret that signs session tokens. It must be the same in all regions. Without \
+        it, anyone who knows the cluster's id can forge a token, which grants no access and can \
+        only make a region wait. Changing it ends all sessions.",
 };
 const JOINS: Fact = Fact {
     key: "cluster.joins",
@@ -148,18 +148,18 @@ const JOINS: Fact = Fact {
 const WITNESSES: Fact = Fact {
     key: "cluster.witnesses",
     unit: Unit::None,
-    allowed: Allowed::Form("one text name=host:port,name=host:port of at most 4 regions"),
-    meaning: "The regions that vote and hold no data; the same in all regions. A process whose \
-              region.name stands here runs as a witness.",
+    allowed: Allowed::Form("a string name=host:port,name=host:port with at most 4 regions"),
+    meaning: "The regions that vote but hold no data. The list must be the same in all regions. A \
+        process whose region.name is listed here runs as a witness.",
 };
 pub(super) const REGIONS: Fact = Fact {
     key: "cluster.regions",
     unit: Unit::None,
     allowed: Allowed::Form(
-        "1 to 9 tables [[cluster.regions]] of name and replication, or as one text \
+        "1 to 9 [[cluster.regions]] tables with name and replication, or a string \
          name=host:port,name=host:port",
     ),
-    meaning: "All regions, this one included. Without any, this region is alone.",
+    meaning: "All regions of the cluster, including this one. If it is not set, this region runs alone.",
 };
 
 impl ClusterSettings {

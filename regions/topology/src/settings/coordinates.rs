@@ -11,7 +11,7 @@ pub struct Coordinates(String);
 
 /// A text that is not a position on Earth.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-#[error("coordinates are latitude,longitude in degrees")]
+#[error("expected latitude,longitude in degrees")]
 pub struct CoordinatesError;
 
 impl Coordinates {

@@ -23,7 +23,7 @@ impl fmt::Display for Origin {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::File(path) => write!(f, "in {}", path.display()),
-            Self::Environment(variable) => write!(f, "from the environment, {variable}"),
+            Self::Environment(variable) => write!(f, "from the environment variable {variable}"),
             Self::Program => f.write_str("set by the program"),
         }
     }
@@ -34,7 +34,7 @@ impl fmt::Display for Origin {
 #[non_exhaustive]
 pub enum SettingsError {
     /// The file is missing or cannot be read.
-    #[error("the settings file {} cannot be read", path.display())]
+    #[error("cannot read the settings file {}", path.display())]
     Unreadable {
         /// The file.
         path: PathBuf,
@@ -42,7 +42,7 @@ pub enum SettingsError {
         source: io::Error,
     },
     /// The file exceeds the size limit.
-    #[error("the settings file {} is longer than the {bytes_max} bytes allowed", path.display())]
+    #[error("the settings file {} exceeds the limit of {bytes_max} bytes", path.display())]
     TooLong {
         /// The file.
         path: PathBuf,
@@ -50,7 +50,7 @@ pub enum SettingsError {
         bytes_max: u64,
     },
     /// The file is not TOML.
-    #[error("the settings file {} is not TOML: {cause}", path.display())]
+    #[error("the settings file {} is not valid TOML: {cause}", path.display())]
     NotToml {
         /// The file.
         path: PathBuf,
@@ -66,7 +66,7 @@ pub enum SettingsError {
         encoding: &'static str,
     },
     /// A variable that names a setting does not hold Unicode.
-    #[error("the environment variable {variable} does not hold Unicode text")]
+    #[error("the environment variable {variable} is not valid UTF-8")]
     NotUnicode {
         /// The variable.
         variable: String,
@@ -83,7 +83,7 @@ pub enum SettingsError {
     },
     /// A setting without a default was not given.
     #[error(
-        "{key} is required and was given neither in {} nor as {variable}; allowed: {allowed}",
+        "{key} is required; set it in {} or with {variable}; allowed: {allowed}",
         path.display()
     )]
     Missing {
@@ -107,7 +107,7 @@ pub enum SettingsError {
         allowed: String,
     },
     /// The value has the wrong type, form or size.
-    #[error("{key} = {given} ({origin}) is not allowed; allowed: {allowed}")]
+    #[error("{key} = {given} ({origin}) is invalid; allowed: {allowed}")]
     NotAllowed {
         /// The setting.
         key: String,
@@ -119,7 +119,7 @@ pub enum SettingsError {
         allowed: String,
     },
     /// The value is in range, but too small for another setting.
-    #[error("{key} = {given} must be at least {needed}, from {beside}: {reason}")]
+    #[error("{key} = {given} must be at least {needed} ({beside}), because {reason}")]
     BelowDerivedMinimum {
         /// The setting that is too small.
         key: &'static str,
@@ -133,7 +133,7 @@ pub enum SettingsError {
         reason: &'static str,
     },
     /// Two listeners would contend for one port.
-    #[error("{first} and {second} both listen on port {port} of one address; choose another port")]
+    #[error("{first} and {second} both use port {port} on the same address; change one of them")]
     ListenersCollide {
         /// One setting.
         first: &'static str,
@@ -151,24 +151,25 @@ pub enum SettingsError {
         max: usize,
     },
     /// One region is listed twice.
-    #[error("cluster.regions lists {name} twice; each region is listed once")]
+    #[error("cluster.regions and cluster.witnesses may list {name} only once")]
     RegionTwice {
         /// The region.
         name: String,
     },
     /// This region is not a member of its own cluster.
-    #[error("cluster.regions does not list {name}, which region.name says this region is; add it")]
+    #[error("cluster.regions does not list this region, {name}; add it, or correct region.name")]
     SelfNotListed {
         /// This region.
         name: String,
     },
     /// A joining region lists no peer.
     #[error(
-        "cluster.joins is true, and cluster.regions lists no other region to join; add a member"
+        "cluster.joins is true, but cluster.regions lists no other region; add a region of the \
+         cluster to join"
     )]
     NoPeerToJoin,
     /// A peer's address cannot be dialled.
-    #[error("cluster.regions gives {name} port 0, which cannot be dialled; allowed: 1 to 65535")]
+    #[error("the replication address of {name} in cluster.regions has port 0; allowed: 1 to 65535")]
     PeerWithoutPort {
         /// The peer.
         name: String,

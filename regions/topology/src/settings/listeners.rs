@@ -9,7 +9,7 @@ use super::section::{range, section};
 use super::web::{ORIGINS, WebOrigin};
 
 const ADDRESS: Allowed =
-    Allowed::Form("ip:port, an IPv6 address in brackets; port 0 takes a free one");
+    Allowed::Form("ip:port, with an IPv6 address in brackets; port 0 picks a free port");
 
 const fn loopback(port: u16) -> SocketAddr {
     SocketAddr::new(IpAddr::V4(Ipv4Addr::LOCALHOST), port)
@@ -19,11 +19,11 @@ section! {
     /// The addresses on which this region listens. Regions do not yet authenticate each other, so use a
     /// network that only they can reach.
     "listen" Listen {
-        /// The address for applications.
+        /// The address of the REST API for applications.
         "api" api: SocketAddr [None] = loopback(7_401), ADDRESS;
-        /// The address for operators and metrics collectors.
+        /// The address of the admin API, the console and the metrics.
         "admin" admin: SocketAddr [None] = loopback(7_402), ADDRESS;
-        /// The address for other regions.
+        /// The address on which other regions connect for replication.
         "replication" replication: SocketAddr [None] = loopback(7_403), ADDRESS;
     }
 }
@@ -38,23 +38,25 @@ section! {
         /// The timeout for receiving a request's body.
         "body_timeout_ms" body_timeout: Duration [Milliseconds] = Duration::from_secs(10),
             range(100, 600_000);
-        /// The most open connections of all applications together. Further ones wait to be accepted.
+        /// The maximum number of open client connections. Further ones wait to be accepted.
         "connections_max" connections_max: usize [Count] = 10_000, range(1, 1_000_000);
-        /// The time for which a connection stays open between requests.
+        /// How long an idle connection stays open between requests.
         "keep_alive_s" keep_alive: Duration [Seconds] = Duration::from_secs(75), range(1, 3_600);
-        /// The time after which a connection is closed if the client reads nothing of its answer.
+        /// How long a client may stop reading a response before its connection is closed.
         "stall_timeout_ms" stall_timeout: Duration [Milliseconds] = Duration::from_mins(1),
             range(100, 3_600_000);
-        /// The memory for large answers that clients have not yet read. When it is full, reads with large
-        /// answers get 503.
+        /// The memory for large responses that clients have not yet read. When it is full, reads with large
+        /// responses get 503.
         "unsent_bytes_max" unsent_bytes_max: usize [Bytes] = 256 << 20, range(1 << 20, 2 << 30);
-        /// The longest time that a request waits here for its session's changes, even if it asks for more.
+        /// The upper limit on a request's `wait_ms`: how long it waits for this region to catch up with its
+        /// session.
         "wait_ms_max" wait_max: Duration [Milliseconds] = Duration::from_secs(10),
             range(0, 600_000);
-        /// The longest time that a write waits for other regions to hold it, even if it asks for more.
+        /// The upper limit on a write's `timeout_ms`: how long it waits for other regions to acknowledge it.
         "timeout_ms_max" timeout_max: Duration [Milliseconds] = Duration::from_mins(1),
             range(0, 600_000);
-        /// The most requests that wait for other regions at a time. Further ones get 503 with Retry-After.
+        /// The maximum number of requests that wait for other regions at once. Further ones get 503 with
+        /// Retry-After.
         "waiting_requests_max" waiting_requests_max: usize [Count] = 1_024, range(1, 1_048_576);
         /// The origins whose pages may call this region from a browser (CORS). This applies only to the
         /// application listener, never to the admin listener.
@@ -122,8 +124,7 @@ mod tests {
         let same = listen("127.0.0.1:1", "127.0.0.1:2", "127.0.0.1:1").check().unwrap_err();
         assert_eq!(
             same.to_string(),
-            "listen.api and listen.replication both listen on port 1 of one address; \
-             choose another port"
+            "listen.api and listen.replication both use port 1 on the same address; change one of them"
         );
         let everywhere = listen("127.0.0.1:1", "127.0.0.1:2", "[::]:2").check().unwrap_err();
         assert!(matches!(

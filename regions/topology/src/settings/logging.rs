@@ -33,7 +33,7 @@ pub enum LogFormat {
 
 /// A text that is none of the words that are known.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-#[error("not one of the known words")]
+#[error("unknown value")]
 pub struct UnknownWord;
 
 /// Converts between enum variants and words. Parsing ignores letter case.

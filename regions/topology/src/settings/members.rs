@@ -14,14 +14,14 @@ written_as_text!(PeerAddress);
 const NAME: Fact = Fact {
     key: "cluster.regions.name",
     unit: Unit::None,
-    allowed: Allowed::Form("1 to 24 of a-z, 0-9 and -, beginning with a letter"),
-    meaning: "A region's name. The first region that is listed founds the agreement.",
+    allowed: Allowed::Form("1 to 24 characters of a-z, 0-9 and -, beginning with a letter"),
+    meaning: "A region's name. The first region in the list bootstraps the cluster's Raft group.",
 };
 const REPLICATION: Fact = Fact {
     key: "cluster.regions.replication",
     unit: Unit::None,
     allowed: Allowed::Form(PeerAddress::FORM),
-    meaning: "The address that the other regions dial. A region ignores its own.",
+    meaning: "The address at which the other regions connect to this one. A region ignores its own entry.",
 };
 
 pub(super) const FACTS: &[Fact] = &[NAME, REPLICATION];

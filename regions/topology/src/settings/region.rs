@@ -23,15 +23,14 @@ pub struct RegionSettings {
 const NAME: Fact = Fact {
     key: "region.name",
     unit: Unit::None,
-    allowed: Allowed::Form("1 to 24 of a-z, 0-9 and -, beginning with a letter"),
-    meaning: "The name that all regions of the cluster know this one by.",
+    allowed: Allowed::Form("1 to 24 characters of a-z, 0-9 and -, beginning with a letter"),
+    meaning: "This region's name, unique in the cluster.",
 };
 const DATA_DIR: Fact = Fact {
     key: "region.data_dir",
     unit: Unit::None,
     allowed: Allowed::Form("a path"),
-    meaning: "The directory that holds everything this region keeps. One process at a time \
-              uses it.",
+    meaning: "The directory for all of this region's data. Only one process may use it at a time.",
 };
 
 impl RegionSettings {

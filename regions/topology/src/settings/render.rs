@@ -18,10 +18,9 @@ pub(super) fn toml(settings: &Settings, comments: Comments) -> String {
     let mut out = Output { text: String::new(), comments };
     if comments == Comments::Reference {
         out.comment(
-            "Every setting of a region with its default. Only [region] is required; whatever else \
-             is left out has the value shown here. Each setting can also be given as an \
-             environment variable, which overrides the file: TOMBOLO__HTTP__WORKERS is workers \
-             in [http]. Several regions in one variable: \
+            "Every setting of a region with its default. Only [region] is required. An environment \
+             variable overrides the file: TOMBOLO__HTTP__WORKERS sets workers in [http]. One \
+             variable lists all regions: \
              TOMBOLO__CLUSTER__REGIONS=us-east=host:port,eu-west=host:port.",
         );
         out.line("");

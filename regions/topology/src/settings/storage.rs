@@ -15,16 +15,16 @@ section! {
 }
 
 section! {
-    /// The queueing, grouping and stamping of writes.
+    /// The queueing, batching and timestamps of writes.
     "leader" Leader {
-        /// The most commands that wait to be decided. Further requests get 503 with Retry-After.
+        /// The maximum number of writes that wait in the queue. Further requests get 503 with Retry-After.
         "mailbox_commands_max" mailbox_commands_max: usize [Count] = 1_024, range(1, 1 << 20);
-        /// The most changes in one write to the journal.
+        /// The maximum number of changes in one write to the journal.
         "group_changes_max" group_changes_max: usize [Count] = 512, range(1, 65_536);
-        /// The most bytes of changes in one write to the journal.
+        /// The maximum size of one write to the journal.
         "group_bytes_max" group_bytes_max: usize [Bytes] = 4 << 20, range(64 << 10, 64 << 20);
-        /// The maximum clock skew. The clock that stamps changes follows other regions at most this far ahead
-        /// of the machine's. If two regions' clocks differ by more, one is reported as wrong.
+        /// The maximum clock skew. Timestamps follow those of other regions at most this far ahead of the
+        /// machine's clock. If two regions' clocks differ by more, one is reported as wrong.
         "clock_skew_ms_max" clock_skew_max: Duration [Milliseconds] = Duration::from_secs(1),
             range(10, 3_600_000);
     }
@@ -33,22 +33,25 @@ section! {
 section! {
     /// The limits of one item.
     "items" Items {
-        /// The most concurrent values of an item in a `siblings` table. A put that would leave more gets 409.
+        /// The maximum number of concurrent values of an item in a `siblings` table. A put that would leave
+        /// more gets 409.
         "siblings_max" siblings_max: usize [Count] = 100, range(1, 1_000);
-        /// The most conflicts of one item, open and settled. The next write to the item drops the oldest
+        /// The maximum number of conflicts kept for one item, open or settled. The next write to the item
+        /// drops the oldest
         /// beyond this limit, settled ones first.
         "conflicts_max" conflicts_max: usize [Count] = 100, range(1, 1_000);
-        /// The most bytes of an item's losing values, apart from one value of any size. It also limits an
+        /// The maximum total size of the values that lost an item's conflicts, plus one value of any size.
+        /// It also limits an
         /// item's values in a `siblings` table: a put that would leave more gets 409. A put with an
         /// `Idempotency-Key` may leave at most `http.value_bytes_max` there.
         "conflict_bytes_max" conflict_bytes_max: usize [Bytes] = 4 << 20,
             range(1 << 10, 64 << 20);
-        /// The time for which a conflict is kept. After that, the next write to its item drops it. A restored
+        /// How long a conflict is kept. After that, the next write to its item drops it. A restored
         /// conflict stays until its value is overwritten.
         "conflict_retention_s" conflict_retention: Duration [Seconds] =
             Duration::from_hours(30 * 24), range(1, 10 * 366 * 86_400);
         /// The interval between garbage collections of the tombstones that every region has applied. A
-        /// deleted item takes space until then. The sequencer (the first member) starts them for all regions.
+        /// deleted item takes space until then. The cluster's first member starts them for all regions.
         "removals_forgotten_every_ms" removals_forgotten_every: Duration [Milliseconds] =
             Duration::from_mins(10), range(100, 31_622_400_000);
     }
@@ -72,8 +75,8 @@ section! {
     "journal" Journal {
         /// The size of one journal file, reserved when the file is created.
         "segment_bytes" segment_bytes: u64 [Bytes] = 16 << 20, range(128 << 10, 1 << 30);
-        /// The total size of all journal files. Beyond it, an absent peer needs a state transfer when it
-        /// returns.
+        /// The maximum total size of the journal files. A peer that falls further behind must copy a
+        /// snapshot when it returns.
         "journal_bytes_max" journal_bytes_max: u64 [Bytes] = 8 << 30, range(512 << 10, 16 << 40);
     }
 }
@@ -81,12 +84,13 @@ section! {
 section! {
     /// The in-memory changes that are durable in the journal but not yet in the state file.
     "overlay" Overlay {
-        /// The size at which a layer is sealed and handed to the materializer.
+        /// The size at which the in-memory write buffer (a layer) is sealed and flushed to the state file.
         "seal_bytes" seal_bytes: usize [Bytes] = 64 << 20, range(64 << 10, 4 << 30);
-        /// The most sealed layers that wait to be materialized. Beyond it, writes get 503 with Retry-After.
+        /// The maximum number of sealed write buffers that wait to be flushed. Beyond it, writes get 503
+        /// with Retry-After.
         "sealed_layers_max" sealed_layers_max: usize [Count] = 2, range(1, 64);
-        /// The journal bytes after which a layer is sealed. A restart replays this much for each layer that
-        /// is not in the state file.
+        /// The number of journal bytes after which the write buffer is sealed. A restart replays this much
+        /// for each buffer that was not flushed.
         "replay_bytes" replay_bytes: usize [Bytes] = 64 << 20, range(64 << 10, 4 << 30);
         /// The memory for caching recently written items, so that the next write to one needs no search.
         "recent_bytes_max" recent_bytes_max: usize [Bytes] = 64 << 20, range(0, 1 << 40);
@@ -96,8 +100,8 @@ section! {
 section! {
     /// The state file, which holds every item.
     "state" State {
-        /// The memory for the file's pages. Pending writes take half as much again, and three times that
-        /// while the disk accepts no writes.
+        /// The size of the state file's page cache. Pending writes use another half of this size, which
+        /// triples while the disk accepts no writes.
         "cache_bytes" cache_bytes: usize [Bytes] = 64 << 20, range(1 << 20, 1 << 40);
     }
 }

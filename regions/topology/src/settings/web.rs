@@ -36,7 +36,7 @@ pub enum OtlpEndpoint {
 
 /// A malformed origin, host name or endpoint.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-#[error("not of the form that is asked for")]
+#[error("invalid origin, host name or endpoint")]
 pub struct WebTextError;
 
 const HOST_BYTES_MAX: usize = 253;
@@ -44,15 +44,15 @@ const OTLP_PORT: u16 = 4_318;
 const OTLP_PATH: &str = "/v1/traces";
 
 pub(super) const ORIGINS: Allowed = Allowed::Form(
-    "up to 64 of scheme://host or scheme://host:port, without a path, or * for every page; in the \
-     environment separated by commas",
+    "up to 64 origins (scheme://host or scheme://host:port, without a path), or * for all; \
+     comma-separated in an environment variable",
 );
 const HOSTS: Allowed = Allowed::Form(
-    "up to 64 names without a port, in lower case; in the environment separated by commas",
+    "up to 64 lower-case host names without a port; comma-separated in an environment variable",
 );
 const ENDPOINT: Allowed = Allowed::Form(
-    "http://host, http://host:port or http://host:port/path (port 4318 and /v1/traces where they \
-     are left out), or an empty text for none",
+    "http://host, http://host:port or http://host:port/path (defaults: port 4318, path \
+     /v1/traces), or an empty string for none",
 );
 
 impl WebOrigin {
@@ -189,7 +189,7 @@ section! {
         "console_read_only" console_read_only: bool [None] = false, Allowed::Form("true or false");
         /// The region's position on the console's map. A region named after a known place needs none.
         "coordinates" coordinates: Coordinates [None] = Coordinates::default(),
-            Allowed::Form("latitude,longitude in degrees, such as 1.35,103.82, or an empty text");
+            Allowed::Form("latitude,longitude in degrees, such as 1.35,103.82, or an empty string");
     }
 }
 
@@ -198,7 +198,7 @@ section! {
     "telemetry" Telemetry {
         /// The OpenTelemetry collector that receives a trace of each write over HTTP.
         "otlp_endpoint" otlp_endpoint: OtlpEndpoint [None] = OtlpEndpoint::Off, ENDPOINT;
-        /// The most traces that wait to be sent. Further ones are dropped and counted.
+        /// The maximum number of traces that wait to be sent. Further ones are dropped and counted.
         "otlp_queue_traces_max" otlp_queue_traces_max: usize [Count] = 4_096, range(1, 1 << 20);
     }
 }

@@ -42,9 +42,9 @@ fn a_file_that_is_absent_is_named() {
 #[test]
 fn a_file_that_is_not_toml_is_refused_with_line_and_column() {
     let message = load("[http\n", &[]).unwrap_err().to_string();
-    assert!(message.contains("is not TOML") && message.contains("line 4"), "{message}");
+    assert!(message.contains("is not valid TOML") && message.contains("line 4"), "{message}");
     let message = load("[http]\nworkers = 99999999999999999999\n", &[]).unwrap_err().to_string();
-    assert!(message.contains("is not TOML") && message.contains("line 5"), "{message}");
+    assert!(message.contains("is not valid TOML") && message.contains("line 5"), "{message}");
     let message = load_bytes(b"[log]\n# Andr\xe9\n", &[]).unwrap_err().to_string();
     assert!(message.contains("line 2 is not UTF-8; save the file as UTF-8"), "{message}");
 }

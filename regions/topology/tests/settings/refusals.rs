@@ -27,7 +27,7 @@ fn unknown_names_are_refused_with_the_name_that_was_meant() {
     assert_eq!(
         refusal("", &[("TOMBOLO__HTTP__VALUE_BYTE_MAX", "1")]),
         "unknown setting http.value_byte_max \
-         (from the environment, TOMBOLO__HTTP__VALUE_BYTE_MAX); \
+         (from the environment variable TOMBOLO__HTTP__VALUE_BYTE_MAX); \
          did you mean http.value_bytes_max?"
     );
     assert_eq!(refusal("[colours]\n", &[]), "unknown setting colours (in tombolo.toml)");
@@ -44,60 +44,60 @@ fn a_refusal_lists_the_allowed_values() {
     let cases = [
         (
             "[http]\nvalue_bytes_max = 5\n",
-            "http.value_bytes_max = 5 (in tombolo.toml) is not allowed; \
+            "http.value_bytes_max = 5 (in tombolo.toml) is invalid; \
              allowed: 1024 to 16777216 bytes",
         ),
         (
             "[http]\nworkers = -1\n",
-            "http.workers = -1 (in tombolo.toml) is not allowed; allowed: 0 to 512",
+            "http.workers = -1 (in tombolo.toml) is invalid; allowed: 0 to 512",
         ),
         (
             "[http]\nworkers = 513\n",
-            "http.workers = 513 (in tombolo.toml) is not allowed; allowed: 0 to 512",
+            "http.workers = 513 (in tombolo.toml) is invalid; allowed: 0 to 512",
         ),
         (
             "[http]
 workers = \"three\"
 ",
-            "http.workers = \"three\" (in tombolo.toml) is not allowed; allowed: 0 to 512",
+            "http.workers = \"three\" (in tombolo.toml) is invalid; allowed: 0 to 512",
         ),
         (
             "[http]\nworkers = 2.5\n",
-            "http.workers = 2.5 (in tombolo.toml) is not allowed; allowed: 0 to 512",
+            "http.workers = 2.5 (in tombolo.toml) is invalid; allowed: 0 to 512",
         ),
         (
             "[http.workers]\ncount = 2\n",
-            "http.workers = a table (in tombolo.toml) is not allowed; allowed: 0 to 512",
+            "http.workers = a table (in tombolo.toml) is invalid; allowed: 0 to 512",
         ),
         (
             "[[http]]\nworkers = 2\n",
-            "http = a value of type array (in tombolo.toml) is not allowed; \
+            "http = a value of type array (in tombolo.toml) is invalid; \
              allowed: a section, [http]",
         ),
         (
             "[replication]\nframe_bytes_max = 65536\n",
-            "replication.frame_bytes_max = 65536 (in tombolo.toml) is not allowed; \
+            "replication.frame_bytes_max = 65536 (in tombolo.toml) is invalid; \
              allowed: 2097152 to 268435456 bytes",
         ),
         (
             "[log]\nlevel = \"loud\"\n",
-            "log.level = \"loud\" (in tombolo.toml) is not allowed; \
+            "log.level = \"loud\" (in tombolo.toml) is invalid; \
              allowed: error, warn, info, debug, trace",
         ),
         (
             "[listen]\napi = \"localhost\"\n",
-            "listen.api = \"localhost\" (in tombolo.toml) is not allowed; \
-             allowed: ip:port, an IPv6 address in brackets; port 0 takes a free one",
+            "listen.api = \"localhost\" (in tombolo.toml) is invalid; \
+             allowed: ip:port, with an IPv6 address in brackets; port 0 picks a free port",
         ),
         (
             "[[cluster.regions]]\nname = \"us-east\"\n",
             "cluster.regions[0].replication is required (in tombolo.toml); \
-             allowed: host:port, an IPv6 host in brackets",
+             allowed: host:port, with an IPv6 host in brackets",
         ),
         (
             "[[cluster.regions]]\nname = \"US\"\nreplication = \"a:1\"\n",
-            "cluster.regions[0].name = \"US\" (in tombolo.toml) is not allowed; \
-             allowed: 1 to 24 of a-z, 0-9 and -, beginning with a letter",
+            "cluster.regions[0].name = \"US\" (in tombolo.toml) is invalid; \
+             allowed: 1 to 24 characters of a-z, 0-9 and -, beginning with a letter",
         ),
     ];
     for (file, message) in cases {
@@ -110,7 +110,7 @@ fn values_of_the_environment_are_refused_by_the_name_of_their_variable() {
     assert_eq!(
         refusal("", &[("TOMBOLO__REPLICATION__HEARTBEAT_MS", "soon")]),
         "replication.heartbeat_ms = \"soon\" \
-         (from the environment, TOMBOLO__REPLICATION__HEARTBEAT_MS) is not allowed; \
+         (from the environment variable TOMBOLO__REPLICATION__HEARTBEAT_MS) is invalid; \
          allowed: 10 to 10000 ms"
     );
     for list in ["", "us-east", "us-east=host", "us-east=a:1,", "US=a:1"] {
@@ -136,13 +136,13 @@ fn a_missing_required_setting_is_reported() {
 fn settings_that_do_not_go_together_are_refused_with_the_reason() {
     assert_eq!(
         refusal("[http]\nvalue_bytes_max = 8388608\n", &[]),
-        "leader.group_bytes_max = 4194304 must be at least 8454144, \
-         from http.value_bytes_max + 65536: a change with the longest value must fit in a group"
+        "leader.group_bytes_max = 4194304 must be at least 8454144 (http.value_bytes_max + 65536), \
+         because the largest value must fit in one journal write"
     );
     let others = "[[cluster.regions]]\nname = \"eu-west\"\nreplication = \"eu:1\"\n";
     assert_eq!(
         refusal(others, &[]),
-        "cluster.regions does not list us-east, which region.name says this region is; add it"
+        "cluster.regions does not list this region, us-east; add it, or correct region.name"
     );
 }
 
@@ -152,7 +152,7 @@ fn ranges_apply_to_values_set_in_code() {
     settings.replication.compression_level = 20;
     assert_eq!(
         settings.check().unwrap_err().to_string(),
-        "replication.compression_level = 20 (set by the program) is not allowed; allowed: 1 to 19"
+        "replication.compression_level = 20 (set by the program) is invalid; allowed: 1 to 19"
     );
     settings.replication.compression_level = -1;
     assert!(settings.check().is_err());
