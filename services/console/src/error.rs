@@ -23,7 +23,7 @@ pub(crate) enum Error {
     #[error("This console is read-only: admin.console_read_only is set.")]
     ReadOnly,
     /// An answer does not follow the contract.
-    #[error("The region's answer cannot be read: {0}")]
+    #[error("The region sent an invalid response: {0}")]
     Malformed(#[from] serde_json::Error),
     /// A template failed.
     #[error("The page cannot be rendered: {0}")]

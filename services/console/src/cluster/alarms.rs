@@ -71,9 +71,9 @@ fn of_region(name: &str, region: &Region) -> Vec<Alarm> {
         id: format!("storage-{name}"),
         is_critical: true,
         title: format!("The disk of {name} is full"),
-        waiting: "The other regions keep their changes until there is room.".into(),
+        waiting: "The other regions hold their changes until space is free.".into(),
         effect: format!("Writes in {name} fail with 507. Reads work, but grow stale."),
-        advice: "Free some room or enlarge the file system; writes then resume. \
+        advice: "Free disk space or enlarge the file system; writes then resume. \
                  Never delete files of the data directory."
             .into(),
         ..Alarm::default()
@@ -83,7 +83,7 @@ fn of_region(name: &str, region: &Region) -> Vec<Alarm> {
         is_critical: true,
         title: format!("The disk of {name} does not respond"),
         effect: format!(
-            "Writes in {name} hang or fail. Its tables move if they fail over by themselves."
+            "Writes in {name} hang or fail. Its tables with automatic failover move to another region."
         ),
         advice: "Check the disk or its volume. Move the other tables with an unplanned failover."
             .into(),
@@ -93,7 +93,7 @@ fn of_region(name: &str, region: &Region) -> Vec<Alarm> {
         id: format!("removed-{name}"),
         is_critical: true,
         title: format!("{name} is not a member of the cluster"),
-        effect: format!("{name} takes no writes."),
+        effect: format!("{name} accepts no writes."),
         advice: "Send its clients to a member.".into(),
         ..Alarm::default()
     });
@@ -102,7 +102,7 @@ fn of_region(name: &str, region: &Region) -> Vec<Alarm> {
         title: format!("{name} is catching up"),
         why: "It lacks data that other regions hold.".into(),
         effect: format!("Reads in {name} may be stale or refused."),
-        advice: "Keep its links up. It finishes by itself.".into(),
+        advice: "Keep its links up. It catches up automatically.".into(),
         ..Alarm::default()
     });
     let quarantined = (!region.exceptions.is_empty()).then(|| Alarm {
@@ -111,7 +111,7 @@ fn of_region(name: &str, region: &Region) -> Vec<Alarm> {
             "{name} has quarantined {}",
             format::counted(region.exceptions.len() as u64, "change")
         ),
-        why: "A change that arrives and cannot be applied is quarantined.".into(),
+        why: "The region received changes that it cannot apply, and set them aside.".into(),
         effect: format!("Reads in {name} miss those writes. Later changes are applied."),
         advice: "Read the reasons under “exceptions” in its answer to GET /v1/region.".into(),
         ..Alarm::default()
@@ -127,8 +127,9 @@ fn of_copies(tables: &[Table], members: usize) -> Option<Alarm> {
         id: "copies".into(),
         title: format!("Writes to {} have fewer copies than usual", abridge(&names)),
         why: format!("Writes do not wait for {}.", format::list(&Vec::from_iter(deposed))),
-        effect: "Writes go on, but the loss of another disk can lose acknowledged ones.".into(),
-        advice: "Bring the deposed regions back. They count again once they have caught up.".into(),
+        effect: "Writes continue, but the loss of another disk can lose acknowledged ones.".into(),
+        advice: "Bring those regions back. Writes wait for them again once they have caught up."
+            .into(),
         ..Alarm::default()
     })
 }
@@ -141,10 +142,10 @@ fn of_agreement(cx: &Context, agreement: &Agreement) -> Vec<Alarm> {
     if agreement.lacks_leader() {
         let mut alarm = Alarm {
             id: "agreement".into(),
-            title: "The agreement has no leader".into(),
-            why: "A majority of the voters is heard, but has not elected one yet.".into(),
+            title: "The cluster has no Raft leader".into(),
+            why: "A majority of the voters is reachable, but has not elected a leader yet.".into(),
             effect: "Strong reads, global claims, failovers and changes to tables or members \
-                     fail here. Writes to multi-leader tables go on."
+                     fail here. Writes to multi-leader tables continue."
                 .into(),
             advice: "Wait for the election.".into(),
             ..Alarm::default()
@@ -168,8 +169,8 @@ fn of_agreement(cx: &Context, agreement: &Agreement) -> Vec<Alarm> {
     }
     alarms.extend(silent(&agreement.witnesses).into_iter().map(|witness| Alarm {
         id: format!("witness-{witness}"),
-        title: format!("The witness {witness} is not heard"),
-        effect: "Nothing, while a majority of the voters answers.".into(),
+        title: format!("The witness {witness} is unreachable"),
+        effect: "No effect, as long as a majority of the voters is reachable.".into(),
         advice: "Check its process and its network before another voter fails.".into(),
         ..Alarm::default()
     }));
@@ -180,9 +181,10 @@ fn of_agreement(cx: &Context, agreement: &Agreement) -> Vec<Alarm> {
                 "An earlier release runs in {}",
                 format::list(&agreement.upgrade_needed)
             ),
-            effect: "The earlier rules stay in force, and calls that need this release get 503."
+            effect: "The cluster keeps the earlier release's behaviour. Calls that need the new \
+                release get 503."
                 .into(),
-            advice: "Finish the upgrade, one region after the other.".into(),
+            advice: "Finish the upgrade, one region at a time.".into(),
             ..Alarm::default()
         });
     }
@@ -197,8 +199,9 @@ fn of_clocks(status: &ClusterStatus) -> impl Iterator<Item = Alarm> {
         id: format!("clock-{}", regions.join("_")),
         title: format!("The clock of {} is wrong", regions.join(" or ")),
         why: format!("{} differs from {} by {}.", link.peer, status.own, link.skew()),
-        effect: "Reads and writes work, but the wrong one of two concurrent writes can win.".into(),
-        advice: "Set the clock right with NTP or chrony. The region needs no restart.".into(),
+        effect: "Reads and writes work, but an older write can win over a newer concurrent one."
+            .into(),
+        advice: "Correct the clock with NTP or chrony. The region needs no restart.".into(),
         ..Alarm::default()
     })
 }

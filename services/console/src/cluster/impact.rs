@@ -124,7 +124,7 @@ impl Reachability<'_> {
     fn lost_home(&self, home: &str, failover_after_ms: Option<u64>) -> String {
         let outlook = match failover_after_ms {
             _ if self.relayed.contains(&home) => "They work in regions that reach the home.",
-            Some(_) => "Automatic failover is on; it needs enough regions to answer.",
+            Some(_) => "Automatic failover is on; it needs enough reachable regions.",
             None => "Automatic failover is off.",
         };
         format!("Writes and strong reads fail here with 503: the home is {home}. {outlook}")
@@ -132,15 +132,15 @@ impl Reachability<'_> {
 
     fn reachable_home(&self, home: &str, acks: &str, followers: usize) -> (ImpactLevel, String) {
         if followers >= self.holders() {
-            let text = format!("Writes get 504, because {acks} waits for a follower that is away.");
+            let text = format!("Writes get 504, because {acks} waits for an unreachable follower.");
             (ImpactLevel::Failing, text)
         } else if home == self.peer {
             (
                 ImpactLevel::Degraded,
-                format!("Reads here are behind the home {home}, except strong ones."),
+                format!("Reads here lag behind the home {home}, except strong reads."),
             )
         } else {
-            (ImpactLevel::Working, format!("Writes go on through the home {home}."))
+            (ImpactLevel::Working, format!("Writes continue through the home {home}."))
         }
     }
 

@@ -39,7 +39,7 @@ pub(super) async fn act(cx: &Context, action: Action) -> PageResult {
         Action::Pause => format!("You paused the link to {peer}."),
         Action::Resume => format!("You resumed the link to {peer}. Reconnecting takes a moment."),
         Action::Resync => {
-            format!("The resync with {peer} has begun. Convergence shows the result.")
+            format!("The resync with {peer} has begun. The Convergence page shows the result.")
         }
     };
     Rendered::done(if cx.param("from") == Some("overview") { "overview" } else { "links" }, notice)
@@ -62,7 +62,7 @@ impl Action {
     fn meaning(self) -> &'static str {
         match self {
             Self::Pause => "Stops all traffic on this link. Requests that need the peer fail.",
-            Self::Resume => "Reconnects and ships the waiting changes.",
+            Self::Resume => "Reconnects and replicates the pending changes.",
             Self::Resync => "Compares the data of both regions and repairs differences.",
         }
     }

@@ -132,9 +132,9 @@ pub(super) async fn promote(cx: &Context) -> PageResult {
         let Promoted { without } =
             cx.send(AdminCall::new("POST", "/v1/promotion")).await?.json()?;
         let notice = if without.is_empty() {
-            "A majority answers, so nothing was changed.".to_owned()
+            "A majority is reachable, so nothing was changed.".to_owned()
         } else {
-            format!("The agreement goes on without {}.", format::list(&without))
+            format!("A new majority was formed without {}.", format::list(&without))
         };
         Rendered::done("members", notice)
     };

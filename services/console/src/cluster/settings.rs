@@ -66,7 +66,7 @@ pub(super) async fn show(cx: &Context) -> PageResult {
 }
 
 fn gap(peer: &str, cached: &Cached<Settings>) -> Option<String> {
-    let why = cached.fault.as_deref().unwrap_or("its answer is on the way");
+    let why = cached.fault.as_deref().unwrap_or("waiting for its response");
     let age_s = cached.age.as_secs();
     if cached.value.is_none() {
         Some(format!("{peer} is not compared: {why}"))

@@ -94,10 +94,10 @@ impl Report {
         let Cached { value, age, fault } = cx.cached::<Links>(&link.peer, "/v1/links");
         let region = cx.cached::<Region>(&link.peer, "/v1/region");
         let (links, missing) = match (value, fault.or(region.fault)) {
-            _ if !link.is_connected() => (Vec::new(), Some("it cannot be asked from here".into())),
+            _ if !link.is_connected() => (Vec::new(), Some("unreachable from this region".into())),
             (_, Some(fault)) => (Vec::new(), Some(fault)),
             (Some(Links { links }), None) if age.max(region.age) < STALE_AFTER => (links, None),
-            _ => (Vec::new(), Some("its answer is on the way".into())),
+            _ => (Vec::new(), Some("waiting for its response".into())),
         };
         Self { name: link.peer.clone(), region: region.value, links, missing, age }
     }

@@ -16,8 +16,8 @@ pub(super) fn if_match(call: AdminCall, version: &str) -> Result<AdminCall, Erro
 pub(super) fn explained(error: Error) -> Error {
     reworded(
         error,
-        "Changed meanwhile",
-        "It has changed since it was shown. Nothing was written. Check it and try again.",
+        "Concurrent change",
+        "The data changed after this page was loaded, so nothing was written. Review it and try again.",
     )
 }
 

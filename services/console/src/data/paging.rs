@@ -75,8 +75,9 @@ pub(super) async fn fetch<T: DeserializeOwned>(
 /// The page of `all` that begins at the position `cursor`.
 pub(super) fn slice<T>(all: Vec<T>, cursor: Option<&str>, link: &str) -> Result<Paged<T>, Error> {
     let start = cursor.map_or(Ok(0), str::parse::<usize>);
-    let start =
-        start.map_err(|_| Error::Input("The cursor is not one of this list.".to_owned()))?;
+    let start = start.map_err(|_| {
+        Error::Input("The page cursor is invalid. Go back to the first page.".to_owned())
+    })?;
     let end = start.saturating_add(ROWS_MAX);
     let pager = Pager::new(link, cursor, (end < all.len()).then(|| end.to_string()));
     let refresh = refresh(all.len() <= 20 * ROWS_MAX);

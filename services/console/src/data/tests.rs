@@ -105,7 +105,10 @@ fn a_review_writes_nothing_and_restores_one_write_of_an_item() {
     let (_, page, writes) = select("conflicts/review?action=restore", &["1", "2", "3"], "");
     assert_eq!(writes, []);
     assert_eq!(page.matches("version=v1").count(), 1);
-    assert!(page.contains("Only one can stand") && page.contains("no longer has this conflict"));
+    assert!(
+        page.contains("Only one value can be restored")
+            && page.contains("no longer has this conflict")
+    );
     assert!(page.contains(ENCODED_KEY) && !page.contains("<i>"));
 }
 
@@ -115,9 +118,12 @@ fn a_batch_builds_on_its_own_writes_and_reports_each_failure() {
         select("conflicts/settle?action=dismiss", &["1", "stale", "2", "away", "3"], "v1");
     let versions: Vec<_> = writes.iter().map(|call| call.headers[0].1.trim_matches('"')).collect();
     assert_eq!(versions, ["v1", "v2", "v2", "v2"]);
-    for words in
-        ["2 conflicts dismissed", "changed since it was shown", "home_unavailable", "Not tried"]
-    {
+    for words in [
+        "2 conflicts dismissed",
+        "changed after this page was loaded",
+        "home_unavailable",
+        "Not tried",
+    ] {
         assert!(page.contains(words), "{words}");
     }
 }

@@ -78,7 +78,7 @@ fn a_sync_table_is_blocked_unless_the_lost_region_is_deposed() {
         assert_has(&mock.page("/console").await, &["get 504", "alter accounts --acks semi_sync"]);
         mock.edit(OWN, "tables", |it| it["tables"][0]["deposed"] = json!(["eu-west"]));
         let page = mock.page("/console").await;
-        assert!(page.contains("Writes go on") && !page.contains("semi_sync"));
+        assert!(page.contains("Writes continue") && !page.contains("semi_sync"));
     });
 }
 

@@ -65,7 +65,7 @@ fn describe(cx: &Context, status: &ClusterStatus, from: &str, link: &Link) -> Al
             (
                 format!("The link from {from} to {named} is paused"),
                 format!("An operator paused it in {at}."),
-                format!("Resume it in {at}. Waiting changes are then shipped."),
+                format!("Resume it in {at}. Pending changes are then replicated."),
             )
         }
         State::Down => (
@@ -73,20 +73,24 @@ fn describe(cx: &Context, status: &ClusterStatus, from: &str, link: &Link) -> Al
             format!("The link from {from} is down: {}.", link.reason()),
             if status.is_relayed(peer) || status.reaches(peer) {
                 format!(
-                    "Check the network between {from} and {peer}. They reconnect by themselves."
+                    "Check the network between {from} and {peer}. They reconnect automatically."
                 )
             } else {
-                format!("Check that {peer} runs and can be reached. It then catches up by itself.")
+                format!(
+                    "Check that {peer} runs and can be reached. It then catches up automatically."
+                )
             },
         ),
         State::NeedsSnapshot => (
             format!("{named} needs a snapshot from {from}"),
             format!("The journal of {from} no longer holds the changes that {peer} lacks."),
-            format!("Check that {peer} runs and can be reached. It then copies the state itself."),
+            format!(
+                "Check that {peer} runs and can be reached. It then copies a snapshot automatically."
+            ),
         ),
         State::Up | State::Lagging => (
             format!("{} is lagging behind {peer}", with_city(status, from)),
-            format!("The link is connected, but {from} shows the changes of {peer} late."),
+            format!("The link is connected, but changes from {peer} appear late in {from}."),
             format!("Check the load and the disk of {from}, and the bandwidth between the two."),
         ),
     };
@@ -111,9 +115,11 @@ fn waiting(status: &ClusterStatus, from: &str, link: &Link) -> String {
     lines.extend(status.link(peer, from).map(|reverse| unacknowledged(peer, reverse)));
     let lag = link.lag();
     lines.push(if !link.is_connected() && (status.is_relayed(peer) || status.reaches(peer)) {
-        "Lag and pending changes count only this link: relayed changes may have arrived.".into()
+        "Lag and pending changes refer to this link only. The changes may have arrived through \
+         another region."
+            .into()
     } else {
-        format!("Writes that {peer} took in the last {lag} may be missing in {from}.")
+        format!("Writes that {peer} accepted in the last {lag} may be missing in {from}.")
     });
     lines.join("\n")
 }
@@ -137,7 +143,7 @@ fn of_own_link(cx: &Context, status: &ClusterStatus, link: &Link, tables: &[Tabl
     alarm.is_critical = link.state > State::Paused
         || alarm.effects.iter().any(|effect| effect.level == ImpactLevel::Failing);
     alarm.effect = if tables.is_empty() {
-        "Nothing yet: there are no tables.".into()
+        "No effect yet: there are no tables.".into()
     } else {
         format!("Bounded reads, and sessions that come from {peer}, may wait or get 503.")
     };
@@ -169,7 +175,8 @@ fn offer_failovers(alarm: &mut Alarm, cx: &Context, peer: &str, tables: &[Table]
     );
     let names: Vec<_> = homed.map(|table| table.name.as_str()).collect();
     if !names.is_empty() {
-        alarm.advice += " If it stays away, fail its tables over; that can strand writes.";
+        alarm.advice += " If it stays down, fail its tables over. Its unreplicated writes are then \
+            missing until it returns.";
     }
     if names.len() > TABLES_OFFERED {
         alarm.advice += " The Failover page lists them all.";
@@ -205,7 +212,8 @@ fn offer_semi_sync(
     if blocked.is_empty() || !status.own_links().iter().any(Link::is_connected) {
         return;
     }
-    alarm.advice += " A sync table confirms writes again as semi_sync, with fewer copies.";
+    alarm.advice +=
+        " Change a sync table to semi_sync to acknowledge writes again, with fewer copies.";
     alarm.remedies.extend(blocked.into_iter().map(|Table { name, .. }| Remedy {
         control: Control::Review {
             label: format!("Change {name}…"),
@@ -225,7 +233,7 @@ fn of_other_link(cx: &Context, status: &ClusterStatus, from: &str, link: &Link) 
     } else {
         format!(
             "Clients of {from} and {peer} cannot write to tables whose home is the other region, \
-             and their quorums must do without it."
+             and cannot count it towards a quorum."
         )
     };
     Alarm { id: format!("link-{from}_{peer}"), effect, ..describe(cx, status, from, link) }
@@ -240,8 +248,10 @@ fn of_breakers(from: &str, link: &Link) -> Option<Alarm> {
         title: format!("The {path} breaker from {from} to {peer} is open"),
         since: Some(breaker.since.clone()),
         why: breaker.reason.as_ref().map(|it| format!("{from} reports: {it}.")).unwrap_or_default(),
-        effect: format!("Requests in {from} that need {peer} may get 503. Replication goes on."),
-        advice: format!("Check the load and the log of {peer}. The breaker closes by itself."),
+        effect: format!("Requests in {from} that need {peer} may get 503. Replication continues."),
+        advice: format!(
+            "Check the load and the log of {peer}. The circuit breaker closes automatically."
+        ),
         ..Alarm::default()
     })
 }

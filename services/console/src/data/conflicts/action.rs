@@ -61,10 +61,12 @@ impl Action {
     /// The reason why the region would refuse, if the record shows one.
     pub(super) fn obstacle(self, conflict: &Conflict) -> Option<&'static str> {
         match (self, conflict.is_open()) {
-            (Self::Undo, true) => Some("It is open, so there is nothing to undo."),
-            (Self::Restore | Self::Dismiss, false) => Some("It is already settled."),
+            (Self::Undo, true) => Some("The conflict is open, so there is nothing to undo."),
+            (Self::Restore | Self::Dismiss, false) => {
+                Some("The conflict is already restored or dismissed.")
+            }
             (Self::Restore, _) if conflict.resolver == "first_write_wins" => {
-                Some("The table keeps the first write for ever.")
+                Some("Items of a first_write_wins table cannot be changed.")
             }
             (Self::Restore, _) if conflict.reason.ends_with("_than_standing") => {
                 Some("The value would lose again.")
@@ -84,11 +86,12 @@ impl Action {
             (Self::Restore, None) => ("The item will be deleted.", None),
             (Self::Dismiss, _) => ("The value stays as it is, and the conflict closes.", None),
             (Self::Undo, _) if returning.len() == 1 => match returning[0].value.as_ref() {
-                None => ("The conflict reopens, and the item's deletion comes back.", None),
+                None => ("The conflict reopens, and the item is deleted again.", None),
                 value => ("The conflict reopens, and this value comes back:", value),
             },
             (Self::Undo, _) if conflict.state == "restored" => (
-                "The conflict reopens. The value from before the restore stands again, unless the item was written since.",
+                "The conflict reopens. The item returns to its value before the restore, unless it \
+                 was written since.",
                 None,
             ),
             (Self::Undo, _) => {

@@ -76,7 +76,9 @@ async fn plan(
         other.table == conflict.table && other.key == conflict.key && other.path == conflict.path
     };
     if action == Action::Restore && earlier.iter().any(competes) {
-        return Err(refused("Another selected write restores this item. Only one can stand."));
+        return Err(refused(
+            "Another selected conflict restores this item. Only one value can be restored.",
+        ));
     }
     Ok(Step {
         effect: action.effect(&conflict, &replaced),

@@ -76,7 +76,7 @@ impl Digests {
             (
                 "different",
                 "bad",
-                "Regions with the same changes hold different data. Verify to repair it.",
+                "Regions with the same changes hold different data. Use “Verify now” to repair it.",
             )
         } else if self.answers().any(|own| self.comparable(own).count() == self.rows.len()) {
             ("equal", "ok", "All regions have applied the same changes and hold the same data.")
@@ -98,7 +98,7 @@ impl Digests {
         } else if self.comparable(own).count() > 1 {
             ("ok", "Equal")
         } else {
-            ("idle", "No common vector")
+            ("idle", "Not comparable")
         }
     }
 

@@ -89,7 +89,7 @@ impl<'a> ItemForm<'a> {
         if !self.is_counter() {
             return Ok(Json::parse(&self.text)?.as_str().to_owned());
         }
-        let refused = |_| Error::Input("The amount must be a whole number of 64 bits.".to_owned());
+        let refused = |_| Error::Input("The amount must be a 64-bit integer.".to_owned());
         let amount: i64 = self.text.trim().parse().map_err(refused)?;
         Ok(format!(r#"{{"increment":{amount}}}"#))
     }
@@ -133,8 +133,11 @@ pub(in crate::data) async fn create_form(cx: &Context) -> PageResult {
 pub(in crate::data) async fn create(cx: &Context) -> PageResult {
     match ItemForm::submitted(cx, &Table::requested(cx).await?).send(cx).await {
         Err(error) => {
-            let error =
-                reworded(error, "The key is taken", "An item has this key. Nothing was written.");
+            let error = reworded(
+                error,
+                "Key already exists",
+                "Nothing was written. Choose another key, or edit the existing item.",
+            );
             Rendered::refused(create_form(cx).await, error)
         }
         done => done,

@@ -136,7 +136,7 @@ impl Write {
             (Some(element), None) => format!("removed {element}"),
             (None, Some(value)) => value.excerpt(),
             (None, None) if self.deleted => "deleted".to_owned(),
-            (None, None) => "changed the sum".to_owned(),
+            (None, None) => "changed the counter".to_owned(),
         }
     }
 }
@@ -168,7 +168,7 @@ impl Conflict {
             "concurrent" => "concurrent writes",
             "lower_than_standing" => "lower than the kept value",
             "higher_than_standing" => "higher than the kept value",
-            "earlier_generation" => "written without knowing of a deletion",
+            "earlier_generation" => "concurrent with a deletion",
             other => other,
         }
     }

@@ -90,12 +90,12 @@ impl Table {
     pub(crate) fn rule(&self) -> &'static str {
         match self.resolver.as_str() {
             "last_write_wins" => {
-                "Of concurrent writes the latest stands. A write that a failover stranded loses."
+                "The latest of concurrent writes wins. A write that a failover stranded loses."
             }
-            "first_write_wins" => "The first write stands for ever.",
-            "siblings" => "Concurrent values stand side by side until a write replaces them.",
-            "max" => "The largest value since the last deletion stands.",
-            "min" => "The smallest value since the last deletion stands.",
+            "first_write_wins" => "The first write wins, and cannot be changed or deleted.",
+            "siblings" => "All concurrent values are kept until a write replaces them.",
+            "max" => "The largest value since the last deletion wins.",
+            "min" => "The smallest value since the last deletion wins.",
             "add_wins" => "An element that is added and removed concurrently stays.",
             "remove_wins" => "An element that is added and removed concurrently is removed.",
             "enable_wins" => "A flag that is enabled and disabled concurrently is enabled.",
