@@ -21,11 +21,14 @@ impl Binary {
     /// Returns the binary at `explicit`, or else that of the `dist` profile.
     pub(crate) fn find(explicit: Option<&Path>) -> anyhow::Result<Self> {
         let path = match explicit {
-            Some(path) => path.canonicalize().with_context(|| format!("no {}", path.display()))?,
+            Some(path) => {
+                path.canonicalize().with_context(|| format!("no binary at {}", path.display()))?
+            }
             None => dist()?,
         };
         let built = path.metadata().and_then(|metadata| metadata.modified());
-        let built = built.with_context(|| format!("cannot look at {}", path.display()))?;
+        let built =
+            built.with_context(|| format!("cannot read the metadata of {}", path.display()))?;
         Ok(Self { path, built })
     }
 }
@@ -49,7 +52,7 @@ fn dist() -> anyhow::Result<PathBuf> {
         build()?;
     }
     if !path.is_file() {
-        bail!("cargo built the binary, and yet there is none at {}", path.display());
+        bail!("cargo succeeded, but there is no binary at {}", path.display());
     }
     Ok(path)
 }

@@ -65,7 +65,7 @@ impl BenchCluster {
         let settings = settings_of(&[name], folder, &hold_addresses(3)?)?;
         let cluster = Self::run(binary, folder, settings, ProcessSession::Own).await?;
         cluster.define(load::TABLE_PATH, "register").await?;
-        cluster.regions.into_iter().next().context("a cluster has regions")
+        cluster.regions.into_iter().next().context("the cluster has no regions")
     }
 
     /// Starts one region per place in `names`, with the real latencies between them. Creates no table.
@@ -85,7 +85,7 @@ impl BenchCluster {
 
     /// Creates the table at `path` with the data type's default resolver.
     pub(crate) async fn define(&self, path: &str, data_type: &str) -> anyhow::Result<()> {
-        let [first, ..] = self.regions.as_slice() else { bail!("a cluster has regions") };
+        let [first, ..] = self.regions.as_slice() else { bail!("the cluster has no regions") };
         let definition = serde_json::json!({ "type": data_type }).to_string();
         http::call(first.api, "PUT", path, Some(&definition)).await.map(drop)
     }
@@ -122,7 +122,7 @@ impl BenchCluster {
         let started = Instant::now();
         while !self.is_converged().await? {
             if started.elapsed() > timeout {
-                bail!("the regions do not show the same changes after {timeout:?}");
+                bail!("the regions did not converge within {timeout:?}");
             }
             sleep(POLL_INTERVAL).await;
         }
@@ -144,12 +144,15 @@ impl BenchCluster {
             let digest = http::call(region.admin, "GET", "/v1/digests", None).await?;
             shown.push(format!("{}: {digest}", region.name()));
             if digest["digest"].as_str().is_none() {
-                bail!("an answer without a digest: {digest}");
+                bail!("the response has no digest: {digest}");
             }
             digests.push(digest);
         }
         if digests.windows(2).any(|pair| pair[0] != pair[1]) {
-            bail!("level, and yet the regions hold different items:\n{}", shown.join("\n"));
+            bail!(
+                "the regions applied the same changes, but hold different items:\n{}",
+                shown.join("\n")
+            );
         }
         Ok(())
     }
@@ -160,7 +163,10 @@ impl BenchCluster {
             while !region.links().await?.iter().all(|link| link.state == "up") {
                 if started.elapsed() > LINK_TIMEOUT {
                     let links = region.links().await?;
-                    bail!("after {LINK_TIMEOUT:?}, {} has {links:?}", region.name());
+                    bail!(
+                        "the links of {} are not ready after {LINK_TIMEOUT:?}: {links:?}",
+                        region.name()
+                    );
                 }
                 sleep(POLL_INTERVAL).await;
             }
@@ -178,7 +184,9 @@ fn settings_of(
     let mut members = Vec::new();
     let mut places = Vec::new();
     for (name, held) in names.iter().zip(held.chunks(3)) {
-        let [api, admin, replication] = held else { bail!("too few addresses") };
+        let [api, admin, replication] = held else {
+            bail!("fewer addresses were reserved than the regions need")
+        };
         let (api, admin) = (api.local_addr()?, admin.local_addr()?);
         let replication = replication.local_addr()?;
         let name = RegionId::new(name)?;
@@ -196,7 +204,7 @@ fn settings_of(
 
 pub(crate) fn free_address() -> anyhow::Result<SocketAddr> {
     let held = hold_addresses(1)?;
-    Ok(held.first().context("no free address")?.local_addr()?)
+    Ok(held.first().context("cannot find a free port")?.local_addr()?)
 }
 
 /// Reserves distinct addresses until the listeners are dropped. Another process may then take one first, in

@@ -29,7 +29,7 @@ pub(crate) struct Options {
     /// The warm-up before each measurement, in seconds.
     #[arg(long, default_value_t = 1, value_parser = clap::value_parser!(u64).range(0..=600))]
     warm_up_seconds: u64,
-    /// The numbers of connections with which items are written.
+    /// The connection counts to measure writes with.
     #[arg(
         long,
         value_delimiter = ',',
@@ -48,7 +48,7 @@ impl Benchmark for Options {
 
     async fn measure(&self, run: &mut BenchRun) -> anyhow::Result<()> {
         let cluster = BenchCluster::start(&run.binary, run.folder(), &["us-east"], |_| {}).await?;
-        let [region] = cluster.regions.as_slice() else { bail!("not one region") };
+        let [region] = cluster.regions.as_slice() else { bail!("expected exactly one region") };
         report::progress("filling the table");
         let (server, mut trial) = (region.api, 0);
         let fill = Load {

@@ -30,7 +30,7 @@ pub(crate) struct SyncProbe {
 impl SyncProbe {
     pub(crate) fn create(path: &Path) -> anyhow::Result<Self> {
         let file = zero_filled(path, PROBE_BYTES);
-        let file = file.with_context(|| format!("cannot fill {}", path.display()))?;
+        let file = file.with_context(|| format!("cannot preallocate {}", path.display()))?;
         Ok(Self { file, next_page: 0 })
     }
 
@@ -94,7 +94,7 @@ impl BackgroundProbe {
     /// Stops the probe and returns the latencies in nanoseconds.
     pub(crate) fn end(self) -> anyhow::Result<Histogram<u64>> {
         drop(self.keep_alive);
-        self.written.join().map_err(|_| anyhow!("the probe of the disk has panicked"))?
+        self.written.join().map_err(|_| anyhow!("the disk probe panicked"))?
     }
 }
 

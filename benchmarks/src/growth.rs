@@ -44,8 +44,8 @@ pub(crate) struct Options {
     /// none, since that would take hours.
     #[arg(long, default_value_t = 1, value_parser = clap::value_parser!(u32).range(0..=100))]
     updates: u32,
-    /// The length of a trial, and of the load before a kill, in seconds. Write trials continue until a layer
-    /// is materialized.
+    /// The length of a trial, and of the load before a kill, in seconds. Write trials continue until a
+    /// write buffer is flushed.
     #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u64).range(1..=3_600))]
     seconds: u64,
     /// The warm-up before reads, in seconds.
@@ -70,7 +70,7 @@ impl Benchmark for Options {
         let mut items = self.items.clone();
         items.sort_unstable();
         items.dedup();
-        let smallest = *items.first().context("no number of items")?;
+        let smallest = *items.first().context("--items needs at least one count")?;
         let mut bench = Bench::start(self, &run.binary, run.folder(), smallest).await?;
         let mut sizes = Vec::new();
         let measured = async {
@@ -116,7 +116,7 @@ impl<'a> Bench<'a> {
         for name in ["us-east", "eu-west"] {
             regions.extend(BenchCluster::start(binary, folder, &[name], |_| {}).await?.regions);
         }
-        let (small, growing) = regions.pop().zip(regions.pop()).context("not two regions")?;
+        let (small, growing) = regions.pop().zip(regions.pop()).context("expected two regions")?;
         let trials = Cell::default();
         let bench = Self { options, growing, small, baseline_items, items: 0, trials };
         bench.write(RegionRole::Small, baseline_items, 0, |written| Work::Fill { written }).await?;

@@ -40,16 +40,16 @@ const CONVERGENCE_TIMEOUT: Duration = Duration::from_mins(10);
 /// The benchmark's options.
 #[derive(Debug, Args, Serialize)]
 pub(crate) struct Options {
-    /// Writes in one region while another is cut off.
+    /// The number of writes in one region while another is partitioned.
     #[arg(long, default_value_t = 1_000_000, value_parser = clap::value_parser!(u64).range(SAMPLES..))]
     writes: u64,
-    /// Writes before the cut, which set the baseline for memory.
+    /// The number of writes before the partition, which set the memory baseline.
     #[arg(long, default_value_t = 500_000, value_parser = clap::value_parser!(u64).range(SAMPLES..))]
     linked_writes: u64,
-    /// Foreground requests a second, over all regions. Half of them are writes.
+    /// Foreground requests per second, over all regions. Half of them are writes.
     #[arg(long, default_value_t = 500, value_parser = clap::value_parser!(u32).range(1..=100_000))]
     rate: u32,
-    /// The measured time before and during the cut, in seconds. It is tripled after convergence.
+    /// The measured time before and during the partition, in seconds. It is tripled after convergence.
     #[arg(long, default_value_t = 10, value_parser = clap::value_parser!(u64).range(1..=3_600))]
     seconds: u64,
 }
@@ -166,7 +166,7 @@ impl<'a> Bench<'a> {
     }
 
     async fn load(&mut self, work: Work, requests: u64) -> anyhow::Result<f64> {
-        let server = self.cluster.regions.first().context("a cluster has regions")?.api;
+        let server = self.cluster.regions.first().context("the cluster has no regions")?.api;
         let (trial, length) = (self.trial, LoadLength::Requests(requests));
         self.trial += 1;
         let load = Load { server, connections: CONNECTIONS, keys: load::KEYS, trial, work, length };

@@ -53,22 +53,22 @@ pub(crate) struct Options {
     /// The number of regions.
     #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u8).range(2..=8))]
     regions: u8,
-    /// Writes a second, of all regions together.
+    /// The total writes per second, over all regions.
     #[arg(long, default_value_t = 1_000, value_parser = clap::value_parser!(u32).range(1..=100_000))]
     rate: u32,
     /// The measured time over all rounds, in seconds.
     #[arg(long, default_value_t = 60, value_parser = clap::value_parser!(u64).range(1..=3_600))]
     seconds: u64,
-    /// The number of rounds. A round with much steal time is repeated.
+    /// The number of rounds. A round with much CPU steal time is repeated.
     #[arg(long, default_value_t = 4, value_parser = clap::value_parser!(u32).range(1..=100))]
     rounds: u32,
     /// The warm-up before each round, in seconds.
     #[arg(long, default_value_t = 2, value_parser = clap::value_parser!(u64).range(0..=600))]
     warm_up_seconds: u64,
-    /// The bandwidth of each direction of a link, in megabits a second.
+    /// The bandwidth of each direction of a link, in megabits per second.
     #[arg(long, default_value_t = 1_000, value_parser = clap::value_parser!(u64).range(1..=100_000))]
     megabits: u64,
-    /// Leaves out the cuts at the end.
+    /// Skips the network partitions at the end.
     #[arg(long)]
     no_cuts: bool,
 }
@@ -116,7 +116,8 @@ impl Testbed {
     /// Starts the regions and creates a table for each subject.
     async fn start(options: &Options, binary: &Binary, folder: &Path) -> anyhow::Result<Self> {
         let places = &PLACES[..options.regions.into()];
-        let bandwidth = NonZeroU64::new(options.megabits * 125_000).context("no bandwidth")?;
+        let bandwidth =
+            NonZeroU64::new(options.megabits * 125_000).context("--megabits must be above 0")?;
         let probe = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await?;
         let network = NetworkOptions {
             bandwidth_bytes_per_s: Some(bandwidth),

@@ -100,7 +100,9 @@ impl Load {
         }
         let bound = GRACE + self.length.duration();
         let done = timeout(bound, self.run_with(clients)).await;
-        done.unwrap_or_else(|_| Err(anyhow!("the server is stuck: not done within {bound:?}")))
+        done.unwrap_or_else(|_| {
+            Err(anyhow!("the server is stuck: the load did not finish within {bound:?}"))
+        })
     }
 
     async fn run_with(&self, clients: Vec<StoreClient>) -> anyhow::Result<LoadResults> {

@@ -38,7 +38,7 @@ use tokio::task::LocalSet;
 
 use run::{BenchCommand, FinishedRun};
 
-/// Speed and memory of Tombolo, side by side with floors.
+/// Measures the speed and memory use of Tombolo against baselines.
 #[derive(Debug, Parser)]
 #[command(version)]
 struct Cli {
@@ -52,7 +52,7 @@ enum Action {
     Measure(Measure),
     /// Compares two runs of one benchmark.
     Compare(report::CompareOptions),
-    /// The floor of `write`, as a process of its own.
+    /// Runs the baseline server of `write`.
     #[command(hide = true)]
     Floor(floor::Options),
     /// Executes a program that ends when this process's parent does.
@@ -63,17 +63,17 @@ enum Action {
 /// The benchmarks.
 #[derive(Debug, Subcommand)]
 enum Measure {
-    /// Durable PUTs and GETs of one region, beside the disk and a bare journal.
+    /// Durable PUTs and GETs of one region, compared with the raw disk and a minimal server.
     Write(BenchCommand<write::Options>),
     /// The latency of a PUT, step by step.
     Cost(BenchCommand<cost::Options>),
-    /// Speed, memory, disk and restarts of one region with more and more items.
+    /// Speed, memory, disk and restarts of one region as the number of items grows.
     Growth(BenchCommand<growth::Options>),
     /// The cost of a partition and the recovery from it, under load.
     Heal(BenchCommand<heal::Options>),
-    /// Replication bytes per write, and the cost of live peers to writes.
+    /// Replication bytes per write, and how much connected peers slow down writes.
     Wire(BenchCommand<wire::Options>),
-    /// Local write latency and remote visibility, at real distances.
+    /// Local write latency and replication delay, with realistic latency between regions.
     Latency(BenchCommand<latency::Options>),
     /// The same load on Redis, Postgres, etcd and a Couch-compatible server.
     Peers(BenchCommand<peers::Options>),
@@ -110,7 +110,7 @@ fn main() -> ExitCode {
 /// Runs a benchmark on one thread, to leave the server as much CPU as possible.
 fn measure(benchmark: &Measure) -> anyhow::Result<()> {
     if cfg!(debug_assertions) {
-        bail!("this is a debug build, whose figures mean nothing: run with --profile dist");
+        bail!("cannot measure with a debug build; run with --profile dist");
     }
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     let measured = until_signal(async { benchmark.run().await?.measured });
@@ -128,7 +128,7 @@ async fn until_signal(work: impl Future<Output = anyhow::Result<()>>) -> anyhow:
         _ = interrupt.recv() => bail!("interrupted"),
         _ = terminate.recv() => bail!("terminated"),
         _ = hang_up.recv() => bail!("the terminal was closed"),
-        _ = quit.recv() => bail!("told to quit"),
+        _ = quit.recv() => bail!("received SIGQUIT"),
     }
 }
 

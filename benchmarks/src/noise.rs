@@ -76,7 +76,9 @@ impl MachineNoise {
                 return Ok(trials.into_iter().map(|(_, trial)| trial).collect());
             }
             let percent = 100.0 * stolen_share;
-            report::progress(&format!("the hypervisor took {percent:.0} %: once more"));
+            report::progress(&format!(
+                "CPU steal time was {percent:.0} %; repeating the measurement"
+            ));
         }
     }
 
@@ -131,8 +133,9 @@ fn order(nth: u32, sides: usize) -> Vec<usize> {
 
 impl Ticks {
     pub(crate) fn now() -> anyhow::Result<Self> {
-        let stat = fs::read_to_string("/proc/stat").context("cannot watch the machine")?;
-        Self::parse(&stat).context("/proc/stat has no line of all processors")
+        let stat =
+            fs::read_to_string("/proc/stat").context("cannot read the machine's CPU statistics")?;
+        Self::parse(&stat).context("/proc/stat has no total for all CPUs")
     }
 
     /// Returns the CPU utilization since `before`.

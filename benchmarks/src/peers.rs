@@ -94,11 +94,13 @@ impl Bench<'_> {
         }
         for column in columns {
             let title = column.store.title();
-            report::progress(&format!("{title} with a copy"));
+            report::progress(&format!("{title} with a replica"));
             match self.with_replica(column.store).await {
                 Ok(cost) => column.replication = Some(cost),
                 Err(error) if column.store.is_required() => return Err(error),
-                Err(error) => self.explain(column.store, &format!("NO COPY MEASURED: {error:#}")),
+                Err(error) => {
+                    self.explain(column.store, &format!("REPLICATION NOT MEASURED: {error:#}"));
+                }
             }
         }
         Ok(())
@@ -120,7 +122,7 @@ impl Bench<'_> {
                     columns.push(StoreResults::new(store));
                 }
                 Err(error) if store.is_required() => return Err(error),
-                Err(error) => self.explain(store, &format!("LEFT OUT: {error:#}")),
+                Err(error) => self.explain(store, &format!("SKIPPED: {error:#}")),
             }
         }
         for round in 1..=self.options.rounds {
@@ -164,7 +166,7 @@ impl Bench<'_> {
         let turn = self.next_trial();
         self.next_trial();
         let cost = replication::measure(&running, store.keys(), time, turn).await;
-        cost.with_context(|| format!("{} with a copy", store.title()))
+        cost.with_context(|| format!("{} with a replica", store.title()))
     }
 
     /// Starts a store in its own folder and preloads all items, or a tenth if it has a replica.

@@ -91,7 +91,7 @@ fn lines(only: &str) -> anyhow::Result<Vec<&'static str>> {
     if lines.is_empty() {
         let names: BTreeSet<_> = RUNS.iter().filter_map(|line| line.split(' ').next()).collect();
         let names = Vec::from_iter(names).join(", ");
-        bail!("no goal is measured by `{only}`; there are {names}");
+        bail!("no benchmark with goals matches `{only}`; use one of: {names}");
     }
     Ok(lines)
 }
@@ -108,10 +108,10 @@ fn gather(goals: &mut Vec<PerformanceGoal>, found: Vec<PerformanceGoal>) {
 
 /// Runs a benchmark on the same binary.
 async fn measure(line: &str, run: &BenchRun) -> anyhow::Result<FinishedRun> {
-    let binary = run.binary.path.to_str().context("the binary's path is no text")?;
+    let binary = run.binary.path.to_str().context("the binary's path is not valid UTF-8")?;
     let words = ["ratios"].into_iter().chain(line.split(' ')).chain(["--binary", binary]);
     let Action::Measure(benchmark) = Cli::try_parse_from(words)?.action else {
-        bail!("`{line}` measures nothing")
+        bail!("`{line}` is not a benchmark")
     };
     // A recursive future must be boxed.
     Box::pin(benchmark.run()).await
@@ -120,7 +120,7 @@ async fn measure(line: &str, run: &BenchRun) -> anyhow::Result<FinishedRun> {
 /// Returns the goals of [`UNMEASURED`], each exempt if a region does not support its table.
 async fn unmeasured(run: &BenchRun) -> anyhow::Result<Vec<PerformanceGoal>> {
     let cluster = BenchCluster::start(&run.binary, run.folder(), &["us-east"], |_| {}).await?;
-    let server = cluster.regions.first().context("a cluster has regions")?.api;
+    let server = cluster.regions.first().context("the cluster has no regions")?.api;
     let mut connection = KeepAliveConnection::open(server).await?;
     let mut goals = Vec::new();
     for (name, wanted, definition) in UNMEASURED {
@@ -165,7 +165,7 @@ mod tests {
         let refusal = lines("Heal").unwrap_err().to_string();
         assert!(
             refusal.ends_with(
-                "there are growth, heal, latency, peers, reactions, strategies, wire, write"
+                "use one of: growth, heal, latency, peers, reactions, strategies, wire, write"
             ),
             "{refusal}"
         );

@@ -93,7 +93,7 @@ impl Options {
 
 /// Stops a region and pauses a link. Returns the times until the lag, the breakers and the pause show.
 async fn report_faults(cluster: &BenchCluster) -> anyhow::Result<[Duration; 3]> {
-    let [one, stopped, other] = cluster.regions.as_slice() else { bail!("not three regions") };
+    let [one, stopped, other] = cluster.regions.as_slice() else { bail!("expected three regions") };
     let links =
         async || anyhow::Ok([one.link(stopped.name()).await?, other.link(stopped.name()).await?]);
     let began = Instant::now();
@@ -124,7 +124,10 @@ async fn time_until(
     shows: impl AsyncFn() -> anyhow::Result<bool>,
 ) -> anyhow::Result<Duration> {
     while !shows().await? {
-        ensure!(began.elapsed() < REACTION_TIMEOUT, "{what} does not show in {REACTION_TIMEOUT:?}");
+        ensure!(
+            began.elapsed() < REACTION_TIMEOUT,
+            "{what} was not reported within {REACTION_TIMEOUT:?}"
+        );
         sleep(POLL_INTERVAL).await;
     }
     Ok(began.elapsed())

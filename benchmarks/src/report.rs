@@ -148,7 +148,8 @@ impl BenchReport {
 
     fn own_file(&self, extension: &str) -> anyhow::Result<PathBuf> {
         let folder = binary::target_dir()?.join(FOLDER);
-        fs::create_dir_all(&folder).with_context(|| format!("cannot make {}", folder.display()))?;
+        fs::create_dir_all(&folder)
+            .with_context(|| format!("cannot create {}", folder.display()))?;
         let started_at = self.circumstances.started_at.replace([':', '-'], "");
         Ok(folder.join(format!("{}-{started_at}.{extension}", self.benchmark)))
     }

@@ -30,10 +30,10 @@ pub(crate) trait Benchmark: Args + Serialize {
 pub(crate) struct BenchCommand<B: Args> {
     #[command(flatten)]
     benchmark: B,
-    /// Writes all figures to this file, as JSON, and not to one in target/benchmarks.
+    /// Writes all figures to this file, as JSON, instead of target/benchmarks.
     #[arg(long, value_name = "FILE")]
     json: Option<PathBuf>,
-    /// Writes the page with the charts to this file, and not to one in target/benchmarks.
+    /// Writes the page with the charts to this file instead of target/benchmarks.
     #[arg(long, value_name = "FILE")]
     html: Option<PathBuf>,
     /// Measures this binary instead of target/dist/tombolo.
@@ -92,7 +92,7 @@ impl<B: Benchmark> BenchCommand<B> {
         if let [Some(json), Some(html)] = named
             && json == html
         {
-            bail!("--json and --html name one file: {}", json.display());
+            bail!("--json and --html name the same file: {}", json.display());
         }
         for file in named.into_iter().flatten() {
             check_file(file).with_context(|| format!("cannot write {}", file.display()))?;
@@ -143,7 +143,7 @@ mod tests {
         };
         assert!(refused(&there, &absent).unwrap_err().contains("absent/a"));
         assert!(refused(folder.path(), &there).unwrap_err().contains("cannot write"));
-        assert!(refused(&there, &there).unwrap_err().contains("one file"));
+        assert!(refused(&there, &there).unwrap_err().contains("the same file"));
         assert_eq!(refused(&there, &folder.path().join("b")), Ok(()));
         // Nothing was left there.
         assert_eq!(folder.path().read_dir().unwrap().count(), 0);

@@ -36,10 +36,10 @@ pub(crate) struct Options {
     /// Requests measured for each configuration, region and read level.
     #[arg(long, default_value_t = 11, value_parser = clap::value_parser!(u32).range(1..=1_000))]
     samples: u32,
-    /// Writes strategies-measured.md and its picture to this folder, and not to docs/.
+    /// Writes strategies-measured.md and its chart to this folder instead of docs/.
     #[arg(long, value_name = "DIR")]
     docs: Option<PathBuf>,
-    /// Judges the goals and writes no page.
+    /// Only checks the performance goals, and writes no page.
     #[arg(long, conflicts_with = "docs")]
     only_goals: bool,
     /// Measures only the failover of many tables, and writes no page.

@@ -88,14 +88,14 @@ pub(crate) fn run(options: &Options) -> anyhow::Result<()> {
         };
         become_user().with_context(|| format!("cannot become user {user}"))?;
     }
-    let signal = Signal::from_named_raw(options.signal).context("no such signal")?;
-    set_parent_process_death_signal(Some(signal)).context("cannot follow the parent")?;
+    let signal = Signal::from_named_raw(options.signal).context("unknown signal number")?;
+    set_parent_process_death_signal(Some(signal)).context("cannot watch the parent process")?;
     // The parent may have exited before the signal was requested.
     if getppid().is_none_or(|parent| parent.as_raw_pid() != options.parent) {
-        bail!("the process that started this one has ended");
+        bail!("the parent process has exited");
     }
     if options.own_session {
-        setsid().context("cannot begin a session")?;
+        setsid().context("cannot start a new session")?;
     }
     let [program, arguments @ ..] = options.command.as_slice() else { bail!("nothing to run") };
     let failure = Command::new(program).args(arguments).exec();

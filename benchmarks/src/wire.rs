@@ -122,7 +122,7 @@ impl<'a> Wire<'a> {
         wan: &'a EmulatedWan,
         time: Duration,
     ) -> anyhow::Result<Self> {
-        let server = cluster.regions.first().context("a cluster has regions")?.api;
+        let server = cluster.regions.first().context("the cluster has no regions")?.api;
         let writers = Writers::new(server);
         let mut wire = Self { cluster, wan, writers, idle_bytes_per_s: 0.0 };
         cluster.wait_idle().await?;

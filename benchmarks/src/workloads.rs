@@ -52,10 +52,10 @@ pub(crate) struct Options {
     /// The number of preloaded records. Each takes more than a kilobyte in every region.
     #[arg(long, default_value_t = 50_000, value_parser = clap::value_parser!(u64).range(10_000..=10_000_000))]
     items: u64,
-    /// Regions that are written to and read from at once.
+    /// The number of regions under load.
     #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u64).range(1..=9))]
     regions: u64,
-    /// Clients of all regions together.
+    /// The total number of clients, over all regions.
     #[arg(long, default_value_t = 64, value_parser = clap::value_parser!(u64).range(1..=1_024))]
     connections: u64,
     /// The measured time of each workload, in seconds.
@@ -67,7 +67,7 @@ pub(crate) struct Options {
     /// The number of rounds.
     #[arg(long, default_value_t = 1, value_parser = clap::value_parser!(u32).range(1..=99))]
     rounds: u32,
-    /// The workloads, in their order.
+    /// The workloads to run, in this order.
     #[arg(long, value_delimiter = ',', default_values = ["a", "b", "c", "f", "d", "e"])]
     workloads: Vec<YcsbWorkload>,
     /// Overrides the workloads' key distribution.
@@ -191,11 +191,15 @@ impl<'a> Bench<'a> {
             anyhow::Ok(())
         };
         let bound = end - Instant::now() + GRACE;
-        let Ok(done) = timeout(bound, all).await else { bail!("not done within {bound:?}") };
+        let Ok(done) = timeout(bound, all).await else {
+            bail!("the workload did not finish within {bound:?}")
+        };
         done?;
         let finished_at = Instant::now();
         self.cluster.wait_converged(CONVERGENCE_TIMEOUT).await?;
-        let times_ns = Rc::into_inner(times_ns).context("a client still measures")?.into_inner();
+        let times_ns = Rc::into_inner(times_ns)
+            .context("a client is still running after the workload ended")?
+            .into_inner();
         Ok(WorkloadTrial { times_ns, measured, convergence: finished_at.elapsed() })
     }
 

@@ -47,7 +47,7 @@ pub(crate) struct Options {
     /// The number of rounds.
     #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u32).range(1..=99))]
     rounds: u32,
-    /// The numbers of connections with which items are written.
+    /// The connection counts to measure writes with.
     #[arg(
         long,
         value_delimiter = ',',
@@ -73,7 +73,7 @@ impl Benchmark for Options {
         bench.checks.survive_crash(&mut bench.region).await?;
         run.report.push("Checks", &bench.checks.to_string(), ());
         if !bench.checks.passed() {
-            bail!("what was measured was not durable");
+            bail!("a durability check failed; see Checks in the report");
         }
         Ok(())
     }
@@ -95,7 +95,7 @@ struct Bench<'a> {
 impl<'a> Bench<'a> {
     async fn start(options: &'a Options, binary: &Binary, folder: &Path) -> anyhow::Result<Self> {
         let cluster = BenchCluster::start(binary, folder, &["us-east"], |_| {}).await?;
-        let region = cluster.regions.into_iter().next().context("a cluster has regions")?;
+        let region = cluster.regions.into_iter().next().context("the cluster has no regions")?;
         report::progress("filling the table");
         fill(region.api).await?;
         let answers = response_sizes(region.api).await?;
@@ -187,7 +187,9 @@ impl<'a> Bench<'a> {
             checks.read_back(region, written).await?;
             Ok(trial)
         });
-        let Ok([tombolo, floor]) = <[_; 2]>::try_from(taken.await?) else { bail!("not two turns") };
+        let Ok([tombolo, floor]) = <[_; 2]>::try_from(taken.await?) else {
+            bail!("expected two measurements")
+        };
         let [disk, loopback] = [&disk_ns, &loopback_ns].map(Percentiles::of_ns);
         comparison.push(tombolo, floor, disk, loopback);
         Ok(())

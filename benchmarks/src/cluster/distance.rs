@@ -110,5 +110,5 @@ fn shape(from: &str, to: &str) -> anyhow::Result<LinkShape> {
 }
 
 fn place(name: &str) -> anyhow::Result<&'static Place> {
-    places::find(RegionId::new(name)?).with_context(|| format!("{name} is no place"))
+    places::find(RegionId::new(name)?).with_context(|| format!("unknown region {name}"))
 }

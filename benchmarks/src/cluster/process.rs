@@ -79,7 +79,7 @@ impl ServerProcess {
         loop {
             let Err(unanswered) = probe().await else { return Ok(()) };
             if let Some(status) = self.child.try_wait()? {
-                bail!("{} ended at its start: {status}\n{}", self.name, self.log_tail());
+                bail!("{} exited during startup: {status}\n{}", self.name, self.log_tail());
             }
             if started.elapsed() > START_TIMEOUT {
                 let unanswered = unanswered.context(self.log_tail());
@@ -108,13 +108,15 @@ impl ServerProcess {
         /// The reset command of `proc_pid_clear_refs(5)`.
         const PEAK: &str = "5";
         let reset = fs::write(self.proc_path("clear_refs"), PEAK);
-        reset.with_context(|| format!("cannot watch the memory of {}", self.name))
+        reset.with_context(|| format!("cannot read the memory use of {}", self.name))
     }
 
     fn memory_bytes(&self, field: &str) -> anyhow::Result<u64> {
         let status = fs::read_to_string(self.proc_path("status"));
-        let status = status.with_context(|| format!("cannot watch {}", self.name))?;
-        bytes_in(&status, field).with_context(|| format!("no {field} of {}", self.name))
+        let status = status
+            .with_context(|| format!("cannot read the process statistics of {}", self.name))?;
+        bytes_in(&status, field)
+            .with_context(|| format!("the process status has no {field} for {}", self.name))
     }
 
     fn proc_path(&self, file: &str) -> PathBuf {
@@ -132,7 +134,7 @@ impl ServerProcess {
         let (mut quiet_windows, mut ticks) = (0, self.cpu_ticks()?);
         while quiet_windows < IDLE_WINDOWS {
             if started.elapsed() > IDLE_TIMEOUT {
-                bail!("{} does not come to rest within {IDLE_TIMEOUT:?}", self.name);
+                bail!("{} did not become idle within {IDLE_TIMEOUT:?}", self.name);
             }
             sleep(IDLE_WINDOW).await;
             let ticks_before = std::mem::replace(&mut ticks, self.cpu_ticks()?);
@@ -167,7 +169,8 @@ impl ServerProcess {
 
     fn cpu_ticks(&self) -> anyhow::Result<u64> {
         // An unreaped child keeps its pid, so this never reads another process.
-        tree::cpu_ticks(self.child.id()).with_context(|| format!("cannot watch {}", self.name))
+        tree::cpu_ticks(self.child.id())
+            .with_context(|| format!("cannot read the process statistics of {}", self.name))
     }
 
     /// Sends the stop signal, and kills the process if it does not exit in time.
@@ -192,7 +195,7 @@ impl ServerProcess {
 impl Drop for ServerProcess {
     fn drop(&mut self) {
         if let Err(error) = self.end() {
-            let message = format!("cannot end {}, pid {}: {error}\n", self.name, self.child.id());
+            let message = format!("cannot stop {}, pid {}: {error}\n", self.name, self.child.id());
             drop(io::stderr().write_all(message.as_bytes()));
         }
     }
@@ -267,6 +270,6 @@ mod tests {
         let nobody = super::super::free_address().unwrap();
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
         let failure = runtime.block_on(process.wait_ready(nobody, "/")).unwrap_err();
-        assert_eq!(failure.to_string(), "it ended at its start: exit status: 3\nthe reason\n");
+        assert_eq!(failure.to_string(), "it exited during startup: exit status: 3\nthe reason\n");
     }
 }

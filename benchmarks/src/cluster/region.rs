@@ -112,7 +112,8 @@ impl BenchRegion {
 
     pub(crate) async fn vector(&self) -> anyhow::Result<ReportedVector> {
         let body = http::call(self.api, "GET", "/v1/region", None).await?;
-        let body: VectorBody = serde_json::from_value(body).context("no version vector")?;
+        let body: VectorBody =
+            serde_json::from_value(body).context("the response has no version vector")?;
         Ok(body.version_vector)
     }
 
@@ -142,7 +143,10 @@ impl BenchRegion {
         let started = Instant::now();
         while self.metric("tombolo_overlay_layers").await? > 1 + waiting_max {
             if started.elapsed() > MATERIALIZE_TIMEOUT {
-                bail!("{} has not moved its layers after {MATERIALIZE_TIMEOUT:?}", self.name);
+                bail!(
+                    "{} did not flush its write buffers within {MATERIALIZE_TIMEOUT:?}",
+                    self.name
+                );
             }
             sleep(POLL_INTERVAL).await;
         }
@@ -151,7 +155,7 @@ impl BenchRegion {
 
     pub(crate) async fn links(&self) -> anyhow::Result<Vec<ReportedLink>> {
         let body = http::call(self.admin, "GET", "/v1/links", None).await?;
-        let body: Links = serde_json::from_value(body).context("no links")?;
+        let body: Links = serde_json::from_value(body).context("the response lists no links")?;
         Ok(body.links)
     }
 

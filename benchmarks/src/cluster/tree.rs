@@ -32,8 +32,9 @@ fn pids(root: u32) -> io::Result<Vec<u32>> {
 
 /// Returns this process's CPU time, to the clock tick.
 pub(crate) fn own_cpu() -> anyhow::Result<Duration> {
-    let stat = fs::read_to_string("/proc/self/stat").context("cannot watch this process")?;
-    cpu_ticks_in(&stat).map(time_of).context("no processor time of this process")
+    let stat = fs::read_to_string("/proc/self/stat")
+        .context("cannot read the statistics of this process")?;
+    cpu_ticks_in(&stat).map(time_of).context("cannot read the CPU time of this process")
 }
 
 /// Converts clock ticks to a duration.
@@ -48,7 +49,8 @@ pub(super) fn cpu_ticks(root: u32) -> anyhow::Result<u64> {
         let Some(stat) = unless_ended(fs::read_to_string(proc_path(pid).join("stat")))? else {
             continue;
         };
-        ticks += cpu_ticks_in(&stat).with_context(|| format!("no processor time of {pid}"))?;
+        ticks += cpu_ticks_in(&stat)
+            .with_context(|| format!("cannot read the CPU time of process {pid}"))?;
     }
     Ok(ticks)
 }
@@ -58,14 +60,16 @@ pub(super) fn resident_bytes(root: u32) -> anyhow::Result<u64> {
     let mut bytes = 0;
     for pid in pids(root)? {
         let shares = fs::read_to_string(proc_path(pid).join("smaps_rollup"));
-        let Some(shares) = unless_ended(shares).context("cannot see the memory of others")? else {
+        let Some(shares) =
+            unless_ended(shares).context("cannot read the memory use of other processes")?
+        else {
             continue;
         };
         // The file is empty for a zombie process.
         bytes += proportional_bytes_in(&shares).unwrap_or(0);
     }
     if bytes == 0 {
-        bail!("no memory of {root}");
+        bail!("cannot read the memory use of process {root}");
     }
     Ok(bytes)
 }

@@ -22,12 +22,13 @@ impl ScrapedHistogram {
             None => format!("{metric}_sum "),
         };
         let within = page.lines().filter_map(|line| line.strip_prefix(&*bucket)).map(|line| {
-            let (bound, count) = line.split_once("\"} ").context("a bucket without a count")?;
+            let (bound, count) =
+                line.split_once("\"} ").context("a histogram bucket has no count")?;
             anyhow::Ok((bound.parse()?, count.parse()?))
         });
         let within = within.collect::<Result<_, _>>()?;
         let sum = page.lines().find_map(|line| line.strip_prefix(&*sum));
-        let sum = sum.with_context(|| format!("/metrics does not tell {metric} {labels}"))?;
+        let sum = sum.with_context(|| format!("/metrics lacks {metric} {labels}"))?;
         Ok(Self { within, sum: sum.parse()? })
     }
 
@@ -81,7 +82,7 @@ mod tests {
         assert_eq!((found.count(), found.mean()), (1, 0.25));
         let missing =
             ScrapedHistogram::read(PAGE, "x", Some("step=\"b\"")).unwrap_err().to_string();
-        assert_eq!(missing, "/metrics does not tell x step=\"b\"");
+        assert_eq!(missing, "/metrics lacks x step=\"b\"");
     }
 
     #[test]

@@ -36,7 +36,7 @@ impl FloorJournal {
     /// Fills the file at `path` with zeros and starts the thread.
     pub(super) fn start(path: &Path) -> anyhow::Result<Self> {
         let file = disk::zero_filled(path, FILE_BYTES);
-        let file = file.with_context(|| format!("cannot fill {}", path.display()))?;
+        let file = file.with_context(|| format!("cannot preallocate {}", path.display()))?;
         let (records, waiting) = sync_channel(WAITING_MAX);
         let thread = thread::Builder::new().name("journal".to_owned());
         // The thread ends with the last sender or on a disk error. Later appends then fail.

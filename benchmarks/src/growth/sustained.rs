@@ -40,7 +40,7 @@ pub(super) async fn run(
             break;
         }
         if started.elapsed() > time_min + GRACE {
-            bail!("{} has moved no layer after {answered} writes", region.name());
+            bail!("{} flushed no write buffer after {answered} writes", region.name());
         }
     }
     region.wait_materialized(0).await?;

@@ -56,11 +56,11 @@ impl Backlog {
         changes_min: u64,
     ) -> anyhow::Result<Self> {
         let away = away(cluster)?;
-        let first = cluster.regions.first().context("a cluster has regions")?;
+        let first = cluster.regions.first().context("the cluster has no regions")?;
         let target = first.vector().await?;
         let changes = lacking(&target, &away.vector().await?);
         if changes < changes_min {
-            bail!("the cut did not hold: {AWAY} lacks {changes} of {changes_min} writes");
+            bail!("the partition leaked: {AWAY} lacks only {changes} of {changes_min} writes");
         }
         let carried_before = carried_bytes(wan)?;
         for other in others() {
@@ -76,7 +76,7 @@ impl Backlog {
             }
             (silent_until, rest) = (polled_at, left);
             if healed.elapsed() > RECOVERY_TIMEOUT {
-                bail!("after {RECOVERY_TIMEOUT:?} {AWAY} has taken in nothing");
+                bail!("after {RECOVERY_TIMEOUT:?} {AWAY} has applied no changes");
             }
             sleep(POLL_INTERVAL).await;
         }
@@ -146,8 +146,8 @@ pub(super) async fn check(cluster: &BenchCluster) -> anyhow::Result<String> {
     let joined = away.metric("tombolo_items_repaired_total").await?;
     if applied != shown || joined > 0 {
         bail!(
-            "{AWAY} did not come back by the log alone: of {shown} changes it has applied {applied}, \
-             and it has taken {joined} items from others' states"
+            "{AWAY} did not catch up from the log alone: it applied {applied} of {shown} changes, \
+             and copied {joined} items from snapshots"
         );
     }
     Ok(format!(
@@ -158,7 +158,7 @@ pub(super) async fn check(cluster: &BenchCluster) -> anyhow::Result<String> {
 
 fn away(cluster: &BenchCluster) -> anyhow::Result<&BenchRegion> {
     let found = cluster.regions.iter().find(|region| region.name() == AWAY);
-    found.context("the region that is away is none of the cluster")
+    found.context("the partitioned region is not in the cluster")
 }
 
 /// Returns the bytes exchanged between the isolated region and all others.

@@ -72,7 +72,7 @@ impl Foreground {
             done = meanwhile => done?,
             ended = clients.join_next() => {
                 ended.context("there are no clients")???;
-                bail!("a client has ended before its time")
+                bail!("a client exited early")
             }
         };
         for (arrivals, _) in &groups {
@@ -177,7 +177,9 @@ pub(super) fn add_to_report(
         }
         all.push(LatencyCurve { name: name.to_owned(), ns });
     }
-    let [before, during, draining, after] = all.as_slice() else { bail!("a stretch is missing") };
+    let [before, during, draining, after] = all.as_slice() else {
+        bail!("a measurement period is missing")
+    };
     table.push("all", row([&before.ns, &during.ns, &draining.ns, &after.ns]));
     // Take the lower baseline, so that noise in one cannot make the drain look harmless.
     let [before, draining, after] =

@@ -20,17 +20,25 @@ pub(super) struct ResponseOutline {
 pub(super) fn parse(received: &[u8]) -> anyhow::Result<Option<ResponseOutline>> {
     let mut headers = [EMPTY_HEADER; HEADERS_MAX];
     let mut head = Response::new(&mut headers);
-    let Status::Complete(head_bytes) = head.parse(received).context("not HTTP/1.1")? else {
-        ensure!(received.len() <= HEAD_BYTES_MAX, "the head exceeds {HEAD_BYTES_MAX} bytes");
+    let Status::Complete(head_bytes) =
+        head.parse(received).context("the response is not HTTP/1.1")?
+    else {
+        ensure!(
+            received.len() <= HEAD_BYTES_MAX,
+            "the response head exceeds {HEAD_BYTES_MAX} bytes"
+        );
         return Ok(None);
     };
-    let status = head.code.filter(|_| head.version == Some(1)).context("not HTTP/1.1")?;
+    let status =
+        head.code.filter(|_| head.version == Some(1)).context("the response is not HTTP/1.1")?;
     ensure!(find(head.headers, "transfer-encoding").is_none(), "the body is chunked");
     let length =
         find(head.headers, "content-length").or(matches!(status, 204 | 304).then_some("0"));
-    let body_bytes: usize = length.and_then(|text| text.parse().ok()).context("no valid length")?;
-    ensure!(body_bytes <= BODY_BYTES_MAX, "the body exceeds {BODY_BYTES_MAX} bytes");
-    ensure!(received.len() <= head_bytes + body_bytes, "bytes follow the response");
+    let body_bytes: usize = length
+        .and_then(|text| text.parse().ok())
+        .context("the response has no valid Content-Length")?;
+    ensure!(body_bytes <= BODY_BYTES_MAX, "the response body exceeds {BODY_BYTES_MAX} bytes");
+    ensure!(received.len() <= head_bytes + body_bytes, "unexpected bytes after the response");
     Ok((received.len() == head_bytes + body_bytes)
         .then_some(ResponseOutline { status, head_bytes }))
 }
@@ -75,16 +83,16 @@ mod tests {
     fn malformed_and_unbounded_responses_are_refused() {
         let refusal = |response: String| parse(response.as_bytes()).unwrap_err().to_string();
         for line in ["HTTP/1.0 200 OK", "SSH-2.0-x", "HTTP/1.1 2xx OK", "HTTP/1.1 20"] {
-            assert_eq!(refusal(format!("{line}\r\n\r\n")), "not HTTP/1.1");
+            assert_eq!(refusal(format!("{line}\r\n\r\n")), "the response is not HTTP/1.1");
         }
         for (rest, reason) in [
             ("Transfer-Encoding: chunked\r\n\r\n", "the body is chunked"),
-            ("Content-Length: -1\r\n\r\n", "no valid length"),
-            ("Content-Length: a\r\n\r\n", "no valid length"),
-            ("\r\n", "no valid length"),
-            ("Content-Length: 2\r\n\r\n{}H", "bytes follow the response"),
-            ("Content-Length: 16777217\r\n\r\n", "the body exceeds 16777216 bytes"),
-            (&"a".repeat(HEAD_BYTES_MAX), "the head exceeds 16384 bytes"),
+            ("Content-Length: -1\r\n\r\n", "the response has no valid Content-Length"),
+            ("Content-Length: a\r\n\r\n", "the response has no valid Content-Length"),
+            ("\r\n", "the response has no valid Content-Length"),
+            ("Content-Length: 2\r\n\r\n{}H", "unexpected bytes after the response"),
+            ("Content-Length: 16777217\r\n\r\n", "the response body exceeds 16777216 bytes"),
+            (&"a".repeat(HEAD_BYTES_MAX), "the response head exceeds 16384 bytes"),
         ] {
             assert_eq!(refusal(format!("HTTP/1.1 200 OK\r\n{rest}")), reason);
         }

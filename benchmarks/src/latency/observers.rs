@@ -91,7 +91,7 @@ impl Observers {
         let path = level.read(&written.operation.path, &written.session);
         let reply = self.sites[written.from].send("GET", &path, None).await?.require_success()?;
         if reply.body["value"] != written.operation.value {
-            bail!("acknowledged and not there: {path} is {}", reply.body);
+            bail!("an acknowledged write is missing: {path} is {}", reply.body);
         }
         (self.on_observation)(
             &written,
@@ -138,7 +138,11 @@ impl Observers {
             match reply.status {
                 200 if is_served_locally => {
                     if reply.body["value"] != written.operation.value {
-                        bail!("promised and not shown in {}: {path} is {}", site.name, reply.body);
+                        bail!(
+                            "a write that the session guarantees is missing in {}: {path} is {}",
+                            site.name,
+                            reply.body
+                        );
                     }
                     let since = reply.at - written.at;
                     (self.on_observation)(&written, level, WriteObservation::Remote { to, since });

@@ -47,7 +47,9 @@ pub(super) async fn run(
     per_second: u32,
     after: u64,
 ) -> anyhow::Result<chart::TimeChart> {
-    let [author, reader, ..] = cluster.regions.as_slice() else { bail!("too few regions") };
+    let [author, reader, ..] = cluster.regions.as_slice() else {
+        bail!("too few regions to measure a partition")
+    };
     let time = Duration::from_secs(STAGES.iter().map(|(_, seconds)| seconds).sum());
     let visible: Rc<RefCell<Vec<Vec<Visibility>>>> =
         Rc::new(RefCell::new(vec![Vec::new(); sites.len()]));
@@ -137,7 +139,7 @@ async fn reported_lag(
     let mut points = Vec::new();
     while started.elapsed() < time {
         let link = reader.link(author.name()).await?;
-        let lag_ms = link.inbound_lag_ms.context("a link without a lag")?;
+        let lag_ms = link.inbound_lag_ms.context("a link reports no lag")?;
         points.push((started.elapsed().as_secs_f64(), lag_ms));
         sleep(STEP).await;
     }

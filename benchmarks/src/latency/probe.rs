@@ -43,8 +43,8 @@ pub(super) async fn send(
         let (stream, _) = listener.accept().await?;
         tasks.spawn_local(receiver(stream, names.len(), started, Rc::clone(&on_arrival)));
     }
-    let ended = tasks.join_next().await.context("there is no link")?;
-    ended?.context("the relay ended a connection")
+    let ended = tasks.join_next().await.context("there is no link to probe")?;
+    ended?.context("the network proxy closed a connection")
 }
 
 async fn sender(mut stream: TcpStream, number: u64, started: Instant) -> anyhow::Result<()> {

@@ -84,7 +84,7 @@ async fn run_round(
         written = write(&testbed.sites, schedule, warm_up(options), &findings) => written?,
         ended = probe::send(&testbed.wan, &testbed.probe, testbed.places, Rc::new(on_arrival)) => {
             ended?;
-            bail!("the links have ended")
+            bail!("the link probe stopped early")
         }
     }
     Ok(findings)

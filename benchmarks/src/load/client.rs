@@ -47,7 +47,7 @@ impl StoreClient {
         let received = Vec::with_capacity(RECEIVE_BYTES);
         let mut client = Self { stream, dialect, received, answer_bytes: 0 };
         for message in handshake {
-            client.stream.write_all(&message).await.context("cannot send a greeting")?;
+            client.stream.write_all(&message).await.context("cannot send the handshake")?;
             client.receive().await?;
         }
         Ok(client)
@@ -66,7 +66,7 @@ impl StoreClient {
     /// Reads an item. Fails if it is missing.
     pub(crate) async fn get(&mut self, key: KeyNumber) -> anyhow::Result<()> {
         if !self.read(key).await?.is_done {
-            bail!("{key} is not there: {}", String::from_utf8_lossy(&self.received));
+            bail!("{key} was not found: {}", String::from_utf8_lossy(&self.received));
         }
         Ok(())
     }
@@ -88,7 +88,9 @@ impl StoreClient {
         for (key, stamp) in written {
             let shown = self.value(*key).await?;
             if shown != Some(parsed_value(*stamp)?) {
-                bail!("acknowledged and not there: {key} is {shown:?}, {stamp:?} was written");
+                bail!(
+                    "an acknowledged write is missing: {key} is {shown:?}, {stamp:?} was written"
+                );
             }
         }
         Ok(())
@@ -108,15 +110,17 @@ impl StoreClient {
             let bytes = self.stream.read_buf(&mut self.received).await;
             if bytes.context(StoreDisconnected)? == 0 {
                 let text = String::from_utf8_lossy(&self.received);
-                return Err(anyhow!("closed in the middle of an answer: {text:?}")
-                    .context(StoreDisconnected));
+                return Err(anyhow!(
+                    "the server closed the connection in the middle of a response: {text:?}"
+                )
+                .context(StoreDisconnected));
             }
             if let Some(answer) = self.dialect.answer(&self.received)? {
                 self.answer_bytes = answer.bytes;
                 return Ok(answer);
             }
             if self.received.len() > ANSWER_BYTES_MAX {
-                bail!("an answer of more than {ANSWER_BYTES_MAX} bytes");
+                bail!("a response exceeds {ANSWER_BYTES_MAX} bytes");
             }
         }
     }

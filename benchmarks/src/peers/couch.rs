@@ -24,7 +24,7 @@ const BULK: u32 = 500;
 pub(super) fn version() -> anyhow::Result<String> {
     let package: Value = serde_json::from_str(include_str!("../../peers/package.json"))?;
     let version = package["dependencies"]["pouchdb-server"].as_str();
-    version.map(str::to_owned).context("no version of pouchdb-server")
+    version.map(str::to_owned).context("pouchdb-server reports no version")
 }
 
 /// Starts one preloaded server.
@@ -91,7 +91,7 @@ async fn fill(server: SocketAddr) -> anyhow::Result<Revisions> {
         let documents = json!({ "docs": documents.collect::<Result<Vec<_>, _>>()? });
         let path = format!("{DATABASE_PATH}/_bulk_docs");
         let written = http::call(server, "POST", &path, Some(&documents.to_string())).await?;
-        let written = written.as_array().context("an answer that is no list")?;
+        let written = written.as_array().context("the response is not a list")?;
         for document in written {
             let (Some(id), Some(revision)) = (document["id"].as_str(), document["rev"].as_str())
             else {

@@ -60,7 +60,7 @@ pub(super) async fn start(
     }
     let server = leader(&members).await?;
     let other = members.iter().map(|member| member.client).find(|client| *client != server);
-    let other = other.context("there are three members")?;
+    let other = other.context("expected three etcd members")?;
     let copies = MEMBERS.len() as u64 - 1;
     let replica = relay.map(|relay| relay.into_replica(other, copies));
     Ok(RunningStore { server, protocol: StoreProtocol::Etcd, processes, replica })
@@ -108,7 +108,7 @@ async fn leader(members: &[Member]) -> anyhow::Result<SocketAddr> {
                 return Ok(member.client);
             }
         }
-        ensure!(started.elapsed() < ELECTION_TIME_MAX, "no member of etcd leads");
+        ensure!(started.elapsed() < ELECTION_TIME_MAX, "etcd has no leader");
         sleep(POLL_INTERVAL).await;
     }
 }

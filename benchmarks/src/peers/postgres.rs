@@ -81,7 +81,7 @@ async fn start(
     if let Some(user) = user {
         chown(folder, Some(user), Some(user))?;
         // The user `nobody` must be able to traverse the parent folder, which may be private.
-        let above = folder.parent().context("a folder is in another")?;
+        let above = folder.parent().context("the data folder has no parent")?;
         fs::set_permissions(above, Permissions::from_mode(0o711))?;
     }
     // Postgres leaks shared memory on SIGKILL, but not on SIGQUIT.

@@ -34,7 +34,7 @@ pub(super) async fn measure(
     time: Duration,
     trial: u32,
 ) -> anyhow::Result<ReplicationCost> {
-    let replica = running.replica.as_ref().context("a store without a copy")?;
+    let replica = running.replica.as_ref().context("the store has no replica")?;
     let mut stamp = WriteNumber::before(trial, 0);
     let mut clients = ClientPair::open(running, replica).await?;
     // The first write arrives once the replica has caught up.

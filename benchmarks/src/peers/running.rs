@@ -92,5 +92,5 @@ pub(super) async fn check_ready(
     protocol: &StoreProtocol,
 ) -> anyhow::Result<()> {
     let mut client = StoreClient::open(server, protocol).await?;
-    client.value(KeyNumber(0)).await.context("a first question").map(drop)
+    client.value(KeyNumber(0)).await.context("the first request failed").map(drop)
 }

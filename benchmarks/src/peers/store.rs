@@ -24,9 +24,9 @@ pub(super) enum ComparedStore {
     RedisEverysec,
     /// Postgres with its defaults.
     Postgres,
-    /// Three members of etcd.
+    /// A three-member etcd cluster.
     Etcd,
-    /// pouchdb-server, which speaks Couch's API.
+    /// pouchdb-server, a Couch-compatible server.
     Pouchdb,
 }
 

@@ -39,7 +39,7 @@ pub(super) async fn replicated(binary: &Binary, folder: &Path) -> anyhow::Result
         }
     });
     let regions = cluster.await?.regions;
-    let Ok([first, second]) = <[_; 2]>::try_from(regions) else { bail!("not two regions") };
+    let Ok([first, second]) = <[_; 2]>::try_from(regions) else { bail!("expected two regions") };
     Ok(RunningStore {
         server: first.api,
         protocol: StoreProtocol::Tombolo,

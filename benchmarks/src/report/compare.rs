@@ -21,10 +21,10 @@ const QUANTILES: [(&str, f64); 4] = [("p50", 0.5), ("p90", 0.9), ("p99", 0.99), 
 /// The runs to compare.
 #[derive(Debug, Args)]
 pub(crate) struct Options {
-    /// The JSON of one run.
+    /// The JSON results of the first run.
     #[arg(value_name = "A.json")]
     a: PathBuf,
-    /// The JSON of the other.
+    /// The JSON results of the second run.
     #[arg(value_name = "B.json")]
     b: PathBuf,
 }
@@ -35,7 +35,7 @@ type NamedFigure = (Vec<String>, f64, usize);
 pub(crate) fn run(options: &Options) -> anyhow::Result<()> {
     let (a, b) = (BenchReport::read(&options.a)?, BenchReport::read(&options.b)?);
     if a.benchmark != b.benchmark {
-        anyhow::bail!("one is a run of `{}`, the other of `{}`", a.benchmark, b.benchmark);
+        anyhow::bail!("cannot compare a run of `{}` with a run of `{}`", a.benchmark, b.benchmark);
     }
     let mut text = format!("{}\n\n{}\n", a.title, circumstances(&a, &b)?);
     if !(a.goals.is_empty() && b.goals.is_empty()) {

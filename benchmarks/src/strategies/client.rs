@@ -79,8 +79,8 @@ impl TableClient {
         loop {
             let query = format!("?consistency=eventual&limit=1000{cursor}");
             let page = self.call("GET", &query, None).await?.success()?.body;
-            for item in page["items"].as_array().context("a page without items")? {
-                keys.insert(item["key"].as_str().context("an item without a key")?.to_owned());
+            for item in page["items"].as_array().context("the page has no items")? {
+                keys.insert(item["key"].as_str().context("the item has no key")?.to_owned());
             }
             let Some(next) = page["next"].as_str() else { return Ok(keys) };
             cursor = format!("&cursor={next}");
@@ -104,7 +104,7 @@ impl TableClient {
             sent,
             status: answer.status(),
             body: serde_json::from_slice(answer.body())
-                .with_context(|| format!("no JSON for {method} {path}"))?,
+                .with_context(|| format!("the response to {method} {path} is not JSON"))?,
             session: answer.header("tombolo-session").unwrap_or_default().to_owned(),
         })
     }

@@ -123,8 +123,12 @@ impl FailureScenario {
                 let home =
                     http::call(admin, "GET", &format!("{}/home", configuration.path()), None)
                         .await?;
-                outcome.stranded =
-                    Some(home["stranded"].as_array().context("no stranded list")?.len());
+                outcome.stranded = Some(
+                    home["stranded"]
+                        .as_array()
+                        .context("the response does not list stranded writes")?
+                        .len(),
+                );
             }
         }
         Ok(outcomes)

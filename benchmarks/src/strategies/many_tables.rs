@@ -62,7 +62,7 @@ async fn write_to_all(api: SocketAddr, count: usize) -> anyhow::Result<()> {
     let write = |nth| async move {
         let path = format!("/v1/tables/t{nth}/items/k");
         while let Err(error) = http::call(api, "PUT", &path, Some("1")).await {
-            ensure!(Instant::now() < deadline, "t{nth} takes no write: {error:#}");
+            ensure!(Instant::now() < deadline, "table t{nth} accepts no writes: {error:#}");
             sleep(RETRY).await;
         }
         Ok(())

@@ -74,7 +74,7 @@ impl Side {
         work: Work,
         length: LoadLength,
     ) -> anyhow::Result<ClusterTrial> {
-        let server = self.cluster.regions.first().context("a cluster has regions")?.api;
+        let server = self.cluster.regions.first().context("the cluster has no regions")?.api;
         let load = Load { server, connections: CONNECTIONS, keys: load::KEYS, trial, work, length };
         let outcome = load.run().await.context(self.name)?;
         let answered = Instant::now();
@@ -111,7 +111,7 @@ fn add_to_report(
                 long after the last write the peers showed all of them, which /s leaves out.";
     report.push("Writes with live peers", text, table);
     report.push("Writes with live peers, by percentile", "", times);
-    let [alone, linked] = sides else { anyhow::bail!("not two sides") };
+    let [alone, linked] = sides else { anyhow::bail!("expected two measurements") };
     let pairs = linked.trials.iter().zip(&alone.trials);
     let ratios = pairs.map(|(linked, alone)| per_second(linked) / per_second(alone));
     let name = "PUT/s with two live peers ÷ alone, 64 connections";

@@ -32,7 +32,7 @@ pub(super) struct YcsbClient {
 pub(super) fn times() -> anyhow::Result<OperationLatencies> {
     let times: Vec<_> =
         YcsbOperation::ALL.iter().map(|_| load::histogram()).collect::<Result<_, _>>()?;
-    times.try_into().ok().context("one for each operation")
+    times.try_into().ok().context("an operation has no histogram")
 }
 
 impl YcsbClient {
@@ -87,7 +87,7 @@ impl YcsbClient {
         let answer = self.connection.exchange(request.as_bytes()).await?;
         answer.check()?;
         if answer.body().len() < RECORD_BYTES_MIN {
-            bail!("{key} is no whole record: {}", String::from_utf8_lossy(answer.body()));
+            bail!("record {key} is incomplete: {}", String::from_utf8_lossy(answer.body()));
         }
         Ok(answer.body())
     }
@@ -113,7 +113,10 @@ impl YcsbClient {
         answer.check()?;
         // Only the first record is certain to exist.
         if answer.body().len() < RECORD_BYTES_MIN {
-            bail!("nothing from {key} on: {}", String::from_utf8_lossy(answer.body()));
+            bail!(
+                "the scan from {key} returned nothing: {}",
+                String::from_utf8_lossy(answer.body())
+            );
         }
         Ok(())
     }

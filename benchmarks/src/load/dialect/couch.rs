@@ -61,10 +61,11 @@ impl Dialect for Couch {
         let Some(answer) = http_answer(received)? else { return Ok(None) };
         if let Some(key) = self.written {
             let written = http_json(received)?;
-            let revision = written["rev"].as_str().context("a write without a revision")?;
+            let revision =
+                written["rev"].as_str().context("the response to a write has no revision")?;
             match self.revisions.0.borrow_mut().get_mut(key.0 as usize) {
                 Some(known) => revision.clone_into(known),
-                None => bail!("{key} is none of the documents"),
+                None => bail!("document {key} was not found"),
             }
         }
         Ok(Some(answer))
@@ -72,7 +73,7 @@ impl Dialect for Couch {
 
     fn value(&self, answer: &[u8]) -> anyhow::Result<Value> {
         let mut document = http_json(answer)?;
-        let fields = document.as_object_mut().context("a document that is no object")?;
+        let fields = document.as_object_mut().context("a document is not a JSON object")?;
         fields.retain(|name, _| !name.starts_with('_'));
         Ok(document)
     }

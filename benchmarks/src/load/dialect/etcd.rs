@@ -139,8 +139,9 @@ impl Dialect for Etcd {
     fn value(&self, answer: &[u8]) -> anyhow::Result<Value> {
         let data = Http2Frames(answer).find(|frame| frame.kind == Http2FrameKind::Data);
         let message = data.and_then(|data| data.content.get(PREFIX_BYTES..));
-        let item = message.and_then(|message| field(message, ITEM)).context("no such item")?;
-        let value = field(item, 5).context("an item without a value")?;
+        let item =
+            message.and_then(|message| field(message, ITEM)).context("the key was not found")?;
+        let value = field(item, 5).context("the item has no value")?;
         serde_json::from_slice(value).context("the value is not JSON")
     }
 }

@@ -32,7 +32,7 @@ pub(crate) async fn execute(server: SocketAddr, sql: &str) -> anyhow::Result<()>
     frontend::query(sql, &mut query)?;
     let session = Postgres { handshake: vec![startup()?, query.into()], ..Postgres::new()? };
     let done = StoreClient::connect(server, Box::new(session)).await;
-    done.map(drop).with_context(|| format!("cannot do: {sql}"))
+    done.map(drop).with_context(|| format!("cannot execute {sql}"))
 }
 
 impl Postgres {
@@ -70,8 +70,10 @@ impl Dialect for Postgres {
     fn value(&self, answer: &[u8]) -> anyhow::Result<Value> {
         let mut rest = BytesMut::from(answer);
         loop {
-            if let Message::DataRow(row) = Message::parse(&mut rest)?.context("no row")? {
-                let column = row.ranges().next()?.flatten().context("a row without a value")?;
+            if let Message::DataRow(row) =
+                Message::parse(&mut rest)?.context("the query returned no row")?
+            {
+                let column = row.ranges().next()?.flatten().context("the row has no value")?;
                 return serde_json::from_slice(&row.buffer()[column]).context("invalid JSON");
             }
         }

@@ -50,7 +50,9 @@ impl Dialect for Redis {
     }
 
     fn value(&self, answer: &[u8]) -> anyhow::Result<Value> {
-        let Reply::BulkString(value) = parse_redis_value(answer)? else { bail!("no value") };
+        let Reply::BulkString(value) = parse_redis_value(answer)? else {
+            bail!("the key has no value")
+        };
         serde_json::from_slice(&value).context("the value is not JSON")
     }
 }

@@ -40,7 +40,7 @@ impl Dialect for Tombolo {
 
     fn value(&self, answer: &[u8]) -> anyhow::Result<Value> {
         let mut item = http_json(answer)?;
-        item.get_mut("value").map(Value::take).context("an item without a value")
+        item.get_mut("value").map(Value::take).context("the item has no value")
     }
 }
 
@@ -55,7 +55,7 @@ pub(super) fn http_answer(received: &[u8]) -> anyhow::Result<Option<StoreReply>>
 
 /// Parses the JSON body of an HTTP response.
 pub(super) fn http_json(answer: &[u8]) -> anyhow::Result<Value> {
-    let answer = http::BorrowedResponse::parse(answer)?.context("half an answer")?;
+    let answer = http::BorrowedResponse::parse(answer)?.context("the response is incomplete")?;
     serde_json::from_slice(answer.body()).context("the answer is not JSON")
 }
 
