@@ -28,10 +28,10 @@ pub(crate) use self::operators::{
 pub(crate) use self::simulate::Simulate;
 pub(crate) use self::strategy::{Failover, StrategyArgs};
 
-/// A geo-replicated store in which every region is a leader.
+/// A geo-replicated store in which every region accepts writes.
 ///
-/// Exit codes: 0 done, 1 failed, 2 wrong usage, 3 not found, 4 refused or in conflict, 5 the region
-/// cannot be reached.
+/// Exit codes: 0 success, 1 failure, 2 wrong usage, 3 not found, 4 refused or in conflict, 5 region
+/// unreachable.
 #[derive(Debug, Parser)]
 #[command(version, propagate_version = true)]
 pub(crate) struct Cli {
@@ -41,61 +41,65 @@ pub(crate) struct Cli {
     pub(crate) asking: ClientArgs,
 }
 
+// A command without a comment here takes its help from its arguments' struct.
 #[derive(Debug, Subcommand)]
 pub(crate) enum CliCommand {
-    /// Run one region.
+    /// Run the server of one region.
+    #[command(args = ClientArgs::hidden_except(&[]))]
     Serve(Serve),
-    /// Run several regions on this machine, with the real distances between them.
+    /// Run a cluster on this machine, with realistic latency between its regions.
+    #[command(args = ClientArgs::hidden_except(&[]))]
     Demo(Demo),
     /// Read an item.
     Get(Get),
-    /// Write an item, or all items of a file.
+    /// Write an item, or load items from a file.
     Put(Put),
-    /// Change an item by operations.
+    /// Apply operations to an item, such as incrementing a counter.
     Patch(Patch),
     /// Delete an item.
     Delete(Delete),
-    /// List the items of a table in the order of their keys.
+    /// List a table's items in key order.
     Scan(Scan),
     /// Write the items of a table to standard output, in a format that `put --from` loads.
     Export(Export),
-    /// Define, show, alter and drop tables.
+    /// List, create, alter and drop tables.
     Tables(TablesArgs),
-    /// Move the home of a leader-follower table, or show its home, epoch and stranded writes.
+    /// Show or move the home of a leader-follower table: the region that accepts its writes.
     ///
-    /// With --to alone this is a planned switchover: the present home hands over all its writes.
+    /// Without --to, show the home and any stranded writes, which a former home did not replicate in time.
+    /// With --to alone, make a planned switchover: the current home hands over all its writes.
     Failover(Failover),
-    /// Show, pause, resume and compare the links to the other regions.
+    /// List, pause, resume and resync the replication links to other regions.
     Links(LinksArgs),
-    /// Show, add and remove the members of the cluster.
+    /// List, add and remove the regions of the cluster.
     Members(MembersArgs),
     /// Show the identity and replication progress of regions.
     Regions(RegionsArgs),
-    /// Show and settle conflicts.
+    /// List and resolve conflicts between concurrent writes.
     Conflicts(ConflictsArgs),
     /// Compare the region's data with every other region, and repair differences.
     ///
     /// Exits with 4 if anything differed, and with 1 if a region could not be compared.
     Verify,
-    /// Show the results of the region's latest comparisons, newest first.
+    /// List the region's latest data comparisons with other regions, newest first.
     Verifications,
     /// Show the number of items and open conflicts of each table.
     Counts,
-    /// Show the settings that a region runs with, and their sources.
+    /// Show a running region's settings and where each value comes from.
     Settings,
     /// Back up a running region.
     Backup(Backup),
-    /// Restore a data directory from a backup, before starting a region on it.
+    #[command(args = ClientArgs::hidden_except(&["output"]))]
     Restore(Restore),
-    /// Recover a region whose peers know another history of it.
+    #[command(args = ClientArgs::hidden_except(&["output"]))]
     RecoverFork(RecoverFork),
-    /// Watch regions and their links.
     Watch(Watch),
-    /// Check the store's guarantees: run regions in a simulation that injects faults.
+    #[command(args = ClientArgs::hidden_except(&[]))]
     Simulate(Simulate),
     /// Print a shell's completion script.
+    #[command(args = ClientArgs::hidden_except(&[]))]
     Completions {
-        /// The shell.
+        /// The shell to generate the script for.
         shell: Shell,
     },
 }
@@ -114,7 +118,7 @@ pub(crate) struct Serve {
 /// The arguments of `tombolo demo`.
 #[derive(Debug, Args)]
 pub(crate) struct Demo {
-    /// The regions: 1 to 9 of the fifteen known places (see --list).
+    /// The regions to run: 1 to 9 of the names that --list shows.
     #[arg(
         long,
         value_delimiter = ',',
@@ -122,10 +126,11 @@ pub(crate) struct Demo {
         value_name = "A,B,C"
     )]
     pub(crate) regions: Vec<RegionId>,
-    /// Region i listens on this port + 10 i + 1 (API), + 2 (admin) and + 3 (replication).
+    /// The first region listens on PORT+1 (API), PORT+2 (admin) and PORT+3 (replication). Each further
+    /// region adds 10.
     #[arg(long, default_value_t = 7400, value_name = "PORT")]
     pub(crate) base_port: u16,
-    /// The data directory. Each region gets a folder in it.
+    /// The directory for each region's data and its settings file, REGION.toml, which you can edit.
     #[arg(long, default_value = "tombolo-data", value_name = "DIR")]
     pub(crate) data_dir: PathBuf,
     /// The latency of the links between regions.
@@ -134,7 +139,7 @@ pub(crate) struct Demo {
     /// Restart a region when its process exits.
     #[arg(long)]
     pub(crate) restart: bool,
-    /// List the places and exit.
+    /// List the available regions and exit.
     #[arg(long)]
     pub(crate) list: bool,
 }
@@ -142,9 +147,9 @@ pub(crate) struct Demo {
 /// The latency between the regions of a demo.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub(crate) enum DemoLatency {
-    /// The measured latency between the places.
+    /// Add the latency measured between the real locations.
     Real,
-    /// No added latency: loopback.
+    /// Add no latency.
     None,
 }
 
@@ -204,6 +209,50 @@ mod tests {
         let admin = ["tombolo", "links", "--url", "a:1", "--admin-url", "b:9"];
         assert_eq!(Cli::parse_from(admin).asking.admin().to_string(), "http://b:9");
         assert_eq!(refused(&["links", "--url", "https://a"]), Some(ErrorKind::ValueValidation));
+    }
+
+    fn help(command: &str) -> String {
+        Cli::try_parse_from(["tombolo", command, "--help"]).unwrap_err().to_string()
+    }
+
+    #[test]
+    fn commands_that_call_no_region_accept_client_options_but_do_not_list_them() {
+        let options = ["--url=a:1", "--admin-url=a:2", "--session=s", "--output=json"];
+        for (command, prints_json) in [
+            (&["serve", "--config=f"][..], false),
+            (&["demo"], false),
+            (&["simulate"], false),
+            (&["completions", "bash"], false),
+            (&["restore", "--from=a", "--to=b"], true),
+            (&["recover-fork", "--config=f"], true),
+        ] {
+            let help = help(command[0]);
+            for hidden in ["--url", "--admin-url", "--session", "Client options"] {
+                assert!(!help.contains(hidden), "{help}");
+            }
+            assert_eq!(help.contains("--output"), prints_json, "{help}");
+            for arguments in [[command, &options], [&options, command]] {
+                let cli = Cli::parse_from([&["tombolo"], arguments[0], arguments[1]].concat());
+                assert_eq!(cli.asking.output, Format::Json, "{arguments:?}");
+            }
+        }
+        assert!(help("get").contains("--url"));
+    }
+
+    #[test]
+    fn the_long_help_explains_a_command() {
+        for command in ["restore", "recover-fork", "verify"] {
+            assert!(help(command).contains("Exits with"), "{command}");
+        }
+    }
+
+    #[test]
+    fn create_is_another_name_for_define() {
+        let [create, define] = ["create", "define"].map(|verb| {
+            format!("{:?}", Cli::parse_from(["tombolo", "tables", verb, "t", "--type", "set"]))
+        });
+        assert_eq!(create, define);
+        assert!(help("tables").contains(": create]"));
     }
 
     #[test]

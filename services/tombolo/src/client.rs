@@ -128,7 +128,7 @@ impl CliClient {
         }
         let malformed = |_| CliError::BadResponse {
             url: url.clone(),
-            detail: "the request cannot be written".to_owned(),
+            detail: "the request could not be encoded".to_owned(),
         };
         let result = match call.body {
             Some(body) => self.run(request.body(body).map_err(malformed)?, call.timeout),
@@ -170,7 +170,7 @@ impl CliClient {
         let body = String::from_utf8(body);
         let body = body.map_err(|_| CliError::BadResponse {
             url: url.clone(),
-            detail: "it is not UTF-8".to_owned(),
+            detail: "the body is not UTF-8".to_owned(),
         })?;
         Ok(RestReply { status, body, url })
     }

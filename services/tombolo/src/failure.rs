@@ -17,7 +17,7 @@ pub(crate) enum CliError {
     #[error("{detail}")]
     Usage { detail: String },
     /// An argument is not a valid header value.
-    #[error("the header {name} cannot hold that")]
+    #[error("the value for the {name} header contains invalid characters")]
     Header { name: &'static str },
     #[error("{0}")]
     Refused(ProblemReply),
@@ -30,27 +30,27 @@ pub(crate) enum CliError {
         advice: String,
     },
     /// The connection failed, so the request had no effect.
-    #[error("{url} cannot be reached: {source}")]
-    Unreachable { url: String, source: Box<ureq::Error> },
+    #[error("cannot connect to {url}: {cause}; check the address, and that the region is running")]
+    Unreachable { url: String, cause: String },
     /// The request was sent, but no response arrived.
-    #[error("{url} did not answer{}: {source}", if *is_read { "" } else { "; what was asked may have been done" })]
+    #[error("no response from {url}: {cause}{}", if *is_read { "" } else { "; the outcome is unknown" })]
     Unanswered {
         url: String,
         /// True if the request changes nothing.
         is_read: bool,
-        source: Box<ureq::Error>,
+        cause: String,
     },
     /// The response violates the REST contract.
-    #[error("the answer of {url} is not understood: {detail}")]
+    #[error("invalid response from {url}: {detail}")]
     BadResponse { url: String, detail: String },
-    #[error("{what} cannot be read: {source}")]
+    #[error("cannot read {what}: {source}")]
     Input {
         /// The file, or standard input.
         what: String,
         source: io::Error,
     },
     /// An export cannot keep its items until it knows their columns.
-    #[error("the temporary file in {} failed: {source}; TMPDIR names another folder", folder.display())]
+    #[error("cannot use a temporary file in {} (set TMPDIR to use another directory): {source}", folder.display())]
     Temporary { folder: PathBuf, source: io::Error },
     /// A file of items is invalid; none of it was written.
     #[error("{name}: {error}")]
@@ -69,8 +69,8 @@ pub(crate) enum CliError {
     },
     /// A load ended early: the region was gone, full or overloaded, or failed.
     #[error(
-        "the load stopped at {at}; repeat it when the region can write again: what is written \
-         already is not added twice"
+        "loading stopped at {at}; run the command again when the region accepts writes (items \
+         already written are not duplicated)"
     )]
     Stopped {
         /// The first entry that was not written for this reason.
@@ -78,26 +78,26 @@ pub(crate) enum CliError {
         /// The largest exit code of the failures.
         code: u8,
     },
-    #[error("the session in {} cannot be read or kept: {source}", file.display())]
+    #[error("cannot read or write the session file {}: {source}", file.display())]
     Session { file: PathBuf, source: io::Error },
     /// At least one region failed, and the failure is already reported.
-    #[error("not every region answered")]
+    #[error("at least one region did not respond")]
     Reported {
         /// Its exit code.
         code: u8,
     },
     /// The regions' data differed, and was repaired as far as possible.
-    #[error("not all regions held the same")]
-    Different,
-    #[error("not all regions could be compared with")]
-    NotCompared,
+    #[error("this region's data differed from that of {}", regions.join(", "))]
+    Different { regions: Vec<String> },
+    #[error("could not compare this region's data with {}", regions.join(", "))]
+    NotCompared { regions: Vec<String> },
     /// The region's settings cannot be loaded.
     #[error("{0}")]
     Settings(#[source] SettingsError),
     #[error("cannot restore {} to {}: {source}", from.display(), to.display())]
     Restore { from: PathBuf, to: PathBuf, source: Box<RegionRestoreError> },
     /// The runtime for contacting peers cannot start.
-    #[error("peers cannot be asked: {0}")]
+    #[error("cannot start the async runtime: {0}")]
     Runtime(#[source] io::Error),
     #[error("cannot recover {}: {source}", directory.display())]
     Recover { directory: PathBuf, source: Box<ForkRecoveryError> },
@@ -123,11 +123,15 @@ impl CliError {
             }
             _ => false,
         };
-        let (url, source) = (url.to_owned(), Box::new(error));
+        let cause = match error {
+            Error::Io(error) => error.to_string(),
+            other => other.to_string(),
+        };
+        let url = url.to_owned();
         if unconnected {
-            Self::Unreachable { url, source }
+            Self::Unreachable { url, cause }
         } else {
-            Self::Unanswered { url, is_read, source }
+            Self::Unanswered { url, is_read, cause }
         }
     }
 
@@ -136,7 +140,7 @@ impl CliError {
         match self {
             Self::Usage { .. } | Self::Header { .. } => 2,
             Self::Refused(ProblemReply { status: 404, .. }) => 3,
-            Self::Refused(ProblemReply { status: 400..=499, .. }) | Self::Different => 4,
+            Self::Refused(ProblemReply { status: 400..=499, .. }) | Self::Different { .. } => 4,
             Self::Advised { failure, .. } => failure.code(),
             Self::Unreachable { .. } => 5,
             Self::Restore { source, .. } => match **source {

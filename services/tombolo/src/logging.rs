@@ -23,13 +23,14 @@ static STDERR: OnceLock<Outlet> = OnceLock::new();
 
 /// Sends all later lines and panics through outlets. The process must [`flush`] before it exits.
 pub(crate) fn detach() -> anyhow::Result<()> {
-    let report = |lines| tracing::warn!(lines, "log lines were dropped");
+    let report =
+        |lines| tracing::warn!(lines, "dropped log lines because the output was blocked or failed");
     // These writes bypass the standard library's locks and buffers.
     let out = |bytes: &[u8]| Ok(rustix::io::write(io::stdout(), bytes)?);
     let errors = |bytes: &[u8]| Ok(rustix::io::write(io::stderr(), bytes)?);
-    let out = Outlet::start(out, &DROPPED_LOG_LINES, report).context("logging cannot start")?;
+    let out = Outlet::start(out, &DROPPED_LOG_LINES, report).context("cannot start logging")?;
     let errors =
-        Outlet::start(errors, &DROPPED_LOG_LINES, report).context("logging cannot start")?;
+        Outlet::start(errors, &DROPPED_LOG_LINES, report).context("cannot start logging")?;
     STDOUT.get_or_init(|| out);
     STDERR.get_or_init(|| errors);
     std::panic::set_hook(Box::new(print_panic));
@@ -39,18 +40,22 @@ pub(crate) fn detach() -> anyhow::Result<()> {
 /// Starts a region's log, detached.
 pub(crate) fn start(settings: &Log) -> anyhow::Result<()> {
     detach()?;
-    // actix logs invalid HTTP as an error, which would let any client fill the log.
-    let dispatcher_level =
-        if settings.level < LogLevel::Debug { "off" } else { settings.level.as_str() };
-    let filter =
-        format!("{},actix_http::h1::dispatcher={dispatcher_level}", settings.level.as_str());
-    let filter = EnvFilter::try_new(filter)?;
+    let filter = EnvFilter::try_new(directives(settings.level))?;
     let builder = tracing_subscriber::fmt().with_env_filter(filter).with_writer(|| EventWriter);
     let started = match settings.format {
         LogFormat::Text => builder.with_ansi(false).try_init(),
         LogFormat::Json => builder.json().try_init(),
     };
-    started.map_err(|error| anyhow::anyhow!("logging cannot start: {error}"))
+    started.map_err(|error| anyhow::anyhow!("cannot start logging: {error}"))
+}
+
+/// Returns the filter for `level`. Below debug, actix may log only faults of the server. It narrates its start
+/// and stop as info, and logs invalid HTTP as an error, which would let any client fill the log.
+fn directives(level: LogLevel) -> String {
+    if level >= LogLevel::Debug {
+        return level.to_string();
+    }
+    format!("{level},actix={},actix_http::h1::dispatcher=off", level.min(LogLevel::Warn))
 }
 
 /// Waits for the lines that a healthy reader has not got yet.

@@ -21,7 +21,7 @@ pub(crate) fn raise_limit() {
         return;
     }
     if let Err(error) = setrlimit(Resource::Nofile, Rlimit { current: highest, maximum: highest }) {
-        tracing::warn!(%error, files_max = limit.current, "the limit of open files cannot be raised");
+        tracing::warn!(%error, files_max = limit.current, "cannot raise the limit on open files");
     }
 }
 

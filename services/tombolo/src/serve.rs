@@ -4,12 +4,12 @@ use std::net::TcpListener;
 use std::path::Path;
 use std::time::Duration;
 
-use anyhow::{Context as _, bail};
+use anyhow::{Context as _, anyhow, bail};
 use rustix::process::{Signal, getppid, set_parent_process_death_signal};
 use tokio::time::{sleep, timeout};
 use tombolo_actors::{Impairment, Region, StartError, Witness};
 use tombolo_api::{Listeners, UNAUTHENTICATED_DIVISOR};
-use tombolo_storage::StorageError;
+use tombolo_storage::{StorageError, with_causes};
 use tombolo_topology::Settings;
 
 use crate::cli::Serve;
@@ -32,9 +32,10 @@ pub(crate) fn run(arguments: &Serve) -> anyhow::Result<()> {
     *unauthenticated = open_files::share(UNAUTHENTICATED_DIVISOR).min(*unauthenticated);
     if arguments.end_with_parent {
         let parent = getppid();
-        set_parent_process_death_signal(Some(Signal::TERM)).context("cannot follow the parent")?;
+        set_parent_process_death_signal(Some(Signal::TERM))
+            .context("cannot watch the parent process")?;
         if getppid() != parent {
-            bail!("the process that started this one has ended");
+            bail!("the parent process has exited");
         }
     }
     actix::System::new().block_on(serve(settings))
@@ -49,30 +50,29 @@ fn with_advice(error: StartError, directory: &Path) -> anyhow::Error {
         StartError::Storage(StorageError::Foreign { .. } | StorageError::HalfRestored)
         | StartError::Agreement(_)
         | StartError::Forked { .. } => None,
-        StartError::Storage(error) if error.is_newer_release() => {
-            Some("a newer release wrote it, and it is whole; start that release or a later one")
-        }
-        StartError::Storage(error) if error.is_damage() => Some(
-            "it is damaged or incomplete; keep it, and restore it from a backup or from the other \
-             regions as docs/disks.md says",
+        StartError::Storage(error) if error.is_newer_release() => Some(
+            "the directory is intact, but a newer release wrote it; run that release or a later one",
         ),
-        StartError::Storage(_) => Some("nothing in it is known to be damaged, so keep it"),
+        StartError::Storage(error) if error.is_damage() => Some(
+            "the directory is damaged or incomplete; keep it, and restore the region from a backup \
+             or from its peers (see docs/disks.md)",
+        ),
+        StartError::Storage(_) => Some("no damage was found, so do not delete the directory"),
         _ => return error.into(),
     };
-    let advice = advice.map(|advice| format!(": {advice}")).unwrap_or_default();
+    let advice = advice.map(|advice| format!("; {advice}")).unwrap_or_default();
     let file = if let StartError::Storage(error) = &error { error.file_name() } else { None };
     let file = file.map(|name| format!(": {}", directory.join(name).display())).unwrap_or_default();
-    let directory = directory.display();
-    anyhow::Error::new(error)
-        .context(format!("cannot go on from the data directory {directory}{advice}{file}"))
+    let (directory, cause) = (directory.display(), with_causes(&error));
+    anyhow!("cannot start from the data directory {directory}{file}: {cause}{advice}")
 }
 
 async fn serve(settings: Settings) -> anyhow::Result<()> {
-    let mut signals = Signals::catch().context("cannot catch signals")?;
-    outlive_hangups().context("cannot catch signals")?;
+    let mut signals = Signals::catch().context("cannot install signal handlers")?;
+    outlive_hangups().context("cannot install signal handlers")?;
     let bind = |what: &str, address| {
         TcpListener::bind(address)
-            .with_context(|| format!("cannot listen on {address}, the setting listen.{what}"))
+            .with_context(|| format!("cannot listen on {address} (listen.{what})"))
     };
     if settings.is_witness() {
         return witness(bind("admin", settings.listen.admin)?, settings, signals).await;
@@ -134,11 +134,10 @@ async fn serve(settings: Settings) -> anyhow::Result<()> {
     };
     // The stop may wait for the part that has failed.
     if !matches!(timeout(FAILED_STOP_TIMEOUT, stop).await, Ok(Ok(()))) {
-        tracing::warn!("the region did not stop in good order");
+        tracing::warn!("the region did not shut down cleanly");
     }
     bail!(
-        "the region could not go on after a failure in its {part}; what was acknowledged is there when \
-         it starts again"
+        "the region stopped because its {part} failed; restart it (no acknowledged write is lost)"
     )
 }
 
@@ -170,10 +169,10 @@ async fn witness(
     tokio::select! {
         biased;
         () = signals.next() => Ok(()),
-        part = witness.failed() => bail!("the witness could not go on after a failure in its {part}"),
+        part = witness.failed() => bail!("the witness stopped because its {part} failed"),
         ended = server => {
             ended?;
-            bail!("the witness could not go on without its HTTP server")
+            bail!("the witness stopped because its HTTP server exited")
         }
     }
 }

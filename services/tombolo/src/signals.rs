@@ -7,7 +7,7 @@ pub(crate) fn outlive_hangups() -> std::io::Result<()> {
     let mut hangups = signal(SignalKind::hangup())?;
     tokio::spawn(async move {
         while hangups.recv().await.is_some() {
-            tracing::info!("SIGHUP is ignored; new settings need a restart");
+            tracing::info!("ignoring SIGHUP; restart the region to apply new settings");
         }
     });
     Ok(())

@@ -47,7 +47,7 @@ pub(crate) fn run(arguments: &Simulate) -> ExitCode {
         Err(unknown) => {
             let names: Vec<_> = FaultKind::ALL.iter().map(|fault| fault.name()).collect();
             logging::print_error(&anyhow::anyhow!(
-                "nothing is called {unknown:?}; what can go wrong: {}",
+                "unknown fault {unknown:?}; use one of: {}",
                 names.join(", ")
             ));
             return ExitCode::from(2);
@@ -76,7 +76,7 @@ pub(crate) fn run(arguments: &Simulate) -> ExitCode {
     let count = arguments.seeds.unwrap_or(if arguments.mutants { MUTANT_WORLDS_MAX } else { 0 });
     let Some(end) = arguments.seed.checked_add(count) else {
         logging::print_error(&anyhow::anyhow!(
-            "there are no {count} seeds from {} on: they end before {}",
+            "{count} seeds starting at {} exceed the seed limit of {}",
             arguments.seed,
             u64::MAX
         ));
@@ -125,11 +125,11 @@ fn one(arguments: &Simulate, plan: &WorldPlan) -> io::Result<bool> {
         outcome.events
     )?;
     match &outcome.violation {
-        None => writeln!(out, "every promise held")?,
-        Some(violation) => writeln!(out, "broken: {violation}")?,
+        None => writeln!(out, "all guarantees held")?,
+        Some(violation) => writeln!(out, "guarantee violated: {violation}")?,
     }
     if let (Some(goal), None) = (&outcome.missed, &outcome.violation) {
-        writeln!(out, "this seed does not reach {goal}")?;
+        writeln!(out, "this seed missed the scenario's goal: {goal}")?;
     }
     writeln!(out, "trace {}", outcome.trace)?;
     Ok(outcome.violation.is_none())
@@ -147,7 +147,7 @@ fn many(
     let mut summary = CampaignSummary::default();
     let jobs = arguments.jobs.map_or_else(cores, usize::from);
     if arguments.swarm {
-        bar.set_message("first those that once broke something");
+        bar.set_message("running regression seeds first");
         summary.merge(campaign(known_seeds().into_iter(), jobs, plan, &stop, &|_| {}));
     }
     let last = Mutex::new((Instant::now(), 0));
@@ -163,7 +163,7 @@ fn many(
         if last.0.elapsed() > Duration::from_millis(100) {
             last.0 = Instant::now();
             bar.set_position(summary.worlds);
-            bar.set_message(format!("{} broken", summary.failed.len()));
+            bar.set_message(format!("{} failed", summary.failed.len()));
         }
     };
     summary.merge(campaign(seeds, jobs, plan, &stop, &report));
@@ -175,7 +175,7 @@ fn many(
     let missing = if must_cover { missing(arguments, &summary) } else { Vec::new() };
     let complete = missing.is_empty();
     if !complete {
-        writeln!(Report, "never in {count} worlds: {}", missing.join(", "))?;
+        writeln!(Report, "not covered in {count} worlds: {}", missing.join(", "))?;
     }
     for failed in summary.failed.iter().take(FAILURES_REPORTED_MAX) {
         explain(arguments, &plan(failed.seed), failed)?;
@@ -204,17 +204,17 @@ fn missing(arguments: &Simulate, summary: &CampaignSummary) -> Vec<&'static str>
 
 fn print_summary(summary: &CampaignSummary, took: Duration) -> io::Result<()> {
     let mut out = Report;
-    let mut grid = Grid::new(["WHAT WENT WRONG", "TIMES"]);
+    let mut grid = Grid::new(["INJECTED FAULT", "TIMES"]);
     summary.coverage.faults().for_each(|(fault, n)| grid.row([fault.name().into(), n.to_string()]));
     grid.write(&mut out)?;
     writeln!(out)?;
-    let mut grid = Grid::new(["HOW REGIONS WENT ON", "TIMES"]);
+    let mut grid = Grid::new(["CODE PATH", "TIMES"]);
     summary.coverage.paths().for_each(|(path, n)| grid.row([path.name().into(), n.to_string()]));
     grid.write(&mut out)?;
     let hours = summary.simulated().as_secs_f64() / 3_600.0;
     writeln!(
         out,
-        "\n{} worlds, {} broken; {hours:.1} simulated hours in {}, {:.0} a minute; {} changes, {} events",
+        "\n{} worlds, {} failed; {hours:.1} simulated hours in {} ({:.0} per minute); {} changes, {} events",
         summary.worlds,
         summary.failed.len(),
         format_duration(took),
@@ -227,7 +227,7 @@ fn print_summary(summary: &CampaignSummary, took: Duration) -> io::Result<()> {
 /// Shrinks a failing world, and prints its history and the command that reproduces it.
 fn explain(arguments: &Simulate, plan: &WorldPlan, failed: &FailedWorld) -> io::Result<()> {
     let bar = progress(None);
-    bar.set_message(format!("looks for the smallest world in which seed {} breaks", failed.seed));
+    bar.set_message(format!("minimizing the failure of seed {}", failed.seed));
     bar.enable_steady_tick(Duration::from_millis(100));
     let (smallest, outcome) = shrink(plan, &failed.violation);
     bar.finish_and_clear();
@@ -236,7 +236,7 @@ fn explain(arguments: &Simulate, plan: &WorldPlan, failed: &FailedWorld) -> io::
     let begin = outcome.history.len().saturating_sub(HISTORY_LINES);
     writeln!(
         out,
-        "the shortest history found, {} lines, the last of them:",
+        "end of the shortest failing history ({} lines in total):",
         outcome.history.len()
     )?;
     for line in &outcome.history[begin..] {
@@ -258,7 +258,7 @@ fn explain(arguments: &Simulate, plan: &WorldPlan, failed: &FailedWorld) -> io::
         [] => String::new(),
         without => format!(" --without \"{}\"", without.join(",")),
     };
-    writeln!(out, "again: tombolo simulate --seed {} {kind}{without} --tell", failed.seed)
+    writeln!(out, "to reproduce: tombolo simulate --seed {} {kind}{without} --tell", failed.seed)
 }
 
 fn brief(text: &str) -> String {

@@ -1,6 +1,6 @@
 //! Defines the options that client commands share: addresses, consistency and output format.
 
-use clap::{Args, ValueEnum};
+use clap::{Arg, Args, Command, ValueEnum};
 
 use crate::client::{Address, SessionSource};
 
@@ -10,7 +10,7 @@ pub(crate) const DEFAULT_URL: &str = "http://127.0.0.1:7401";
 /// The addresses, the session and the output format.
 #[derive(Debug, Args)]
 pub(crate) struct ClientArgs {
-    /// The region's API.
+    /// The address of the region's API listener.
     #[arg(
         long,
         global = true,
@@ -20,13 +20,13 @@ pub(crate) struct ClientArgs {
         help_heading = HEADING
     )]
     pub(crate) url: Address,
-    /// The region's admin listener. Defaults to the port after that of --url.
+    /// The address of the region's admin listener. Defaults to the port of --url plus 1.
     #[arg(long, global = true, env = "TOMBOLO_ADMIN_URL", value_name = "URL", help_heading = HEADING)]
     admin_url: Option<Address>,
-    /// The session to continue: its token, or @FILE, which is read and then updated with the new token.
+    /// A session token, to see your earlier writes in any region. @FILE keeps the token in a file.
     #[arg(long, global = true, value_name = "TOKEN|@FILE", help_heading = HEADING)]
     pub(crate) session: Option<SessionSource>,
-    /// Tables for people, or JSON for programs.
+    /// The output format.
     #[arg(
         short,
         long,
@@ -39,9 +39,19 @@ pub(crate) struct ClientArgs {
     pub(crate) output: Format,
 }
 
-const HEADING: &str = "Asking a region";
+const HEADING: &str = "Client options";
 
 impl ClientArgs {
+    /// Returns these options for a command that calls no region. It accepts them all, as scripts may pass
+    /// them to every command, but its help lists only those in `used`.
+    pub(crate) fn hidden_except(used: &[&str]) -> Vec<Arg> {
+        let all = Self::augment_args(Command::new(""));
+        let hide = |option: &Arg| {
+            option.clone().help_heading("Output").hide(!used.contains(&option.get_id().as_str()))
+        };
+        all.get_arguments().map(hide).collect()
+    }
+
     pub(crate) fn admin(&self) -> Address {
         self.admin_url.clone().unwrap_or_else(|| self.url.next_port())
     }
@@ -50,19 +60,20 @@ impl ClientArgs {
 /// The output format of a command.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub(crate) enum Format {
-    /// For people.
+    /// Aligned text.
     Table,
-    /// For programs.
+    /// JSON, for scripts.
     Json,
 }
 
 /// The options of a read. The region chooses the defaults.
 #[derive(Debug, Default, Args)]
 pub(crate) struct ReadArgs {
-    /// eventual, `read_your_writes`, `monotonic_reads`, session, bounded, quorum or strong.
+    /// The consistency level: `eventual`, `read_your_writes`, `monotonic_reads`, `session`, `bounded`,
+    /// `quorum` or `strong`.
     #[arg(long, value_name = "LEVEL")]
     pub(crate) consistency: Option<String>,
-    /// The longest time that the region may wait to meet the consistency level.
+    /// How long the region may wait to meet the consistency level.
     #[arg(long, value_name = "MS")]
     pub(crate) wait_ms: Option<u64>,
     /// The maximum staleness of the data. Implies --consistency bounded.
@@ -91,10 +102,10 @@ pub(crate) struct WriteArgs {
     /// The number of regions that must store the write durably.
     #[arg(short, long, value_name = "N")]
     pub(crate) w: Option<u64>,
-    /// The longest wait for those regions.
+    /// How long to wait for the regions that -w requires.
     #[arg(long, value_name = "MS")]
     pub(crate) timeout_ms: Option<u64>,
-    /// Apply the write once, however often it is sent with this key.
+    /// A key that makes retries safe: a write with the same key is applied only once.
     #[arg(long, value_name = "KEY")]
     pub(crate) idempotency_key: Option<String>,
     /// Write only if the item has this version.
@@ -103,7 +114,7 @@ pub(crate) struct WriteArgs {
     /// Write only if the item does not exist.
     #[arg(long)]
     pub(crate) if_absent: bool,
-    /// Decide --if-absent for all regions: only one such claim of a key succeeds.
+    /// Check --if-absent across all regions, so that only one client can create the key.
     #[arg(long, requires = "if_absent", conflicts_with = "if_match")]
     pub(crate) global: bool,
 }

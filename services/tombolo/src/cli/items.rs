@@ -11,7 +11,7 @@ use crate::files::{Cells, ReadOptions};
 /// The item to read.
 #[derive(Debug, Args)]
 pub(crate) struct Get {
-    /// The table.
+    /// The table's name.
     pub(crate) table: String,
     /// The item's key.
     pub(crate) key: String,
@@ -22,19 +22,19 @@ pub(crate) struct Get {
 /// The item or the file of items to write.
 #[derive(Debug, Args)]
 pub(crate) struct Put {
-    /// The table.
+    /// The table's name.
     pub(crate) table: String,
     /// The item's key.
     #[arg(required_unless_present = "from", conflicts_with = "from", requires = "value")]
     pub(crate) key: Option<String>,
-    /// Its value as JSON; - reads it from standard input, @FILE from a file.
+    /// The value as JSON; - reads it from standard input, @FILE from a file.
     #[arg(value_name = "VALUE|-|@FILE", allow_hyphen_values = true)]
     pub(crate) value: Option<String>,
     /// Store VALUE as a string instead of parsing it as JSON.
     #[arg(long, requires = "value")]
     pub(crate) string: bool,
-    /// Load the items of this file (- for standard input): JSON, saved answers of a region, or a
-    /// table (CSV) with a header that names its columns.
+    /// Load items from this file, or - for standard input: JSON, saved API responses, or CSV or TSV with a
+    /// header row.
     #[arg(long, value_name = "FILE", conflicts_with_all = ["idempotency_key", "if_match"])]
     pub(crate) from: Option<PathBuf>,
     #[command(flatten)]
@@ -49,10 +49,10 @@ pub(crate) struct LoadArgs {
     /// Show what would be written, and write nothing.
     #[arg(long, requires = "from", help_heading = HEADING)]
     pub(crate) dry_run: bool,
-    /// The column, or the member of JSON objects, that holds the key. The rest is the value.
+    /// The CSV column or JSON field that holds the key. The others form the value.
     #[arg(long = "key", value_name = "COLUMN", requires = "from", help_heading = HEADING)]
     key_column: Option<String>,
-    /// Read every cell of a table as text, even numbers.
+    /// Read every CSV or TSV cell as a string, even numbers.
     #[arg(long, requires = "from", help_heading = HEADING)]
     all_strings: bool,
     /// The encoding of a file that is neither UTF-8 nor UTF-16, such as windows-1252.
@@ -71,13 +71,13 @@ impl LoadArgs {
 
 fn encoding(name: &str) -> Result<&'static Encoding, String> {
     let known = Encoding::for_label_no_replacement(name.as_bytes());
-    known.ok_or_else(|| "no encoding has this name; try utf-8, utf-16le or windows-1252".to_owned())
+    known.ok_or_else(|| "unknown encoding; try utf-8, utf-16le or windows-1252".to_owned())
 }
 
 /// The item to change, and the operations.
 #[derive(Debug, Args)]
 pub(crate) struct Patch {
-    /// The table.
+    /// The table's name.
     pub(crate) table: String,
     /// The item's key.
     pub(crate) key: String,
@@ -85,7 +85,7 @@ pub(crate) struct Patch {
     /// from a file.
     #[arg(value_name = "JSON|-|@FILE", allow_hyphen_values = true)]
     pub(crate) operations: String,
-    /// The JSON is a merge patch (RFC 7396) of a document.
+    /// Send the JSON as a merge patch (RFC 7396) instead of as operations.
     #[arg(long)]
     pub(crate) merge: bool,
     #[command(flatten)]
@@ -95,7 +95,7 @@ pub(crate) struct Patch {
 /// The item to delete.
 #[derive(Debug, Args)]
 pub(crate) struct Delete {
-    /// The table.
+    /// The table's name.
     pub(crate) table: String,
     /// The item's key.
     pub(crate) key: String,
@@ -106,15 +106,15 @@ pub(crate) struct Delete {
 /// The items to list.
 #[derive(Debug, Args)]
 pub(crate) struct Scan {
-    /// The table.
+    /// The table's name.
     pub(crate) table: String,
-    /// Only keys that begin with this.
+    /// Include only keys with this prefix.
     #[arg(long, value_name = "TEXT")]
     pub(crate) prefix: Option<String>,
-    /// Only this key and later ones.
+    /// Start at this key.
     #[arg(long, value_name = "KEY")]
     pub(crate) from: Option<String>,
-    /// Only keys before this one.
+    /// Stop before this key.
     #[arg(long, value_name = "KEY")]
     pub(crate) to: Option<String>,
     /// The maximum number of items. Defaults to all.
@@ -140,10 +140,10 @@ pub(crate) struct Export {
 /// Formats that `put --from` loads.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub(crate) enum FileFormat {
-    /// An item on each line.
+    /// JSON Lines: one item per line.
     Json,
-    /// A table with commas.
+    /// Comma-separated values.
     Csv,
-    /// A table with tabs.
+    /// Tab-separated values.
     Tsv,
 }

@@ -23,7 +23,8 @@ pub(crate) enum TablesSubcommand {
         /// The table's name.
         name: String,
     },
-    /// Define a table. Repeating the same definition changes nothing.
+    /// Create a table. Repeating the same definition changes nothing.
+    #[command(visible_alias = "create")]
     Define(Define),
     /// Change a table's strategy or default consistency while it is in use.
     Alter(Alter),
@@ -42,16 +43,16 @@ pub(crate) struct Define {
     /// The data type of its items: register, counter, …
     #[arg(long, value_name = "TYPE")]
     pub(crate) r#type: String,
-    /// The resolver for concurrent writes: `last_write_wins`, merge, …
+    /// The rule that resolves concurrent writes: `last_write_wins`, merge, …
     #[arg(long, value_name = "NAME")]
     pub(crate) resolver: Option<String>,
-    /// The regions that hold it.
+    /// The regions that store the table.
     #[arg(long, value_delimiter = ',', value_name = "A,B,C")]
     pub(crate) regions: Option<Vec<String>>,
     /// The default consistency of reads.
     #[arg(long, value_name = "LEVEL")]
     pub(crate) consistency: Option<String>,
-    /// The resolvers of a document's fields, a JSON object.
+    /// Resolvers for single fields of a document, as a JSON object.
     #[arg(long, value_name = "JSON")]
     pub(crate) fields: Option<String>,
     #[command(flatten)]
@@ -79,25 +80,25 @@ pub(crate) struct LinksArgs {
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum LinksSubcommand {
-    /// List the links of the region.
+    /// List the region's links, with their state and lag.
     List,
-    /// Show every circuit breaker: its state, since when, and why.
+    /// Show each circuit breaker's state, and when and why it last changed.
     Breakers,
     /// Show when the circuit breakers opened and closed, oldest first.
     History,
     /// Stop all traffic with a peer.
     Pause {
-        /// The other region.
+        /// The name of the peer region.
         peer: String,
     },
     /// Resume traffic with a peer.
     Resume {
-        /// The other region.
+        /// The name of the peer region.
         peer: String,
     },
     /// Start comparing all data with a peer and repairing differences.
     Resync {
-        /// The other region.
+        /// The name of the peer region.
         peer: String,
     },
 }
@@ -113,7 +114,7 @@ pub(crate) struct MembersArgs {
 pub(crate) enum MembersSubcommand {
     /// List the members of the cluster.
     List,
-    /// Add a region; it starts with an empty directory.
+    /// Add a region to the cluster. The region must start with an empty data directory.
     Add {
         /// The region's name.
         region: String,
@@ -125,20 +126,21 @@ pub(crate) enum MembersSubcommand {
     Remove {
         /// The region's name.
         region: String,
-        /// The region and its disk are permanently gone: do not wait for changes that only it may hold.
+        /// Declare the region and its disk permanently lost, and do not wait for its unreplicated writes.
         #[arg(long)]
         lost: bool,
     },
-    /// Let this region and those it reaches agree alone, after the majority was lost.
+    /// Form a new majority from the reachable regions.
     ///
-    /// Make sure first that the other regions are down, and not only cut off. They stay members.
+    /// Use this after a majority of the regions was lost. First make sure that they are down, and not just
+    /// partitioned from this one. They remain members.
     Promote,
 }
 
 /// The regions to describe.
 #[derive(Debug, Args)]
 pub(crate) struct RegionsArgs {
-    /// The regions. Defaults to --url.
+    /// The addresses of the regions. Defaults to --url.
     #[arg(value_name = "URL")]
     pub(crate) urls: Vec<Address>,
 }
@@ -147,13 +149,13 @@ pub(crate) struct RegionsArgs {
 #[derive(Debug, Args)]
 #[command(args_conflicts_with_subcommands = true)]
 pub(crate) struct ConflictsArgs {
-    /// Only conflicts in this table.
+    /// List only conflicts in this table.
     #[arg(long, value_name = "TABLE")]
     pub(crate) table: Option<String>,
-    /// Only conflicts of items with this key.
+    /// List only conflicts on this key.
     #[arg(long, value_name = "KEY")]
     pub(crate) key: Option<String>,
-    /// Only conflicts in this state: open, restored or dismissed.
+    /// List only conflicts in this state: open, restored or dismissed.
     #[arg(long, value_name = "STATE")]
     pub(crate) state: Option<String>,
     /// The maximum number of conflicts. Defaults to all.
@@ -165,24 +167,24 @@ pub(crate) struct ConflictsArgs {
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum ConflictsSubcommand {
-    /// Restore the value that lost.
+    /// Restore the value that lost the conflict.
     Restore {
-        /// The conflict.
+        /// The conflict's ID, as `tombolo conflicts` lists it.
         id: String,
     },
     /// Undo a restore or a dismissal.
     Undo {
-        /// The conflict.
+        /// The conflict's ID, as `tombolo conflicts` lists it.
         id: String,
     },
     /// Keep the current value and close the conflict.
     Dismiss {
-        /// The conflict.
+        /// The conflict's ID, as `tombolo conflicts` lists it.
         id: String,
     },
 }
 
-/// Watch regions and their links.
+/// Show the status of regions and their links, continuously updated.
 ///
 /// Polls each region's status and links once per interval, and redraws the screen. If standard output is not
 /// a terminal, each result is appended.
@@ -202,5 +204,7 @@ pub(crate) struct Watch {
 /// Parses an interval between 100 ms and one hour.
 fn milliseconds(text: &str) -> Result<Duration, String> {
     let number = text.parse().ok().filter(|number| (100..=3_600_000).contains(number));
-    number.map(Duration::from_millis).ok_or_else(|| "from 100 to 3600000".to_owned())
+    number
+        .map(Duration::from_millis)
+        .ok_or_else(|| "expected a number from 100 to 3600000".to_owned())
 }

@@ -2,10 +2,10 @@
 
 use clap::Args;
 
-/// Simulate one world or many, each from a seed.
+/// Check the store's guarantees in a simulation that injects faults.
 ///
-/// A world runs the production state machines and storage of several regions in one thread. The seed decides
-/// how the network, clocks and disks fail. Clients write, read and move between regions. The store's
+/// A world is one simulated run of a cluster, with the production code in one thread. Its seed decides how
+/// the network, clocks and disks fail. Clients write, read and move between regions. The store's
 /// guarantees are checked throughout, and again after all faults have healed.
 #[derive(Debug, Args)]
 #[expect(clippy::struct_excessive_bools, reason = "each is a flag of the command line")]
@@ -16,19 +16,20 @@ pub(crate) struct Simulate {
     /// The number of worlds, with consecutive seeds.
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..=100_000_000))]
     pub(crate) seeds: Option<u64>,
-    /// Worlds with random sizes, settings and faults.
+    /// Give each world a random size, random settings and random faults.
     #[arg(long, group = "drawn")]
     pub(crate) swarm: bool,
-    /// Random worlds with homes, failovers, quorums and global claims, checked for linearizability.
+    /// Test leader-follower tables, quorum tables and global claims in random worlds, and check
+    /// linearizability.
     #[arg(long, group = "drawn")]
     pub(crate) strategies: bool,
-    /// A directed world, such as "a fork". Its steps lead to a state that random worlds seldom reach.
+    /// Run a scripted scenario, such as "a fork", to reach a state that random worlds seldom do.
     #[arg(long, value_name = "NAME", conflicts_with_all = ["drawn", "mutants"])]
     pub(crate) scenario: Option<String>,
-    /// The duration of faults in a world, in simulated minutes. With --swarm the seed decides.
+    /// How long faults are injected, in simulated minutes. With --swarm the seed decides.
     #[arg(long, default_value_t = 10, value_name = "M", value_parser = clap::value_parser!(u64).range(1..=100_000))]
     pub(crate) minutes: u64,
-    /// Plant known bugs one at a time, and check that each is found.
+    /// Inject known bugs one at a time, and check that each is detected.
     #[arg(long, conflicts_with_all = ["drawn", "without", "tell"])]
     pub(crate) mutants: bool,
     /// Disable these faults, such as "power cut,link slowed".

@@ -10,7 +10,8 @@ const LEADER_FOLLOWER: [&str; 4] = ["home", "acks", "followers", "failover_after
 /// A strategy. The options imply the mode, and the region checks their values.
 #[derive(Debug, Default, Args)]
 pub(crate) struct StrategyArgs {
-    /// `multi_leader`, `leader_follower`, `quorum`, or a JSON object. The options below imply it.
+    /// The strategy: `multi_leader`, `leader_follower`, `quorum`, or a JSON object. The options below imply
+    /// it.
     #[arg(long = "strategy", value_name = "MODE|JSON", help_heading = HEADING)]
     pub(crate) mode: Option<String>,
     /// Leader-follower: the region that accepts the writes.
@@ -22,10 +23,10 @@ pub(crate) struct StrategyArgs {
     /// Leader-follower: the number of followers that a `semi_sync` write waits for.
     #[arg(long, value_name = "N", help_heading = HEADING)]
     pub(crate) followers: Option<u64>,
-    /// Leader-follower: how long the home may be silent before another region takes over.
+    /// Leader-follower: how long the home may be unreachable before another region takes over.
     #[arg(long, value_name = "MS|off", value_parser = delay_or_off, help_heading = HEADING)]
     pub(crate) failover_after_ms: Option<Value>,
-    /// Quorum: `balanced`, `write_heavy` or `read_heavy`.
+    /// Quorum: a preset for N, W and R: `balanced`, `write_heavy` or `read_heavy`.
     #[arg(long, value_name = "NAME", conflicts_with_all = LEADER_FOLLOWER, help_heading = HEADING)]
     #[arg(conflicts_with_all = ["n", "w", "r"])]
     pub(crate) preset: Option<String>,
@@ -35,10 +36,10 @@ pub(crate) struct StrategyArgs {
     /// Quorum: the number of regions that a write waits for.
     #[arg(short, long, conflicts_with_all = LEADER_FOLLOWER, help_heading = HEADING)]
     pub(crate) w: Option<u64>,
-    /// Quorum: the number of regions that a read asks.
+    /// Quorum: the number of regions that a read waits for.
     #[arg(short, long, conflicts_with_all = LEADER_FOLLOWER, help_heading = HEADING)]
     pub(crate) r: Option<u64>,
-    /// Quorum: whether a write first asks N - W + 1 regions, so that it wins over all earlier writes.
+    /// Quorum: whether a write first reads from N - W + 1 regions, so that it wins over all earlier writes.
     #[arg(long, value_name = "BOOL", conflicts_with_all = LEADER_FOLLOWER, help_heading = HEADING)]
     pub(crate) ordered: Option<bool>,
 }
@@ -56,22 +57,23 @@ pub(crate) struct Failover {
     /// A leader-follower table.
     #[arg(required_unless_present = "from")]
     pub(crate) table: Option<String>,
-    /// Move all tables of this home.
+    /// Move all tables whose home is this region.
     #[arg(long, value_name = "REGION", conflicts_with = "table", requires = "to")]
     pub(crate) from: Option<String>,
-    /// The new home.
+    /// The region that becomes the new home.
     #[arg(long, value_name = "REGION")]
     pub(crate) to: Option<String>,
     /// Show what would happen, and change nothing.
     #[arg(long, requires = "to")]
     pub(crate) dry_run: bool,
-    /// Do not wait for the present home. Writes that only it holds are stranded until it returns.
+    /// Fail over without the current home. Its unreplicated writes are stranded: missing until it returns.
     #[arg(long, requires = "to")]
     pub(crate) unplanned: bool,
-    /// Serve with the regions that answer, even if acknowledged writes may be missing. Implies --unplanned.
+    /// Fail over with only the reachable regions, even if acknowledged writes may be missing. Implies
+    /// --unplanned.
     #[arg(long, requires = "to")]
     pub(crate) force: bool,
-    /// Write a void write again, as a new one. The list of stranded writes names its change.
+    /// Repeat a write that a failover discarded (EFFECT void). `tombolo failover TABLE` lists its CHANGE.
     #[arg(long, value_name = "CHANGE", conflicts_with_all = ["to", "from"])]
     pub(crate) restore: Option<String>,
 }

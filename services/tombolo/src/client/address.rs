@@ -13,13 +13,13 @@ pub(crate) struct Address {
 
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum AddressError {
-    #[error("not a URL; one such as http://127.0.0.1:7401 is taken")]
+    #[error("expected a URL such as http://127.0.0.1:7401")]
     Malformed,
     /// The scheme is not http.
-    #[error("{scheme} is not spoken here, only http")]
+    #[error("{scheme} is not supported; use http")]
     Scheme { scheme: String },
     /// Something follows the port, or a user precedes the host.
-    #[error("only a host and a port are taken")]
+    #[error("expected only http://HOST:PORT, without a user, path or query")]
     ExtraParts,
 }
 

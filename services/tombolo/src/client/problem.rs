@@ -5,6 +5,8 @@ use std::time::Duration;
 
 use serde::Deserialize;
 
+use crate::output::plain;
+
 #[derive(Debug)]
 pub(crate) struct ProblemReply {
     pub(crate) status: u16,
@@ -17,7 +19,6 @@ pub(crate) struct ProblemReply {
 
 #[derive(Debug, Deserialize)]
 struct Details {
-    title: String,
     code: String,
     detail: String,
     outcome: String,
@@ -41,42 +42,57 @@ impl ProblemReply {
     }
 }
 
+/// Shows the detail, which stands alone, and then the code. The title would only repeat the detail.
 impl fmt::Display for ProblemReply {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Some(Details { title, code, detail, outcome }) = self.details.as_deref() else {
-            return write!(f, "refused with the status {}, and not by a region", self.status);
+        let Some(Details { code, detail, outcome }) = self.details.as_deref() else {
+            let status = self.status;
+            return write!(
+                f,
+                "HTTP status {status} from a proxy or another server, not from a region"
+            );
         };
-        write!(f, "{title} ({code}): {detail}")?;
-        match outcome.as_str() {
-            "applied_locally" => write!(f, "; it is done in this region"),
-            "unknown" => write!(f, "; it may have been done"),
-            _ => Ok(()),
-        }
+        let outcome = match outcome.as_str() {
+            "applied_locally" => "; the change is applied in this region",
+            "unknown" => "; the outcome is unknown",
+            _ => "",
+        };
+        let outcome = if detail.ends_with(outcome) { "" } else { outcome };
+        write!(f, "{}{outcome} ({})", plain(detail), plain(code))
     }
 }
 
 #[cfg(test)]
 mod tests {
+    use serde_json::json;
+
     use super::*;
 
-    fn problem(outcome: &str) -> String {
-        let body = format!(
-            r#"{{"type":"x","title":"No","status":504,"detail":"why","code":"no","retryable":false,"outcome":"{outcome}"}}"#
-        );
-        ProblemReply::read(504, body.into_bytes()).to_string()
+    fn problem(detail: &str, outcome: &str) -> String {
+        let body = json!({"title": "Title", "detail": detail, "code": "code", "outcome": outcome});
+        ProblemReply::read(504, body.to_string().into_bytes()).to_string()
     }
 
     #[test]
-    fn a_refusal_states_its_outcome() {
-        assert_eq!(problem("not_applied"), "No (no): why");
-        assert_eq!(problem("applied_locally"), "No (no): why; it is done in this region");
-        assert_eq!(problem("unknown"), "No (no): why; it may have been done");
+    fn a_refusal_states_its_detail_outcome_and_code_once() {
+        assert_eq!(problem("Why", "not_applied"), "Why (code)");
+        let applied = "Why; the change is applied in this region (code)";
+        assert_eq!(problem("Why", "applied_locally"), applied);
+        for detail in ["Why", "Why; the outcome is unknown"] {
+            assert_eq!(problem(detail, "unknown"), "Why; the outcome is unknown (code)");
+        }
+    }
+
+    #[test]
+    fn a_detail_cannot_control_the_terminal() {
+        assert_eq!(problem("\x1b[2J", "not_applied"), r"\u{1b}[2J (code)");
     }
 
     #[test]
     fn a_proxy_error_is_not_attributed_to_a_region() {
         let problem = ProblemReply::read(502, b"<html>".to_vec());
-        assert_eq!(problem.to_string(), "refused with the status 502, and not by a region");
+        let text = "HTTP status 502 from a proxy or another server, not from a region";
+        assert_eq!(problem.to_string(), text);
         assert_eq!(problem.text, None);
     }
 }

@@ -32,7 +32,7 @@ pub(super) fn back_up(cx: &mut CommandContext<'_>, arguments: &Backup) -> Result
         return Ok(cx.printer.line(&reply.body)?);
     }
     let Written { path, items, bytes, taken_at, duration_ms } = reply.read()?;
-    let mut grid = Grid::new(["TAKEN AT", "ITEMS", "BYTES", "MS", "PATH"]);
+    let mut grid = Grid::new(["TAKEN AT", "ITEMS", "BYTES", "DURATION MS", "PATH"]);
     let numbers = [items, bytes, duration_ms].map(|number| number.to_string());
     let [items, bytes, duration_ms] = numbers;
     grid.row([plain(&taken_at), items, bytes, duration_ms, plain(&path)]);

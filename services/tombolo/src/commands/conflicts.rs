@@ -54,7 +54,7 @@ fn grid() -> Grid<6> {
 fn row(conflict: &RawValue) -> Result<[String; 6], CliError> {
     let read = serde_json::from_str::<Conflict<'_>>(conflict.get());
     let read = read.map_err(|error| CliError::BadResponse {
-        url: "a conflict".to_owned(),
+        url: "/v1/conflicts".to_owned(),
         detail: error.to_string(),
     })?;
     let Conflict { id, table, key, kept, lost, state } = read;

@@ -82,7 +82,7 @@ pub(super) fn run(cx: &mut CommandContext<'_>, arguments: &Failover) -> Result<(
     }
     let reigns = if table.is_some() { vec![reply.read()?] } else { reply.read::<Moved>()?.tables };
     if let (Some(from), []) = (from, &*reigns) {
-        return Ok(cx.printer.line(&format!("{} is the home of no table", plain(from)))?);
+        return Ok(cx.printer.line(&format!("no table has {} as its home", plain(from)))?);
     }
     Ok(write(&reigns, *dry_run, cx.printer.out())?)
 }
@@ -95,8 +95,10 @@ fn restore_void(cx: &mut CommandContext<'_>, reign: &Reign, change: &str) -> Res
     });
     let (Some(write), Some(method)) = (write, method) else {
         let (table, change) = (plain(&reign.table), plain(change));
-        let detail =
-            format!("This region lists no void write {change} of table {table} to restore");
+        let detail = format!(
+            "table {table} has no void write {change} to restore in this region; `tombolo failover \
+             {table}` lists them"
+        );
         return Err(CliError::Usage { detail });
     };
     let mut call = RestCall::new(method, &cx.options.url, Resource::item(&reign.table, &write.key))
@@ -125,12 +127,12 @@ fn advise(failure: CliError, arguments: &Failover, admin: &Address) -> CliError 
             let command = format!("tombolo failover {table} --to {to} --admin-url {admin}");
             match problem.code() {
                 Some("home_unavailable") if !unplanned => format!(
-                    "A planned switchover needs the present home. If it is down, fail over without it \
-                     (add --dry-run to look first):\n  {command} --unplanned"
+                    "A planned switchover needs the current home. If it is down, fail over without it \
+                     (add --dry-run for a preview):\n  {command} --unplanned"
                 ),
                 Some("quorum_unavailable") if *unplanned => format!(
-                    "To serve with the regions that answer, at the risk of stranding acknowledged \
-                     writes:\n  {command} --force"
+                    "To fail over with only the reachable regions, at the risk of missing \
+                     acknowledged writes:\n  {command} --force"
                 ),
                 _ => return failure,
             }
@@ -192,7 +194,9 @@ fn write(reigns: &[Reign], dry_run: bool, out: &mut impl std::io::Write) -> std:
         notes
             .extend(refusal.map(|refusal| format!("this region would refuse the move: {refusal}")));
         notes.extend(
-            it.reason.as_ref().map(|reason| format!("{} does not serve: {reason}", it.home)),
+            it.reason
+                .as_ref()
+                .map(|reason| format!("home region {} is unavailable: {reason}", it.home)),
         );
         notes.extend(it.note.clone());
     }

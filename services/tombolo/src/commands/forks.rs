@@ -35,7 +35,8 @@ pub(super) fn recover(
         });
         return Ok(cx.printer.line(&line.to_string())?);
     }
-    let mut grid = Grid::new(["WAS", "IN COMMON UP TO", "IS NOW", "CHANGES", "OLD DIRECTORY"]);
+    let mut grid =
+        Grid::new(["OLD REPLICA", "FORKED AFTER", "NEW REPLICA", "CHANGES", "OLD DIRECTORY"]);
     grid.row([
         recovered.from.to_string(),
         recovered.common.to_string(),
@@ -45,21 +46,24 @@ pub(super) fn recover(
     ]);
     cx.printer.grid(&mut grid)?;
     for left_over in &recovered.left_over {
-        cx.printer.line(&format!("not written anew: {}", plain(&describe(left_over))))?;
+        cx.printer.line(&format!("not recovered: {}", plain(&describe(left_over))))?;
     }
     Ok(())
 }
 
 fn describe(left_over: &LeftOver) -> String {
     match left_over {
-        LeftOver::Table { dot } => format!("what {dot} did to a table"),
-        LeftOver::Members { dot } => format!("what {dot} did to the members"),
+        LeftOver::Table { dot } => format!("change {dot} to a table definition"),
+        LeftOver::Members { dot } => format!("change {dot} to the member list"),
         LeftOver::OfTable { dot, item } => {
-            format!("what {dot} wrote to {:?} of a table that only it has", item.key.as_str())
+            format!(
+                "change {dot} to key {:?}, whose table the peers do not have",
+                item.key.as_str()
+            )
         }
         LeftOver::Total { dot, item, total } => format!(
-            "what {dot} counted in {:?}, in all up to {} and down to {}: the log no longer tells \
-             from where",
+            "change {dot} to counter {:?} (totals +{} and -{}), because the log no longer has the \
+             totals before it",
             item.key.as_str(),
             total.up,
             total.down

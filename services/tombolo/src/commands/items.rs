@@ -35,7 +35,7 @@ pub(super) fn put(cx: &mut CommandContext<'_>, arguments: &Put) -> Result<(), Cl
     }
     // The parser requires both unless there is a file.
     let (Some(key), Some(value)) = (&arguments.key, &arguments.value) else {
-        let detail = "a key and a value, or --from FILE".to_owned();
+        let detail = "put needs a key and a value, or --from FILE".to_owned();
         return Err(CliError::Usage { detail });
     };
     let value = value::read(value, arguments.string)?;

@@ -74,7 +74,7 @@ impl ListedLink {
         let paths: Vec<_> = open().map(|breaker| breaker.path.as_str()).collect();
         let reason = reason.as_ref().filter(|_| self.breaker == "closed");
         let reason = reason.map(|reason| format!(": {reason}")).unwrap_or_default();
-        Some(format!("{} open since {since}{reason}", paths.join(", ")))
+        Some(format!("breaker for {} open since {since}{reason}", paths.join(", ")))
     }
 
     /// Describes the wrong clock and its skew. Returns `None` if the clocks agree.
@@ -89,7 +89,7 @@ impl ListedLink {
                 let side = if is_ahead { "ahead" } else { "behind" };
                 Some(format!("the clock of {region} is {by} {side}"))
             }
-            _ => Some(format!("its clock and this region's differ by {by}")),
+            _ => Some(format!("the clocks of the two regions differ by {by}")),
         }
     }
 }

@@ -121,7 +121,7 @@ fn follow(
     progress: &LoadProgress,
 ) {
     if source.is_stream() {
-        print_note("the input is still open: each further line is written when it comes");
+        print_note("the input is still open; writing further lines as they arrive");
     }
     while !progress.is_stopped() {
         let Some(item) = source.next_of_stream() else { break };

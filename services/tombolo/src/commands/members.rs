@@ -70,7 +70,7 @@ impl Member {
     fn row(&self, earlier: &[Self], orderer: &str) -> [String; 4] {
         let state = match (self.is_being_added(earlier), self.region == orderer) {
             (false, _) if self.joining => "joining",
-            (false, true) => "orders",
+            (false, true) => "leader",
             (false, false) => "member",
             _ => "being added",
         };
@@ -83,7 +83,7 @@ impl Removed {
     fn row(&self) -> [String; 4] {
         let state = match (self.unconfirmed_by.as_slice(), self.behind.as_slice()) {
             ([], []) => "removed",
-            ([], _) => "removed, the others level",
+            ([], _) => "removed, peers catching up",
             _ => "being removed",
         };
         let unconfirmed = plain(&self.unconfirmed_by.join(","));
@@ -137,9 +137,9 @@ fn promote(cx: &mut CommandContext<'_>, admin: &Address) -> Result<(), CliError>
     }
     let Promotion { without, agreement } = reply.read()?;
     let result = if without.is_empty() {
-        "a majority answers, so nothing was changed".to_owned()
+        "a majority is reachable, so nothing was changed".to_owned()
     } else {
-        format!("promoted without {}", without.join(", "))
+        format!("formed a new majority without {}", without.join(", "))
     };
     Ok(cx.printer.line(&plain(&format!("{result}; voters: {}", agreement.voters.join(", "))))?)
 }
@@ -187,7 +187,8 @@ pub(super) fn run(cx: &mut CommandContext<'_>, arguments: &MembersArgs) -> Resul
             cx.client.send(RestCall::new("DELETE", &admin, member))?;
             warn(&cx.client.send(RestCall::new("GET", &admin, Resource::at("/v1/members")))?)?;
             if !is_heard {
-                let warning = "was not heard: what it has not shipped stays in its directory";
+                let warning =
+                    "is unreachable, so its unreplicated writes remain only in its data directory";
                 writeln!(io::stderr(), "tombolo: {} {warning}", plain(region)).ok();
             }
             match cx.printer.format {
@@ -220,7 +221,7 @@ mod tests {
         ] {
             let rows = members.iter().enumerate();
             let states = rows.map(|(nth, member)| member.row(&members[..nth], "a")[1].clone());
-            assert_eq!(states.collect::<Vec<_>>(), ["orders", "member", "being added"]);
+            assert_eq!(states.collect::<Vec<_>>(), ["leader", "member", "being added"]);
         }
     }
 }

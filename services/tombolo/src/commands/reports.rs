@@ -48,7 +48,7 @@ pub(super) fn settings(cx: &mut CommandContext<'_>) -> Result<(), CliError> {
 pub(super) fn counts(cx: &mut CommandContext<'_>) -> Result<(), CliError> {
     print(cx, "/v1/counts", |Counts { counted_at, counting, tables }| {
         let number = |count: Option<u64>| count.map_or("-".to_owned(), |count| count.to_string());
-        let remark = if counting { " (counting; ask again)" } else { "" };
+        let remark = if counting { " (recount in progress)" } else { "" };
         let at = plain(counted_at.as_deref().unwrap_or("-")) + remark;
         let mut grid = Grid::new(["TABLE", "ITEMS", "OPEN CONFLICTS", "COUNTED AT"]);
         for TableCount { table, items, open_conflicts } in tables {

@@ -58,7 +58,7 @@ pub(super) fn pages(arguments: &Scan) -> Paginator {
 fn row(item: &RawValue) -> Result<[String; 4], CliError> {
     let shown = serde_json::from_str::<ListedItem<'_>>(item.get());
     let shown = shown.map_err(|error| CliError::BadResponse {
-        url: "an item".to_owned(),
+        url: "the scan".to_owned(),
         detail: error.to_string(),
     })?;
     Ok(shown.row(ValueLength::Brief))

@@ -102,7 +102,7 @@ fn alteration(alter: &Alter) -> Result<Value, CliError> {
         body.insert("consistency".to_owned(), consistency.clone().into());
     }
     if body.is_empty() {
-        let detail = "nothing to alter: name --consistency, --strategy or one of its options";
+        let detail = "nothing to alter; pass --consistency, --strategy or a strategy option";
         return Err(CliError::Usage { detail: detail.to_owned() });
     }
     Ok(body.into())

@@ -31,7 +31,7 @@ pub(super) fn read(argument: &str, is_text: bool) -> Result<Vec<u8>, CliError> {
     match serde_json::from_str::<&RawValue>(&text) {
         Ok(_) => Ok(text.into_bytes()),
         Err(error) => Err(usage(format!(
-            "the value{place} is not JSON ({error}); a text is stored with --string, or in quotes: \
+            "the value{place} is not JSON ({error}); to store a string, use --string or quote it: \
              '\"text\"'"
         ))),
     }
@@ -50,7 +50,7 @@ fn read_all(source: impl Read, what: &str, detection: Detection) -> Result<Strin
         Err(error) => input(what, error),
     })?;
     if u64::try_from(read).is_ok_and(|read| read > BYTES_MAX) {
-        return Err(usage(format!("{what} has more than {BYTES_MAX} bytes")));
+        return Err(usage(format!("{what} exceeds the limit of {BYTES_MAX} bytes")));
     }
     String::from_utf8(text).map_err(|error| usage(format!("{what}: {error}")))
 }
@@ -89,7 +89,10 @@ mod tests {
         let file = folder.path().join("value");
         let argument = format!("@{}", file.display());
         let missing = read(&argument, false).unwrap_err();
-        assert!(missing.to_string().starts_with(&*file.to_string_lossy()), "{missing}");
+        assert!(
+            missing.to_string().starts_with(&format!("cannot read {}", file.display())),
+            "{missing}"
+        );
         std::fs::write(&file, "[1]\n").unwrap();
         assert_eq!(read(&argument, false).unwrap(), b"[1]\n");
         assert_eq!(read(&argument, true).unwrap(), br#""[1]\n""#);
@@ -102,7 +105,7 @@ mod tests {
         std::fs::write(&file, b"\"Andr\xe9\"").unwrap();
         let refused = read(&argument, false).unwrap_err();
         assert!(
-            refused.to_string().contains("line 1, column 6: the text is not UTF-8"),
+            refused.to_string().contains("line 1, column 6: the text is not valid UTF-8"),
             "{refused}"
         );
         assert_eq!(refused.code(), 2);

@@ -112,10 +112,14 @@ pub(super) fn history(cx: &mut CommandContext<'_>) -> Result<(), CliError> {
 
 /// Succeeds only if all regions were compared and were identical.
 fn verdict(regions: &[Peer]) -> Result<(), CliError> {
-    if regions.iter().any(Peer::differs) {
-        Err(CliError::Different)
-    } else if regions.iter().any(|region| !region.identical) {
-        Err(CliError::NotCompared)
+    let names = |is_meant: fn(&Peer) -> bool| -> Vec<_> {
+        regions.iter().filter(|peer| is_meant(peer)).map(|peer| plain(&peer.region)).collect()
+    };
+    let (different, not_identical) = (names(Peer::differs), names(|peer| !peer.identical));
+    if !different.is_empty() {
+        Err(CliError::Different { regions: different })
+    } else if !not_identical.is_empty() {
+        Err(CliError::NotCompared { regions: not_identical })
     } else {
         Ok(())
     }
@@ -150,6 +154,22 @@ mod tests {
         assert_eq!(code(&[silent, different]), Err(4));
         let quarantined = Peer { differing_exceptions: 1, ..region(false, 0, Some("set aside")) };
         assert_eq!(code(&[quarantined]), Err(4));
+    }
+
+    #[test]
+    fn a_failure_names_the_regions_at_fault() {
+        let text = |faulty| {
+            let same = Peer { region: "us-east".to_owned(), ..region(true, 0, None) };
+            verdict(&[same, faulty]).unwrap_err().to_string()
+        };
+        assert_eq!(
+            text(region(false, 1, None)),
+            "this region's data differed from that of eu-west"
+        );
+        assert_eq!(
+            text(region(false, 0, None)),
+            "could not compare this region's data with eu-west"
+        );
     }
 
     #[test]

@@ -67,8 +67,7 @@ impl<R: Read> Document<R> {
 
     /// Notes for the user about the items read so far.
     pub(super) fn notes(&self) -> Vec<String> {
-        let cut =
-            "the last page in the file ends before its table does; `tombolo export` writes all";
+        let cut = "the file holds only part of a scan; use `tombolo export` to get the whole table";
         self.is_truncated.then(|| cut.to_owned()).into_iter().chain(self.keys.note()).collect()
     }
 

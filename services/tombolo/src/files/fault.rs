@@ -17,13 +17,13 @@ pub(crate) struct FileError {
 
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum FileFault {
-    #[error("it cannot be read further: {0}")]
+    #[error("read error: {0}")]
     Unreadable(io::Error),
 
     /// Bytes that are invalid in the file's encoding.
     #[error(
-        "the text is not {encoding}; save it as UTF-8, or load it with its --encoding, such as \
-         windows-1252"
+        "the text is not valid {encoding}; save it as UTF-8, or name its encoding, such as \
+         --encoding windows-1252"
     )]
     Encoding { encoding: &'static str },
     #[error("the file is UTF-32; save it as UTF-8")]
@@ -31,100 +31,98 @@ pub(crate) enum FileFault {
     /// An archive or a compressed file.
     #[error("the file is {what}")]
     Packed { what: &'static str },
-    #[error("a NUL character: the file is not text, or its encoding is another")]
+    #[error("unexpected NUL character; the file is binary or has another encoding")]
     Nul,
 
     /// `[1,]`
-    #[error("a comma after the last item")]
+    #[error("trailing comma; remove it")]
     CommaAfterLast,
     /// `[1 2]`
-    #[error("a comma or a colon is missing before this")]
+    #[error("expected a comma or a colon")]
     NoComma,
     /// `[1],`
-    #[error("a comma between items; remove it, or put the items in [ ]")]
+    #[error("unexpected comma between items; remove it, or put the items in [ ]")]
     LooseComma,
     /// `{a:1}`
-    #[error("a name needs double quotes")]
+    #[error("a field name needs double quotes")]
     NameWithoutQuotes,
     /// `{"a" 1}`
-    #[error("a colon is missing between a name and its value")]
+    #[error("expected a colon after the field name")]
     NoColon,
     /// `'a'`
-    #[error("a single quote, where JSON has double quotes")]
+    #[error("unexpected single quote; JSON needs double quotes")]
     SingleQuote,
     /// `“a”`
-    #[error("a typographic quote, where JSON has straight double quotes")]
+    #[error("unexpected typographic quote; JSON needs straight double quotes")]
     TypographicQuote,
     /// `// why`
-    #[error("a comment; JSON has no comments")]
+    #[error("JSON does not allow comments")]
     Comment,
     /// `None`, `NaN`
-    #[error("{word:?} is not a JSON value; text needs double quotes")]
+    #[error("{word:?} is not a JSON value; a string needs double quotes")]
     BareWord { word: String },
     /// A line break within quotes.
-    #[error("the text does not end on its line; close the quote, or write the line break as \\n")]
+    #[error("unterminated string; close the quote, or write the line break as \\n")]
     OpenText,
     /// Any other unexpected character.
-    #[error("the character {character:?} cannot stand here")]
+    #[error("unexpected character {character:?}")]
     Character { character: char },
     /// The file ends within a value.
-    #[error("this is never closed; a bracket, a brace or a quote is missing")]
+    #[error("unterminated value; a closing bracket, brace or quote is missing")]
     Unclosed,
     /// Another fault of JSON.
     #[error("{0}")]
     Json(JsonFault),
     /// An entry that exceeds every region's size limit.
-    #[error("this has more than {bytes_max} bytes; a closing bracket or quote may be missing")]
+    #[error("the entry exceeds {bytes_max} bytes; a closing bracket or quote may be missing")]
     TooLong { bytes_max: usize },
 
     /// A value in place of an item.
-    #[error("not an item; an item is {{\"key\":…,\"value\":…}}")]
+    #[error("expected an item: {{\"key\":…,\"value\":…}}")]
     NoItem,
     /// An object that is neither an item nor a row.
     #[error(
-        "an object without `key`; an item is {{\"key\":…,\"value\":…}}, and --key NAME makes the \
-         member of that name the key"
+        "the object has no `key` field; write {{\"key\":…,\"value\":…}}, or choose the key field \
+         with --key NAME"
     )]
     NoKey,
-    #[error("an item without `value`")]
+    #[error("the item has no `value` field")]
     NoValue,
     /// An item with an unknown member.
-    #[error(
-        "an item has no member {name:?}; with --key key, all members but the key are the value"
-    )]
+    #[error("unknown field {name:?}; pass `--key key` to store all other fields as the value")]
     UnknownMember { name: String },
-    #[error("the member {name:?}, which --key names, is missing")]
+    #[error("the key field {name:?} (from --key) is missing")]
     NoKeyMember { name: String },
     /// `{"id":1,"value":5}` beside `{"id":2,"value":6,"unit":"kg"}`.
     #[error(
-        "some rows have only `value` beside the key, others have more; the first would be stored as \
-         a value alone, the others as objects"
+        "some rows have only a key and `value`, and others have more fields; give all rows the same form"
     )]
     MixedRows,
-    #[error("a key must be a text or a number")]
+    #[error("a key must be a string or a number")]
     KeyKind,
     #[error("the key is empty")]
     EmptyKey,
     #[error("{0}")]
     Key(#[from] KeyError),
-    #[error("the key {key:?} appears twice, first in line {first}")]
+    #[error("the key {key:?} appears twice, first on line {first}")]
     KeyTwice { key: String, first: u64 },
     /// A malformed list of siblings.
     #[error("`siblings` must be a list of {{\"value\":…}}")]
     Siblings,
-    #[error("several values for one item; this table keeps one")]
+    #[error("the item has several values, which only a `siblings` table can store")]
     UnsupportedSiblings,
     /// An object of keys and values beside something else.
     #[error(
-        "several objects without `key`; an item is {{\"key\":…,\"value\":…}}, and --key NAME makes \
-         the member of that name the key"
+        "several objects have no `key` field; write {{\"key\":…,\"value\":…}}, or choose the key \
+         field with --key NAME"
     )]
     SeveralObjects,
     /// A region's response that holds no items.
-    #[error("this is {what}, which holds no items")]
+    #[error("expected items, but found {what}")]
     OtherAnswer { what: &'static str },
     #[error(
-        "{name:?} next to `items`: this is neither a page of a scan nor an object of keys and values"
+        "unexpected field {name:?} next to `items`; expected a page of a scan, or an object that \
+         maps keys to values"
     )]
     UnknownPageMember { name: String },
 
@@ -138,15 +136,15 @@ pub(crate) enum FileFault {
     TwoHeaders { name: String, other: u64 },
     #[error("two columns are named {name:?}")]
     ColumnTwice { name: String },
-    #[error("there is no column beside the key")]
+    #[error("the file has only a key column; add a column for the value")]
     OnlyKeys,
-    #[error("a value in column {nth}, which has no name")]
+    #[error("column {nth} has a value, but no name in the header")]
     NamelessColumn { nth: usize },
     /// A row that is longer or shorter than the header.
-    #[error("cells in this row: {cells}; in the header: {columns}")]
+    #[error("wrong number of cells: this row has {cells}, the header has {columns}")]
     Ragged { cells: usize, columns: usize },
     /// Invalid JSON in a JSON column.
-    #[error("the column {column:?} holds JSON, and this is not JSON: {fault}")]
+    #[error("invalid JSON in the column {column:?}: {fault}")]
     Cell { column: String, fault: JsonFault },
     /// A quote that encloses the rest of the file.
     #[error("a quote in this row is never closed")]
@@ -160,7 +158,7 @@ pub(crate) enum FileFault {
     #[error("spaces before a quote; a quote must be the first character of its cell")]
     SpacesBeforeQuote,
     /// A table that a command has printed for people.
-    #[error("this is a table for people; `tombolo export` writes what can be loaded")]
+    #[error("cannot load the table output of a command; create the file with `tombolo export`")]
     DisplayTable,
 }
 

@@ -247,7 +247,7 @@ mod tests {
             (&format!(r#"{VERSION},"clamped":false"#), "clamped"),
         ] {
             let refused = read(own).unwrap_err();
-            let expected = format!("line 1, column 1: an item has no member {name:?}");
+            let expected = format!("line 1, column 1: unknown field {name:?}");
             assert!(refused.starts_with(&expected), "{own}: {refused}");
         }
     }

@@ -11,7 +11,7 @@ pub(super) type JsonMembers = Vec<(String, JsonText)>;
 /// Answers of this store that hold no items: a name, members that identify it, and how the value of
 /// the first one begins. An answer with one or two such members has no others.
 const OTHER_RESPONSES: [(&str, &[&str], &str); 12] = [
-    ("a refusal", &["type", "title", "status", "code", "outcome"], "\""),
+    ("an error response", &["type", "title", "status", "code", "outcome"], "\""),
     ("a list of conflicts", &["conflicts", "next"], "["),
     ("a list of tables", &["tables"], r#"[{"name":"#),
     ("the definition of a table", &["name", "type", "resolver", "strategy"], "\""),
@@ -22,7 +22,7 @@ const OTHER_RESPONSES: [(&str, &[&str], &str); 12] = [
     ("a digest", &["digest", "version_vector", "items"], "\""),
     ("the result of a load", &["written", "created", "replaced", "not_written"], ""),
     ("the preview of a load", &["first", "would_write"], "["),
-    ("the description of the REST contract", &["openapi", "info", "paths"], "\""),
+    ("an OpenAPI description", &["openapi", "info", "paths"], "\""),
 ];
 
 /// The members of `json`, if it is an object with any.
@@ -76,6 +76,6 @@ impl<'de> Visitor<'de> for InOrder {
         while let Some((name, value)) = object.next_entry::<String, &RawValue>()? {
             members.push((name, JsonText::from_checked(value.get())));
         }
-        if members.is_empty() { Err(A::Error::custom("no members")) } else { Ok(members) }
+        if members.is_empty() { Err(A::Error::custom("the object is empty")) } else { Ok(members) }
     }
 }

@@ -272,6 +272,6 @@ mod tests {
     fn an_endless_row_is_refused() {
         let endless = (&b"a\n\""[..]).chain(io::repeat(b'b'));
         let refused = rows(endless, 20_000).unwrap_err();
-        assert!(refused.starts_with("line 2: this has more than "), "{refused}");
+        assert!(refused.starts_with("line 2: the entry exceeds "), "{refused}");
     }
 }

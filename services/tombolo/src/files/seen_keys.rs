@@ -43,11 +43,7 @@ impl SeenKeys {
     /// A note for the user if some keys were not remembered.
     pub(crate) fn note(&self) -> Option<String> {
         let keys_max = self.keys_max;
-        self.is_full.then(|| {
-            format!(
-                "only the first {keys_max} keys were remembered; a key that appears twice after them is not noticed"
-            )
-        })
+        self.is_full.then(|| format!("duplicates are detected only for the first {keys_max} keys"))
     }
 }
 
@@ -62,7 +58,7 @@ mod tests {
         keys.insert("a", at(2)).unwrap();
         keys.insert("b", at(3)).unwrap();
         let twice = keys.insert("a", at(4)).unwrap_err().to_string();
-        assert_eq!(twice, "line 4, column 1: the key \"a\" appears twice, first in line 2");
+        assert_eq!(twice, "line 4, column 1: the key \"a\" appears twice, first on line 2");
     }
 
     #[test]
@@ -75,7 +71,7 @@ mod tests {
         for key in ["c", "c"] {
             keys.insert(key, TextPosition::START).unwrap();
         }
-        let note = "only the first 2 keys were remembered; a key that appears twice after them is not noticed";
+        let note = "duplicates are detected only for the first 2 keys";
         assert_eq!(keys.note().as_deref(), Some(note));
         assert!(keys.insert("b", TextPosition::START).is_err());
     }

@@ -184,7 +184,7 @@ fn spool(
     });
     copied.map_err(|error| {
         let folder = std::env::temp_dir();
-        let reason = format!("it could not be copied to {}: {error}", folder.display());
+        let reason = format!("cannot buffer the input in {}: {error}", folder.display());
         io::Error::new(error.kind(), reason)
     })
 }

@@ -101,13 +101,15 @@ impl<R: Read> CsvTable<R> {
             let names: Vec<_> =
                 meant.take(COLUMNS_REPORTED_MAX).map(|column| column.name.as_str()).collect();
             let names = (!names.is_empty()).then(|| names.join(", "))?;
-            Some(format!("columns {what}: {names}; --all-strings makes all cells text"))
+            Some(format!(
+                "{what} in these columns: {names}; pass --all-strings to load every cell as a string"
+            ))
         };
         let Header { line, has_title, .. } = self.header;
         let notes = [
-            has_title.then(|| format!("the header is in line {line}; the rows above are skipped")),
-            typed("that hold numbers and texts", |seen| seen.numbers && seen.texts),
-            typed("whose quoted cells became numbers", |seen| seen.quoted_numbers),
+            has_title.then(|| format!("the header is on line {line}; the rows above are skipped")),
+            typed("numbers and strings are mixed", |seen| seen.numbers && seen.texts),
+            typed("quoted cells were read as numbers", |seen| seen.quoted_numbers),
             self.keys.note(),
         ];
         notes.into_iter().flatten().collect()

@@ -110,12 +110,14 @@ fn detect_encoding(beginning: &[u8], detection: Detection) -> io::Result<&'stati
         }
         ([1..=u8::MAX, 0, ..], _) => return Ok(UTF_16LE),
         ([0, 1..=u8::MAX, ..], _) => return Ok(UTF_16BE),
-        ([0x1F, 0x8B, ..], _) => FileFault::Packed { what: "packed by gzip; unpack it first" },
+        ([0x1F, 0x8B, ..], _) => {
+            FileFault::Packed { what: "compressed with gzip; decompress it first" }
+        }
         ([0x28, 0xB5, 0x2F, 0xFD], _) => {
-            FileFault::Packed { what: "packed by zstd; unpack it first" }
+            FileFault::Packed { what: "compressed with zstd; decompress it first" }
         }
         (b"PK\x03\x04", _) => {
-            FileFault::Packed { what: "a workbook or an archive; save it as CSV" }
+            FileFault::Packed { what: "a spreadsheet or a ZIP archive; save it as CSV" }
         }
         _ => return Ok(UTF_8),
     };
@@ -178,8 +180,8 @@ mod tests {
         );
         assert_eq!(
             read(bytes, None, Detection::MarkOrContent).unwrap_err(),
-            "line 2, column 7: the text is not UTF-8; save it as UTF-8, or load it with its \
-             --encoding, such as windows-1252"
+            "line 2, column 7: the text is not valid UTF-8; save it as UTF-8, or name its \
+             encoding, such as --encoding windows-1252"
         );
         // The input ends within a character.
         assert!(
@@ -192,10 +194,10 @@ mod tests {
     #[test]
     fn binary_files_are_identified() {
         for (bytes, expected) in [
-            (&b"\x1f\x8b\x08\0"[..], "packed by gzip"),
+            (&b"\x1f\x8b\x08\0"[..], "compressed with gzip"),
             (b"PK\x03\x04\x14", "save it as CSV"),
             (b"\xff\xfe\0\0[\0\0\0", "UTF-32"),
-            (b"key\0", "line 1, column 4: a NUL"),
+            (b"key\0", "line 1, column 4: unexpected NUL"),
         ] {
             let refused = read(bytes, None, Detection::MarkOrContent).unwrap_err();
             assert!(refused.contains(expected), "{refused}");

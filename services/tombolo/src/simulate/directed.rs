@@ -19,38 +19,50 @@ pub(super) fn scenarios(arguments: &Simulate, coverage: &mut Coverage) -> io::Re
         let (summary, missed) = direct(scenario, arguments.seed);
         coverage.add(&summary.coverage);
         let broken = summary.failed.first().map(|it| (it.seed, it.violation.to_string()));
-        let missed = missed.map(|goal| (arguments.seed, format!("no world reaches {goal}")));
+        let missed =
+            missed.map(|goal| (arguments.seed, format!("no world reached the goal: {goal}")));
         if let Some((seed, why)) = broken.or(missed) {
             all = false;
             let name = scenario.name;
             writeln!(Report, "{name}: {why}")?;
-            writeln!(Report, "again: tombolo simulate --seed {seed} --scenario {name:?} --tell")?;
+            writeln!(
+                Report,
+                "to reproduce: tombolo simulate --seed {seed} --scenario {name:?} --tell"
+            )?;
         }
     }
     Ok(all)
 }
 
 pub(super) fn mutants(arguments: &Simulate, seeds: &Range<u64>) -> io::Result<bool> {
-    let mut grid = Grid::new(["PLANTED", "WORLDS", "FOUND BY", "HOW"]);
+    let mut grid = Grid::new(["INJECTED BUG", "WORLDS", "DETECTED BY", "DETAIL"]);
     let mut all = true;
     for (mutant, caught) in &find_mutants(arguments, seeds) {
         let (by, how) = if let Some(failed) = &caught.by {
             (format!("{:?}", failed.violation.invariant), brief(&failed.violation.detail))
         } else {
             all = false;
-            ("nothing".to_owned(), String::new())
+            ("not detected".to_owned(), String::new())
         };
         grid.row([mutant.name().to_owned(), caught.worlds.to_string(), by, how]);
     }
     let mut out = Report;
     grid.write(&mut out)?;
-    writeln!(out, "{}", if all { "every one was found" } else { "not every one was found" })?;
+    writeln!(
+        out,
+        "{}",
+        if all {
+            "all injected bugs were detected"
+        } else {
+            "some injected bugs were not detected"
+        }
+    )?;
     Ok(all)
 }
 
 /// Searches for all planted bugs in parallel.
 fn find_mutants(arguments: &Simulate, seeds: &Range<u64>) -> Vec<(Mutant, HuntResult)> {
-    let bar = count_bar(Mutant::ALL.len() as u64, "planted bugs found");
+    let bar = count_bar(Mutant::ALL.len() as u64, "injected bugs checked");
     let next = AtomicUsize::new(0);
     let caught = Mutex::new(Vec::new());
     std::thread::scope(|scope| {

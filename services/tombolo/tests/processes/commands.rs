@@ -80,7 +80,7 @@ fn the_exit_code_reports_the_outcome() {
     let run = |arguments: &[&str], code| CliRun::at(a, arguments).expect(code).errors;
 
     let missing = run(&["get", "notes", "nobody"], 3);
-    assert_eq!(missing, "tombolo: No such item (no_such_item): there is no such item\n");
+    assert_eq!(missing, "tombolo: there is no such item (no_such_item)\n");
     run(&["scan", "nothing"], 3);
     run(&["delete", "notes", "nobody"], 3);
     run(&["links", "pause", "atlantis"], 3);
@@ -115,11 +115,11 @@ fn an_unreachable_region_has_its_own_exit_code() {
         &["conflicts"],
     ] {
         let run = CliRun::standalone(&[arguments, &["--url", &url]].concat()).expect(5);
-        assert!(run.errors.contains("cannot be reached"), "{run:?}");
+        assert!(run.errors.contains("cannot connect to"), "{run:?}");
         assert_eq!(run.out, "");
     }
     let watched = CliRun::standalone(&["watch", "--count", "1", &url]).expect(5);
-    assert!(watched.out.contains("cannot be reached"), "{watched:?}");
+    assert!(watched.out.contains("cannot connect to"), "{watched:?}");
 }
 
 #[test]
@@ -210,6 +210,6 @@ fn reachable_regions_are_listed_even_if_others_are_down() {
         let regions = seen["regions"].as_array().unwrap();
         assert_eq!(regions[0]["region"]["region"], "a");
         assert_eq!(regions[0]["links"].as_array().unwrap().len(), 2);
-        assert!(regions[1]["error"].as_str().unwrap().contains("cannot be reached"));
+        assert!(regions[1]["error"].as_str().unwrap().contains("cannot connect to"));
     }
 }

@@ -115,6 +115,15 @@ fn read_metrics(page: &str) -> Facts {
     facts
 }
 
+/// Some commands accept these options without listing them. Each stands with the facts that it shows.
+const CLIENT_OPTIONS: [(&str, &str); 5] = [
+    ("--url=a:1", "--url= TOMBOLO_URL"),
+    ("--admin-url=a:1", "--admin-url= TOMBOLO_ADMIN_URL"),
+    ("--session=s", "--session="),
+    ("--output=json", "--output= -o= --output=json"),
+    ("--output=table", "--output=table"),
+];
+
 /// Reads the flags, their choices and variables, and the subcommands from a command's short help.
 fn read_command(path: &[&str], facts: &mut Facts) {
     let output = tombolo().args(&path[1..]).arg("-h").output().unwrap();
@@ -122,6 +131,14 @@ fn read_command(path: &[&str], facts: &mut Facts) {
     let help = String::from_utf8(output.stdout).unwrap();
     let (command, mut section, mut argument) = (path.join("."), "", String::new());
     let mut position = 0;
+    for (option, its_facts) in CLIENT_OPTIONS {
+        let accepts = || tombolo().args(&path[1..]).args([option, "-h"]).output().unwrap().status;
+        if !help.contains(&format!("{} <", option.split_once('=').unwrap().0))
+            && accepts().success()
+        {
+            its_facts.split(' ').for_each(|fact| facts.add(&command, fact));
+        }
+    }
     for line in help.lines() {
         let Some(entry) = line.strip_prefix("  ") else {
             section = line;

@@ -206,7 +206,7 @@ fn fork_recovery_needs_every_peer_that_is_not_excluded() {
     let settings = cluster.at("b").settings_file.to_str().unwrap().to_owned();
     let without = ["recover-fork", "--config", &settings, "--without", "c"];
     let shown = CliRun::standalone(&without).expect(0);
-    assert!(shown.out.contains("IN COMMON UP TO"), "{shown:?}");
+    assert!(shown.out.contains("FORKED AFTER"), "{shown:?}");
     for name in ["b", "c"] {
         cluster.at_mut(name).start();
     }

@@ -70,7 +70,7 @@ fn a_damaged_directory_is_reported_with_advice() {
     fs::write(b.data_dir.join("identity"), "=").unwrap();
     let output = serve(&b.settings_file, &[]);
     let reason = refused(&output);
-    let what = format!("cannot go on from the data directory {}", b.data_dir.display());
+    let what = format!("cannot start from the data directory {}", b.data_dir.display());
     assert!(reason.contains(&what) && reason.contains("keep it"), "{reason}");
     assert!(reason.contains("docs/disks.md") && !reason.contains("away"), "{reason}");
 
@@ -150,7 +150,7 @@ fn a_directory_that_has_lost_a_part_is_refused_and_says_how_to_recover() {
             let output = serve(&b.settings_file, &[]);
             let reason = refused(&output);
             assert!(reason.contains(&format!("is missing its {part}")), "{reason}");
-            assert!(reason.contains("restore it from a backup"), "{reason}");
+            assert!(reason.contains("restore the region from a backup"), "{reason}");
         }
         if there.is_dir() {
             fs::remove_dir_all(&there).unwrap();

@@ -267,7 +267,7 @@ fn many_lost_items_are_repaired_and_stay_repaired_over_a_crash() {
     assert_eq!(DataSummary::of(cluster.at("b")).items, before.items - 700);
 
     let run = CliRun::at(cluster.at("a"), &["verify"]).expect(4);
-    assert_eq!(run.errors, "tombolo: not all regions held the same\n");
+    assert_eq!(run.errors, "tombolo: this region's data differed from that of b\n");
     assert_eq!(repaired(cluster.at("b")), 700);
     assert_eq!(cluster.converge(), before);
     cluster.at_mut("b").kill();
@@ -316,5 +316,5 @@ fn a_region_that_cannot_be_asked_is_not_called_identical() {
         assert!(region["reason"].as_str().unwrap().contains(because), "{region}");
     }
     let run = CliRun::at(cluster.at("a"), &["verify"]).expect(1);
-    assert_eq!(run.errors, "tombolo: not all regions could be compared with\n");
+    assert_eq!(run.errors, "tombolo: could not compare this region's data with b, c\n");
 }

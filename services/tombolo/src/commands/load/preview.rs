@@ -43,6 +43,6 @@ pub(super) fn show(cx: &mut CommandContext<'_>, source: &mut ItemFile) -> Result
         grid.row([plain(&item.key), brief(item.content.member().1.as_str())]);
     }
     cx.printer.grid(&mut grid)?;
-    let more = if count > 10 { ", of which the first are shown" } else { "" };
+    let more = if count > 10 { "; only the first are shown" } else { "" };
     Ok(cx.printer.line(&format!("{count} would be written{more}"))?)
 }

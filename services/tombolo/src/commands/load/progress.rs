@@ -150,7 +150,10 @@ impl LoadProgress {
         let mut keys = self.skipped_keys.lock().unwrap_or_else(PoisonError::into_inner).clone();
         keys.sort_unstable();
         let more = if skipped > REPORTED_MAX { ", …" } else { "" };
-        format!("{summary}; {skipped} there already and left: {}{more}", keys.join(", "))
+        format!(
+            "{summary}; {skipped} skipped because they already exist: {}{more}",
+            keys.join(", ")
+        )
     }
 
     /// Fails if any item was not written.
@@ -200,8 +203,8 @@ mod tests {
         progress.count_abandoned(TextPosition::line(7));
         progress.count_abandoned(TextPosition::line(8));
         let outcome = progress.outcome().unwrap_err();
-        let reported = "the load stopped at line 7; repeat it when the region can write again: what is \
-                    written already is not added twice";
+        let reported = "loading stopped at line 7; run the command again when the region accepts \
+            writes (items already written are not duplicated)";
         assert_eq!((outcome.to_string().as_str(), outcome.code()), (reported, 5));
     }
 
@@ -225,7 +228,7 @@ mod tests {
         assert_eq!(progress.summary(Format::Table), summary);
         progress.wrote(&item("d"), ItemOutcome::Skipped);
         progress.wrote(&item("c"), ItemOutcome::Skipped);
-        let summary = format!("{summary}; 2 there already and left: c, d");
+        let summary = format!("{summary}; 2 skipped because they already exist: c, d");
         assert_eq!(progress.summary(Format::Table), summary);
         let json: serde_json::Value =
             serde_json::from_str(&progress.summary(Format::Json)).unwrap();

@@ -208,7 +208,7 @@ mod tests {
         let value = |bytes| ItemContent::Value(JsonText::from_checked(&"1".repeat(bytes)));
         assert_eq!(checked(WriteMode::Replace, value(VALUE_BYTES_MAX)), None);
         let refused = checked(WriteMode::Replace, value(VALUE_BYTES_MAX + 1)).unwrap();
-        assert!(refused.starts_with("line 1, column 1: this has more than 16777216 bytes"));
+        assert!(refused.starts_with("line 1, column 1: the entry exceeds 16777216 bytes"));
     }
 
     #[test]

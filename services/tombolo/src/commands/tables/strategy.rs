@@ -32,7 +32,7 @@ pub(super) fn from_options(options: &StrategyArgs) -> Result<Option<StrategyFiel
         let chosen = members.entry("mode").or_insert_with(|| mode.into());
         if chosen != mode {
             let (option, chosen) = (name.replace('_', "-"), word(chosen));
-            let detail = format!("--{option} belongs to the strategy {mode}, not to {chosen}");
+            let detail = format!("--{option} applies only to the strategy {mode}, not to {chosen}");
             return Err(CliError::Usage { detail });
         }
         members.insert(name.to_owned(), value);
@@ -92,7 +92,7 @@ mod tests {
     #[test]
     fn options_that_contradict_each_other_are_refused() {
         for (line, reason) in [
-            ("--strategy quorum --home a", "--home belongs to the strategy leader_follower"),
+            ("--strategy quorum --home a", "--home applies only to the strategy leader_follower"),
             ("--home a -w 2", "cannot be used with"),
             ("--preset balanced -r 2", "cannot be used with"),
             ("--failover-after-ms soon", "expected milliseconds, or off"),

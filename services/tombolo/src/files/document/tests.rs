@@ -110,7 +110,7 @@ fn a_number_is_a_key_by_its_digits() {
     assert_eq!(items(r#"[{"key":-1.50,"value":0}]"#), [r#"{"key":"-1.50","value":0}"#]);
     assert_eq!(
         refused(r#"{"key":true,"value":0}"#),
-        "line 1, column 1: a key must be a text or a number"
+        "line 1, column 1: a key must be a string or a number"
     );
 }
 
@@ -136,9 +136,9 @@ fn rows_have_their_key_under_a_name() {
         [r#"{"key":"1","value":2}"#, r#"{"key":"2","value":3}"#]
     );
     let twice = read("{\"id\":1,\"a\":2}\n{\"id\":\"1\",\"a\":3}", Some("id")).unwrap_err();
-    assert_eq!(twice, "line 2, column 1: the key \"1\" appears twice, first in line 1");
+    assert_eq!(twice, "line 2, column 1: the key \"1\" appears twice, first on line 1");
     let missing = read(r#"{"name":1}"#, Some("id")).unwrap_err();
-    assert_eq!(missing, "line 1, column 1: the member \"id\", which --key names, is missing");
+    assert_eq!(missing, "line 1, column 1: the key field \"id\" (from --key) is missing");
 }
 
 #[test]
@@ -146,7 +146,7 @@ fn rows_are_all_values_or_all_objects() {
     let (five, six) = (r#"{"id":1,"value":5}"#, r#"{"id":2,"value":6,"unit":"kg"}"#);
     for rows in [format!("[{five},\n{six}]"), format!("{six}\n{five}")] {
         let refused = read(&rows, Some("id")).unwrap_err();
-        let expected = "line 2, column 1: some rows have only `value` beside the key";
+        let expected = "line 2, column 1: some rows have only a key and `value`";
         assert!(refused.starts_with(expected), "{refused}");
     }
 }
@@ -154,21 +154,21 @@ fn rows_are_all_values_or_all_objects() {
 #[test]
 fn ambiguous_objects_are_refused() {
     for (text, expected) in [
-        (r#"{"key":"a","valeu":1}"#, "an item has no member \"valeu\""),
-        (r#"{"key":"a"}"#, "an item without `value`"),
-        (r#"{"Key":"a","Value":1}"#, "an object without `key`"),
-        (r#"[{"a":1}]"#, "an object without `key`"),
-        ("{\"a\":1}\n{\"b\":2}", "line 2, column 1: several objects without `key`"),
+        (r#"{"key":"a","valeu":1}"#, "unknown field \"valeu\""),
+        (r#"{"key":"a"}"#, "the item has no `value` field"),
+        (r#"{"Key":"a","Value":1}"#, "the object has no `key` field"),
+        (r#"[{"a":1}]"#, "the object has no `key` field"),
+        ("{\"a\":1}\n{\"b\":2}", "line 2, column 1: several objects have no `key` field"),
         ("{\"a\":1}\n{\"key\":\"b\",\"value\":2}", "line 2, column 1: several objects"),
         ("{\"key\":\"b\",\"value\":2}{\"a\":1}", "line 1, column 22: several objects"),
-        (r#"{"items":[1]}"#, "not an item"),
-        (r#"{"items":[{"items":[]}]}"#, "an object without `key`"),
+        (r#"{"items":[1]}"#, "expected an item"),
+        (r#"{"items":[{"items":[]}]}"#, "the object has no `key` field"),
         (r#"{"items":[],"colour":1}"#, "\"colour\" next to `items`"),
         (r#"{"key":"a","key":"b","value":1}"#, "duplicate field \"key\""),
         (r#"{"a":1,"a":2}"#, "duplicate field \"a\""),
         (r#"{"":1}"#, "the key is empty"),
         (r#"{"..":1}"#, "a key cannot be `.` or `..`"),
-        ("[1]", "not an item"),
+        ("[1]", "expected an item"),
     ] {
         assert!(refused(text).contains(expected), "{text}: {}", refused(text));
     }
@@ -179,13 +179,16 @@ fn other_answers_of_a_region_are_named() {
     for (text, expected) in [
         (
             r#"{"type":"x","title":"No","status":404,"detail":"","code":"c","retryable":false,"outcome":"not_applied"}"#,
-            "a refusal",
+            "an error response",
         ),
         (r#"{"conflicts":[],"next":null}"#, "a list of conflicts"),
         (r#"{"tables":[{"name":"a","type":"register"}]}"#, "a list of tables"),
         (r#"{"links":[]}"#, "a list of links"),
         (r#"{"first":[],"would_write":0}"#, "the preview of a load"),
-        (r#"{"key":"a","version":"AQEHdXMtZWFzdJTF-Yr4sdylqAEABQ"}"#, "an item without `value`"),
+        (
+            r#"{"key":"a","version":"AQEHdXMtZWFzdJTF-Yr4sdylqAEABQ"}"#,
+            "the item has no `value` field",
+        ),
     ] {
         assert!(refused(text).contains(expected), "{text}: {}", refused(text));
     }
@@ -195,15 +198,15 @@ fn other_answers_of_a_region_are_named() {
 #[test]
 fn faults_between_items_have_their_place_too() {
     for (text, expected) in [
-        (format!("[\n{A},\n{B},\n]"), "line 3, column 25: a comma after the last item"),
-        (format!("{A},\n{B}"), "line 1, column 25: a comma between items"),
-        (format!("[{A} {B}]"), "line 1, column 27: a comma or a colon is missing"),
-        (format!("[{A}"), "line 1, column 1: this is never closed"),
-        ("{\"a\":1,}".to_owned(), "line 1, column 7: a comma after the last item"),
-        ("{a:1}".to_owned(), "line 1, column 2: a name needs double quotes"),
-        ("{'a':1}".to_owned(), "line 1, column 2: a single quote"),
-        ("{\"a\" 1}".to_owned(), "line 1, column 6: a colon is missing"),
-        ("{\"a\":1".to_owned(), "line 1, column 1: this is never closed"),
+        (format!("[\n{A},\n{B},\n]"), "line 3, column 25: trailing comma; remove it"),
+        (format!("{A},\n{B}"), "line 1, column 25: unexpected comma between items"),
+        (format!("[{A} {B}]"), "line 1, column 27: expected a comma or a colon"),
+        (format!("[{A}"), "line 1, column 1: unterminated value"),
+        ("{\"a\":1,}".to_owned(), "line 1, column 7: trailing comma; remove it"),
+        ("{a:1}".to_owned(), "line 1, column 2: a field name needs double quotes"),
+        ("{'a':1}".to_owned(), "line 1, column 2: unexpected single quote"),
+        ("{\"a\" 1}".to_owned(), "line 1, column 6: expected a colon"),
+        ("{\"a\":1".to_owned(), "line 1, column 1: unterminated value"),
     ] {
         assert!(refused(&text).starts_with(expected), "{text}: {}", refused(&text));
     }

@@ -33,24 +33,24 @@ fn each_value_ends_where_it_does_and_keeps_its_digits() {
 #[test]
 fn typos_are_explained_with_their_position() {
     for (text, expected) in [
-        ("{\"a\":1,\n \"b\":2,\n}", "line 2, column 7: a comma after the last item"),
-        ("[1, 2,]", "line 1, column 6: a comma after the last item"),
-        ("{'a':1}", "line 1, column 2: a single quote, where JSON has double quotes"),
-        ("[\u{201c}a\u{201d}]", "line 1, column 2: a typographic quote"),
+        ("{\"a\":1,\n \"b\":2,\n}", "line 2, column 7: trailing comma; remove it"),
+        ("[1, 2,]", "line 1, column 6: trailing comma; remove it"),
+        ("{'a':1}", "line 1, column 2: unexpected single quote; JSON needs double quotes"),
+        ("[\u{201c}a\u{201d}]", "line 1, column 2: unexpected typographic quote"),
         ("{a:1}", "line 1, column 2: \"a\" is not a JSON value"),
-        ("[1 2]", "line 1, column 4: a comma or a colon is missing"),
+        ("[1 2]", "line 1, column 4: expected a comma or a colon"),
         ("[1, nulL]", "line 1, column 5: \"nulL\" is not a JSON value"),
-        ("[`]", "line 1, column 2: the character '`' cannot stand here"),
-        ("{\"a\":1 \"b\":2}", "line 1, column 8: a comma or a colon is missing"),
-        ("[1, // one\n2]", "line 1, column 5: a comment"),
+        ("[`]", "line 1, column 2: unexpected character '`'"),
+        ("{\"a\":1 \"b\":2}", "line 1, column 8: expected a comma or a colon"),
+        ("[1, // one\n2]", "line 1, column 5: JSON does not allow comments"),
         ("{\"a\":None}", "line 1, column 6: \"None\" is not a JSON value"),
         ("NaN", "line 1, column 1: \"NaN\" is not a JSON value"),
         ("{\"a\":01}", "line 1, column 6: \"01\" is not a JSON value"),
-        ("{\"a\":\"x\n\"}", "line 1, column 8: the text does not end on its line"),
-        ("[[1]", "line 1, column 1: this is never closed"),
-        ("\"abc", "line 1, column 1: this is never closed"),
+        ("{\"a\":\"x\n\"}", "line 1, column 8: unterminated string"),
+        ("[[1]", "line 1, column 1: unterminated value"),
+        ("\"abc", "line 1, column 1: unterminated value"),
         ("{\"a\":1,\"a\":2}", "line 1, column 8: duplicate field \"a\""),
-        (",", "line 1, column 1: the character ',' cannot stand here"),
+        (",", "line 1, column 1: unexpected character ','"),
     ] {
         let refused = refused(text);
         assert!(refused.starts_with(expected), "{text}: {refused}");
@@ -62,7 +62,7 @@ fn an_endless_value_is_refused() {
     let endless = BufReader::new((&b" \""[..]).chain(std::io::repeat(b'a')));
     let mut reader = JsonReader { value_bytes_max: 10_000, ..JsonReader::new(endless) };
     let refused = reader.value().unwrap_err().to_string();
-    assert!(refused.starts_with("line 1, column 2: this has more than 10000 bytes"), "{refused}");
+    assert!(refused.starts_with("line 1, column 2: the entry exceeds 10000 bytes"), "{refused}");
 }
 
 proptest! {

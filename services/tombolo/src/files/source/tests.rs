@@ -40,7 +40,7 @@ fn json_and_tables_are_told_apart_by_how_they_begin() {
     }
     assert_eq!(read("items", b"", OPTIONS), (Vec::new(), None));
     let comment = read("items.json", b"// mine\n[]", OPTIONS).1.unwrap();
-    assert_eq!(comment, "line 1, column 1: a comment; JSON has no comments");
+    assert_eq!(comment, "line 1, column 1: JSON does not allow comments");
 }
 
 #[test]
@@ -72,7 +72,7 @@ fn a_named_code_page_is_decoded() {
     let andre = r#"{"key":"1","value":{"name":"André"}}"#;
     assert_eq!(read("names.csv", bytes, options), (vec![andre.to_owned()], None));
     let refused = read("names.csv", bytes, ReadOptions { key: Some("id".to_owned()), ..OPTIONS }).1;
-    assert!(refused.unwrap().starts_with("line 2, column 7: the text is not UTF-8"));
+    assert!(refused.unwrap().starts_with("line 2, column 7: the text is not valid UTF-8"));
 }
 
 #[test]

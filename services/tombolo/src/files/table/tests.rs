@@ -81,7 +81,8 @@ fn all_strings_reads_every_cell_as_text() {
 #[test]
 fn columns_of_numbers_and_texts_are_named() {
     let text = "key,zip,age,city,on\n01,01234,41,Bern,true\n2,90210,,Ulm,x\n3,,7,Rom,\n";
-    let note = "columns that hold numbers and texts: zip; --all-strings makes all cells text";
+    let note = "numbers and strings are mixed in these columns: zip; pass --all-strings to load \
+        every cell as a string";
     assert_eq!(notes(text, Cells::Inferred), [note]);
     assert_eq!(notes(text, Cells::Texts), [""; 0]);
 }
@@ -106,7 +107,8 @@ fn quoted_cells_are_text_if_the_file_leaves_any_number_bare() {
 fn a_file_that_quotes_everything_has_numbers_and_a_note_names_them() {
     let text = "key,age,city,more\n\"1\",\"41\",\"Bern\",\n";
     assert_eq!(items(text), [r#"{"key":"1","value":{"age":41,"city":"Bern","more":""}}"#]);
-    let note = "columns whose quoted cells became numbers: age; --all-strings makes all cells text";
+    let note = "quoted cells were read as numbers in these columns: age; pass --all-strings to \
+        load every cell as a string";
     assert_eq!(notes(text, Cells::Inferred), [note]);
 }
 
@@ -121,9 +123,12 @@ fn narrower_rows_above_the_header_are_skipped_with_a_note() {
     ] {
         let text = above.to_owned() + &"key,name,city\na,Ann,Cork\n".replace(',', separator);
         assert_eq!(items(&text), [r#"{"key":"a","value":{"name":"Ann","city":"Cork"}}"#]);
-        let note = format!("the header is in line {line}; the rows above are skipped");
+        let note = format!("the header is on line {line}; the rows above are skipped");
         assert_eq!(notes(&text, Cells::Inferred), [note]);
-        assert!(refused(&(text + "b\n")).starts_with(&format!("line {}: cells", line + 2)));
+        assert!(
+            refused(&(text + "b\n"))
+                .starts_with(&format!("line {}: wrong number of cells", line + 2))
+        );
     }
     assert_eq!(notes("\n,\nkey,a\nx,1\n", Cells::Inferred), [""; 0]);
 }
@@ -157,27 +162,27 @@ fn a_column_of_json_holds_what_plain_cells_cannot() {
     assert_eq!(items("key,a:json,b:json\nk,,2\n"), [r#"{"key":"k","value":{"b":2}}"#]);
     assert_eq!(
         refused("key,a:json\nk,x\n"),
-        "line 2: the column \"a\" holds JSON, and this is not JSON: unexpected character"
+        "line 2: invalid JSON in the column \"a\": unexpected character"
     );
 }
 
 #[test]
 fn invalid_rows_are_reported_with_their_line() {
     for (text, expected) in [
-        ("key,a\nx,1\ny\n", "line 3: cells in this row: 1; in the header: 2"),
-        ("key,a\r\nx,1\r\n\r\ny,1,2\r\n", "line 4: cells in this row: 3"),
+        ("key,a\nx,1\ny\n", "line 3: wrong number of cells: this row has 1, the header has 2"),
+        ("key,a\r\nx,1\r\n\r\ny,1,2\r\n", "line 4: wrong number of cells: this row has 3"),
         ("key,a\n,1\n", "line 2: the key is empty"),
-        ("key,a\nx,1\nx,2\n", "line 3: the key \"x\" appears twice, first in line 2"),
-        ("key,value:json\nx,1\ny,\n", "line 3: an item without `value`"),
-        ("key,value:json,a:json\nx,1,2\ny,1,\n", "line 3: some rows have only `value`"),
+        ("key,a\nx,1\nx,2\n", "line 3: the key \"x\" appears twice, first on line 2"),
+        ("key,value:json\nx,1\ny,\n", "line 3: the item has no `value` field"),
+        ("key,value:json,a:json\nx,1,2\ny,1,\n", "line 3: some rows have only a key and `value`"),
         ("key,a,a\n", "line 1: two columns are named \"a\""),
         ("key,a,key\n", "line 1: two columns are named \"key\""),
-        ("key\nx\n", "line 1: there is no column beside the key"),
-        ("key,a,\nx,1,2\n", "line 2: a value in column 3, which has no name"),
+        ("key\nx\n", "line 1: the file has only a key column"),
+        ("key,a,\nx,1,2\n", "line 2: column 3 has a value, but no name"),
         ("key,a\nx,\"1\ny,2\nz,3\n", "line 2: a quote in this row is never closed"),
         (
             "KEY  WRITTEN AT  WRITTEN IN  VALUE\nx    2026        a           1\n",
-            "line 1: this is a table for people",
+            "line 1: cannot load the table output of a command",
         ),
         ("hello\n", "line 1: the header has no column \"key\"; choose one with --key: hello"),
     ] {
@@ -192,7 +197,7 @@ fn names_ignore_case_and_the_separator_may_be_declared() {
     assert_eq!(items("sep=|\r\nkey|value\r\nann|1\r\n"), ann);
     assert_eq!(
         refused("sep=;\nkey;value\nann\n"),
-        "line 3: cells in this row: 1; in the header: 2"
+        "line 3: wrong number of cells: this row has 1, the header has 2"
     );
     assert_eq!(items("Key,key,a\nx,ann,1\n"), [r#"{"key":"ann","value":{"Key":"x","a":1}}"#]);
     assert!(refused("Key,KEY,a\n").contains("has no column \"key\""));

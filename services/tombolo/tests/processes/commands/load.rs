@@ -99,7 +99,7 @@ fn an_invalid_file_writes_nothing() {
     let lines = "{\"key\":\"a\",\"value\":1}\n{\"key\":\"b\",\"value\":{\"x\":1,}}\n";
     for dry_run in [&[][..], &["--dry-run"]] {
         let refused = CliRun::with_input(a, &[&load[..], dry_run].concat(), lines).expect(1);
-        let expected = "tombolo: standard input: line 2, column 26: a comma after the last item\n";
+        let expected = "tombolo: standard input: line 2, column 26: trailing comma; remove it\n";
         assert_eq!((&*refused.errors, &*refused.out), (expected, ""));
     }
     let table = "id;name\n007;Ann\n8;Bo\n";
@@ -111,7 +111,7 @@ fn an_invalid_file_writes_nothing() {
     );
     let mixed =
         CliRun::with_input(a, &[&load[..], &["--dry-run"]].concat(), "id;zip\n1;01234\n2;90210\n");
-    assert!(mixed.errors.contains("numbers and texts: zip; --all-strings"), "{mixed:?}");
+    assert!(mixed.errors.contains("mixed in these columns: zip; pass --all-strings"), "{mixed:?}");
     assert_eq!(CliRun::at(a, &["export", "notes"]).expect(0).out, "");
     CliRun::with_input(a, &load, table).expect(0);
     assert_eq!(a.value("notes", "007"), json!({"name": "Ann"}));
@@ -161,8 +161,8 @@ fn exports_load_unchanged_and_idempotently() {
         }
     }
     let again = CliRun::with_input(a, &["put", "counter", "--from", "-"], kinds[0].2).expect(0);
-    let summary =
-        "0 written (0 created, 0 replaced), 0 not written; 2 there already and left: down, up\n";
+    let summary = "0 written (0 created, 0 replaced), 0 not written; 2 skipped because they \
+        already exist: down, up\n";
     assert_eq!(again.out, summary);
 }
 
@@ -193,7 +193,7 @@ fn a_losing_value_is_skipped_without_a_conflict() {
         CliRun::with_input(a, &load, r#"{"a":5,"b":5,"c":5}"#).expect(0);
         for _ in 0..2 {
             let loaded = CliRun::with_input(a, &load, r#"{"a":5.0,"b":4,"c":6}"#).expect(0);
-            assert!(loaded.out.contains("there already and left: a, "), "{loaded:?}");
+            assert!(loaded.out.contains("skipped because they already exist: a, "), "{loaded:?}");
         }
         assert_eq!(a.value(resolver, kept), 5);
         assert_eq!(a.value(resolver, written), if written == "c" { 6 } else { 4 });
@@ -220,7 +220,7 @@ fn lines_of_an_open_stream_are_written_as_they_arrive() {
     let output = load.wait_with_output().unwrap();
     let (out, errors) = (String::from_utf8(output.stdout), String::from_utf8(output.stderr));
     assert_eq!(out.unwrap(), "2 written (2 created, 0 replaced), 0 not written\n");
-    let note = "tombolo: the input is still open: each further line is written when it comes\n";
+    let note = "tombolo: the input is still open; writing further lines as they arrive\n";
     assert_eq!(errors.unwrap(), note);
 }
 
@@ -270,7 +270,7 @@ fn a_load_waits_for_a_busy_region_and_stops_at_a_full_one() {
     let loaded = CliRun::standalone(&load).expect(1);
     region.join().unwrap();
     assert_eq!(loaded.out, "1 written (1 created, 0 replaced), 1 not written\n");
-    let stopped = "tombolo: the load stopped at line 2; repeat it when the region can write again";
+    let stopped = "tombolo: loading stopped at line 2; run the command again";
     assert!(loaded.errors.contains(stopped), "{loaded:?}");
 }
 

@@ -17,13 +17,13 @@ fn a_seed_range_that_overflows_is_refused() {
     let last = u64::MAX.to_string();
     let run =
         CliRun::standalone(&["simulate", "--swarm", "--seed", &last, "--seeds", "3"]).expect(2);
-    assert!(run.errors.contains("there are no 3 seeds from"), "{run:?}");
+    assert!(run.errors.contains("3 seeds starting at"), "{run:?}");
 }
 
 #[test]
 fn a_scenario_runs_by_its_name_and_an_unknown_one_is_refused() {
     let shown = CliRun::standalone(&["simulate", "--scenario", "a fork", "--tell"]).expect(0);
-    assert!(shown.out.contains("step done: Ready") && shown.out.contains("every promise held"));
+    assert!(shown.out.contains("step done: Ready") && shown.out.contains("all guarantees held"));
     let run = CliRun::standalone(&["simulate", "--scenario", "a spoon"]).expect(2);
     assert!(run.errors.contains("\"a spoon\"") && run.errors.contains("a fork"), "{run:?}");
 }

@@ -29,7 +29,12 @@ impl HelpTexts {
 
     fn subcommands(&mut self, command: &[&str]) -> Vec<&str> {
         let list = self.get(command).lines().skip_while(|line| *line != "Commands:").skip(1);
-        list.map_while(|line| line.split_whitespace().next()).collect()
+        let entries = list.take_while(|line| !line.is_empty());
+        let names = entries.flat_map(|line| {
+            let alias = line.split_once("[alias: ").and_then(|(_, alias)| alias.strip_suffix(']'));
+            line.split_whitespace().next().into_iter().chain(alias)
+        });
+        names.collect()
     }
 
     /// Returns false if the snippet runs `tombolo` with an unknown command or option.

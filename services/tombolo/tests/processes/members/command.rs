@@ -21,7 +21,7 @@ fn the_command_lists_adds_and_removes_members() {
     let listed = CliRun::at(a, &["members"]).expect(0).out;
     let rows: Vec<Vec<_>> = listed.lines().map(|row| row.split_whitespace().collect()).collect();
     assert_eq!(rows[0], ["REGION", "STATE", "REPLICATION", "NOT", "YET", "CONFIRMED", "BY"]);
-    assert_eq!(rows[1][..2], ["a", "orders"]);
+    assert_eq!(rows[1][..2], ["a", "leader"]);
     assert_eq!(rows[4], ["d", "joining", &address]);
     let removed = CliRun::at(a, &["members", "remove", "d", "-o", "json"]).expect(0).json();
     assert_eq!(removed, json!({"region": "d", "removed": true}));

@@ -92,7 +92,7 @@ fn the_tables_of_a_home_move_in_one_change_by_hand_and_by_themselves() {
     assert_eq!(versions(c), 3);
     assert!(run("failover --from a --to b").ends_with(moved));
     assert_eq!(versions(c), 1);
-    assert_eq!(run("failover --from a --to b"), "a is the home of no table");
+    assert_eq!(run("failover --from a --to b"), "no table has a as its home");
 
     cluster.at_mut("b").kill();
     let c = cluster.at("c");
