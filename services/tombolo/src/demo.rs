@@ -5,6 +5,7 @@
 
 mod plan;
 mod regions;
+mod settings_file;
 mod walkthrough;
 
 use std::fs;
@@ -34,19 +35,17 @@ pub(crate) fn run(arguments: &Demo) -> anyhow::Result<()> {
 }
 
 async fn demo(plan: &DemoPlan) -> anyhow::Result<()> {
-    let mut signals = Signals::catch().context("cannot catch signals")?;
+    let mut signals = Signals::catch().context("cannot install signal handlers")?;
     // Lock the folder first: a demo that already runs there needs its settings files for restarts.
     let _folder = RealDisk::open(plan.data_dir())?;
     let relay = plan.relay()?;
     fs::create_dir_all(plan.backups())
-        .with_context(|| format!("cannot make {}", plan.backups().display()))?;
+        .with_context(|| format!("cannot create {}", plan.backups().display()))?;
     for settings in plan.settings(relay.as_ref())? {
         let directory = &settings.region.data_dir;
         fs::create_dir_all(directory)
-            .with_context(|| format!("cannot make {}", directory.display()))?;
-        let file = plan.settings_file(settings.region.name);
-        fs::write(&file, settings.to_toml())
-            .with_context(|| format!("cannot write {}", file.display()))?;
+            .with_context(|| format!("cannot create {}", directory.display()))?;
+        settings_file::update(&plan.settings_file(settings.region.name), settings)?;
     }
     let mut regions = DemoProcesses::start(plan)?;
     let ended = tokio::select! {
@@ -73,7 +72,7 @@ fn check(arguments: &Demo) -> anyhow::Result<()> {
     }
     for (at, region) in arguments.regions.iter().enumerate() {
         if arguments.regions[..at].contains(region) {
-            bail!("--regions names {region} twice");
+            bail!("--regions lists {region} twice");
         }
     }
     Ok(())

@@ -14,6 +14,9 @@ use crate::cli::{Demo, DemoLatency};
 
 const CLUSTER: &str = "demo";
 
+/// The backup directory, beside the regions' data directories.
+pub(super) const BACKUPS: &str = "backups";
+
 /// The fixed seed of the relay's jitter.
 const SEED: u64 = 1;
 
@@ -41,12 +44,15 @@ impl DemoPlan {
         super::check(arguments)?;
         let regions = arguments.regions.iter().zip(0_u16..).map(|(&name, nth)| {
             let place = places::find(name).with_context(|| {
-                format!("{name} is none of the known places; `tombolo demo --list` names them")
+                format!("unknown region {name}; `tombolo demo --list` shows the available ones")
             })?;
             let port = |listener: u16| {
                 let port = arguments.base_port.checked_add(10 * nth + listener);
                 let port = port.with_context(|| {
-                    format!("--base-port {} leaves no room for the ports", arguments.base_port)
+                    format!(
+                        "--base-port {} is too high: the regions' ports would exceed 65535",
+                        arguments.base_port
+                    )
                 })?;
                 anyhow::Ok(SocketAddr::from((Ipv4Addr::LOCALHOST, port)))
             };
@@ -116,7 +122,7 @@ impl DemoPlan {
     }
 
     pub(super) fn backups(&self) -> PathBuf {
-        self.data_dir.join("backups")
+        self.data_dir.join(BACKUPS)
     }
 
     pub(super) fn data_dir(&self) -> &Path {

@@ -49,7 +49,8 @@ impl<'a> DemoProcesses<'a> {
     fn spawn(&mut self, nth: usize) -> anyhow::Result<()> {
         let region = &self.plan.regions[nth];
         let name = region.name;
-        let program = std::env::current_exe().context("cannot find this program's own file")?;
+        let program =
+            std::env::current_exe().context("cannot find the path of the tombolo executable")?;
         let mut child = Command::new(program)
             .arg("serve")
             .arg("--end-with-parent")
@@ -60,8 +61,8 @@ impl<'a> DemoProcesses<'a> {
             .kill_on_drop(true)
             .spawn()
             .with_context(|| format!("cannot start {name}"))?;
-        let pid = child.id().with_context(|| format!("{name} ended at once"))?;
-        let out = child.stdout.take().context("a process without standard output")?;
+        let pid = child.id().with_context(|| format!("{name} exited immediately"))?;
+        let out = child.stdout.take().context("cannot read the region's standard output")?;
         self.pids[nth] = Some(pid);
         let lines = BufReader::new(out).lines();
         self.running.spawn(supervise(nth, pid, child, lines, self.sender.clone()));
@@ -90,17 +91,17 @@ impl<'a> DemoProcesses<'a> {
                     self.pids[nth] = None;
                     if !ready[nth] {
                         bail!(
-                            "{name} did not start: its process {exit}; where a port is taken, choose \
-                             others with --base-port"
+                            "{name} did not start ({exit}); if a port is in use, choose other \
+                             ports with --base-port"
                         );
                     }
-                    print_status(&format!("{name} ended: its process {exit}"));
+                    print_status(&format!("{name} stopped with {exit}"));
                     if self.plan.restart {
                         // A region that cannot start must not keep a processor busy.
                         tokio::time::sleep(Duration::from_millis(200)).await;
                         self.spawn(nth)?;
                     } else if self.pids.iter().all(Option::is_none) {
-                        bail!("no region is left");
+                        bail!("all regions have exited");
                     }
                 }
             }
@@ -113,6 +114,7 @@ impl<'a> DemoProcesses<'a> {
         }
         // Hints go to standard error: programs read one line per region, and then `ready`.
         print_note(&format!("data in {}", self.plan.data_dir().display()));
+        print_note("settings in REGION.toml there; the next start keeps the values that you edit");
         if let Some(text) = walkthrough::text(&self.plan.regions, &self.pids) {
             print_note(&text);
         }
@@ -129,7 +131,7 @@ impl<'a> DemoProcesses<'a> {
         let all = async { while self.running.join_next().await.is_some() {} };
         if timeout(STOP_TIMEOUT, all).await.is_err() {
             self.running.shutdown().await;
-            bail!("a region did not end within {} s and was killed", STOP_TIMEOUT.as_secs());
+            bail!("a region did not stop within {} s and was killed", STOP_TIMEOUT.as_secs());
         }
         Ok(())
     }
@@ -150,8 +152,8 @@ async fn supervise(
         }
     }
     let exit = match child.wait().await {
-        Ok(status) => format!("ended with {status}"),
-        Err(error) => format!("cannot be waited for: {error}"),
+        Ok(status) => status.to_string(),
+        Err(error) => format!("an unknown status: {error}"),
     };
     // The receiver may be gone during shutdown.
     sender.send(Event::Ended { nth, exit }).await.ok();

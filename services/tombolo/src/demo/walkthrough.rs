@@ -11,7 +11,7 @@ pub(super) fn text(regions: &[DemoRegion], pids: &[Option<u32>]) -> Option<Strin
     let url = if url == DEFAULT_URL { String::new() } else { format!(" --url {url}") };
     let (survivor, home) = (survivor.name, home.name);
     Some(format!(
-        "try a failover in another terminal: define a table, kill its home, move the home\n  \
+        "try a failover in another terminal: create a table, kill its home region, then move the home\n  \
          {program} tables define orders --type register --home {home} --acks async{url}\n  \
          kill -9 {pid}\n  \
          {program} failover orders --to {survivor} --unplanned{url}"

@@ -1,5 +1,6 @@
 //! `tombolo demo` keeps its data, leaves no processes behind and reports helpful errors.
 
+use std::fs;
 use std::net::{Ipv4Addr, TcpListener};
 
 use rustix::process::{Pid, Signal, kill_process};
@@ -47,6 +48,25 @@ fn it_has_the_same_data_when_started_again() {
 }
 
 #[test]
+fn it_keeps_an_edited_log_level_and_logs_nothing_of_actix() {
+    let _permit = TestPermit::acquire();
+    let folder = tempfile::tempdir().unwrap();
+    let run = || {
+        let mut demo = Demo::start(folder.path(), base_port(1), &["us-east"], &[]);
+        demo.process.signal(Signal::TERM);
+        assert!(demo.process.wait_exit().success(), "{}", demo.process.log());
+        demo.process.log()
+    };
+    assert!(!run().contains(" INFO "));
+
+    let file = folder.path().join("data/us-east.toml");
+    let text = fs::read_to_string(&file).unwrap();
+    fs::write(&file, text.replace(r#"level = "warn""#, r#"level = "info""#)).unwrap();
+    let log = run();
+    assert!(log.contains(" INFO tombolo") && !log.contains(" actix"), "{log}");
+}
+
+#[test]
 fn its_regions_end_when_it_is_killed_and_lose_nothing() {
     let _permit = TestPermit::acquire();
     let folder = tempfile::tempdir().unwrap();
@@ -69,7 +89,7 @@ fn a_region_that_dies_stays_away() {
     let mut demo = Demo::start(folder.path(), base_port(3), &REGIONS, &["--wan", "none"]);
     write(&mut demo.client(0));
     kill(demo.pids[1]);
-    let ended = "eu-west ended: its process ended with signal: 9 (SIGKILL)";
+    let ended = "eu-west stopped with signal: 9 (SIGKILL)";
     assert_eq!(demo.process.line(), ended);
     eventually("the others go on", || value(&mut demo.client(2)) == "kept");
     assert!(demo.client(1).call("GET", "/livez", None).is_err());
@@ -88,7 +108,7 @@ fn the_restart_flag_restarts_a_dead_region() {
     write(&mut demo.client(1));
     for _ in 0..2 {
         kill(demo.pids[1]);
-        let ended = "eu-west ended: its process ended with signal: 9 (SIGKILL)";
+        let ended = "eu-west stopped with signal: 9 (SIGKILL)";
         assert_eq!(demo.process.line(), ended);
         let again = demo.process.line();
         let pid = again.rsplit_once("pid=").unwrap().1.parse().unwrap();
@@ -111,11 +131,11 @@ fn failing(arguments: &[&str]) -> (Option<i32>, String) {
 #[test]
 fn invalid_demo_arguments_are_usage_errors() {
     let cases: [(&[&str], &str); 6] = [
-        (&["--regions", "us-east,mars"], "mars is none of the known places"),
+        (&["--regions", "us-east,mars"], "unknown region mars"),
         (&["--regions", "us-east,Mars"], "contain only a-z, 0-9 and -"),
-        (&["--regions", "us-east,us-east"], "names us-east twice"),
+        (&["--regions", "us-east,us-east"], "lists us-east twice"),
         (&["--regions", "us-east,"], "a region name must have 1 to"),
-        (&["--base-port", "65530"], "--base-port 65530 leaves no room"),
+        (&["--base-port", "65530"], "--base-port 65530 is too high"),
         (&["--base-port", "65536"], "65536 is not in 0..=65535"),
     ];
     for (arguments, reason) in cases {
