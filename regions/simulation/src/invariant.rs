@@ -47,24 +47,24 @@ impl Invariant {
     /// Returns a short description.
     pub fn text(self) -> &'static str {
         match self {
-            Self::I1 => "I1: an acknowledged write is there, superseded, or a conflict",
-            Self::I2 => "I2: after healing all regions are equal, in time",
-            Self::I3 => "I3: values are what was written, each request once",
+            Self::I1 => "I1: an acknowledged write is visible, superseded, or a conflict",
+            Self::I2 => "I2: all regions converge in time after the faults end",
+            Self::I3 => "I3: every value was written, and each request applies once",
             Self::I4 => "I4: nothing deleted comes back",
-            Self::I5 => "I5: one name has one payload, for ever",
-            Self::I6 => "I6: what is applied is contiguous, and durable",
+            Self::I5 => "I5: a change id always names the same bytes",
+            Self::I6 => "I6: applied changes are contiguous and durable",
             Self::I7 => "I7: session guarantees hold, or the read is refused",
-            Self::I8 => "I8: one leader's writes are accepted in an epoch",
+            Self::I8 => "I8: each epoch accepts the writes of one leader",
             Self::I9 => "I9: everything stays within its limits",
-            Self::I10 => "I10: a refusal is never visible later",
-            Self::I11 => "I11: after healing lag goes, and nothing runs hot",
-            Self::I12 => "I12: a change is shown after what its author had seen",
+            Self::I10 => "I10: a refused write never becomes visible",
+            Self::I11 => "I11: lag and traffic subside after the faults end",
+            Self::I12 => "I12: a change is visible only after its dependencies",
             Self::Linearizable => "writes and strong reads are linearizable",
             Self::Overlap => "no acknowledged write is missed",
-            Self::ClaimedOnce => "at most one global claim is granted, and it stands",
-            Self::Available => "after healing every table serves",
-            Self::Majority => "a majority agrees, and so does a promoted survivor",
-            Self::Alive => "a region goes on as long as its disk does",
+            Self::ClaimedOnce => "at most one global claim is granted, and it is kept",
+            Self::Available => "every table serves after the faults end",
+            Self::Majority => "a majority can decide, and so can a promoted survivor",
+            Self::Alive => "a region keeps running as long as its disk works",
         }
     }
 

@@ -181,7 +181,8 @@ impl Oracle {
         payload: &[u8],
         view: &View,
     ) -> Result<(), Violation> {
-        let unreadable = |error| Invariant::I5.violated(format!("a journal frame: {error}"));
+        let unreadable =
+            |error| Invariant::I5.violated(format!("cannot decode a journal frame: {error}"));
         let frame = JournalFrame::decode(payload).map_err(unreadable)?;
         for record in frame.records() {
             match record.map_err(unreadable)? {
@@ -209,13 +210,12 @@ impl Oracle {
         let promised = &mut self.promised[region];
         if dot.seq != promised.vector.get(&dot.replica) + 1 {
             let at = promised.vector.get(&dot.replica);
-            return Err(Invariant::I6.violated(format!("{dot} is shown after {at}")));
+            return Err(Invariant::I6
+                .violated(format!("{dot} became visible directly after sequence {at}")));
         }
         if !promised.vector.descends(&change.deps) {
-            return Err(Invariant::I12.violated(format!(
-                "{dot} is shown without {:?}, which its author had seen",
-                change.deps
-            )));
+            return Err(Invariant::I12
+                .violated(format!("{dot} is visible without its dependencies {:?}", change.deps)));
         }
         promised.vector.learn(dot);
         let index = usize::try_from(dot.seq - 1).unwrap_or(usize::MAX);
@@ -239,7 +239,9 @@ impl Oracle {
             let memberships = &self.memberships;
             let is_admitted = || memberships.admits(&change, &self.promised[region].vector);
             if is_elsewhere && !known.has_spread && !is_admitted() {
-                let detail = format!("{name} takes {dot} of who was removed, and nobody had it");
+                let detail = format!(
+                    "{name} accepted {dot} from a removed region, although no member had it"
+                );
                 return Err(Invariant::I8.violated(detail));
             }
             known.has_spread |= is_elsewhere;
@@ -247,7 +249,7 @@ impl Oracle {
             return if is_back { self.revive(&change) } else { Ok(()) };
         }
         if index != stream.len() {
-            return Err(Invariant::I6.violated(format!("{dot} is durable before those before it")));
+            return Err(Invariant::I6.violated(format!("{dot} is durable before its predecessors")));
         }
         let holders = BTreeSet::from([region]);
         let (change, has_spread) = (Arc::new(change), is_elsewhere);
@@ -286,7 +288,7 @@ impl Oracle {
             Body::Items(_) => {
                 let Some(submission) = self.submission_by_dot.get(&change.dot) else {
                     let dot = change.dot;
-                    return Err(Invariant::I3.violated(format!("{dot} was decided by nobody")));
+                    return Err(Invariant::I3.violated(format!("no client requested {dot}")));
                 };
                 let Some((data_type, resolver)) = self.tables.get(&submission.item.table) else {
                     return Ok(());
@@ -373,7 +375,7 @@ impl Oracle {
             Some(answered) if answered != shown && !self.has_partial_streams => {
                 let item = &submission.item;
                 let detail =
-                    format!("{dot} was answered with {answered:?} of {item:?}, not {shown:?}");
+                    format!("{dot} returned {answered:?} for {item:?}, expected {shown:?}");
                 Err(Invariant::I3.violated(detail))
             }
             _ => Ok(()),

@@ -22,7 +22,9 @@ impl WorldEnv {
         if excused && let Some(first) = journal.segments().first() {
             // The state holds everything before the log, even changes that were counted as lost.
             let result = decode_position(&first.head)
-                .map_err(|error| Invariant::I6.violated(format!("the log's beginning: {error}")))
+                .map_err(|error| {
+                    Invariant::I6.violated(format!("cannot decode the log's first header: {error}"))
+                })
                 .and_then(|at| self.oracle.adopted(region, &at.streams, view));
             self.check(result);
         }
@@ -38,13 +40,14 @@ impl WorldEnv {
             Ok(()) => {}
             Err(_) if may_fail || excused => return,
             Err(error) => {
-                let detail = format!("what is in the log cannot be read: {error}");
+                let detail = format!("cannot read the log: {error}");
                 return self.check(Err(Invariant::I6.violated(detail)));
             }
         }
         let learned = self.oracle.promised(region);
         if **view.vector() != *learned {
-            let detail = format!("{:?} are shown, {learned:?} are in the log", view.vector());
+            let detail =
+                format!("the region shows {:?}, but its log has {learned:?}", view.vector());
             self.check(Err(Invariant::I6.violated(detail)));
         }
     }
@@ -66,7 +69,8 @@ impl WorldEnv {
 
     /// Records the changes that became durable before the region could report them.
     fn learn(&mut self, region: RegionIndex, payload: &[u8], view: &View) -> Result<(), Violation> {
-        let unreadable = |error| Invariant::I5.violated(format!("a journal frame: {error}"));
+        let unreadable =
+            |error| Invariant::I5.violated(format!("cannot decode a journal frame: {error}"));
         let frame = JournalFrame::decode(payload).map_err(unreadable)?;
         for record in frame.records() {
             match record.map_err(unreadable)? {

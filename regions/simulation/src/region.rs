@@ -277,14 +277,14 @@ impl SimulatedRegion {
 
     /// Describes the region's status for a failure report.
     pub(crate) fn describe(&self) -> String {
-        let Some(open) = self.open() else { return format!("{} does not run", self.name) };
+        let Some(open) = self.open() else { return format!("{} is not running", self.name) };
         let links = self.links();
         let links = links.iter().map(|link| {
             let reason = link.reason.as_deref().unwrap_or_default();
             format!("{} {} {reason} lag {} ms", link.peer, link.state, link.inbound_lag_ms)
         });
         let links = links.collect::<Vec<_>>().join(", ");
-        let silent = if open.is_catching_up() { ", catches up" } else { "" };
+        let silent = if open.is_catching_up() { ", catching up" } else { "" };
         format!(
             "{}{silent}: {:?}; {links}; {:?}",
             open.replica(),

@@ -165,7 +165,7 @@ impl StrategiesWorkload {
         region: RegionIndex,
     ) -> Result<(), Violation> {
         if self.wire.now_us() > (self.plan.run_ms + RECOVERY_MS_MAX) * 1_000 {
-            let detail = format!("{} does not serve in {}", table.name(), self.names[region]);
+            let detail = format!("table {} is unavailable in {}", table.name(), self.names[region]);
             return Err(Invariant::Available.violated(detail));
         }
         sleep(RETRY).await;

@@ -53,7 +53,7 @@ impl Call {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Anomaly {
     /// The promise does not allow this call.
-    #[error("nothing explains {0:?}")]
+    #[error("no valid order of calls explains {0:?}")]
     Unexplained(Call),
     /// The search has reached its bound, so nothing is proved.
     #[error("too many calls overlap to search all their orders")]

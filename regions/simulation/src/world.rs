@@ -166,11 +166,11 @@ pub fn run(plan: &WorldPlan) -> WorldOutcome {
     let world = AssertUnwindSafe(|| run_to_the_end(plan));
     let detail = match catch_unwind(world) {
         Ok(Ok(outcome)) => return outcome,
-        Ok(Err(error)) => format!("no runtime: {error}"),
+        Ok(Err(error)) => format!("cannot start the runtime: {error}"),
         Err(panic) => {
             let text = panic.downcast_ref::<String>().cloned();
             let text = text.or_else(|| panic.downcast_ref::<&str>().map(|text| (*text).to_owned()));
-            format!("it panicked: {}", text.unwrap_or_default())
+            format!("the simulation panicked: {}", text.unwrap_or_default())
         }
     };
     WorldOutcome {

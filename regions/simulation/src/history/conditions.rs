@@ -28,15 +28,17 @@ fn unmet(
         RecordedCondition::Version(_) if item.resolver == ResolverKind::Siblings => None,
         RecordedCondition::Version(named) => {
             let is_present = item.contained(named) == write.seen;
-            (!is_present).then(|| "it was not the present version".to_owned())
+            (!is_present)
+                .then(|| "the write succeeded although its version was outdated".to_owned())
         }
         _ if is_uncertain => None,
         RecordedCondition::Absent => {
             let exists = !before.is_empty() && !before.iter().any(removes);
-            exists.then(|| "something was there".to_owned())
+            exists.then(|| "the write succeeded although the item existed".to_owned())
         }
-        RecordedCondition::Present => {
-            before.iter().all(removes).then(|| "nothing was there".to_owned())
-        }
+        RecordedCondition::Present => before
+            .iter()
+            .all(removes)
+            .then(|| "the write succeeded although the item did not exist".to_owned()),
     }
 }

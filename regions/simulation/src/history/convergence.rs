@@ -18,7 +18,7 @@ pub(super) fn check(
     let at_rest = || item.answers.iter().filter(|observed| is_at_rest(observed.operation));
     for observed in at_rest() {
         if let Some(index) = item.first_missing(&observed.seen, &item.all()) {
-            let detail = format!("{:?} has left no trace", item.writes[index].operation);
+            let detail = format!("{:?} is lost", item.writes[index].operation);
             violations.push(Promise::NothingLost.violated(observed.operation, detail));
         }
     }
@@ -68,7 +68,10 @@ fn unlisted(
         _ => None,
     });
     let missing = values.find(|value| !all.contains(value))?;
-    Some(Promise::NothingLost.violated(list, format!("{missing} neither stands nor is a conflict")))
+    Some(
+        Promise::NothingLost
+            .violated(list, format!("{missing} is neither the value nor a conflict")),
+    )
 }
 
 /// Compares each read with the first read of its kind.
@@ -83,7 +86,7 @@ impl<'a> ReadComparison<'a> {
         let shown = |operation: &Operation| Some(operation.answer()?.shown.clone());
         let first = self.first.entry(operation.asked == RecordedRequest::Read).or_insert(operation);
         if shown(first) != shown(operation) {
-            let detail = format!("{} has shown something else: {first:?}", first.served_by);
+            let detail = format!("{} returned a different result: {first:?}", first.served_by);
             self.violations.push(Promise::Alike.violated(operation, detail));
         }
         self

@@ -36,13 +36,18 @@ impl<'a> CounterChecker<'a> {
         let is_certain = item.uncertain(observed.operation).next().is_none();
         match shown {
             [] if count == 0 => None,
-            [] => Some((Promise::NothingLost, format!("{count} increments are not there"))),
-            [text, ..] if count == 0 && is_certain => {
-                Some((Promise::NothingDeleted, format!("{text}, and nothing is left to count")))
-            }
+            [] => Some((Promise::NothingLost, format!("{count} increments are missing"))),
+            [text, ..] if count == 0 && is_certain => Some((
+                Promise::NothingDeleted,
+                format!("the counter shows {text} although all increments were deleted"),
+            )),
             [text, ..] => {
                 let rest = text.parse().ok().and_then(|shown: i64| shown.checked_sub(sum));
-                let detail = || format!("{text} is not {sum} and some of what was not answered");
+                let detail = || {
+                    format!(
+                        "the counter shows {text}, which is not {sum} plus any of the unanswered increments"
+                    )
+                };
                 let is_sum = rest.is_some_and(|rest| sums.contain(rest));
                 (!is_sum).then(|| (Promise::NothingInvented, detail()))
             }

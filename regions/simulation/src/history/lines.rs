@@ -9,10 +9,10 @@ use super::{ClientHistory, HistoryEvent};
 #[non_exhaustive]
 pub enum LineError {
     /// Reading failed.
-    #[error("the history cannot be read")]
+    #[error("cannot read the history")]
     Read(#[from] io::Error),
     /// A line is not a valid event.
-    #[error("line {line} of the history is no event")]
+    #[error("line {line} of the history is not a valid event")]
     Event {
         /// The line number, from 1.
         line: usize,
@@ -158,6 +158,6 @@ pub(super) mod dot {
         let dot = text
             .rsplit_once(':')
             .and_then(|(replica, seq)| Some(Dot::new(replica.parse().ok()?, seq.parse().ok()?)));
-        dot.map(Some).ok_or_else(|| D::Error::custom(format!("{text:?} names no change")))
+        dot.map(Some).ok_or_else(|| D::Error::custom(format!("invalid change id {text:?}")))
     }
 }

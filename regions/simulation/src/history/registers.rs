@@ -64,7 +64,7 @@ impl<'a> RegisterChecker<'a> {
         if authors.iter().all(is_deleted) {
             return Some((
                 Promise::NothingDeleted,
-                format!("{value} was deleted by who had seen it"),
+                format!("{value} is visible although a client saw and deleted it"),
             ));
         }
         let wins = match item.resolver {
@@ -79,7 +79,7 @@ impl<'a> RegisterChecker<'a> {
             }
             _ => authors.iter().any(|author| observed.latest.contains(author)),
         };
-        let detail = || format!("{value} was replaced by who had seen it");
+        let detail = || format!("{value} is visible although a client saw and replaced it");
         (!wins).then(|| (Promise::NothingReplaced, detail()))
     }
 
@@ -121,11 +121,14 @@ fn unexplained(
     let is_refused =
         |operation: &&&Operation| matches!(operation.outcome, RecordedOutcome::Refused(_));
     Some(if others.is_empty() {
-        (Promise::NothingInvented, format!("nobody wrote {value}"))
+        (Promise::NothingInvented, format!("{value} is visible but was never written"))
     } else if others.iter().all(is_refused) {
-        (Promise::NothingRefused, format!("{value} was refused"))
+        (Promise::NothingRefused, format!("{value} is visible although its write was refused"))
     } else {
-        (Promise::NothingReplaced, format!("{value} is shown beside a version without it"))
+        (
+            Promise::NothingReplaced,
+            format!("{value} is returned with a version that lacks its write"),
+        )
     })
 }
 
@@ -159,5 +162,5 @@ fn missing(
         }
         _ => values.next(),
     };
-    lost.map(|value| (Promise::NothingLost, format!("{value} is not shown")))
+    lost.map(|value| (Promise::NothingLost, format!("{value} is missing")))
 }

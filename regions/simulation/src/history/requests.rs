@@ -12,7 +12,8 @@ pub(super) fn check(item: &ItemHistory<'_>, violations: &mut Vec<HistoryViolatio
         let Some(name) = &write.operation.name else { continue };
         let others = by_key.entry(name).or_default();
         if let Some(first) = others.iter().find(|first| item.has(&write.seen, **first)) {
-            let detail = format!("{} is {} done again", write.dot, item.writes[*first].dot);
+            let detail =
+                format!("{} repeats the request of {}", write.dot, item.writes[*first].dot);
             violations.push(Promise::Once.violated(write.operation, detail));
         }
         others.push(index);

@@ -260,7 +260,7 @@ impl<'a> SessionChecker<'a> {
         requirements.extend(pending.shown.iter().map(|shown| (Promise::Causality, shown)));
         let found = requirements.into_iter().find_map(|(promise, needed)| {
             let missing = item.first_missing(&observed.seen, &item.contained(needed))?;
-            let detail = format!("it lacks {:?}", item.writes[missing].operation);
+            let detail = format!("the response lacks {:?}", item.writes[missing].operation);
             Some(promise.violated(operation, detail))
         });
         self.violations.extend(found);
@@ -280,7 +280,7 @@ impl<'a> SessionChecker<'a> {
         let session = self.session(operation).cloned().unwrap_or_default();
         let found = session.requirements(operation).into_iter().find_map(|(promise, needed)| {
             let write = item.writes.iter().find(|write| needed.contains(&write.dot))?;
-            Some(promise.violated(operation, format!("it lacks {:?}", write.operation)))
+            Some(promise.violated(operation, format!("the response lacks {:?}", write.operation)))
         });
         self.violations.extend(found);
     }

@@ -52,7 +52,7 @@ pub(super) fn check_flag(
     };
     let expected = winning_side(item.resolver, observed.latest.iter().copied().filter_map(side));
     let expected: Vec<_> = expected.iter().map(bool::to_string).collect();
-    differs(shown, &expected, || format!("{shown:?} is not {expected:?}"))
+    differs(shown, &expected, || format!("got {shown:?}, expected {expected:?}"))
 }
 
 /// Classifies a mismatch as a lost, resurrected or superseded value.
@@ -126,11 +126,14 @@ impl<'a> SetChecker<'a> {
         let exists =
             observed.latest.iter().any(|index| *item.request(*index) != RecordedRequest::Delete);
         let Some(text) = shown.first() else {
-            let detail = || "a set that was written is not there".to_owned();
+            let detail = || "a written set is missing".to_owned();
             return exists.then(|| (Promise::NothingLost, detail()));
         };
         if !exists && uncertain.is_empty() {
-            return Some((Promise::NothingDeleted, format!("{text}, and nothing is left of it")));
+            return Some((
+                Promise::NothingDeleted,
+                format!("the set shows {text} although it was deleted"),
+            ));
         }
         let shown = JsonText::from_checked(text).elements().unwrap_or_default();
         let shown: BTreeSet<_> = shown.iter().filter_map(Element::new).collect();
@@ -149,7 +152,10 @@ impl<'a> SetChecker<'a> {
                 (false, Some(true)) => Promise::NothingLost,
                 _ => return None,
             };
-            Some((promise, format!("{} in {text}", element.text().as_str())))
+            Some((
+                promise,
+                format!("element {} has the wrong membership in {text}", element.text().as_str()),
+            ))
         })
     }
 

@@ -25,7 +25,8 @@ impl Oracle {
             for seq in before + 1..=at.seq {
                 let dot = Dot::new(replica, seq);
                 let Some(change) = self.add_holder(region, dot, view)? else {
-                    let detail = format!("{dot} was adopted, and was durable nowhere");
+                    let detail =
+                        format!("{dot} came with a snapshot, but was never durable in any region");
                     return Err(Invariant::I6.violated(detail));
                 };
                 self.count_request(region, &change)?;
@@ -108,7 +109,7 @@ impl Oracle {
             // The dependencies of a stream's last change cover those of the earlier ones.
             if let Some(last) = last.filter(|last| !applied.descends(&last.change.deps)) {
                 let (dot, deps) = (last.change.dot, &last.change.deps);
-                let detail = format!("{dot} is shown without {deps:?}, which its author had seen");
+                let detail = format!("{dot} is visible without its dependencies {deps:?}");
                 return Err(Invariant::I12.violated(detail));
             }
         }

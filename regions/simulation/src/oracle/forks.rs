@@ -113,7 +113,9 @@ impl Oracle {
             renamed.owed_by.is_some_and(|region| is_member(region) && is_due(dot, region))
         });
         match owed.find(|(dot, _)| !self.has(dot) && !self.lost.contains(dot)) {
-            Some((dot, _)) => Err(Invariant::I1.violated(format!("{dot} was never written anew"))),
+            Some((dot, _)) => {
+                Err(Invariant::I1.violated(format!("fork recovery did not rewrite {dot}")))
+            }
             None => Ok(()),
         }
     }

@@ -54,25 +54,27 @@ impl MembershipLog {
         let before = Arc::clone(self.known_to(&seen_by(change)));
         if !dot.replica.is_agreed() && !before.contains(author) {
             let epoch = before.epoch();
-            return broken(format!("{dot} was written by who was no member in epoch {epoch}"));
+            return broken(format!("the author of {dot} was not a member in epoch {epoch}"));
         }
         if is_of_items {
             return Ok(());
         }
         if !dot.replica.is_agreed() && before.sequencer() != Some(author) {
             let epoch = before.epoch();
-            return broken(format!("{dot} was ordered by who does not order in epoch {epoch}"));
+            return broken(format!("the author of {dot} was not the sequencer in epoch {epoch}"));
         }
         if let Body::Members(list) = &change.body {
             let (version, (epoch, revision)) = (list.version(), before.version());
             if version != (epoch + 1, 0) && version != (epoch, revision + 1) {
                 return broken(format!(
-                    "{dot} orders version {version:?} after {:?}",
+                    "{dot} creates member list version {version:?} directly after {:?}",
                     before.version()
                 ));
             }
             if let Some((other, _)) = self.by_version.get(&version) {
-                return broken(format!("{other} and {dot} both order version {version:?}"));
+                return broken(format!(
+                    "{other} and {dot} both create member list version {version:?}"
+                ));
             }
             self.by_version.insert(version, (dot, Arc::new((**list).clone())));
         }

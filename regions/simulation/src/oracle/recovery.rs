@@ -23,7 +23,7 @@ impl Oracle {
             before.iter().filter(|(replica, seq)| vector.get(replica) < *seq).collect();
         if let (Some((replica, seq)), false) = (missing.first(), excused) {
             let found = vector.get(replica);
-            let text = format!("of {replica}, {seq} changes were durable, {found} are there");
+            let text = format!("{replica} had {seq} durable changes, but recovered {found}");
             return Err(Invariant::I1.violated(text));
         }
         for (replica, seq) in missing {
@@ -48,7 +48,7 @@ impl Oracle {
         region: RegionIndex,
         bytes: &[u8],
     ) -> Result<(), Violation> {
-        let unreadable = |error| Invariant::I5.violated(format!("a change: {error}"));
+        let unreadable = |error| Invariant::I5.violated(format!("cannot decode a change: {error}"));
         let change = decode_change(bytes).map_err(unreadable)?;
         self.record_applied(region, change, bytes)
     }

@@ -30,7 +30,8 @@ impl StrategiesWorkload {
             let mut client = TimelineClient::new(self, region, self.plan.seed + region as u64);
             timeout(SERVES_WITHIN, client.finish(region, tables)).await.unwrap_or_else(|_| {
                 let (region, home) = (self.names[region], self.names[home]);
-                let detail = format!("{region} does not serve while {home} has: {fault}");
+                let detail =
+                    format!("{region} is unavailable during this fault of {home}: {fault}");
                 Err(Invariant::Available.violated(detail))
             })
         };

@@ -50,11 +50,11 @@ impl World {
         match backup::restore_disk(&backup, &restored.disk(), &options) {
             Ok((manifest, _)) => {
                 let name = restored.name;
-                env.log(|| format!("{name} goes on from a backup of {:?}", manifest.vector));
+                env.log(|| format!("{name} is restored from a backup at {:?}", manifest.vector));
                 env.coverage.fault(FaultKind::BackupRestored);
             }
             Err(error) => {
-                let detail = format!("{} cannot go on from its backup: {error}", restored.name);
+                let detail = format!("cannot restore {} from its backup: {error}", restored.name);
                 env.violations.push(Invariant::I1.violated(detail));
             }
         }

@@ -37,12 +37,12 @@ impl World {
             }
         }
         if digests.windows(2).any(|pair| pair[0] != pair[1]) {
-            let detail = format!("equal vectors, digests {digests:?}");
+            let detail = format!("equal version vectors have different digests: {digests:?}");
             violations.push((Invariant::I2.violated(detail), String::new()));
         }
         for (client, number) in &self.refused {
             if self.env.oracle.was_done(*client, *number) {
-                let detail = format!("request {number} of client {client} was refused, and done");
+                let detail = format!("request {number} of client {client} was refused but applied");
                 violations.push((Invariant::I10.violated(detail), String::new()));
             }
         }
@@ -88,12 +88,12 @@ fn check_item(
         Err(error) => return vec![unreadable(&error)],
     };
     let mut violations = Vec::new();
-    let dump = || format!("{name} holds {state:#?}; what was done: {item:#?}");
+    let dump = || format!("{name} holds {state:#?}; the writes were {item:#?}");
     let shown = texts(&state.as_ref().map_or(VisibleItem::Absent, |state| resolver.visible(state)));
     let expected = item.visible(view.vector());
     if shown != expected {
         let invariant = if expected.is_empty() { Invariant::I4 } else { Invariant::I1 };
-        let detail = format!("{name} shows {shown:?} of {key:?}, not {expected:?}");
+        let detail = format!("{name} shows {shown:?} for {key:?}, expected {expected:?}");
         violations.push((invariant.violated(detail), dump()));
     }
     let lost = state.as_ref().map(|state| resolver.all_conflicts(state)).unwrap_or_default();
@@ -103,7 +103,8 @@ fn check_item(
         .collect();
     let expected = item.records(view.vector());
     if lost != expected {
-        let detail = format!("{name} keeps {lost:?} of {key:?}, not {expected:?}");
+        let detail =
+            format!("{name} has the conflicts {lost:?} for {key:?}, expected {expected:?}");
         violations.push((Invariant::I1.violated(detail), dump()));
     }
     violations

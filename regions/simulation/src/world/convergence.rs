@@ -207,7 +207,7 @@ impl World {
     pub(super) fn describe_regions(&self) -> String {
         let regions = self.regions.iter().map(SimulatedRegion::describe);
         let waits = self.clients.iter().filter(|client| client.pending.is_some()).count();
-        let waits = (waits > 0).then(|| format!("{waits} clients wait"));
+        let waits = (waits > 0).then(|| format!("{waits} clients are waiting"));
         let witness = self.witness.as_ref().map(|it| format!("the witness: {:?}", it.agreement()));
         waits.into_iter().chain(regions).chain(witness).collect::<Vec<_>>().join("; ")
     }
@@ -237,7 +237,7 @@ impl World {
             if sent > allowed {
                 let (from, to) = (self.regions[*from].name, self.regions[*to].name);
                 let detail = format!(
-                    "{from} says {sent} frames to {to} in {beats} heartbeats while nobody writes"
+                    "{from} sent {sent} frames to {to} in {beats} heartbeats without any write"
                 );
                 violations.push(Invariant::I11.violated(detail));
             }
@@ -247,7 +247,7 @@ impl World {
             let worst = region.lag_ms();
             if worst > lag_ms_max {
                 let detail = format!(
-                    "{} still says {worst} ms of lag {}",
+                    "{} still reports {worst} ms of lag {}",
                     region.name,
                     self.describe_regions()
                 );

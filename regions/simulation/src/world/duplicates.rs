@@ -141,13 +141,13 @@ impl World {
         match result {
             Ok(region) => {
                 let replica = region.replica();
-                self.env.log(|| format!("a second process of {name} is let in as {replica}"));
+                self.env.log(|| format!("a second process of {name} is admitted as {replica}"));
                 self.env.record_path(PathKind::SecondLetIn);
                 let is_same = first.open().is_some_and(|first| first.replica() == replica);
                 duplicate.region = Some(region);
                 if was_heard {
                     let detail = format!(
-                        "a second process of {name} was let in while a peer heard the first"
+                        "a second process of {name} was admitted while a peer was connected to the first"
                     );
                     self.env.violations.push(Invariant::I5.violated(detail));
                 }
@@ -173,7 +173,7 @@ impl World {
     pub(super) fn end_duplicate(&mut self, number: u64) {
         let Some(duplicate) = self.duplicates.running.remove(&number) else { return };
         let name = self.regions[duplicate.original.region].name;
-        self.env.log(|| format!("a second process of {name} is ended"));
+        self.env.log(|| format!("a second process of {name} is stopped"));
         self.disturb();
         let Duplicate { machine, disk, region, .. } = duplicate;
         disk.process_end();

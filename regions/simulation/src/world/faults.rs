@@ -360,7 +360,7 @@ impl World {
             return;
         }
         self.disturb();
-        self.env.log(|| format!("mended: {follow_up:?}"));
+        self.env.log(|| format!("fault ended: {follow_up:?}"));
         match follow_up {
             FaultFollowUp::Link { from, to } => self.handles.wire.repair(from, to),
             FaultFollowUp::Flap { from, to, left } => {

@@ -58,8 +58,7 @@ impl World {
         self.forks.remove(&region);
         if !fork_points.is_empty() {
             let name = self.regions[region].name;
-            self.env
-                .log(|| format!("{name} has another history than it had, from {fork_points:?} on"));
+            self.env.log(|| format!("the history of {name} forks at {fork_points:?}"));
             self.env.coverage.fault(FaultKind::HistoryForked);
             let checked = self.env.oracle.record_fork(region, &fork_points);
             self.env.check(checked);
@@ -115,8 +114,9 @@ impl World {
                 let learned = self.learn_renamed(region, &rewritten, new);
                 if learned.as_ref().ok() != Some(&rewritten.reauthored) {
                     let count = rewritten.reauthored;
-                    let detail =
-                        format!("{name} has {learned:?} changes of its own, {count} are kept");
+                    let detail = format!(
+                        "{name} had written {learned:?} changes, but fork recovery kept {count}"
+                    );
                     self.env.violations.push(Invariant::I1.violated(detail));
                 }
                 self.env.record_path(PathKind::ForkRewritten);

@@ -80,7 +80,7 @@ impl World {
         let stamp = HybridTimestamp::new(view.stamp_floor().millis() + 1, 0);
         self.env.oracle.record_forged(Dot::new(replica, 1));
         let target = target.name;
-        self.env.log(|| format!("somebody ships to {target} as {replica}: {delta:?}"));
+        self.env.log(|| format!("an impostor sends {target} a change as {replica}: {delta:?}"));
         let wire = Rc::clone(&self.handles.wire);
         self.handles.tasks.spawn_local(async move {
             let impostor = Impostor { replica, delta, stamp };

@@ -70,7 +70,7 @@ impl World {
             ObservedEvent::Read { item, shown, vector } => {
                 let expected = self.env.oracle.visible_at(&item, &vector);
                 if shown != expected && !self.env.oracle.has_partial_streams {
-                    let detail = format!("{shown:?} is shown of {item:?}, not {expected:?}");
+                    let detail = format!("{item:?} shows {shown:?}, expected {expected:?}");
                     self.env.check(Err(Invariant::I3.violated(detail)));
                 }
             }
@@ -126,7 +126,8 @@ impl World {
             env.record_path(PathKind::NewcomerWrote);
         }
         if committing.protocols == PREVIOUS && open.view().catalog().has_protocol_4() {
-            let detail = format!("{} cannot read the protocol that is recorded", committing.name);
+            let detail =
+                format!("{} does not support the cluster's recorded protocol", committing.name);
             env.check(Err(Invariant::I6.violated(detail)));
         }
         if is_newer(committing.protocols) {
@@ -143,7 +144,10 @@ impl World {
             env.record_path(PathKind::HeldBack);
         }
         if held > held_max {
-            let detail = format!("{} holds back {held} bytes, and may {held_max}", committing.name);
+            let detail = format!(
+                "{} holds back {held} bytes, above the limit of {held_max}",
+                committing.name
+            );
             env.check(Err(Invariant::I9.violated(detail)));
         }
     }

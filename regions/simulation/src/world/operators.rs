@@ -81,7 +81,7 @@ impl World {
     }
 
     pub(super) fn on_operator_reply(&mut self, number: u64, reply: &SimulatedReply) {
-        self.env.log(|| format!("an operator is told of wish {number}: {reply:?}"));
+        self.env.log(|| format!("operator request {number} returns {reply:?}"));
         if matches!(reply, SimulatedReply::Ordered | SimulatedReply::Refused(_))
             && let Some(MemberCommand::Add { region, .. }) = self.member_commands.remove(&number)
             && matches!(reply, SimulatedReply::Ordered)

@@ -33,7 +33,7 @@ impl World {
     pub(super) fn on_failure(&mut self, region: RegionIndex, failure: ProcessFailure) {
         let ProcessFailure { reason, is_damage } = failure;
         let name = self.regions[region].name;
-        self.env.log(|| format!("{name} ends: {reason}"));
+        self.env.log(|| format!("{name} exits: {reason}"));
         let SimulatedRegion { disk_is_excused, disk_may_be_damaged, .. } = self.regions[region];
         let disk_is_full = self.regions[region].hardware.disk_is_full.get();
         let is_expected = self.regions[region].disk_is_bad || disk_is_full;
@@ -48,7 +48,7 @@ impl World {
             return self.erase_directory(region, false);
         }
         if !is_expected {
-            let detail = format!("{name} ended: {reason}");
+            let detail = format!("{name} exited: {reason}");
             self.env.violations.push(Invariant::Alive.violated(detail));
             return;
         }

@@ -99,7 +99,7 @@ impl World {
         if promotion.phase != before {
             promotion.since_us = self.env.now_us;
         } else if self.env.now_us > promotion.since_us + PHASE_US_MAX {
-            let detail = format!("{promotion:?} does not end: {}", self.describe_regions());
+            let detail = format!("{promotion:?} did not finish: {}", self.describe_regions());
             self.env.violations.push(Invariant::Majority.violated(detail));
         }
         self.promotion = Some(promotion);
@@ -164,7 +164,7 @@ impl World {
             left_out.sort_unstable();
         }
         if result.as_ref().ok() != Some(absent) {
-            let detail = format!("a promotion gives {result:?}, not {absent:?}");
+            let detail = format!("a promotion returned {result:?}, expected {absent:?}");
             return self.env.violations.push(Invariant::Majority.violated(detail));
         }
         let path = if absent.is_empty() { PathKind::PromotionNeedless } else { PathKind::Promoted };

@@ -99,7 +99,9 @@ impl World {
             let seen = requester.written.get(replica).max(requester.read.get(replica));
             let mut dots = (*end + 1..=seen).map(|seq| Dot::new(*replica, seq));
             if let Some(dot) = dots.find(|dot| self.is_everywhere(dot)) {
-                let detail = format!("client {client} is to forget {dot}, which all regions have");
+                let detail = format!(
+                    "the session of client {client} dropped {dot}, although all regions have it"
+                );
                 self.env.violations.push(Invariant::I7.violated(detail));
             }
         }
@@ -154,13 +156,13 @@ impl World {
         }
         self.answered += 1;
         self.recorder.record_reply(self.env.now_us, index, &reply);
-        self.env.log(|| format!("client {index} is told: {reply:?}"));
+        self.env.log(|| format!("client {index} receives {reply:?}"));
         let client = &mut self.clients[index];
         match reply {
             SimulatedReply::Unknown | SimulatedReply::Unreachable => return self.unanswered(index),
             SimulatedReply::Read { context, vector, .. } => {
                 if !vector.descends(&client.must_see(pending.consistency)) {
-                    let detail = format!("client {index} was shown less than it had seen");
+                    let detail = format!("client {index} read older data than it had seen before");
                     self.env.violations.push(Invariant::I7.violated(detail));
                 }
                 client.session.record_read(&context);

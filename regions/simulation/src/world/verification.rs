@@ -76,7 +76,7 @@ impl World {
             return;
         };
         let name = self.regions[initiator].name;
-        self.env.log(|| format!("{name} has compared: {found:?}"));
+        self.env.log(|| format!("{name} finished a verification: {found:?}"));
         // Ignore removed regions, which no longer receive writes.
         let members = Arc::clone(self.env.oracle.members());
         let are_members = |peer: &RegionId| members.contains(name) && members.contains(*peer);
@@ -118,7 +118,7 @@ impl World {
             self.env.record_path(PathKind::ComparedSame);
         } else if awaited != Some(true) && !self.env.oracle.has_partial_streams {
             let findings = (verified.findings, verified.differing_exceptions);
-            let detail = format!("{name} and {peer} were found different: {findings:?}");
+            let detail = format!("{name} and {peer} differ: {findings:?}");
             self.env.violations.push(Invariant::I2.violated(detail));
             self.log_difference(name, peer);
         }
@@ -135,7 +135,9 @@ impl World {
         for (item, ..) in self.env.oracle.items() {
             let (Ok(ours), Ok(theirs)) = (ours.get(item), theirs.get(item)) else { continue };
             if ours != theirs {
-                lines.push(format!("of {item:?} {one} holds {ours:#?}; {other} holds {theirs:#?}"));
+                lines.push(format!(
+                    "for {item:?}, {one} holds {ours:#?}; {other} holds {theirs:#?}"
+                ));
             }
         }
         for text in lines {
@@ -167,7 +169,7 @@ impl World {
             return true;
         }
         if self.env.now_ms() > self.verify_by_ms {
-            let detail = format!("comparing takes too long: {}", self.describe_regions());
+            let detail = format!("the verification timed out: {}", self.describe_regions());
             self.env.violations.push(Invariant::I2.violated(detail));
             return true;
         }
@@ -222,7 +224,7 @@ impl World {
             return;
         }
         let (name, count) = (self.regions[region].name, rows.len());
-        self.env.log(|| format!("{count} rows of {name} are lost or set back"));
+        self.env.log(|| format!("{count} rows of {name} are lost or rolled back"));
         self.env.coverage.fault(FaultKind::RowSetBack);
         self.after_stop.insert(region, AfterStop::RollBackRows(rows));
         self.restart_gracefully(region);
@@ -232,7 +234,7 @@ impl World {
     pub(super) fn roll_back_rows(&mut self, region: RegionIndex, rows: &[SavedRow]) {
         let (disk, options) = (self.regions[region].disk(), store_options(&mut self.env));
         if let Err(error) = write_rows(&disk, &options, rows) {
-            let detail = format!("{} cannot be opened: {error}", self.regions[region].name);
+            let detail = format!("cannot open the store of {}: {error}", self.regions[region].name);
             self.env.violations.push(Invariant::Alive.violated(detail));
         }
     }

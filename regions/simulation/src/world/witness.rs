@@ -101,7 +101,7 @@ impl World {
     /// No fault makes the disk of a witness fail, so every failure is a violation.
     pub(super) fn on_witness_failed(&mut self, process: ProcessId) {
         if self.witness.as_ref().is_some_and(|witness| witness.process == process) {
-            self.env.violations.push(Invariant::Alive.violated("the witness ended"));
+            self.env.violations.push(Invariant::Alive.violated("the witness exited"));
         }
     }
 

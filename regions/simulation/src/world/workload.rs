@@ -37,7 +37,7 @@ impl World {
         client: Sender<SimulatedReply>,
     ) {
         let (name, number) = (self.regions[region].name, request.number);
-        self.env.log(|| format!("request {number} asks {name}: {:?}", request.kind));
+        self.env.log(|| format!("request {number} goes to {name}: {:?}", request.kind));
         self.workload.get_or_insert_default().insert(number, client);
         if self.is_promotion_near() && matches!(request.kind, ClientOperation::ClusterCommand(_)) {
             return self.on_workload_reply(number, SimulatedReply::Unreachable);
@@ -46,7 +46,7 @@ impl World {
     }
 
     pub(super) fn on_workload_reply(&mut self, number: u64, reply: SimulatedReply) {
-        self.env.log(|| format!("request {number} is told: {reply:?}"));
+        self.env.log(|| format!("request {number} returns {reply:?}"));
         self.answered += 1;
         match &reply {
             SimulatedReply::Wrote { dot, shown, .. } => {
