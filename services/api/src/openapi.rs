@@ -5,6 +5,7 @@
 
 mod conflicts;
 mod console;
+mod examples;
 mod items;
 mod operations;
 mod operators;
@@ -81,8 +82,8 @@ fn document(listener: ListenerKind) -> OpenApi {
         paths = paths.path(class.template(), item);
     }
     let title = match listener {
-        ListenerKind::Api => "Tombolo: a region, for applications",
-        ListenerKind::Admin => "Tombolo: a region, for operators",
+        ListenerKind::Api => "Tombolo API",
+        ListenerKind::Admin => "Tombolo admin API",
     };
     let licence = LicenseBuilder::new().name("MIT OR Apache-2.0").build();
     let info = InfoBuilder::new()
@@ -110,9 +111,12 @@ pub(crate) fn parameters_read(class: RouteClass, verb: Verb) -> Vec<&'static str
 }
 
 fn describe(operation: &OperationSpec, listener: ListenerKind) -> Operation {
+    let source = examples::curl(operation, listener);
+    let samples = serde_json::json!([{"lang": "Shell", "label": "curl", "source": source}]);
     let mut described = OperationBuilder::new()
         .operation_id(Some(operation.id))
         .summary(Some(operation.summary))
+        .extensions(Some([("x-codeSamples", samples)].into_iter().collect()))
         .tag(operation.tag);
     let traced: &[&Param] =
         if operation.verb.is_safe() { &[] } else { &[&parameters::TRACEPARENT] };

@@ -12,7 +12,7 @@ pub(crate) mod startup_gate;
 use core::future::ready;
 use core::time::Duration;
 use std::io;
-use std::net::TcpListener;
+use std::net::{SocketAddr, TcpListener};
 use std::sync::Arc;
 
 use actix_http::HttpService;
@@ -77,6 +77,7 @@ pub struct StartingServers {
     tasks: [JoinHandle<io::Result<()>>; 2],
     gate: StartupGate,
     connections: [Arc<Connections>; 2],
+    admin_address: SocketAddr,
     supervisor: Supervisor,
 }
 
@@ -88,6 +89,7 @@ pub fn open(settings: &Settings, listeners: Listeners) -> io::Result<StartingSer
     let connections = [api, admin].map(Connections::new);
     let gate = StartupGate::new(settings);
     let [api_connections, admin_connections] = connections.each_ref();
+    let admin_address = listeners.admin.local_addr()?;
     let servers = [
         server(listeners.api, &gate, ListenerKind::Api, &settings.http, workers, api_connections)?,
         server(listeners.admin, &gate, ListenerKind::Admin, &settings.http, 1, admin_connections)?,
@@ -95,7 +97,7 @@ pub fn open(settings: &Settings, listeners: Listeners) -> io::Result<StartingSer
     let handles = servers.each_ref().map(Server::handle);
     let supervisor = Supervisor::default();
     let tasks = servers.map(|server| tokio::spawn(supervisor.essential("HTTP server", server)));
-    Ok(StartingServers { handles, tasks, gate, connections, supervisor })
+    Ok(StartingServers { handles, tasks, gate, connections, admin_address, supervisor })
 }
 
 /// Starts the servers for a running region.
@@ -113,8 +115,8 @@ impl StartingServers {
 
     /// Serves `region` from now on.
     pub fn serve(self, region: Region) -> io::Result<RunningServers> {
-        let Self { handles, tasks, gate, connections, supervisor } = self;
-        let api = Api::new(region, connections);
+        let Self { handles, tasks, gate, connections, admin_address, supervisor } = self;
+        let api = Api::new(region, connections, admin_address);
         let forward_handler: Arc<dyn ForwardHandler> = Arc::new(api.clone());
         api.cx().region.set_forward_handler(&forward_handler);
         gate.open(api.clone());
@@ -185,7 +187,7 @@ fn set_options(stream: &TcpStream, stall_timeout: Duration) {
     let set =
         stream.set_nodelay(true).and(set_tcp_user_timeout(stream, stall_ms).map_err(Into::into));
     if let Err(error) = set {
-        tracing::debug!(%error, "a client that takes nothing of its answers may stay");
+        tracing::debug!(%error, "cannot set socket options; stalled clients may linger");
     }
 }
 
@@ -206,7 +208,7 @@ impl RunningServers {
             task.await.map_err(io::Error::other)??;
         }
         if timeout(FLUSH_TIMEOUT, self.api.cx().tracer.flush()).await.is_err() {
-            tracing::warn!("the last traces were not sent in time");
+            tracing::warn!("timed out sending the last traces");
         }
         Ok(())
     }

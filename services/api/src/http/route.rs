@@ -46,6 +46,7 @@ pub(crate) enum Route<'a> {
     Live,
     Ready,
     Metrics,
+    Root,
     OpenApi,
     Docs,
     DocsScript,
@@ -155,6 +156,7 @@ impl<'a> Route<'a> {
     /// Returns the resource that `path` names on this listener.
     pub(crate) fn parse(path: &'a str, listener: ListenerKind) -> Option<Self> {
         let route = match path {
+            "/" => Self::Root,
             "/livez" => Self::Live,
             "/readyz" => Self::Ready,
             "/metrics" => Self::Metrics,
@@ -219,9 +221,9 @@ impl<'a> Route<'a> {
             | Self::Item { table, .. }
             | Self::Items { table }
             | Self::History { table, .. }
-            | Self::Home { table } => Some((table, "table's name")),
-            Self::Link { peer, .. } => Some((peer, "peer's name")),
-            Self::Member { region } => Some((region, "member's name")),
+            | Self::Home { table } => Some((table, "table name")),
+            Self::Link { peer, .. } => Some((peer, "peer name")),
+            Self::Member { region } => Some((region, "member name")),
             _ => None,
         }
     }
@@ -244,6 +246,7 @@ impl<'a> Route<'a> {
             | Self::Live
             | Self::Ready
             | Self::Metrics
+            | Self::Root
             | Self::OpenApi
             | Self::Docs
             | Self::DocsScript
@@ -358,7 +361,8 @@ mod tests {
 
     #[test]
     fn nothing_but_the_exact_path_matches() {
-        for path in ["", "/", "*", "/v1", "/v1/", "/v1//tables", "/v2/tables", "/livez/", "//livez"]
+        for path in
+            ["", "//", "*", "/v1", "/v1/", "/v1//tables", "/v2/tables", "/livez/", "//livez"]
         {
             assert_eq!(Route::parse(path, ListenerKind::Admin), None, "{path}");
         }

@@ -22,12 +22,12 @@ const fn link_action(class: RouteClass, id: &'static str, summary: &'static str)
     }
 }
 
-pub(super) static OPERATIONS: [OperationSpec; 20] = [
+pub(super) static OPERATIONS: [OperationSpec; 21] = [
     read(
         RouteClass::Region,
         "get_region",
         "region",
-        "Get the region's identity and progress",
+        "Get the region's identity and replication progress",
         &[json(200, "The region.", "Region")],
         &[],
     ),
@@ -43,7 +43,7 @@ pub(super) static OPERATIONS: [OperationSpec; 20] = [
         RouteClass::Ready,
         "get_readyz",
         "region",
-        "Check that the region accepts commands, regardless of other regions",
+        "Check that the region accepts writes, regardless of other regions",
         &[json(200, "The check passed.", "Health")],
         &[&["not_ready"]],
     ),
@@ -53,7 +53,7 @@ pub(super) static OPERATIONS: [OperationSpec; 20] = [
             RouteClass::Digests,
             "get_digests",
             "region",
-            "Get a digest of the visible data; equal vectors have equal digests",
+            "Get a hash of the region's data; regions that applied the same changes have the same hash",
             &[json(200, "The digest.", "Digest")],
             &[TABLE_QUERY],
         )
@@ -107,7 +107,7 @@ pub(super) static OPERATIONS: [OperationSpec; 20] = [
         RouteClass::Members,
         "list_members",
         "members",
-        "List current and removed members, and the state of their agreement",
+        "List current and removed members, and the state of their Raft group",
         &[json(200, "The members.", "Members")],
         &[],
     ),
@@ -122,7 +122,7 @@ pub(super) static OPERATIONS: [OperationSpec; 20] = [
         replies: &[
             json(
                 200,
-                "The region was a member already. If it is joining, it has this address now.",
+                "The region was already a member. If it is still joining, its address is updated.",
                 "Member",
             ),
             json(201, "All members have confirmed the addition.", "Member"),
@@ -150,7 +150,7 @@ pub(super) static OPERATIONS: [OperationSpec; 20] = [
         verb: Verb::Post,
         id: "promote",
         tag: "members",
-        summary: "Recover from a lost majority by agreeing without the regions that are down",
+        summary: "Form a new majority from the reachable regions",
         parameters: &[],
         body: None,
         replies: &[json(200, "A majority is reachable.", "Promotion")],
@@ -165,10 +165,18 @@ pub(super) static OPERATIONS: [OperationSpec; 20] = [
         &[],
     ),
     read(
+        RouteClass::Root,
+        "get_root",
+        "pages",
+        "Get links to this API reference and the console",
+        &[page("The page.", "text/html")],
+        &[],
+    ),
+    read(
         RouteClass::OpenApi,
         "get_openapi",
         "pages",
-        "Get this document",
+        "Get this API reference as OpenAPI",
         &[json(200, "The document.", "Value")],
         &[],
     ),
@@ -176,7 +184,7 @@ pub(super) static OPERATIONS: [OperationSpec; 20] = [
         RouteClass::Docs,
         "get_docs",
         "pages",
-        "Browse this document",
+        "Browse this API reference",
         &[page("The page.", "text/html")],
         &[],
     ),

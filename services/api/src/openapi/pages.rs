@@ -1,9 +1,13 @@
-//! These handlers serve the API reference. It loads nothing from other sites, so it works offline.
+//! These handlers serve the root page and the API reference. Both work offline: they load nothing from
+//! other sites.
+
+use std::net::SocketAddr;
 
 use actix_web::HttpResponse;
 use actix_web::http::StatusCode;
 use actix_web::http::header::{self, HeaderName, HeaderValue};
 
+use crate::http::route::ListenerKind;
 use crate::request::context::ApiContext;
 
 const DOCS: &str = include_str!("pages/docs.html");
@@ -13,6 +17,36 @@ const DOCS_SCRIPT: &str = include_str!("pages/docs.js");
 const POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'unsafe-inline'; \
                       connect-src 'self'; img-src data:; base-uri 'none'; form-action 'none'; \
                       frame-ancestors 'none'";
+
+/// Answers `GET /` with links to the reference and the console. The page is short enough to read with curl.
+pub(crate) fn root(cx: &ApiContext, listener: ListenerKind, admin: SocketAddr) -> HttpResponse {
+    let (region, console) = (cx.region.name(), console_link(listener, admin));
+    let page = format!(
+        r#"<!doctype html>
+<html lang="en">
+<meta name="color-scheme" content="light dark">
+<title>Tombolo</title>
+<h1>Tombolo region {region}</h1>
+<p>API reference: <a href="docs">/docs</a></p>
+<p>Console: {console}</p>
+"#
+    );
+    respond(cx, "text/html; charset=utf-8", &page)
+}
+
+fn console_link(listener: ListenerKind, admin: SocketAddr) -> String {
+    match listener {
+        ListenerKind::Admin => r#"<a href="console">/console</a>"#.to_owned(),
+        // A wildcard address names no host to link to.
+        ListenerKind::Api if admin.ip().is_unspecified() => {
+            format!("/console on the admin listener, port {} of this host", admin.port())
+        }
+        ListenerKind::Api => {
+            let url = format!("http://{admin}/console");
+            format!(r#"<a href="{url}">{url}</a>, on the admin listener"#)
+        }
+    }
+}
 
 /// Answers `GET /docs`. The page uses relative links, so it works below a proxy's prefix.
 pub(crate) fn docs(cx: &ApiContext) -> HttpResponse {
@@ -42,6 +76,12 @@ fn respond(cx: &ApiContext, content_type: &'static str, text: &str) -> HttpRespo
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_wildcard_admin_listener_is_named_by_its_port() {
+        let link = console_link(ListenerKind::Api, "0.0.0.0:7402".parse().unwrap());
+        assert_eq!(link, "/console on the admin listener, port 7402 of this host");
+    }
 
     #[test]
     fn nothing_in_a_page_comes_from_elsewhere() {

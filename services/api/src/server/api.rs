@@ -7,7 +7,7 @@ mod console_backend;
 mod forwarded;
 
 use std::borrow::Cow;
-use std::net::IpAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 use std::time::Instant;
 
@@ -68,10 +68,16 @@ struct Shared {
     sessions: Sessions,
     requests: RequestMetrics,
     cors: Cors,
+    /// The address to which the admin listener is bound.
+    admin_address: SocketAddr,
 }
 
 impl Api {
-    pub(crate) fn new(region: Region, connections: [Arc<Connections>; 2]) -> Self {
+    pub(crate) fn new(
+        region: Region,
+        connections: [Arc<Connections>; 2],
+        admin_address: SocketAddr,
+    ) -> Self {
         let settings = region.settings();
         let [_, admin_connections] = &connections;
         Self(Arc::new(Shared {
@@ -82,6 +88,7 @@ impl Api {
             sessions: Sessions::new(&settings.cluster),
             requests: RequestMetrics::new(),
             cors: Cors::new(settings.http.cors_allow_origins.clone()),
+            admin_address,
             cx: ApiContext::new(region, connections),
         }))
     }
@@ -218,6 +225,7 @@ impl Api {
             Route::Live => Ok(region::live(&cx.responses)),
             Route::Ready => region::ready(cx),
             Route::OpenApi => Ok(openapi::get(cx, request)),
+            Route::Root => Ok(pages::root(cx, request.listener, self.0.admin_address)),
             Route::Docs => Ok(pages::docs(cx)),
             Route::DocsScript => Ok(pages::docs_script(cx)),
             Route::Console | Route::ConsoleScript | Route::ConsolePage => {

@@ -134,6 +134,7 @@ async fn responses_match_the_document() {
         ("GET", "/livez", "/livez", "", 200),
         ("GET", "/readyz", "/readyz", "", 200),
         ("GET", "/openapi.json", "/openapi.json", "", 200),
+        ("GET", "/", "/", "", 200),
         ("GET", "/docs", "/docs", "", 200),
         ("GET", "/docs.js", "/docs.js", "", 200),
     ] {

@@ -5,7 +5,7 @@ use crate::support::{Running, call, refused};
 #[actix_rt::test]
 async fn unknown_routes_are_problems_too() {
     let running = Running::start().await;
-    for path in ["/", "/v1", "/v1/", "/v2/tables", "/v1/tables/a/b", "//", "/livez/"] {
+    for path in ["/v1", "/v1/", "/v2/tables", "/v1/tables/a/b", "//", "/livez/"] {
         assert_eq!(running.get(path).await.refusal(), refused(404, "no_such_route"), "{path}");
     }
     for path in ["/v1/links", "/v1/digests", "/v1/links/eu-west/pause"] {

@@ -35,6 +35,7 @@ pub(crate) enum RouteClass {
     Series,
     Verifications,
     Metrics,
+    Root,
     OpenApi,
     Docs,
     DocsScript,
@@ -45,7 +46,7 @@ pub(crate) enum RouteClass {
 
 impl RouteClass {
     /// All classes, in the order of the documentation and of their discriminants.
-    pub(crate) const ALL: [Self; 37] = [
+    pub(crate) const ALL: [Self; 38] = [
         Self::Tables,
         Self::Table,
         Self::Item,
@@ -77,6 +78,7 @@ impl RouteClass {
         Self::Series,
         Self::Verifications,
         Self::Metrics,
+        Self::Root,
         Self::OpenApi,
         Self::Docs,
         Self::DocsScript,
@@ -119,6 +121,7 @@ impl RouteClass {
             Self::Series => "/v1/series",
             Self::Verifications => "/v1/verifications",
             Self::Metrics => "/metrics",
+            Self::Root => "/",
             Self::OpenApi => "/openapi.json",
             Self::Docs => "/docs",
             Self::DocsScript => "/docs.js",
@@ -192,6 +195,7 @@ impl RouteClass {
             | Self::Region
             | Self::Live
             | Self::Ready
+            | Self::Root
             | Self::OpenApi
             | Self::Docs
             | Self::DocsScript => false,
@@ -236,6 +240,7 @@ impl Route<'_> {
             Self::Failover => RouteClass::Failover,
             Self::Member { .. } => RouteClass::Member,
             Self::Metrics => RouteClass::Metrics,
+            Self::Root => RouteClass::Root,
             Self::OpenApi => RouteClass::OpenApi,
             Self::Docs => RouteClass::Docs,
             Self::DocsScript => RouteClass::DocsScript,

@@ -55,6 +55,14 @@ function contentRows(content) {
   return Object.entries(content || {}).map(([media, { schema }]) => el("div", "", "`" + media + "` ", schemaName(schema)));
 }
 
+/** An operation's curl commands, with the address of this page's listener. */
+function example(spec) {
+  const base = new URL(".", location.href).href.replaceAll("'", "%27");
+  const commands = el("pre");
+  commands.textContent = spec["x-codeSamples"][0].source.replace(/\w+:\/\/[^/]+\//g, () => base);
+  return commands;
+}
+
 function operation(path, verb, spec) {
   const parameters = (spec.parameters || []).map((p) => [
     "`" + p.name + "`",
@@ -66,12 +74,12 @@ function operation(path, verb, spec) {
     el("div", "", el("div", "", reply.description), contentRows(reply.content),
       el("div", "soft", Object.keys(reply.headers || {}).map((name) => "`" + name + "` ").join(""))),
   ]);
-  const body = el("div", "body");
+  const body = el("div", "body", el("h3", "", "Example"), example(spec));
   if (parameters.length) body.append(el("h3", "", "Parameters"), table(parameters));
   if (spec.requestBody) {
     body.append(el("h3", "", "Body"), el("p", "", spec.requestBody.description), ...contentRows(spec.requestBody.content));
   }
-  body.append(el("h3", "", "Answers"), table(replies));
+  body.append(el("h3", "", "Responses"), table(replies));
   const details = el("details", "", el("summary", "", el("span", "verb " + verb, verb.toUpperCase()),
     el("span", "path", path), el("span", "what", spec.summary)), body);
   details.id = spec.operationId;
@@ -135,4 +143,4 @@ window.addEventListener("hashchange", openNamed);
 fetch("openapi.json")
   .then((reply) => (reply.ok ? reply.json() : Promise.reject(new Error("status " + reply.status))))
   .then(show)
-  .catch((error) => { byId("about").textContent = "The document cannot be read: " + error.message; });
+  .catch((error) => { byId("about").textContent = "Cannot load openapi.json: " + error.message; });

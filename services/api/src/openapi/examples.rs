@@ -1,0 +1,86 @@
+//! This module derives a curl command for each operation from its description.
+//!
+//! The commands use the ports of the demo's first region. The reference page puts its own address there.
+
+use super::operations::OperationSpec;
+use super::parameters::{Param, ParamLocation};
+use crate::http::route::{ListenerKind, RouteClass, Verb};
+
+const JSON: &str = "application/json";
+
+/// Returns the shell commands that show `operation`, one a line.
+pub(super) fn curl(operation: &OperationSpec, listener: ListenerKind) -> String {
+    let base = match listener {
+        ListenerKind::Api => "http://127.0.0.1:7401",
+        ListenerKind::Admin => "http://127.0.0.1:7402",
+    };
+    let (table, definition) = table(operation);
+    let mut url = format!("{base}{}", operation.class.template());
+    let required = operation.parameters.iter().copied().flatten().filter(|it| it.is_required);
+    for Param { name, location, .. } in required {
+        let value = if *name == "table" { table } else { value(name, operation.verb) };
+        match location {
+            ParamLocation::Path => url = url.replace(&format!("{{{name}}}"), value),
+            ParamLocation::Query => {
+                url.extend([if url.contains('?') { "&" } else { "?" }, name, "=", value]);
+            }
+            ParamLocation::Header => {}
+        }
+    }
+    let body = operation.body.and_then(|it| Some((*it.media.first()?, body(it.schema))));
+    let call = command(operation.verb, &url, body);
+    let Some(definition) = definition else { return call };
+    let define = command(Verb::Put, &format!("{base}/v1/tables/{table}"), Some((JSON, definition)));
+    format!("{define}\n{call}")
+}
+
+/// Returns the example's table, and its definition unless it is the one that `define_table` shows.
+fn table(operation: &OperationSpec) -> (&'static str, Option<&'static str>) {
+    const LED: &str =
+        r#"{"type":"register","strategy":{"mode":"leader_follower","home":"us-east"}}"#;
+    match (operation.class, operation.verb) {
+        (RouteClass::Item | RouteClass::ItemByQuery, Verb::Patch) => {
+            ("visits", Some(r#"{"type":"counter"}"#))
+        }
+        (RouteClass::Home, _) => ("orders", Some(LED)),
+        _ => ("users", None),
+    }
+}
+
+fn value(parameter: &str, verb: Verb) -> &'static str {
+    match parameter {
+        "key" => "alice",
+        "id" => "CONFLICT_ID",
+        "peer" => "eu-west",
+        "region" => "sa-east",
+        "page" if verb == Verb::Post => "links/resume",
+        "page" => "members",
+        _ => "",
+    }
+}
+
+fn body(schema: &str) -> &'static str {
+    match schema {
+        "Value" => r#"{"name":"Alice"}"#,
+        "Operations" => r#"{"increment":1}"#,
+        "TableDefinition" => r#"{"type":"register"}"#,
+        "TableAlteration" => r#"{"consistency":"session"}"#,
+        "HomeRequest" => r#"{"region":"eu-west"}"#,
+        "FailoverRequest" => r#"{"from":"us-east","to":"eu-west"}"#,
+        "BackupRequest" => r#"{"path":"/var/backups/tombolo/monday"}"#,
+        "NewMember" => r#"{"region":"sa-east","replication":"127.0.0.1:7433"}"#,
+        _ => "",
+    }
+}
+
+/// Writes one command. `body` is a media type and a text.
+fn command(verb: Verb, url: &str, body: Option<(&str, &str)>) -> String {
+    let method = if verb == Verb::Get { String::new() } else { format!(" -X {}", verb.name()) };
+    let body = match body {
+        None => String::new(),
+        Some((JSON, text)) => format!(" -H 'Content-Type: {JSON}' -d '{text}'"),
+        // Only the console takes another media type: a form, which is curl's default.
+        Some(_) => " -d 'peer=eu-west'".to_owned(),
+    };
+    format!("curl{method} '{url}'{body}")
+}
