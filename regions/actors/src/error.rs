@@ -10,6 +10,7 @@ use tombolo_replication::leader::{ItemCommand, WriteRefusal};
 use tombolo_storage::disk::DiskOpenError;
 use tombolo_storage::{Exhausted, StorageError};
 
+pub(crate) use self::request::LINK_PAUSED;
 pub use self::request::{Obstacle, RequestError, Shortfall};
 
 /// The reason why a region did not start.
@@ -23,7 +24,9 @@ pub enum StartError {
     #[error(transparent)]
     Storage(#[from] StorageError),
     /// The replication listener could not be bound.
-    #[error("cannot listen for other regions on {address}: is another process there?")]
+    #[error(
+        "cannot listen for other regions on {address}; check whether another process uses the port"
+    )]
     Listen {
         /// The configured address.
         address: SocketAddr,
@@ -32,8 +35,8 @@ pub enum StartError {
     },
     /// Another process of this region is running, on another copy of the directory.
     #[error(
-        "another process of this region is connected to {peer}: two of them would write different \
-         changes under one name; stop it, or do without this one"
+        "another process of this region is already connected to {peer}; stop that process before you \
+         start this one"
     )]
     Running {
         /// The peer that is connected to that process.
@@ -41,8 +44,8 @@ pub enum StartError {
     },
     /// A peer knows a different history of this region.
     #[error(
-        "{peer} knows another history of this region: the data directory is a copy that was written to; \
-         run `tombolo recover-fork --config FILE`, which keeps what both have, and start the region then"
+        "{peer} has a different history of this region: the data directory is a copy that was written to; \
+         run `tombolo recover-fork --config FILE`, which keeps the writes of both, then start the region"
     )]
     Forked {
         /// The peer.
@@ -52,10 +55,10 @@ pub enum StartError {
     #[error(transparent)]
     Agreement(#[from] tombolo_agreement::AgreementError),
     /// A thread could not be started or has ended.
-    #[error("a thread of the region ended while it was starting")]
+    #[error("a thread stopped while the region was starting")]
     Thread,
     /// The operating system gave no random numbers.
-    #[error("the operating system gives no random numbers")]
+    #[error("cannot get random numbers from the operating system")]
     Random(#[source] io::Error),
 }
 
@@ -75,31 +78,28 @@ impl StartError {
 #[non_exhaustive]
 pub enum SubmitError {
     /// A queue or another resource is at its limit. Nothing was done.
-    #[error("the region has more to do than it may keep waiting")]
+    #[error("the region is overloaded; retry later")]
     Overloaded,
     /// The disk is full. Nothing was done.
-    #[error("the disk is full; reads go on, and so do writes once there is room")]
+    #[error("the disk is full; writes are refused until space is freed")]
     StorageFull,
     /// The region's clock is far ahead of most others'. Only release 0.1 returns this; the code stays
     /// documented for its clients.
-    #[error(
-        "this region's clock is far ahead of most others', which would not take what it writes"
-    )]
+    #[error("this region's clock is too far ahead of the other regions; correct the clock")]
     ClockAhead,
     /// The region is still checking its identity. Nothing was done.
     #[error("the region is starting")]
     Starting,
     /// A state transfer is in progress. Nothing was done.
-    #[error("the region catches up with the others: until it has, its items do not fit together")]
+    #[error("the region is copying a snapshot from a peer; retry later or use another region")]
     CatchingUp,
     /// The region was removed from its cluster. Nothing was done.
-    #[error("this region is no longer a member")]
+    #[error("this region was removed from the cluster; use another region")]
     NotAMember,
     /// The settings of two regions name different sequencers. Nothing was done.
     #[error(
-        "the settings of {region} and of another region differ in who orders tables and members: \
-         `cluster.regions` must name the same regions in the same order everywhere; correct it, and restart \
-         the regions that have it wrong"
+        "the setting `cluster.regions` differs between {region} and another region; list the same regions \
+         in the same order everywhere, and restart the regions that you correct"
     )]
     SettingsDiffer {
         /// A peer involved in the disagreement.
@@ -109,22 +109,22 @@ pub enum SubmitError {
     #[error("the region is stopping")]
     Stopping,
     /// The table has another home, or a takeover is under way. The caller gets its command back.
-    #[error("this region is not the table's home")]
+    #[error("this region is not the table's home region")]
     NotHome(Box<ItemCommand>),
     /// The item or its table has as many unconfirmed writes as it may have. Nothing was done.
-    #[error("too many writes wait for their followers")]
+    #[error("too many writes are waiting for followers to confirm them")]
     TooManyUnconfirmed,
     /// The leader refused the command. Nothing was done.
     #[error(transparent)]
     Refused(#[from] WriteRefusal),
     /// The present state could not be read. Nothing was done.
-    #[error("the present state cannot be read: {detail}")]
+    #[error("cannot read stored data: {detail}")]
     Unreadable {
         /// The cause.
         detail: String,
     },
     /// The commit failed, so the write may or may not be durable. The region stops.
-    #[error("the disk failed while the write was being made durable")]
+    #[error("the disk failed during the write; the outcome is unknown")]
     Unknown,
 }
 
@@ -133,19 +133,18 @@ pub enum SubmitError {
 #[non_exhaustive]
 pub enum RouteError {
     /// The limit of waiting requests is reached.
-    #[error("as many requests wait as may wait")]
+    #[error("too many requests are waiting for other regions; retry later")]
     Overloaded,
     /// Neither this region nor a reachable one has applied the required changes.
-    #[error("no region that can be reached is known to show what this session has seen")]
+    #[error("no reachable region has caught up with this session or version; retry later")]
     Stale,
     /// This region and every reachable one may be staler than the request allows.
-    #[error(
-        "what {peer} has written lately may be missing here, for longer than the request allows, and no \
-         region that can be asked is known to have it"
-    )]
+    #[error("lag from {peer} exceeds max_staleness_ms={staleness_ms_max}")]
     TooOld {
         /// The region whose writes may be missing.
         peer: RegionId,
+        /// The lag that the request allows.
+        staleness_ms_max: u64,
     },
     /// The region is stopping.
     #[error("the region is stopping")]
@@ -157,37 +156,40 @@ pub enum RouteError {
 #[non_exhaustive]
 pub enum TableError {
     /// The call succeeded, but another call has since dropped the table.
-    #[error("the table was dropped by another call at the same time")]
+    #[error("the table was dropped by a concurrent request")]
     Gone,
     /// The new home or strategy could not serve. Nothing was done.
     #[error(transparent)]
     Obstructed(#[from] Obstacle),
     /// The call needs a protocol that these regions' release lacks. Nothing was done.
-    #[error("{regions:?} must be upgraded first")]
+    #[error("the request needs a newer release in {}; upgrade first", names(regions))]
     UpgradeNeeded {
         /// The members that run an earlier release.
         regions: Vec<RegionId>,
     },
     /// The change is applied but not yet confirmed everywhere.
-    #[error("not yet confirmed by {regions:?}")]
+    #[error("the change is not yet confirmed by {}", names(regions))]
     Pending {
         /// The regions that have not confirmed it.
         regions: Vec<RegionId>,
     },
     /// The deciding region does not know yet which earlier catalog changes its peers hold. Nothing was done.
-    #[error("it is not known yet what {regions:?} have of what was ordered before")]
+    #[error(
+        "still waiting for {} to report earlier table and member changes; retry later",
+        names(regions)
+    )]
     Unsettled {
         /// The regions that have not reported, or are ahead.
         regions: Vec<RegionId>,
     },
     /// The proposal was not agreed in time. It may still be.
-    #[error("no majority has agreed on it yet; {regions:?} are not heard")]
+    #[error("no majority has accepted the change yet; not answering: {}", names(regions))]
     Undecided {
         /// The silent members and witnesses.
         regions: Vec<RegionId>,
     },
     /// The region that orders tables is unreachable. The call may or may not have been applied.
-    #[error("{region}, which orders table definitions, cannot be reached")]
+    #[error("region {region}, which coordinates table changes, is unreachable")]
     SequencerUnreachable {
         /// The unreachable region.
         region: RegionId,
@@ -202,33 +204,35 @@ pub enum TableError {
 #[non_exhaustive]
 pub enum MemberError {
     /// The change is applied but not yet confirmed everywhere.
-    #[error("not yet confirmed by {regions:?}")]
+    #[error("the change is not yet confirmed by {}", names(regions))]
     Pending {
         /// The regions that have not confirmed it.
         regions: Vec<RegionId>,
     },
     /// The earlier removal of the region to be added is not yet confirmed. Nothing was done.
-    #[error("its earlier removal is not yet confirmed by {regions:?}")]
+    #[error("the region's earlier removal is not yet confirmed by {}; retry later", names(regions))]
     RemovalPending {
         /// The regions that have not confirmed the removal.
         regions: Vec<RegionId>,
     },
     /// A removal could leave acknowledged writes with too few copies. Nothing was done.
     #[error(
-        "the writes of `balanced` tables must reach a majority first, and {regions:?} do not confirm them; \
-         remove a region that is gone for good as `lost`"
+        "writes to `balanced` tables must reach a majority first, but are not confirmed by {}; if a \
+         region is permanently gone, remove it as `lost`",
+        names(regions)
     )]
     TooFewCopies {
         /// The members that have not answered.
         regions: Vec<RegionId>,
     },
     /// The region was asked to remove itself, but only a remaining member can confirm that. Nothing was done.
-    #[error("the region that is asked is the one that is to be removed")]
+    #[error("a region cannot remove itself; send the request to another member")]
     SelfRemoval,
     /// The deciding region does not know yet which earlier catalog changes its peers hold. Nothing was done.
     #[error(
-        "it is not known yet what {regions:?} have of what was ordered before; a region that is gone \
-         for good can be removed as `lost`"
+        "still waiting for {} to report earlier table and member changes; if a region is permanently \
+         gone, remove it as `lost`",
+        names(regions)
     )]
     Unsettled {
         /// The regions that have not reported, or are ahead.
@@ -236,30 +240,33 @@ pub enum MemberError {
     },
     /// The call was forwarded to the sequencer, which is still waiting for its peers. Nothing was done.
     #[error(
-        "{region}, which orders members, does not know yet what others have of what was ordered before; \
-         asked itself, it names them"
+        "region {region}, which coordinates member changes, is waiting for other regions to report \
+         earlier changes; send the request there to see which"
     )]
     SequencerUnsettled {
         /// The sequencer.
         region: RegionId,
     },
     /// The proposal was not agreed in time. It may still be.
-    #[error("no majority has agreed on it yet; {regions:?} are not heard")]
+    #[error("no majority has accepted the change yet; not answering: {}", names(regions))]
     Undecided {
         /// The silent members and witnesses.
         regions: Vec<RegionId>,
     },
     /// A promotion would leave out regions that are alive. Nothing was done.
-    #[error("{regions:?} do not vote but are still connected: upgrade, repair or stop them first")]
+    #[error(
+        "cannot exclude regions that are connected but not voting: {}; upgrade, repair or stop them first",
+        names(regions)
+    )]
     StillConnected {
         /// The regions that are still connected.
         regions: Vec<RegionId>,
     },
     /// A promotion timed out.
-    #[error("the regions that are heard have not agreed yet; one of them may be catching up")]
+    #[error("the reachable regions have not formed a majority yet; one may still be catching up")]
     NotPromoted,
     /// The region that orders members is unreachable. The call may or may not have been applied.
-    #[error("{region}, which orders members, cannot be reached")]
+    #[error("region {region}, which coordinates member changes, is unreachable")]
     SequencerUnreachable {
         /// The unreachable region.
         region: RegionId,
@@ -305,8 +312,14 @@ impl From<Unconfirmed> for TableError {
 
 /// No region of that name is a peer.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-#[error("{peer} is not a peer of this region")]
+#[error("region \"{peer}\" is not a peer of this region")]
 pub struct UnknownPeer {
     /// The name.
     pub peer: RegionId,
+}
+
+/// Lists regions for a message.
+fn names(regions: &[RegionId]) -> String {
+    let names: Vec<_> = regions.iter().map(RegionId::as_str).collect();
+    if names.is_empty() { "no region".to_owned() } else { names.join(", ") }
 }

@@ -320,7 +320,7 @@ impl LeaderActor {
 
     /// Stops deciding for good. Staged changes may or may not become durable.
     fn fail(&mut self, error: &(dyn std::error::Error + 'static)) {
-        tracing::error!(error, "the region cannot go on and stops");
+        tracing::error!(error, "fatal error; stopping the region");
         self.is_failed = true;
         self.supervisor.fail("leader");
         let pending_group = self.pending_group.take().map(|pending_group| pending_group.waiters);

@@ -296,7 +296,7 @@ impl Region {
         let bytes_after = |own: &ReplicaId, after| {
             let bytes = self.0.journal.bytes_after(own, after, streams);
             bytes.unwrap_or_else(|error| {
-                tracing::warn!(%error, "how much a peer lacks cannot be told");
+                tracing::warn!(%error, "cannot measure a peer's replication backlog");
                 0
             })
         };

@@ -1,7 +1,8 @@
 //! A problem explains why a request failed.
 //!
-//! [`table`] maps each variant to its status and code, and [`reply`] writes the response.
+//! [`table`] maps each variant to its status and code, [`detail`] words it, and [`reply`] writes the response.
 
+mod detail;
 mod reply;
 mod table;
 
@@ -18,6 +19,7 @@ use tombolo_protocol::{DecodeError, EncodeError, SessionTokenError};
 use tombolo_replication::{KeyError, TableNameError};
 use tombolo_storage::StorageError;
 
+pub(crate) use self::detail::{Expected, Subject};
 pub(crate) use self::reply::ProblemBody;
 pub(crate) use self::table::ProblemEntry;
 use crate::http::percent::PercentError;
@@ -25,7 +27,7 @@ use crate::http::percent::PercentError;
 /// An error of this crate, or one passed up from the region.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum Problem {
-    #[error("no resource has this path{}", slash_hint(escaped.as_deref()))]
+    #[error("unknown path; /docs lists the API{}", slash_hint(escaped.as_deref()))]
     NoSuchRoute {
         /// The end of the path with its key's slashes escaped, if the key has any.
         escaped: Option<String>,
@@ -33,8 +35,9 @@ pub(crate) enum Problem {
     #[error("the path is longer than {bytes_max} bytes")]
     PathTooLong { bytes_max: usize },
     #[error(
-        "{} is not among what this resource takes: {allow}{}",
+        "{} is not allowed; use {}{}",
         excerpt(method.as_str()),
+        alternatives(allow),
         slash_hint(escaped.as_deref())
     )]
     MethodNotAllowed {
@@ -45,10 +48,10 @@ pub(crate) enum Problem {
         escaped: Option<String>,
     },
     /// A name in the path has invalid percent-encoding.
-    #[error("the {what} cannot be read: {source}")]
+    #[error("invalid {what} in the path: {source}")]
     BadEncoding { what: &'static str, source: PercentError },
     /// The key has invalid percent-encoding.
-    #[error("the key cannot be read: {0}")]
+    #[error("invalid key: {0}")]
     UnreadableKey(#[source] PercentError),
     #[error(transparent)]
     BadKey(#[from] KeyError),
@@ -56,117 +59,123 @@ pub(crate) enum Problem {
     NoKey,
     #[error(transparent)]
     BadTableName(#[from] TableNameError),
-    #[error("the parameter `{name}` cannot be read: {detail}")]
+    #[error("invalid parameter `{name}`: {detail}")]
     BadParameter { name: &'static str, detail: String },
-    #[error("this call has no parameter {name:?}; it reads {}", read.join(", "))]
+    #[error("unknown parameter {name:?}; this call accepts {}", read.join(", "))]
     UnknownParameter {
         name: String,
         /// The parameters of this call.
         read: Vec<&'static str>,
     },
-    #[error("the header `{name}` cannot be read: {detail}")]
+    #[error("invalid header `{name}`: {detail}")]
     BadHeader { name: String, detail: String },
     /// The cursor is malformed or damaged.
-    #[error("the cursor cannot be read: {0}")]
+    #[error("invalid cursor: {0}")]
     BadCursor(#[source] DecodeError),
-    #[error("the cursor is of another listing")]
+    #[error("the cursor belongs to another listing; repeat the parameters of the first page")]
     ForeignCursor,
     /// A part of the contract that this version does not have.
-    #[error("this version does not have it yet: {what}")]
+    #[error("this release does not support {what}")]
     NotSupportedYet { what: String },
     /// A linearizable read of a table without a home.
-    #[error("`strong` is answered by a table's home, and only a leader_follower table has one")]
+    #[error("the table has no home region; `strong` needs a leader_follower table")]
     StrongNeedsHome,
-    #[error("send the header Content-Type: {expected}")]
+    #[error("unsupported media type; send Content-Type: {expected}")]
     MediaType { expected: &'static str },
     /// The body is compressed.
-    #[error("send the body as it is, without the header Content-Encoding")]
+    #[error("compressed bodies are not supported; remove the Content-Encoding header")]
     ContentEncoding,
     #[error("the body is longer than {bytes_max} bytes")]
     TooLarge { bytes_max: usize },
     #[error("the body did not arrive within {timeout:?}")]
     BodyTimeout { timeout: Duration },
     /// The body ended before its declared length, or its chunks are malformed.
-    #[error("the body ended early or is malformed")]
+    #[error("the body is truncated, or its chunked encoding is malformed")]
     BodyIncomplete,
-    #[error("the body is not JSON as it is taken here: {0}")]
+    #[error("invalid JSON in the body: {0}")]
     Json(#[from] JsonError),
     #[error("the body is {encoding}; send it as UTF-8")]
     BodyEncoding { encoding: &'static str },
-    #[error("the patch is not taken: {detail}")]
+    #[error("invalid patch: {detail}")]
     BadPatch { detail: String },
-    #[error("a {data_type} takes no {operation}")]
+    #[error("a {data_type} does not support {operation}")]
     WrongOperation { data_type: DataType, operation: String },
     /// An operand larger than any counter.
-    #[error("a counter holds ±(2^53 - 1), and the number leads out of it from wherever it stands")]
+    #[error("the amount exceeds a counter's range of ±(2^53 - 1)")]
     NumberTooLarge,
     /// A definition is malformed or has an unknown word.
-    #[error("the definition is not taken: {detail}")]
+    #[error("invalid table definition: {detail}")]
     BadDefinition { detail: String },
-    #[error("what is asked for has no member {name:?}")]
+    #[error("unknown field {name:?}")]
     UnknownMember { name: String },
     /// A PATCH names an immutable member of a definition.
-    #[error("{name:?} of a table never changes")]
+    #[error("a table's {name} cannot be changed")]
     FixedMember { name: &'static str },
     /// A resolver of another data type.
-    #[error("a {data_type} is not resolved by {resolver:?} but by {}", fitting.join(", "))]
+    #[error("a {data_type} does not support resolver {resolver:?}; use one of {}", fitting.join(", "))]
     ResolverMismatch {
         data_type: &'static str,
         resolver: String,
         /// The data type's resolvers.
         fitting: &'static [&'static str],
     },
-    #[error("a {data_type} has no fields")]
+    #[error("a {data_type} table does not support `fields`")]
     FieldsMismatch { data_type: &'static str },
     /// Regions that are not those of this cluster.
-    #[error("the regions do not fit: {detail}")]
+    #[error("{detail}")]
     RegionsMismatch { detail: String },
-    #[error("the body is to be {{\"path\":\"/…\"}}: {detail}")]
+    #[error("invalid backup request: {detail}; send {{\"path\":\"/…\"}}")]
     BadBackup { detail: String },
-    #[error("there is no table {name:?}")]
+    #[error("table {name:?} not found")]
     NoSuchTable { name: String },
     /// The item has no visible value.
-    #[error("there is no such item")]
+    #[error("item not found")]
     NoSuchItem,
-    #[error("there is no such conflict")]
+    #[error("conflict not found")]
     NoSuchConflict,
     /// No region can have that name.
-    #[error("{name:?} is not a peer of this region")]
+    #[error("region {name:?} is not a peer of this region")]
     NoSuchPeer { name: String },
     /// No region can have that name.
-    #[error("{name:?} is not a member and never was")]
+    #[error("region {name:?} is not a member of this cluster")]
     NoSuchMember { name: String },
-    #[error("the member is not taken: {detail}")]
+    #[error("invalid member: {detail}")]
     BadMember { detail: String },
     /// The `Host` header does not name this listener.
-    #[error("this listener is not {host:?}; an operator's calls name it by its own address")]
+    #[error(
+        "the admin listener does not accept host {host:?}; use its own address, or add the name to \
+         admin.hosts_allowed"
+    )]
     ForeignHost { host: String },
-    #[error("the request comes from a page of {origin:?}")]
+    #[error("the admin listener refuses cross-origin requests from {origin:?}")]
     ForeignOrigin { origin: String },
     /// The token of a session was not issued here, or is damaged.
     #[error(transparent)]
     BadSession(#[from] SessionTokenError),
-    #[error("w={w} regions, and there are {regions}")]
+    #[error("w={w} exceeds the cluster's {}", count_of_regions(*regions))]
     WriteConcernTooLarge { w: u64, regions: usize },
-    #[error("r={r} regions, and there are {regions}")]
+    #[error("r={r} exceeds the cluster's {}", count_of_regions(*regions))]
     ReadQuorumTooLarge { r: u64, regions: usize },
-    #[error("the strategy does not fit: {detail}")]
+    #[error("invalid strategy: {detail}")]
     StrategyMismatch { detail: String },
-    #[error("send {{\"region\":\"…\",\"kind\":\"planned\"}} or \"unplanned\": {detail}")]
+    #[error(
+        "invalid failover request: {detail}; send {{\"region\":\"…\"}}, optionally with \"kind\": \
+         \"planned\" or \"unplanned\""
+    )]
     BadHome { detail: String },
-    #[error("send {{\"from\":\"…\",\"to\":\"…\"}}: {detail}")]
+    #[error("invalid failover request: {detail}; send {{\"from\":\"…\",\"to\":\"…\"}}")]
     BadFailover { detail: String },
     /// A request did not get its guarantees.
     #[error(transparent)]
     Request(RequestError),
-    #[error("the region {region} takes no commands{}", cause.map(|it| format!(": {it}")).unwrap_or_default())]
+    #[error("region {region} is not ready for writes{}", cause.map(|it| format!(": {it}")).unwrap_or_default())]
     NotReady { region: RegionId, cause: Option<Impairment> },
     #[error("the region is stopping")]
     Stopping,
-    #[error("what is stored cannot be read: {0}")]
+    #[error("cannot read stored data: {0}")]
     Unreadable(#[from] StorageError),
     /// The item's version could not be encoded. The request may have taken effect.
-    #[error("the item's version cannot be written: {0}")]
+    #[error("cannot encode the item's version: {0}; the outcome is unknown")]
     Version(#[from] EncodeError),
     #[error(transparent)]
     Pause(#[from] PauseError),
@@ -207,8 +216,18 @@ impl From<RequestError> for Problem {
 
 /// Returns the hint on escaping a key's slashes, to be appended to an error.
 fn slash_hint(escaped: Option<&str>) -> String {
-    let written = |path| format!("; a slash in a key is written %2F: {}", excerpt(path));
+    let written = |path| format!("; write a slash in a key as %2F: {:?}", excerpt(path));
     escaped.map(written).unwrap_or_default()
+}
+
+/// Turns `GET, HEAD, PUT` into `GET, HEAD or PUT`.
+fn alternatives(list: &str) -> String {
+    list.rsplit_once(", ")
+        .map_or_else(|| list.to_owned(), |(rest, last)| format!("{rest} or {last}"))
+}
+
+fn count_of_regions(count: usize) -> String {
+    format!("{count} region{}", if count == 1 { "" } else { "s" })
 }
 
 /// Shortens a client's text for an error's detail.

@@ -15,6 +15,7 @@ pub(crate) mod sessions;
 
 use std::borrow::Cow;
 
+use actix_web::HttpResponse;
 use actix_web::dev::Payload;
 use actix_web::http::header::HeaderMap;
 use actix_web::http::uri::PathAndQuery;
@@ -23,6 +24,7 @@ use tombolo_actors::metrics::WriteTimes;
 use tombolo_actors::{ClientContext, Guarantees};
 use tombolo_datatypes::JsonText;
 use tombolo_replication::idempotency::RequestIdentity;
+use tombolo_replication::leader::Condition;
 use tombolo_replication::{Key, SpanContext};
 
 use self::body::{Media, read_json};
@@ -30,7 +32,7 @@ use self::context::ApiContext;
 use self::query::Query;
 use crate::http::percent::{Plus, decode};
 use crate::http::route::{KeyLocation, ListenerKind, Route};
-use crate::problem::Problem;
+use crate::problem::{Expected, Problem, Subject};
 use crate::telemetry::traces::RequestSpan;
 
 /// A request from a client, a peer or the console.
@@ -78,6 +80,30 @@ impl<'a> ApiRequest<'a> {
             _ => self.query().key()?.ok_or(Problem::NoKey)?,
         };
         Ok(Key::new(&text)?)
+    }
+
+    /// Answers with `problem`, and names the request's key, table, conflict or member in its detail.
+    pub(crate) fn refuse(&self, problem: &Problem, cx: &ApiContext) -> HttpResponse {
+        let expected = match conditions::for_write(self.headers) {
+            Ok(Some(Condition::Absent)) => Expected::Absent,
+            Ok(Some(Condition::Present)) => Expected::Present,
+            _ => Expected::Version,
+        };
+        let (name, key) = (self.name().ok(), self.key().ok());
+        let subject = match (self.route, name.as_deref(), &key) {
+            (Some(Route::Item { .. } | Route::History { .. }), Some(table), Some(key)) => {
+                Subject::Item { table, key: key.as_str(), expected }
+            }
+            (
+                Some(Route::Table { .. } | Route::Items { .. } | Route::Home { .. }),
+                Some(table),
+                _,
+            ) => Subject::Table { table, expected },
+            (Some(Route::Conflict { id, .. }), ..) => Subject::Conflict { id },
+            (Some(Route::Member { .. }), Some(region), _) => Subject::Member { region },
+            _ => Subject::Other,
+        };
+        problem.reply_about(subject, &cx.responses)
     }
 
     pub(crate) fn read_guarantees(&self, cx: &ApiContext) -> Result<Guarantees, Problem> {

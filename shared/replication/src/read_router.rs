@@ -120,6 +120,11 @@ impl ReadRouter {
         self.until_ms
     }
 
+    /// Returns the request's staleness bound.
+    pub fn staleness_ms_max(&self) -> Option<u64> {
+        self.staleness_ms_max
+    }
+
     /// Returns true if the request has a staleness bound.
     pub fn is_bounded(&self) -> bool {
         self.staleness_ms_max.is_some()

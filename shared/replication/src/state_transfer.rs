@@ -278,7 +278,7 @@ impl StateTransfer {
 #[non_exhaustive]
 pub enum AdoptionError {
     /// The donor has a different history of a stream, or a longer history of this replica.
-    #[error("the peer has a forked history of replica {origin}")]
+    #[error("the peer has a different history of replica {origin}")]
     Forked {
         /// The stream.
         origin: ReplicaId,

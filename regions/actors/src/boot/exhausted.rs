@@ -30,7 +30,7 @@ pub(crate) async fn retry_while_exhausted<T>(
         if logged != Some(exhausted) {
             logged = Some(exhausted);
             let reason = &error as &dyn std::error::Error;
-            tracing::error!(reason, "{exhausted}: the region starts once that changes");
+            tracing::error!(reason, "{exhausted}; waiting to start");
         }
         sleep(RETRY_INTERVAL).await;
     }
@@ -62,7 +62,7 @@ impl PendingIdentity {
         let writing = async move {
             while let Err(error) = self.identity.write(&*disk).and_then(|()| self.mark(&*disk)) {
                 if error.exhausted().is_none() {
-                    tracing::error!(%error, "no writes are taken: the region's identity cannot be written");
+                    tracing::error!(%error, "cannot write the identity file; refusing writes");
                 }
                 sleep(SPACE_RETRY_INTERVAL).await;
             }

@@ -24,7 +24,7 @@ use crate::leader::ItemAfterWrite;
 use crate::peers::forwarding::ForwardRequest;
 use tombolo_agreement::Leadership;
 
-const NO_MAJORITY: &str = "no majority of the regions can be reached";
+const NO_MAJORITY: &str = "a majority of the regions is unreachable";
 
 impl<F: Fn(Duration) -> ForwardRequest> Coordinator<'_, F> {
     pub(super) async fn claim(
@@ -33,7 +33,7 @@ impl<F: Fn(Duration) -> ForwardRequest> Coordinator<'_, F> {
     ) -> Result<Served<ConfirmedWrite>, RequestError> {
         if command.condition != Some(Condition::Absent) {
             return Err(RequestError::Unsupported(
-                "`scope=global` needs `If-None-Match: *`; only a leader_follower table decides other conditions globally",
+                "without a leader_follower table, `scope=global` supports only `If-None-Match: *`",
             ));
         }
         let deadline = Instant::now() + self.guarantees.timeout;
@@ -59,7 +59,7 @@ impl<F: Fn(Duration) -> ForwardRequest> Coordinator<'_, F> {
                         return Ok(Served::Elsewhere(reply));
                     }
                     cause = format!(
-                        "{leader} decides claims: {}",
+                        "Raft leader {leader} is unavailable: {}",
                         self.region.0.replicas.cause(leader)
                     );
                 }
@@ -141,7 +141,7 @@ impl<F: Fn(Duration) -> ForwardRequest> Coordinator<'_, F> {
             return Ok(holders);
         }
         let mut shortfall = replicas.shortfall(copies, holders);
-        let cause = "no majority confirms that it still leads";
+        let cause = "no majority confirms it as the Raft leader";
         shortfall.causes.insert(leadership.leader, cause.to_owned());
         Err(shortfall)
     }

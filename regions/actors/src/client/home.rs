@@ -41,7 +41,8 @@ impl<F: Fn(Duration) -> ForwardRequest> Coordinator<'_, F> {
         let is_idempotent = command.request.is_some();
         match self.submit_at_home(&table, &command, deadline).await {
             Ok(answer) if self.region.homes().may_have_lost(&table, &answer).await? => {
-                let cause = "a failover stranded this write, and a later epoch has written the item: read it, and use a new idempotency key";
+                let cause = "a failover left this write unreplicated, and the item has changed since; read it, \
+                     then retry with a new idempotency key";
                 let causes = [(answer.dot.replica.region, cause.to_owned())].into();
                 let shortfall =
                     Shortfall { needed: self.copies(&table), received: Vec::new(), causes };
@@ -160,13 +161,15 @@ impl<F: Fn(Duration) -> ForwardRequest> Coordinator<'_, F> {
                     return Ok(Served::Here(table));
                 }
                 let outage = self.region.homes().outage(&table);
-                (deadline, outage.unwrap_or_else(|| "it is taking over".to_owned()))
+                (deadline, outage.unwrap_or_else(|| "a takeover is in progress".to_owned()))
             } else if self.client.hop == Hop::Forwarded {
                 return Ok(Served::Elsewhere(misdirected()));
             } else {
                 match self.forward(home, self.guarantees.timeout + self.guarantees.wait).await? {
                     ForwardOutcome::Answered(reply) => return Ok(Served::Elsewhere(reply)),
-                    ForwardOutcome::Misdirected => (deadline, "the home is moving".to_owned()),
+                    ForwardOutcome::Misdirected => {
+                        (deadline, "the table is moving to another home region".to_owned())
+                    }
                     ForwardOutcome::Unreachable => {
                         (retry_until, self.region.0.replicas.cause(home))
                     }
@@ -189,8 +192,9 @@ impl<F: Fn(Duration) -> ForwardRequest> Coordinator<'_, F> {
         let (own, replicas) = (self.region.name(), &self.region.0.replicas);
         let confirmed =
             self.region.0.tables.catalog_order.read_index(deadline - Instant::now()).await;
-        confirmed
-            .map_err(|_| self.unavailable(own, "no majority confirms its epoch".to_owned()))?;
+        confirmed.map_err(|_| {
+            self.unavailable(own, "no majority confirms that it is still the home".to_owned())
+        })?;
         let read = self.region.view();
         let changes = Replicas::changes(&read, item)?;
         let is_committed = |view: &View| match view.catalog().by_id(&table.id) {
@@ -239,7 +243,7 @@ impl<F: Fn(Duration) -> ForwardRequest> Coordinator<'_, F> {
             let mut shortfall =
                 replicas.lack_of_followers(self.copies(table), &table.reign, &changes);
             if self.table(table.id).is_ok_and(|now| now.reign.epoch != table.reign.epoch) {
-                let cause = "its epoch has ended, and the write may be stranded or void";
+                let cause = "the home region changed during the write, which may be lost";
                 shortfall.causes.insert(self.region.name(), cause.to_owned());
             }
             shortfall

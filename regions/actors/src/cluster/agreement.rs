@@ -135,7 +135,10 @@ impl AgreementHandle {
 pub(crate) fn read_record(disk: &dyn Disk) -> Result<VoterRecord, StorageError> {
     match voter_record::read(disk) {
         Err(error) if error.is_damage() => {
-            tracing::warn!(error = with_causes(&error), "this region takes a new voter id");
+            tracing::warn!(
+                error = with_causes(&error),
+                "the Raft state file is corrupt; rejoining under a new voter id"
+            );
             Ok(VoterRecord::default())
         }
         read => read,

@@ -173,7 +173,7 @@ impl Homes {
         loop {
             if !self.trusts_catalog() && self.tables.catalog_order.read_index(ROUND).await.is_err()
             {
-                tracing::warn!("no majority confirms the homes of the tables");
+                tracing::warn!("no majority confirms the tables' home regions; retrying");
             }
             self.trusted_until_ms.store(monotonic_ms() + PAUSE_MS_MAX, Ordering::Relaxed);
             sleep(TICK).await;
@@ -202,7 +202,7 @@ impl Homes {
                 Duty::Serve => self.serve(&tables).await,
             };
             if let Err(error) = self.propose(steps).await {
-                tracing::debug!(?duty, %error, "a step of a reign is tried again");
+                tracing::debug!(?duty, %error, "cannot update a table's home region; retrying");
             }
             sleep(TICK).await;
         }

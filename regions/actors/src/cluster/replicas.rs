@@ -18,9 +18,11 @@ use tombolo_causality::{Dot, RegionId, ReplicaId, VersionVector};
 use tombolo_storage::View;
 
 pub(crate) use self::probes::{ProbeResult, RETRY};
+use crate::error::LINK_PAUSED;
 use crate::error::Shortfall;
 use crate::host::clock::monotonic_ms;
 use crate::host::watch;
+use crate::peers::links::LinkState;
 use crate::peers::links::{Link, Links, RequestPath};
 use crate::status::health::Health;
 use crate::status::membership_view::MembershipView;
@@ -146,11 +148,16 @@ impl Replicas {
         if let Some(impairment) = self.impairment(peer) {
             return impairment.to_string();
         }
-        let Some(link) = self.links.get(&peer) else { return "it is no member".to_owned() };
+        let Some(link) = self.links.get(&peer) else { return "it is not a member".to_owned() };
         if self.membership.members().is_joining(peer) {
             return "it is joining and has not caught up".to_owned();
         }
         let status = link.status(self.views.load().vector(), self.silence_ms_max, |_, _| 0);
+        if link.is_paused() {
+            return LINK_PAUSED.to_owned();
+        } else if status.state == LinkState::Paused {
+            return format!("{LINK_PAUSED} by {peer}");
+        }
         let refusing = || {
             [RequestPath::Quorum, RequestPath::Forwarding]
                 .into_iter()

@@ -77,19 +77,19 @@ impl Witness {
             let (connection, from) = match socket.accept().await {
                 Ok(accepted) => accepted,
                 Err(error) => {
-                    tracing::warn!(%error, "no connection could be accepted");
+                    tracing::warn!(%error, "cannot accept a connection");
                     sleep(wait / 10).await;
                     continue;
                 }
             };
             let Ok(permit) = Arc::clone(&handshake_permits).try_acquire_owned() else {
-                tracing::warn!(%from, "too many connections that say nothing: closed");
+                tracing::warn!(%from, "too many pending handshakes; closed a new connection");
                 continue;
             };
             let transport = Arc::clone(&self.agreement.transport);
             spawn_isolated(async move {
                 let reason = handle_connection(&transport, connection, permit, wait).await;
-                tracing::debug!(%from, %reason, "a peer's connection ended");
+                tracing::debug!(%from, %reason, "peer connection closed");
             });
         }
     }
@@ -116,7 +116,7 @@ async fn handle_connection(
     drop(permit);
     match first.unwrap_or(Err(ConnectionError::Silent)) {
         Ok(Frame::Hello(hello)) => transport.accept(&hello, reader, FrameWriter::new(write)).await,
-        Ok(_) => ConnectionError::Unexpected { what: "something before its hello" },
+        Ok(_) => ConnectionError::Unexpected { what: "expected a handshake" },
         Err(error) => error,
     }
 }

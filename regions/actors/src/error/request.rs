@@ -6,7 +6,10 @@ use std::collections::BTreeMap;
 use tombolo_causality::RegionId;
 use tombolo_storage::StorageError;
 
-use super::{RouteError, SubmitError, TableError};
+use super::{RouteError, SubmitError, TableError, names};
+
+/// The cause that errors give for a region behind a paused link.
+pub(crate) const LINK_PAUSED: &str = "the link is paused";
 
 /// Too few regions have answered.
 #[derive(Clone, Debug, PartialEq, Eq, Default)]
@@ -21,14 +24,10 @@ pub struct Shortfall {
 
 impl fmt::Display for Shortfall {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let names: Vec<_> = self.received.iter().map(RegionId::as_str).collect();
-        write!(
-            f,
-            "needed {} regions, received {} ({})",
-            self.needed,
-            names.len(),
-            names.join(", ")
-        )?;
+        write!(f, "{} of {} required regions answered", self.received.len(), self.needed)?;
+        if !self.received.is_empty() {
+            write!(f, " ({})", names(&self.received))?;
+        }
         self.causes.iter().try_for_each(|(region, cause)| write!(f, "; {region}: {cause}"))
     }
 }
@@ -37,10 +36,10 @@ impl fmt::Display for Shortfall {
 #[derive(Clone, Debug, thiserror::Error)]
 pub enum Obstacle {
     /// The new home, or the former home of a planned move, cannot take part.
-    #[error("{0} cannot take part: {1}")]
+    #[error("region {0} is unavailable for the change: {1}")]
     Home(RegionId, String),
     /// Too few regions are left for the takeover, or for the requests after it.
-    #[error("no quorum: {0}")]
+    #[error("quorum not reached: {0}")]
     Quorum(Shortfall),
 }
 
@@ -66,13 +65,13 @@ pub enum RequestError {
     #[error(transparent)]
     Table(#[from] TableError),
     /// The item could not be read. Nothing was done.
-    #[error("the stored state cannot be read: {0}")]
+    #[error("cannot read stored data: {0}")]
     Unreadable(#[from] StorageError),
     /// The table does not support the request. Nothing was done.
     #[error("{0}")]
     Unsupported(&'static str),
     /// The home cannot be reached, or does not serve yet. Nothing was done.
-    #[error("{home}, the table's home, does not serve: {cause}")]
+    #[error("home region {home} is {}: {cause}", home_state(cause))]
     HomeUnavailable {
         /// The home, as far as this region knows.
         home: RegionId,
@@ -80,13 +79,13 @@ pub enum RequestError {
         cause: String,
     },
     /// A read quorum was not met. Nothing was done.
-    #[error("no quorum: {0}")]
+    #[error("quorum not reached: {0}")]
     QuorumUnavailable(Shortfall),
     /// No majority can decide a global claim. Nothing was done.
-    #[error("the claim cannot be decided: {0}")]
+    #[error("cannot check `scope=global`: {0}")]
     ClaimUndecided(String),
     /// The write is durable here, but too few regions are known to hold it. A failover may void it.
-    #[error("the write is stored, and is not confirmed: {shortfall}")]
+    #[error("too few regions confirmed the write: {shortfall}")]
     ConcernUnmet {
         /// The regions that hold it, and why others do not.
         shortfall: Shortfall,
@@ -96,9 +95,14 @@ pub enum RequestError {
         is_idempotent: bool,
     },
     /// A forwarded write got no answer. It may have been done.
-    #[error("{region} was asked to do it, and has not answered")]
+    #[error("the request was forwarded to {region}, which did not answer; the outcome is unknown")]
     ForwardUnanswered {
         /// The region that was asked.
         region: RegionId,
     },
+}
+
+/// Tells a home behind a paused link from one that may be reachable and cannot serve.
+fn home_state(cause: &str) -> &'static str {
+    if cause.starts_with(LINK_PAUSED) { "unreachable" } else { "unavailable" }
 }

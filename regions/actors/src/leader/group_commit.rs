@@ -80,7 +80,7 @@ impl LeaderActor {
             self.metrics.void_writes.inc_by(writes);
             tracing::warn!(
                 writes,
-                "a failover voided unconfirmed writes; `tombolo failover TABLE` lists them"
+                "a failover discarded unconfirmed writes; `tombolo failover TABLE` lists them"
             );
         }
         if let Some(observer) = self.observer_slot.get() {
@@ -106,7 +106,10 @@ impl LeaderActor {
             if let Some(exhausted) = error.exhausted() {
                 return leader.begin_shortage(exhausted, ctx);
             }
-            tracing::warn!(error = &error as &dyn std::error::Error, "no segment prepared");
+            tracing::warn!(
+                error = &error as &dyn std::error::Error,
+                "cannot create the next journal segment"
+            );
             // If the error persists, the append that needs the segment reports it.
             leader.journal.end_shortage();
             leader.commit_pending(ctx);

@@ -210,11 +210,11 @@ impl IntakeActor {
                     let sent = self.links.get(&peer).is_some_and(|link| link.try_send(frame));
                     if !sent {
                         // The request is repeated at the peer's next message.
-                        tracing::debug!(%peer, %origin, "missing changes could not be asked for");
+                        tracing::debug!(%peer, %origin, "cannot request missing changes; retrying later");
                     }
                 }
                 Output::Refuse { peer, reason } => {
-                    tracing::warn!(%peer, %reason, "a batch was refused");
+                    tracing::warn!(%peer, %reason, "refused a batch of changes from a peer");
                     refused = Err(reason);
                 }
             }
@@ -250,7 +250,7 @@ impl IntakeActor {
         let refusal = Frame::Refused { code: *code, detail: detail.clone() };
         let link = self.links.get(sender);
         if !link.is_some_and(|link| link.try_send(refusal)) {
-            tracing::debug!(%dot, "the connection of what was not taken has ended");
+            tracing::debug!(%dot, "cannot report a rejected change: the connection is closed");
         }
         // If the sender was merely removed, other members may still relay the change.
         if *code != RefusalCode::Unavailable {

@@ -46,7 +46,7 @@ impl Actor for MaterializerActor {
     type Context = Context<Self>;
 
     fn started(&mut self, _: &mut Self::Context) {
-        lower_priority("the materializer");
+        lower_priority("materializer");
     }
 }
 

@@ -200,11 +200,17 @@ impl Handler<ProposeHorizon> for LeaderActor {
             Ok(Some(change)) => {
                 let dot = change.dot;
                 let waiter = Waiter::Other(Box::new(move |result: Result<(), SubmitError>| {
-                    tracing::debug!(%dot, agreed = result.is_ok(), "removals may be forgotten");
+                    tracing::debug!(
+                        %dot,
+                        agreed = result.is_ok(),
+                        "proposed a new horizon for purging tombstones"
+                    );
                 }));
                 self.stage(change, None, ctx, waiter);
             }
-            Err(refusal) => tracing::debug!(%refusal, "no cut is proposed"),
+            Err(refusal) => {
+                tracing::debug!(%refusal, "cannot propose a horizon for purging tombstones");
+            }
         }
     }
 }

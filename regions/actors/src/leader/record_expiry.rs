@@ -47,7 +47,10 @@ impl ExpiryTask {
     pub(crate) async fn run(self) {
         let mut timeline = applied_at::read(&*self.disk).unwrap_or_else(|error| {
             let error = with_causes(&error);
-            tracing::warn!(error, "conflicts and idempotency keys are kept for longer");
+            tracing::warn!(
+                error,
+                "cannot read the expiry times; conflicts and idempotency keys will expire late"
+            );
             Timeline::default()
         });
         // The last mark gives a lower bound for the present time.
@@ -95,7 +98,10 @@ impl ExpiryTask {
             && let Err(error) = applied_at::write(&*self.disk, timeline)
         {
             let error = with_causes(&error);
-            tracing::warn!(error, "conflicts and idempotency keys may be kept for longer");
+            tracing::warn!(
+                error,
+                "cannot save the expiry times; conflicts and idempotency keys may expire late"
+            );
         }
     }
 

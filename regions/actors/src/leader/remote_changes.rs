@@ -85,8 +85,8 @@ impl LeaderActor {
                     let code = RefusalCode::BeforeTheCut;
                     // Name the sender, which has the change. Its author may have an empty directory by now.
                     let detail = format!(
-                        "{error}: keep the data directory of {sender}, which may hold writes that no \
-                         other region has, and let {sender} begin anew beside it as docs/disks.md says"
+                        "{error}; keep the data directory of {sender}, which may hold writes that no \
+                         other region has, and start {sender} on an empty one (see docs/disks.md)"
                     );
                     return self.reject((dot, sender), code, detail, ctx);
                 }
@@ -114,7 +114,7 @@ impl LeaderActor {
         detail: String,
         ctx: &mut Context<Self>,
     ) -> Result<(), Box<RejectedChange>> {
-        tracing::error!(%dot, reason = detail, "a change was not taken");
+        tracing::error!(%dot, reason = detail, "rejected a change from a peer");
         self.schedule_flush(ctx);
         let streams = self.overlay.position().streams.clone();
         Err(Box::new(RejectedChange { dot, sender, code, detail, streams }))
@@ -127,13 +127,13 @@ impl LeaderActor {
     ) -> Result<(), StorageError> {
         let dot = sealed.change.dot;
         if applied.of_dropped_tables > 0 {
-            tracing::debug!(%dot, "deltas of a dropped table discarded");
+            tracing::debug!(%dot, "discarded writes to a dropped table");
         }
         if !applied.is_new {
             return Ok(());
         }
         if let Some(reason) = applied.quarantined {
-            tracing::error!(%dot, %reason, "a change cannot be applied and is set aside");
+            tracing::error!(%dot, %reason, "cannot apply a change; quarantined it");
         }
         self.metrics.changes_remote.inc();
         self.count_conflicts(&applied.states)?;

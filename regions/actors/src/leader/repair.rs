@@ -35,9 +35,9 @@ pub(crate) struct RepairCounts {
 pub(crate) enum ItemRepairError {
     #[error(transparent)]
     Closed(#[from] SubmitError),
-    #[error("a state was refused: {detail}")]
+    #[error("refused the peer's copy of an item: {detail}")]
     Refused { detail: String },
-    #[error("the present state cannot be read: {detail}")]
+    #[error("cannot read stored data: {detail}")]
     Unreadable { detail: String },
 }
 
@@ -82,11 +82,11 @@ impl LeaderActor {
                 return ItemRepairError::Unreadable { detail: error.to_string() };
             }
             self.metrics.states_refused.inc();
-            tracing::warn!(%table, %error, "a peer's state was refused");
+            tracing::warn!(%table, %error, "refused a peer's copy of an item");
             ItemRepairError::Refused { detail: error.to_string() }
         })?;
         for error in &repaired.skipped {
-            tracing::info!(%table, %error, "a peer's state was not joined");
+            tracing::info!(%table, %error, "skipped a peer's copy of an item");
         }
         self.metrics.states_joined.inc_by(repaired.changed);
         Ok(RepairCounts { changed: repaired.changed, left_over: repaired.skipped.len() as u64 })

@@ -40,7 +40,7 @@ impl RetentionActor {
         let closed: Vec<Segment> = match closed.collect() {
             Ok(closed) => closed,
             Err(error) => {
-                tracing::error!(%error, "a segment's head cannot be read: nothing is released");
+                tracing::error!(%error, "cannot read a journal segment's header; old segments are kept");
                 return;
             }
         };
@@ -57,7 +57,7 @@ impl RetentionActor {
         self.mark_peers_needing_snapshot(&closed, before);
         let first = closed.first().map_or(open.number, |segment| segment.number);
         if before > first && self.leader.try_send(ReleaseSegments { before }).is_err() {
-            tracing::debug!("the leader is busy: segments are released later");
+            tracing::debug!("the writer is busy; deleting old journal segments later");
         }
     }
 

@@ -35,29 +35,29 @@ pub(crate) const HELLO_BYTES_MAX: usize = 128 << 10;
 pub(crate) enum ConnectionError {
     #[error(transparent)]
     Dial(#[from] DialError),
-    #[error("the handshake failed: {0}")]
+    #[error("handshake failed: {0}")]
     Handshake(#[source] Box<Self>),
-    #[error("the connection was closed")]
+    #[error("connection closed by peer")]
     Closed,
-    #[error("the connection failed: {0}")]
+    #[error("connection failed: {0}")]
     Io(#[source] io::Error),
-    #[error("it sent what is no frame: {0}")]
+    #[error("invalid frame: {0}")]
     Frame(#[from] FrameError),
-    #[error("it cannot be encoded: {0}")]
+    #[error("cannot encode a frame: {0}")]
     Encode(#[from] EncodeError),
-    #[error("it was silent for too long")]
+    #[error("timed out waiting for the peer")]
     Silent,
-    #[error("it refused: {detail}")]
+    #[error("refused by peer: {detail}")]
     Refused { code: RefusalCode, detail: String },
-    #[error("it was refused: {detail}")]
+    #[error("refused by this region: {detail}")]
     Refusing { code: RefusalCode, detail: String },
-    #[error("it said {what} where that has no place")]
+    #[error("protocol violation: {what}")]
     Unexpected { what: &'static str },
-    #[error("the journal cannot be read: {0}")]
+    #[error("cannot read local data: {0}")]
     Storage(#[from] tombolo_storage::StorageError),
-    #[error("a thread of this region has ended")]
+    #[error("this region is stopping")]
     Stopped,
-    #[error("another connection of the same region took its place")]
+    #[error("replaced by a newer connection from the same peer")]
     Replaced,
 }
 
@@ -198,7 +198,7 @@ impl FrameWriter {
         if let ConnectionError::Refusing { code, detail } = &ended {
             let refusal = Frame::Refused { code: *code, detail: detail.clone() };
             if !matches!(timeout(wait, self.write(&refusal)).await, Ok(Ok(_))) {
-                tracing::debug!(reason = %ended, "the reason for closing was not delivered");
+                tracing::debug!(reason = %ended, "cannot tell the peer why the connection closes");
             }
         }
         ended

@@ -117,7 +117,7 @@ impl Endpoint {
         if !state.addresses.is_empty() {
             return Ok(());
         }
-        let pending = || "the look-up has not answered yet".to_owned();
+        let pending = || "the DNS lookup has not finished".to_owned();
         let reason = state.failure.clone().unwrap_or_else(pending);
         Err(DialError::Resolve { host: Arc::clone(&self.host), reason, is_timeout })
     }
@@ -148,12 +148,12 @@ impl Endpoint {
             state.is_resolving = false;
             let reason = match found {
                 Ok(found) if !found.is_empty() => return state.update(&found),
-                Ok(_) => "it has no address".to_owned(),
+                Ok(_) => "no address found".to_owned(),
                 Err(error) => error.to_string(),
             };
             if state.failure.is_none() {
                 let (host, kept) = (&*self.host, &state.addresses);
-                tracing::warn!(host, reason, ?kept, "a peer's name cannot be resolved");
+                tracing::warn!(host, reason, ?kept, "cannot resolve a peer's host name");
             }
             state.failure = Some(reason);
         });

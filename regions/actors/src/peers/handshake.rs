@@ -51,6 +51,6 @@ pub(crate) async fn dial(
             Err((code, detail)) => Err(ConnectionError::Refusing { code, detail }),
         },
         Frame::Refused { code, detail } => Err(ConnectionError::Refused { code, detail }),
-        _ => Err(ConnectionError::Unexpected { what: "something else than a welcome" }),
+        _ => Err(ConnectionError::Unexpected { what: "expected a handshake response" }),
     }
 }

@@ -34,7 +34,7 @@ impl LagRecorder {
                     Ok(()) => stored = now,
                     Err(error) => tracing::warn!(
                         error = with_causes(&error),
-                        "a lag may be told too large after a restart"
+                        "cannot save the replication lag; it may be overstated after a restart"
                     ),
                 }
             }

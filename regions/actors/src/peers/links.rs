@@ -315,7 +315,7 @@ impl Link {
         let mut mode = self.mode.subscribe();
         // The sender lives as long as the link.
         let closed = mode.wait_for(|mode| *mode != LinkMode::Open).await;
-        closed.map_or(ConnectionError::Stopped, |mode| mode.refusal(self.peer))
+        closed.map_or(ConnectionError::Stopped, |mode| mode.refusal(self.own))
     }
 
     pub(crate) async fn ended(&self) {

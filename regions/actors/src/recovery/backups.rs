@@ -34,19 +34,19 @@ pub struct CompletedBackup {
 #[non_exhaustive]
 pub enum RegionBackupError {
     /// The region has no directory for backups.
-    #[error("the setting backup.directory names no directory for backups")]
+    #[error("backups are disabled; set backup.directory")]
     NotConfigured,
     /// The destination cannot be used.
     #[error(transparent)]
     Place(BackupTargetError),
     /// Another backup is running.
-    #[error("a backup is being written already")]
+    #[error("another backup is running")]
     Running,
     /// A state transfer is in progress.
-    #[error("the region catches up with the others: until it has, its items do not fit together")]
+    #[error("the region is copying a snapshot from a peer; retry later or use another region")]
     CatchingUp,
     /// The destination's disk is full.
-    #[error("there is no room for the backup {}", path.display())]
+    #[error("not enough disk space for the backup {:?}", path.display())]
     Full {
         /// The backup's directory.
         path: PathBuf,
@@ -103,12 +103,15 @@ impl Backups {
     pub(crate) fn restrict_permissions(&self) {
         let Some(root) = self.0.root.clone() else { return };
         let work = move || {
-            lower_thread_priority("what looks at backups");
+            lower_thread_priority("backup permission check");
             backup::make_backups_private(&root);
         };
         let started = thread::Builder::new().name("backup".to_owned()).spawn(work);
         if let Err(error) = started {
-            tracing::warn!(%error, "backups that are there may be open to others");
+            tracing::warn!(
+                %error,
+                "cannot restrict the permissions of existing backups; other users may be able to read them"
+            );
         }
     }
 
@@ -157,19 +160,19 @@ impl Shared {
         permit: OwnedSemaphorePermit,
         reply: oneshot::Sender<Result<CompletedBackup, RegionBackupError>>,
     ) {
-        lower_thread_priority("what writes a backup");
+        lower_thread_priority("backup writer");
         let written = self.write(path, view);
         match &written {
             Ok(CompletedBackup { path, manifest, duration }) => {
                 self.succeeded_at_ms.store(wall_ms(), Ordering::Relaxed);
                 let (bytes, items) = (manifest.state_bytes, manifest.items);
-                tracing::info!(path = %path.display(), bytes, items, ?duration, "backed up");
+                tracing::info!(path = %path.display(), bytes, items, ?duration, "backup finished");
             }
             // The backup never began, so it does not count as failed.
-            Err(RegionBackupError::Place(error)) => tracing::warn!(%error, "a backup was refused"),
+            Err(RegionBackupError::Place(error)) => tracing::warn!(%error, "backup refused"),
             Err(error) => {
                 self.failed_at_ms.store(wall_ms(), Ordering::Relaxed);
-                tracing::error!(%error, "a backup failed");
+                tracing::error!(%error, "backup failed");
             }
         }
         drop(permit);

@@ -63,28 +63,30 @@ pub enum ForkRecoveryError {
     #[error(transparent)]
     Start(#[from] StartError),
     /// The directory is empty.
-    #[error("there is no region in the data directory")]
+    #[error("the data directory is empty")]
     EmptyDirectory,
     /// No peer knows another history.
-    #[error("no peer knows another history of {own}: start the region as ever")]
+    #[error(
+        "no peer has a different history of {own}, so there is no fork; start the region normally"
+    )]
     NotForked {
         /// The directory's replica.
         own: ReplicaId,
     },
     /// The region has no peers, or all were excluded.
-    #[error("nobody was asked, so nobody can say whether the history of {own} has forked")]
+    #[error("no peer is left to ask whether the history of {own} has forked")]
     NoPeers {
         /// The directory's replica.
         own: ReplicaId,
     },
     /// An excluded region is not a peer.
-    #[error("{region} is no other member of the cluster: there is nothing to do without")]
+    #[error("cannot exclude {region}: it is not a peer of this region")]
     NoSuchMember {
         /// Its name.
         region: RegionId,
     },
     /// A peer did not answer.
-    #[error("{peer} does not say what it knows of this region: {because}")]
+    #[error("cannot get this region's history from {peer}: {because}")]
     Unanswered {
         /// The peer.
         peer: RegionId,
@@ -93,8 +95,8 @@ pub enum ForkRecoveryError {
     },
     /// Some peers have applied one history, and some the other.
     #[error(
-        "{peer} has taken in changes of this history up to {seq}, other peers of the other one: \
-         they disagree among themselves, and no region can settle that for them"
+        "{peer} has applied this history up to change {seq}, but other peers have applied the other one; \
+         the fork cannot be recovered while peers disagree"
     )]
     Split {
         /// A peer that has this directory's history.
@@ -104,9 +106,9 @@ pub enum ForkRecoveryError {
     },
     /// The logs no longer reach back to the fork point.
     #[error(
-        "the histories part somewhere between {from} and {to}, and the log of {peer} or of this \
-         region no longer tells where; keep the data directory, which may hold writes that no other \
-         region has, and let the region begin anew beside it as docs/disks.md says"
+        "the histories diverge between changes {from} and {to}, but the log of {peer} or of this region \
+         no longer reaches back that far; keep the data directory, which may hold writes that no other \
+         region has, and start the region on an empty one (see docs/disks.md)"
     )]
     LogTooShort {
         /// The peer with the other history.
@@ -118,15 +120,15 @@ pub enum ForkRecoveryError {
     },
     /// A change exists only here, and is no longer in the log.
     #[error(
-        "no peer that has answered has {dot}, and it is no longer in the log here: bring up the \
-         region that has it"
+        "change {dot} is no longer in the local log, and no reachable peer has it; start the region that \
+         has it"
     )]
     OnlyHere {
         /// The first such change of its stream.
         dot: Dot,
     },
     /// A file system operation failed.
-    #[error("{} cannot be made or exchanged: {source}", path.display())]
+    #[error("cannot create or swap {}: {source}", path.display())]
     Io {
         /// The affected path.
         path: PathBuf,
@@ -135,8 +137,8 @@ pub enum ForkRecoveryError {
     },
     /// The data directory is a mount point, so it cannot be swapped.
     #[error(
-        "{} is a file system of its own, and cannot be exchanged for a new directory: move what it holds \
-         into a folder in it, and name that as `region.data_dir`",
+        "{} is a mount point, so it cannot be swapped for a new directory; move its contents into a \
+         subdirectory, and set `region.data_dir` to that",
         path.display()
     )]
     MountPoint {
@@ -145,8 +147,8 @@ pub enum ForkRecoveryError {
     },
     /// An earlier attempt was interrupted.
     #[error(
-        "{} is there already: an attempt was broken off. Without a file `identity` in it, it can be \
-         removed; with one, it is the old directory, and the region can be started",
+        "{} is left over from an interrupted recovery; if it has no `identity` file, remove it; otherwise \
+         it is the old data directory, and you can start the region",
         path.display()
     )]
     LeftoverDirectory {

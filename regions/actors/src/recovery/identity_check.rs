@@ -130,11 +130,13 @@ async fn query_peer(query: &IdentityQuery, link: &Link, wait: Duration) -> PeerA
         Ok(Ok((finding, welcome))) => {
             let text = match finding {
                 PeerEvidence::KnowsMore if welcome.dialer_position.seq <= local.seq => {
-                    "it knows more of another life of this region".to_owned()
+                    "it has changes from another incarnation of this region".to_owned()
                 }
-                PeerEvidence::Silent => "it knows a member that has not been asked".to_owned(),
+                PeerEvidence::Silent => {
+                    "it lists a member that this region has not contacted".to_owned()
+                }
                 _ => format!(
-                    "it knows {} changes, here are {}",
+                    "it has {} changes of this region, and the data directory has {}",
                     welcome.dialer_position.seq, local.seq
                 ),
             };
@@ -152,7 +154,7 @@ async fn query_peer(query: &IdentityQuery, link: &Link, wait: Duration) -> PeerA
         }
         _ if still_runs.get() => PeerAnswer::without_data(
             PeerEvidence::Running,
-            "another process of this region runs".to_owned(),
+            "another process of this region is running".to_owned(),
         ),
         Ok(Err(error)) => PeerAnswer::without_data(PeerEvidence::Silent, error.to_string()),
         Err(_) => {

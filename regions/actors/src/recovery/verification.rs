@@ -49,10 +49,10 @@ pub struct PeerVerification {
 #[non_exhaustive]
 pub enum VerifyError {
     /// A comparison is under way.
-    #[error("the regions are being compared already")]
+    #[error("another verification is running")]
     Running,
     /// A state transfer is in progress.
-    #[error("the region catches up with the others: until it has, its items do not fit together")]
+    #[error("the region is copying a snapshot from a peer; retry later or use another region")]
     CatchingUp,
     /// The region is stopping.
     #[error("the region is stopping")]
@@ -174,13 +174,13 @@ async fn verify_one(peer: &PeerComparison, authority: &[RegionId]) -> PeerVerifi
         Ok(conclusion) => {
             let Conclusion { vector, findings, differing_exceptions, is_behind } = conclusion;
             let Findings { compared_items: all, differing_items, repaired_items, .. } = findings;
-            tracing::info!(%region, all, differing_items, repaired_items, "compared with a peer");
-            let behind = "it has not come yet to where this region was at the beginning";
+            tracing::info!(%region, all, differing_items, repaired_items, "compared data with a peer");
+            let behind = "the peer had not caught up with this region when the comparison ended";
             let reason = is_behind.then(|| behind.to_owned());
             PeerVerification { region, vector, findings, differing_exceptions, reason }
         }
         Err(error) => {
-            tracing::info!(%region, reason = %error, "a peer was not compared with");
+            tracing::info!(%region, reason = %error, "cannot compare data with a peer");
             let (vector, findings) = (VersionVector::new(), Findings::default());
             let reason = Some(error.to_string());
             PeerVerification { region, vector, findings, differing_exceptions: 0, reason }

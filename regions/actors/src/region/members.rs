@@ -124,7 +124,7 @@ impl Region {
                     return Some(format!("{region} does not answer at {text}: {detail}"));
                 }
                 Err(_) if Instant::now() < retry_until => sleep(START_WAIT / 10).await,
-                Err(error) => return Some(format!("nobody answers at {text}: {error}")),
+                Err(error) => return Some(format!("no region answers at {text}: {error}")),
             }
         }
     }

@@ -73,9 +73,12 @@ impl Region {
                 RoutingDecision::Refuse if self.drop_lost(router, view.vector()) => {}
                 RoutingDecision::Refuse => {
                     let behind = staleness.behind.filter(|_| router.has_required(view.vector()));
-                    return Err(
-                        behind.map_or(RouteError::Stale, |peer| RouteError::TooOld { peer })
-                    );
+                    return Err(match behind.zip(router.staleness_ms_max()) {
+                        Some((peer, staleness_ms_max)) => {
+                            RouteError::TooOld { peer, staleness_ms_max }
+                        }
+                        None => RouteError::Stale,
+                    });
                 }
                 RoutingDecision::Wait { until_ms } => {
                     tokio::select! {

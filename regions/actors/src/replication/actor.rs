@@ -28,6 +28,8 @@ pub(crate) struct ReplicationActor {
     breaker: CircuitBreaker,
     /// The current connection and its queue of catalog calls.
     connection: Option<(SpawnHandle, mpsc::Sender<CatalogCall>)>,
+    /// True from a connection's handshake until its end is logged.
+    is_up: bool,
     attempt: Option<SpawnHandle>,
     /// The number of the latest scheduled attempt; events of earlier ones are ignored. A cancelled timer
     /// still fires if it is already due, and two connections would replace each other for ever.
@@ -53,6 +55,7 @@ impl ReplicationActor {
             journal,
             breaker,
             connection: None,
+            is_up: false,
             attempt: None,
             round: 0,
             queued_calls: Vec::new(),
@@ -109,7 +112,7 @@ impl ReplicationActor {
         self.connection = None;
         let link = Arc::clone(&self.outbound.link);
         link.breakers.link_down(&BreakerFault::from(ended));
-        {
+        let changed = {
             let mut facts = link.facts();
             let changed = facts.reason.as_deref() != Some(&*ended.to_string());
             facts.reason = Some(ended.to_string());
@@ -119,9 +122,10 @@ impl ReplicationActor {
             if matches!(ended, ConnectionError::Refused { code: RefusalCode::UnknownRegion, .. }) {
                 facts.known.record_denial();
             }
-            if changed {
-                tracing::info!(peer = %link.peer, reason = %ended, "the link is down");
-            }
+            changed
+        };
+        if changed {
+            self.log_down(&ended.to_string());
         }
         if matches!(ended, ConnectionError::Refused { code: RefusalCode::Removed, .. }) {
             self.membership_status.record_removal(link.peer);
@@ -134,6 +138,16 @@ impl ReplicationActor {
         }
         self.breaker.failed(monotonic_ms(), random().unwrap_or_default());
         self.schedule(ctx);
+    }
+
+    /// Warns once when a working link goes down. Later attempts and a member's removal only inform.
+    fn log_down(&mut self, reason: &str) {
+        let link = &self.outbound.link;
+        if core::mem::take(&mut self.is_up) && !link.has_ended() {
+            tracing::warn!(peer = %link.peer, %reason, "the link is down");
+        } else {
+            tracing::info!(peer = %link.peer, %reason, "the link is down");
+        }
     }
 
     fn publish_breaker(&self) {
@@ -176,6 +190,7 @@ impl Handler<Connected> for ReplicationActor {
             // The connection's queue has capacity for all of them.
             self.queued_calls.drain(..).for_each(|call| drop(calls.try_send(call)));
         }
+        self.is_up = true;
         tracing::info!(peer = %self.outbound.link.peer, "the link is up");
     }
 }
@@ -191,7 +206,7 @@ impl Handler<PauseChanged> for ReplicationActor {
                 self.breaker.failed(monotonic_ms(), 0);
                 let link = &self.outbound.link;
                 let reason = if link.has_ended() { "no longer a member" } else { "paused" };
-                tracing::info!(peer = %link.peer, reason, "the link is down");
+                self.log_down(reason);
             }
             if self.outbound.link.has_ended() {
                 return ctx.stop();
@@ -214,8 +229,8 @@ impl Handler<Reconnect> for ReplicationActor {
         if let Some((handle, _)) = self.connection.take() {
             ctx.cancel_future(handle);
             self.breaker.failed(monotonic_ms(), 0);
-            link.breakers.link_down(&BreakerFault::new(Cause::Errors, "it needs a snapshot"));
-            tracing::info!(peer = %link.peer, reason = "made anew", "the link is down");
+            link.breakers.link_down(&BreakerFault::new(Cause::Errors, "the peer needs a snapshot"));
+            self.log_down("reconnecting, because the peer needs a snapshot");
         }
         self.breaker.try_now(monotonic_ms());
         self.schedule(ctx);

@@ -158,7 +158,10 @@ impl InboundConnection {
                     Err(error @ SubmitError::SettingsDiffer { region })
                         if region == self.link.peer =>
                     {
-                        tracing::error!(%error, "tables and members cannot be changed");
+                        tracing::error!(
+                            %error,
+                            "the regions' settings differ; table and member changes are refused"
+                        );
                     }
                     _ => {}
                 }
@@ -192,7 +195,7 @@ impl InboundConnection {
             Frame::Refused { code, detail } => Err(ConnectionError::Refused { code, detail }),
             _ => Err(ConnectionError::Refusing {
                 code: RefusalCode::Malformed,
-                detail: "a frame of the serving side".to_owned(),
+                detail: "unexpected frame type on an inbound replication connection".to_owned(),
             }),
         }
     }

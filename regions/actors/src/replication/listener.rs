@@ -91,19 +91,19 @@ impl ReplicationListener {
             match socket.accept().await {
                 Ok((connection, from)) => {
                     let Ok(permit) = Arc::clone(&self.handshake_permits).try_acquire_owned() else {
-                        tracing::warn!(%from, "too many connections that say nothing: closed");
+                        tracing::warn!(%from, "too many pending handshakes; closed a new connection");
                         continue;
                     };
                     let listener = self.clone();
                     spawn_isolated(async move {
                         let (Ok(reason) | Err(reason)) =
                             listener.handle_connection(connection, permit).await;
-                        tracing::debug!(%from, %reason, "a peer's connection ended");
+                        tracing::debug!(%from, %reason, "peer connection closed");
                     });
                 }
                 Err(error) => {
                     // File descriptors have probably run out. Wait for some to close.
-                    tracing::warn!(%error, "no connection could be accepted");
+                    tracing::warn!(%error, "cannot accept a connection");
                     tokio::time::sleep(self.hello_timeout / 10).await;
                 }
             }
@@ -119,7 +119,7 @@ impl ReplicationListener {
         let first = reader.read(HELLO_BYTES_MAX, self.hello_timeout);
         let first = timeout(self.hello_timeout, first).await;
         let Frame::Hello(hello) = first.map_err(|_| ConnectionError::Silent)?? else {
-            return Err(ConnectionError::Unexpected { what: "something before its hello" });
+            return Err(ConnectionError::Unexpected { what: "expected a handshake" });
         };
         if hello.purpose == Purpose::Agree {
             drop(permit);
@@ -199,7 +199,7 @@ impl ReplicationListener {
     ) -> Result<(), ConnectionError> {
         let link = &caller.link;
         if still_runs(link, self.duplicate_wait).await {
-            let detail = format!("{} still runs", caller.hello.region);
+            let detail = format!("another process of {} is still running", caller.hello.region);
             return Err(self.refuse(writer, (RefusalCode::Running, detail)).await);
         }
         link.close_inbound();
@@ -298,7 +298,7 @@ impl ReplicationListener {
         let ours = self.views.load().vector().get(&own);
         let theirs = hello.vector.get(&own);
         let is_forked = theirs > ours || link.facts().is_forked;
-        is_forked.then(|| format!("{} knows another history of {own}", hello.region))
+        is_forked.then(|| format!("{} has a different history of {own}", hello.region))
     }
 
     async fn serve_forwarding(

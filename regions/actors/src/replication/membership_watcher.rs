@@ -62,7 +62,7 @@ impl MembershipWatcher {
         if link.endpoint.is_at(&address) || link.since != member.since {
             return;
         }
-        tracing::info!(%peer, address = member.address.as_str(), "a member's address was corrected");
+        tracing::info!(%peer, address = member.address.as_str(), "member address changed");
         let was_paused = link.is_paused();
         self.close(&link).await;
         self.connector.open(&self.links.add(peer, address, member.since, was_paused));
@@ -79,21 +79,29 @@ impl MembershipWatcher {
     fn add_link(&self, member: &Member, epoch: u64) {
         let peer = member.region;
         let Some(address) = self.membership.address(member) else {
-            tracing::error!(%peer, address = member.address.as_str(), "it cannot be dialled there");
+            tracing::error!(
+                %peer,
+                address = member.address.as_str(),
+                "invalid member address; cannot connect"
+            );
             return;
         };
-        tracing::info!(%peer, epoch, "a member was added");
+        tracing::info!(%peer, epoch, "member added");
         let link = self.links.add(peer, address, member.since, false);
         self.connector.open(&link);
     }
 
     async fn remove_link(&self, peer: RegionId, epoch: u64) {
-        tracing::info!(%peer, epoch, "a member was removed");
+        tracing::info!(%peer, epoch, "member removed");
         let Some(link) = self.links.get(&peer) else { return };
         let was_paused = link.is_paused();
         self.close(&link).await;
         if was_paused && let Err(error) = self.links.store_pause(&link, false, &*self.disk) {
-            tracing::warn!(%peer, %error, "its pause is remembered, and is without effect");
+            tracing::warn!(
+                %peer,
+                %error,
+                "cannot clear the saved pause of a removed member's link; it has no effect"
+            );
         }
     }
 }

@@ -197,7 +197,10 @@ impl ReceiveHalf {
                 frame => {
                     // The requester repeats a dropped request.
                     if self.to_sender.try_send(frame).is_err() {
-                        tracing::debug!(peer = %self.link.peer, "the peer asks too much at once");
+                        tracing::debug!(
+                            peer = %self.link.peer,
+                            "dropped a request from a peer: too many are queued"
+                        );
                     }
                 }
             }
@@ -287,7 +290,9 @@ impl SendHalf {
                 self.pending_calls.member_answered(request, reply);
                 Ok(None)
             }
-            _ => Err(ConnectionError::Unexpected { what: "a frame of the shipping side" }),
+            _ => Err(ConnectionError::Unexpected {
+                what: "unexpected frame type on an outbound replication connection",
+            }),
         }
     }
 
@@ -300,7 +305,11 @@ impl SendHalf {
         while let Some(wanted) = output {
             output = match wanted {
                 Output::NeedsSnapshot { origin, after } => {
-                    tracing::warn!(peer = %outbound.link.peer, %origin, "the peer needs a snapshot");
+                    tracing::warn!(
+                        peer = %outbound.link.peer,
+                        %origin,
+                        "the peer is behind the journal and needs a snapshot"
+                    );
                     self.write(outbound, &Frame::OutOfLog { origin, after }).await?;
                     None
                 }

@@ -46,13 +46,13 @@ impl MembershipStatus {
         }
         tracing::error!(
             %told_by,
-            "this region was removed from the cluster, or was and was added again: it takes no \
-             writes; to take part again it begins in a new data directory, and this one is kept"
+            "this region was removed from the cluster and refuses writes; to rejoin, keep this data \
+             directory and start on an empty one"
         );
         let removal = Removal { told_by };
         if let Err(error) = removal.write(&*self.disk) {
             // The next connection reports it again.
-            tracing::warn!(%error, "that it was removed could not be remembered");
+            tracing::warn!(%error, "cannot save the notice of this region's removal");
         }
         self.reported_by.get_or_init(|| told_by);
     }

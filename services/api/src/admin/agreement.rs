@@ -18,10 +18,10 @@ use crate::telemetry::metrics;
 /// The most concurrent connections to a witness's health checks. Further ones wait.
 const WITNESS_CONNECTIONS_MAX: usize = 64;
 
-/// The agreement on tables and members, as far as this region knows.
+/// The Raft group that decides tables and members, as far as this region knows.
 #[derive(Serialize, ToSchema)]
 pub(crate) struct Agreement {
-    /// False while the first member still orders alone.
+    /// False until the group has formed. Until then the first member decides alone.
     begun: bool,
     /// The region that leads; null while none is known.
     #[schema(required)]
@@ -34,7 +34,7 @@ pub(crate) struct Agreement {
     learners: Vec<String>,
     /// The regions that hold no data.
     witnesses: Vec<String>,
-    /// Members and witnesses that are not heard.
+    /// Members and witnesses that do not answer.
     silent: Vec<String>,
     /// Members and witnesses that run an earlier release.
     upgrade_needed: Vec<String>,
@@ -43,7 +43,7 @@ pub(crate) struct Agreement {
 /// The result of a promotion.
 #[derive(Serialize, ToSchema)]
 pub(crate) struct Promotion {
-    /// The regions without which the others now agree; empty if a majority answered anyway.
+    /// The regions that the new majority excludes; empty if a majority answered anyway.
     without: Vec<String>,
     agreement: Agreement,
 }

@@ -74,7 +74,7 @@ fn parse(text: &JsonText) -> Result<PathBuf, Problem> {
     let request: BackupRequestBody =
         serde_json::from_str(text.as_str()).map_err(|error| bad(excerpt(&error.to_string())))?;
     if request.path.is_empty() || request.path.contains('\0') {
-        return Err(bad("`path` is none".to_owned()));
+        return Err(bad("`path` is empty or contains a NUL character".to_owned()));
     }
     Ok(request.path.into())
 }

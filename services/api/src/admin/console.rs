@@ -83,7 +83,7 @@ impl ConsoleMount {
             {
                 reply.headers_mut().insert(name, value);
             } else {
-                tracing::error!(name, "the console made an invalid header");
+                tracing::error!(name, "dropped an invalid header from a console response");
             }
         }
         Ok(reply)

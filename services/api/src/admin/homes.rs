@@ -28,10 +28,10 @@ pub(crate) struct HomeRequestBody {
     #[serde(default)]
     #[schema(inline)]
     kind: Kind,
-    /// Shows the result of the move and the writes that it would strand, and changes nothing.
+    /// Changes nothing, and shows the result and the writes that the move would leave unreplicated.
     #[serde(default)]
     dry_run: bool,
-    /// Lets an unplanned move go on with the regions that answer. It may strand acknowledged writes.
+    /// Lets an unplanned move proceed with the regions that answer. It may lose acknowledged writes.
     #[serde(default)]
     force: bool,
 }
@@ -51,7 +51,7 @@ pub(crate) struct FailoverRequestBody {
     /// Shows the result of the move, and changes nothing.
     #[serde(default)]
     dry_run: bool,
-    /// Lets an unplanned move go on with the regions that answer. It may strand acknowledged writes.
+    /// Lets an unplanned move proceed with the regions that answer. It may lose acknowledged writes.
     #[serde(default)]
     force: bool,
 }
@@ -64,7 +64,7 @@ pub(crate) struct FailoverBody {
     tables: Vec<HomeBody>,
 }
 
-/// A planned move needs the former home and strands nothing.
+/// A planned move needs the former home and loses no write.
 #[derive(Default, Deserialize, ToSchema)]
 #[serde(rename_all = "snake_case")]
 enum Kind {
@@ -96,7 +96,7 @@ pub(crate) struct HomeBody {
     /// The cause of an outage.
     #[serde(skip_serializing_if = "Option::is_none")]
     reason: Option<String>,
-    /// Former homes and followers that are away. Writes do not wait for them.
+    /// Former homes and followers that are unavailable. Writes do not wait for them.
     deposed: Vec<String>,
     /// The result of the move, in a dry run.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -119,7 +119,7 @@ struct MoveResult {
     refusal: Option<String>,
 }
 
-/// A write that its home made and the next home did not have.
+/// A stranded write: a former home made it, and had not replicated it before the failover.
 #[derive(Serialize, ToSchema)]
 #[schema(as = StrandedWrite)]
 struct Stranded {
@@ -203,7 +203,7 @@ pub(crate) async fn fail_over_all(
 /// Parses a JSON object. Serde alone would also accept an array of the fields.
 fn object<T: DeserializeOwned>(text: &str) -> Result<T, String> {
     if !text.trim_start().starts_with('{') {
-        return Err("it is not an object".to_owned());
+        return Err("expected a JSON object".to_owned());
     }
     serde_json::from_str(text).map_err(|error| error.to_string())
 }

@@ -28,13 +28,13 @@ const NAMED_TABLES_MAX: usize = 50;
 pub(crate) struct MembersBody {
     /// The number of changes to the list since the cluster began.
     epoch: u64,
-    /// The first member. It orders tables and members until agreement has begun.
+    /// The first member. It coordinates table and member changes until the Raft group has formed.
     orderer: String,
     members: Vec<Member>,
     /// Regions that were members, and were not added again.
     removed: Vec<RemovedMember>,
     agreement: Agreement,
-    /// Names the tables whose fixed numbers do not survive the loss of one region.
+    /// Names the tables whose fixed quorum fails if one region is down.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     warnings: Vec<String>,
 }
@@ -49,7 +49,7 @@ pub(crate) struct Member {
     unconfirmed_by: Vec<String>,
     /// True until it has caught up. It counts for no acknowledgement, quorum, bound or failover meanwhile.
     joining: bool,
-    /// After an addition: nobody answers at the address, or tables do not survive the loss of one region.
+    /// After an addition: no region answers at the address, or a table's quorum needs every region.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     warnings: Vec<String>,
 }
@@ -60,9 +60,9 @@ struct RemovedMember {
     region: String,
     /// Members that have not confirmed that it was removed.
     unconfirmed_by: Vec<String>,
-    /// The ends of its streams: the highest sequence that any member has, per replica.
+    /// Its last changes: the highest sequence that any member has, per replica.
     last: BTreeMap<String, u64>,
-    /// Members that have not reached those ends yet.
+    /// Members that have not applied those changes yet.
     behind: Vec<String>,
 }
 
@@ -151,8 +151,8 @@ fn describe_fragile(tables: &[&str], members: usize) -> Option<String> {
     let more = if more.is_empty() { String::new() } else { format!(" and {} more", more.len()) };
     (!named.is_empty()).then(|| {
         format!(
-            "these tables have fixed numbers that need all {members} members, and do not survive the loss \
-             of one: {}{more}; give them a preset or lower numbers",
+            "these tables have a fixed quorum that needs all {members} members, so they fail if one is \
+             down: {}{more}; use a preset or a smaller quorum",
             named.join(", ")
         )
     })
@@ -170,17 +170,17 @@ fn with_warnings(mut response: HttpResponse, warnings: &[String]) -> HttpRespons
 fn parse(text: &str) -> Result<(RegionId, MemberAddress), Problem> {
     let bad = |detail: &str| Problem::BadMember { detail: detail.to_owned() };
     let members: Map<String, Value> =
-        serde_json::from_str(text).map_err(|_| bad("it is not an object"))?;
+        serde_json::from_str(text).map_err(|_| bad("expected a JSON object"))?;
     if let Some(name) = members.keys().find(|name| *name != "region" && *name != "replication") {
         return Err(Problem::UnknownMember { name: excerpt(name) });
     }
     let text_of = |name: &str| members.get(name).and_then(Value::as_str);
-    let region = text_of("region").ok_or_else(|| bad("`region` is not a text"))?;
+    let region = text_of("region").ok_or_else(|| bad("`region` must be a string"))?;
     let region = RegionId::new(region).map_err(|error| bad(&error.to_string()))?;
-    let address = text_of("replication").ok_or_else(|| bad("`replication` is not a text"))?;
+    let address = text_of("replication").ok_or_else(|| bad("`replication` must be a string"))?;
     let parsed: PeerAddress = address.parse().map_err(|error| bad(&format!("{error}")))?;
     if parsed.port() == 0 {
-        return Err(bad("`replication` has port 0, which cannot be dialled"));
+        return Err(bad("the port of `replication` must not be 0"));
     }
     let address = MemberAddress::new(&parsed.to_string()).map_err(|error| bad(&error.to_string()));
     Ok((region, address?))

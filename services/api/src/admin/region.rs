@@ -26,7 +26,7 @@ pub(crate) struct RegionBody<'a> {
     members: Vec<String>,
     /// The number of membership changes since the cluster began.
     membership_epoch: u64,
-    /// The incarnation of its data directory.
+    /// The random id of its data directory. It changes if the directory may have lost writes.
     incarnation: String,
     /// The id of its process.
     pid: u32,
@@ -52,7 +52,7 @@ pub(crate) struct RegionBody<'a> {
     storage_full: bool,
     /// True while it copies a peer's state. It serves no items meanwhile.
     catching_up: bool,
-    /// The reason why it cannot be a home: `disk_full`, `disk_stalled`, `out_of_descriptors` or `stopping`.
+    /// Why it cannot be a home region: `disk_full`, `disk_stalled`, `out_of_descriptors` or `stopping`.
     #[schema(required)]
     impairment: Option<&'static str>,
 }

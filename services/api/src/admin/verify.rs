@@ -79,8 +79,8 @@ impl From<PeerVerification> for Peer {
     fn from(verified: PeerVerification) -> Self {
         let identical = verified.is_identical();
         let PeerVerification { region, vector, findings, differing_exceptions, reason } = verified;
-        let lacks = "it lacks tables that it shows the definitions of".to_owned();
-        let differ = "changes that one has set aside the other has not".to_owned();
+        let lacks = "the peer lacks tables that its catalog lists".to_owned();
+        let differ = "the two regions have quarantined different changes".to_owned();
         Self {
             region: region.as_str().to_owned(),
             identical,

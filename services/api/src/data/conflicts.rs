@@ -64,7 +64,7 @@ pub(crate) async fn list(
 fn page_query(view: &View, query: Query<'_>) -> Result<ConflictQuery, Problem> {
     let limit = query.number(LIMIT)?.unwrap_or(LIMIT_DEFAULT);
     if !(1..=LIMIT_MAX).contains(&limit) {
-        let detail = format!("it is 1 to {LIMIT_MAX}");
+        let detail = format!("expected a number from 1 to {LIMIT_MAX}");
         return Err(Problem::BadParameter { name: LIMIT, detail });
     }
     let table = match query.non_empty("table")? {
@@ -90,7 +90,7 @@ fn page_query(view: &View, query: Query<'_>) -> Result<ConflictQuery, Problem> {
 fn parse_outcome(name: &str) -> Result<Outcome, Problem> {
     let mut states = STATES.into_iter();
     states.find(|state| state.name() == name).ok_or_else(|| {
-        let detail = format!("it is one of {}", STATES.map(Outcome::name).join(", "));
+        let detail = format!("expected one of {}", STATES.map(Outcome::name).join(", "));
         Problem::BadParameter { name: "state", detail }
     })
 }

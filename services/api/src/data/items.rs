@@ -83,7 +83,7 @@ pub(crate) async fn write(
         (&Method::PUT, Some(value)) => Operation::Put(value.clone()),
         (&Method::PATCH, Some(text)) => {
             if Media::declared(headers) == Media::MergePatch {
-                let operation = "merge patch".to_owned();
+                let operation = "JSON merge patch".to_owned();
                 return Err(Problem::WrongOperation { data_type, operation });
             }
             patch::parse(text, data_type)?

@@ -80,7 +80,7 @@ fn limit(query: Query<'_>) -> Result<usize, Problem> {
     let limit = usize::try_from(limit).ok().filter(|_| (1..=LIMIT_MAX).contains(&limit));
     limit.ok_or_else(|| Problem::BadParameter {
         name: "limit",
-        detail: format!("it is not between 1 and {LIMIT_MAX}"),
+        detail: format!("expected a number from 1 to {LIMIT_MAX}"),
     })
 }
 

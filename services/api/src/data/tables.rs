@@ -44,10 +44,10 @@ struct Definition<'a> {
     regions: &'a [&'a str],
     fields: Fields,
     consistency: &'a str,
-    /// The fencing number of its home.
+    /// The term of its home region. It rises with each takeover.
     #[serde(skip_serializing_if = "Option::is_none")]
     epoch: Option<u32>,
-    /// Former homes that are away. Writes do not wait for them.
+    /// Former homes that are unavailable. Writes do not wait for them.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     deposed: Vec<String>,
     /// A warning if its read and write quorums do not overlap.

@@ -17,7 +17,7 @@ pub(crate) enum Plus {
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum PercentError {
     /// A `%` without two hexadecimal digits.
-    #[error("% at byte {offset} begins no escape")]
+    #[error("incomplete percent-encoding at byte {offset}")]
     Escape { offset: usize },
     #[error("the decoded bytes are not UTF-8")]
     NotUtf8,

@@ -37,7 +37,7 @@ pub(super) static OPERATIONS: [OperationSpec; 4] = [
             RouteClass::Conflicts,
             "list_conflicts",
             "conflicts",
-            "List open and settled conflicts in pages, with one record for each losing write",
+            "List open and settled conflicts, one for each losing write",
             &[json(200, "One page. `next` is null on the last page.", "Conflicts")],
             &[
                 GUARANTEES,
@@ -51,7 +51,7 @@ pub(super) static OPERATIONS: [OperationSpec; 4] = [
     settle(
         RouteClass::ConflictRestore,
         "restore_conflict",
-        "Write the losing value again",
+        "Restore the losing value",
         &[
             GUARANTEES,
             CONCERN,

@@ -49,8 +49,8 @@ pub(super) static OPERATIONS: [OperationSpec; 6] = [
         RouteClass::Verifications,
         "list_verifications",
         "region",
-        "List the latest comparisons that this process began, newest first",
-        &[json(200, "The comparisons.", "Verifications")],
+        "List the latest verifications since the region started, newest first",
+        &[json(200, "The verifications.", "Verifications")],
         &[],
     ),
     OperationSpec {

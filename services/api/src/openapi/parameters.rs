@@ -52,21 +52,29 @@ pub(super) static KEY: Param = in_path(
 );
 pub(super) static KEY_IN_QUERY: Param = Param {
     is_required: true,
-    ..in_query("key", "The item's key. Proxies do not normalize it here.", key)
+    ..in_query(
+        "key",
+        "The item's key. Use this form if a proxy would rewrite the key in a path.",
+        key,
+    )
 };
 pub(super) static PEER: Param = in_path("peer", "The other region's name.", text);
 pub(super) static MEMBER: Param = in_path("region", "The member's name.", text);
 pub(super) static LOST: Param = in_query(
     "lost",
-    "Set `true` if the region and its disk are lost for good. The cluster then does not wait for changes \
-     that only this region may have.",
+    "Set `true` if the region and its disk are permanently lost. The cluster then does not wait for \
+     changes that only that region may have.",
     boolean,
 );
 pub(super) static CONFLICT: Param =
     in_path("id", "The conflict's id, which is the same in every region.", conflict_id);
 pub(super) static CONFLICT_HINTS: [&Param; 2] = [
     &in_query("table", "The conflict's table. With `key` it avoids a full search.", text),
-    &in_query("key", "The key of the conflict's item. A wrong hint only costs the search.", text),
+    &in_query(
+        "key",
+        "The key of the conflict's item. If it is wrong, all items are searched.",
+        text,
+    ),
 ];
 pub(super) static PAGE: Param = in_path("page", "The page's name.", text);
 pub(super) static LOCATION: Param =
@@ -148,8 +156,8 @@ pub(super) static READ_CONDITIONS: [&Param; 2] = [
 ];
 static CONSISTENCY: Param = in_query(
     "consistency",
-    "The read level. Without it a read gets the table's default, and `session` too if it sends a token. \
-     Only `session` and `strong` order a write after its session.",
+    "The consistency level. A read defaults to the table's level, plus `session` if it sends a token. \
+     Only `session` and `strong` make a write wait for its session's earlier requests.",
     consistency,
 );
 static STALENESS: Param = in_query(
@@ -170,12 +178,14 @@ pub(super) static ON_EVERY_CALL: [&Param; 2] = [
     &header("Tombolo-Session", "The latest session token, from any region."),
     &in_query("session", "The session token, for clients that cannot set headers.", text),
 ];
-pub(super) static TRACEPARENT: Param =
-    header("traceparent", "The call's W3C trace context. The change carries it.");
+pub(super) static TRACEPARENT: Param = header(
+    "traceparent",
+    "The call's W3C trace context. It is passed on when the write replicates.",
+);
 
 pub(super) static ETAG: Param = required_header(
     "ETag",
-    "The item's version in quotes. After a write it also identifies the item, not the response body.",
+    "The item's version in quotes. After a write it identifies the item, not the response body.",
 );
 pub(super) static TABLE_ETAG: Param =
     required_header("ETag", "This tag changes whenever the table's definition does.");
@@ -205,7 +215,7 @@ pub(super) static ACCEPT_PATCH: Param =
 pub(super) static ON_EVERY_REPLY: [&Param; 7] = [
     &header(
         "Tombolo-Warning",
-        "Warns that a read may be stale, because W + R <= N, or of the effects of a change of members.",
+        "A warning: a read may be stale because W + R <= N, or a membership change needs attention.",
     ),
     &required_header("Cache-Control", "Forbids caches to share the response between clients."),
     &required_header("Vary", "The request headers on which the response depends."),
@@ -216,8 +226,8 @@ pub(super) static ON_EVERY_REPLY: [&Param; 7] = [
         schema: at_least_one,
         ..header(
             "Tombolo-Session-Lost",
-            "The number of replicas for which the session has dropped changes. Either no region has them \
-             any more, a failover stranded them, or they do not fit in the token.",
+            "The number of replicas whose changes were dropped from the session: no region holds them, a \
+             failover left them unreplicated, or they do not fit in the token.",
         )
     },
 ];

@@ -58,10 +58,10 @@ struct TableDefinition {
     consistency: String,
 }
 
-/// The changeable members of a table's definition.
+/// The changeable fields of a table's definition.
 #[derive(Serialize, ToSchema)]
 struct TableAlteration {
-    /// Omitted members keep their values.
+    /// Omitted fields keep their values.
     #[schema(required = false)]
     strategy: Strategy,
     /// The default read level.

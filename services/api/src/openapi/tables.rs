@@ -11,7 +11,7 @@ use super::problems::{
 use crate::http::route::{RouteClass, Verb};
 
 const READ_HEADERS: &[&Param] = &[&TABLE_ETAG, &SCOPE];
-const HOME: &[ResponseSpec] = &[json(200, "The home.", "Home")];
+const HOME: &[ResponseSpec] = &[json(200, "The table's home region.", "Home")];
 const WRITE_HEADERS: &[&Param] = &[&TABLE_ETAG, &ACKS, &SCOPE];
 
 pub(super) static OPERATIONS: [OperationSpec; 8] = [
@@ -21,7 +21,7 @@ pub(super) static OPERATIONS: [OperationSpec; 8] = [
             RouteClass::Home,
             "get_home",
             "tables",
-            "Get a table's home, its epoch, and the writes that failovers have stranded",
+            "Get a table's home region, its epoch, and the writes that failovers left unreplicated",
             HOME,
             &[TABLE_PATH, &["strategy_mismatch", "storage_unreadable", "stopping"]],
         )
@@ -31,7 +31,7 @@ pub(super) static OPERATIONS: [OperationSpec; 8] = [
         verb: Verb::Post,
         id: "move_home",
         tag: "tables",
-        summary: "Move a table's home, and wait until it serves",
+        summary: "Move a table to another home region, and wait until it serves",
         parameters: &[&[&TABLE]],
         body: Some(json_body("Only `region` is needed.", "HomeRequest")),
         replies: HOME,
@@ -48,7 +48,7 @@ pub(super) static OPERATIONS: [OperationSpec; 8] = [
         verb: Verb::Post,
         id: "move_homes",
         tag: "tables",
-        summary: "Move all tables of one home, and wait until they serve",
+        summary: "Move all tables from one home region to another, and wait until they serve",
         parameters: &[],
         body: Some(json_body("Only `from` and `to` are needed.", "FailoverRequest")),
         replies: &[json(200, "The tables whose home was `from`.", "Failover")],
@@ -101,8 +101,14 @@ pub(super) static OPERATIONS: [OperationSpec; 8] = [
         parameters: &[&[&TABLE], &WRITE, &WRITE_CONDITIONS],
         body: Some(json_body("Only `type` is needed.", "TableDefinition")),
         replies: &[
-            ResponseSpec { headers: WRITE_HEADERS, ..json(200, "An equal table exists.", "Table") },
-            ResponseSpec { headers: WRITE_HEADERS, ..json(201, "Every region holds it.", "Table") },
+            ResponseSpec {
+                headers: WRITE_HEADERS,
+                ..json(200, "The table already exists with this definition.", "Table")
+            },
+            ResponseSpec {
+                headers: WRITE_HEADERS,
+                ..json(201, "The table is created in every region.", "Table")
+            },
         ],
         problems: &[GUARANTEES, CONCERN, CONDITIONS, JSON_BODY, DEFINE, TABLE_CHANGE],
     },
@@ -113,7 +119,7 @@ pub(super) static OPERATIONS: [OperationSpec; 8] = [
         tag: "tables",
         summary: "Change a table's strategy or default consistency in all regions",
         parameters: &[&[&TABLE], &WRITE, &WRITE_CONDITIONS],
-        body: Some(json_body("One or more members to change.", "TableAlteration")),
+        body: Some(json_body("One or more fields to change.", "TableAlteration")),
         replies: &[ResponseSpec {
             headers: WRITE_HEADERS,
             ..json(200, "Every region has applied the change.", "Table")

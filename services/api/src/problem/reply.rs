@@ -10,8 +10,8 @@ use tombolo_causality::RegionId;
 use tombolo_replication::leader::WriteRefusal;
 use utoipa::ToSchema;
 
-use super::Problem;
 use super::table::{ProblemEntry, Retry};
+use super::{Problem, Subject};
 use crate::http::reply::{ResponseHeaders, set_acks, with_global_scope, with_region_scope};
 
 /// The default delay before a retry.
@@ -24,7 +24,7 @@ pub(crate) struct ProblemBody<'a> {
     r#type: String,
     title: &'a str,
     status: u16,
-    /// The explanation for people.
+    /// The explanation for people. It names the cause without the title.
     detail: String,
     /// The stable code, in snake case.
     code: &'a str,
@@ -35,7 +35,7 @@ pub(crate) struct ProblemBody<'a> {
     /// The error's position in the body, in bytes.
     #[serde(skip_serializing_if = "Option::is_none")]
     offset: Option<usize>,
-    /// The regions that it waits for.
+    /// The regions that the request waits for.
     #[serde(skip_serializing_if = "Option::is_none")]
     regions: Option<Vec<&'a str>>,
     /// The size of a quorum that was not met.
@@ -51,6 +51,15 @@ pub(crate) struct ProblemBody<'a> {
 
 impl Problem {
     pub(crate) fn reply(&self, responses: &ResponseHeaders) -> HttpResponse {
+        self.reply_about(Subject::Other, responses)
+    }
+
+    /// Writes the response, with a detail that names `subject`.
+    pub(crate) fn reply_about(
+        &self,
+        subject: Subject<'_>,
+        responses: &ResponseHeaders,
+    ) -> HttpResponse {
         let ProblemEntry { status, code, title, retry, outcome } = self.entry();
         let shortfall = match self {
             Self::Request(
@@ -63,7 +72,7 @@ impl Problem {
             r#type: format!("urn:tombolo:problem:{code}"),
             title,
             status: status.as_u16(),
-            detail: self.to_string(),
+            detail: self.detail(subject),
             code,
             retryable: retry != Retry::No,
             outcome: outcome.name(),

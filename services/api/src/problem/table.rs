@@ -73,62 +73,57 @@ const STORAGE_FULL: ProblemEntry = ProblemEntry {
     status: StatusCode::INSUFFICIENT_STORAGE,
     ..unavailable("storage_full", "The region's disk is full")
 };
-const CLOCK_AHEAD: ProblemEntry =
-    unavailable("clock_ahead", "The region's clock is far ahead of most others'");
+const CLOCK_AHEAD: ProblemEntry = unavailable("clock_ahead", "The region's clock is too far ahead");
 const STARTING: ProblemEntry = unavailable("starting", "The region is starting");
-const CATCHING_UP: ProblemEntry =
-    unavailable("catching_up", "The region catches up with the others");
+const CATCHING_UP: ProblemEntry = unavailable("catching_up", "The region is copying a snapshot");
 const STOPPING: ProblemEntry = unavailable("stopping", "The region is stopping");
 const NO_SUCH_TABLE: ProblemEntry =
-    refused(StatusCode::NOT_FOUND, "no_such_table", "No such table");
-const NO_SUCH_ITEM: ProblemEntry = refused(StatusCode::NOT_FOUND, "no_such_item", "No such item");
+    refused(StatusCode::NOT_FOUND, "no_such_table", "Table not found");
+const NO_SUCH_ITEM: ProblemEntry = refused(StatusCode::NOT_FOUND, "no_such_item", "Item not found");
 const NO_SUCH_CONFLICT: ProblemEntry =
-    refused(StatusCode::NOT_FOUND, "no_such_conflict", "No such conflict");
+    refused(StatusCode::NOT_FOUND, "no_such_conflict", "Conflict not found");
 const TOO_LARGE: ProblemEntry =
     refused(StatusCode::PAYLOAD_TOO_LARGE, "value_too_large", "The value is too large");
-const NO_SUCH_PEER: ProblemEntry = refused(StatusCode::NOT_FOUND, "no_such_peer", "No such peer");
+const NO_SUCH_PEER: ProblemEntry = refused(StatusCode::NOT_FOUND, "no_such_peer", "Peer not found");
 const NOT_A_MEMBER: ProblemEntry =
     refused(StatusCode::CONFLICT, "not_a_member", "The region was removed from its cluster");
 const NO_SUCH_MEMBER: ProblemEntry =
-    refused(StatusCode::NOT_FOUND, "no_such_member", "No such member");
-const BAD_KEY: ProblemEntry = refused(StatusCode::BAD_REQUEST, "bad_key", "Not a key");
+    refused(StatusCode::NOT_FOUND, "no_such_member", "Member not found");
+const BAD_KEY: ProblemEntry = refused(StatusCode::BAD_REQUEST, "bad_key", "Invalid key");
 const TABLE_EXISTS: ProblemEntry =
-    refused(StatusCode::CONFLICT, "table_exists", "The table exists and is defined otherwise");
+    refused(StatusCode::CONFLICT, "table_exists", "The table exists with a different definition");
 const TOO_MANY_TABLES: ProblemEntry =
     refused(StatusCode::UNPROCESSABLE_ENTITY, "too_many_tables", "Too many tables");
 const VERSION_MISMATCH: ProblemEntry =
-    refused(StatusCode::PRECONDITION_FAILED, "version_mismatch", "It is not as it was");
+    refused(StatusCode::PRECONDITION_FAILED, "version_mismatch", "Precondition failed");
 const IDEMPOTENCY_KEY_REUSED: ProblemEntry = refused(
     StatusCode::UNPROCESSABLE_ENTITY,
     "idempotency_key_reused",
-    "The idempotency key was given to another request",
+    "The idempotency key was used for a different request",
 );
 const TOO_MANY_IDEMPOTENCY_KEYS: ProblemEntry = ProblemEntry {
     status: StatusCode::TOO_MANY_REQUESTS,
-    ..unavailable("too_many_idempotency_keys", "No room for another idempotency key")
+    ..unavailable("too_many_idempotency_keys", "Too many idempotency keys")
 };
 const WRONG_OPERATION: ProblemEntry = refused(
     StatusCode::UNPROCESSABLE_ENTITY,
     "wrong_type_operation",
-    "The table's type has no such operation",
+    "The table's type does not support the operation",
 );
-const COUNTER_OVERFLOW: ProblemEntry = refused(
-    StatusCode::UNPROCESSABLE_ENTITY,
-    "counter_overflow",
-    "The counter would leave its range",
-);
+const COUNTER_OVERFLOW: ProblemEntry =
+    refused(StatusCode::UNPROCESSABLE_ENTITY, "counter_overflow", "Counter overflow");
 /// The error precedes any change, so a retry is safe.
 const UNREADABLE: ProblemEntry = ProblemEntry {
     status: StatusCode::INTERNAL_SERVER_ERROR,
     code: "storage_unreadable",
-    title: "What is stored cannot be read",
+    title: "Stored data cannot be read",
     retry: Retry::Yes,
     outcome: ProblemOutcome::NotApplied,
 };
 const WRITE_UNKNOWN: ProblemEntry = ProblemEntry {
     status: StatusCode::INTERNAL_SERVER_ERROR,
     code: "storage_failed",
-    title: "What was asked may or may not have been done",
+    title: "Storage error; the outcome is unknown",
     retry: Retry::No,
     outcome: ProblemOutcome::Unknown,
 };
@@ -139,69 +134,73 @@ impl Problem {
         let unfit = |code, title| refused(S::UNPROCESSABLE_ENTITY, code, title);
         let malformed = |code, title| refused(S::BAD_REQUEST, code, title);
         match self {
-            Self::NoSuchRoute { .. } => refused(S::NOT_FOUND, "no_such_route", "No such resource"),
+            Self::NoSuchRoute { .. } => refused(S::NOT_FOUND, "no_such_route", "Unknown path"),
             Self::PathTooLong { .. } => {
                 refused(S::URI_TOO_LONG, "path_too_long", "The path is too long")
             }
             Self::MethodNotAllowed { .. } => {
                 refused(S::METHOD_NOT_ALLOWED, "method_not_allowed", "Method not allowed")
             }
-            Self::BadEncoding { .. } => malformed("bad_path", "Not a path"),
+            Self::BadEncoding { .. } => malformed("bad_path", "Invalid path"),
             Self::UnreadableKey(_) | Self::BadKey(_) | Self::NoKey => BAD_KEY,
-            Self::BadTableName(_) => malformed("bad_table_name", "Not a table's name"),
-            Self::BadParameter { .. } => malformed("bad_parameter", "A parameter cannot be read"),
-            Self::UnknownParameter { .. } => malformed("unknown_parameter", "No such parameter"),
-            Self::BadHeader { .. } => malformed("bad_header", "A header cannot be read"),
-            Self::BadCursor(_) | Self::ForeignCursor => {
-                malformed("bad_cursor", "Not a cursor of this listing")
+            Self::BadTableName(_) => malformed("bad_table_name", "Invalid table name"),
+            Self::BadParameter { .. } => malformed("bad_parameter", "Invalid parameter"),
+            Self::UnknownParameter { .. } => malformed("unknown_parameter", "Unknown parameter"),
+            Self::BadHeader { .. } => malformed("bad_header", "Invalid header"),
+            Self::BadCursor(_) | Self::ForeignCursor => malformed("bad_cursor", "Invalid cursor"),
+            Self::NotSupportedYet { .. } => {
+                unfit("not_supported_yet", "Not supported in this release")
             }
-            Self::NotSupportedYet { .. } => unfit("not_supported_yet", "Not in this version"),
             Self::StrongNeedsHome => request::NO_HOME,
             Self::MediaType { .. } | Self::ContentEncoding => refused(
                 S::UNSUPPORTED_MEDIA_TYPE,
                 "unsupported_media_type",
-                "The body is not declared as JSON",
+                "Unsupported media type",
             ),
             Self::TooLarge { .. } => TOO_LARGE,
             Self::BodyTimeout { .. } => ProblemEntry {
                 retry: Retry::Yes,
-                ..refused(S::REQUEST_TIMEOUT, "body_timeout", "The body took too long")
+                ..refused(S::REQUEST_TIMEOUT, "body_timeout", "Timed out reading the body")
             },
             Self::BodyIncomplete => ProblemEntry {
                 retry: Retry::Yes,
-                ..malformed("body_incomplete", "The body did not arrive whole")
+                ..malformed("body_incomplete", "Incomplete body")
             },
             Self::Json(_) | Self::BodyEncoding { .. } => {
-                malformed("malformed_json", "The body is not JSON")
+                malformed("malformed_json", "Invalid JSON")
             }
-            Self::BadPatch { .. } => malformed("bad_patch", "Not a patch"),
+            Self::BadPatch { .. } => malformed("bad_patch", "Invalid patch"),
             Self::WrongOperation { .. } => WRONG_OPERATION,
             Self::NumberTooLarge => COUNTER_OVERFLOW,
-            Self::BadDefinition { .. } => malformed("bad_definition", "Not a table's definition"),
-            Self::UnknownMember { .. } => unfit("unknown_member", "Unknown member"),
-            Self::FixedMember { .. } => unfit("fixed_member", "That of a table never changes"),
+            Self::BadDefinition { .. } => malformed("bad_definition", "Invalid table definition"),
+            Self::UnknownMember { .. } => unfit("unknown_member", "Unknown field"),
+            Self::FixedMember { .. } => unfit("fixed_member", "The field cannot be changed"),
             Self::ResolverMismatch { .. } => {
-                unfit("resolver_mismatch", "The resolver does not fit the type")
+                unfit("resolver_mismatch", "The table's type does not support the resolver")
             }
-            Self::FieldsMismatch { .. } => unfit("fields_mismatch", "The type has no fields"),
-            Self::RegionsMismatch { .. } => unfit("regions_mismatch", "The regions do not fit"),
-            Self::BadBackup { .. } => malformed("bad_backup", "Not a backup that can be asked for"),
+            Self::FieldsMismatch { .. } => {
+                unfit("fields_mismatch", "The table's type does not support fields")
+            }
+            Self::RegionsMismatch { .. } => unfit("regions_mismatch", "Invalid regions"),
+            Self::BadBackup { .. } => malformed("bad_backup", "Invalid backup request"),
             Self::NoSuchTable { .. } => NO_SUCH_TABLE,
             Self::NoSuchItem => NO_SUCH_ITEM,
             Self::NoSuchConflict => NO_SUCH_CONFLICT,
             Self::NoSuchPeer { .. } | Self::Resync(ResyncError::UnknownPeer(_)) => NO_SUCH_PEER,
-            Self::ForeignHost { .. } => refused(S::FORBIDDEN, "foreign_host", "Foreign host"),
-            Self::ForeignOrigin { .. } => refused(S::FORBIDDEN, "foreign_origin", "Foreign origin"),
-            Self::BadSession(_) => malformed("bad_session_token", "Not a session of this cluster"),
+            Self::ForeignHost { .. } => refused(S::FORBIDDEN, "foreign_host", "Host not allowed"),
+            Self::ForeignOrigin { .. } => {
+                refused(S::FORBIDDEN, "foreign_origin", "Origin not allowed")
+            }
+            Self::BadSession(_) => malformed("bad_session_token", "Invalid session token"),
             Self::WriteConcernTooLarge { .. } => {
-                unfit("write_concern_too_large", "There are not so many regions")
+                unfit("write_concern_too_large", "More regions requested than the cluster has")
             }
             Self::ReadQuorumTooLarge { .. } => {
-                unfit("read_quorum_too_large", "There are not so many regions")
+                unfit("read_quorum_too_large", "More regions requested than the cluster has")
             }
             Self::StrategyMismatch { .. } => request::STRATEGY_MISMATCH,
             Self::BadHome { .. } | Self::BadFailover { .. } => {
-                malformed("bad_home", "Not a move of a home")
+                malformed("bad_home", "Invalid failover request")
             }
             Self::Request(error) => request::entry(error),
             Self::NotReady { .. } => unavailable("not_ready", "The region is not ready"),
@@ -214,7 +213,7 @@ impl Problem {
             Self::Submit(error) => submit(error),
             Self::Table(error) => table(error),
             Self::NoSuchMember { .. } => NO_SUCH_MEMBER,
-            Self::BadMember { .. } => malformed("bad_member", "Not a member"),
+            Self::BadMember { .. } => malformed("bad_member", "Invalid member"),
             Self::Member(error) => member(error),
         }
     }
@@ -232,11 +231,7 @@ fn verify(error: VerifyError) -> ProblemEntry {
     match error {
         VerifyError::Running => ProblemEntry {
             retry: Retry::Yes,
-            ..refused(
-                StatusCode::CONFLICT,
-                "verify_running",
-                "The regions are being compared already",
-            )
+            ..refused(StatusCode::CONFLICT, "verify_running", "Another verification is running")
         },
         VerifyError::CatchingUp => CATCHING_UP,
         // No other error has any effect either.
@@ -249,27 +244,21 @@ fn backup(error: &RegionBackupError) -> ProblemEntry {
     let conflict = |code, title| refused(StatusCode::CONFLICT, code, title);
     match error {
         RegionBackupError::NotConfigured => {
-            unfit("backups_not_configured", "The region has no directory for backups")
+            unfit("backups_not_configured", "Backups are not configured")
         }
         RegionBackupError::Place(BackupTargetError::NotEmpty { .. }) => {
-            conflict("backup_path_taken", "Something is there already")
+            conflict("backup_path_taken", "The backup directory is not empty")
         }
-        RegionBackupError::Place(_) => {
-            unfit("backup_path_refused", "Not a directory that can be written to")
-        }
+        RegionBackupError::Place(_) => unfit("backup_path_refused", "Invalid backup path"),
         RegionBackupError::Running => ProblemEntry {
             retry: Retry::Yes,
-            ..conflict("backup_running", "A backup is being written already")
+            ..conflict("backup_running", "Another backup is running")
         },
         RegionBackupError::CatchingUp => CATCHING_UP,
         RegionBackupError::Full { .. } => STORAGE_FULL,
         RegionBackupError::Stopping => STOPPING,
         // A failed backup leaves no files.
-        _ => ProblemEntry {
-            code: "backup_failed",
-            title: "The backup was not written",
-            ..UNREADABLE
-        },
+        _ => ProblemEntry { code: "backup_failed", title: "The backup failed", ..UNREADABLE },
     }
 }
 
@@ -281,11 +270,9 @@ fn submit(error: &SubmitError) -> ProblemEntry {
         SubmitError::Starting => STARTING,
         SubmitError::CatchingUp => CATCHING_UP,
         SubmitError::NotAMember => NOT_A_MEMBER,
-        SubmitError::SettingsDiffer { .. } => refused(
-            StatusCode::CONFLICT,
-            "settings_differ",
-            "By the regions' settings more than one orders tables",
-        ),
+        SubmitError::SettingsDiffer { .. } => {
+            refused(StatusCode::CONFLICT, "settings_differ", "The regions' cluster settings differ")
+        }
         SubmitError::Stopping => STOPPING,
         SubmitError::Refused(refusal) => refusal_entry(refusal),
         SubmitError::Unreadable { .. } => UNREADABLE,
@@ -299,7 +286,7 @@ fn route(error: RouteError) -> ProblemEntry {
         RouteError::Overloaded => OVERLOADED,
         RouteError::Stopping => STOPPING,
         // No other error has any effect either.
-        _ => unavailable("stale_replica", "The region is behind what the request asks for"),
+        _ => unavailable("stale_replica", "The region's data is too stale for the request"),
     }
 }
 
@@ -315,14 +302,14 @@ fn refusal_entry(refusal: &WriteRefusal) -> ProblemEntry {
         WriteRefusal::MemberExists => refused(
             StatusCode::CONFLICT,
             "member_exists",
-            "The region is a member and has another address",
+            "The member exists with a different address",
         ),
         WriteRefusal::NoSuchMember => NO_SUCH_MEMBER,
         WriteRefusal::TooManyMembers => {
             refused(StatusCode::UNPROCESSABLE_ENTITY, "too_many_members", "Too many members")
         }
         WriteRefusal::LastMember => {
-            refused(StatusCode::CONFLICT, "last_member", "It is the only member")
+            refused(StatusCode::CONFLICT, "last_member", "The last member cannot be removed")
         }
         WriteRefusal::NotAMember => NOT_A_MEMBER,
         WriteRefusal::Operation(error) => operation(error),
@@ -338,18 +325,20 @@ fn operation(error: &OperationError) -> ProblemEntry {
         E::NoSuchItem => NO_SUCH_ITEM,
         E::CounterOverflow { .. } => COUNTER_OVERFLOW,
         E::Unsupported { .. } => WRONG_OPERATION,
-        E::WrongValue { .. } => unfit("wrong_value", "The table's type holds no such value"),
+        E::WrongValue { .. } => unfit("wrong_value", "Invalid value for the table's type"),
         E::TooLarge { .. } => TOO_LARGE,
-        E::Immutable => unfit("immutable", "What is written stands for ever"),
-        E::AlreadyWritten => conflict("already_written", "The item is already written"),
+        E::Immutable => unfit("immutable", "Items of a `first_write_wins` table cannot be deleted"),
+        E::AlreadyWritten => conflict("already_written", "The item already has its first write"),
         E::TooManySiblings { .. } | E::TooManyReplaced { .. } | E::SiblingsTooLong { .. } => {
             conflict("too_many_siblings", "Too many siblings")
         }
         E::NoSuchConflict => NO_SUCH_CONFLICT,
-        E::AlreadySettled { .. } => conflict("already_settled", "The conflict is settled already"),
-        E::NotSettled => conflict("not_settled", "The conflict is open"),
-        E::NotUndoable => unfit("not_undoable", "What was restored stands for ever"),
-        E::WouldLoseAgain { .. } => unfit("would_lose_again", "It would lose again"),
+        E::AlreadySettled { .. } => conflict("already_settled", "The conflict is already settled"),
+        E::NotSettled => conflict("not_settled", "The conflict is not settled"),
+        E::NotUndoable => unfit("not_undoable", "The restore cannot be undone"),
+        E::WouldLoseAgain { .. } => {
+            unfit("would_lose_again", "The restored value would lose again")
+        }
         _ => unfit("refused", "Refused"),
     }
 }
@@ -357,7 +346,7 @@ fn operation(error: &OperationError) -> ProblemEntry {
 fn table(error: &TableError) -> ProblemEntry {
     let pending = |outcome| ProblemEntry {
         outcome,
-        ..unavailable("definition_pending", "Not every region has confirmed the definition")
+        ..unavailable("definition_pending", "The table change is not confirmed by every region")
     };
     match error {
         TableError::Gone => NO_SUCH_TABLE,
@@ -377,7 +366,10 @@ fn table(error: &TableError) -> ProblemEntry {
 fn member(error: &MemberError) -> ProblemEntry {
     let pending = |outcome| ProblemEntry {
         outcome,
-        ..unavailable("membership_pending", "Not every member has confirmed it")
+        ..unavailable(
+            "membership_pending",
+            "The membership change is not confirmed by every member",
+        )
     };
     match error {
         MemberError::Pending { .. } => pending(ProblemOutcome::AppliedLocally),
@@ -389,11 +381,9 @@ fn member(error: &MemberError) -> ProblemEntry {
         MemberError::SequencerUnreachable { .. }
         | MemberError::Undecided { .. }
         | MemberError::NotPromoted => pending(ProblemOutcome::Unknown),
-        MemberError::SelfRemoval => refused(
-            StatusCode::CONFLICT,
-            "asked_to_leave",
-            "Only a member that stays can be asked to remove another",
-        ),
+        MemberError::SelfRemoval => {
+            refused(StatusCode::CONFLICT, "asked_to_leave", "A region cannot remove itself")
+        }
         MemberError::Submit(error) => submit(error),
         _ => WRITE_UNKNOWN,
     }

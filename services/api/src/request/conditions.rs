@@ -26,9 +26,9 @@ pub(crate) fn for_write_with(
         (true, false) => parse_if_match(headers, decode_tag).map(Some),
         (false, true) => match entity_tags::read(headers, &IF_NONE_MATCH).as_deref() {
             Ok([EntityTag::Any]) => Ok(Some(Condition::Absent)),
-            _ => Err(bad(&IF_NONE_MATCH, "of a write it takes `*`")),
+            _ => Err(bad(&IF_NONE_MATCH, "a write accepts only `*`")),
         },
-        (true, true) => Err(bad(&IF_MATCH, "it does not go with If-None-Match")),
+        (true, true) => Err(bad(&IF_MATCH, "cannot be combined with If-None-Match")),
     }
 }
 
@@ -60,12 +60,12 @@ pub(crate) fn is_not_modified(headers: &HeaderMap, current: &str) -> bool {
 /// served this address before. A weak tag never matches (RFC 9110, section 13.1.1).
 fn parse_if_match(headers: &HeaderMap, decode_tag: TagDecoder<'_>) -> Result<Condition, Problem> {
     let tags = entity_tags::read(headers, &IF_MATCH);
-    let tags = tags.map_err(|_| bad(&IF_MATCH, "it is not ASCII"))?;
+    let tags = tags.map_err(|_| bad(&IF_MATCH, "the value is not ASCII"))?;
     match tags.len() {
-        0 => return Err(bad(&IF_MATCH, "it names no version")),
+        0 => return Err(bad(&IF_MATCH, "the value is empty")),
         1 if tags[0] == EntityTag::Any => return Ok(Condition::Present),
         1..=VERSIONS_MAX => {}
-        _ => return Err(bad(&IF_MATCH, "it names more than 16 versions")),
+        _ => return Err(bad(&IF_MATCH, "at most 16 versions are allowed")),
     }
     let versions = tags.into_iter().filter_map(|tag| match tag {
         EntityTag::Strong(tag) => decode_tag(tag),

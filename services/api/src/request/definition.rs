@@ -29,8 +29,8 @@ struct RequestedDefinition<'a> {
 /// Reads the definition in `text` for a cluster of `regions`.
 pub(crate) fn parse(text: &JsonText, regions: &[RegionId]) -> Result<TableShape, Problem> {
     let value = serde_json::from_str(text.as_str());
-    let value: Value = value.map_err(|error| bad(format!("it cannot be read: {error}")))?;
-    let members = value.as_object().ok_or_else(|| bad("it is not an object"))?;
+    let value: Value = value.map_err(|error| bad(format!("{error}")))?;
+    let members = value.as_object().ok_or_else(|| bad("expected a JSON object"))?;
     let requested = RequestedDefinition::read(members)?;
     let unknown = |name: &&String| !vocabulary::DEFINITION_MEMBERS.contains(&name.as_str());
     if let Some(name) = members.keys().find(unknown) {
@@ -76,15 +76,15 @@ impl<'a> RequestedDefinition<'a> {
         self.strategy.map_or(Ok(()), |strategy| check_members(strategy, self.mode))?;
         let region_names = self.regions.as_deref().unwrap_or_default();
         if self.regions.is_some() && region_names.is_empty() {
-            return Err(Problem::RegionsMismatch { detail: "`regions` names none".to_owned() });
+            return Err(Problem::RegionsMismatch { detail: "`regions` is empty".to_owned() });
         }
         for (at, name) in region_names.iter().enumerate() {
             if !cluster.iter().any(|region| region.as_str() == *name) {
-                let detail = format!("{:?} is no region of this cluster", excerpt(name));
+                let detail = format!("region {:?} is not in this cluster", excerpt(name));
                 return Err(Problem::RegionsMismatch { detail });
             }
             if region_names[..at].contains(name) {
-                let detail = format!("`regions` names {name:?} twice");
+                let detail = format!("`regions` lists {name:?} twice");
                 return Err(Problem::RegionsMismatch { detail });
             }
         }
@@ -105,14 +105,14 @@ impl<'a> RequestedDefinition<'a> {
             return Err(Problem::StrongNeedsHome);
         }
         if self.regions.as_ref().is_some_and(|region_names| region_names.len() < cluster.len()) {
-            return Err(not_yet("a table that only some regions hold"));
+            return Err(not_yet("limiting a table to some regions"));
         }
         Ok(TableShape { data_type, resolver, strategy, consistency })
     }
 }
 
 fn mode_of(strategy: &Map<String, Value>) -> Result<&str, Problem> {
-    let mode = text_of(strategy, "mode")?.ok_or_else(|| bad("`strategy` has no `mode`"))?;
+    let mode = text_of(strategy, "mode")?.ok_or_else(|| bad("`strategy.mode` is missing"))?;
     if vocabulary::STRATEGY_MODES.contains(&mode) {
         return Ok(mode);
     }
@@ -154,7 +154,7 @@ fn check_members(strategy: &Map<String, Value>, mode: &str) -> Result<(), Proble
 
 fn text_of<'a>(members: &'a Map<String, Value>, name: &str) -> Result<Option<&'a str>, Problem> {
     let Some(value) = members.get(name) else { return Ok(None) };
-    value.as_str().map(Some).ok_or_else(|| bad(format!("`{name}` is not a string")))
+    value.as_str().map(Some).ok_or_else(|| bad(format!("`{name}` must be a string")))
 }
 
 fn object_of<'a>(
@@ -162,13 +162,13 @@ fn object_of<'a>(
     name: &str,
 ) -> Result<Option<&'a Map<String, Value>>, Problem> {
     let Some(value) = members.get(name) else { return Ok(None) };
-    value.as_object().map(Some).ok_or_else(|| bad(format!("`{name}` is not an object")))
+    value.as_object().map(Some).ok_or_else(|| bad(format!("`{name}` must be an object")))
 }
 
 fn regions_of(members: &Map<String, Value>) -> Result<Option<Vec<&str>>, Problem> {
     let Some(value) = members.get("regions") else { return Ok(None) };
     let names = value.as_array().and_then(|names| names.iter().map(Value::as_str).collect());
-    names.map(Some).ok_or_else(|| bad("`regions` is not a list of names"))
+    names.map(Some).ok_or_else(|| bad("`regions` must be an array of region names"))
 }
 
 fn bad(detail: impl Into<String>) -> Problem {
@@ -180,7 +180,7 @@ fn not_yet(what: impl Into<String>) -> Problem {
 }
 
 fn unknown_word(member: &'static str, word: &str, known: &[&str]) -> Problem {
-    bad(format!("`{member}` {:?} is none of {}", excerpt(word), known.join(", ")))
+    bad(format!("unknown `{member}` {:?}; expected one of {}", excerpt(word), known.join(", ")))
 }
 
 #[cfg(test)]

@@ -84,10 +84,7 @@ fn count(
 ) -> Result<Option<usize>, Problem> {
     let Some(requested) = query.number(name)? else { return Ok(None) };
     if requested == 0 {
-        return Err(Problem::BadParameter {
-            name,
-            detail: "it takes at least 1 region".to_owned(),
-        });
+        return Err(Problem::BadParameter { name, detail: "must be at least 1".to_owned() });
     }
     let regions = regions();
     let fitting = usize::try_from(requested).ok().filter(|requested| *requested <= regions);
@@ -95,7 +92,7 @@ fn count(
 }
 
 fn unknown_word(name: &'static str, word: &str, known: &[&str]) -> Problem {
-    let detail = format!("{:?} is none of {}", excerpt(word), known.join(", "));
+    let detail = format!("unknown value {:?}; expected one of {}", excerpt(word), known.join(", "));
     Problem::BadParameter { name, detail }
 }
 

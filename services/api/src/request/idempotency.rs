@@ -34,7 +34,7 @@ pub(crate) fn read(
     let key = key.as_bytes();
     let fits = (1..=KEY_CHARS_MAX).contains(&key.len()) && key.iter().all(u8::is_ascii_graphic);
     if !fits || keys.next().is_some() {
-        let detail = format!("it is one text of 1 to {KEY_CHARS_MAX} visible ASCII letters");
+        let detail = format!("send it once, with 1 to {KEY_CHARS_MAX} visible ASCII characters");
         return Err(Problem::BadHeader { name: "idempotency-key".to_owned(), detail });
     }
     let method = method.as_str().as_bytes();

@@ -10,17 +10,16 @@ use crate::problem::{Problem, excerpt};
 
 pub(crate) fn parse(text: &JsonText, data_type: DataType) -> Result<Operation, Problem> {
     if !text.as_str().starts_with('{') {
-        return Err(bad("it is not an object"));
+        return Err(bad("expected a JSON object"));
     }
     let members = serde_json::from_str(text.as_str());
-    let members: BTreeMap<String, &RawValue> =
-        members.map_err(|error| bad(format!("it cannot be read: {error}")))?;
+    let members: BTreeMap<String, &RawValue> = members.map_err(|error| bad(format!("{error}")))?;
     if let Some(name) = members.keys().find(|name| !OPERATIONS.contains(&name.as_str())) {
         let known = OPERATIONS.join(", ");
-        return Err(bad(format!("{:?} is none of the operations {known}", excerpt(name))));
+        return Err(bad(format!("unknown operation {:?}; expected one of {known}", excerpt(name))));
     }
     if members.is_empty() {
-        return Err(bad("it names no operation"));
+        return Err(bad("no operation given"));
     }
     let wrong = |name: &str| Err(Problem::WrongOperation { data_type, operation: name.to_owned() });
     let fits = |name: &&String| operations(data_type).contains(&name.as_str());
@@ -64,7 +63,10 @@ fn elements(added: Option<&RawValue>, removed: Option<&RawValue>) -> Result<Oper
     let added = added.map_or(Ok(BTreeSet::new()), |operand| scalars("add", operand))?;
     let removed = removed.map_or(Ok(BTreeSet::new()), |operand| scalars("remove", operand))?;
     if let Some(both) = added.iter().find(|element| element.find_same(&removed).is_some()) {
-        return Err(bad(format!("it adds and removes {}", excerpt(both.text().as_str()))));
+        return Err(bad(format!(
+            "{} is in both `add` and `remove`",
+            excerpt(both.text().as_str())
+        )));
     }
     let (added, removed) = (added.into_iter().collect(), removed.into_iter().collect());
     Ok(Operation::Elements { added, removed })
@@ -73,17 +75,17 @@ fn elements(added: Option<&RawValue>, removed: Option<&RawValue>) -> Result<Oper
 fn switch(on: Option<&RawValue>, off: Option<&RawValue>) -> Result<Operation, Problem> {
     let is_true = |operand: Option<&RawValue>| operand.is_some_and(|o| o.get() == "true");
     match (on, off) {
-        (Some(_), Some(_)) => Err(bad("it enables and disables")),
+        (Some(_), Some(_)) => Err(bad("`enable` and `disable` cannot be combined")),
         (operand, None) if is_true(operand) => Ok(Operation::Switch(true)),
         (None, operand) if is_true(operand) => Ok(Operation::Switch(false)),
-        _ => Err(bad("`enable` and `disable` take nothing but true")),
+        _ => Err(bad("the value of `enable` or `disable` must be true")),
     }
 }
 
 /// Parses the set elements in `operand`.
 fn scalars(operation: &str, operand: &RawValue) -> Result<BTreeSet<Element>, Problem> {
     let takes =
-        || bad(format!("`{operation}` takes an array of strings, numbers, booleans, nulls"));
+        || bad(format!("`{operation}` needs an array of strings, numbers, booleans or nulls"));
     let elements = JsonText::from_checked(operand.get()).elements().ok_or_else(takes)?;
     elements.iter().map(|value| Element::new(value).ok_or_else(takes)).collect()
 }
@@ -93,7 +95,7 @@ fn integer(operation: &str, operand: &RawValue) -> Result<i128, Problem> {
     let text = operand.get();
     let digits = text.strip_prefix('-').unwrap_or(text);
     if digits.is_empty() || !digits.bytes().all(|byte| byte.is_ascii_digit()) {
-        return Err(bad(format!("`{operation}` takes an integer, not {}", excerpt(text))));
+        return Err(bad(format!("`{operation}` needs an integer, not {}", excerpt(text))));
     }
     // An operand larger than a counter's whole range always overflows.
     let number = text.parse::<i64>().map_err(|_| Problem::NumberTooLarge)?;

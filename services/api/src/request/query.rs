@@ -37,7 +37,7 @@ impl<'a> Query<'a> {
         let Some(text) = self.get(name)? else { return Ok(None) };
         let is_number = !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit());
         let number = is_number.then(|| text.parse().ok()).flatten();
-        number.map(Some).ok_or_else(|| bad(name, "it is not a whole number".to_owned()))
+        number.map(Some).ok_or_else(|| bad(name, "expected a non-negative integer".to_owned()))
     }
 
     /// Parses the value of `name` as a boolean, which defaults to false.
@@ -45,7 +45,7 @@ impl<'a> Query<'a> {
         match self.get(name)?.as_deref() {
             None | Some("false") => Ok(false),
             Some("true") => Ok(true),
-            Some(_) => Err(bad(name, "it is neither `true` nor `false`".to_owned())),
+            Some(_) => Err(bad(name, "expected `true` or `false`".to_owned())),
         }
     }
 
@@ -75,7 +75,7 @@ impl<'a> Query<'a> {
                 continue;
             }
             if found.replace(value).is_some() {
-                return Err(bad(name, "it stands twice".to_owned()));
+                return Err(bad(name, "given more than once".to_owned()));
             }
         }
         Ok(found)

@@ -145,7 +145,7 @@ impl Api {
     /// Answers the request and adds the updated session token.
     async fn reply(&self, request: &mut ApiRequest<'_>, own_host: IpAddr) -> HttpResponse {
         let result = self.handle(request, own_host).await;
-        let mut reply = result.unwrap_or_else(|problem| problem.reply(&self.cx().responses));
+        let mut reply = result.unwrap_or_else(|problem| request.refuse(&problem, self.cx()));
         if reply.status() == StatusCode::UNSUPPORTED_MEDIA_TYPE && request.method == Method::PATCH {
             add_accept_patch(&mut reply);
         }

@@ -38,9 +38,7 @@ pub(super) struct Capacity {
 }
 
 #[derive(Debug, Error)]
-#[error(
-    "this process may open {files_max} files, and a region needs at least {FILES_MIN}; {REMEDY}"
-)]
+#[error("the open file limit is {files_max}, but a region needs at least {FILES_MIN}; {REMEDY}")]
 struct TooFewFiles {
     files_max: u64,
 }
@@ -61,18 +59,18 @@ impl Capacity {
         };
         let capacity = Self::within(files_max, requested, settings);
         let Self { workers, api, admin } = capacity;
-        tracing::info!(files_max, api, admin, "connections accepted at a time");
+        tracing::info!(files_max, api, admin, "connection limits");
         let connections_max = settings.http.connections_max;
         if api < connections_max {
             tracing::warn!(
-                "http.connections_max is {connections_max}, but only {api} connections are accepted at a \
-                 time: this process may open {files_max} files; {REMEDY}"
+                "http.connections_max is {connections_max}, but only {api} connections fit the open file \
+                 limit of {files_max}; {REMEDY}"
             );
         }
         if workers < requested {
             tracing::warn!(
-                "http.workers is {requested}, but only {workers} of them are started: this process may open \
-                 {files_max} files; {REMEDY}"
+                "http.workers is {requested}, but only {workers} fit the open file limit of {files_max}; \
+                 {REMEDY}"
             );
         }
         Ok(capacity)

@@ -65,7 +65,7 @@ impl AsyncRead for ClientStream {
                 let Some(timeout) = client.timeout() else { return Poll::Pending };
                 let deadline = client.deadline.get_or_insert_with(|| Box::pin(sleep(timeout)));
                 ready!(deadline.as_mut().poll(task));
-                tracing::debug!("a client did not send a request's head in time");
+                tracing::debug!("timed out waiting for a request's headers");
                 Poll::Ready(Ok(()))
             }
             Poll::Ready(Ok(())) => {

@@ -125,7 +125,7 @@ impl Tracer {
         if let Some(pipeline) = &self.pipeline
             && let Err(error) = pipeline.queue.flush().await
         {
-            tracing::warn!(%error, "the last traces were not sent");
+            tracing::warn!(%error, "cannot send the last traces");
         }
     }
 }

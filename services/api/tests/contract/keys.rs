@@ -86,7 +86,7 @@ async fn an_unescaped_slash_gets_a_hint() {
         let reply = running.call(method, &format!("/v1/tables/reg/{path}"), "", "1").await;
         assert_eq!(reply.refusal(), refused(status, code), "{method} {path}");
         let detail = reply.problem()["detail"].as_str().unwrap().to_owned();
-        assert!(detail.ends_with(&format!("%2F: {written}")), "{method} {path}: {detail}");
+        assert!(detail.ends_with(&format!("%2F: {written:?}")), "{method} {path}: {detail}");
     }
     let items = running.get("/v1/tables/reg/items").await.json();
     assert_eq!(items["items"].as_array().unwrap().len(), 1);

@@ -11,6 +11,7 @@ mod console;
 mod cors;
 mod counters;
 mod data_types;
+mod details;
 mod examples;
 mod full_disk;
 mod hostile;

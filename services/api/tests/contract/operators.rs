@@ -156,7 +156,7 @@ async fn verifications_report_silent_peers_and_do_not_overlap() {
         "in_flight_items": 0,
         "differing_exceptions": 0,
         "vector": {},
-        "reason": "the handshake failed: it was silent for too long",
+        "reason": "handshake failed: timed out waiting for the peer",
     }]});
     assert_eq!((done.status, done.json()), (200, expected));
     assert_eq!(verify().await.status, 200);

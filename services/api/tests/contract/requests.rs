@@ -101,7 +101,7 @@ async fn an_unknown_parameter_is_refused_with_the_known_ones() {
         }
         assert_eq!(reply.refusal(), refused(400, "unknown_parameter"), "{method} {path}");
         let detail = reply.problem()["detail"].clone();
-        assert_eq!(detail, format!("this call has no parameter \"ttl\"; it reads {read}"));
+        assert_eq!(detail, format!("Unknown parameter \"ttl\"; this call accepts {read}"));
     }
     // Nothing was done.
     assert_eq!(running.get(item).await.refusal(), refused(404, "no_such_item"));

@@ -64,8 +64,9 @@ fn a_cut_off_region_forwards_bounded_reads_or_refuses_them() {
     c.control_link("a", "pause");
     eventually("nobody answers for a", || {
         let refused = read(b, "max_staleness_ms=1000&wait_ms=0");
-        let names_a =
-            refused.body["detail"].as_str().is_some_and(|detail| detail.contains("what a has"));
+        let names_a = refused.body["detail"]
+            .as_str()
+            .is_some_and(|detail| detail.contains("Lag from a exceeds"));
         refused.status == 503 && refused.body["code"] == "stale_replica" && names_a
     });
     assert_eq!(b.call("GET", &item("notes", "k"), None).status, 200);

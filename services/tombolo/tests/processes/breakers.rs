@@ -57,8 +57,8 @@ fn the_breakers_of_a_stopped_region_open_and_say_why() {
         // A dial that has failed since then names its step too.
         let reason = breaker["reason"].as_str().unwrap();
         assert_eq!(
-            reason.trim_start_matches("the handshake failed: "),
-            "it was silent for too long"
+            reason.trim_start_matches("handshake failed: "),
+            "timed out waiting for the peer"
         );
         assert_eq!(breaker["history"][0]["cause"], "silence");
     }
@@ -74,12 +74,12 @@ fn the_breakers_of_a_stopped_region_open_and_say_why() {
     });
     until(WAIT_TIMEOUT, "the command shows it", || {
         let links = CliRun::at(a, &["links"]).expect(0).out;
-        let is_shown = links.contains("too long; replication, forwarding, quorum open since 20");
+        let is_shown = links.contains("the peer; replication, forwarding, quorum open since 20");
         is_shown.then_some(()).ok_or(links)
     });
     let shown = CliRun::at(a, &["links", "breakers"]).expect(0);
     assert!(
-        shown.lines()[1..4].iter().all(|line| line.ends_with("silent for too long")),
+        shown.lines()[1..4].iter().all(|line| line.ends_with("waiting for the peer")),
         "{shown:?}"
     );
 
@@ -90,7 +90,7 @@ fn the_breakers_of_a_stopped_region_open_and_say_why() {
     }
     a.put("orders", "k", 2);
     let history = CliRun::at(a, &["links", "history"]).expect(0).out;
-    assert!(history.matches("it was silent for too long").count() >= 3, "{history}");
+    assert!(history.matches("timed out waiting for the peer").count() >= 3, "{history}");
 }
 
 #[test]

@@ -80,7 +80,7 @@ fn the_exit_code_reports_the_outcome() {
     let run = |arguments: &[&str], code| CliRun::at(a, arguments).expect(code).errors;
 
     let missing = run(&["get", "notes", "nobody"], 3);
-    assert_eq!(missing, "tombolo: there is no such item (no_such_item)\n");
+    assert_eq!(missing, "tombolo: Key \"nobody\" not found in table \"notes\" (no_such_item)\n");
     run(&["scan", "nothing"], 3);
     run(&["delete", "notes", "nobody"], 3);
     run(&["links", "pause", "atlantis"], 3);

@@ -114,7 +114,7 @@ fn a_region_does_not_start_while_a_peer_knows_another_history_of_it() {
     for _ in 0..2 {
         let output = serve(&cluster.at("b").settings_file, &[]);
         let reason = refused(&output);
-        assert!(reason.contains("another history"), "{reason}");
+        assert!(reason.contains("a different history"), "{reason}");
         assert!(reason.contains("tombolo recover-fork"), "{reason}");
     }
     let recovered = recover(cluster.at("b"), &[]).expect(0).json();
@@ -135,7 +135,7 @@ fn a_region_does_not_start_while_a_peer_knows_another_history_of_it() {
     cluster.at("b").increment("hits", "again", 1);
     cluster.at_mut("b").stop();
     let refused = recover(cluster.at("b"), &[]).expect(4);
-    assert!(refused.errors.contains("no peer knows another history"), "{refused:?}");
+    assert!(refused.errors.contains("there is no fork"), "{refused:?}");
     cluster.at_mut("b").start();
     assert_both_histories(&cluster.all());
 }
@@ -159,7 +159,7 @@ fn late_peers_refuse_a_fork_of_an_earlier_incarnation() {
     for peer in ["a", "c"] {
         eventually("the link says what is wrong, and what to do", || {
             let reason = cluster.at("b").link(peer)["reason"].to_string();
-            reason.contains("another history") && reason.contains("tombolo recover-fork")
+            reason.contains("a different history") && reason.contains("tombolo recover-fork")
         });
     }
     eventually("the log says so", || {
@@ -173,7 +173,7 @@ fn late_peers_refuse_a_fork_of_an_earlier_incarnation() {
         let answer = cluster.at(initiator).call_admin("POST", "/v1/verify").expect(200);
         let mut report = answer["regions"].as_array().unwrap().iter();
         let report = report.find(|report| report["region"] == other).unwrap();
-        let is_refused = report["reason"].to_string().contains("another history");
+        let is_refused = report["reason"].to_string().contains("a different history");
         assert!(is_refused && report["repaired_items"] == 0, "{initiator}: {report}");
     }
     let refused_by = recover(cluster.at("b"), &[]).expect(4);
@@ -198,11 +198,11 @@ fn late_peers_refuse_a_fork_of_an_earlier_incarnation() {
 fn fork_recovery_needs_every_peer_that_is_not_excluded() {
     let mut cluster = forked();
     cluster.at_mut("c").stop();
-    assert!(recover(cluster.at("b"), &[]).expect(5).errors.contains("c does not say"));
+    assert!(recover(cluster.at("b"), &[]).expect(5).errors.contains("history from c"));
     let nobody = recover(cluster.at("b"), &["--without", "a,c"]).expect(4);
-    assert!(nobody.errors.contains("nobody was asked"), "{nobody:?}");
+    assert!(nobody.errors.contains("no peer is left to ask"), "{nobody:?}");
     let stranger = recover(cluster.at("b"), &["--without", "c,d"]).expect(4);
-    assert!(stranger.errors.contains("d is no other member"), "{stranger:?}");
+    assert!(stranger.errors.contains("cannot exclude d"), "{stranger:?}");
     let settings = cluster.at("b").settings_file.to_str().unwrap().to_owned();
     let without = ["recover-fork", "--config", &settings, "--without", "c"];
     let shown = CliRun::standalone(&without).expect(0);

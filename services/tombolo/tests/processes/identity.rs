@@ -99,7 +99,10 @@ fn a_second_process_on_a_copy_of_the_directory_is_refused_while_the_first_runs()
         }
         let output = start_copy(&cluster);
         let reason = refused(&output);
-        assert!(reason.contains("another process of this region is connected to"), "{reason}");
+        assert!(
+            reason.contains("another process of this region is already connected to"),
+            "{reason}"
+        );
         fs::remove_dir_all(&copy).unwrap();
     }
     cluster.at("b").put("notes", "b", 3);
@@ -115,7 +118,7 @@ fn a_second_process_on_an_empty_directory_is_refused_while_the_first_runs() {
     let environment = [&OTHER_PORTS[..], &[data_dir]].concat();
     let output = serve(&cluster.at("b").settings_file, &environment);
     let reason = refused(&output);
-    assert!(reason.contains("another process of this region is connected to"), "{reason}");
+    assert!(reason.contains("another process of this region is already connected to"), "{reason}");
     cluster.at("b").put("notes", "b", 2);
     assert_eq!(cluster.converge().replicas("b").len(), 1);
 }

@@ -314,7 +314,7 @@ fn restarted_members_learn_the_current_membership() {
     let pending = add(cluster.at("a"), &d);
     assert_eq!((pending.status, &pending.body["code"]), (503, &json!("membership_pending")));
     assert_eq!(pending.body["outcome"], "applied_locally");
-    assert!(pending.body["detail"].as_str().unwrap().contains("[b]"), "{pending:?}");
+    assert!(pending.body["detail"].as_str().unwrap().ends_with(" b"), "{pending:?}");
     assert_eq!(members(cluster.at("a"))["members"][3]["unconfirmed_by"], json!(["b"]));
     cluster.at_mut("a").kill();
     cluster.at_mut("a").start();

@@ -96,6 +96,17 @@ fn a_link_reports_its_state_accurately() {
     let lag_ms = || a.link_number("c", "inbound_lag_ms");
     let before = (last_heard_ms(), lag_ms());
     eventually("the silence grows", || last_heard_ms() > before.0 && lag_ms() > before.1);
+    // Each end warns that the link went down, but not again for each retry.
+    for (region, peer) in [(a, "peer=c"), (c, "peer=a")] {
+        let log = region.log();
+        let count = |level: &str, text: &str| {
+            log.lines()
+                .filter(|it| [level, text, peer].iter().all(|part| it.contains(part)))
+                .count()
+        };
+        let warnings = count("WARN", "the link is down");
+        assert!((1..=count("INFO", "the link is up")).contains(&warnings), "{log}");
+    }
 }
 
 #[test]

@@ -114,7 +114,7 @@ fn converge(cluster: &Cluster) -> DataSummary {
 }
 
 pub(crate) fn has_caught_up(region: &Region) -> bool {
-    region.log().contains("caught up by state")
+    region.log().contains("state transfer finished")
 }
 
 /// Checks repeatedly that `later` is never visible without its dependency `earlier`.
@@ -171,12 +171,14 @@ fn a_region_behind_all_journals_uses_state_transfer() {
     }
     // The idempotency record was transferred too, so the retry is not applied.
     assert_eq!(idempotent(c), answered);
-    eventually("c compares itself with the others", || c.log().contains("compared with a peer"));
+    eventually("c compares itself with the others", || {
+        c.log().contains("compared data with a peer")
+    });
     // Journal shipping resumes in both directions.
     c.put("notes", "after", 1);
     a.put("notes", "after", 2);
     converge(&cluster);
-    assert_eq!(c.log().matches("caught up by state").count(), 1);
+    assert_eq!(c.log().matches("state transfer finished").count(), 1);
 }
 
 #[test]

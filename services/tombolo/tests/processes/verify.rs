@@ -230,7 +230,7 @@ fn a_quarantined_change_is_reported_but_not_repaired() {
             (&summary["repaired_items"], &summary["unrepaired_items"]),
             (&json!(0), &json!(1))
         );
-        assert_eq!(summary["reason"], "changes that one has set aside the other has not");
+        assert_eq!(summary["reason"], "the two regions have quarantined different changes");
         assert_eq!(cluster.at("b").value("notes", "aside"), Value::Null);
         assert_eq!(cluster.at("a").value("notes", "aside"), 1);
     }

@@ -40,13 +40,13 @@ impl Wiring<'_> {
         let homes =
             Arc::new(Homes::new(Arc::clone(&replicas), open.tables.clone(), journal.clone()));
         let watched = Arc::clone(&homes);
-        threads.links.run_essential("watcher of homes", move || watched.watch());
+        threads.links.run_essential("home region watcher", move || watched.watch());
         let (watched, heartbeat) = (Arc::clone(&homes), self.settings.replication.heartbeat);
-        threads.links.run_essential("watcher of the lead", move || watched.watch_lead(heartbeat));
+        threads.links.run_essential("Raft leader watcher", move || watched.watch_lead(heartbeat));
         let announcer = Arc::clone(&replicas);
-        threads.links.run_essential("announcer of impairments", move || {
-            announcer.announce_impairments(heartbeat)
-        });
+        threads
+            .links
+            .run_essential("health announcer", move || announcer.announce_impairments(heartbeat));
         if has_amnesia {
             let (replicas, disk) = (Arc::clone(&replicas), Arc::clone(disk));
             let catalog_order = open.tables.catalog_order.clone();

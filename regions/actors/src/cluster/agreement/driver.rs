@@ -42,7 +42,7 @@ impl Driver {
     pub(crate) async fn run(mut self, member: Option<LocalMember>) {
         let Err(error) = self.drive(member).await;
         let error = &error as &dyn std::error::Error;
-        tracing::error!(error, "the region cannot go on and stops");
+        tracing::error!(error, "fatal error; stopping the region");
     }
 
     async fn drive(&mut self, mut member: Option<LocalMember>) -> Result<Infallible, DriverError> {
@@ -130,7 +130,7 @@ impl Driver {
         let (leader, term) = (status.leadership.map(|it| it.leader), status.term);
         if before.leadership != status.leadership || before.voters() != status.voters() {
             let (leader, voters) = (leader.map(tracing::field::display), status.voters());
-            tracing::info!(leader, term, ?voters, "the agreement has changed");
+            tracing::info!(leader, term, ?voters, "Raft leader or voters changed");
         }
         self.publish.send_replace(Arc::new(status));
     }

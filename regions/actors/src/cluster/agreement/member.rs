@@ -79,7 +79,7 @@ impl AgreementHandle {
                 Err(error) => Err(error.to_string()),
             };
             if let Err(reason) = result {
-                tracing::error!(dot = %due.dot, reason, "an agreed change cannot be applied");
+                tracing::error!(dot = %due.dot, reason, "cannot apply a committed catalog change");
             }
             timeout(
                 REDELIVERY_INTERVAL,

@@ -113,7 +113,7 @@ impl Transport {
         let connections = self.connections();
         let outbox = connections.outboxes.iter().find(|((to, _), _)| *to == peer);
         if outbox.is_none_or(|(_, outbox)| outbox.try_send(Box::new(packet)).is_err()) {
-            tracing::debug!(%peer, "a packet of the agreement was dropped");
+            tracing::debug!(%peer, "dropped a Raft message: the peer is disconnected or slow");
         }
     }
 
@@ -141,7 +141,7 @@ impl Transport {
             },
             Err(error) => error,
         };
-        tracing::debug!(%peer, %reason, "a connection of the agreement ended");
+        tracing::debug!(%peer, %reason, "Raft connection closed");
         pause.await;
         self.connections().dialled.remove(&peer);
     }
@@ -191,7 +191,10 @@ impl Transport {
             }
             Some(_) => Ok(()),
             None if self.is_witness() || self.witnesses.contains_key(&peer) || is_voter() => Ok(()),
-            None => Err((RefusalCode::UnknownRegion, format!("{own} knows no voter {peer}"))),
+            None => Err((
+                RefusalCode::UnknownRegion,
+                format!("{peer} is not in the voter list of {own}"),
+            )),
         }
     }
 
@@ -231,7 +234,7 @@ impl Transport {
         loop {
             let Frame::Agreement(packet) = reader.read(PACKET_BYTES_MAX, self.silence_max).await?
             else {
-                return Err(ConnectionError::Unexpected { what: "a frame of another purpose" });
+                return Err(ConnectionError::Unexpected { what: "expected a Raft message" });
             };
             self.check(peer).map_err(refusing)?;
             self.send_to_driver(Input::Packet(peer, packet)).await?;

@@ -13,7 +13,7 @@ use crate::error::{MemberError, SubmitError, TableError};
 
 /// No majority of the voters has answered in time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("no majority of the voters has answered in time")]
+#[error("no majority of the voters answered in time")]
 pub struct NoMajority;
 
 impl CatalogOrder {

@@ -46,7 +46,7 @@ impl CatalogOrder {
             readers.push(self.own.region);
             let command = CatalogCommand::Upgrade { protocol: NEWEST, readers };
             if let Err(error) = self.agree(command).await {
-                tracing::debug!(?error, "the protocol is not recorded yet; retrying");
+                tracing::debug!(?error, "cannot record the cluster's protocol version; retrying");
             }
             sleep(RETRY).await;
         }

@@ -18,7 +18,10 @@ use crate::error::{RequestError, SubmitError, TableError};
 use crate::host;
 
 pub(super) const NO_HOME: RequestError =
-    RequestError::Unsupported("only a leader_follower table has a home");
+    RequestError::Unsupported("only a leader_follower table has a home region");
+
+const TRUNCATED: &str = "the list is truncated, or old journal segments are deleted; the former home lists \
+                         all discarded writes, and merged writes that lost are open conflicts";
 
 /// The reign of a table, and its stranded writes.
 #[derive(Clone, Debug)]
@@ -159,18 +162,18 @@ impl Homes {
     ) -> Result<HomeReport, RequestError> {
         let home = table.shape.strategy.home().ok_or(NO_HOME)?;
         if !ends.is_empty() && Instant::now() >= deadline {
-            let incomplete = Some("too many tables to search; ask for this one alone".to_owned());
+            let incomplete = Some("too many tables to search; request this table alone".to_owned());
             return Ok(HomeReport { table, home, stranded: Vec::new(), incomplete, preview: None });
         }
         let (view, log, id) = (self.replicas.views.load_full(), self.journal.log(), table.id);
         let searched = host::blocking(move || search((&view, log), id, &ends)).await;
         let (stranded, is_whole) = searched.map_err(|_| SubmitError::Stopping)??;
         let incomplete = match away {
-            Some(away) => Some(format!(
-                "{away} is away, and only it knows the writes that it has not shipped: ask it, or ask again when it is back"
-            )),
+            Some(away) => {
+                Some(format!("{away} is unreachable, so its unreplicated writes are unknown"))
+            }
             None if is_whole => None,
-            None => Some("the list is cut short, or the journal has moved on; the former home lists all void writes, and merged writes that lost are open conflicts".to_owned()),
+            None => Some(TRUNCATED.to_owned()),
         };
         Ok(HomeReport { table, home, stranded, incomplete, preview: None })
     }

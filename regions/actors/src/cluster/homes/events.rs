@@ -54,17 +54,25 @@ impl Homes {
         let is_degraded = |table: &TableDefinition| table.reign.is_degraded(acks, &members);
         if is_degraded(table) && !before.is_some_and(is_degraded) {
             let deposed = &table.reign.deposed;
-            tracing::warn!(table = %table.name, ?deposed, "writes have fewer copies than usual");
+            tracing::warn!(
+                table = %table.name,
+                ?deposed,
+                "followers are unavailable; writes have fewer copies than configured"
+            );
         }
         let (epoch, takeover) = (table.reign.epoch, table.reign.takeover);
+        let former = before.and_then(|before| before.shape.strategy.home());
+        if let Some(former) = former.filter(|former| *former != home) {
+            tracing::warn!(table = %table.name, %former, %home, epoch, "failover to a new home region");
+        }
         let before = before.map(|before| (before.reign.epoch, before.reign.takeover));
         if before == Some((epoch, takeover)) {
             return;
         }
         if let Some(kind) = takeover {
-            tracing::info!(table = %table.name, %home, epoch, ?kind, "a home takes over");
+            tracing::info!(table = %table.name, %home, epoch, ?kind, "home region is taking over");
         } else {
-            tracing::info!(table = %table.name, %home, epoch, "a home serves");
+            tracing::info!(table = %table.name, %home, epoch, "home region is serving");
         }
         let is_new_epoch = before.is_some_and(|(before, _)| before != epoch);
         let event =

@@ -91,7 +91,10 @@ impl Homes {
                 && regions.find(|region| suspects.contains(region)) == Some(own)
                 && catalog_order.leadership() == Some(leadership)
             {
-                tracing::warn!(leader = %leadership.leader, "the agreement's leader cannot serve");
+                tracing::warn!(
+                    leader = %leadership.leader,
+                    "the Raft leader is unavailable; starting an election"
+                );
                 if catalog_order.agreement.send(Input::TakeLead).await.is_err() {
                     return;
                 }

@@ -34,14 +34,14 @@ impl Homes {
             }
         });
         if handed_over.await.is_err() {
-            tracing::warn!("the region stops before it has handed everything over");
+            tracing::warn!("handover timed out; stopping anyway");
         }
     }
 
     async fn propose_handovers(&self, heirs: &BTreeSet<RegionId>) {
         loop {
             if let Err(error) = self.propose(self.handovers(heirs)).await {
-                tracing::debug!(%error, "a handover is tried again");
+                tracing::debug!(%error, "handover failed; retrying");
             }
             sleep(RETRY).await;
         }

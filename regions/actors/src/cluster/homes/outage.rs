@@ -23,14 +23,17 @@ impl Homes {
             && !reign.is_held_by(replica)
         {
             return self.lack_of_majority().or_else(|| {
-                reign.takeover.is_none().then(|| "it has restarted, and is taking over".to_owned())
+                reign
+                    .takeover
+                    .is_none()
+                    .then(|| "it has restarted and is resuming as the home".to_owned())
             });
         }
         let lost = self.lost_regions();
         reign.needs_any(&lost, acks, &members).then(|| {
             let causes: Vec<_> =
                 lost.iter().map(|it| format!("{it}: {}", replicas.cause(*it))).collect();
-            format!("too few followers are left; {}", causes.join("; "))
+            format!("too few followers are available; {}", causes.join("; "))
         })
     }
 

@@ -40,7 +40,8 @@ impl Replicas {
         if let Ok(Err(error)) = cleared {
             tracing::warn!(
                 error = with_causes(&error),
-                "after its next start the region must hear all members again"
+                "cannot record that the region has caught up; after a restart it must sync with every \
+                 member again"
             );
         }
     }

@@ -64,9 +64,9 @@ impl Replicas {
         loop {
             let (next, now) = (Instant::now() + interval, self.health.impairment());
             if now == Some(Impairment::DiskStalled) && now != before {
-                tracing::error!("the disk does not respond; writes wait for it");
+                tracing::error!("the disk is not responding; writes are waiting");
             } else if before == Some(Impairment::DiskStalled) && now != before {
-                tracing::info!("the disk responds again");
+                tracing::info!("the disk is responding again");
             }
             if now.or(before).is_some() {
                 self.poll(None, interval).await;

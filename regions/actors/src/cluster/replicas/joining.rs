@@ -52,7 +52,7 @@ impl Replicas {
             {
                 let command = CatalogCommand::CaughtUp { region, version: members.version() };
                 if let Err(error) = catalog_order.agree(command).await {
-                    tracing::debug!(?error, "this region does not count yet; retrying");
+                    tracing::debug!(?error, "cannot mark this region as caught up; retrying");
                 }
             }
             sleep(PAUSE).await;

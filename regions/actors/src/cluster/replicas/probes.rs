@@ -56,7 +56,7 @@ impl Replicas {
                 counts: reply.status == ANSWERED,
             }),
             NOT_DONE => Err("it is not ready".to_owned()),
-            _ => Err("it runs an earlier release: upgrade it".to_owned()),
+            _ => Err("it runs an earlier release; upgrade it".to_owned()),
         }
     }
 
@@ -128,7 +128,7 @@ impl Replicas {
         let vector = Self::changes(&self.views.load(), item.as_ref())?;
         // Check this last: a state transfer may have begun while the view was read.
         if self.transfer.is_running() {
-            return Err("the region catches up".into());
+            return Err("the region is copying a snapshot".into());
         }
         let silence_ms = suspect.map_or(0, |region| self.unfit_ms(region));
         Ok(ProbeReply { replica: self.own, vector, silence_ms }.encode()?)
@@ -143,7 +143,7 @@ impl ForwardHandler for Replicas {
         Box::pin(core::future::ready(match self.reply_to(&request.body) {
             Ok(body) => ForwardReply { status, headers, body },
             Err(error) => {
-                tracing::debug!(%from, %error, "a probe is refused");
+                tracing::debug!(%from, %error, "refused a peer's quorum read");
                 ForwardReply { headers, ..ForwardReply::without_content(NOT_DONE) }
             }
         }))

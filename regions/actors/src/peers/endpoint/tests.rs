@@ -48,7 +48,7 @@ async fn a_look_up_outlasts_the_dial_that_began_it() {
     let ((endpoint, answers), (_listener, address)) = (endpoint(), listener().await);
     for _ in 0..2 {
         let reason = endpoint.resolve(SHORT).await.unwrap_err().to_string();
-        assert_eq!(reason, "cannot resolve the name peer.test: the look-up has not answered yet");
+        assert_eq!(reason, "cannot resolve the name peer.test: the DNS lookup has not finished");
     }
     // A second look-up would never get an answer.
     answers.send(Ok(vec![address])).unwrap();
@@ -86,7 +86,7 @@ async fn an_address_that_accepts_and_fails_the_handshake_is_dialled_last() {
     };
     let (dialled, ()) = tokio::join!(dial(&endpoint, hello, own.region, LONG), close);
     let reason = dialled.err().unwrap().to_string();
-    assert_eq!(reason, "the handshake failed: the connection was closed");
+    assert_eq!(reason, "handshake failed: connection closed by peer");
 
     look_up(&endpoint, &answers, Ok(vec![wrong, right])).await;
     assert_eq!(endpoint.state.borrow().addresses, [right, wrong]);

@@ -115,7 +115,7 @@ impl ForwardClient {
             ended = self.send(first, writer, &in_flight) => ended,
             () = wait_for_stall(&in_flight, &read_bytes) => ConnectionError::Silent,
         };
-        tracing::debug!(peer = %link.peer, reason = %ended, "forwarding ended");
+        tracing::debug!(peer = %link.peer, reason = %ended, "forwarding connection closed");
         // A working connection that breaks once is not yet a fault: the next attempt decides.
         if matches!(ended, ConnectionError::Silent) || !in_flight.borrow().was_answered() {
             self.fail(None, &ended);
@@ -169,7 +169,7 @@ async fn receive(
             Ok(Frame::Refused { code, detail }) => {
                 return ConnectionError::Refused { code, detail };
             }
-            Ok(_) => return ConnectionError::Unexpected { what: "something else than an answer" },
+            Ok(_) => return ConnectionError::Unexpected { what: "expected a response" },
             Err(error) => return error,
         }
     }

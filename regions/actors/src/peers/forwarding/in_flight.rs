@@ -124,10 +124,10 @@ impl<'a> InFlight<'a> {
                 if status == INTERNAL_ERROR {
                     breaker.failed(
                         now_ms,
-                        BreakerFault::new(Cause::Errors, "it answers with status 500"),
+                        BreakerFault::new(Cause::Errors, "the peer answers with status 500"),
                     );
                 } else if sent.path == RequestPath::Quorum && took_ms > self.slow_ms {
-                    let reason = format!("its probes are slow: the last took {took_ms} ms");
+                    let reason = format!("quorum reads are slow: the last took {took_ms} ms");
                     breaker.failed(now_ms, BreakerFault::new(Cause::Slowness, &reason));
                 } else {
                     breaker.succeeded();
@@ -150,7 +150,7 @@ impl<'a> InFlight<'a> {
         for (_, sent) in self.requests.extract_if(.., has_expired) {
             // A client with a short timeout must not open the breaker for all others.
             if sent.timeout_ms >= self.slow_ms && sent.caller.feeds_breaker() {
-                let fault = BreakerFault::new(Cause::Silence, "it leaves requests unanswered");
+                let fault = BreakerFault::new(Cause::Silence, "requests to the peer time out");
                 self.breakers.update(sent.path, |breaker| breaker.failed(now_ms, fault));
             }
         }
@@ -192,7 +192,7 @@ impl<'a> InFlight<'a> {
     }
 
     fn record_late_check(&self, now_ms: u64) {
-        let reason = format!("it is slow: a health check took more than {} ms", self.slow_ms);
+        let reason = format!("the peer is slow: a health check took more than {} ms", self.slow_ms);
         let fault = BreakerFault::new(Cause::Slowness, &reason);
         self.breakers.update_both(|breaker| breaker.trip(now_ms, fault.clone()));
     }

@@ -83,7 +83,7 @@ impl ForwardServer {
                 Ok(_) => {
                     return ConnectionError::Refusing {
                         code: RefusalCode::Malformed,
-                        detail: "something else than a request".to_owned(),
+                        detail: "expected a forwarded request".to_owned(),
                     };
                 }
                 Err(error) => return error,
@@ -92,7 +92,7 @@ impl ForwardServer {
                 // The request may already have run, and must not run twice.
                 return ConnectionError::Refusing {
                     code: RefusalCode::Malformed,
-                    detail: "a request that came before".to_owned(),
+                    detail: "duplicate request id".to_owned(),
                 };
             }
             last_request = forward.request;

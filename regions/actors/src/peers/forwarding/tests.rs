@@ -163,7 +163,7 @@ async fn a_request_that_comes_twice_is_not_done_twice() {
     }
     let ended = answering.run(FrameReader::new(Box::new(read)), FrameWriter::new(Box::new(write)));
     let ended = ended.await.to_string();
-    assert!(ended.contains("a request that came before"), "{ended}");
+    assert!(ended.contains("duplicate request id"), "{ended}");
 }
 
 #[actix_rt::test]

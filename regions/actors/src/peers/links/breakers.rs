@@ -62,7 +62,7 @@ impl Breakers {
     /// The breakers of a new link. Requests pass until something fails.
     pub(crate) fn new(peer: RegionId) -> Self {
         let now_ms = wall_ms();
-        let unconnected = BreakerFault::new(Cause::Silence, "it has not been reached yet");
+        let unconnected = BreakerFault::new(Cause::Silence, "not connected yet");
         let closed = |_| Mutex::new((RequestBreaker::default(), BreakerHistory::new(now_ms, None)));
         Self {
             peer,
@@ -90,9 +90,9 @@ impl Breakers {
         };
         let (peer, path) = (self.peer, path.name());
         if let Some(BreakerFault { reason, .. }) = fault {
-            tracing::info!(%peer, path, reason, "a circuit breaker is open");
+            tracing::info!(%peer, path, reason, "circuit breaker opened");
         } else {
-            tracing::info!(%peer, path, "a circuit breaker is closed");
+            tracing::info!(%peer, path, "circuit breaker closed");
         }
     }
 

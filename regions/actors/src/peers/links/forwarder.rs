@@ -58,10 +58,10 @@ impl ForwardReply {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum ForwardError {
     /// Nothing was sent.
-    #[error("the peer could not be asked")]
+    #[error("the peer is unreachable; the request was not sent")]
     NotSent,
     /// The request may have been executed.
-    #[error("the peer was asked and did not answer")]
+    #[error("the peer did not answer the forwarded request")]
     Unanswered,
 }
 

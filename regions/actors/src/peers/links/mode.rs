@@ -19,8 +19,8 @@ impl LinkMode {
         if paused { Self::Paused } else { Self::Open }
     }
 
-    /// Returns the error that closes a connection to `peer`.
-    pub(super) fn refusal(self, peer: RegionId) -> ConnectionError {
+    /// Returns the error that makes the region `own` close a connection.
+    pub(super) fn refusal(self, own: RegionId) -> ConnectionError {
         match self {
             Self::Open | Self::Paused => {
                 let detail = "the link is paused".to_owned();
@@ -29,7 +29,7 @@ impl LinkMode {
             // Do not send `Removed`, which is final: the peer may have been added again. The next handshake
             // sees its vector and decides.
             Self::Ended => {
-                let detail = format!("the link with {peer} has ended, which may have another");
+                let detail = format!("{own} closed the link");
                 ConnectionError::Refusing { code: RefusalCode::Unavailable, detail }
             }
         }

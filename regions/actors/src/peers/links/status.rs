@@ -103,15 +103,19 @@ impl Link {
         } else if facts.paused_by_peer {
             (LinkState::Paused, Some(format!("paused by {}", self.peer)))
         } else if facts.needs_snapshot {
-            let reason = "the journal no longer holds what the peer lacks";
+            let reason = "the peer needs changes that are no longer in the journal";
             (LinkState::NeedsSnapshot, Some(reason.to_owned()))
         } else if silent || facts.breaker != BreakerState::Closed {
-            let reason = facts.reason.clone().unwrap_or_else(|| "nothing is heard".to_owned());
+            let reason =
+                facts.reason.clone().unwrap_or_else(|| "no messages from the peer".to_owned());
             (LinkState::Down, Some(reason))
         } else if facts.disconnected_ms().is_some_and(|ms| ms > silence_ms_max) {
-            (LinkState::Down, Some(format!("{} cannot dial this region", self.peer)))
+            (LinkState::Down, Some(format!("{} cannot connect to this region", self.peer)))
         } else if inbound_lag_ms > LAGGING_MS {
-            (LinkState::Lagging, Some("more arrives than is shown yet".to_owned()))
+            (
+                LinkState::Lagging,
+                Some("the peer's latest changes are not applied here yet".to_owned()),
+            )
         } else {
             (LinkState::Up, None)
         };

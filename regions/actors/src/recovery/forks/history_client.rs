@@ -95,9 +95,7 @@ impl HistoryClient {
             match self.reader.read(HELLO_BYTES_MAX, Duration::MAX).await? {
                 Frame::History { seq, hash } if seq == dot.seq => hashes.push(hash),
                 _ => {
-                    return Err(ConnectionError::Unexpected {
-                        what: "something else than an answer",
-                    });
+                    return Err(ConnectionError::Unexpected { what: "expected a response" });
                 }
             }
         }

@@ -25,7 +25,7 @@ pub(crate) async fn serve_history(
     for _ in 0..REQUESTS_MAX {
         let (origin, seq) = match reader.read(HELLO_BYTES_MAX, silence_max).await {
             Ok(Frame::RequestHistory { origin, seq }) => (origin, seq),
-            Ok(_) => return ConnectionError::Unexpected { what: "something else than a question" },
+            Ok(_) => return ConnectionError::Unexpected { what: "expected a history request" },
             Err(error) => return error,
         };
         let applied = streams.get(&origin);

@@ -48,13 +48,13 @@ impl ForkReplay {
         match self.replay(&mut file).await {
             Ok(true) => {
                 tracing::info!(
-                    "what was written after the history forked is there under new names"
+                    "fork recovery finished; the writes made after the fork are applied again"
                 );
             }
             // The region is stopping. The file remains for the next start.
             Ok(false) => {}
             Err(error) => {
-                tracing::error!(%error, "what was written after the history forked is not taken in");
+                tracing::error!(%error, "fork recovery cannot apply the writes made after the fork");
             }
         }
     }
@@ -94,7 +94,9 @@ impl ForkReplay {
             let received = Input::Received { peer, batch };
             match deliver_to_intake(&self.intake, received).await {
                 Some(Ok(())) => {}
-                Some(Err(reason)) => tracing::warn!(%reason, "a batch is not taken in yet"),
+                Some(Err(reason)) => {
+                    tracing::warn!(%reason, "fork recovery cannot apply a batch yet");
+                }
                 None => return Ok(false),
             }
             let views = Arc::clone(&self.views);

@@ -90,7 +90,7 @@ pub(super) async fn find(
         let peer = member.region;
         let unanswered = |because| ForkRecoveryError::Unanswered { peer, because };
         let address = membership.address(member);
-        let (host, port) = address.ok_or_else(|| unanswered("it has no address".to_owned()))?;
+        let (host, port) = address.ok_or_else(|| unanswered("no address found".to_owned()))?;
         let vector = (**view.vector()).clone();
         let hello = hello(settings.cluster.id.as_str(), own, vector, Purpose::Identify);
         let endpoint = Endpoint::new(&host, port);

@@ -53,7 +53,7 @@ impl DonorSession {
                 }
                 Ok(_) => Err(ConnectionError::Refusing {
                     code: RefusalCode::Malformed,
-                    detail: "something else than a pull".to_owned(),
+                    detail: "expected a state transfer request".to_owned(),
                 }),
                 Err(ConnectionError::Frame(error)) => {
                     Err(crate::peers::connection::malformed(&error))

@@ -76,7 +76,7 @@ impl DonorClient {
         events: &mpsc::Sender<Result<TransferEvent, ConnectionError>>,
     ) -> ConnectionError {
         let Some(link) = self.links.get(&donor) else {
-            return ConnectionError::Unexpected { what: "another region's name" };
+            return ConnectionError::Unexpected { what: "the snapshot's source is not a peer" };
         };
         let result = async {
             let vector = VersionVector::clone(self.views.load().vector());
@@ -116,7 +116,7 @@ impl DonorClient {
         match frame? {
             Frame::Pulled(pulled) => Ok(pulled),
             Frame::Refused { code, detail } => Err(ConnectionError::Refused { code, detail }),
-            _ => Err(ConnectionError::Unexpected { what: "something else than a part" }),
+            _ => Err(ConnectionError::Unexpected { what: "expected a snapshot part" }),
         }
     }
 }

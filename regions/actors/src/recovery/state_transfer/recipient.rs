@@ -91,7 +91,7 @@ impl TransferRecipient {
                 Ok(match received {
                     Some(Ok(event)) => event,
                     Some(Err(error)) => {
-                        tracing::info!(%error, "catching up by state waits");
+                        tracing::info!(%error, "state transfer failed; retrying");
                         *connection = None;
                         TransferEvent::Disconnected
                     }
@@ -144,7 +144,7 @@ impl TransferRecipient {
             TransferAction::Disconnect(because) => {
                 in_progress.connection = None;
                 if let Some(reason) = because {
-                    tracing::warn!(%reason, "catching up by state was broken off");
+                    tracing::warn!(%reason, "state transfer aborted");
                 }
             }
             TransferAction::Persist { from, goal } => {
@@ -152,7 +152,7 @@ impl TransferRecipient {
                 self.write(move |disk| pending.write(disk)).await?;
             }
             TransferAction::Suspend => {
-                tracing::warn!("catching up by state: nothing is answered");
+                tracing::warn!("state transfer started; requests for data get 503 until it ends");
                 self.transfer.begin();
                 // The intake replies once the leader has accepted all earlier changes.
                 deliver_to_intake(&self.intake, intake::Input::TransferStarted)
@@ -170,7 +170,7 @@ impl TransferRecipient {
                     Some(self.start_step(TransferStep::Adopt(head), TransferEvent::Adopted));
             }
             TransferAction::GiveUp(seen) => {
-                tracing::error!(streams = ?seen.streams.vector(), "nobody has these any more");
+                tracing::error!(streams = ?seen.streams.vector(), "no region holds these changes");
                 in_progress.step =
                     Some(self.start_step(TransferStep::GiveUp(seen), TransferEvent::GivenUp));
             }
@@ -178,7 +178,7 @@ impl TransferRecipient {
                 self.write(PendingTransfer::remove).await?;
                 self.step(TransferStep::End).await?.map_err(|_| Stopped)?;
                 self.transfer.end();
-                tracing::info!("caught up by state");
+                tracing::info!("state transfer finished");
             }
         }
         Ok(())
@@ -217,13 +217,13 @@ impl TransferRecipient {
             if error.exhausted().is_none() {
                 tracing::error!(
                     reason,
-                    "how far the region has caught up cannot be written: it ends"
+                    "cannot save the state transfer's progress; stopping the region"
                 );
                 return Err(Stopped);
             }
             tracing::warn!(
                 reason,
-                "how far the region has caught up is written once there is room"
+                "cannot save the state transfer's progress; waiting for disk space or file descriptors"
             );
             sleep(WRITE_RETRY_INTERVAL).await;
         }
@@ -250,7 +250,7 @@ fn event(result: Result<Streams, TransferStepError>, done: TransferEvent) -> Tra
     match result {
         Ok(_) => done,
         Err(reason) => {
-            tracing::warn!(%reason, "what a peer shows cannot be taken");
+            tracing::warn!(%reason, "cannot merge a peer's snapshot");
             TransferEvent::Refused
         }
     }

@@ -123,7 +123,7 @@ impl PeerComparison {
             search.await.unwrap_or(Err(ConnectionError::Silent))?.1
         };
         let Some(Dot { replica, seq }) = forked else { return Ok(()) };
-        let detail = format!("it knows another history of {replica} at {seq}");
+        let detail = format!("found a different history of {replica} at change {seq}");
         Err(ConnectionError::Refusing { code: RefusalCode::Forked, detail })
     }
 
@@ -274,7 +274,7 @@ impl PeerComparison {
 fn unexpected(frame: Frame) -> ConnectionError {
     match frame {
         Frame::Refused { code, detail } => ConnectionError::Refused { code, detail },
-        _ => ConnectionError::Unexpected { what: "something else than an answer" },
+        _ => ConnectionError::Unexpected { what: "expected a response" },
     }
 }
 

@@ -71,7 +71,7 @@ impl LocalData {
     /// Fails during a state transfer, when the local data is inconsistent.
     pub(super) fn check(&self) -> Result<(), ConnectionError> {
         if self.transfer.is_running() {
-            let detail = "the region catches up by state".to_owned();
+            let detail = "the region is copying a snapshot".to_owned();
             return Err(ConnectionError::Refusing { code: RefusalCode::Unavailable, detail });
         }
         Ok(())

@@ -96,7 +96,7 @@ impl VerifyResponder {
             Frame::Refused { code, detail } => Err(ConnectionError::Refused { code, detail }),
             _ => Err(ConnectionError::Refusing {
                 code: RefusalCode::Malformed,
-                detail: "something else than a comparison".to_owned(),
+                detail: "expected a comparison request".to_owned(),
             }),
         }
     }

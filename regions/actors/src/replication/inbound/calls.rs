@@ -28,7 +28,7 @@ pub(super) fn answer(
 
 fn send(link: &Link, answer: Frame) {
     if !link.try_send(answer) {
-        tracing::debug!(peer = %link.peer, "an answer about a table or a member was lost");
+        tracing::debug!(peer = %link.peer, "cannot send the reply to a table or member change");
     }
 }
 

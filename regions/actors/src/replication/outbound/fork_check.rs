@@ -27,8 +27,8 @@ impl OutboundConnection {
         let was_forked = core::mem::replace(&mut self.link.facts().is_forked, forked.is_some());
         let Some(Dot { replica, seq }) = forked else { return Ok(log) };
         let detail = format!(
-            "it knows another history of {replica} at {seq}: this data directory is a copy that was \
-             written to; stop this region and run `tombolo recover-fork --config FILE`"
+            "found a different history of {replica} at change {seq}: its data directory is a copy that \
+             was written to; stop that region and run `tombolo recover-fork --config FILE`"
         );
         if !was_forked {
             // The peer may have connected before the fork was known.

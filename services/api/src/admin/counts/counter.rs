@@ -92,7 +92,7 @@ impl TableCounter {
                     count.tables.insert(table.id, total);
                 }
                 Err(error) => {
-                    tracing::warn!(%error, table = table.name.as_str(), "cannot count a table");
+                    tracing::warn!(%error, table = table.name.as_str(), "cannot count a table's items");
                 }
             }
         }

@@ -9,9 +9,12 @@ use super::{
 };
 
 pub(super) const NO_HOME: ProblemEntry =
-    refused(StatusCode::UNPROCESSABLE_ENTITY, "strong_needs_home", "The table has no home");
-pub(super) const STRATEGY_MISMATCH: ProblemEntry =
-    refused(StatusCode::UNPROCESSABLE_ENTITY, "strategy_mismatch", "The strategy does not fit");
+    refused(StatusCode::UNPROCESSABLE_ENTITY, "strong_needs_home", "The table has no home region");
+pub(super) const STRATEGY_MISMATCH: ProblemEntry = refused(
+    StatusCode::UNPROCESSABLE_ENTITY,
+    "strategy_mismatch",
+    "Invalid strategy for this request",
+);
 
 pub(super) fn entry(error: &RequestError) -> ProblemEntry {
     match error {
@@ -21,18 +24,18 @@ pub(super) fn entry(error: &RequestError) -> ProblemEntry {
         RequestError::Unreadable(_) => UNREADABLE,
         RequestError::Unsupported(_) => STRATEGY_MISMATCH,
         RequestError::HomeUnavailable { .. } => {
-            unavailable("home_unavailable", "The table's home does not serve")
+            unavailable("home_unavailable", "The table's home region is unavailable")
         }
         RequestError::QuorumUnavailable(_) => {
-            unavailable("quorum_unavailable", "Too few regions answer")
+            unavailable("quorum_unavailable", "Quorum not reached")
         }
         RequestError::ClaimUndecided(_) => {
-            unavailable("claim_undecided", "No majority can decide the claim")
+            unavailable("claim_undecided", "No majority can check the global condition")
         }
         RequestError::ConcernUnmet { is_idempotent, is_leaderless, .. } => ProblemEntry {
             status: StatusCode::GATEWAY_TIMEOUT,
             code: "write_concern_unmet",
-            title: "Too few regions hold the write in time",
+            title: "Too few regions confirmed the write in time",
             retry: if *is_idempotent { Retry::Yes } else { Retry::No },
             outcome: if *is_leaderless {
                 ProblemOutcome::Unknown
@@ -43,7 +46,7 @@ pub(super) fn entry(error: &RequestError) -> ProblemEntry {
         RequestError::ForwardUnanswered { .. } => ProblemEntry {
             status: StatusCode::GATEWAY_TIMEOUT,
             code: "forward_unanswered",
-            title: "The region that was asked in this one's place has not answered",
+            title: "The forwarded request was not answered",
             ..WRITE_UNKNOWN
         },
     }

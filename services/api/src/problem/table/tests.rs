@@ -58,7 +58,8 @@ fn an_unroutable_request_can_be_retried_later() {
     let later = |code| (503, code, Retry::Later, ProblemOutcome::NotApplied);
     assert_eq!(row(RequestError::Route(RouteError::Stale)), later("stale_replica"));
     let peer = RegionId::new("eu-west").unwrap();
-    assert_eq!(row(RequestError::from(RouteError::TooOld { peer })), later("stale_replica"));
+    let too_old = RouteError::TooOld { peer, staleness_ms_max: 1 };
+    assert_eq!(row(RequestError::from(too_old)), later("stale_replica"));
     assert_eq!(row(RequestError::Route(RouteError::Overloaded)), later("overloaded"));
     assert_eq!(row(RequestError::Route(RouteError::Stopping)), later("stopping"));
 }

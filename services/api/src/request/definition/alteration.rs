@@ -19,10 +19,10 @@ pub(crate) fn parse(
     cluster: &[RegionId],
 ) -> Result<TableOperation, Problem> {
     let value = serde_json::from_str(text.as_str());
-    let value: Value = value.map_err(|error| bad(format!("it cannot be read: {error}")))?;
-    let members = value.as_object().ok_or_else(|| bad("it is not an object"))?;
+    let value: Value = value.map_err(|error| bad(format!("{error}")))?;
+    let members = value.as_object().ok_or_else(|| bad("expected a JSON object"))?;
     if members.is_empty() {
-        return Err(bad("it names nothing to change"));
+        return Err(bad("no field to change"));
     }
     let strategy = object_of(members, "strategy")?;
     let mode = strategy.map(mode_of).transpose()?;
@@ -41,7 +41,7 @@ pub(crate) fn parse(
         check_members(strategy, mode)?;
     }
     if members.contains_key("resolver_version") {
-        return Err(not_yet("a resolver of several versions"));
+        return Err(not_yet("`resolver_version`"));
     }
     let strategy =
         strategy.map(|requested| strategy::parse(requested, current, cluster)).transpose()?;

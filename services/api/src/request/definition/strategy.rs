@@ -82,7 +82,8 @@ fn leader_follower(
     cluster: &[RegionId],
 ) -> Result<LeaderFollower, Problem> {
     let home = text_of(requested, "home")?.map(|name| member(name, cluster)).transpose()?;
-    let home = home.or(current.map(|it| it.home)).ok_or_else(|| bad("`strategy` has no `home`"))?;
+    let home =
+        home.or(current.map(|it| it.home)).ok_or_else(|| bad("`strategy.home` is missing"))?;
     let before = current.map_or(Acks::Async, |it| it.acks);
     let implied =
         if requested.contains_key("followers") { "semi_sync" } else { before.policy().name() };
@@ -91,7 +92,7 @@ fn leader_follower(
         "async" => Acks::Async,
         "sync" => Acks::Sync,
         _ if cluster.len() == 1 => {
-            return Err(unfit("`semi_sync` needs a second region".to_owned()));
+            return Err(unfit("`semi_sync` needs at least two regions".to_owned()));
         }
         _ => {
             let followers = number(requested, "followers", 1..=cluster.len() - 1)?;
@@ -123,7 +124,10 @@ fn quorum(requested: &Map<String, Value>, current: Strategy, n: usize) -> Result
     let w = number(requested, "w", 1..=n)?.unwrap_or(base.w);
     let r = number(requested, "r", 1..=n)?.unwrap_or(base.r);
     if word.is_some() && (w, r) != (base.w, base.r) {
-        return Err(unfit(format!("the preset means w={} and r={}", base.w, base.r)));
+        return Err(unfit(format!(
+            "the preset requires w={} and r={}; omit either the preset or the numbers",
+            base.w, base.r
+        )));
     }
     let is_ordered = requested.get("ordered").map_or(Some(base.is_ordered), Value::as_bool);
     Ok(Quorum {
@@ -131,7 +135,7 @@ fn quorum(requested: &Map<String, Value>, current: Strategy, n: usize) -> Result
         w,
         r,
         preset: base.preset.filter(|_| !is_fixed),
-        is_ordered: is_ordered.ok_or_else(|| bad("`ordered` is neither true nor false"))?,
+        is_ordered: is_ordered.ok_or_else(|| bad("`ordered` must be true or false"))?,
     })
 }
 
@@ -140,7 +144,11 @@ pub(crate) fn member(name: &str, cluster: &[RegionId]) -> Result<RegionId, Probl
     let found = cluster.iter().find(|region| region.as_str() == name).copied();
     found.ok_or_else(|| {
         let names: Vec<_> = cluster.iter().map(RegionId::as_str).collect();
-        let detail = format!("the home {:?} is none of {}", excerpt(name), names.join(", "));
+        let detail = format!(
+            "unknown home region {:?}; expected one of {}",
+            excerpt(name),
+            names.join(", ")
+        );
         Problem::RegionsMismatch { detail }
     })
 }
@@ -159,10 +167,10 @@ where
 {
     let Some(value) = requested.get(name) else { return Ok(None) };
     let value =
-        value.as_u64().ok_or_else(|| bad(format!("`{name}` is not a whole number from 0 up")))?;
+        value.as_u64().ok_or_else(|| bad(format!("`{name}` must be a non-negative integer")))?;
     let fitting = T::try_from(value).ok().filter(|value| range.contains(value));
     let outside =
-        || unfit(format!("`{name}` must lie between {} and {}", range.start(), range.end()));
+        || unfit(format!("`{name}` must be between {} and {}", range.start(), range.end()));
     fitting.map(Some).ok_or_else(outside)
 }
 

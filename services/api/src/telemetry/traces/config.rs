@@ -64,10 +64,10 @@ impl Config {
             return (None, BTreeMap::new());
         }
         let Some(url) = url(&settings.otlp_endpoint, &mut env) else {
-            return (None, env.into_warnings("tracing is off without a collector's endpoint"));
+            return (None, env.into_warnings("tracing is off: no collector endpoint is set"));
         };
         let config = Self::with_collector(url, settings, region, &mut env);
-        (Some(config), env.into_warnings("it is unknown or not supported"))
+        (Some(config), env.into_warnings("unknown or unsupported variable"))
     }
 
     fn with_collector(
@@ -81,7 +81,7 @@ impl Config {
         env.otlp("COMPRESSION", |env, name| env.word(name, &["none"]));
         let traces_max = settings.otlp_queue_traces_max;
         if traces_max != Telemetry::default().otlp_queue_traces_max {
-            env.ignore(QUEUE_SIZE, "telemetry.otlp_queue_traces_max wins");
+            env.ignore(QUEUE_SIZE, "overridden by telemetry.otlp_queue_traces_max");
         }
         let queue_spans_max = (env.number(QUEUE_SIZE, 1..=QUEUE_SPANS_MAX))
             .unwrap_or(QUEUE_SPANS_MAX.min(traces_max * SPANS_PER_WRITE));
@@ -106,8 +106,8 @@ impl Config {
 
 fn url(setting: &OtlpEndpoint, env: &mut Environment) -> Option<String> {
     if let OtlpEndpoint::Collector { .. } = setting {
-        env.ignore(ENDPOINT, "telemetry.otlp_endpoint wins");
-        env.ignore(TRACES_ENDPOINT, "telemetry.otlp_endpoint wins");
+        env.ignore(ENDPOINT, "overridden by telemetry.otlp_endpoint");
+        env.ignore(TRACES_ENDPOINT, "overridden by telemetry.otlp_endpoint");
         return Some(setting.to_string());
     }
     let protocol = env.peek("OTEL_EXPORTER_OTLP_TRACES_PROTOCOL");

@@ -48,13 +48,13 @@ pub(super) struct Exporter {
 enum ExportError {
     #[error(transparent)]
     Unanswered(ureq::Error),
-    #[error("it answered {status}")]
+    #[error("the collector answered {status}")]
     Status { status: StatusCode, retry_after: Duration },
-    #[error("its answer cannot be read: {0}")]
+    #[error("cannot read the collector's response: {0}")]
     Body(ureq::Error),
-    #[error("its answer is not OTLP: {0}")]
+    #[error("the collector's response is not OTLP: {0}")]
     Answer(#[from] prost::DecodeError),
-    #[error("it rejected {spans} spans: {reason:?}")]
+    #[error("the collector rejected {spans} spans: {reason:?}")]
     Rejected { spans: usize, reason: String },
     #[error("the region has stopped")]
     Stopped,
@@ -126,8 +126,8 @@ impl Exporter {
     /// Logs changes only: the metrics have the numbers.
     fn log(&self, posted: &Result<(), ExportError>) {
         match (posted, self.is_failing.swap(posted.is_err(), Ordering::Relaxed)) {
-            (Ok(()), true) => tracing::info!("the collector takes traces again"),
-            (Err(error), false) => tracing::warn!(%error, "the collector does not take traces"),
+            (Ok(()), true) => tracing::info!("trace export has recovered"),
+            (Err(error), false) => tracing::warn!(%error, "cannot export traces"),
             _ => {}
         }
     }

@@ -211,7 +211,7 @@ fn invalid_states_disconnect_a_peer_and_change_nothing() {
     eventually("a has it", || a.value("notes", "k") == 3);
     cluster.at("b").put("notes", "k", 1);
     cluster.converge();
-    assert!(!a.log().contains("nothing is answered"), "{}", a.log());
+    assert!(!a.log().contains("state transfer started"), "{}", a.log());
 }
 
 /// The dot by which the table of the cluster was defined.

@@ -105,9 +105,7 @@ fn an_invalid_change_is_quarantined_everywhere_and_streams_continue() {
     }
     for region in cluster.all() {
         assert_eq!(region.metric("tombolo_set_aside_changes").to_string(), "1");
-        eventually("it says so", || {
-            region.log().contains("a change cannot be applied and is set aside")
-        });
+        eventually("it says so", || region.log().contains("cannot apply a change; quarantined it"));
         // New writes still replicate to all regions.
         let path = format!("{}?w=3", item("notes", &region.name));
         region.call("PUT", &path, Some(&json!(1))).expect(201);

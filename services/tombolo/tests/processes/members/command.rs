@@ -14,7 +14,7 @@ fn the_command_lists_adds_and_removes_members() {
     let added = CliRun::at(a, &["members", "add", "d", &address]);
     assert_eq!((added.code, added.out.as_str()), (0, "d is a member\n"));
     assert!(
-        added.errors.starts_with(&format!("tombolo: nobody answers at {address}")),
+        added.errors.starts_with(&format!("tombolo: no region answers at {address}")),
         "{}",
         added.errors
     );

@@ -35,8 +35,8 @@ fn a_region_counts_after_its_address_is_corrected_and_it_has_caught_up() {
     let mistyped = json!({"region": "d", "replication": format!("127.0.0.1:{port}")});
     let added = a.send_admin("POST", "/v1/members", Some(&mistyped)).expect(201);
     let warning = |nth: usize| added["warnings"][nth].as_str().unwrap();
-    assert!(warning(0).starts_with("nobody answers at 127.0.0.1:"), "{added}");
-    assert!(warning(1).contains("loss of one: fixed;"), "{added}");
+    assert!(warning(0).starts_with("no region answers at 127.0.0.1:"), "{added}");
+    assert!(warning(1).contains("if one is down: fixed;"), "{added}");
     // It dials the others and copies their data, but they cannot ship to it.
     eventually("it has the data", || d.call("GET", "/v1/tables/sync", None).status == 200);
     assert_eq!(write(b, "sync").header("tombolo-acks"), Some("a,b,c"));

@@ -92,6 +92,8 @@ fn the_tables_of_a_home_move_in_one_change_by_hand_and_by_themselves() {
     assert_eq!(versions(c), 3);
     assert!(run("failover --from a --to b").ends_with(moved));
     assert_eq!(versions(c), 1);
+    let is_warning = |line: &str| line.contains("WARN") && line.contains("failover to a new home");
+    eventually("the log warns of it", || c.log().lines().any(is_warning));
     assert_eq!(run("failover --from a --to b"), "no table has a as its home");
 
     cluster.at_mut("b").kill();

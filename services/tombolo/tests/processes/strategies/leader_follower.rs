@@ -40,7 +40,7 @@ fn a_write_that_followers_miss_is_not_confirmed_and_never_undone() {
     assert_refused(&unmet, 504, "write_concern_unmet", "applied_locally");
     assert_eq!(
         (&unmet.body["needed"], &unmet.body["causes"]["c"]),
-        (&json!(3), &json!("paused by c"))
+        (&json!(3), &json!("the link is paused by c"))
     );
     let unreplicated = get(a, "sync", "k?consistency=strong&timeout_ms=200");
     assert_refused(&unreplicated, 503, "home_unavailable", "not_applied");

@@ -54,7 +54,10 @@ fn a_failed_quorum_names_its_causes_and_an_idempotent_increment_counts_once() {
     ] {
         assert_refused(&reply, status, code, outcome);
         assert_eq!([&reply.body["needed"], &reply.body["received"]], [2, 1]);
-        assert_eq!(reply.body["causes"], json!({"a": "paused here", "b": "paused here"}));
+        assert_eq!(
+            reply.body["causes"],
+            json!({"a": "the link is paused", "b": "the link is paused"})
+        );
     }
     put(a, "t", "hinted", &[], 7).expect(201);
     reconnect(&cluster, "c");

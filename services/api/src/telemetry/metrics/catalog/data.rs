@@ -9,7 +9,7 @@ pub(super) static METRICS: [Metric; 18] = [
     metric(
         "tombolo_group_changes",
         HISTOGRAM,
-        "Changes that shared one fdatasync.",
+        "Changes committed together by one fdatasync.",
         |scrape, out| {
             out.histogram(&[], &scrape.region.metrics().group_changes);
         },
@@ -53,13 +53,13 @@ pub(super) static METRICS: [Metric; 18] = [
     metric(
         "tombolo_overlay_layers",
         GAUGE,
-        "Layers of the overlay, including the active one.",
+        "In-memory layers of changes not yet in the state file, including the active one.",
         |scrape, out| out.value(&[], scrape.region.view().overlay_layers()),
     ),
     metric(
         "tombolo_materialize_duration_seconds",
         HISTOGRAM,
-        "Time to move one overlay layer into the state file.",
+        "Time to move one in-memory layer into the state file.",
         |scrape, out| out.histogram(&[], &scrape.region.metrics().materialize),
     ),
     metric(
@@ -81,7 +81,7 @@ pub(super) static METRICS: [Metric; 18] = [
     metric(
         "tombolo_uncollected_changes",
         GAUGE,
-        "Changes past the collection horizon. The region still keeps their tombstones.",
+        "Changes newer than the tombstone purge horizon. The region still keeps their tombstones.",
         |scrape, out| {
             let view = scrape.region.view();
             let horizon = view.catalog().horizon();

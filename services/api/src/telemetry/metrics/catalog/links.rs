@@ -103,7 +103,8 @@ pub(super) static METRICS: [Metric; 14] = [
     metric(
         "tombolo_wrong_clock_seconds",
         GAUGE,
-        "Lead of a wrong clock over the majority's, by region. Absent while clocks agree. If two differ and the others cannot decide, both appear.",
+        "How far a wrong clock is ahead of the majority's, by region. Absent while clocks agree. If two \
+         differ and the others cannot decide, both appear.",
         |scrape, out| {
             for (region, ahead_ms) in wrong_clocks(scrape) {
                 out.millis(&[("region", region.as_str())], ahead_ms);

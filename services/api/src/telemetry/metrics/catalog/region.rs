@@ -37,7 +37,7 @@ pub(super) static METRICS: [Metric; 17] = [
     metric(
         "tombolo_joining_members",
         GAUGE,
-        "Added members that have not caught up, and do not count yet.",
+        "Added members that have not caught up, and do not count toward quorums yet.",
         |scrape, out| out.value(&[], scrape.region.members().joining().len()),
     ),
     metric(
@@ -49,31 +49,32 @@ pub(super) static METRICS: [Metric; 17] = [
     metric(
         "tombolo_agreement_term",
         GAUGE,
-        "The agreement's term. It is 0 until agreement begins and rises with each election.",
+        "The Raft term. It is 0 until the Raft group forms, and rises with each election.",
         |scrape, out| out.value(&[], scrape.region.agreement().term),
     ),
     metric(
         "tombolo_agreement_has_leader",
         GAUGE,
-        "1 while this region knows a leader of the agreement, else 0.",
+        "1 while this region knows a Raft leader, else 0.",
         |scrape, out| out.value(&[], scrape.region.agreement().leader.is_some()),
     ),
     metric(
         "tombolo_agreement_voters",
         GAUGE,
-        "Regions that vote. Automatic failover needs three.",
+        "Regions that vote in Raft. Automatic failover needs three.",
         |scrape, out| out.value(&[], scrape.region.agreement().voters.len()),
     ),
     metric(
         "tombolo_agreement_silent_regions",
         GAUGE,
-        "Members and witnesses that the agreement does not hear from.",
+        "Members and witnesses that the Raft group cannot reach.",
         |scrape, out| out.value(&[], scrape.region.agreement().silent.len()),
     ),
     metric(
         "tombolo_degraded_tables",
         GAUGE,
-        "Tables whose writes have fewer copies than their acks ask for, because regions are deposed.",
+        "Tables whose writes have fewer copies than their acks setting asks for, because regions are \
+         unavailable.",
         |scrape, out| {
             let (view, homes) = (scrape.region.view(), scrape.region.homes());
             out.value(&[], view.catalog().iter().filter(|table| homes.is_degraded(table)).count());
@@ -85,7 +86,8 @@ pub(super) static METRICS: [Metric; 17] = [
     metric(
         "tombolo_clock_ahead_seconds",
         GAUGE,
-        "Lead of the hybrid clock over the wall clock. It follows peers by at most leader.clock_skew_ms_max.",
+        "How far the hybrid clock is ahead of the wall clock. It follows peers by at most \
+         leader.clock_skew_ms_max.",
         |scrape, out| {
             let ahead_ms = scrape.region.hybrid_clock_ms().saturating_sub(scrape.region.now_ms());
             out.millis(&[], ahead_ms);

@@ -133,7 +133,7 @@ pub(super) static METRICS: [Metric; 19] = [
     metric(
         "tombolo_void_writes_total",
         COUNTER,
-        "Unconfirmed writes that a failover has voided, as far as they have reached this region.",
+        "Unconfirmed writes that a failover discarded, counting those that reached this region.",
         |scrape, out| out.value(&[], scrape.region.metrics().void_writes.get()),
     ),
     metric(
@@ -145,7 +145,7 @@ pub(super) static METRICS: [Metric; 19] = [
     metric(
         "tombolo_takeovers_total",
         COUNTER,
-        "New epochs of leader_follower tables that this region has seen.",
+        "Takeovers (new epochs) of leader_follower tables that this region has seen.",
         |scrape, out| out.value(&[], scrape.region.metrics().takeovers.get()),
     ),
     metric(

@@ -1,0 +1,140 @@
+//! A problem's detail is one sentence that stands alone.
+//!
+//! The layers below know tables by id and say "item not found". This module adds the names from the request.
+
+use tombolo_actors::TableError;
+
+use super::{Problem, excerpt};
+
+/// The resource that a request names.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Subject<'a> {
+    Item { table: &'a str, key: &'a str, expected: Expected },
+    Table { table: &'a str, expected: Expected },
+    Conflict { id: &'a str },
+    Member { region: &'a str },
+    Other,
+}
+
+/// The state that a request's condition expects, if it has one.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Expected {
+    Absent,
+    Present,
+    Version,
+}
+
+impl Problem {
+    /// Explains the problem to a person.
+    pub(super) fn detail(&self, subject: Subject<'_>) -> String {
+        self.naming(subject).unwrap_or_else(|| capitalized(self.to_string()))
+    }
+
+    /// Returns a detail that names `subject`, if the problem is about it.
+    fn naming(&self, subject: Subject<'_>) -> Option<String> {
+        use Expected::{Absent, Present, Version};
+        use Subject::{Conflict, Item, Member, Table};
+        let quoted = |text| format!("{:?}", excerpt(text));
+        Some(match (self.entry().code, subject) {
+            ("no_such_item", Item { table, key, .. })
+            | ("version_mismatch", Item { table, key, expected: Present }) => {
+                format!("Key {} not found in table {}", quoted(key), quoted(table))
+            }
+            ("version_mismatch", Item { key, expected: Absent, .. }) => {
+                format!("Key {} already exists", quoted(key))
+            }
+            ("version_mismatch", Item { key, expected: Version, .. }) => {
+                format!("Key {} has changed since that version", quoted(key))
+            }
+            (
+                "already_written"
+                | "counter_overflow"
+                | "immutable"
+                | "too_many_siblings"
+                | "value_too_large"
+                | "wrong_type_operation"
+                | "wrong_value",
+                Item { table, key, .. },
+            ) => format!("Key {} in table {}: {self}", quoted(key), quoted(table)),
+            (_, Table { table, .. }) if matches!(self, Self::Table(TableError::Gone)) => {
+                format!("Table {} was dropped by a concurrent request", quoted(table))
+            }
+            ("no_such_table", Item { table, .. } | Table { table, .. })
+            | ("version_mismatch", Table { table, expected: Present }) => {
+                format!("Table {} not found", quoted(table))
+            }
+            ("version_mismatch", Table { table, expected: Absent }) => {
+                format!("Table {} already exists", quoted(table))
+            }
+            ("version_mismatch", Table { table, expected: Version }) => {
+                format!("Table {} has changed since that version", quoted(table))
+            }
+            ("table_exists", Table { table, .. }) => {
+                format!("Table {} already exists with a different definition", quoted(table))
+            }
+            ("strong_needs_home", Item { table, .. } | Table { table, .. }) => format!(
+                "Table {} has no home region; this request needs a leader_follower table",
+                quoted(table)
+            ),
+            ("no_such_conflict", Conflict { id }) => format!("Conflict {} not found", quoted(id)),
+            ("no_such_member", Member { region }) => {
+                format!("Region {} is not a member of this cluster", quoted(region))
+            }
+            ("last_member", Member { region }) => {
+                format!("Region {} is the last member and cannot be removed", quoted(region))
+            }
+            _ => return None,
+        })
+    }
+}
+
+/// Capitalizes the first word, unless it is code such as `w=5`.
+fn capitalized(mut text: String) -> String {
+    let is_word =
+        text.split(' ').next().is_some_and(|it| it.bytes().all(|b| b.is_ascii_lowercase()));
+    if let Some(first) = text.get_mut(..1).filter(|_| is_word) {
+        first.make_ascii_uppercase();
+    }
+    text
+}
+
+#[cfg(test)]
+mod tests {
+    use tombolo_actors::{RequestError, RouteError, Shortfall};
+    use tombolo_causality::RegionId;
+
+    use super::*;
+
+    #[test]
+    fn a_key_is_quoted_escaped_and_cut() {
+        let key = format!("\"\n{}", "k".repeat(100));
+        let item = Subject::Item { table: "t", key: &key, expected: Expected::Version };
+        let expected = format!(r#"Key "\"\n{}…" not found in table "t""#, "k".repeat(78));
+        assert_eq!(Problem::NoSuchItem.detail(item), expected);
+    }
+
+    #[test]
+    fn a_region_in_trouble_is_named_with_its_cause() {
+        let detail = |error: RequestError| Problem::from(error).detail(Subject::Other);
+        let [us, eu] = ["us-east", "eu-west"].map(|name| RegionId::new(name).unwrap());
+        let home = |cause: &str| RequestError::HomeUnavailable { home: eu, cause: cause.into() };
+        assert_eq!(
+            detail(home("the link is paused")),
+            "Home region eu-west is unreachable: the link is paused"
+        );
+        assert_eq!(
+            detail(home("its disk is full")),
+            "Home region eu-west is unavailable: its disk is full"
+        );
+        assert_eq!(
+            detail(RouteError::TooOld { peer: eu, staleness_ms_max: 10 }.into()),
+            "Lag from eu-west exceeds max_staleness_ms=10"
+        );
+        let causes = [(eu, "it is stopping".to_owned())].into();
+        let shortfall = Shortfall { needed: 2, received: vec![us], causes };
+        assert_eq!(
+            detail(RequestError::QuorumUnavailable(shortfall)),
+            "Quorum not reached: 1 of 2 required regions answered (us-east); eu-west: it is stopping"
+        );
+    }
+}
