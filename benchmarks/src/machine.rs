@@ -60,6 +60,11 @@ impl RunMetadata {
         }
     }
 
+    /// Returns true if both runs measured the same binary.
+    pub(crate) fn has_binary_of(&self, other: &Self) -> bool {
+        self.binary == other.binary && self.built_at == other.built_at
+    }
+
     /// Describes the time, commit and machine for publication.
     pub(crate) fn without_paths(&self) -> String {
         let Self { started_at, commit, cores, processor, kernel, filesystem, .. } = self;

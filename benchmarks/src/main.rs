@@ -18,6 +18,7 @@ mod loopback;
 mod machine;
 mod noise;
 mod peers;
+mod publish;
 mod ratios;
 mod reactions;
 mod report;
@@ -85,6 +86,8 @@ enum Measure {
     Reactions(BenchCommand<reactions::Options>),
     /// Runs the benchmarks that have goals, and fails unless every goal is met.
     Ratios(BenchCommand<ratios::Options>),
+    /// Runs the benchmarks whose figures are published, and writes those into both READMEs.
+    Publish(BenchCommand<publish::Options>),
 }
 
 /// The floor runs in this executable and must have the same allocator as the store.
@@ -146,6 +149,7 @@ impl Measure {
             Self::Strategies(command) => command.run().await,
             Self::Reactions(command) => command.run().await,
             Self::Ratios(command) => command.run().await,
+            Self::Publish(command) => command.run().await,
         }
     }
 }

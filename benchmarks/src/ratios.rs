@@ -97,7 +97,7 @@ fn lines(only: &str) -> anyhow::Result<Vec<&'static str>> {
 }
 
 /// Merges new results into `goals` by name.
-fn gather(goals: &mut Vec<PerformanceGoal>, found: Vec<PerformanceGoal>) {
+pub(crate) fn gather(goals: &mut Vec<PerformanceGoal>, found: Vec<PerformanceGoal>) {
     for found in found {
         match goals.iter_mut().find(|goal| goal.name == found.name) {
             Some(goal) => goal.join(&found),
@@ -107,7 +107,7 @@ fn gather(goals: &mut Vec<PerformanceGoal>, found: Vec<PerformanceGoal>) {
 }
 
 /// Runs a benchmark on the same binary.
-async fn measure(line: &str, run: &BenchRun) -> anyhow::Result<FinishedRun> {
+pub(crate) async fn measure(line: &str, run: &BenchRun) -> anyhow::Result<FinishedRun> {
     let binary = run.binary.path.to_str().context("the binary's path is not valid UTF-8")?;
     let words = ["ratios"].into_iter().chain(line.split(' ')).chain(["--binary", binary]);
     let Action::Measure(benchmark) = Cli::try_parse_from(words)?.action else {

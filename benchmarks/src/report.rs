@@ -27,12 +27,15 @@ use chart::{HeatMap, TimeChart};
 pub(crate) use compare::Options as CompareOptions;
 pub(crate) use compare::run as compare;
 pub(crate) use figures::{mebibytes, median, milliseconds, per_second, quotient, whole};
-pub(crate) use goal::{GoalThreshold, PerformanceGoal};
+pub(crate) use goal::{GoalThreshold, PerformanceGoal, table as goal_table};
 pub(crate) use table::{ReportCell, ReportTable};
 pub(crate) use times::{LatencyCurve, Percentiles};
 
 /// The default folder for reports, in cargo's target directory.
 const FOLDER: &str = "benchmarks";
+
+/// The title of the section that holds a run's error.
+const FAILED: &str = "Failed";
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub(crate) struct BenchReport {
@@ -100,6 +103,15 @@ impl BenchReport {
     pub(crate) fn push(&mut self, title: &str, text: &str, content: impl Into<SectionContent>) {
         let (title, text) = (title.to_owned(), text.to_owned());
         self.sections.push(ReportSection { title, text, content: content.into() });
+    }
+
+    /// Records the error that ended the measurement.
+    pub(crate) fn fail(&mut self, error: &anyhow::Error) {
+        self.push(FAILED, &format!("{error:#}"), ());
+    }
+
+    pub(crate) fn has_failed(&self) -> bool {
+        self.sections.iter().any(|section| section.title == FAILED)
     }
 
     /// Adds a goal with its figure, or `None` if it was not measured.

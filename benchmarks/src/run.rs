@@ -78,7 +78,7 @@ impl<B: Benchmark> BenchCommand<B> {
         let mut run = BenchRun { binary, report, folder };
         let measured = self.benchmark.measure(&mut run).await;
         if let Err(error) = &measured {
-            run.report.push("Failed", &format!("{error:#}"), ());
+            run.report.fail(error);
         }
         let shown = report::show(&run.report);
         run.report.write(self.json.as_deref(), self.html.as_deref())?;

@@ -5,6 +5,7 @@
 //! breaks.
 
 mod client;
+mod conclusions;
 mod configuration;
 mod document;
 mod failures;
@@ -95,7 +96,8 @@ impl Benchmark for Options {
             return Ok(());
         }
         write(&docs.join(picture::FILE), &picture::draw(&healthy, &outcomes))?;
-        write(&page, &document::text(&run.report, self.samples, &sections)?)
+        let conclusions = conclusions::list(&healthy, &outcomes)?;
+        write(&page, &document::text(&run.report, self.samples, &conclusions, &sections)?)
     }
 }
 

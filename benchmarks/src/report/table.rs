@@ -75,6 +75,22 @@ impl ReportTable {
         self.rows.push(ReportRow { name: name.into(), decimals: Some(decimals), cells });
     }
 
+    /// Copies the rows and the columns whose names are accepted.
+    pub(crate) fn select(
+        &self,
+        has_row: impl Fn(&str) -> bool,
+        has_column: impl Fn(&str) -> bool,
+    ) -> Self {
+        let mut table = self.clone();
+        table.rows.retain(|row| has_row(&row.name));
+        for row in &mut table.rows {
+            let mut columns = self.columns.iter();
+            row.cells.retain(|_| columns.next().is_some_and(|column| has_column(&column.name)));
+        }
+        table.columns.retain(|column| has_column(&column.name));
+        table
+    }
+
     pub(crate) fn markdown(&self) -> String {
         let line = |name: &str, cells: Vec<String>| format!("| {name} | {} |\n", cells.join(" | "));
         let head =

@@ -12,16 +12,20 @@ pub(super) const FILE: &str = "strategies-measured.md";
 pub(super) fn text(
     report: &BenchReport,
     samples: u32,
+    conclusions: &str,
     sections: &[CaptionedTable],
 ) -> anyhow::Result<String> {
     let [home, second, third] = REGIONS;
     let mut page = format!(
         "# Strategies, measured\n\n\
-         This page shows the latency and staleness of each replication strategy and read level, and the\n\
-         failures that it survives. A benchmark writes the whole page:\n\n\
-         ```\ncargo build --profile dist && cargo run --profile dist -p tombolo-benchmarks -- strategies\n```\n\n\
+         This page shows what each [strategy](strategies.md) and [read level](read-levels.md) costs, and which\n\
+         failures it survives.\n\n\
+         ## Conclusions\n\n\
+         {conclusions}\n\
          ![Write latency, read latency and the effect of three failures, by configuration]({})\n\n\
          ## Setup\n\n\
+         A benchmark writes this whole page, and checks the conclusions against its figures:\n\n\
+         ```\ncargo build --profile dist && cargo run --profile dist -p tombolo-benchmarks -- strategies\n```\n\n\
          Three regions run as processes on one machine, with default settings. A relay delays their\n\
          traffic by the round trips measured between the real places. Clients sit in their region.\n\
          {home} is the home of the leader-follower tables, and `semi_sync` waits for one follower.\n\

@@ -90,10 +90,11 @@ impl FloorComparison {
 
 /// Builds a row per measured comparison.
 pub(super) fn table(comparisons: &[FloorComparison]) -> ReportTable {
-    let side = [("p50 ms", 3), ("p99 ms", 3), ("cpu µs", 1)];
-    let (ours, floor) = ([("/s", 0)].into_iter().chain(side), [("floor: /s", 0)].into_iter());
+    let ours = [("/s", 0), ("p50 ms", 3), ("p99 ms", 3), ("cpu µs", 1)];
+    let floor =
+        [("floor: /s", 0), ("floor: p50 ms", 3), ("floor: p99 ms", 3), ("floor: cpu µs", 1)];
     let ratios = [("÷ floor", 2), ("fdatasync p50 ms", 3), ("loopback p50 ms", 3)];
-    let mut table = ReportTable::new("", ours.chain(floor).chain(side).chain(ratios));
+    let mut table = ReportTable::new("", ours.into_iter().chain(floor).chain(ratios));
     for comparison in comparisons.iter().filter(|one| !one.tombolo.is_empty()) {
         let mut row = Vec::new();
         for trials in [&comparison.tombolo, &comparison.floor] {

@@ -100,7 +100,7 @@ impl LatencyResults {
 
     fn add_links(&self, report: &mut BenchReport) {
         let columns = ["one way", "p50", "p90", "p99", "p99.9", "max"];
-        let beyond = ["beyond: p50", "p99", "bare byte: p50", "p99"];
+        let beyond = ["beyond: p50", "beyond: p99", "bare byte: p50", "bare byte: p99"];
         let columns = columns.into_iter().chain(beyond).map(|name| (name, 1));
         let mut table = ReportTable::new("ms", columns.chain([("writes", 0)]));
         for link in &self.links {
