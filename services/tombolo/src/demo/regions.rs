@@ -114,7 +114,11 @@ impl<'a> DemoProcesses<'a> {
         }
         // Hints go to standard error: programs read one line per region, and then `ready`.
         print_note(&format!("data in {}", self.plan.data_dir().display()));
-        print_note("settings in REGION.toml there; the next start keeps the values that you edit");
+        let files = self.plan.data_dir().join("*.toml");
+        print_note(&format!(
+            "settings in {}; the next start keeps your edited values",
+            files.display()
+        ));
         if let Some(text) = walkthrough::text(&self.plan.regions, &self.pids) {
             print_note(&text);
         }
