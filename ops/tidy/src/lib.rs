@@ -7,6 +7,7 @@
 mod code;
 mod confinement;
 mod crates;
+mod data_types;
 mod direction;
 mod finding;
 mod layers;
@@ -22,6 +23,7 @@ mod unfinished;
 
 pub use confinement::external_crates_are_confined;
 pub use crates::{crates_are_members, crates_obey_the_workspace};
+pub use data_types::data_types_stay_in_their_files;
 pub use direction::dependencies_point_down;
 pub use finding::{Finding, report};
 pub use layers::modules_point_down;

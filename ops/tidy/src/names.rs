@@ -8,6 +8,9 @@ use crate::{Finding, Tree};
 const VAGUE_NAMES: [&str; 9] =
     ["common", "helper", "helpers", "misc", "mod", "types", "util", "utils", "utilities"];
 
+/// In these crates `types` is the field's word: the module holds the data types.
+const WITH_DATA_TYPES: [&str; 2] = ["shared/datatypes/", "shared/protocol/"];
+
 /// The entries allowed at the root, besides those that start with a dot.
 const TOP_LEVEL: [(&str, PathKind); 17] = [
     ("ARCHITECTURE.md", PathKind::File),
@@ -33,16 +36,19 @@ const TOP_LEVEL: [(&str, PathKind); 17] = [
 pub fn names_are_specific(tree: &Tree) -> Vec<Finding> {
     let mut findings = Vec::new();
     for (path, text) in tree.texts_ending(".rs") {
+        let has_data_types = WITH_DATA_TYPES.iter().any(|folder| path.starts_with(folder));
+        let is_vague =
+            |name: &str| VAGUE_NAMES.contains(&name) && !(has_data_types && name == "types");
         let stem = path.strip_suffix(".rs").unwrap_or(path);
         findings.extend(
             stem.split('/')
-                .filter(|part| VAGUE_NAMES.contains(part))
+                .filter(|part| is_vague(part))
                 .map(|part| Finding::of(path, format!("`{part}` does not say what is inside"))),
         );
         let code = code(text);
         let pairs = words(&code).zip(words(&code).skip(1));
         for ((_, keyword), (line, name)) in pairs {
-            if keyword == "mod" && VAGUE_NAMES.contains(&name) {
+            if keyword == "mod" && is_vague(name) {
                 let what = format!("module `{name}` does not say what is inside");
                 findings.push(Finding::at(path, line, what));
             }

@@ -1,8 +1,8 @@
 //! Checks the content, names and length of this repository's sources.
 
 use tombolo_tidy::{
-    Tree, files_open_with_a_summary, files_stay_short, names_are_specific, nothing_is_unfinished,
-    report, shared_is_pure,
+    Tree, data_types_stay_in_their_files, files_open_with_a_summary, files_stay_short,
+    names_are_specific, nothing_is_unfinished, report, shared_is_pure,
 };
 
 #[test]
@@ -32,5 +32,11 @@ fn no_name_is_vague() {
 #[test]
 fn nothing_is_left_for_later() {
     let found = nothing_is_unfinished(&Tree::of_this_repository().unwrap());
+    assert!(found.is_empty(), "{}", report(&found));
+}
+
+#[test]
+fn only_its_own_files_name_a_data_type() {
+    let found = data_types_stay_in_their_files(&Tree::of_this_repository().unwrap());
     assert!(found.is_empty(), "{}", report(&found));
 }

@@ -7,7 +7,7 @@ use core::cell::Cell;
 use std::sync::Arc;
 
 use tombolo_causality::{HybridTimestamp, RegionId, VersionVector};
-use tombolo_datatypes::{DeltaBody, ItemState, RegisterDelta, TypeState};
+use tombolo_datatypes::{DeltaBody, ItemState, RegisterDelta};
 use tombolo_protocol::decode_change;
 use tombolo_replication::incarnation::IncarnationVerdict;
 use tombolo_replication::intake::Input;
@@ -170,7 +170,7 @@ fn win_tie(change: &mut Change, overlay: &Overlay) {
 }
 
 fn has_stamp(state: &ItemState, stamp: HybridTimestamp) -> bool {
-    let TypeState::Register(register) = state.value() else { return false };
+    let Some(register) = state.register() else { return false };
     register.live.iter().any(|write| write.stamp == stamp)
 }
 

@@ -249,3 +249,18 @@ impl SessionClient {
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_tables_have_every_type_under_every_resolver() {
+        for data_type in DataType::ALL {
+            for resolver in ResolverKind::for_type(data_type) {
+                let is_it = |table: &(_, _, _)| (table.1, table.2) == (data_type, *resolver);
+                assert!(TABLES.iter().any(is_it), "{data_type} under {resolver}");
+            }
+        }
+    }
+}

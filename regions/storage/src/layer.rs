@@ -10,7 +10,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 
 use crossbeam_skiplist::map::Entry;
 use crossbeam_skiplist::{SkipMap, SkipSet};
-use tombolo_datatypes::{ItemState, TypeState};
+use tombolo_datatypes::ItemState;
 
 use tombolo_replication::idempotency::LedgerRecord;
 use tombolo_replication::state_transfer::RecordPosition;
@@ -202,31 +202,13 @@ pub(crate) fn weight(state: &ItemState) -> usize {
         weight(&undo.base)
             + undo.writes.iter().map(|it| KEY_BYTES + it.delta.bytes()).sum::<usize>()
     });
-    VERSION_BYTES + value_weight(state) + undo
-}
-
-fn value_weight(state: &ItemState) -> usize {
-    match state.value() {
-        TypeState::Register(register) => {
-            let writes = register.live.all().chain(register.kept.as_deref());
-            let values = writes.filter_map(|write| write.value.value.as_ref());
-            values.map(|value| value.as_str().len() + 96).sum()
-        }
-        TypeState::Counter(counter) => 128 * (counter.totals.len() + counter.bases.len()),
-        TypeState::Set(set) => {
-            let elements = set.elements.iter();
-            elements
-                .map(|(element, live)| element.text().as_str().len() + 128 + 64 * live.all().len())
-                .sum()
-        }
-        TypeState::Flag(flag) => 64 * flag.live.all().len(),
-    }
+    VERSION_BYTES + state.summary().bytes + undo
 }
 
 #[cfg(test)]
 mod tests {
     use tombolo_causality::{Dot, HybridTimestamp, Incarnation, RegionId, ReplicaId};
-    use tombolo_datatypes::{DataType, Delta, DeltaBody, FlagDelta};
+    use tombolo_datatypes::{DataType, Delta, JsonText, RegisterDelta};
 
     use super::*;
 
@@ -236,9 +218,10 @@ mod tests {
 
     fn contested() -> Arc<ItemState> {
         let replica = ReplicaId::new(RegionId::new("a").unwrap(), Incarnation(1));
-        let mut state = ItemState::new(DataType::Flag);
-        for (seq, to) in [(1, true), (2, false)] {
-            let delta = Delta::new(vec![], DeltaBody::Flag(FlagDelta(Some(to))));
+        let mut state = ItemState::new(DataType::Register);
+        for seq in [1, 2] {
+            let write = Some(JsonText::from(1)).into();
+            let delta = Delta::new(vec![], RegisterDelta(Some(write)).into());
             state.apply(Dot::new(replica, seq), HybridTimestamp::ZERO, &delta);
         }
         Arc::new(state)

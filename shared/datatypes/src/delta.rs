@@ -2,20 +2,20 @@
 
 use std::collections::BTreeMap;
 
-use tombolo_causality::{Dot, HybridTimestamp, VersionVector};
+use tombolo_causality::{Dot, HybridTimestamp, ReplicaId, VersionVector};
 
 use crate::{
-    ConflictDecisions, CounterDelta, DataType, Element, Entry, FlagDelta, Outcome, Presence,
-    RegisterDelta, SetDelta, WriteId,
+    CellDeltas, ConflictDecisions, Content, Crdt, DataType, DeltaBody, ItemState, Outcome, Path,
+    Presence, Tally, WriteId,
 };
 
 /// The largest encoded size of a replaced dot.
-pub(crate) const DOT_BYTES: usize = 12;
+const DOT_BYTES: usize = 12;
 
 /// One change's effect on one item.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Delta {
-    /// The exact dots that the delta replaces, sorted. They never affect delivery order.
+    /// The exact dots that the delta replaces in the root cell, sorted. They never affect delivery order.
     pub ctx: Vec<Dot>,
     /// The effect, by data type.
     pub body: DeltaBody,
@@ -23,31 +23,26 @@ pub struct Delta {
     pub decisions: Option<Box<ConflictDecisions>>,
 }
 
-/// A delta's effect, by data type.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum DeltaBody {
-    /// A write to a register.
-    Register(RegisterDelta),
-    /// An increment or a reset of a counter.
-    Counter(CounterDelta),
-    /// Elements added to and removed from a set.
-    Set(SetDelta),
-    /// A write to a flag.
-    Flag(FlagDelta),
+/// The new names of the changes after a fork.
+pub trait Renaming {
+    /// Returns the new dot of a change.
+    fn dot(&self, dot: Dot) -> Dot;
+
+    /// Returns the replica that takes over the later changes of `replica`, if that has forked.
+    fn successor(&self, replica: ReplicaId) -> Option<ReplicaId>;
+
+    /// Splits a running total of `replica` into its value at the fork and the successor's share. Returns
+    /// `None` if the former is unknown.
+    fn split(&self, replica: ReplicaId, total: Tally) -> Option<(Tally, Tally)>;
 }
 
 impl Delta {
-    /// The most writes that a delta may replace or settle, per item or set element.
+    /// The most writes that a delta may replace or settle per cell.
     pub const REPLACED_MAX: usize = 4096;
 
-    /// Creates a delta for [`Self::supersede`] to fill, or `None` for a counter, whose writes never lose.
+    /// Creates a delta for [`Self::supersede`] to fill, or `None` if the data type's writes never lose.
     pub fn empty(data_type: DataType) -> Option<Self> {
-        let body = match data_type {
-            DataType::Register => DeltaBody::Register(RegisterDelta(None)),
-            DataType::Set => DeltaBody::Set(SetDelta::default()),
-            DataType::Flag => DeltaBody::Flag(FlagDelta(None)),
-            DataType::Counter => return None,
-        };
+        let body = dispatch!(data_type, DataType::<T> => T::empty_delta()?.into());
         Some(Self::new(Vec::new(), body))
     }
 
@@ -56,110 +51,136 @@ impl Delta {
         Self { ctx, body, decisions: None }
     }
 
-    /// Marks the write `dot` as replaced, in the item or in a set element.
-    pub fn supersede(&mut self, element: Option<&Element>, dot: Dot) {
-        let replaced = match (element, &mut self.body) {
-            (Some(element), DeltaBody::Set(delta)) => {
-                &mut delta.touched.entry(element.clone()).or_default().replaced
-            }
-            _ => &mut self.ctx,
-        };
+    /// Marks the write `dot` as replaced, in the item or at a path.
+    pub fn supersede(&mut self, path: Option<&Path>, dot: Dot) {
+        let leaf = path.and_then(|path| {
+            dispatch!(&mut self.body, DeltaBody::<T>(body) => {
+                Some(&mut T::leaves_mut(body)?.entry(path.clone()).or_default().replaced)
+            })
+        });
+        let replaced = leaf.unwrap_or(&mut self.ctx);
         if let Err(at) = replaced.binary_search(&dot) {
             replaced.insert(at, dot);
         }
     }
 
-    /// True if `has_seen` holds for every referenced write: replaced and settled writes, the deletion that
-    /// opened the generation, and the start of each reset tally.
-    pub fn references_only(&self, has_seen: impl Fn(&Dot) -> bool) -> bool {
-        let in_body = match &self.body {
-            DeltaBody::Register(RegisterDelta(write)) => {
-                let generation = write.as_ref().and_then(|write| write.generation.as_ref());
-                generation.is_none_or(|generation| has_seen(&generation.dot))
-            }
-            DeltaBody::Counter(CounterDelta::Reset(tallies)) => tallies
-                .iter()
-                .all(|(replica, tally)| has_seen(&Dot::new(*replica, tally.restarted_at.max(1)))),
-            DeltaBody::Set(delta) => {
-                delta.touched.values().flat_map(|touch| &touch.replaced).all(&has_seen)
-            }
-            DeltaBody::Counter(CounterDelta::Adjusted(_) | CounterDelta::Restarted(_))
-            | DeltaBody::Flag(_) => true,
+    /// Returns the dots that the delta replaces in the item or at a path.
+    pub fn superseded(&self, path: Option<&Path>) -> &[Dot] {
+        let leaf = path.and_then(|path| {
+            dispatch!(&self.body, DeltaBody::<T>(body) => {
+                Some(T::delta_writes(body).1?.get(path).map_or(&[][..], |leaf| &leaf.replaced))
+            })
+        });
+        leaf.unwrap_or(&self.ctx)
+    }
+
+    /// Returns the replaced dots of each leaf that the delta touches.
+    pub fn superseded_in_leaves(&self) -> Vec<&[Dot]> {
+        dispatch!(&self.body, DeltaBody::<T>(body) => {
+            let leaves = T::delta_writes(body).1.into_iter().flat_map(BTreeMap::values);
+            leaves.map(|leaf| &*leaf.replaced).collect()
+        })
+    }
+
+    /// Settles the write `dot` instead of replacing it. One delta's decisions must share their `path`.
+    pub fn settle(&mut self, path: Option<&Path>, dot: Dot, outcome: Outcome) {
+        let replaced = match path {
+            Some(path) => dispatch!(&mut self.body, DeltaBody::<T>(body) => {
+                T::leaves_mut(body).and_then(|it| it.get_mut(path)).map(|leaf| &mut leaf.replaced)
+            }),
+            None => Some(&mut self.ctx),
         };
-        let settled = self.decisions.iter().flat_map(|decisions| decisions.outcomes.keys());
-        in_body && self.ctx.iter().chain(settled).all(has_seen)
-    }
-
-    /// Returns the dots that the delta replaces in the item or in a set element.
-    pub fn superseded(&self, element: Option<&Element>) -> &[Dot] {
-        match (element, &self.body) {
-            (Some(element), DeltaBody::Set(delta)) => {
-                delta.touched.get(element).map_or(&[], |touch| &*touch.replaced)
-            }
-            _ => &self.ctx,
+        if let Some(replaced) = replaced {
+            replaced.retain(|replaced| *replaced != dot);
         }
-    }
-
-    /// Settles the write `dot` instead of replacing it. One delta's decisions must share their `element`.
-    pub fn settle(&mut self, element: Option<&Element>, dot: Dot, outcome: Outcome) {
-        match (element, &mut self.body) {
-            (Some(element), DeltaBody::Set(delta)) => {
-                if let Some(touch) = delta.touched.get_mut(element) {
-                    touch.replaced.retain(|replaced| *replaced != dot);
-                }
-            }
-            _ => self.ctx.retain(|replaced| *replaced != dot),
-        }
-        let undecided =
-            || ConflictDecisions { element: element.cloned(), outcomes: BTreeMap::new() };
+        let undecided = || ConflictDecisions { element: path.cloned(), outcomes: BTreeMap::new() };
         let decisions = self.decisions.get_or_insert_with(|| Box::new(undecided()));
         decisions.outcomes.insert(dot, outcome);
     }
 
+    /// True if the delta makes a write to the item itself that can lose a conflict.
+    pub fn writes_root(&self) -> bool {
+        dispatch!(&self.body, DeltaBody::<T>(body) => T::delta_writes(body).0.is_some())
+    }
+
+    /// True if `has_seen` holds for every write that the delta replaces, settles or otherwise names.
+    pub fn references_only(&self, has_seen: impl Fn(&Dot) -> bool) -> bool {
+        let settled = self.decisions.iter().flat_map(|decisions| decisions.outcomes.keys());
+        let replaced = self.superseded_in_leaves().into_iter().flatten().chain(&self.ctx);
+        replaced.chain(settled).all(&has_seen)
+            && dispatch!(&self.body, DeltaBody::<T>(body) => T::references_only(body, &has_seen))
+    }
+
+    /// Returns a delta of `author` with the new names of all writes that it names. The error is a running
+    /// total that cannot be split.
+    pub fn renamed(&self, author: ReplicaId, to: &dyn Renaming) -> Result<Self, Tally> {
+        let rename = |dots: &mut Vec<Dot>| {
+            *dots = dots.iter().map(|dot| to.dot(*dot)).collect();
+            dots.sort_unstable();
+        };
+        let mut delta = self.clone();
+        rename(&mut delta.ctx);
+        dispatch!(&mut delta.body, DeltaBody::<T>(body) => {
+            T::rename(body, author, to)?;
+            for leaf in T::leaves_mut(body).into_iter().flat_map(BTreeMap::values_mut) {
+                rename(&mut leaf.replaced);
+            }
+        });
+        if let Some(ConflictDecisions { outcomes, .. }) = delta.decisions.as_deref_mut() {
+            *outcomes = outcomes.iter().map(|(dot, outcome)| (to.dot(*dot), *outcome)).collect();
+        }
+        Ok(delta)
+    }
+
+    /// Returns the author's running total after change `dot`, if the delta holds one.
+    pub fn tally(&self, dot: Dot) -> Option<Tally> {
+        dispatch!(&self.body, DeltaBody::<T>(body) => T::tally(body, dot))
+    }
+
+    /// Makes an increment restart its tally if `state` has none for `author`. The author may have collected a
+    /// tally that other regions still hold.
+    pub fn restart_unknown_tally(&mut self, state: &ItemState, author: &ReplicaId) {
+        dispatch!(&mut self.body, DeltaBody::<T>(body) => {
+            if let Some(state) = state.value.of::<T>() {
+                state.restart_unknown_tally(body, author);
+            }
+        });
+    }
+
     /// Returns the length of the longest list of replaced or settled writes.
     pub fn longest_dot_list(&self) -> usize {
-        let touched = match &self.body {
-            DeltaBody::Set(set) => Some(set.touched.values()),
-            _ => None,
-        };
-        let replaced = touched.into_iter().flatten().map(|touch| touch.replaced.len());
+        let replaced = self.superseded_in_leaves().into_iter().map(<[Dot]>::len);
         let settled = self.decisions.iter().map(|decisions| decisions.outcomes.len());
         replaced.chain(settled).fold(self.ctx.len(), usize::max)
     }
 
-    /// Estimates the encoded size from above, ignoring a counter's short body.
+    /// Estimates the encoded size from above, ignoring the few bytes that every body has.
     pub fn bytes(&self) -> usize {
-        let body = match &self.body {
-            DeltaBody::Register(RegisterDelta(write)) => {
-                let value = write.as_ref().and_then(|write| write.value.as_ref());
-                value.map_or(0, |value| value.as_str().len())
-            }
-            DeltaBody::Set(delta) => delta.bytes(),
-            DeltaBody::Counter(_) | DeltaBody::Flag(_) => 0,
-        };
+        let body = dispatch!(&self.body, DeltaBody::<T>(body) => {
+            let (root, leaves) = T::delta_writes(body);
+            root.map_or(0, Content::json_bytes) + leaves.map_or(0, leaf_bytes)
+        });
         let decisions = self.decisions.as_deref().map_or(0, |decisions| {
-            let element = decisions.element.as_ref().map_or(0, crate::set::element_bytes);
-            element + (DOT_BYTES + 1) * decisions.outcomes.len()
+            let path = decisions.element.as_ref().map_or(0, Path::bytes);
+            path + (DOT_BYTES + 1) * decisions.outcomes.len()
         });
         body + decisions + DOT_BYTES * self.ctx.len()
     }
 
     /// Returns the most bytes that [`Self::supersede`] adds.
-    pub fn supersede_bytes(element: Option<&Element>) -> usize {
-        DOT_BYTES + element.map_or(0, crate::set::element_bytes)
+    pub fn supersede_bytes(path: Option<&Path>) -> usize {
+        DOT_BYTES + path.map_or(0, Path::bytes)
     }
 }
 
-impl DeltaBody {
-    /// Returns the data type.
-    pub fn data_type(&self) -> DataType {
-        match self {
-            Self::Register(_) => DataType::Register,
-            Self::Counter(_) => DataType::Counter,
-            Self::Set(_) => DataType::Set,
-            Self::Flag(_) => DataType::Flag,
-        }
-    }
+/// Estimates the encoded size of a change's effect on leaves from above.
+pub(crate) fn leaf_bytes<T: Content>(leaves: &CellDeltas<T>) -> usize {
+    let bytes = leaves.iter().map(|(path, leaf)| {
+        path.bytes()
+            + leaf.content.as_ref().map_or(0, Content::json_bytes)
+            + DOT_BYTES * leaf.replaced.len()
+    });
+    bytes.sum()
 }
 
 /// The resolver's view of the item on which an operation builds.
@@ -171,34 +192,29 @@ pub struct Basis {
     pub is_visible: bool,
     /// The deletion that opened the current generation, if the resolver uses generations.
     pub generation: Option<WriteId>,
-    /// The side that wins in a set.
+    /// The side that wins in a leaf.
     pub wins: Presence,
-    /// The client's version, if given. All its writes to a touched set element are replaced, winning or not.
+    /// The client's version, if given. All its writes to a touched leaf are replaced, winning or not.
     pub version: Option<VersionVector>,
 }
 
+/// The change that carries a delta.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct DeltaHeader<'a> {
+pub struct DeltaHeader<'a> {
     pub(crate) dot: Dot,
     pub(crate) stamp: HybridTimestamp,
+    /// The dots that the delta replaces in the root cell.
     pub(crate) ctx: &'a [Dot],
-}
-
-impl DeltaHeader<'_> {
-    pub(crate) fn entry<T>(&self, value: T) -> Entry<T> {
-        Entry::new(WriteId { stamp: self.stamp, dot: self.dot }, value)
-    }
 }
 
 #[cfg(test)]
 mod tests {
-    use std::collections::BTreeMap;
-
-    use tombolo_causality::{Incarnation, RegionId, ReplicaId};
+    use tombolo_causality::{Incarnation, RegionId};
 
     use super::*;
-    use crate::set::ElementDelta;
-    use crate::{JsonText, Tally, Write};
+    use crate::{
+        CounterDelta, Element, ElementDelta, FlagDelta, JsonText, RegisterDelta, SetDelta, Write,
+    };
 
     fn dot(seq: u64) -> Dot {
         Dot::new(ReplicaId::new(RegionId::new("a").unwrap(), Incarnation(1)), seq)
@@ -211,7 +227,7 @@ mod tests {
         let flag = || DeltaBody::Flag(FlagDelta(Some(true)));
         let generation = Some(Box::new(WriteId { dot: referenced, stamp: HybridTimestamp::ZERO }));
         let write = Write { value: Some(JsonText::from(1)), generation };
-        let touch = ElementDelta { replaced: vec![referenced], presence: None };
+        let touch = ElementDelta { replaced: vec![referenced], content: None };
         let element = Element::new(&JsonText::from(1)).unwrap();
         let touched = BTreeMap::from([(element, touch)]);
         let tallies = BTreeMap::from([(referenced.replica, Tally { up: 1, ..Tally::default() })]);

@@ -2,32 +2,50 @@
 //!
 //! Regions exchange each update as a [`Delta`]. Applying it to an [`ItemState`] twice, late or in another
 //! causal order gives the same state. The table's resolver, not this crate, chooses among concurrent values.
+//!
+//! Each data type implements [`Crdt`] in a file of `types/`, and keeps its writes in the cells of `cell/`.
 
-mod counter;
+#![warn(clippy::wildcard_enum_match_arm)]
+
+// `dispatch!` names the crate as other crates do.
+extern crate self as tombolo_datatypes;
+
+#[macro_use]
+mod crdt;
+
+mod cell;
+mod data_type;
 mod delta;
-mod flag;
 mod gc;
 mod item;
 mod json;
-mod live;
 mod operation;
-mod register;
+mod patch;
 mod repair;
-mod restoration;
-mod set;
-mod settled;
+mod summary;
+mod types;
 mod undo;
+mod value;
 
-pub use counter::{CounterDelta, CounterState, Tally};
-pub use delta::{Basis, Delta, DeltaBody};
-pub use flag::{FlagDelta, FlagState};
-pub use item::{DataType, ItemState, TypeState};
+pub use cell::live::{Entry, Live, WriteId};
+pub use cell::map::{CellDelta, CellDeltas, CellMap};
+pub use cell::path::Path;
+pub use cell::repair::{Disputed, Repair, Side};
+pub use cell::restoration::Restoration;
+pub use cell::settled::{
+    ConflictDecision, ConflictDecisions, DecidedWrite, Outcome, StoredDecision,
+};
+pub use cell::{Cell, CellWrite, Content, Effect, Presence};
+pub use crdt::{Crdt, DataType, DeltaBody, TypeState};
+pub use delta::{Basis, Delta, DeltaHeader, Renaming};
+pub use item::ItemState;
 pub use json::{JsonError, JsonFault, JsonText};
-pub use live::{Entry, Live, WriteId};
 pub use operation::{ItemLimits, Operation, OperationError, SettleAction, Settlement};
-pub use register::{RegisterDelta, RegisterState, Write};
-pub use repair::{Disputed, Side};
-pub use restoration::{Restorable, Restoration};
-pub use set::{Element, ElementDelta, Presence, SetDelta, SetState, winning_presence};
-pub use settled::{ConflictDecision, ConflictDecisions, DecidedWrite, Outcome, StoredDecision};
+pub use patch::{Patch, PatchError};
+pub use summary::Summary;
+pub use types::counter::{CounterDelta, CounterState, Tally};
+pub use types::flag::{FlagDelta, FlagState};
+pub use types::register::{RegisterDelta, RegisterState, Write};
+pub use types::set::{Element, ElementDelta, SetDelta, SetState, VisibleSet};
 pub use undo::{TentativeWrite, UndoLog};
+pub use value::VisibleValue;

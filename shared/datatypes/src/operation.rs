@@ -2,7 +2,7 @@
 
 use tombolo_causality::Dot;
 
-use crate::{DataType, Element, JsonText, Outcome};
+use crate::{DataType, Element, JsonText, Outcome, Path};
 
 /// One operation on one item.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -29,8 +29,8 @@ pub enum Operation {
 /// A request to settle a lost write, or to undo its settlement.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Settlement {
-    /// The set element written, or `None` for the item itself.
-    pub element: Option<Element>,
+    /// The path written, or `None` for the item itself.
+    pub element: Option<Path>,
     /// The change that lost.
     pub dot: Dot,
     /// The action to take.

@@ -5,10 +5,7 @@
 
 use std::sync::Arc;
 
-use crate::{
-    CounterDelta, Delta, DeltaBody, FlagDelta, ItemState, Operation, Presence, RegisterDelta,
-    WriteId,
-};
+use crate::{Crdt, Delta, ItemState, Operation, WriteId};
 
 /// An item's tentative writes, and its state without them.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -55,28 +52,7 @@ impl ItemState {
 impl Delta {
     /// Returns an operation with the same effect. `increment` is the amount of an increment, if it is known.
     pub fn operation(&self, increment: Option<i64>) -> Option<Operation> {
-        match &self.body {
-            DeltaBody::Register(RegisterDelta(write)) => {
-                Some(write.as_ref()?.value.clone().map_or(Operation::Delete, Operation::Put))
-            }
-            DeltaBody::Counter(CounterDelta::Reset(_)) => Some(Operation::Delete),
-            DeltaBody::Counter(CounterDelta::Adjusted(_) | CounterDelta::Restarted(_)) => {
-                increment.map(Operation::Increment)
-            }
-            DeltaBody::Flag(FlagDelta(Some(value))) => Some(Operation::Switch(*value)),
-            DeltaBody::Set(set) if set.exists => {
-                let with = |presence| {
-                    let touched = set.touched.iter();
-                    let touched = touched.filter(|(_, touch)| touch.presence == Some(presence));
-                    touched.map(|(element, _)| element.clone()).collect()
-                };
-                let (added, removed) = (with(Presence::Added), with(Presence::Removed));
-                Some(Operation::Elements { added, removed })
-            }
-            // The dismissal of a conflict writes nothing.
-            DeltaBody::Flag(_) | DeltaBody::Set(_) => {
-                self.decisions.is_none().then_some(Operation::Delete)
-            }
-        }
+        let settles = self.decisions.is_some();
+        dispatch!(&self.body, DeltaBody::<T>(body) => T::operation(body, increment, settles))
     }
 }

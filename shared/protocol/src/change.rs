@@ -1,16 +1,13 @@
 //! An author encodes each change once, and its bytes then travel verbatim.
 
 mod body;
-pub(crate) mod delta;
 pub(crate) mod idempotency;
 mod recorded_conflict;
-
-pub(crate) use self::delta::{decode_element, decode_json};
 
 use std::sync::Arc;
 
 use tombolo_causality::{Dot, HybridTimestamp, ReplicaId};
-use tombolo_datatypes::{Delta, DeltaBody};
+use tombolo_datatypes::Delta;
 use tombolo_replication::tentative::Tentative;
 use tombolo_replication::{Body, Catalog, Change, SealedChange, SpanContext, TableId};
 
@@ -127,12 +124,7 @@ fn check(change: &Change) -> Result<(), FormatViolation> {
 }
 
 pub(crate) fn check_delta(delta: &Delta) -> Result<(), FormatViolation> {
-    let touched = match &delta.body {
-        DeltaBody::Set(set) => Some(set.touched.values()),
-        _ => None,
-    };
-    let touched = touched.into_iter().flatten().map(|touch| &touch.replaced);
-    touched.chain([&delta.ctx]).try_for_each(|replaced| {
+    delta.superseded_in_leaves().into_iter().chain([&*delta.ctx]).try_for_each(|replaced| {
         at_most("replaced dots of a delta", replaced.len(), REPLACED_MAX)?;
         ascending("replaced dots of a delta", replaced)
     })?;

@@ -3,26 +3,17 @@
 //! The second byte flags a contested item, so a writer can update the index of contested items without
 //! decoding the row that it replaces.
 
-use std::collections::BTreeMap;
-
 use serde::{Deserialize, Serialize};
 use tombolo_causality::{ReplicaId, VersionVector};
-use tombolo_datatypes::{
-    CounterState, Element, FlagState, ItemState, JsonText, Presence, RegisterState, SetState,
-    StoredDecision, TypeState, UndoLog, Write,
-};
+use tombolo_datatypes::{ItemState, StoredDecision, TypeState, UndoLog};
 
-use crate::change::{decode_element, decode_json};
 use crate::envelope::{INITIAL_CAPACITY, append, decode_exact, strip_version, take};
-use crate::live::{
-    decode_entry, decode_live, decode_write_id, encode_entry, encode_live, encode_write_id,
-};
 use crate::replica_table::{ReplicaLookup, ReplicaTable, WireDot};
-use crate::rules::{ascending, require};
+use crate::rules::require;
 use crate::settled::{decode_row_decisions, encode_row_decisions, load_decisions};
-use crate::tallies::{decode_tallies, encode_restarts, encode_tallies};
 use crate::tentative::{decode_undo_log, encode_writes};
-use crate::wire::{CounterRowV1, EntryV1, RegisterRowV1, RowV1, SetRowV1, WriteV1, raw, type_kind};
+use crate::types::{self, RowSource};
+use crate::wire::{RowV1, raw};
 use crate::{DecodeError, EncodeError};
 
 const VERSION: u8 = 1;
@@ -31,10 +22,6 @@ pub(crate) const COMPACT: u8 = 2;
 /// The version of a row with an undo log.
 const TENTATIVE: u8 = 3;
 const WHAT: &str = "row";
-const REGISTER: &str = "register row";
-const COUNTER: &str = "counter row";
-const SET: &str = "set row";
-const FLAG: &str = "flag row";
 
 /// Encodes the state of an item.
 pub fn encode_row(state: &ItemState) -> Result<Vec<u8>, EncodeError> {
@@ -92,44 +79,9 @@ fn encode_state(
     state: &ItemState,
     replicas: &mut ReplicaTable,
 ) -> Result<Vec<u8>, EncodeError> {
-    let (kind, body) = match state.value() {
-        TypeState::Register(register) => {
-            (type_kind::REGISTER, encode_register(register, replicas)?)
-        }
-        TypeState::Counter(counter) => (type_kind::COUNTER, encode_counter(counter, replicas)?),
-        TypeState::Set(set) => (type_kind::SET, encode_set(set, replicas)?),
-        TypeState::Flag(flag) => {
-            let live = encode_live(&flag.live, replicas, |value, _| Ok(*value))?;
-            (type_kind::FLAG, append(FLAG, Vec::new(), &live)?)
-        }
-    };
+    let (kind, body) = types::encode_state(state.value(), replicas)?;
     let decisions = encode_row_decisions(state, replicas)?;
     append(WHAT, out, &RowV1 { kind, body: &body, decisions })
-}
-
-/// A row's origin, which decides whether its JSON needs validation.
-#[derive(Clone, Copy)]
-enum RowSource {
-    /// The local store, protected by its checksums.
-    Store,
-    /// A peer, whose input is untrusted.
-    Peer,
-}
-
-impl RowSource {
-    fn json(self, text: &str) -> Result<JsonText, DecodeError> {
-        match self {
-            Self::Store => Ok(JsonText::from_checked(text)),
-            Self::Peer => decode_json(text),
-        }
-    }
-
-    fn element(self, text: &str) -> Result<Element, DecodeError> {
-        match self {
-            Self::Store => Ok(Element::from_checked(text)),
-            Self::Peer => decode_element(text),
-        }
-    }
 }
 
 /// Decodes a stored row. It relies on the store's checksums and does not validate the JSON.
@@ -187,10 +139,7 @@ fn with_context(
 ) -> Result<ItemState, DecodeError> {
     let mut state = ItemState::from_parts(context, value);
     load_decisions(&mut state, decisions)?;
-    // This check needs the decisions, which determine the writes in effect.
-    if let TypeState::Register(RegisterState { live, kept: Some(kept) }) = state.value() {
-        require(REGISTER, !live.holds(&kept.dot))?;
-    }
+    types::check_state(state.value())?;
     require(WHAT, flag == u8::from(state.is_contested()))?;
     Ok(state)
 }
@@ -201,16 +150,7 @@ fn decode_state(
     source: RowSource,
 ) -> Result<(TypeState, Vec<StoredDecision>), DecodeError> {
     let wire: RowV1<'_> = decode_exact(WHAT, encoded)?;
-    let value = match wire.kind {
-        type_kind::REGISTER => TypeState::Register(decode_register(wire.body, replicas, source)?),
-        type_kind::COUNTER => TypeState::Counter(decode_counter(wire.body, replicas)?),
-        type_kind::SET => TypeState::Set(decode_set(wire.body, replicas, source)?),
-        type_kind::FLAG => {
-            let live: Vec<EntryV1<bool>> = decode_exact(FLAG, wire.body)?;
-            TypeState::Flag(FlagState { live: decode_live(live, replicas, Ok)? })
-        }
-        kind => return Err(DecodeError::UnknownKind { what: "rows", kind }),
-    };
+    let value = types::decode_state(wire.kind, wire.body, replicas, source)?;
     Ok((value, decode_row_decisions(&wire.decisions, replicas)?))
 }
 
@@ -222,119 +162,4 @@ pub fn row_is_contested(bytes: &[u8]) -> bool {
 /// True if an encoded row has an undo log.
 pub fn row_is_tentative(bytes: &[u8]) -> bool {
     matches!(bytes, [TENTATIVE, ..])
-}
-
-fn encode_register(
-    register: &RegisterState,
-    replicas: &mut ReplicaTable,
-) -> Result<Vec<u8>, EncodeError> {
-    let live = encode_live(&register.live, replicas, write_wire)?;
-    let kept = register.kept.as_deref();
-    require(REGISTER, kept.is_none_or(|kept| !register.live.holds(&kept.dot)))?;
-    let kept = kept.map(|kept| encode_entry(kept, replicas, write_wire)).transpose()?;
-    append(REGISTER, Vec::new(), &RegisterRowV1 { live, kept })
-}
-
-fn decode_register(
-    bytes: &[u8],
-    replicas: ReplicaLookup<'_>,
-    source: RowSource,
-) -> Result<RegisterState, DecodeError> {
-    let wire: RegisterRowV1<'_> = decode_exact(REGISTER, bytes)?;
-    let write = |wire: WriteV1<'_>| decode_write(&wire, replicas, source);
-    let live = decode_live(wire.live, replicas, write)?;
-    let kept = wire.kept.map(|kept| decode_entry(kept, replicas, write)).transpose()?;
-    Ok(RegisterState { live, kept: kept.map(Box::new) })
-}
-
-fn write_wire<'a>(
-    write: &'a Write,
-    replicas: &mut ReplicaTable,
-) -> Result<WriteV1<'a>, EncodeError> {
-    Ok(match (&write.value, &write.generation) {
-        (None, None) => WriteV1::Deleted,
-        (Some(value), None) => WriteV1::Put(value.as_str()),
-        (Some(value), Some(generation)) => {
-            let (dot, stamp) = encode_write_id(**generation, replicas)?;
-            WriteV1::PutInGeneration(dot, stamp, value.as_str())
-        }
-        (None, Some(_)) => return Err(EncodeError::Malformed { what: REGISTER }),
-    })
-}
-
-fn decode_write(
-    wire: &WriteV1<'_>,
-    replicas: ReplicaLookup<'_>,
-    source: RowSource,
-) -> Result<Write, DecodeError> {
-    let (value, generation) = match *wire {
-        WriteV1::Deleted => (None, None),
-        WriteV1::Put(value) => (Some(value), None),
-        WriteV1::PutInGeneration(dot, stamp, value) => {
-            (Some(value), Some(Box::new(decode_write_id((dot, stamp), replicas)?)))
-        }
-    };
-    Ok(Write { value: value.map(|text| source.json(text)).transpose()?, generation })
-}
-
-/// The restart sequences of the totals and of the bases. Omitted if no tally has restarted.
-type Restarts = (Vec<WireDot>, Vec<WireDot>);
-
-fn encode_counter(
-    counter: &CounterState,
-    replicas: &mut ReplicaTable,
-) -> Result<Vec<u8>, EncodeError> {
-    let totals = encode_tallies(&counter.totals, replicas)?;
-    let bases = encode_tallies(&counter.bases, replicas)?;
-    let live = encode_live(&counter.live, replicas, |(), _| Ok(()))?;
-    let restarts =
-        [&counter.totals, &counter.bases].map(|tallies| encode_restarts(tallies, replicas));
-    let [of_totals, of_bases] = restarts;
-    let restarts = (of_totals?, of_bases?);
-    let out = append(COUNTER, Vec::new(), &CounterRowV1 { totals, bases, live })?;
-    if restarts == Restarts::default() { Ok(out) } else { append(COUNTER, out, &restarts) }
-}
-
-fn decode_counter(bytes: &[u8], replicas: ReplicaLookup<'_>) -> Result<CounterState, DecodeError> {
-    let (row, rest) = take::<CounterRowV1>(COUNTER, bytes)?;
-    let (of_totals, of_bases) = if rest.is_empty() {
-        Restarts::default()
-    } else {
-        let restarts: Restarts = decode_exact(COUNTER, rest)?;
-        require(COUNTER, restarts != Restarts::default())?;
-        restarts
-    };
-    Ok(CounterState {
-        totals: decode_tallies(&row.totals, &of_totals, replicas)?,
-        bases: decode_tallies(&row.bases, &of_bases, replicas)?,
-        live: decode_live(row.live, replicas, Ok)?,
-    })
-}
-
-fn encode_set(set: &SetState, replicas: &mut ReplicaTable) -> Result<Vec<u8>, EncodeError> {
-    let elements = set.elements.iter().map(|(element, live)| {
-        require(SET, live.all().len() > 0)?;
-        let live = encode_live(live, replicas, |presence, _| Ok(*presence == Presence::Added))?;
-        Ok((element.text().as_str(), live))
-    });
-    let elements = elements.collect::<Result<_, EncodeError>>()?;
-    let live = encode_live(&set.live, replicas, |(), _| Ok(()))?;
-    append(SET, Vec::new(), &SetRowV1 { elements, live })
-}
-
-fn decode_set(
-    bytes: &[u8],
-    replicas: ReplicaLookup<'_>,
-    source: RowSource,
-) -> Result<SetState, DecodeError> {
-    let row: SetRowV1<'_> = decode_exact(SET, bytes)?;
-    let elements = row.elements.into_iter().map(|(element, live)| {
-        require(SET, !live.is_empty())?;
-        let presence = |added| Ok(if added { Presence::Added } else { Presence::Removed });
-        Ok((source.element(element)?, decode_live(live, replicas, presence)?))
-    });
-    let elements: Vec<_> = elements.collect::<Result<_, DecodeError>>()?;
-    ascending("elements of a set", elements.iter().map(|(element, _)| element))?;
-    let live = decode_live(row.live, replicas, Ok)?;
-    Ok(SetState { elements: BTreeMap::from_iter(elements), live })
 }

@@ -1,15 +1,15 @@
 //! This module encodes conflict decisions. A change holds its author's, and a row holds the latest per write.
 
 use tombolo_datatypes::{
-    ConflictDecision, ConflictDecisions, DecidedWrite, Delta, DeltaBody, Element, ItemState,
-    Outcome, StoredDecision,
+    ConflictDecision, ConflictDecisions, DecidedWrite, Delta, Element, ItemState, Outcome,
+    StoredDecision,
 };
 
-use crate::change::delta::decode_element;
 use crate::limits::REPLACED_MAX;
 use crate::live::{decode_write_id, encode_write_id};
 use crate::replica_table::{ReplicaLookup, ReplicaTable};
 use crate::rules::{FormatViolation, ascending, at_most, require};
+use crate::types::decode_element;
 use crate::wire::{DeltaDecisionsV1, RowDecisionV1};
 use crate::{DecodeError, EncodeError};
 
@@ -46,11 +46,7 @@ pub(crate) fn decode_decisions(
 pub(crate) fn check_decisions(delta: &Delta) -> Result<(), FormatViolation> {
     let Some(decisions) = &delta.decisions else { return Ok(()) };
     at_most(DELTA_DECISIONS, decisions.outcomes.len(), REPLACED_MAX)?;
-    let fits = match delta.body {
-        DeltaBody::Register(_) | DeltaBody::Flag(_) => decisions.element.is_none(),
-        DeltaBody::Set(_) => decisions.element.is_some(),
-        DeltaBody::Counter(_) => false,
-    };
+    let fits = delta.body.data_type().can_lose(decisions.element.as_ref());
     require(DELTA_DECISIONS, fits && !decisions.outcomes.is_empty())
 }
 

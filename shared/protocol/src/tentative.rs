@@ -8,12 +8,13 @@ use tombolo_datatypes::{Delta, ItemState, TentativeWrite, UndoLog};
 use tombolo_replication::tentative::VoidWrite;
 use tombolo_replication::{ItemKey, Key, TableId};
 
-use crate::change::{check_delta, delta};
+use crate::change::check_delta;
 use crate::envelope::{append, collect_exact, decode_exact, strip_version, take};
 use crate::live::{decode_write_id, encode_write_id};
 use crate::replica_table::{ReplicaLookup, ReplicaTable, WireDot};
 use crate::rules::require;
 use crate::settled::{decode_decisions, encode_decisions};
+use crate::types::{decode_delta, encode_delta};
 use crate::wire::{DeltaDecisionsV1, WireStamp, raw};
 use crate::{DecodeError, EncodeError};
 
@@ -40,7 +41,7 @@ pub(crate) fn encode_writes(
 ) -> Result<Vec<u8>, EncodeError> {
     let mut replicas = ReplicaTable::default();
     let bodies =
-        collect_exact(writes.iter().map(|it| delta::encode(&it.delta.body, &mut replicas)))?;
+        collect_exact(writes.iter().map(|it| encode_delta(&it.delta.body, &mut replicas)))?;
     let wire = writes.iter().zip(&bodies).map(|(write, (kind, body))| {
         check_delta(&write.delta)?;
         let decisions = write.delta.decisions.as_deref();
@@ -64,7 +65,7 @@ fn decode_writes(bytes: &[u8]) -> Result<Vec<Arc<TentativeWrite>>, DecodeError> 
         let decisions = wire.decisions.as_ref().map(|it| decode_decisions(it, replicas));
         let delta = Delta {
             ctx: replicas.dots(&wire.ctx)?,
-            body: delta::decode(wire.kind, wire.body, replicas)?,
+            body: decode_delta(wire.kind, wire.body, replicas)?,
             decisions: decisions.transpose()?.map(Box::new),
         };
         check_delta(&delta)?;

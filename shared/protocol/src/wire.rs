@@ -34,14 +34,6 @@ pub(crate) mod body_kind {
     pub(crate) const TENTATIVE_ITEMS: u8 = 20;
 }
 
-/// Kinds of deltas and of item states: one number per data type.
-pub(crate) mod type_kind {
-    pub(crate) const REGISTER: u8 = 1;
-    pub(crate) const COUNTER: u8 = 2;
-    pub(crate) const SET: u8 = 3;
-    pub(crate) const FLAG: u8 = 4;
-}
-
 /// A change. The author is replica 0.
 #[derive(Serialize, Deserialize)]
 pub(crate) struct ChangeV1<'a> {
@@ -125,59 +117,6 @@ pub(crate) struct DeltaDecisionsV1<'a> {
 }
 
 #[derive(Serialize, Deserialize)]
-pub(crate) enum RegisterDeltaV1<'a> {
-    Deleted,
-    Put(&'a str),
-    /// A value in the generation opened by the deletion with this dot and stamp.
-    PutInGeneration(WireDot, WireStamp, &'a str),
-    /// The delta only removes the writes in its `ctx`.
-    Nothing,
-}
-
-#[derive(Serialize, Deserialize)]
-pub(crate) struct ElementDeltaV1<'a> {
-    pub(crate) element: &'a str,
-    pub(crate) replaced: Vec<WireDot>,
-    pub(crate) presence: u8,
-}
-
-#[derive(Serialize, Deserialize)]
-pub(crate) struct SetDeltaV1<'a> {
-    #[serde(borrow)]
-    pub(crate) touched: Vec<ElementDeltaV1<'a>>,
-    pub(crate) exists: bool,
-}
-
-#[derive(Serialize, Deserialize)]
-pub(crate) enum CounterDeltaV1 {
-    Adjusted {
-        up: u128,
-        down: u128,
-    },
-    Reset(Vec<TallyV1>),
-    /// The author's total, restarted by this change.
-    Restarted {
-        up: u128,
-        down: u128,
-    },
-    /// A total restarted by an earlier change.
-    AdjustedSince {
-        restarted_at: u64,
-        up: u128,
-        down: u128,
-    },
-    /// A reset, with the restart sequences of its restarted tallies.
-    ResetSince(Vec<TallyV1>, Vec<WireDot>),
-}
-
-#[derive(Serialize, Deserialize)]
-pub(crate) struct TallyV1 {
-    pub(crate) replica: u32,
-    pub(crate) up: u128,
-    pub(crate) down: u128,
-}
-
-#[derive(Serialize, Deserialize)]
 pub(crate) struct DefinitionV1<'a> {
     pub(crate) name: &'a str,
     pub(crate) data_type: &'a str,
@@ -209,35 +148,6 @@ pub(crate) struct RowDecisionV1<'a> {
 }
 
 pub(crate) type EntryV1<T> = (WireDot, WireStamp, T);
-
-#[derive(Serialize, Deserialize)]
-pub(crate) enum WriteV1<'a> {
-    Deleted,
-    Put(&'a str),
-    PutInGeneration(WireDot, WireStamp, &'a str),
-}
-
-#[derive(Serialize, Deserialize)]
-pub(crate) struct RegisterRowV1<'a> {
-    #[serde(borrow)]
-    pub(crate) live: Vec<EntryV1<WriteV1<'a>>>,
-    #[serde(borrow)]
-    pub(crate) kept: Option<EntryV1<WriteV1<'a>>>,
-}
-
-#[derive(Serialize, Deserialize)]
-pub(crate) struct SetRowV1<'a> {
-    #[serde(borrow)]
-    pub(crate) elements: Vec<(&'a str, Vec<EntryV1<bool>>)>,
-    pub(crate) live: Vec<EntryV1<()>>,
-}
-
-#[derive(Serialize, Deserialize)]
-pub(crate) struct CounterRowV1 {
-    pub(crate) totals: Vec<TallyV1>,
-    pub(crate) bases: Vec<TallyV1>,
-    pub(crate) live: Vec<EntryV1<()>>,
-}
 
 #[derive(Serialize, Deserialize)]
 pub(crate) struct StreamV1 {

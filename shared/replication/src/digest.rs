@@ -2,7 +2,7 @@
 
 use core::fmt;
 
-use tombolo_datatypes::{ItemState, Live, Presence, TypeState, WriteId};
+use tombolo_datatypes::ItemState;
 
 /// 128 bits over the canonical live state of some items, in key order.
 #[derive(Clone, Copy, PartialEq, Eq, Hash)]
@@ -33,41 +33,13 @@ pub struct Digester {
 impl Digester {
     /// Adds the next item. `key` is its full key, including the table.
     pub fn add(&mut self, key: &[u8], state: &ItemState) {
-        if !has_live_data(state) {
+        if !state.has_live_data() {
             return;
         }
         self.items += 1;
         self.part(key);
         self.part(state.data_type().name().as_bytes());
-        match state.value() {
-            TypeState::Register(register) => {
-                for write in register.writes() {
-                    let Some(value) = &write.value.value else { continue };
-                    self.written(write.written());
-                    self.part(value.as_str().as_bytes());
-                }
-            }
-            TypeState::Counter(counter) => {
-                counter.live.iter().for_each(|entry| self.written(entry.written()));
-                self.part(&counter.sum().to_be_bytes());
-            }
-            TypeState::Set(set) => {
-                set.live.iter().for_each(|entry| self.written(entry.written()));
-                for (element, live) in &set.elements {
-                    let mut added = live.iter().filter(|e| e.value == Presence::Added).peekable();
-                    if added.peek().is_some() {
-                        self.part(element.text().as_str().as_bytes());
-                        added.for_each(|entry| self.written(entry.written()));
-                    }
-                }
-            }
-            TypeState::Flag(flag) => {
-                for entry in flag.live.iter() {
-                    self.written(entry.written());
-                    self.part(&[u8::from(entry.value)]);
-                }
-            }
-        }
+        state.digest(&mut |bytes| self.part(bytes));
     }
 
     /// Returns the number of items that affected the digest.
@@ -82,30 +54,9 @@ impl Digester {
         Digest(out)
     }
 
-    fn written(&mut self, WriteId { stamp, dot }: WriteId) {
-        self.part(dot.to_string().as_bytes());
-        self.part(&stamp.to_bits().to_be_bytes());
-    }
-
+    /// Hashes `bytes` with a length prefix, which makes the encoding unambiguous.
     fn part(&mut self, bytes: &[u8]) {
-        part(&mut self.hasher, bytes);
+        self.hasher.update(&(bytes.len() as u64).to_be_bytes());
+        self.hasher.update(bytes);
     }
-}
-
-fn has_live_data(state: &ItemState) -> bool {
-    match state.value() {
-        TypeState::Register(register) => register.writes().any(|w| w.value.value.is_some()),
-        TypeState::Counter(counter) => !counter.live.is_empty(),
-        TypeState::Set(set) => {
-            let mut live = set.elements.values().flat_map(Live::iter);
-            !set.live.is_empty() || live.any(|entry| entry.value == Presence::Added)
-        }
-        TypeState::Flag(flag) => !flag.live.is_empty(),
-    }
-}
-
-/// Hashes `bytes` with a length prefix, which makes the encoding unambiguous.
-fn part(hasher: &mut blake3::Hasher, bytes: &[u8]) {
-    hasher.update(&(bytes.len() as u64).to_be_bytes());
-    hasher.update(bytes);
 }

@@ -1,6 +1,6 @@
 //! An item's history lists the live writes that explain its visible value.
 
-use tombolo_datatypes::{Element, ItemState, JsonText, Presence, TypeState, WriteId};
+use tombolo_datatypes::{Effect, ItemState, JsonText, WriteId};
 use tombolo_resolvers::ResolverKind;
 
 use crate::conflicts::path;
@@ -32,44 +32,15 @@ pub enum WriteEffect {
 /// Returns at most `max` live writes of `state`. A set lists them element by element.
 pub fn history(state: &ItemState, resolver: ResolverKind, max: usize) -> Vec<HistoryWrite> {
     let lost = resolver.resolver().open_conflicts(state);
-    let describe = |element: Option<&Element>, written, effect| HistoryWrite {
-        path: path(element),
-        written,
-        effect,
-        wins: !lost.iter().any(|l| l.lost.written == written && l.element == element),
-    };
-    let value = |text: &JsonText| WriteEffect::Value(text.clone());
-    match state.value() {
-        TypeState::Register(register) => {
-            let writes = register.writes().take(max).map(|entry| {
-                let effect = entry.value.value.as_ref().map_or(WriteEffect::Removal, value);
-                describe(None, entry.written(), effect)
-            });
-            writes.collect()
-        }
-        TypeState::Counter(counter) => {
-            let parts = counter.live.iter().take(max);
-            parts.map(|entry| describe(None, entry.written(), WriteEffect::Part)).collect()
-        }
-        TypeState::Set(set) => {
-            let entries = set.elements.iter();
-            let entries = entries.flat_map(|(e, live)| live.iter().map(move |entry| (e, entry)));
-            let writes = entries.take(max).map(|(element, entry)| {
-                let effect = match entry.value {
-                    Presence::Added => value(element.text()),
-                    Presence::Removed => WriteEffect::Removal,
-                };
-                describe(Some(element), entry.written(), effect)
-            });
-            writes.collect()
-        }
-        TypeState::Flag(flag) => {
-            let entries = flag.live.iter().take(max);
-            entries
-                .map(|entry| {
-                    describe(None, entry.written(), WriteEffect::Value(JsonText::from(entry.value)))
-                })
-                .collect()
-        }
-    }
+    let writes = state.writes(max).into_iter().map(|write| HistoryWrite {
+        path: path(write.path),
+        written: write.written,
+        effect: match write.effect {
+            Effect::Value(value) => WriteEffect::Value(value.to_json()),
+            Effect::Removal => WriteEffect::Removal,
+            Effect::Part => WriteEffect::Part,
+        },
+        wins: !lost.iter().any(|l| l.lost.written == write.written && l.element == write.path),
+    });
+    writes.collect()
 }

@@ -44,7 +44,7 @@ fn shown(kind: ResolverKind, state: &ItemState) -> String {
 
 #[test]
 fn a_set_that_holds_a_number_twice_shows_it_once_and_is_digested_as_before() {
-    let touch = |presence| ElementDelta { replaced: Vec::new(), presence: Some(presence) };
+    let touch = |presence| ElementDelta { replaced: Vec::new(), content: Some(presence) };
     let set = |elements: &[(&str, Presence)]| {
         let touched =
             elements.iter().map(|(text, side)| (Element::from_checked(text), touch(*side)));

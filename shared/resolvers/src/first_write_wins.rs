@@ -55,7 +55,11 @@ impl Resolver for FirstWriteWins {
         match operation {
             Operation::Delete => Err(OperationError::Immutable),
             Operation::Put(_) if basis.is_visible => Err(OperationError::AlreadyWritten),
-            _ => Ok(()),
+            Operation::Put(_)
+            | Operation::Increment(_)
+            | Operation::Elements { .. }
+            | Operation::Switch(_)
+            | Operation::Settle(_) => Ok(()),
         }
     }
 }

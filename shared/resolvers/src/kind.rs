@@ -8,10 +8,8 @@ use tombolo_datatypes::{DataType, Presence};
 use crate::Resolver;
 use crate::extreme::Extreme;
 use crate::first_write_wins::FirstWriteWins;
-use crate::flag_wins::FlagWins;
 use crate::last_write_wins::LastWriteWins;
 use crate::merge::Merge;
-use crate::set_wins::SetWins;
 use crate::siblings::KeepSiblings;
 
 /// A resolver, as named in a table's definition.
@@ -78,6 +76,24 @@ impl ResolverKind {
         }
     }
 
+    /// Returns the rule in words, for users.
+    pub fn rule(self) -> &'static str {
+        match self {
+            Self::LastWriteWins => {
+                "The latest of concurrent writes wins. A write that a failover stranded loses."
+            }
+            Self::FirstWriteWins => "The first write wins, and cannot be changed or deleted.",
+            Self::Siblings => "All concurrent values are kept until a write replaces them.",
+            Self::Max => "The largest value since the last deletion wins.",
+            Self::Min => "The smallest value since the last deletion wins.",
+            Self::Merge => "The changes of all regions are merged, and none is lost.",
+            Self::AddWins => "An element that is added and removed concurrently stays.",
+            Self::RemoveWins => "An element that is added and removed concurrently is removed.",
+            Self::EnableWins => "A flag that is enabled and disabled concurrently is enabled.",
+            Self::DisableWins => "A flag that is enabled and disabled concurrently is disabled.",
+        }
+    }
+
     /// True if values are ranked, so that a put can lose without any concurrent write.
     pub fn ranks_values(self) -> bool {
         matches!(self, Self::Max | Self::Min)
@@ -103,11 +119,8 @@ impl ResolverKind {
             Self::Siblings => &KeepSiblings,
             Self::Max => &Extreme::Max,
             Self::Min => &Extreme::Min,
-            Self::Merge => &Merge,
-            Self::AddWins => &SetWins(Presence::Added),
-            Self::RemoveWins => &SetWins(Presence::Removed),
-            Self::EnableWins => &FlagWins(true),
-            Self::DisableWins => &FlagWins(false),
+            Self::Merge | Self::AddWins | Self::EnableWins => &Merge { wins: Presence::Added },
+            Self::RemoveWins | Self::DisableWins => &Merge { wins: Presence::Removed },
         }
     }
 }

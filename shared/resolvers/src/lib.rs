@@ -3,22 +3,20 @@
 //! A table's [`ResolverKind`] selects its [`Resolver`]. Each resolver is a pure function of its inputs, and
 //! its join is commutative, associative and idempotent. So every region reaches the same result.
 
+#![warn(clippy::wildcard_enum_match_arm)]
+
 mod extreme;
 mod first_write_wins;
-mod flag_wins;
 mod kind;
 mod last_write_wins;
 mod merge;
 mod permanent_winner;
 mod resolver;
-mod set_wins;
 mod settlement;
 mod siblings;
 mod visible;
 
 pub use kind::{ResolverKind, ResolverKindError};
 pub use resolver::Resolver;
-pub use tombolo_datatypes::WriteId;
-pub use visible::{
-    LossReason, LostWrite, Siblings, VisibleItem, VisibleSet, VisibleValue, WriteView,
-};
+pub use tombolo_datatypes::{VisibleSet, VisibleValue, WriteId};
+pub use visible::{LossReason, LostWrite, Siblings, VisibleItem, WriteView};

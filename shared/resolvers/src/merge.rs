@@ -1,38 +1,47 @@
-//! The data type's own join combines all updates, so no write ever loses.
+//! The data type's own join combines all updates. If the writes to a cell take both sides, one side wins.
+//!
+//! If `Added` wins, a cell is present exactly if it has an add that no removal observed. If `Removed` wins, it
+//! is present exactly if it was added and some add observed each removal. The other side's live writes are the
+//! cell's open conflicts. In a data type whose writes all take one side, no write ever loses.
 
 use tombolo_causality::Dot;
-use tombolo_datatypes::{ItemState, TypeState};
+use tombolo_datatypes::{ItemState, Presence};
 
-use crate::{LostWrite, Resolver, VisibleItem, VisibleValue};
+use crate::visible::has_lost;
+use crate::{LossReason, LostWrite, Resolver, VisibleItem};
 
 #[derive(Debug)]
-pub(crate) struct Merge;
+pub(crate) struct Merge {
+    pub(crate) wins: Presence,
+}
 
 impl Resolver for Merge {
     fn visible<'a>(&self, state: &'a ItemState) -> VisibleItem<'a> {
-        let TypeState::Counter(counter) = state.value() else { return VisibleItem::Absent };
-        match counter.live.latest() {
-            Some(latest) => {
-                let value = counter.value();
-                let is_clamped = counter.is_clamped();
-                let value = if is_clamped {
-                    VisibleValue::Clamped(value)
-                } else {
-                    VisibleValue::Integer(value)
-                };
-                VisibleItem::Value(value, latest.written())
-            }
-            None => VisibleItem::Absent,
-        }
+        let visible = state.visible(self.wins);
+        visible.map_or(VisibleItem::Absent, |(value, written)| VisibleItem::Value(value, written))
     }
 
     fn replaces(&self, state: &ItemState) -> Vec<Dot> {
-        let TypeState::Counter(counter) = state.value() else { return Vec::new() };
-        counter.live.dots(|()| true)
+        state.root().winning_dots(self.wins)
     }
 
-    fn all_conflicts<'a>(&self, _: &'a ItemState) -> Vec<LostWrite<'a>> {
-        Vec::new()
+    fn all_conflicts<'a>(&self, state: &'a ItemState) -> Vec<LostWrite<'a>> {
+        let mut conflicts = Vec::new();
+        for (element, cell) in state.marked_cells() {
+            let Some(winner) = cell.winning_write(element, self.wins) else { continue };
+            for (write, outcome) in cell.writes(element) {
+                if has_lost(outcome, write.side != winner.side) {
+                    let (lost, kept, reason) =
+                        (write.into(), winner.into(), LossReason::Concurrent);
+                    conflicts.push(LostWrite { element, lost, kept, reason, outcome });
+                }
+            }
+        }
+        conflicts
+    }
+
+    fn winning_side(&self) -> Presence {
+        self.wins
     }
 }
 
@@ -42,6 +51,7 @@ mod tests {
     use tombolo_datatypes::{CounterDelta, CounterState, DataType, Delta, DeltaBody, Tally};
 
     use super::*;
+    use crate::VisibleValue;
 
     #[test]
     fn a_merged_sum_out_of_range_is_clamped() {
@@ -53,7 +63,7 @@ mod tests {
             let delta = Delta::new(vec![], DeltaBody::Counter(total));
             state.apply(Dot::new(replica, 1), HybridTimestamp::ZERO, &delta);
         }
-        let visible = Merge.visible(&state);
+        let visible = Merge { wins: Presence::Added }.visible(&state);
         assert!(matches!(
             visible,
             VisibleItem::Value(VisibleValue::Clamped(CounterState::VALUE_MAX), _)

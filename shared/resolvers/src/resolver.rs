@@ -4,8 +4,7 @@ use core::fmt::Debug;
 
 use tombolo_causality::{Dot, ReplicaId, VersionVector};
 use tombolo_datatypes::{
-    Basis, Delta, ItemLimits, ItemState, Operation, OperationError, Outcome, Presence, TypeState,
-    WriteId,
+    Basis, Delta, ItemLimits, ItemState, Operation, OperationError, Outcome, Presence, WriteId,
 };
 
 use crate::{LostWrite, VisibleItem, settlement};
@@ -30,7 +29,7 @@ pub trait Resolver: Debug + Sync {
     /// Returns the sorted dots that a new write replaces: those behind the visible value.
     ///
     /// This includes a winning deletion but no lost write, which stays in the conflict log until explicitly
-    /// removed. For a set, these dots keep the set alive; the delta lists each element's separately.
+    /// removed. These are dots of the root cell; the delta lists those of each leaf separately.
     fn replaces(&self, state: &ItemState) -> Vec<Dot>;
 
     /// Returns all conflicts, open and settled, in (stamp, dot) order within the item or each element.
@@ -48,13 +47,18 @@ pub trait Resolver: Debug + Sync {
         if state.is_contested() { self.open_conflicts(state).len() } else { 0 }
     }
 
+    /// Returns the side that wins in a leaf.
+    fn winning_side(&self) -> Presence {
+        Presence::Added
+    }
+
     /// Returns the basis for an operation on `state`.
     fn basis(&self, state: &ItemState) -> Basis {
         Basis {
             ctx: self.replaces(state),
             is_visible: self.visible(state).exists(),
             generation: None,
-            wins: Presence::Added,
+            wins: self.winning_side(),
             version: None,
         }
     }
@@ -88,10 +92,7 @@ impl dyn Resolver + '_ {
         if let Operation::Settle(settlement) = operation {
             return settlement::settle(self, state, author, &settlement, limits);
         }
-        let operation = match state.value() {
-            TypeState::Set(set) => set.respell(operation),
-            _ => operation,
-        };
+        let operation = state.respell(operation);
         let mut delta = self.write(state, author, operation, version, limits)?;
         settlement::supersede_covered(state, &mut delta);
         Ok(delta)
@@ -108,18 +109,7 @@ impl dyn Resolver + '_ {
     ) -> Result<Delta, OperationError> {
         let mut basis = self.basis(state);
         if let Some(version) = version {
-            let mut deletions = Vec::new();
-            match state.value() {
-                TypeState::Register(register) => {
-                    basis.ctx = register.live.dots(|_| true);
-                    deletions = register.live.dots(|write| write.value.is_none());
-                }
-                TypeState::Flag(flag) => basis.ctx = flag.live.dots(|_| true),
-                TypeState::Set(_) | TypeState::Counter(_) => {}
-            }
-            let is_replaced =
-                |dot: &Dot| version.contains(dot) || deletions.binary_search(dot).is_ok();
-            basis.ctx.retain(is_replaced);
+            basis.ctx = state.root().replaced_by(version);
             basis.version = Some(version.clone());
         }
         self.check_operation(state, &operation, &basis, limits)?;

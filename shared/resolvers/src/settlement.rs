@@ -7,11 +7,11 @@ use core::cmp::Reverse;
 
 use tombolo_causality::{Dot, HybridTimestamp, ReplicaId};
 use tombolo_datatypes::{
-    DecidedWrite, Delta, ItemLimits, ItemState, Operation, OperationError, Outcome, SettleAction,
-    Settlement, WriteId,
+    DecidedWrite, Delta, ItemLimits, ItemState, OperationError, Outcome, SettleAction, Settlement,
+    WriteId,
 };
 
-use crate::{LostWrite, Resolver, VisibleValue};
+use crate::{LostWrite, Resolver};
 
 pub(crate) fn settle(
     resolver: &dyn Resolver,
@@ -61,7 +61,10 @@ fn restore(
     lost: &LostWrite<'_>,
     limits: &ItemLimits,
 ) -> Result<Delta, OperationError> {
-    let mut delta = match resolver.write(state, author, restoring_operation(lost), None, limits) {
+    let cell = state.cell(lost.element);
+    let operation = cell.and_then(|cell| cell.operation(lost.element, &lost.lost.written.dot));
+    let operation = operation.ok_or(OperationError::NoSuchConflict)?;
+    let mut delta = match resolver.write(state, author, operation, None, limits) {
         // The lost write was a deletion, and the item is already gone.
         Err(OperationError::NoSuchItem) => return empty_delta(state),
         delta => delta?,
@@ -116,21 +119,6 @@ fn undo(
 
 fn empty_delta(state: &ItemState) -> Result<Delta, OperationError> {
     Delta::empty(state.data_type()).ok_or(OperationError::NoSuchConflict)
-}
-
-fn restoring_operation(lost: &LostWrite<'_>) -> Operation {
-    match (lost.element, lost.lost.value) {
-        (Some(element), Some(_)) => {
-            Operation::Elements { added: vec![element.clone()], removed: Vec::new() }
-        }
-        (Some(element), None) => {
-            Operation::Elements { added: Vec::new(), removed: vec![element.clone()] }
-        }
-        (None, Some(VisibleValue::Json(value))) => Operation::Put(value.clone()),
-        (None, Some(VisibleValue::Boolean(to))) => Operation::Switch(to),
-        // Counters and sets as a whole never lose.
-        (None, _) => Operation::Delete,
-    }
 }
 
 /// Applies `delta` to a copy of `state` as the latest possible change. Returns the copy and that change.

@@ -1,45 +1,9 @@
 //! These types describe an item's visible value and its conflicts.
 
 use tombolo_datatypes::{
-    Element, Entry, JsonText, Live, Outcome, Presence, RegisterState, SetState, Write, WriteId,
+    CellWrite, Effect, Entry, JsonText, Live, Outcome, Path, RegisterState, VisibleValue, Write,
+    WriteId,
 };
-
-/// A value as a reader sees it.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum VisibleValue<'a> {
-    /// JSON as it was sent.
-    Json(&'a JsonText),
-    /// A counter's value.
-    Integer(i64),
-    /// A counter's value, clamped because merging has pushed it out of range.
-    Clamped(i64),
-    /// A flag's value.
-    Boolean(bool),
-    /// A set's elements.
-    Set(VisibleSet<'a>),
-}
-
-impl VisibleValue<'_> {
-    /// Converts the value to JSON text.
-    pub fn to_json(self) -> JsonText {
-        match self {
-            Self::Json(text) => text.clone(),
-            Self::Boolean(value) => JsonText::from(value),
-            Self::Integer(number) | Self::Clamped(number) => JsonText::from(number),
-            Self::Set(set) => {
-                let texts: Vec<_> = set.elements().map(|element| element.text().as_str()).collect();
-                JsonText::from_checked(&format!("[{}]", texts.join(",")))
-            }
-        }
-    }
-}
-
-/// The elements of a set that are present.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct VisibleSet<'a> {
-    pub(crate) state: &'a SetState,
-    pub(crate) wins: Presence,
-}
 
 /// A register's concurrent values.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -68,8 +32,8 @@ pub struct WriteView<'a> {
 /// A live write that loses now, or had lost when it was settled.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct LostWrite<'a> {
-    /// The set element written, or `None` for the item itself.
-    pub element: Option<&'a Element>,
+    /// The path written, or `None` for the item itself.
+    pub element: Option<&'a Path>,
     /// The losing write.
     pub lost: WriteView<'a>,
     /// The winning write.
@@ -138,13 +102,6 @@ impl<'a> VisibleItem<'a> {
     }
 }
 
-impl<'a> VisibleSet<'a> {
-    /// Returns the elements in JSON order. A number appears once, however many spellings it has.
-    pub fn elements(self) -> impl Iterator<Item = &'a Element> + Clone {
-        self.state.visible(self.wins)
-    }
-}
-
 impl<'a> Siblings<'a> {
     /// Wraps a register's live values.
     pub fn new(register: &'a RegisterState) -> Self {
@@ -176,6 +133,15 @@ impl LossReason {
             Self::LowerThanWinner => "lower_than_standing",
             Self::HigherThanWinner => "higher_than_standing",
             Self::EarlierGeneration => "earlier_generation",
+        }
+    }
+}
+
+impl<'a> From<CellWrite<'a>> for WriteView<'a> {
+    fn from(CellWrite { written, effect, .. }: CellWrite<'a>) -> Self {
+        match effect {
+            Effect::Value(value) => Self { written, value: Some(value) },
+            Effect::Removal | Effect::Part => Self { written, value: None },
         }
     }
 }

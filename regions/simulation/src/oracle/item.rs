@@ -1,5 +1,7 @@
 //! The item model derives the visible values and conflicts of any data type from its operations.
 
+#![warn(clippy::wildcard_enum_match_arm)]
+
 use std::collections::{BTreeMap, BTreeSet};
 
 use tombolo_causality::{Dot, VersionVector};
@@ -49,7 +51,7 @@ impl Item {
             ResolverKind::Min => Rule::Smallest,
             ResolverKind::AddWins | ResolverKind::EnableWins => Rule::Side(true),
             ResolverKind::RemoveWins | ResolverKind::DisableWins => Rule::Side(false),
-            _ => Rule::Last,
+            ResolverKind::LastWriteWins | ResolverKind::Merge => Rule::Last,
         };
         Self {
             data_type,
@@ -83,12 +85,14 @@ impl Item {
             DataType::Register => {
                 let mut winner = match self.rule {
                     Rule::All => self.whole.live(seen),
-                    _ => self.whole.winner(seen).into_iter().collect(),
+                    Rule::Last | Rule::First | Rule::Largest | Rule::Smallest | Rule::Side(_) => {
+                        self.whole.winner(seen).into_iter().collect()
+                    }
                 };
                 winner.sort_by_key(|write| write.time);
                 winner.into_iter().filter_map(|write| text(&write.wrote)).collect()
             }
-            _ => Vec::new(),
+            DataType::Counter | DataType::Set => Vec::new(),
         }
     }
 
@@ -124,13 +128,13 @@ impl Item {
             }
         }
         match operation {
-            Operation::Put(value) if self.data_type == DataType::Set => {
-                self.put_elements(author, value);
-            }
-            Operation::Put(value) if self.data_type == DataType::Flag => {
-                self.switch(author, value.as_str() == "true");
-            }
-            Operation::Put(value) => write(&mut self.whole, author, Some(value.clone())),
+            Operation::Put(value) => match self.data_type {
+                DataType::Set => self.put_elements(author, value),
+                DataType::Flag => self.switch(author, value.as_str() == "true"),
+                DataType::Register | DataType::Counter => {
+                    write(&mut self.whole, author, Some(value.clone()));
+                }
+            },
             Operation::Switch(on) => self.switch(author, *on),
             Operation::Increment(by) => {
                 self.increments.push((author.dot, *by));
@@ -264,7 +268,7 @@ impl Item {
 fn text(wrote: &CellValue) -> Option<String> {
     match wrote {
         CellValue::Value(Some(value)) => Some(value.as_str().to_owned()),
-        _ => None,
+        CellValue::Value(_) | CellValue::Nothing => None,
     }
 }
 

@@ -7,7 +7,7 @@ use actix_web::http::StatusCode;
 use serde::Serialize;
 use serde_json::value::RawValue;
 use tombolo_actors::Served;
-use tombolo_datatypes::{CounterState, ItemState, Outcome, Tally, TypeState};
+use tombolo_datatypes::{ItemState, Outcome};
 use tombolo_protocol::encode_version;
 use tombolo_replication::{
     ConflictId, ConflictRecord, HistoryWrite, ItemKey, RecordedWrite, WriteEffect, conflicts,
@@ -123,7 +123,7 @@ impl<'a> Write<'a> {
 
 /// Returns the writes of a register that undoing a restored conflict would bring back.
 fn replaced(state: &ItemState, records: &[ConflictRecord]) -> Vec<(ConflictId, RecordedWrite)> {
-    let TypeState::Register(register) = state.value() else { return Vec::new() };
+    let Some(register) = state.register() else { return Vec::new() };
     let mut restorations = state.restorations();
     restorations.retain(|restored| state.outcome(None, &restored.by.dot) == Some(Outcome::Open));
     let covered = register.live.all().filter_map(|entry| {
@@ -138,15 +138,6 @@ fn replaced(state: &ItemState, records: &[ConflictRecord]) -> Vec<(ConflictId, R
 
 /// Returns a counter's totals as strings, because they may be too large for a JSON client.
 fn totals(state: &ItemState) -> Option<BTreeMap<String, String>> {
-    let TypeState::Counter(CounterState { totals, bases, .. }) = state.value() else { return None };
-    let since = |replica, total: &Tally| {
-        let base: Tally = bases.get(replica).copied().unwrap_or_default();
-        total.since(base).net().to_string()
-    };
-    Some(
-        totals
-            .iter()
-            .map(|(replica, total)| (replica.to_string(), since(replica, total)))
-            .collect(),
-    )
+    let shares = state.shares()?.into_iter();
+    Some(shares.map(|(replica, share)| (replica.to_string(), share.to_string())).collect())
 }

@@ -2,26 +2,40 @@
 //!
 //! An unknown word is the client's mistake (400). An unimplemented one gets 422 `not_supported_yet`.
 
+use std::sync::LazyLock;
+
+use tombolo_datatypes::DataType;
+use tombolo_resolvers::ResolverKind;
+
 /// A data type as the contract names it.
 #[derive(Debug)]
 pub(crate) struct DataTypeWords {
     pub(crate) name: &'static str,
     /// Its resolvers, the default first.
-    pub(crate) resolvers: &'static [&'static str],
+    pub(crate) resolvers: Vec<&'static str>,
 }
 
-pub(crate) const DATA_TYPES: [DataTypeWords; 7] = [
-    DataTypeWords {
-        name: "register",
-        resolvers: &["last_write_wins", "first_write_wins", "siblings", "max", "min", "custom"],
-    },
-    DataTypeWords { name: "counter", resolvers: &["merge"] },
-    DataTypeWords { name: "bounded_counter", resolvers: &["merge"] },
-    DataTypeWords { name: "set", resolvers: &["add_wins", "remove_wins"] },
-    DataTypeWords { name: "flag", resolvers: &["enable_wins", "disable_wins"] },
-    DataTypeWords { name: "document", resolvers: &["merge"] },
-    DataTypeWords { name: "text", resolvers: &["merge"] },
+/// The data types and resolvers that the contract has and this release lacks.
+const PLANNED_RESOLVERS: [(&str, &str); 4] = [
+    ("register", "custom"),
+    ("bounded_counter", "merge"),
+    ("document", "merge"),
+    ("text", "merge"),
 ];
+
+pub(crate) static DATA_TYPES: LazyLock<Vec<DataTypeWords>> = LazyLock::new(|| {
+    let built = DataType::ALL.into_iter().flat_map(|data_type| {
+        ResolverKind::for_type(data_type).iter().map(move |it| (data_type.name(), it.name()))
+    });
+    let mut all: Vec<DataTypeWords> = Vec::new();
+    for (name, resolver) in built.chain(PLANNED_RESOLVERS) {
+        match all.iter_mut().find(|words| words.name == name) {
+            Some(words) => words.resolvers.push(resolver),
+            None => all.push(DataTypeWords { name, resolvers: vec![resolver] }),
+        }
+    }
+    all
+});
 
 pub(crate) const STRATEGY_MODES: [&str; 3] = ["multi_leader", "leader_follower", "quorum"];
 
@@ -89,19 +103,20 @@ pub(crate) const FIXED_MEMBERS: [&str; 4] = ["type", "resolver", "regions", "fie
 /// The members of a table's PATCH.
 pub(crate) const ALTERATION_MEMBERS: [&str; 3] = ["strategy", "resolver_version", "consistency"];
 
+/// The operations that the contract has and no data type of this release.
+const PLANNED_OPERATIONS: [&str; 4] = ["merge", "unset", "insert", "delete"];
+
 /// The operations that a PATCH can name, of all data types.
-pub(crate) const OPERATIONS: [&str; 10] = [
-    "increment",
-    "decrement",
-    "add",
-    "remove",
-    "enable",
-    "disable",
-    "merge",
-    "unset",
-    "insert",
-    "delete",
-];
+pub(crate) static OPERATIONS: LazyLock<Vec<&str>> = LazyLock::new(|| {
+    let mut all = Vec::new();
+    for name in DataType::ALL.into_iter().flat_map(DataType::operations).chain(&PLANNED_OPERATIONS)
+    {
+        if !all.contains(name) {
+            all.push(*name);
+        }
+    }
+    all
+});
 
 pub(crate) fn data_type(name: &str) -> Option<&'static DataTypeWords> {
     DATA_TYPES.iter().find(|data_type| data_type.name == name)
@@ -113,19 +128,18 @@ pub(crate) fn is_resolver(name: &str) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use tombolo_datatypes::DataType;
-    use tombolo_resolvers::ResolverKind;
-
     use super::*;
 
     #[test]
-    fn types_and_resolvers_have_the_names_of_the_contract() {
+    fn nothing_is_both_built_and_planned() {
         for built in DataType::ALL {
-            let words = data_type(built.name()).unwrap();
             for resolver in ResolverKind::for_type(built) {
-                assert!(words.resolvers.contains(&resolver.name()), "{built}: {resolver}");
+                assert!(!PLANNED_RESOLVERS.contains(&(built.name(), resolver.name())), "{built}");
             }
-            assert_eq!(ResolverKind::for_type(built)[0].name(), words.resolvers[0], "{built}");
+            assert!(
+                !built.operations().iter().any(|it| PLANNED_OPERATIONS.contains(it)),
+                "{built}"
+            );
         }
     }
 }

@@ -45,12 +45,12 @@ impl<'a> RequestedDefinition<'a> {
         let name = text_of(members, "type")?.ok_or_else(|| bad("`type` is missing"))?;
         let data_type = vocabulary::data_type(name);
         let data_type = data_type.ok_or_else(|| {
-            let known = vocabulary::DATA_TYPES.each_ref().map(|data_type| data_type.name);
+            let known: Vec<_> = vocabulary::DATA_TYPES.iter().map(|words| words.name).collect();
             unknown_word("type", name, &known)
         })?;
         let resolver = text_of(members, "resolver")?.unwrap_or(data_type.resolvers[0]);
         if !vocabulary::is_resolver(resolver) {
-            return Err(unknown_word("resolver", resolver, data_type.resolvers));
+            return Err(unknown_word("resolver", resolver, &data_type.resolvers));
         }
         let strategy = object_of(members, "strategy")?;
         let mode = strategy.map_or(Ok(vocabulary::STRATEGY_MODES[0]), mode_of)?;
@@ -67,7 +67,7 @@ impl<'a> RequestedDefinition<'a> {
             return Err(Problem::ResolverMismatch {
                 data_type: self.data_type.name,
                 resolver: excerpt(self.resolver),
-                fitting: self.data_type.resolvers,
+                fitting: &self.data_type.resolvers,
             });
         }
         if self.has_fields && self.data_type.name != "document" {

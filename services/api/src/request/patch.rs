@@ -1,9 +1,9 @@
 //! This module parses an item's PATCH: one object whose operations are applied together.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use serde_json::value::RawValue;
-use tombolo_datatypes::{CounterState, DataType, Element, JsonText, Operation};
+use tombolo_datatypes::{DataType, JsonText, Operation, PatchError};
 
 use crate::http::vocabulary::OPERATIONS;
 use crate::problem::{Problem, excerpt};
@@ -22,7 +22,7 @@ pub(crate) fn parse(text: &JsonText, data_type: DataType) -> Result<Operation, P
         return Err(bad("no operation given"));
     }
     let wrong = |name: &str| Err(Problem::WrongOperation { data_type, operation: name.to_owned() });
-    let fits = |name: &&String| operations(data_type).contains(&name.as_str());
+    let fits = |name: &&String| data_type.operations().contains(&name.as_str());
     if let Some(name) = members.keys().find(|name| !fits(name)) {
         return wrong(name);
     }
@@ -34,75 +34,11 @@ pub(crate) fn parse(text: &JsonText, data_type: DataType) -> Result<Operation, P
     if let Some((name, _)) = members.iter().find(has_paths) {
         return wrong(name);
     }
-    let operand = |name: &str| members.get(name).copied();
-    match data_type {
-        DataType::Counter => increment(operand("increment"), operand("decrement")),
-        DataType::Set => elements(operand("add"), operand("remove")),
-        DataType::Flag => switch(operand("enable"), operand("disable")),
-        // A register has no operations, so it was refused above.
-        DataType::Register => wrong("patch"),
-    }
-}
-
-fn operations(data_type: DataType) -> &'static [&'static str] {
-    match data_type {
-        DataType::Register => &[],
-        DataType::Counter => &["increment", "decrement"],
-        DataType::Set => &["add", "remove"],
-        DataType::Flag => &["enable", "disable"],
-    }
-}
-
-fn increment(up: Option<&RawValue>, down: Option<&RawValue>) -> Result<Operation, Problem> {
-    let up = up.map_or(Ok(0), |operand| integer("increment", operand))?;
-    let down = down.map_or(Ok(0), |operand| integer("decrement", operand))?;
-    i64::try_from(up - down).map(Operation::Increment).map_err(|_| Problem::NumberTooLarge)
-}
-
-fn elements(added: Option<&RawValue>, removed: Option<&RawValue>) -> Result<Operation, Problem> {
-    let added = added.map_or(Ok(BTreeSet::new()), |operand| scalars("add", operand))?;
-    let removed = removed.map_or(Ok(BTreeSet::new()), |operand| scalars("remove", operand))?;
-    if let Some(both) = added.iter().find(|element| element.find_same(&removed).is_some()) {
-        return Err(bad(format!(
-            "{} is in both `add` and `remove`",
-            excerpt(both.text().as_str())
-        )));
-    }
-    let (added, removed) = (added.into_iter().collect(), removed.into_iter().collect());
-    Ok(Operation::Elements { added, removed })
-}
-
-fn switch(on: Option<&RawValue>, off: Option<&RawValue>) -> Result<Operation, Problem> {
-    let is_true = |operand: Option<&RawValue>| operand.is_some_and(|o| o.get() == "true");
-    match (on, off) {
-        (Some(_), Some(_)) => Err(bad("`enable` and `disable` cannot be combined")),
-        (operand, None) if is_true(operand) => Ok(Operation::Switch(true)),
-        (None, operand) if is_true(operand) => Ok(Operation::Switch(false)),
-        _ => Err(bad("the value of `enable` or `disable` must be true")),
-    }
-}
-
-/// Parses the set elements in `operand`.
-fn scalars(operation: &str, operand: &RawValue) -> Result<BTreeSet<Element>, Problem> {
-    let takes =
-        || bad(format!("`{operation}` needs an array of strings, numbers, booleans or nulls"));
-    let elements = JsonText::from_checked(operand.get()).elements().ok_or_else(takes)?;
-    elements.iter().map(|value| Element::new(value).ok_or_else(takes)).collect()
-}
-
-/// Parses an integer. Fractions and exponents are refused, so nothing is rounded.
-fn integer(operation: &str, operand: &RawValue) -> Result<i128, Problem> {
-    let text = operand.get();
-    let digits = text.strip_prefix('-').unwrap_or(text);
-    if digits.is_empty() || !digits.bytes().all(|byte| byte.is_ascii_digit()) {
-        return Err(bad(format!("`{operation}` needs an integer, not {}", excerpt(text))));
-    }
-    // An operand larger than a counter's whole range always overflows.
-    let number = text.parse::<i64>().map_err(|_| Problem::NumberTooLarge)?;
-    if number.unsigned_abs() > 2 * CounterState::VALUE_MAX.unsigned_abs() {
-        return Err(Problem::NumberTooLarge);
-    }
-    Ok(number.into())
+    let patch = members.iter().map(|(name, operand)| (name.as_str(), operand.get())).collect();
+    data_type.parse_patch(&patch).map_err(|error| match error {
+        PatchError::NumberTooLarge => Problem::NumberTooLarge,
+        error => bad(error.to_string()),
+    })
 }
 
 fn bad(detail: impl Into<String>) -> Problem {
@@ -111,6 +47,8 @@ fn bad(detail: impl Into<String>) -> Problem {
 
 #[cfg(test)]
 mod tests {
+    use tombolo_datatypes::Element;
+
     use super::*;
 
     fn parsed(text: &str, data_type: DataType) -> Result<Operation, &'static str> {

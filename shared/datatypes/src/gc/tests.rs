@@ -3,8 +3,10 @@
 use tombolo_causality::{Dot, HybridTimestamp, Incarnation, RegionId, ReplicaId};
 
 use super::*;
-use crate::RegisterDelta;
-use crate::{DataType, Element, ElementDelta, JsonText, SetDelta};
+use crate::{
+    DataType, Delta, DeltaBody, Element, ElementDelta, JsonText, Outcome, Presence, RegisterDelta,
+    SetDelta, TypeState,
+};
 
 fn replica(name: &str) -> ReplicaId {
     ReplicaId::new(RegionId::new(name).unwrap(), Incarnation(1))
@@ -24,7 +26,7 @@ fn write(value: Option<i64>) -> DeltaBody {
 
 fn touch(element: i64, presence: Presence, replaced: &[Dot]) -> DeltaBody {
     let element = Element::new(&JsonText::from(element)).unwrap();
-    let touch = ElementDelta { replaced: replaced.to_vec(), presence: Some(presence) };
+    let touch = ElementDelta { replaced: replaced.to_vec(), content: Some(presence) };
     DeltaBody::Set(SetDelta { touched: [(element, touch)].into(), exists: true })
 }
 
@@ -82,7 +84,7 @@ fn a_live_set_drops_its_removed_elements() {
     assert_eq!(elements(&state), 2);
     assert!(state.collect_tombstones(&vector(&[("a", 3)])) && !state.may_have_tombstones());
     let TypeState::Set(set) = state.value() else { unreachable!("a set") };
-    assert_eq!(set.elements.keys().map(|e| e.text().as_str()).collect::<Vec<_>>(), ["2"]);
+    assert_eq!(set.elements.iter().map(|(e, _)| e.text().as_str()).collect::<Vec<_>>(), ["2"]);
 }
 
 /// Builds a set whose element is removed twice. The first removal is concurrent with an add, and `decided`
@@ -108,7 +110,7 @@ fn removed_twice(decided: &[(Dot, Outcome)]) -> ItemState {
 }
 
 fn elements(state: &ItemState) -> usize {
-    state.set().unwrap().elements.len()
+    state.value().of::<crate::SetState>().unwrap().elements.len()
 }
 
 /// A region that missed the undo still holds the removal as dismissed and keeps it. It alone would see a
@@ -183,7 +185,7 @@ fn a_stale_copy_drops_removed_writes_and_keeps_new_ones() {
 fn a_stale_copy_drops_only_the_removed_element_of_a_write() {
     let set = |elements: &[i64]| {
         let touched = elements.iter().map(|element| {
-            let touch = ElementDelta { replaced: Vec::new(), presence: Some(Presence::Added) };
+            let touch = ElementDelta { replaced: Vec::new(), content: Some(Presence::Added) };
             (Element::new(&JsonText::from(*element)).unwrap(), touch)
         });
         let delta = SetDelta { touched: touched.collect(), exists: true };

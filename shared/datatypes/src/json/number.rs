@@ -82,7 +82,7 @@ impl<'a> Parts<'a> {
                     (None, None) => return Ordering::Equal,
                     (one, other) => match one.unwrap_or(b'0').cmp(&other.unwrap_or(b'0')) {
                         Ordering::Equal => {}
-                        unequal => return unequal,
+                        unequal @ (Ordering::Less | Ordering::Greater) => return unequal,
                     },
                 }
             }

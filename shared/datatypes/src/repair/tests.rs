@@ -1,6 +1,6 @@
 //! Two states reconcile the writes, decisions and totals that both hold.
 
-use tombolo_causality::{Dot, Incarnation, RegionId, VersionVector};
+use tombolo_causality::{Dot, HybridTimestamp, Incarnation, RegionId, VersionVector};
 
 use super::*;
 use crate::{
@@ -27,7 +27,7 @@ fn state(data_type: DataType, of_a: i64, of_b: i64) -> ItemState {
             DataType::Set => {
                 let is_added = value.as_str() == "1";
                 let presence = if is_added { Presence::Added } else { Presence::Removed };
-                let touch = ElementDelta { replaced: vec![], presence: Some(presence) };
+                let touch = ElementDelta { replaced: vec![], content: Some(presence) };
                 let element = Element::new(&JsonText::from(7)).unwrap();
                 DeltaBody::Set(SetDelta { touched: [(element, touch)].into(), exists: true })
             }

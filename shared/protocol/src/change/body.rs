@@ -5,7 +5,6 @@ use tombolo_causality::Dot;
 use tombolo_datatypes::Delta;
 use tombolo_replication::{Body, ItemDelta, Key, TableId};
 
-use super::delta;
 use crate::definition::{
     TableV1, decode_consistency, decode_definition, decode_table, encode_definition, encode_table,
 };
@@ -16,6 +15,7 @@ use crate::members::{
 use crate::replica_table::{ReplicaLookup, ReplicaTable, WireDot};
 use crate::rules::require;
 use crate::settled::{decode_decisions, encode_decisions};
+use crate::types::{decode_delta, encode_delta};
 use crate::wire::{ItemDeltaV1, body_kind};
 use crate::{DecodeError, EncodeError};
 
@@ -110,7 +110,7 @@ pub(super) fn decode(
 }
 
 fn encode_items(items: &[ItemDelta], replicas: &mut ReplicaTable) -> Result<Vec<u8>, EncodeError> {
-    let bodies = items.iter().map(|item| delta::encode(&item.delta.body, replicas));
+    let bodies = items.iter().map(|item| encode_delta(&item.delta.body, replicas));
     // Most changes touch one item.
     let bodies: SmallVec<[_; 1]> = bodies.collect::<Result<_, _>>()?;
     let wire = items.iter().zip(&bodies).map(|(item, (kind, body))| {
@@ -130,7 +130,7 @@ fn decode_item(
     replicas: ReplicaLookup<'_>,
 ) -> Result<ItemDelta, DecodeError> {
     let key = Key::new(wire.key).map_err(|_| DecodeError::Malformed { what: "key" })?;
-    let body = delta::decode(wire.kind, wire.body, replicas)?;
+    let body = decode_delta(wire.kind, wire.body, replicas)?;
     let decisions = wire.decisions.as_ref();
     let decisions = decisions.map(|decisions| decode_decisions(decisions, replicas)).transpose()?;
     let delta = Delta { ctx: replicas.dots(&wire.ctx)?, body, decisions: decisions.map(Box::new) };

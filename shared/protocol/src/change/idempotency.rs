@@ -9,11 +9,11 @@ use tombolo_replication::idempotency::{
 };
 use tombolo_resolvers::Siblings;
 
-use super::delta::decode_json;
 use super::recorded_conflict;
 use crate::definition::{decode_table, encode_table};
 use crate::live::{decode_live, encode_write_id};
 use crate::replica_table::{ReplicaLookup, ReplicaTable};
+use crate::types::decode_json;
 use crate::wire::{IdempotencyV1, RecordedBodyV1};
 use crate::{DecodeError, EncodeError};
 

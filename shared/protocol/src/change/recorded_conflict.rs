@@ -7,10 +7,10 @@ use tombolo_replication::idempotency::RecordedConflict;
 use tombolo_replication::{ConflictRecord, ItemKey, Key, RecordedWrite, TableId};
 use tombolo_resolvers::LossReason;
 
-use super::delta::{decode_element, decode_json};
 use crate::live::{decode_write_id, encode_write_id};
 use crate::replica_table::{ReplicaLookup, ReplicaTable};
 use crate::settled::{outcome, outcome_code};
+use crate::types::{decode_element, decode_json};
 use crate::wire::{RecordedConflictV1, RecordedValueV1};
 use crate::{DecodeError, EncodeError};
 

@@ -122,7 +122,7 @@ fn dots() -> impl Strategy<Value = Vec<Dot>> {
 
 fn set_delta() -> impl Strategy<Value = SetDelta> {
     let touch = (dots(), option::of(presence()))
-        .prop_map(|(replaced, presence)| ElementDelta { replaced, presence });
+        .prop_map(|(replaced, content)| ElementDelta { replaced, content });
     let touched = btree_map(element(), touch, 0..4);
     (touched, any::<bool>()).prop_map(|(touched, exists)| SetDelta { touched, exists })
 }
@@ -338,8 +338,9 @@ pub(crate) fn state() -> impl Strategy<Value = ItemState> {
             elements.retain(|_, live| live.all().len() > 0);
             elements
         });
-    let set = (elements, live(Just(())))
-        .prop_map(|(elements, live)| TypeState::Set(SetState { elements, live }));
+    let set = (elements, live(Just(()))).prop_map(|(elements, live)| {
+        TypeState::Set(SetState { elements: elements.into_iter().collect(), live })
+    });
     let flag =
         live_with_decisions(any::<bool>()).prop_map(|live| TypeState::Flag(FlagState { live }));
     let counter = (tallies(), tallies(), live(Just(())))

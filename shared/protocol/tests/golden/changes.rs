@@ -164,7 +164,7 @@ fn dismiss() -> Change {
 /// Restores an element's removal, which covers an add.
 fn restore() -> Change {
     let removed = Element::new(&json("1.0")).unwrap();
-    let touch = ElementDelta { replaced: Vec::new(), presence: Some(Presence::Removed) };
+    let touch = ElementDelta { replaced: Vec::new(), content: Some(Presence::Removed) };
     let touched = [(removed.clone(), touch)].into_iter().collect();
     let body = DeltaBody::Set(SetDelta { touched, exists: true });
     let mut item = item(5, "s", &[Dot::new(us(), 2)], body);
@@ -215,7 +215,10 @@ fn idempotent_put_with_siblings() -> Change {
 }
 
 fn elements() -> Change {
-    let touch = |replaced: &[Dot], presence| ElementDelta { replaced: replaced.to_vec(), presence };
+    let touch = |replaced: &[Dot], presence| ElementDelta {
+        replaced: replaced.to_vec(),
+        content: presence,
+    };
     let touched = [
         ("1.0", touch(&[Dot::new(ap(), 1), Dot::new(us(), 2)], Some(Presence::Removed))),
         ("1", touch(&[Dot::new(us(), 2)], None)),

@@ -4,9 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use tombolo_causality::{Dot, ReplicaId, VersionVector};
-use tombolo_datatypes::{
-    ConflictDecisions, CounterDelta, Delta, DeltaBody, RegisterDelta, SetDelta, Tally, WriteId,
-};
+use tombolo_datatypes::{Renaming, Tally};
 
 use crate::{Body, Change, ItemDelta, ItemKey, TableId};
 
@@ -132,13 +130,7 @@ impl Reauthorer {
     fn record_totals(&mut self, change: &Change) {
         let Body::Items(items) = &change.body else { return };
         for ItemDelta { table, key, delta } in items {
-            let total = match &delta.body {
-                DeltaBody::Counter(CounterDelta::Adjusted(total)) => *total,
-                DeltaBody::Counter(CounterDelta::Restarted(total)) => {
-                    Tally { restarted_at: change.dot.seq, ..*total }
-                }
-                _ => continue,
-            };
+            let Some(total) = delta.tally(change.dot) else { continue };
             let item = ItemKey { table: *table, key: key.clone() };
             self.totals.insert((change.dot.replica, item), total);
         }
@@ -150,89 +142,10 @@ impl Reauthorer {
         if self.forked_author(table).is_some() {
             return Err(Box::new(LeftOver::OfTable { dot, item: item_key }));
         }
-        let body = match &delta.body {
-            DeltaBody::Register(RegisterDelta(write)) => {
-                let mut write = write.clone();
-                let generation = write.as_mut().and_then(|write| write.generation.as_mut());
-                if let Some(WriteId { dot, .. }) = generation.map(|boxed| &mut **boxed) {
-                    *dot = self.dot(*dot);
-                }
-                DeltaBody::Register(RegisterDelta(write))
-            }
-            DeltaBody::Counter(delta) => DeltaBody::Counter(self.counter(dot, &item_key, delta)?),
-            DeltaBody::Set(SetDelta { touched, exists }) => {
-                let mut touched = touched.clone();
-                for touch in touched.values_mut() {
-                    touch.replaced = self.dots(&touch.replaced);
-                }
-                DeltaBody::Set(SetDelta { touched, exists: *exists })
-            }
-            DeltaBody::Flag(delta) => DeltaBody::Flag(delta.clone()),
-        };
-        let decisions =
-            delta.decisions.as_deref().map(|ConflictDecisions { element, outcomes }| {
-                let outcomes = outcomes.iter().map(|(dot, outcome)| (self.dot(*dot), *outcome));
-                Box::new(ConflictDecisions {
-                    element: element.clone(),
-                    outcomes: outcomes.collect(),
-                })
-            });
-        let delta = Delta { ctx: self.dots(&delta.ctx), body, decisions };
-        Ok(ItemDelta { table: item_key.table, key: item_key.key, delta })
-    }
-
-    fn counter(
-        &self,
-        dot: Dot,
-        item: &ItemKey,
-        delta: &CounterDelta,
-    ) -> Result<CounterDelta, Box<LeftOver>> {
-        let unknown = |total| Box::new(LeftOver::Total { dot, item: item.clone(), total });
-        match delta {
-            CounterDelta::Restarted(total) => Ok(CounterDelta::Restarted(*total)),
-            CounterDelta::Adjusted(total) => {
-                let split = self.split(dot.replica, item, *total);
-                let (_, since) = split.ok_or_else(|| unknown(*total))?;
-                Ok(CounterDelta::Adjusted(since))
-            }
-            CounterDelta::Reset(seen) => {
-                let mut renamed = seen.clone();
-                for (incarnation, ForkedReplica { successor, .. }) in &self.incarnations {
-                    let Some(total) = renamed.remove(incarnation) else { continue };
-                    let split = self.split(*incarnation, item, total);
-                    let (base, since) = split.ok_or_else(|| unknown(total))?;
-                    let both = [(*incarnation, base), (*successor, since)];
-                    renamed
-                        .extend(both.into_iter().filter(|(_, tally)| *tally != Tally::default()));
-                }
-                Ok(CounterDelta::Reset(renamed))
-            }
+        match delta.renamed(dot.replica, &ItemRenaming { reauthorer: self, item: &item_key }) {
+            Ok(delta) => Ok(ItemDelta { table: item_key.table, key: item_key.key, delta }),
+            Err(total) => Err(Box::new(LeftOver::Total { dot, item: item_key, total })),
         }
-    }
-
-    /// Splits a counter total into its value at the common point and the successor's share. Returns `None` if
-    /// the former is unknown.
-    fn split(
-        &self,
-        incarnation: ReplicaId,
-        item: &ItemKey,
-        total: Tally,
-    ) -> Option<(Tally, Tally)> {
-        let Some(ForkedReplica { common, has_full_history, .. }) =
-            self.incarnations.get(&incarnation)
-        else {
-            return Some((total, Tally::default()));
-        };
-        if total.restarted_at > *common {
-            // The total began after the fork, so renumber its first change.
-            return Some((
-                Tally::default(),
-                Tally { restarted_at: total.restarted_at - common, ..total },
-            ));
-        }
-        let known = self.totals.get(&(incarnation, item.clone())).copied();
-        let base = known.or(has_full_history.then(Tally::default))?;
-        Some((base, Tally { restarted_at: 0, ..total.since(base) }))
     }
 
     /// Returns the author of `dot` if the change follows its fork.
@@ -247,13 +160,6 @@ impl Reauthorer {
         })
     }
 
-    /// Maps `dots` to their new values and sorts them.
-    fn dots(&self, dots: &[Dot]) -> Vec<Dot> {
-        let mut renamed: Vec<_> = dots.iter().map(|dot| self.dot(*dot)).collect();
-        renamed.sort_unstable();
-        renamed
-    }
-
     fn vector(&self, vector: &VersionVector) -> VersionVector {
         let renamed =
             vector.iter().flat_map(|(replica, seq)| match self.incarnations.get(&replica) {
@@ -263,5 +169,37 @@ impl Reauthorer {
                 None => [(replica, seq), (replica, 0)],
             });
         renamed.filter(|(_, seq)| *seq > 0).collect()
+    }
+}
+
+/// The new names as they apply to one item.
+struct ItemRenaming<'a> {
+    reauthorer: &'a Reauthorer,
+    item: &'a ItemKey,
+}
+
+impl Renaming for ItemRenaming<'_> {
+    fn dot(&self, dot: Dot) -> Dot {
+        self.reauthorer.dot(dot)
+    }
+
+    fn successor(&self, replica: ReplicaId) -> Option<ReplicaId> {
+        self.reauthorer.incarnations.get(&replica).map(|forked| forked.successor)
+    }
+
+    fn split(&self, replica: ReplicaId, total: Tally) -> Option<(Tally, Tally)> {
+        let Reauthorer { incarnations, totals } = self.reauthorer;
+        let Some(ForkedReplica { common, has_full_history, .. }) = incarnations.get(&replica)
+        else {
+            return Some((total, Tally::default()));
+        };
+        if total.restarted_at > *common {
+            // The total began after the fork, so renumber its first change.
+            let restarted_at = total.restarted_at - common;
+            return Some((Tally::default(), Tally { restarted_at, ..total }));
+        }
+        let known = totals.get(&(replica, self.item.clone())).copied();
+        let base = known.or(has_full_history.then(Tally::default))?;
+        Some((base, Tally { restarted_at: 0, ..total.since(base) }))
     }
 }

@@ -3,7 +3,7 @@
 use std::collections::VecDeque;
 
 use tombolo_causality::{Dot, RegionId};
-use tombolo_datatypes::{DeltaBody, Element, ElementDelta};
+use tombolo_datatypes::{CellDelta, Path};
 
 use super::DeliveredChange;
 use crate::{Body, Change, ItemDelta, SealedChange, StreamPosition};
@@ -29,13 +29,8 @@ fn predecessors(change: &Change) -> u128 {
 pub(super) fn weight(SealedChange { change, bytes }: &SealedChange) -> usize {
     let dots = |count: usize| count * size_of::<Dot>();
     let item = |ItemDelta { delta, .. }: &ItemDelta| {
-        let touched = match &delta.body {
-            DeltaBody::Set(set) => Some(set.touched.values()),
-            _ => None,
-        };
-        let touched = touched.into_iter().flatten();
-        let touched =
-            touched.map(|t| size_of::<(Element, ElementDelta)>() + dots(t.replaced.len()));
+        let touched = delta.superseded_in_leaves().into_iter();
+        let touched = touched.map(|it| size_of::<(Path, CellDelta<u8>)>() + dots(it.len()));
         size_of::<ItemDelta>() + dots(delta.ctx.len()) + touched.sum::<usize>()
     };
     let items: usize = match &change.body {

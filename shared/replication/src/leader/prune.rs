@@ -8,7 +8,7 @@
 //! uncovering it. Until then a restored write is exempt from the age and size limits, because another region
 //! may be undoing the restoration.
 //!
-//! In a register or flag it is also exempt from the count limit unless the delta writes the item: a
+//! In the root cell it is also exempt from the count limit unless the delta writes the item: a
 //! concurrent undo and prune would leave neither value. Such a delta adds no conflicts.
 
 use core::cmp::Reverse;
@@ -16,8 +16,7 @@ use std::collections::BTreeSet;
 
 use tombolo_causality::{Dot, VersionVector};
 use tombolo_datatypes::{
-    DecidedWrite, Delta, DeltaBody, Element, FlagDelta, ItemLimits, ItemState, Outcome,
-    RegisterDelta, Restoration,
+    DecidedWrite, Delta, Element, ItemLimits, ItemState, Outcome, Restoration,
 };
 use tombolo_resolvers::{LostWrite, Resolver, VisibleValue};
 
@@ -46,7 +45,8 @@ pub(super) fn prune_conflicts(
     records.sort_by_key(|lost| {
         Reverse((lost.outcome == Outcome::Open, lost.lost.written, lost.element))
     });
-    let writes_item = writes_item(delta);
+    // A write to the item itself survives any concurrent undo.
+    let writes_item = delta.writes_root();
     let (mut kept, mut bytes) = (0, 0);
     let (_, pruned): (Vec<_>, Vec<_>) = records.into_iter().partition(|lost| {
         let is_recent = !expired.contains(&lost.lost.written.dot);
@@ -67,15 +67,6 @@ pub(super) fn prune_conflicts(
         budget.prune(delta, lost.element, lost.lost.written.dot);
     }
     prune_covered(state, (&marks, &restorations), delta, &mut budget);
-}
-
-/// Returns true if `delta` writes a register or flag. Such a write survives any concurrent undo.
-fn writes_item(delta: &Delta) -> bool {
-    match &delta.body {
-        DeltaBody::Register(RegisterDelta(write)) => write.is_some(),
-        DeltaBody::Flag(FlagDelta(to)) => to.is_some(),
-        DeltaBody::Counter(_) | DeltaBody::Set(_) => false,
-    }
 }
 
 /// Returns true if the write that restored `lost` survives `delta`, in effect or covered by a later

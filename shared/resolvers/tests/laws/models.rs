@@ -118,7 +118,7 @@ fn is_replaced(changes: &[Change], dot: &Dot) -> bool {
 
 fn touches(change: &Change, element: &Element, presence: Presence) -> bool {
     let DeltaBody::Set(delta) = &change.delta.body else { return false };
-    delta.touched.get(element).is_some_and(|touch| touch.presence == Some(presence))
+    delta.touched.get(element).is_some_and(|touch| touch.content == Some(presence))
 }
 
 fn listed(value: &JsonText) -> BTreeSet<Element> {
@@ -308,7 +308,7 @@ proptest! {
         if let VisibleItem::Value(VisibleValue::Set(set), _) =
             kind.resolver().visible(&outcome(data_type, kind, &changes))
         {
-            let (visible, expected) = (set.elements(), model_numbers(&changes));
+            let (visible, expected) = (set.elements().collect::<Vec<_>>().into_iter(), model_numbers(&changes));
             prop_assert_eq!(visible.clone().count(), expected.len());
             for element in visible {
                 prop_assert!(element.find_same(&expected).is_some(), "{:?}", element);

@@ -45,8 +45,7 @@ struct Deletion<'a> {
 
 impl<'a> ItemForm<'a> {
     pub(super) fn of(table: &'a Table, key: &str, item: Option<&'a Item>) -> Self {
-        let value =
-            item.and_then(|item| item.values().pop()).filter(|_| table.data_type != "counter");
+        let value = item.and_then(|item| item.values().pop()).filter(|_| !table.takes_increments());
         let text = value.map(Json::pretty).unwrap_or_default();
         Self { table, key: key.to_owned(), text, version: item.map_or("", |item| &item.version) }
     }
@@ -60,7 +59,7 @@ impl<'a> ItemForm<'a> {
     }
 
     pub(super) fn is_counter(&self) -> bool {
-        self.table.data_type == "counter"
+        self.table.takes_increments()
     }
 
     /// The URL of the page `path` for this item.

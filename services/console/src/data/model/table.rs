@@ -1,6 +1,8 @@
 //! Tables and their counts.
 
 use serde::Deserialize;
+use tombolo_datatypes::DataType;
+use tombolo_resolvers::ResolverKind;
 
 use crate::backend::AdminCall;
 use crate::context::Context;
@@ -88,20 +90,17 @@ impl Table {
 
     /// The resolver's rule in words.
     pub(crate) fn rule(&self) -> &'static str {
-        match self.resolver.as_str() {
-            "last_write_wins" => {
-                "The latest of concurrent writes wins. A write that a failover stranded loses."
-            }
-            "first_write_wins" => "The first write wins, and cannot be changed or deleted.",
-            "siblings" => "All concurrent values are kept until a write replaces them.",
-            "max" => "The largest value since the last deletion wins.",
-            "min" => "The smallest value since the last deletion wins.",
-            "add_wins" => "An element that is added and removed concurrently stays.",
-            "remove_wins" => "An element that is added and removed concurrently is removed.",
-            "enable_wins" => "A flag that is enabled and disabled concurrently is enabled.",
-            "disable_wins" => "A flag that is enabled and disabled concurrently is disabled.",
-            _ => "The changes of all regions are merged, and none is lost.",
-        }
+        self.resolver.parse().map_or("", ResolverKind::rule)
+    }
+
+    /// The values that an item takes, in words.
+    pub(crate) fn accepted_values(&self) -> &'static str {
+        self.data_type.parse().map_or("JSON", DataType::accepted_values)
+    }
+
+    /// True if an item is changed by an amount instead of being put.
+    pub(crate) fn takes_increments(&self) -> bool {
+        self.data_type.parse().is_ok_and(|it: DataType| it.operations().contains(&"increment"))
     }
 }
 

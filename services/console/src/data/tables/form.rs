@@ -3,6 +3,8 @@
 use std::collections::BTreeMap;
 
 use serde_json::{Value, json};
+use tombolo_datatypes::DataType;
+use tombolo_resolvers::ResolverKind;
 
 use crate::command::Command;
 use crate::context::Context;
@@ -64,7 +66,7 @@ impl Form {
     /// The words that the field `name` takes.
     pub(super) fn words(&self, name: &str) -> Vec<Choice> {
         let words = match name {
-            "type" => "register counter set flag",
+            "type" => return choices(DataType::ALL.map(DataType::name), self.get(name)),
             "acks" => "async semi_sync sync",
             "preset" => "balanced write_heavy read_heavy",
             "ordered" => "true false",
@@ -74,14 +76,11 @@ impl Form {
     }
 
     /// The resolvers of each type, its default first.
-    pub(super) fn resolvers(&self) -> [(&'static str, Vec<Choice>); 4] {
-        [
-            ("register", "last_write_wins first_write_wins siblings max min"),
-            ("counter", "merge"),
-            ("set", "add_wins remove_wins"),
-            ("flag", "enable_wins disable_wins"),
-        ]
-        .map(|(name, words)| (name, choices(words.split(' '), self.get("resolver"))))
+    pub(super) fn resolvers(&self) -> [(&'static str, Vec<Choice>); DataType::ALL.len()] {
+        DataType::ALL.map(|data_type| {
+            let names = ResolverKind::for_type(data_type).iter().map(|kind| kind.name());
+            (data_type.name(), choices(names, self.get("resolver")))
+        })
     }
 
     pub(super) fn homes(&self, members: &[String]) -> Vec<Choice> {

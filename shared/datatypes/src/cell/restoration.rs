@@ -8,44 +8,20 @@ use std::collections::BTreeSet;
 
 use tombolo_causality::Dot;
 
-use crate::{Element, Entry, ItemState, Live, Outcome, Presence, TypeState, Write, WriteId};
+use crate::{Content, Entry, Live, Outcome, Path, WriteId};
 
 /// A lost write and the write that restored its value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Restoration<'a> {
-    /// The set element written, or `None` for the item itself.
-    pub element: Option<&'a Element>,
+    /// The path written, or `None` for the item itself.
+    pub element: Option<&'a Path>,
     /// The lost write.
     pub lost: WriteId,
     /// The restoring write. It may have been replaced since.
     pub by: WriteId,
 }
 
-/// The content of a write.
-pub trait Restorable {
-    /// True if restoring `self` writes `other`.
-    fn is_restored_as(&self, other: &Self) -> bool;
-}
-
-impl Restorable for Write {
-    fn is_restored_as(&self, other: &Self) -> bool {
-        self.value == other.value
-    }
-}
-
-impl Restorable for Presence {
-    fn is_restored_as(&self, other: &Self) -> bool {
-        self == other
-    }
-}
-
-impl Restorable for bool {
-    fn is_restored_as(&self, other: &Self) -> bool {
-        self == other
-    }
-}
-
-impl<T: Restorable> Live<T> {
+impl<T: Content> Live<T> {
     /// Returns all entries with their outcomes, earliest first. An entry counts as restored while its
     /// restoring write is in effect, despite any concurrent decision.
     pub fn outcomes(&self) -> impl Iterator<Item = (&Entry<T>, Outcome)> + Clone {
@@ -60,17 +36,11 @@ impl<T: Restorable> Live<T> {
         })
     }
 
-    fn restorations<'a>(
-        &'a self,
-        element: Option<&'a Element>,
-    ) -> impl Iterator<Item = Restoration<'a>> {
+    /// Returns the restored writes, each with its restoring write.
+    pub(super) fn restored(&self) -> impl Iterator<Item = (WriteId, WriteId)> {
         let recorded = self.settled_as(Outcome::Restored);
         let outdated = self.outdated_restorations().map(|(lost, by)| (lost, by.written()));
-        recorded.chain(outdated).map(move |(lost, by)| Restoration {
-            element,
-            lost: lost.written(),
-            by,
-        })
+        recorded.chain(outdated).map(|(lost, by)| (lost.written(), by))
     }
 
     /// Returns the entries with `outcome`, each with the deciding change.
@@ -98,20 +68,5 @@ impl<T: Restorable> Live<T> {
             let (lost, _) = restored.min_by_key(|(_, settled)| settled.by)?;
             Some((lost, by))
         })
-    }
-}
-
-impl ItemState {
-    /// Returns all restored writes, each with its restoring write.
-    pub fn restorations(&self) -> Vec<Restoration<'_>> {
-        match &self.value {
-            TypeState::Register(register) => register.live.restorations(None).collect(),
-            TypeState::Counter(_) => Vec::new(),
-            TypeState::Set(set) => {
-                let elements = set.elements.iter();
-                elements.flat_map(|(element, live)| live.restorations(Some(element))).collect()
-            }
-            TypeState::Flag(flag) => flag.live.restorations(None).collect(),
-        }
     }
 }

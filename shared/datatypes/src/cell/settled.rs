@@ -10,7 +10,7 @@ use std::collections::BTreeMap;
 
 use tombolo_causality::Dot;
 
-use crate::{Element, WriteId};
+use crate::{Path, WriteId};
 
 /// The outcome of a decision about a write.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -49,24 +49,24 @@ pub struct ConflictDecision {
 /// A write that has a decision.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct DecidedWrite<'a> {
-    /// The set element written, or `None` for the item itself.
-    pub element: Option<&'a Element>,
+    /// The path written, or `None` for the item itself.
+    pub element: Option<&'a Path>,
     /// The write.
     pub written: WriteId,
-    /// The length of a register write's JSON; 0 for other types.
+    /// The length of the JSON that the write holds.
     pub value_bytes: usize,
     /// The decision.
     pub settled: ConflictDecision,
 }
 
-/// A decision as stored, after the element and the dot of its write.
-pub type StoredDecision = (Option<Element>, Dot, ConflictDecision);
+/// A decision as stored, after the path and the dot of its write.
+pub type StoredDecision = (Option<Path>, Dot, ConflictDecision);
 
-/// One change's decisions about the writes of an item or set element.
+/// One change's decisions about the writes of one cell.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ConflictDecisions {
-    /// The set element written, or `None` for the item itself.
-    pub element: Option<Element>,
+    /// The path written, or `None` for the item itself.
+    pub element: Option<Path>,
     /// The outcome of each write, by its dot.
     pub outcomes: BTreeMap<Dot, Outcome>,
 }

@@ -5,17 +5,24 @@
 
 use std::collections::BTreeMap;
 
+use serde::{Deserialize, Serialize};
 use tombolo_causality::ReplicaId;
 use tombolo_datatypes::Tally;
 
 use crate::replica_table::{ReplicaLookup, ReplicaTable, WireDot};
 use crate::rules::{ascending, require};
-use crate::wire::TallyV1;
 use crate::{DecodeError, EncodeError};
 
 const WHAT: &str = "tallies";
 
-pub(crate) fn encode_tallies(
+#[derive(Serialize, Deserialize)]
+pub(super) struct TallyV1 {
+    replica: u32,
+    up: u128,
+    down: u128,
+}
+
+pub(super) fn encode_tallies(
     tallies: &BTreeMap<ReplicaId, Tally>,
     replicas: &mut ReplicaTable,
 ) -> Result<Vec<TallyV1>, EncodeError> {
@@ -28,7 +35,7 @@ pub(crate) fn encode_tallies(
         .collect()
 }
 
-pub(crate) fn encode_restarts(
+pub(super) fn encode_restarts(
     tallies: &BTreeMap<ReplicaId, Tally>,
     replicas: &mut ReplicaTable,
 ) -> Result<Vec<WireDot>, EncodeError> {
@@ -36,7 +43,7 @@ pub(crate) fn encode_restarts(
     listed.map(|(replica, tally)| Ok((replicas.index(*replica)?, tally.restarted_at))).collect()
 }
 
-pub(crate) fn decode_tallies(
+pub(super) fn decode_tallies(
     wire: &[TallyV1],
     restarts: &[WireDot],
     replicas: ReplicaLookup<'_>,

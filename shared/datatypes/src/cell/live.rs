@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 
 use tombolo_causality::{Dot, HybridTimestamp, VersionVector};
 
-use crate::{ConflictDecision, DecidedWrite, Element, Outcome, StoredDecision};
+use crate::{ConflictDecision, Content, DeltaHeader, Outcome, Path, Presence, StoredDecision};
 
 /// A write's stamp and dot. It sorts by stamp, then by dot.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -17,6 +17,14 @@ pub struct WriteId {
     pub stamp: HybridTimestamp,
     /// The change.
     pub dot: Dot,
+}
+
+impl WriteId {
+    /// Passes the write to a digest.
+    pub(crate) fn digest(self, part: &mut dyn FnMut(&[u8])) {
+        part(self.dot.to_string().as_bytes());
+        part(&self.stamp.to_bits().to_be_bytes());
+    }
 }
 
 /// One live write.
@@ -52,6 +60,13 @@ impl<T> Entry<T> {
     /// True unless a decision has put the write out of effect.
     pub fn is_in_effect(&self) -> bool {
         self.outcome() == Outcome::Open
+    }
+
+    /// Returns the write and the change that last decided about it.
+    pub(crate) fn write_ids(&self) -> impl Iterator<Item = WriteId> {
+        [Some(self.written()), self.settled.as_ref().map(|settled| settled.by)]
+            .into_iter()
+            .flatten()
     }
 
     fn record_decision(&mut self, settled: ConflictDecision) {
@@ -113,45 +128,13 @@ impl<T> Live<T> {
         self.0.iter().any(|entry| !entry.is_in_effect())
     }
 
-    fn find(&self, dot: &Dot) -> Option<&Entry<T>> {
+    pub(crate) fn find(&self, dot: &Dot) -> Option<&Entry<T>> {
         self.0.iter().find(|entry| entry.dot == *dot)
     }
 
-    pub(crate) fn outcome(&self, dot: &Dot) -> Option<Outcome> {
-        self.find(dot).map(Entry::outcome)
-    }
-
-    /// Returns the entries that have a decision, labeled with `element` and sized by `bytes`.
-    pub(crate) fn decisions<'a>(
-        &'a self,
-        element: Option<&'a Element>,
-        bytes: impl Fn(&T) -> usize,
-    ) -> impl Iterator<Item = DecidedWrite<'a>> {
-        self.0.iter().filter_map(move |entry| {
-            let (written, settled) = (entry.written(), **entry.settled.as_ref()?);
-            Some(DecidedWrite { element, written, value_bytes: bytes(&entry.value), settled })
-        })
-    }
-
-    /// Consumes the leading `decisions` that match these entries in order.
-    pub(crate) fn load_decisions(
-        &mut self,
-        element: Option<&Element>,
-        decisions: &mut Peekable<impl Iterator<Item = StoredDecision>>,
-    ) {
-        for entry in &mut self.0 {
-            let is_about =
-                |(at, dot, _): &StoredDecision| at.as_ref() == element && *dot == entry.dot;
-            if let Some((_, _, settled)) = decisions.next_if(is_about) {
-                entry.settled = Some(Box::new(settled));
-            }
-        }
-    }
-
-    /// Records a decision about the entry of `dot`. Returns true if the entry exists.
-    pub(crate) fn settle(&mut self, dot: &Dot, settled: ConflictDecision) -> bool {
-        let entry = self.0.iter_mut().find(|entry| entry.dot == *dot);
-        entry.map(|entry| entry.record_decision(settled)).is_some()
+    /// Returns the changes behind all entries and their decisions.
+    pub(crate) fn write_ids(&self) -> impl Iterator<Item = WriteId> {
+        self.0.iter().flat_map(Entry::write_ids)
     }
 
     /// Returns the sorted dots of the matching entries in effect: a `ctx` that replaces them.
@@ -171,15 +154,71 @@ impl<T> Live<T> {
         self.0.retain(keep);
     }
 
+    /// Removes the entries that a change replaces, and adds its write if it has one.
+    pub(crate) fn write(&mut self, header: &DeltaHeader<'_>, content: Option<T>) {
+        self.remove(header.ctx);
+        if let Some(content) = content {
+            self.insert(Entry::new(WriteId { stamp: header.stamp, dot: header.dot }, content));
+        }
+    }
+
     /// Adds a live entry.
     pub fn insert(&mut self, entry: Entry<T>) {
         let key = entry.written();
         let at = self.0.partition_point(|other| other.written() < key);
+        // Most cells hold one entry for good, and an item may have 100,000 cells.
+        self.0.reserve_exact(1);
         self.0.insert(at, entry);
     }
 }
 
-impl<T: Clone> Live<T> {
+impl<T: Content> Live<T> {
+    /// Returns the latest entry in effect on the side `wins`, or else on the other side.
+    pub fn winner(&self, wins: Presence) -> Option<&Entry<T>> {
+        self.iter().rfind(|entry| entry.value.side() == wins).or_else(|| self.latest())
+    }
+
+    pub(crate) fn winning_side(&self, wins: Presence) -> Option<Presence> {
+        self.winner(wins).map(|winner| winner.value.side())
+    }
+
+    /// True if an add wins, given that the side `wins` wins conflicts.
+    pub(crate) fn is_present(&self, wins: Presence) -> bool {
+        self.winning_side(wins) == Some(Presence::Added)
+    }
+
+    /// True if the entries in effect disagree, or a conflict was settled.
+    pub(crate) fn is_contested(&self) -> bool {
+        let mut contents = self.iter().map(|entry| &entry.value);
+        self.has_settled()
+            || contents.next().is_some_and(|first| contents.any(|it| !it.agrees_with(first)))
+    }
+
+    /// True if the cell is contested or holds a decision. No other cell can have a conflict.
+    pub(crate) fn is_marked(&self) -> bool {
+        self.is_contested() || self.0.iter().any(|entry| entry.settled.is_some())
+    }
+
+    /// Consumes the leading `decisions` that match these entries in order.
+    pub(crate) fn load_decisions(
+        &mut self,
+        path: Option<&Path>,
+        decisions: &mut Peekable<impl Iterator<Item = StoredDecision>>,
+    ) {
+        for entry in self.0.iter_mut().filter(|_| T::CAN_LOSE) {
+            let is_about = |(at, dot, _): &StoredDecision| at.as_ref() == path && *dot == entry.dot;
+            if let Some((_, _, settled)) = decisions.next_if(is_about) {
+                entry.settled = Some(Box::new(settled));
+            }
+        }
+    }
+
+    /// Records a decision about the entry of `dot`. Returns true if the entry exists and can lose.
+    pub(crate) fn settle(&mut self, dot: &Dot, settled: ConflictDecision) -> bool {
+        let entry = self.0.iter_mut().find(|entry| T::CAN_LOSE && entry.dot == *dot);
+        entry.map(|entry| entry.record_decision(settled)).is_some()
+    }
+
     /// Joins another state's entries. An entry that one side has seen but no longer holds was replaced.
     pub fn join(&mut self, seen: &VersionVector, other: &Self, other_seen: &VersionVector) {
         // Index by dot, because a peer's state may have any number of entries.

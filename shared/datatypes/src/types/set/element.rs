@@ -1,31 +1,19 @@
 //! A set element is a JSON scalar, identified by its canonical text.
 
-use core::cmp::Ordering;
 use std::collections::BTreeSet;
 
-use crate::JsonText;
+use crate::{JsonText, Path};
 
-/// A scalar. A string has minimal escapes, and a number keeps its spelling.
+/// A scalar as the path of its cell. A string has minimal escapes, and a number keeps its spelling.
 ///
 /// 1 and 1.0 are unequal here, but [the same](Self::is_same) element to a client. Elements sort as JSON
 /// values, so all spellings of a number are adjacent.
-#[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub struct Element(JsonText);
+pub type Element = Path;
 
 impl Element {
     /// Converts a scalar. Returns `None` for an array or an object.
     pub fn new(value: &JsonText) -> Option<Self> {
         value.canonical_scalar().map(Self)
-    }
-
-    /// Wraps a stored element's text: the inverse of [`Self::text`].
-    pub fn from_checked(text: &str) -> Self {
-        Self(JsonText::from_checked(text))
-    }
-
-    /// Returns the canonical text.
-    pub fn text(&self) -> &JsonText {
-        &self.0
     }
 
     /// True if both are the same scalar, ignoring the spelling of numbers.
@@ -45,18 +33,6 @@ impl Element {
         elements.sort_unstable();
         elements.dedup_by(|later, earlier| later.is_same(earlier));
         elements.into_iter().collect()
-    }
-}
-
-impl Ord for Element {
-    fn cmp(&self, other: &Self) -> Ordering {
-        self.0.cmp_value(&other.0)
-    }
-}
-
-impl PartialOrd for Element {
-    fn partial_cmp(&self, other: &Self) -> Option<Ordering> {
-        Some(self.cmp(other))
     }
 }
 

@@ -14,23 +14,36 @@
 
 use std::collections::BTreeSet;
 
-use super::{Element, Presence, SetState};
-use crate::Operation;
+use super::{Element, SetState};
+use crate::{Operation, Presence};
 
-impl SetState {
-    /// Returns the elements that a reader sees under `wins`, in order and without duplicates.
-    pub fn visible(&self, wins: Presence) -> impl Iterator<Item = &Element> + Clone {
+/// The elements of a set that are present.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct VisibleSet<'a> {
+    pub(super) state: &'a SetState,
+    pub(super) wins: Presence,
+}
+
+impl<'a> VisibleSet<'a> {
+    /// Returns the elements in JSON order. A number appears once, however many spellings it has.
+    pub fn elements(self) -> impl Iterator<Item = &'a Element> {
         let mut before: Option<&Element> = None;
-        self.present(wins).filter(move |element| {
+        self.state.added(self.wins).filter(move |element| {
             let is_new = before.is_none_or(|before| !before.is_same(element));
             before = Some(element);
             is_new
         })
     }
 
+    /// Estimates the length of the set's JSON from above, without visiting its elements.
+    pub fn bytes(self) -> usize {
+        self.state.elements.present_bytes(self.wins)
+    }
+}
+
+impl SetState {
     /// Rewrites `operation` to use this set's spellings of its numbers.
-    #[must_use]
-    pub fn respell(&self, operation: Operation) -> Operation {
+    pub(super) fn with_known_spellings(&self, operation: Operation) -> Operation {
         let Operation::Elements { added, removed } = operation else { return operation };
         let added = self.respell_elements(Element::distinct(added));
         let removed = removed.into_iter().flat_map(|element| {
@@ -55,11 +68,11 @@ impl SetState {
         if !element.text().is_number() || self.live.is_empty() {
             return Vec::new();
         }
-        let before = self.elements.range(..element).rev();
+        let before = self.elements.range(..element.clone()).rev();
         let before = before.take_while(|(other, _)| other.is_same(element));
-        let after = self.elements.range(element..);
+        let after = self.elements.range(element.clone()..);
         let all = before.chain(after.take_while(|(other, _)| other.is_same(element)));
-        let added = all.filter(|(_, live)| live.iter().any(|e| e.value == Presence::Added));
+        let added = all.filter(|(_, live)| live.is_present(Presence::Added));
         added.map(|(element, _)| element.clone()).collect()
     }
 }

@@ -1,0 +1,42 @@
+//! A path names a cell within an item.
+
+use core::cmp::Ordering;
+
+use crate::JsonText;
+
+/// The canonical JSON text that names a cell, such as a set's element.
+///
+/// Paths sort as JSON values. So all spellings of a number are adjacent, and an array of segments directly
+/// precedes the arrays that extend it.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub struct Path(pub(crate) JsonText);
+
+impl Path {
+    /// Wraps a stored path's text: the inverse of [`Self::text`].
+    pub fn from_checked(text: &str) -> Self {
+        Self(JsonText::from_checked(text))
+    }
+
+    /// Returns the canonical text.
+    pub fn text(&self) -> &JsonText {
+        &self.0
+    }
+
+    /// Estimates the encoded size of the path and its cell from above, in a delta and in a row.
+    pub(crate) fn bytes(&self) -> usize {
+        const OVERHEAD_BYTES: usize = 24;
+        self.0.as_str().len() + OVERHEAD_BYTES
+    }
+}
+
+impl Ord for Path {
+    fn cmp(&self, other: &Self) -> Ordering {
+        self.0.cmp_value(&other.0)
+    }
+}
+
+impl PartialOrd for Path {
+    fn partial_cmp(&self, other: &Self) -> Option<Ordering> {
+        Some(self.cmp(other))
+    }
+}

@@ -1,0 +1,243 @@
+//! This module defines the trait of all data types, lists them, and holds the only `match` over them.
+//!
+//! A state consists of cells: a root, and optionally a map from paths to leaves. Settling, repair, garbage
+//! collection and history work on cells, so a data type writes none of them. It overrides a provided method
+//! only if it keeps state beside its cells, or its delta has more than writes to cells.
+
+use core::any::Any;
+
+use tombolo_causality::{Dot, ReplicaId, VersionVector};
+
+use crate::{
+    Basis, CellDeltas, CellMap, Content, Delta, DeltaHeader, Disputed, Entry, ItemLimits, Live,
+    Operation, OperationError, Patch, PatchError, Presence, Renaming, Repair, Summary, Tally,
+    VisibleValue, WriteId,
+};
+
+/// Defines the three enums over data types, and [`dispatch`]. `$d` is a dollar sign for the inner macro.
+macro_rules! data_types {
+    ($d:tt $(#[$doc:meta] $name:ident($state:ident),)*) => {
+        /// The data type of a table's items.
+        #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+        pub enum DataType { $(#[$doc] $name,)* }
+
+        /// The state of an item's data type.
+        #[derive(Clone, Debug, PartialEq, Eq)]
+        pub enum TypeState { $(#[$doc] $name(crate::$state),)* }
+
+        /// A delta's effect, by data type.
+        #[derive(Clone, Debug, PartialEq, Eq)]
+        pub enum DeltaBody { $(#[$doc] $name(<crate::$state as Crdt>::Delta),)* }
+
+        impl DataType {
+            /// All data types, in documentation order.
+            pub const ALL: [Self; [$(Self::$name),*].len()] = [$(Self::$name),*];
+        }
+
+        impl TypeState {
+            /// Returns the data type.
+            pub fn data_type(&self) -> DataType {
+                match self { $(Self::$name(_) => DataType::$name,)* }
+            }
+        }
+
+        impl DeltaBody {
+            /// Returns the data type.
+            pub fn data_type(&self) -> DataType {
+                match self { $(Self::$name(_) => DataType::$name,)* }
+            }
+        }
+
+        /// Evaluates one expression for whichever data type a value has. `T` names its [`Crdt`].
+        ///
+        /// ```
+        /// use tombolo_datatypes::{Crdt, DataType, dispatch};
+        /// assert_eq!(dispatch!(DataType::ALL[0], DataType::<T> => T::NAME), "register");
+        /// ```
+        #[macro_export]
+        macro_rules! dispatch {
+            ($d value:expr, TypeState($d inner:pat) => $d body:expr) => {
+                match $d value { $(::tombolo_datatypes::TypeState::$name($d inner) => $d body,)* }
+            };
+            ($d value:expr, DeltaBody::<$d t:ident>($d inner:pat) => $d body:expr) => {
+                match $d value { $(::tombolo_datatypes::DeltaBody::$name($d inner) => {
+                    type $d t = ::tombolo_datatypes::$state;
+                    $d body
+                })* }
+            };
+            ($d value:expr, DataType::<$d t:ident> => $d body:expr) => {
+                match $d value { $(::tombolo_datatypes::DataType::$name => {
+                    type $d t = ::tombolo_datatypes::$state;
+                    $d body
+                })* }
+            };
+        }
+
+        $(
+            impl From<crate::$state> for TypeState {
+                fn from(state: crate::$state) -> Self { Self::$name(state) }
+            }
+
+            impl From<<crate::$state as Crdt>::Delta> for DeltaBody {
+                fn from(delta: <crate::$state as Crdt>::Delta) -> Self { Self::$name(delta) }
+            }
+        )*
+    };
+}
+
+data_types! { $
+    /// Any JSON, replaced whole.
+    Register(RegisterState),
+    /// An integer that is incremented and decremented.
+    Counter(CounterState),
+    /// Scalars that are added and removed.
+    Set(SetState),
+    /// A boolean that is switched.
+    Flag(FlagState),
+}
+
+/// The state of a data type. `clone` and [`Self::summary`] must not grow with the item.
+pub trait Crdt: Clone + Default + Eq + 'static {
+    /// One change's effect.
+    type Delta: Clone + Eq + 'static;
+    /// The content of a write to the item itself. It is `()` if such a write only keeps the item alive.
+    type Root: Content;
+    /// The content of a write to a path. It is `()` if the data type has no paths.
+    type Leaf: Content;
+
+    /// The name in table definitions.
+    const NAME: &'static str;
+    /// The first protocol that reads the data type.
+    const PROTOCOL_MIN: u8;
+    /// The accepted values, in words.
+    const VALUES: &'static str;
+    /// The operations that a patch may name.
+    const OPERATIONS: &'static [&'static str];
+
+    /// Returns the root cell and the leaves.
+    fn cells(&self) -> (&Live<Self::Root>, Option<&CellMap<Self::Leaf>>);
+
+    /// Returns the root cell and the leaves for a change.
+    fn cells_mut(&mut self) -> (&mut Live<Self::Root>, Option<&mut CellMap<Self::Leaf>>);
+
+    /// Returns the value that `delta` writes to the root cell, and its effect on the leaves.
+    fn delta_writes(delta: &Self::Delta) -> (Option<&Self::Root>, Option<&CellDeltas<Self::Leaf>>);
+
+    /// Returns the effect of `delta` on the leaves, for a change.
+    fn leaves_mut(delta: &mut Self::Delta) -> Option<&mut CellDeltas<Self::Leaf>>;
+
+    /// Returns a delta without an effect, or `None` if writes never lose and so are never settled.
+    fn empty_delta() -> Option<Self::Delta>;
+
+    /// Converts a patch that names some of [`Self::OPERATIONS`] and nothing else.
+    fn parse_patch(patch: &Patch<'_>) -> Result<Operation, PatchError>;
+
+    /// Computes the delta of an operation by `author`.
+    fn operate(
+        &self,
+        author: ReplicaId,
+        operation: Operation,
+        basis: Basis,
+        limits: &ItemLimits,
+    ) -> Result<Delta, OperationError>;
+
+    /// Returns an operation with the effect of `delta`; see [`Delta::operation`]. `settles` is true if the
+    /// delta settles a conflict.
+    fn operation(delta: &Self::Delta, increment: Option<i64>, settles: bool) -> Option<Operation>;
+
+    /// Returns an operation that leaves the value as it is, or `None` if the item does not exist.
+    fn neutral_operation(&self) -> Option<Operation>;
+
+    /// Applies a delta that the state has not seen.
+    fn apply(&mut self, header: &DeltaHeader<'_>, delta: &Self::Delta);
+
+    /// Returns the value if the side `wins` wins in each cell, and the latest write behind it.
+    fn value(&self, wins: Presence) -> Option<(VisibleValue<'_>, WriteId)>;
+
+    /// Passes the live values and their writes to `part`. Regions of all releases compare these bytes.
+    fn digest(&self, part: &mut dyn FnMut(&[u8]));
+
+    /// Returns a winning write that the state keeps beside its root cell.
+    fn kept(&self) -> Option<&Entry<Self::Root>> {
+        None
+    }
+
+    /// Returns the facts that each write of the item needs.
+    fn summary(&self) -> Summary {
+        Summary::of_cells(self)
+    }
+
+    /// Rewrites a client's operation to name the paths that the state has.
+    fn respell(&self, operation: Operation) -> Operation {
+        operation
+    }
+
+    /// Joins another region's state. `seen` and `other_seen` are the two contexts.
+    fn join(&mut self, seen: &VersionVector, other: &Self, other_seen: &VersionVector) {
+        let ((root, leaves), (their_root, their_leaves)) = (self.cells_mut(), other.cells());
+        root.join(seen, their_root, other_seen);
+        if let Some((leaves, theirs)) = leaves.zip(their_leaves) {
+            leaves.join(seen, theirs, other_seen);
+        }
+    }
+
+    /// Makes two states agree by `rules`.
+    fn repair(&mut self, other: &mut Self, rules: &Repair<'_>) -> Result<(), Disputed> {
+        let ((root, leaves), (their_root, their_leaves)) = (self.cells_mut(), other.cells_mut());
+        rules.cell(root, their_root, [None, None])?;
+        leaves.zip(their_leaves).map_or(Ok(()), |(ours, theirs)| rules.leaves(ours, theirs))
+    }
+
+    /// Drops the state beside the cells that only some regions have collected.
+    fn normalize(&mut self) {}
+
+    /// Drops the state beside the cells that `theirs` has removed; see
+    /// [`ItemState::drop_removed_writes`](crate::ItemState::drop_removed_writes). `stays` judges a write, and
+    /// `is_ahead` tells whether a replica has written the item beyond the horizon.
+    fn drop_removed(
+        &mut self,
+        _theirs: Option<&Self>,
+        _stays: &dyn Fn(&Dot) -> bool,
+        _is_ahead: &dyn Fn(&ReplicaId) -> bool,
+    ) {
+    }
+
+    /// True if `has_seen` holds for each write that `delta` names, apart from those that it replaces.
+    fn references_only(_delta: &Self::Delta, _has_seen: &dyn Fn(&Dot) -> bool) -> bool {
+        true
+    }
+
+    /// Renames the writes that `delta` names, apart from those that it replaces; see [`Delta::renamed`].
+    fn rename(
+        _delta: &mut Self::Delta,
+        _author: ReplicaId,
+        _to: &dyn Renaming,
+    ) -> Result<(), Tally> {
+        Ok(())
+    }
+
+    /// Returns the author's running total after the delta of change `dot`, if the data type keeps totals.
+    fn tally(_delta: &Self::Delta, _dot: Dot) -> Option<Tally> {
+        None
+    }
+
+    /// Makes `delta` restart the running total of `author` if the state has none.
+    fn restart_unknown_tally(&self, _delta: &mut Self::Delta, _author: &ReplicaId) {}
+
+    /// Returns each replica's share of the value, if the data type keeps totals.
+    fn shares(&self) -> Option<Vec<(ReplicaId, i128)>> {
+        None
+    }
+}
+
+impl TypeState {
+    /// Returns the state if it is a `T`.
+    pub(crate) fn of<T: Crdt>(&self) -> Option<&T> {
+        dispatch!(self, TypeState(state) => (state as &dyn Any).downcast_ref())
+    }
+
+    /// Returns the state for a change if it is a `T`.
+    pub(crate) fn of_mut<T: Crdt>(&mut self) -> Option<&mut T> {
+        dispatch!(self, TypeState(state) => (state as &mut dyn Any).downcast_mut())
+    }
+}

@@ -1,0 +1,55 @@
+//! A data type describes itself to table definitions, patches and error messages.
+
+use core::fmt;
+use core::str::FromStr;
+
+use crate::{Content, Crdt, DataType, Operation, Patch, PatchError, Path};
+
+impl DataType {
+    /// Returns the name used in table definitions.
+    pub fn name(self) -> &'static str {
+        dispatch!(self, DataType::<T> => T::NAME)
+    }
+
+    /// Returns the first protocol that reads this type. No table of it is defined until all members do.
+    pub fn protocol_min(self) -> u8 {
+        dispatch!(self, DataType::<T> => T::PROTOCOL_MIN)
+    }
+
+    /// Describes the accepted values in words.
+    pub fn accepted_values(self) -> &'static str {
+        dispatch!(self, DataType::<T> => T::VALUES)
+    }
+
+    /// Returns the operations that a patch may name.
+    pub fn operations(self) -> &'static [&'static str] {
+        dispatch!(self, DataType::<T> => T::OPERATIONS)
+    }
+
+    /// Converts a patch that names some of [`Self::operations`] and nothing else.
+    pub fn parse_patch(self, patch: &Patch<'_>) -> Result<Operation, PatchError> {
+        dispatch!(self, DataType::<T> => T::parse_patch(patch))
+    }
+
+    /// True if a write to `path`, or to the item itself, can lose a conflict.
+    pub fn can_lose(self, path: Option<&Path>) -> bool {
+        dispatch!(self, DataType::<T> => match path {
+            Some(_) => <T as Crdt>::Leaf::CAN_LOSE,
+            None => <T as Crdt>::Root::CAN_LOSE,
+        })
+    }
+}
+
+impl fmt::Display for DataType {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.pad(self.name())
+    }
+}
+
+impl FromStr for DataType {
+    type Err = ();
+
+    fn from_str(name: &str) -> Result<Self, ()> {
+        Self::ALL.into_iter().find(|data_type| data_type.name() == name).ok_or(())
+    }
+}

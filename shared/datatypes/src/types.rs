@@ -1,0 +1,6 @@
+//! Each module holds one data type: its state, its delta and its [`Crdt`](crate::Crdt) implementation.
+
+pub(crate) mod counter;
+pub(crate) mod flag;
+pub(crate) mod register;
+pub(crate) mod set;

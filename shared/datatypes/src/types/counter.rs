@@ -1,0 +1,298 @@
+//! A counter is an integer that regions increment concurrently without losing updates.
+//!
+//! Per replica it keeps monotone totals of increments and decrements, and the totals that a DELETE observed.
+//! The value is Σ (up − up₀) − (down − down₀), and the join takes maxima. This is a PN-counter with resets:
+//! "A comprehensive study of Convergent and Commutative Replicated Data Types" (Shapiro et al., 2011),
+//! section 3.1.3.
+//!
+//! Some regions may have collected a fully reset tally while others still hold it. So the next increment
+//! restarts the tally and records its own sequence. A later restart wins, whatever the totals.
+
+mod tally;
+
+use std::collections::BTreeMap;
+
+use tombolo_causality::{Dot, ReplicaId, VersionVector};
+
+pub use self::tally::Tally;
+use crate::{
+    Basis, CellDeltas, CellMap, Crdt, DataType, Delta, DeltaHeader, Disputed, ItemLimits, Live,
+    Operation, OperationError, Patch, PatchError, Presence, Renaming, Repair, Summary,
+    VisibleValue, WriteId,
+};
+
+/// A counter's totals and reset bases per replica, and the changes that keep it alive.
+#[derive(Clone, Debug, PartialEq, Eq, Default)]
+pub struct CounterState {
+    /// Each replica's tally.
+    pub totals: BTreeMap<ReplicaId, Tally>,
+    /// The part of each tally that a DELETE has observed. Has no zero entries.
+    pub bases: BTreeMap<ReplicaId, Tally>,
+    /// The item exists while any of these changes is live.
+    pub live: Live<()>,
+}
+
+/// One change's effect on a counter.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum CounterDelta {
+    /// The author's new total.
+    Adjusted(Tally),
+    /// The author's total, restarted by this change.
+    Restarted(Tally),
+    /// A DELETE, with the tallies that it observed.
+    Reset(BTreeMap<ReplicaId, Tally>),
+}
+
+impl CounterState {
+    /// The largest visible value. Every JSON client reads it exactly.
+    pub const VALUE_MAX: i64 = (1 << 53) - 1;
+
+    /// Returns the exact sum.
+    pub fn sum(&self) -> i128 {
+        let parts = self.totals.keys().map(|replica| self.remaining(replica).net());
+        parts.fold(0, i128::saturating_add)
+    }
+
+    /// Returns the part of `replica`'s tally that no DELETE has observed.
+    fn remaining(&self, replica: &ReplicaId) -> Tally {
+        let total = self.totals.get(replica).copied().unwrap_or_default();
+        total.since(self.bases.get(replica).copied().unwrap_or_default())
+    }
+
+    /// Returns the sum clamped to ± [`Self::VALUE_MAX`]. The state stays exact.
+    fn clamped(&self) -> i64 {
+        let max = i128::from(Self::VALUE_MAX);
+        i64::try_from(self.sum().clamp(-max, max)).unwrap_or_default()
+    }
+
+    fn increment(&self, author: ReplicaId, by: i64) -> Result<CounterDelta, OperationError> {
+        let overflow = || OperationError::CounterOverflow { value: self.clamped(), by };
+        let (before, after) = (self.sum(), self.sum().saturating_add(i128::from(by)));
+        // If merging has pushed the sum out of range, accept a step back towards it.
+        let moves_towards_zero =
+            before.signum() == after.signum() && after.unsigned_abs() <= before.unsigned_abs();
+        let max = u128::from(Self::VALUE_MAX.unsigned_abs());
+        if after.unsigned_abs() > max && !moves_towards_zero {
+            return Err(overflow());
+        }
+        let before = self.totals.get(&author).copied().unwrap_or_default();
+        let restarts = !before.is_zero() && self.remaining(&author).is_zero();
+        let mut total = if restarts { Tally::default() } else { before };
+        let side = if by >= 0 { &mut total.up } else { &mut total.down };
+        *side = side.checked_add(u128::from(by.unsigned_abs())).ok_or_else(overflow)?;
+        Ok(if restarts { CounterDelta::Restarted(total) } else { CounterDelta::Adjusted(total) })
+    }
+
+    /// Drops the bases of tallies that have since restarted.
+    fn drop_stale_bases(&mut self) {
+        let totals = &self.totals;
+        self.bases.retain(|replica, base| {
+            totals.get(replica).is_none_or(|total| total.restarted_at <= base.restarted_at)
+        });
+    }
+}
+
+impl Crdt for CounterState {
+    type Delta = CounterDelta;
+    type Root = ();
+    type Leaf = ();
+
+    const NAME: &'static str = "counter";
+    const PROTOCOL_MIN: u8 = 1;
+    const VALUES: &'static str = "an integer";
+    const OPERATIONS: &'static [&'static str] = &["increment", "decrement"];
+
+    fn cells(&self) -> (&Live<()>, Option<&CellMap<()>>) {
+        (&self.live, None)
+    }
+
+    fn cells_mut(&mut self) -> (&mut Live<()>, Option<&mut CellMap<()>>) {
+        (&mut self.live, None)
+    }
+
+    fn delta_writes(_: &CounterDelta) -> (Option<&()>, Option<&CellDeltas<()>>) {
+        (None, None)
+    }
+
+    fn leaves_mut(_: &mut CounterDelta) -> Option<&mut CellDeltas<()>> {
+        None
+    }
+
+    fn empty_delta() -> Option<CounterDelta> {
+        None
+    }
+
+    fn parse_patch(patch: &Patch<'_>) -> Result<Operation, PatchError> {
+        let by = integer(patch, "increment")? - integer(patch, "decrement")?;
+        Ok(Operation::Increment(by))
+    }
+
+    fn operate(
+        &self,
+        author: ReplicaId,
+        operation: Operation,
+        basis: Basis,
+        _: &ItemLimits,
+    ) -> Result<Delta, OperationError> {
+        let delta = match operation {
+            Operation::Increment(by) => self.increment(author, by)?,
+            Operation::Delete if self.live.is_empty() => return Err(OperationError::NoSuchItem),
+            Operation::Delete => {
+                // Omit fully reset tallies: causal delivery applies the earlier DELETE first.
+                let mut seen = self.totals.clone();
+                seen.retain(|replica, _| !self.remaining(replica).is_zero());
+                CounterDelta::Reset(seen)
+            }
+            Operation::Put(_)
+            | Operation::Elements { .. }
+            | Operation::Switch(_)
+            | Operation::Settle(_) => {
+                return Err(operation.unsupported_by(DataType::Counter));
+            }
+        };
+        Ok(Delta::new(basis.ctx, delta.into()))
+    }
+
+    fn operation(delta: &CounterDelta, increment: Option<i64>, _: bool) -> Option<Operation> {
+        match delta {
+            CounterDelta::Reset(_) => Some(Operation::Delete),
+            CounterDelta::Adjusted(_) | CounterDelta::Restarted(_) => {
+                increment.map(Operation::Increment)
+            }
+        }
+    }
+
+    fn neutral_operation(&self) -> Option<Operation> {
+        (!self.live.is_empty()).then_some(Operation::Increment(0))
+    }
+
+    fn apply(&mut self, header: &DeltaHeader<'_>, delta: &CounterDelta) {
+        let total = Self::tally(delta, header.dot);
+        join_tallies(&mut self.totals, total.iter().map(|total| (&header.dot.replica, total)));
+        if let CounterDelta::Reset(seen) = delta {
+            join_tallies(&mut self.bases, seen);
+        }
+        self.drop_stale_bases();
+        self.live.write(header, total.map(|_| ()));
+    }
+
+    fn value(&self, _: Presence) -> Option<(VisibleValue<'_>, WriteId)> {
+        let (latest, value) = (self.live.latest()?.written(), self.clamped());
+        let is_exact = self.sum() == i128::from(value);
+        Some((
+            if is_exact { VisibleValue::Integer(value) } else { VisibleValue::Clamped(value) },
+            latest,
+        ))
+    }
+
+    fn digest(&self, part: &mut dyn FnMut(&[u8])) {
+        self.live.iter().for_each(|entry| entry.written().digest(part));
+        part(&self.sum().to_be_bytes());
+    }
+
+    fn summary(&self) -> Summary {
+        Summary { bytes: 128 * (self.totals.len() + self.bases.len()), ..Summary::of_cells(self) }
+    }
+
+    fn join(&mut self, seen: &VersionVector, other: &Self, other_seen: &VersionVector) {
+        join_tallies(&mut self.totals, &other.totals);
+        join_tallies(&mut self.bases, &other.bases);
+        self.drop_stale_bases();
+        self.live.join(seen, &other.live, other_seen);
+    }
+
+    fn repair(&mut self, other: &mut Self, rules: &Repair<'_>) -> Result<(), Disputed> {
+        rules.cell(&mut self.live, &mut other.live, [None, None])?;
+        // If one side has no total, the join takes the other's.
+        self.totals.iter_mut().try_for_each(|(replica, ours)| {
+            let theirs = other.totals.get_mut(replica);
+            theirs.map_or(Ok(()), |theirs| rules.value_of(replica, ours, theirs))
+        })
+    }
+
+    /// Drops the fully reset tallies.
+    fn normalize(&mut self) {
+        let mut totals = self.totals.clone();
+        totals.retain(|replica, _| !self.remaining(replica).is_zero());
+        self.bases.retain(|replica, _| totals.contains_key(replica));
+        self.totals = totals;
+    }
+
+    fn drop_removed(
+        &mut self,
+        theirs: Option<&Self>,
+        _: &dyn Fn(&Dot) -> bool,
+        is_ahead: &dyn Fn(&ReplicaId) -> bool,
+    ) {
+        let stays = |replica: &ReplicaId| {
+            is_ahead(replica) || theirs.is_some_and(|theirs| theirs.totals.contains_key(replica))
+        };
+        self.totals.retain(|replica, _| stays(replica));
+        self.bases.retain(|replica, _| stays(replica));
+    }
+
+    /// A reset names the start of each tally.
+    fn references_only(delta: &CounterDelta, has_seen: &dyn Fn(&Dot) -> bool) -> bool {
+        let CounterDelta::Reset(seen) = delta else { return true };
+        seen.iter().all(|(replica, it)| has_seen(&Dot::new(*replica, it.restarted_at.max(1))))
+    }
+
+    fn rename(delta: &mut CounterDelta, author: ReplicaId, to: &dyn Renaming) -> Result<(), Tally> {
+        match delta {
+            CounterDelta::Restarted(_) => {}
+            CounterDelta::Adjusted(total) => *total = to.split(author, *total).ok_or(*total)?.1,
+            CounterDelta::Reset(seen) => {
+                for (replica, total) in seen.clone() {
+                    let Some(successor) = to.successor(replica) else { continue };
+                    let (base, since) = to.split(replica, total).ok_or(total)?;
+                    seen.remove(&replica);
+                    let both = [(replica, base), (successor, since)];
+                    seen.extend(both.into_iter().filter(|(_, tally)| *tally != Tally::default()));
+                }
+            }
+        }
+        Ok(())
+    }
+
+    fn tally(delta: &CounterDelta, dot: Dot) -> Option<Tally> {
+        match delta {
+            CounterDelta::Adjusted(total) => Some(*total),
+            CounterDelta::Restarted(total) => Some(Tally { restarted_at: dot.seq, ..*total }),
+            CounterDelta::Reset(_) => None,
+        }
+    }
+
+    fn restart_unknown_tally(&self, delta: &mut CounterDelta, author: &ReplicaId) {
+        if let CounterDelta::Adjusted(total) = delta
+            && !self.totals.contains_key(author)
+        {
+            *delta = CounterDelta::Restarted(*total);
+        }
+    }
+
+    fn shares(&self) -> Option<Vec<(ReplicaId, i128)>> {
+        Some(self.totals.keys().map(|replica| (*replica, self.remaining(replica).net())).collect())
+    }
+}
+
+/// Parses an operand, or returns 0 if there is none. It refuses fractions and exponents, and so never rounds.
+fn integer(patch: &Patch<'_>, operation: &'static str) -> Result<i64, PatchError> {
+    let Some(text) = patch.get(operation) else { return Ok(0) };
+    let digits = text.strip_prefix('-').unwrap_or(text);
+    if digits.is_empty() || !digits.bytes().all(|byte| byte.is_ascii_digit()) {
+        return Err(PatchError::operand(operation, "an integer", text));
+    }
+    // An operand larger than a counter's whole range always overflows.
+    let fits = |number: &i64| number.unsigned_abs() <= 2 * CounterState::VALUE_MAX.unsigned_abs();
+    text.parse().ok().filter(fits).ok_or(PatchError::NumberTooLarge)
+}
+
+/// Joins tallies, skipping zeros so that each state has one representation.
+fn join_tallies<'a>(
+    into: &mut BTreeMap<ReplicaId, Tally>,
+    from: impl IntoIterator<Item = (&'a ReplicaId, &'a Tally)>,
+) {
+    for (replica, tally) in from.into_iter().filter(|(_, tally)| !tally.is_zero()) {
+        into.entry(*replica).or_default().join(*tally);
+    }
+}
