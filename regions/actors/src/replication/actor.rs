@@ -17,11 +17,13 @@ use crate::host::clock::{monotonic_ms, random};
 use crate::peers::connection::ConnectionError;
 use crate::peers::links::{CatalogCall, PauseChanged, PeerConnected, Reconnect, SendCall};
 use crate::replication::outbound::OutboundConnection;
+use crate::status::health::{Health, Impairment};
 use crate::status::membership_status::MembershipStatus;
 
 #[derive(Debug)]
 pub(crate) struct ReplicationActor {
     membership_status: Arc<MembershipStatus>,
+    health: Arc<Health>,
     outbound: OutboundConnection,
     limits: Limits,
     journal: JournalReader,
@@ -43,6 +45,7 @@ const QUEUED_CALLS_MAX: usize = 64;
 impl ReplicationActor {
     pub(crate) fn new(
         membership_status: Arc<MembershipStatus>,
+        health: Arc<Health>,
         outbound: OutboundConnection,
         limits: Limits,
         journal: JournalReader,
@@ -50,6 +53,7 @@ impl ReplicationActor {
     ) -> Self {
         Self {
             membership_status,
+            health,
             outbound,
             limits,
             journal,
@@ -140,10 +144,12 @@ impl ReplicationActor {
         self.schedule(ctx);
     }
 
-    /// Warns once when a working link goes down. Later attempts and a member's removal only inform.
+    /// Warns once when a working link goes down. A retry, a removal and this region's stop only inform.
     fn log_down(&mut self, reason: &str) {
         let link = &self.outbound.link;
-        if core::mem::take(&mut self.is_up) && !link.has_ended() {
+        let is_expected =
+            link.has_ended() || self.health.impairment() == Some(Impairment::Stopping);
+        if core::mem::take(&mut self.is_up) && !is_expected {
             tracing::warn!(peer = %link.peer, %reason, "the link is down");
         } else {
             tracing::info!(peer = %link.peer, %reason, "the link is down");

@@ -17,6 +17,7 @@ use crate::peers::forwarding::ForwardClient;
 use crate::peers::links::{Forwarder, Link, Links, ReplicationHandle};
 use crate::replication::actor::ReplicationActor;
 use crate::replication::outbound::OutboundConnection;
+use crate::status::health::Health;
 use crate::status::membership_status::MembershipStatus;
 use crate::status::membership_view::MembershipView;
 use crate::status::observer::ObserverSlot;
@@ -28,6 +29,7 @@ pub(crate) struct LinkConnector {
     pub(crate) own: ReplicaId,
     pub(crate) settings: Replication,
     pub(crate) membership_status: Arc<MembershipStatus>,
+    pub(crate) health: Arc<Health>,
     pub(crate) reader: JournalReader,
     pub(crate) links: Arc<Links>,
     pub(crate) membership: Arc<MembershipView>,
@@ -82,6 +84,13 @@ impl LinkConnector {
         });
         let (membership_status, reader) =
             (Arc::clone(&self.membership_status), self.reader.clone());
-        ReplicationActor::new(membership_status, outbound, limits, reader, breaker)
+        ReplicationActor::new(
+            membership_status,
+            Arc::clone(&self.health),
+            outbound,
+            limits,
+            reader,
+            breaker,
+        )
     }
 }

@@ -28,7 +28,7 @@ pub struct BackupTarget {
 #[non_exhaustive]
 pub enum BackupTargetError {
     /// The path is outside the backup root, or escapes from it.
-    #[error("the backup path {:?} must be inside {}: {detail}", path.display(), root.display())]
+    #[error("the backup path {:?} must be inside {}: {detail}", excerpt(path), root.display())]
     Outside {
         /// The requested path.
         path: PathBuf,
@@ -38,13 +38,13 @@ pub enum BackupTargetError {
         detail: &'static str,
     },
     /// The directory exists and is not empty.
-    #[error("the backup path {:?} already exists and is not empty", path.display())]
+    #[error("the backup path {:?} already exists and is not empty", excerpt(path))]
     NotEmpty {
         /// The requested path.
         path: PathBuf,
     },
     /// A file system call failed.
-    #[error("cannot create the backup directory {:?}: {source}", path.display())]
+    #[error("cannot create the backup directory {:?}: {source}", excerpt(path))]
     Io {
         /// The affected path.
         path: PathBuf,
@@ -72,7 +72,7 @@ impl BackupTarget {
             return Err(outside("the path is not absolute"));
         }
         let below =
-            path.strip_prefix(root).map_err(|_| outside("the path is outside that directory"))?;
+            path.strip_prefix(root).map_err(|_| outside("see the setting backup.directory"))?;
         let names: Option<Vec<&OsStr>> = below.components().map(normal_name).collect();
         let names = names.ok_or_else(|| outside("the path contains `..`"))?;
         if names.is_empty() {
@@ -154,6 +154,11 @@ impl BackupTarget {
             }
         }
     }
+}
+
+/// Shortens a requested path for a message.
+fn excerpt(path: &Path) -> String {
+    path.to_string_lossy().chars().take(256).collect()
 }
 
 fn normal_name(component: Component<'_>) -> Option<&OsStr> {
