@@ -1,5 +1,6 @@
 //! The regions decide these things together: tables, members, homes and quorums.
 
+pub(crate) mod admission;
 pub(crate) mod agreement;
 pub(crate) mod catalog_order;
 pub(crate) mod homes;

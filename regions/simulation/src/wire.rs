@@ -206,10 +206,17 @@ impl Wire {
         });
     }
 
-    fn open(self: &Rc<Self>, connection: ConnectionId, region: RegionIndex) -> Connection {
+    /// Opens the end of `region`. It knows the region of the machine at the `other` end.
+    fn open(
+        self: &Rc<Self>,
+        connection: ConnectionId,
+        region: RegionIndex,
+        other: RegionIndex,
+    ) -> Connection {
         let end = Rc::new(ReceiveBuffer::default());
         self.with(|state| state.endpoints.insert((connection, region), Rc::clone(&end)));
-        halves::split(self, &end, (connection, region))
+        let peer = self.with(|state| state.names.get(site_of(other)).copied());
+        halves::split(self, &end, connection, region, peer)
     }
 
     /// Connects to a region by its name.
@@ -238,9 +245,9 @@ impl Wire {
             let listening = listening.filter(|_| !wire.with(|it| it.network.is_barred(from, to)));
             let listening = listening.ok_or(io::ErrorKind::ConnectionRefused)?;
             let connection = wire.with(|state| state.network.dial(from, to));
-            let near = wire.open(connection, from);
+            let near = wire.open(connection, from, to);
             let address = SocketAddr::from(([127, 0, 0, 1], 1));
-            let accepted = listening.send((wire.open(connection, to), address));
+            let accepted = listening.send((wire.open(connection, to, from), address));
             accepted.map_err(|_| io::ErrorKind::ConnectionRefused)?;
             Ok(near)
         })

@@ -5,7 +5,7 @@
 use core::mem::discriminant;
 
 use tombolo_replication::leader::{TableCommand, TableOperation, WriteRefusal};
-use tombolo_replication::{MemberAddress, MemberCommand, Strategy, TableName, TableShape};
+use tombolo_replication::{Gate, MemberAddress, MemberCommand, Strategy, TableName, TableShape};
 use tombolo_resolvers::ResolverKind;
 
 use crate::{MemberAction, TableAction, TableRequest};
@@ -50,7 +50,7 @@ impl TableRequest {
         let TableCommand { name, operation, condition, request } = command;
         let action = match operation {
             TableOperation::Reconfigure(_) => return None,
-            _ if operation.needs_upgrade() => return None,
+            _ if !Gate::OLDEST.allows(operation.protocol_min()) => return None,
             TableOperation::Define(shape) => TableAction::Define {
                 data_type: shape.data_type.name().to_owned(),
                 resolver: shape.resolver.name().to_owned(),
@@ -85,7 +85,8 @@ impl TableRequest {
         };
         let name = TableName::new(&name).ok()?;
         let request = idempotency.map(Into::into);
-        (!operation.needs_upgrade()).then_some(TableCommand { name, operation, condition, request })
+        let is_allowed = Gate::OLDEST.allows(operation.protocol_min());
+        is_allowed.then_some(TableCommand { name, operation, condition, request })
     }
 }
 

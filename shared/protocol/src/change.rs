@@ -9,7 +9,7 @@ use std::sync::Arc;
 use tombolo_causality::{Dot, HybridTimestamp, ReplicaId};
 use tombolo_datatypes::Delta;
 use tombolo_replication::tentative::Tentative;
-use tombolo_replication::{Body, Catalog, Change, SealedChange, SpanContext, TableId};
+use tombolo_replication::{Body, Catalog, Change, Gate, SealedChange, SpanContext, TableId};
 
 use crate::envelope::{INITIAL_CAPACITY, append, decode_exact, strip_version, take};
 use crate::limits::{ITEMS_MAX, REPLACED_MAX};
@@ -117,7 +117,7 @@ fn check(change: &Change) -> Result<(), FormatViolation> {
             require("definitions", tables.len() > 1 && are_altered)
         }
         Body::Collect(horizon) => require("cut", !horizon.is_empty()),
-        Body::Upgrade(protocol) => require("protocol", *protocol >= Catalog::RECORDED_PROTOCOL_MIN),
+        Body::Upgrade(protocol) => require("protocol", *protocol >= Gate::FIRST_RECORDED),
         Body::Drop(_) | Body::Alter { .. } | Body::Members(_) => Ok(()),
         Body::Stub(tables) => at_most("tables of a stub", tables.len(), ITEMS_MAX),
     }

@@ -7,6 +7,7 @@
 //! Formats never change: a new shape gets a new version beside the old one. `golden/` pins every format.
 #![doc = include_str!("../FORMAT.md")]
 
+mod admission;
 mod agreement;
 pub mod calls;
 mod catalog;
@@ -40,6 +41,7 @@ mod vector;
 mod version;
 mod wire;
 
+pub use admission::{AdmissionPolicy, Caller, Standing};
 pub use agreement::{decode_voter_record, encode_voter_record};
 pub use catalog::{decode_catalog, encode_catalog};
 pub use change::{change_dot, decode_change, seal};
@@ -54,8 +56,7 @@ pub use frame::{
     Welcome, decode_frame, encode_frame,
 };
 pub use handshake::{
-    HandshakePolicy, HandshakeRefusal, Protocols, evidence_from_refusal, initial_donor,
-    peer_requiring_transfer,
+    HandshakeRefusal, Protocols, evidence_from_refusal, initial_donor, peer_requiring_transfer,
 };
 pub use joined_item::{JoinedItem, decode_joined_item, encode_joined_item};
 pub use journal::{JournalFrame, JournalFrameBuilder, JournalRecord, StreamStart};

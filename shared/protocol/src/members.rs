@@ -3,7 +3,7 @@
 //! Version 2 adds the joining regions.
 
 use tombolo_causality::RegionId;
-use tombolo_replication::{Member, MemberAddress, Membership, Removed};
+use tombolo_replication::{Gate, Member, MemberAddress, Membership, Removed};
 
 use crate::replica_table::{ReplicaLookup, ReplicaTable, WireDot};
 use crate::rules::require;
@@ -19,7 +19,7 @@ pub(crate) type MembersV1 =
 pub(crate) type MembersV2 = (MembersV1, u64, usize);
 
 pub(crate) fn fits_version_1(list: &Membership) -> bool {
-    list.version().1 == 0 && list.joining().is_empty()
+    list.protocol_min() == Gate::FIRST
 }
 
 pub(crate) fn encode_members_v2(

@@ -105,6 +105,17 @@ fn frames() {
 }
 
 #[test]
+fn each_change_states_the_protocol_that_introduced_its_format() {
+    let groups = [(1, changes::all()), (3, strategies::changes()), (4, protocol_4::changes())];
+    for (protocol, changes) in groups {
+        for (name, change) in changes {
+            let protocol = if name == "change-redefine-many" { 4 } else { protocol };
+            assert_eq!(change.protocol_min(), protocol, "{name}");
+        }
+    }
+}
+
+#[test]
 fn the_changes_in_a_batch() {
     let Frame::Batch(batch) = read_frame(&encode_frame(&frames::batch()).unwrap()) else {
         unreachable!("a batch is a batch");

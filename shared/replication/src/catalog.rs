@@ -26,17 +26,9 @@ impl Catalog {
     /// The maximum number of tables in a cluster.
     pub const TABLES_MAX: usize = 10_000;
 
-    /// The first protocol that a catalog records.
-    pub const RECORDED_PROTOCOL_MIN: u8 = 4;
-
     /// Returns the protocol that all members and witnesses are agreed to read, or 0 before the first record.
     pub fn protocol(&self) -> u8 {
         self.protocol
-    }
-
-    /// Returns true if the formats and rules of protocol 4 may be used. It never becomes false again.
-    pub fn has_protocol_4(&self) -> bool {
-        self.protocol >= Self::RECORDED_PROTOCOL_MIN
     }
 
     /// Records that all members and witnesses read `protocol`.
@@ -316,7 +308,7 @@ mod tests {
     fn a_merge_keeps_the_recorded_protocol() {
         let (before, mut after) = (of(&[]), of(&[]));
         after.upgrade(4);
-        assert!(after.has_protocol_4() && !before.has_protocol_4());
+        assert_eq!((before.protocol(), after.protocol()), (0, 4));
         assert_eq!(before.joined(&at(0), &after, &at(1)), after);
         assert_eq!(after.joined(&at(1), &before, &at(0)), after);
     }

@@ -51,11 +51,6 @@ impl Consistency {
         self != Self::Strong || strategy.home().is_some()
     }
 
-    /// Returns true if regions on protocol 2 or lower cannot decode this level as a table's default.
-    pub fn needs_upgrade(self) -> bool {
-        matches!(self, Self::Bounded | Self::Quorum | Self::Strong)
-    }
-
     /// Its name in requests and definitions.
     pub fn name(self) -> &'static str {
         match self {

@@ -131,10 +131,8 @@ impl Leader {
         commit_point: Option<CommitPoint>,
         operation: &Operation,
     ) -> Option<Tentative> {
-        table
-            .reign
-            .holder
-            .filter(|holder| holder.survives_failover && self.catalog().has_protocol_4())?;
+        let is_allowed = self.catalog().gate().allows(Tentative::PROTOCOL_MIN);
+        table.reign.holder.filter(|holder| holder.survives_failover && is_allowed)?;
         // The write builds on collected tombstones, so no undo log may hold them as tentative.
         let committed = commit_point?.seq.max(self.applier.horizon().get(&self.replica));
         let increment = if let Operation::Increment(by) = operation { *by } else { 0 };

@@ -24,6 +24,7 @@ mod exceptions;
 #[cfg(test)]
 mod fixtures;
 pub mod fork;
+mod gate;
 mod history;
 pub mod idempotency;
 pub mod incarnation;
@@ -53,6 +54,7 @@ pub use conflicts::{ConflictId, ConflictIdError, ConflictRecord, RecordedWrite, 
 pub use consistency::{Consistency, UnknownConsistency};
 pub use digest::{Digest, Digester};
 pub use exceptions::{Exceptions, QuarantineReason};
+pub use gate::Gate;
 pub use history::{HistoryWrite, WriteEffect, history};
 pub use idempotency::IdempotencyRecord;
 pub use key::{ItemKey, Key, KeyError, TableId, TableName, TableNameError};

@@ -21,11 +21,6 @@ pub struct TableShape {
 }
 
 impl TableShape {
-    /// Returns true if regions on protocol 2 or lower cannot decode this shape.
-    pub fn needs_upgrade(&self) -> bool {
-        self.strategy != Strategy::MultiLeader || self.consistency.needs_upgrade()
-    }
-
     /// Returns true if both are equal, whether a preset or the client gave the numbers of a quorum.
     pub fn is_like(&self, other: &Self) -> bool {
         let plain = |it: &Self| Self { strategy: it.strategy.without_preset(), ..it.clone() };

@@ -10,6 +10,7 @@ use std::time::Duration;
 use tokio::time::{Instant, sleep};
 use tombolo_causality::{RegionId, VersionVector};
 use tombolo_datatypes::ItemState;
+use tombolo_replication::Change;
 use tombolo_replication::idempotency::LedgerRecord;
 use tombolo_replication::leader::{Condition, ItemCommand, WriteRefusal};
 use tombolo_replication::majority;
@@ -39,7 +40,7 @@ impl<F: Fn(Duration) -> ForwardRequest> Coordinator<'_, F> {
         let deadline = Instant::now() + self.guarantees.timeout;
         let _permit = self.wait_permit()?;
         let catalog_order = &self.region.0.tables.catalog_order;
-        catalog_order.upgraded().await.map_err(|error| match error {
+        catalog_order.require(Change::EPOCH_PROTOCOL_MIN).await.map_err(|error| match error {
             TableError::UpgradeNeeded { .. } => error.into(),
             _ => RequestError::ClaimUndecided(error.to_string()),
         })?;

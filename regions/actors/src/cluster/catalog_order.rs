@@ -17,7 +17,7 @@ use tokio::time::timeout;
 use tombolo_causality::{Dot, RegionId, ReplicaId};
 use tombolo_protocol::calls;
 use tombolo_replication::acknowledgements::PeerContact;
-use tombolo_replication::{Member, MemberCommand, Prerequisite};
+use tombolo_replication::{Gate, Member, MemberCommand, Prerequisite};
 use tombolo_storage::View;
 
 pub use self::majority::NoMajority;
@@ -172,7 +172,7 @@ impl CatalogOrder {
         // Members of this release may have begun agreement without this directory. Wait for their reports.
         let unheard = || {
             let status = self.agreement.status();
-            let is_known = status.has_heard_all || !self.earlier_releases().is_empty();
+            let is_known = status.has_heard_all || !self.lacking(Gate::WITH_AGREEMENT).is_empty();
             (!is_known && !self.has_begun())
                 .then(|| Prerequisite::CatalogConfirmed(status.silent.clone()))
         };

@@ -3,24 +3,21 @@
 //! Its directory has an identity and a voter's record. It admits every region of its cluster, because it
 //! keeps no list of members.
 
-use core::time::Duration;
 use std::net::SocketAddr;
 use std::sync::Arc;
 
-use tokio::sync::{OwnedSemaphorePermit, Semaphore};
-use tokio::time::{sleep, timeout};
 use tombolo_causality::ReplicaId;
-use tombolo_protocol::Frame;
 use tombolo_storage::Identity;
 use tombolo_storage::disk::{Disk, RealDisk};
 use tombolo_topology::Settings;
 
-use crate::cluster::agreement::{AgreementHandle, AgreementReport, Transport, Voter, read_record};
+use crate::cluster::admission::{Admission, AdmittedPeer, PeerService};
+use crate::cluster::agreement::{AgreementHandle, AgreementReport, Voter, read_record};
 use crate::error::StartError;
+use crate::host::Socket;
 use crate::host::data_directory::{check_owner, new_incarnation};
-use crate::host::supervisor::{Supervisor, spawn, spawn_isolated};
-use crate::host::{Connection, Socket};
-use crate::peers::connection::{ConnectionError, FrameReader, FrameWriter, HELLO_BYTES_MAX};
+use crate::host::supervisor::{Supervisor, spawn};
+use crate::peers::connection::ConnectionError;
 use crate::peers::links::Links;
 
 /// A running witness. Cloning shares it.
@@ -49,8 +46,10 @@ impl Witness {
         let (address, socket) = bound.map_err(|source| StartError::Listen { address, source })?;
         let supervisor = Supervisor::default();
         spawn(supervisor.essential("agreement", driver.run(None)));
+        let admission = Admission::new(&settings, links, None);
         let witness = Self { agreement, settings: Arc::new(settings), address, supervisor };
-        spawn(witness.supervisor.essential("replication listener", witness.clone().listen(socket)));
+        let listener = admission.listen(socket, witness.clone());
+        spawn(witness.supervisor.essential("replication listener", listener));
         Ok(witness)
     }
 
@@ -68,30 +67,16 @@ impl Witness {
     pub async fn failed(&self) -> &'static str {
         self.supervisor.failed().await
     }
+}
 
-    async fn listen(self, mut socket: Socket) {
-        let settings = &self.settings.replication;
-        let handshake_permits = Arc::new(Semaphore::new(settings.unauthenticated_connections_max));
-        let wait = settings.hello_timeout;
-        loop {
-            let (connection, from) = match socket.accept().await {
-                Ok(accepted) => accepted,
-                Err(error) => {
-                    tracing::warn!(%error, "cannot accept a connection");
-                    sleep(wait / 10).await;
-                    continue;
-                }
-            };
-            let Ok(permit) = Arc::clone(&handshake_permits).try_acquire_owned() else {
-                tracing::warn!(%from, "too many pending handshakes; closed a new connection");
-                continue;
-            };
-            let transport = Arc::clone(&self.agreement.transport);
-            spawn_isolated(async move {
-                let reason = handle_connection(&transport, connection, permit, wait).await;
-                tracing::debug!(%from, %reason, "peer connection closed");
-            });
-        }
+impl PeerService for Witness {
+    fn agreement(&self) -> Option<Arc<AgreementHandle>> {
+        Some(Arc::clone(&self.agreement))
+    }
+
+    async fn serve(self, peer: AdmittedPeer) -> ConnectionError {
+        let AdmittedPeer { hello, protocol, reader, writer } = peer;
+        self.agreement.transport.serve(hello.region, protocol, reader, writer).await
     }
 }
 
@@ -103,20 +88,4 @@ fn identify(disk: &dyn Disk, settings: &Settings) -> Result<ReplicaId, StartErro
     let replica = ReplicaId::new(settings.region.name, new_incarnation()?);
     Identity { cluster: settings.cluster.id.as_str().to_owned(), replica }.write(disk)?;
     Ok(replica)
-}
-
-async fn handle_connection(
-    transport: &Transport,
-    (read, write): Connection,
-    permit: OwnedSemaphorePermit,
-    wait: Duration,
-) -> ConnectionError {
-    let mut reader = FrameReader::new(read);
-    let first = timeout(wait, reader.read(HELLO_BYTES_MAX, wait)).await;
-    drop(permit);
-    match first.unwrap_or(Err(ConnectionError::Silent)) {
-        Ok(Frame::Hello(hello)) => transport.accept(&hello, reader, FrameWriter::new(write)).await,
-        Ok(_) => ConnectionError::Unexpected { what: "expected a handshake" },
-        Err(error) => error,
-    }
 }

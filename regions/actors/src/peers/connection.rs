@@ -12,8 +12,8 @@ use std::rc::Rc;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::time::timeout;
 use tombolo_protocol::{
-    DecodeError, EncodeError, FRAME_HEADER_BYTES, Frame, FrameError, FrameHeader, RefusalCode,
-    decode_frame, encode_frame,
+    DecodeError, EncodeError, FRAME_HEADER_BYTES, Frame, FrameError, FrameHeader, HandshakeRefusal,
+    RefusalCode, decode_frame, encode_frame,
 };
 
 use crate::peers::endpoint::DialError;
@@ -88,6 +88,12 @@ impl From<io::Error> for ConnectionError {
             | io::ErrorKind::BrokenPipe => Self::Closed,
             _ => Self::Io(error),
         }
+    }
+}
+
+impl From<HandshakeRefusal> for ConnectionError {
+    fn from((code, detail): HandshakeRefusal) -> Self {
+        Self::Refusing { code, detail }
     }
 }
 
@@ -189,6 +195,7 @@ impl FrameWriter {
     pub(crate) async fn write(&mut self, frame: &Frame) -> Result<u64, ConnectionError> {
         let bytes = encode_frame(frame)?;
         self.half.write_all(&bytes).await?;
+        self.half.flush().await?;
         Ok(bytes.len() as u64)
     }
 
@@ -249,6 +256,16 @@ mod tests {
         assert_eq!(read.ok(), Some(frame));
         let read = reader.read_awaited(OVERHEAD_BYTES, silence_max, || false).await;
         assert!(matches!(read, Err(ConnectionError::Silent)), "{read:?}");
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_frame_does_not_stay_in_a_buffered_transport() {
+        let (near, far) = tokio::io::duplex(1 << 10);
+        let mut writer = FrameWriter::new(Box::new(tokio::io::BufWriter::new(near)));
+        let frame = Frame::Quarantined { dots: Vec::new() };
+        writer.write(&frame).await.unwrap();
+        let read = FrameReader::new(Box::new(far)).read(0, Duration::from_secs(1)).await;
+        assert_eq!(read.ok(), Some(frame));
     }
 
     /// A damaged length would otherwise swallow all that follows.

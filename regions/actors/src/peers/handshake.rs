@@ -6,6 +6,7 @@ use tokio::time::timeout_at;
 use tombolo_causality::{RegionId, ReplicaId, VersionVector};
 use tombolo_protocol::{Frame, Hello, Protocols, Purpose, Welcome};
 
+use crate::host::Connection;
 use crate::peers::connection::{ConnectionError, FrameReader, FrameWriter, HELLO_BYTES_MAX};
 use crate::peers::endpoint::Endpoint;
 
@@ -35,21 +36,22 @@ pub(crate) async fn dial(
     expected: RegionId,
     wait: Duration,
 ) -> Result<(FrameReader, FrameWriter, Welcome), ConnectionError> {
-    let ((read, write), attempt) = endpoint.connect(wait).await?;
-    let (mut reader, mut writer) = (FrameReader::new(read), FrameWriter::new(write));
+    let (Connection { reader, writer, peer }, attempt) = endpoint.connect(wait).await?;
+    if let Some(peer) = peer {
+        Protocols::check_region(peer, expected)?;
+    }
+    let (mut reader, mut writer) = (FrameReader::new(reader), FrameWriter::new(writer));
     let answer = timeout_at(attempt.deadline, async {
         writer.write(&Frame::Hello(hello)).await?;
         reader.read(HELLO_BYTES_MAX, Duration::MAX).await
     });
     let answer = answer.await.unwrap_or(Err(ConnectionError::Silent));
     match answer.map_err(|error| ConnectionError::Handshake(Box::new(error)))? {
-        Frame::Welcome(welcome) => match Protocols::SUPPORTED.check(&welcome, expected) {
-            Ok(()) => {
-                attempt.confirm();
-                Ok((reader, writer, welcome))
-            }
-            Err((code, detail)) => Err(ConnectionError::Refusing { code, detail }),
-        },
+        Frame::Welcome(welcome) => {
+            Protocols::SUPPORTED.check(&welcome, expected)?;
+            attempt.confirm();
+            Ok((reader, writer, welcome))
+        }
         Frame::Refused { code, detail } => Err(ConnectionError::Refused { code, detail }),
         _ => Err(ConnectionError::Unexpected { what: "expected a handshake response" }),
     }

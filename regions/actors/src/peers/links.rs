@@ -20,7 +20,7 @@ use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use arc_swap::ArcSwap;
 use tokio::sync::{Semaphore, mpsc};
 use tombolo_causality::{Dot, RegionId, ReplicaId, VersionVector};
-use tombolo_protocol::{Frame, Protocols};
+use tombolo_protocol::{Frame, Protocols, Standing};
 use tombolo_replication::acknowledgements::{PeerContact, PeerProgress};
 use tombolo_replication::circuit_breaker;
 use tombolo_replication::clock_skew::ClockSkew;
@@ -190,6 +190,16 @@ impl Links {
 
     pub(crate) fn get(&self, peer: &RegionId) -> Option<Arc<Link>> {
         self.peers.load().get(peer).cloned()
+    }
+
+    /// Returns the standing of `peer`. `may_vote` decides it if there is no link.
+    pub(crate) fn standing(&self, peer: RegionId, may_vote: impl FnOnce() -> bool) -> Standing {
+        match self.get(&peer) {
+            Some(link) if link.is_paused() => Standing::Paused,
+            Some(_) => Standing::Linked,
+            None if may_vote() => Standing::Voter,
+            None => Standing::Unknown,
+        }
     }
 
     /// Returns the current links, sorted by peer.

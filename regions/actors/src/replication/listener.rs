@@ -1,28 +1,25 @@
-//! The replication listener accepts peers' connections and dispatches them by purpose. It limits the number
-//! of connections that have not identified themselves.
+//! The replication listener serves the admitted connections of peers, each by its purpose.
 
 use std::sync::Arc;
 
 use actix::Addr;
 use arc_swap::ArcSwap;
 use core::time::Duration;
-use tokio::sync::{OwnedSemaphorePermit, Semaphore, oneshot};
-use tokio::time::timeout;
-use tombolo_causality::{RegionId, ReplicaId};
-use tombolo_protocol::{
-    Frame, HandshakePolicy, HandshakeRefusal, Hello, Protocols, Purpose, RefusalCode, Welcome,
-};
+use tokio::sync::oneshot;
+use tombolo_causality::ReplicaId;
+use tombolo_protocol::{Frame, HandshakeRefusal, Hello, Protocols, Purpose, RefusalCode, Welcome};
 use tombolo_replication::StreamPosition;
 use tombolo_replication::intake::Input;
 use tombolo_storage::View;
 use tombolo_storage::journal::JournalReader;
 
+use crate::cluster::admission::{AdmittedPeer, PeerService, STARTING};
+use crate::cluster::agreement::AgreementHandle;
 use crate::cluster::members::MemberCalls;
 use crate::cluster::tables::TableCalls;
+use crate::host::Thread;
 use crate::host::clock::monotonic_ms;
-use crate::host::supervisor::spawn_isolated;
 use crate::host::watch;
-use crate::host::{Connection, Socket, Thread};
 use crate::leader::intake::{GetStreamPosition, IntakeActor, deliver_to_intake};
 use crate::leader::{AwaitDurable, LeaderActor};
 use crate::peers::connection::{ConnectionError, FrameReader, FrameWriter, HELLO_BYTES_MAX};
@@ -48,9 +45,9 @@ pub(crate) struct OpenRegion {
     pub(crate) local_data: LocalData,
 }
 
-/// A peer that has passed the handshake policy.
+/// An admitted member.
 #[derive(Debug)]
-struct AdmittedPeer {
+struct Caller {
     link: Arc<Link>,
     hello: Hello,
     /// The negotiated protocol version.
@@ -62,8 +59,6 @@ type Ended = Result<ConnectionError, ConnectionError>;
 
 #[derive(Clone, Debug)]
 pub(crate) struct ReplicationListener {
-    pub(crate) cluster: String,
-    pub(crate) region: RegionId,
     /// The replica of the last run. The region uses this id until it is open.
     pub(crate) previous_replica: ReplicaId,
     pub(crate) links: Arc<Links>,
@@ -72,7 +67,6 @@ pub(crate) struct ReplicationListener {
     pub(crate) journal: JournalReader,
     pub(crate) transfer: Arc<TransferStatus>,
     pub(crate) open: watch::Receiver<Option<OpenRegion>>,
-    pub(crate) handshake_permits: Arc<Semaphore>,
     pub(crate) hello_timeout: Duration,
     /// The time to watch for a duplicate process of a starting peer.
     pub(crate) duplicate_wait: Duration,
@@ -85,116 +79,54 @@ pub(crate) struct ReplicationListener {
     pub(crate) forward_timeout_max: Duration,
 }
 
-impl ReplicationListener {
-    pub(crate) async fn run(self, mut socket: Socket) {
-        loop {
-            match socket.accept().await {
-                Ok((connection, from)) => {
-                    let Ok(permit) = Arc::clone(&self.handshake_permits).try_acquire_owned() else {
-                        tracing::warn!(%from, "too many pending handshakes; closed a new connection");
-                        continue;
-                    };
-                    let listener = self.clone();
-                    spawn_isolated(async move {
-                        let (Ok(reason) | Err(reason)) =
-                            listener.handle_connection(connection, permit).await;
-                        tracing::debug!(%from, %reason, "peer connection closed");
-                    });
-                }
-                Err(error) => {
-                    // File descriptors have probably run out. Wait for some to close.
-                    tracing::warn!(%error, "cannot accept a connection");
-                    tokio::time::sleep(self.hello_timeout / 10).await;
-                }
-            }
-        }
+impl PeerService for ReplicationListener {
+    fn agreement(&self) -> Option<Arc<AgreementHandle>> {
+        self.open.borrow().as_ref().map(|open| Arc::clone(&open.tables.catalog_order.agreement))
     }
 
-    async fn handle_connection(
-        self,
-        (read, write): Connection,
-        permit: OwnedSemaphorePermit,
-    ) -> Ended {
-        let (mut reader, mut writer) = (FrameReader::new(read), FrameWriter::new(write));
-        let first = reader.read(HELLO_BYTES_MAX, self.hello_timeout);
-        let first = timeout(self.hello_timeout, first).await;
-        let Frame::Hello(hello) = first.map_err(|_| ConnectionError::Silent)?? else {
-            return Err(ConnectionError::Unexpected { what: "expected a handshake" });
+    async fn serve(self, peer: AdmittedPeer) -> ConnectionError {
+        let (Ok(reason) | Err(reason)) = self.dispatch(peer).await;
+        reason
+    }
+}
+
+impl ReplicationListener {
+    async fn dispatch(self, peer: AdmittedPeer) -> Ended {
+        let AdmittedPeer { hello, protocol, reader, mut writer } = peer;
+        // The link may have ended since the admission.
+        let caller = || {
+            let link = self.links.get(&hello.region).ok_or(ConnectionError::Closed)?;
+            Ok::<_, ConnectionError>(Caller { link, hello: hello.clone(), protocol })
         };
-        if hello.purpose == Purpose::Agree {
-            drop(permit);
-            return self.serve_agreement(&hello, reader, writer).await;
-        }
-        let caller = match self.admit(hello) {
-            Ok(caller) => caller,
-            Err(reason) => return Err(self.refuse(&mut writer, reason).await),
-        };
-        // Other purposes need no permit, because a new connection replaces the previous one.
-        let needs_permit = matches!(caller.hello.purpose, Purpose::Identify | Purpose::History);
-        let _permit = needs_permit.then_some(permit);
-        match caller.hello.purpose {
+        match hello.purpose {
             Purpose::Identify => {
-                self.identify(&caller, &mut writer).await?;
+                self.identify(&caller()?, &mut writer).await?;
                 Ok(self.serve_hashes(reader, writer).await)
             }
             Purpose::History => {
-                self.send_welcome(&caller, &mut writer).await?;
+                self.send_welcome(&caller()?, &mut writer).await?;
                 Ok(self.serve_hashes(reader, writer).await)
             }
-            Purpose::Replicate => self.serve_replication(caller, reader, writer).await,
-            Purpose::Forward => self.serve_forwarding(caller, reader, writer).await,
-            Purpose::Verify => self.serve_verification(caller, reader, writer).await,
-            Purpose::CatchUp => self.serve_state_transfer(caller, reader, writer).await,
-            Purpose::Agree => self.serve_agreement(&caller.hello, reader, writer).await,
+            Purpose::Replicate => self.serve_replication(caller()?, reader, writer).await,
+            Purpose::Forward => self.serve_forwarding(caller()?, reader, writer).await,
+            Purpose::Verify => self.serve_verification(caller()?, reader, writer).await,
+            Purpose::CatchUp => self.serve_state_transfer(caller()?, reader, writer).await,
+            Purpose::Agree => {
+                let agreement = self.agreement().ok_or(ConnectionError::Stopped)?;
+                Ok(agreement.transport.serve(hello.region, protocol, reader, writer).await)
+            }
         }
     }
 
-    /// The agreement has its own rules of admission: a removed member may still hold a vote.
-    async fn serve_agreement(
-        &self,
-        hello: &Hello,
-        reader: FrameReader,
-        mut writer: FrameWriter,
-    ) -> Ended {
-        let agreement =
-            self.open.borrow().as_ref().map(|it| Arc::clone(&it.tables.catalog_order.agreement));
-        match agreement {
-            Some(agreement) => Ok(agreement.transport.accept(hello, reader, writer).await),
-            None => Err(self.refuse(&mut writer, starting()).await),
-        }
-    }
-
-    fn admit(&self, hello: Hello) -> Result<AdmittedPeer, HandshakeRefusal> {
-        let members = self.membership.members();
-        let policy = HandshakePolicy {
-            cluster: &self.cluster,
-            region: self.region,
-            protocols: Protocols::SUPPORTED,
-            members: &members,
-        };
-        let link = self.links.get(&hello.region);
-        let (link, protocol) = policy.admit(&hello, link, |link| link.is_paused())?;
-        link.facts().protocol = Some(protocol);
-        if self.open.borrow().as_ref().is_some_and(|open| open.tables.catalog_order.has_begun()) {
-            Protocols::require_agreement(hello.region, protocol)?;
-        }
-        Protocols::require_recorded(hello.region, protocol, self.membership.protocol())?;
-        Ok(AdmittedPeer { link, hello, protocol })
-    }
-
-    async fn refuse(
-        &self,
-        writer: &mut FrameWriter,
-        (code, detail): HandshakeRefusal,
-    ) -> ConnectionError {
-        writer.end(ConnectionError::Refusing { code, detail }, self.hello_timeout).await
+    async fn refuse(&self, writer: &mut FrameWriter, refusal: HandshakeRefusal) -> ConnectionError {
+        writer.end(refusal.into(), self.hello_timeout).await
     }
 
     /// Reports to a starting peer how much of its stream is known here. First makes sure that nothing more
     /// can arrive from its previous process.
     async fn identify(
         &self,
-        caller: &AdmittedPeer,
+        caller: &Caller,
         writer: &mut FrameWriter,
     ) -> Result<(), ConnectionError> {
         let link = &caller.link;
@@ -238,12 +170,12 @@ impl ReplicationListener {
 
     async fn serve_replication(
         &self,
-        caller: AdmittedPeer,
+        caller: Caller,
         reader: FrameReader,
         mut writer: FrameWriter,
     ) -> Ended {
         let open = self.welcome_if_ready(&caller, &mut writer).await?;
-        let AdmittedPeer { link, hello, protocol } = caller;
+        let Caller { link, hello, protocol } = caller;
         link.record_hello(hello.replica, &hello.vector);
         if protocol < Protocols::WITH_SEQUENCER {
             // Discard the sequencer that the peer reported under a newer protocol.
@@ -274,7 +206,7 @@ impl ReplicationListener {
     /// have forked.
     async fn welcome_if_ready(
         &self,
-        caller: &AdmittedPeer,
+        caller: &Caller,
         writer: &mut FrameWriter,
     ) -> Result<OpenRegion, ConnectionError> {
         let open = self.open.borrow().clone();
@@ -293,8 +225,8 @@ impl ReplicationListener {
 
     /// Returns a reason to refuse a peer that knows a different history of this replica. Its data depends on
     /// dots that name other changes here.
-    fn fork_reason(&self, caller: &AdmittedPeer, own: ReplicaId) -> Option<String> {
-        let AdmittedPeer { link, hello, .. } = caller;
+    fn fork_reason(&self, caller: &Caller, own: ReplicaId) -> Option<String> {
+        let Caller { link, hello, .. } = caller;
         let ours = self.views.load().vector().get(&own);
         let theirs = hello.vector.get(&own);
         let is_forked = theirs > ours || link.facts().is_forked;
@@ -303,7 +235,7 @@ impl ReplicationListener {
 
     async fn serve_forwarding(
         &self,
-        caller: AdmittedPeer,
+        caller: Caller,
         reader: FrameReader,
         mut writer: FrameWriter,
     ) -> Ended {
@@ -324,7 +256,7 @@ impl ReplicationListener {
 
     async fn serve_verification(
         &self,
-        caller: AdmittedPeer,
+        caller: Caller,
         reader: FrameReader,
         mut writer: FrameWriter,
     ) -> Ended {
@@ -340,7 +272,7 @@ impl ReplicationListener {
 
     async fn serve_state_transfer(
         &self,
-        caller: AdmittedPeer,
+        caller: Caller,
         reader: FrameReader,
         mut writer: FrameWriter,
     ) -> Ended {
@@ -352,7 +284,7 @@ impl ReplicationListener {
     /// Welcomes a caller whether the region is open or not.
     async fn send_welcome(
         &self,
-        caller: &AdmittedPeer,
+        caller: &Caller,
         writer: &mut FrameWriter,
     ) -> Result<(), ConnectionError> {
         let own = self.open.borrow().as_ref().map_or(self.previous_replica, |open| open.own);
@@ -360,7 +292,7 @@ impl ReplicationListener {
         Ok(())
     }
 
-    fn welcome(&self, own: ReplicaId, caller: &AdmittedPeer) -> Welcome {
+    fn welcome(&self, own: ReplicaId, caller: &Caller) -> Welcome {
         let view = self.views.load();
         Welcome {
             replica: own,
@@ -380,5 +312,5 @@ impl ReplicationListener {
 }
 
 fn starting() -> HandshakeRefusal {
-    (RefusalCode::Unavailable, "the region is starting".to_owned())
+    (RefusalCode::Unavailable, STARTING.to_owned())
 }

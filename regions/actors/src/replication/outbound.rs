@@ -68,18 +68,9 @@ impl OutboundConnection {
             Err(error) => return error,
         };
         self.link.facts().protocol = Some(welcome.protocol);
-        if self.membership.has_agreed()
-            && let Err((code, detail)) =
-                Protocols::require_agreement(self.link.peer, welcome.protocol)
-        {
-            return ConnectionError::Refusing { code, detail };
-        }
-        if let Err((code, detail)) = Protocols::require_recorded(
-            self.link.peer,
-            welcome.protocol,
-            self.membership.protocol(),
-        ) {
-            return ConnectionError::Refusing { code, detail };
+        let gate = self.membership.gate();
+        if let Err(refusal) = Protocols::require(self.link.peer, welcome.protocol, gate) {
+            return refusal.into();
         }
         if let Err(error) = self.check_incarnation(&welcome) {
             return error;

@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use arc_swap::ArcSwap;
 use tombolo_causality::RegionId;
-use tombolo_replication::{Catalog, Member, MemberAddress, Membership};
+use tombolo_replication::{Catalog, Gate, Member, MemberAddress, Membership};
 use tombolo_storage::View;
 use tombolo_topology::Settings;
 use tombolo_topology::settings::PeerAddress;
@@ -61,9 +61,10 @@ impl MembershipView {
         self.views.load().vector().iter().any(|(replica, _)| replica.is_agreed())
     }
 
-    /// Returns the protocol that the visible catalog records.
-    pub(crate) fn protocol(&self) -> u8 {
-        self.views.load().catalog().protocol()
+    /// Returns the gate by the visible changes.
+    pub(crate) fn gate(&self) -> Gate {
+        let recorded = self.views.load().catalog().gate();
+        if self.has_agreed() { recorded.with_agreement() } else { recorded }
     }
 
     pub(crate) fn watch_catalog(&self) -> watch::Receiver<Arc<Catalog>> {

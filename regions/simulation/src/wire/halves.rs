@@ -9,6 +9,7 @@ use std::rc::Rc;
 
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tombolo_actors::host::Connection;
+use tombolo_causality::RegionId;
 
 use super::Wire;
 use crate::network::{ConnectionId, RegionIndex};
@@ -98,11 +99,13 @@ struct WriteHalf {
 pub(super) fn split(
     wire: &Rc<Wire>,
     buffer: &Rc<ReceiveBuffer>,
-    (connection, region): (ConnectionId, RegionIndex),
+    connection: ConnectionId,
+    region: RegionIndex,
+    peer: Option<RegionId>,
 ) -> Connection {
     let guard = Rc::new(EndpointGuard { wire: Rc::clone(wire), connection, region });
-    let reading = ReadHalf { buffer: Rc::clone(buffer), _guard: Rc::clone(&guard) };
-    (Box::new(reading), Box::new(WriteHalf { buffer: Rc::clone(buffer), guard }))
+    let reader = Box::new(ReadHalf { buffer: Rc::clone(buffer), _guard: Rc::clone(&guard) });
+    Connection { reader, writer: Box::new(WriteHalf { buffer: Rc::clone(buffer), guard }), peer }
 }
 
 impl AsyncRead for ReadHalf {

@@ -150,15 +150,15 @@ impl Impostor {
     }
 }
 
-async fn send((_, writing): &mut Connection, frame: &Frame) -> io::Result<()> {
-    writing.write_all(&encode_frame(frame).map_err(io::Error::other)?).await
+async fn send(connection: &mut Connection, frame: &Frame) -> io::Result<()> {
+    connection.writer.write_all(&encode_frame(frame).map_err(io::Error::other)?).await
 }
 
-async fn receive((reading, _): &mut Connection) -> io::Result<Frame> {
+async fn receive(connection: &mut Connection) -> io::Result<Frame> {
     let mut header = [0; FRAME_HEADER_BYTES];
-    reading.read_exact(&mut header).await?;
+    connection.reader.read_exact(&mut header).await?;
     let header = FrameHeader::decode(header, FRAME_BYTES_MAX).map_err(io::Error::other)?;
     let mut payload = vec![0; header.payload_bytes];
-    reading.read_exact(&mut payload).await?;
+    connection.reader.read_exact(&mut payload).await?;
     decode_frame(header, &payload).map_err(io::Error::other)
 }

@@ -125,7 +125,7 @@ impl World {
         if !own.is_empty() && env.joined_regions.contains(&committing.name) {
             env.record_path(PathKind::NewcomerWrote);
         }
-        if committing.protocols == PREVIOUS && open.view().catalog().has_protocol_4() {
+        if committing.protocols == PREVIOUS && open.view().catalog().protocol() > PREVIOUS.max {
             let detail =
                 format!("{} does not support the cluster's recorded protocol", committing.name);
             env.check(Err(Invariant::I6.violated(detail)));

@@ -85,6 +85,8 @@ const NO_SUCH_CONFLICT: ProblemEntry =
 const TOO_LARGE: ProblemEntry =
     refused(StatusCode::PAYLOAD_TOO_LARGE, "value_too_large", "The value is too large");
 const NO_SUCH_PEER: ProblemEntry = refused(StatusCode::NOT_FOUND, "no_such_peer", "Peer not found");
+const UPGRADE_NEEDED: ProblemEntry =
+    unavailable("upgrade_needed", "A member runs an earlier release");
 const NOT_A_MEMBER: ProblemEntry =
     refused(StatusCode::CONFLICT, "not_a_member", "The region was removed from its cluster");
 const NO_SUCH_MEMBER: ProblemEntry =
@@ -311,6 +313,7 @@ fn refusal_entry(refusal: &WriteRefusal) -> ProblemEntry {
         WriteRefusal::LastMember => {
             refused(StatusCode::CONFLICT, "last_member", "The last member cannot be removed")
         }
+        WriteRefusal::UpgradeNeeded { .. } => UPGRADE_NEEDED,
         WriteRefusal::NotAMember => NOT_A_MEMBER,
         WriteRefusal::Operation(error) => operation(error),
         _ => refused(StatusCode::UNPROCESSABLE_ENTITY, "refused", "Refused"),
@@ -350,9 +353,7 @@ fn table(error: &TableError) -> ProblemEntry {
     };
     match error {
         TableError::Gone => NO_SUCH_TABLE,
-        TableError::UpgradeNeeded { .. } => {
-            unavailable("upgrade_needed", "A member runs an earlier release")
-        }
+        TableError::UpgradeNeeded { .. } => UPGRADE_NEEDED,
         TableError::Pending { .. } => pending(ProblemOutcome::AppliedLocally),
         TableError::Unsettled { .. } => pending(ProblemOutcome::NotApplied),
         TableError::SequencerUnreachable { .. } | TableError::Undecided { .. } => {

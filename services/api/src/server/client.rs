@@ -11,7 +11,6 @@ use core::task::{Context, Poll, ready};
 use core::time::Duration;
 use std::io;
 
-use actix_web::rt::net::TcpStream;
 use actix_web::rt::time::{Sleep, sleep};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
@@ -28,8 +27,8 @@ pub(super) struct Timeouts {
 }
 
 #[derive(Debug)]
-pub(super) struct ClientStream {
-    stream: TcpStream,
+pub(super) struct ClientStream<S> {
+    stream: S,
     framing: Framing,
     timeouts: Timeouts,
     /// The deadline for the next head to begin or the current one to end. It is set once a read must wait.
@@ -37,8 +36,8 @@ pub(super) struct ClientStream {
     _open: OpenConnection,
 }
 
-impl ClientStream {
-    pub(super) fn new(stream: TcpStream, timeouts: Timeouts, open: OpenConnection) -> Self {
+impl<S> ClientStream<S> {
+    pub(super) fn new(stream: S, timeouts: Timeouts, open: OpenConnection) -> Self {
         Self { stream, framing: Framing::default(), timeouts, deadline: None, _open: open }
     }
 
@@ -51,7 +50,7 @@ impl ClientStream {
     }
 }
 
-impl AsyncRead for ClientStream {
+impl<S: AsyncRead + Unpin> AsyncRead for ClientStream<S> {
     /// Reports the end of the stream once a head is late. Pending responses are still sent.
     fn poll_read(
         mut self: Pin<&mut Self>,
@@ -79,7 +78,7 @@ impl AsyncRead for ClientStream {
     }
 }
 
-impl AsyncWrite for ClientStream {
+impl<S: AsyncWrite + Unpin> AsyncWrite for ClientStream<S> {
     fn poll_write(
         mut self: Pin<&mut Self>,
         task: &mut Context<'_>,
@@ -99,8 +98,7 @@ impl AsyncWrite for ClientStream {
 
 #[cfg(test)]
 mod tests {
-    use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
-    use tokio::net::TcpListener;
+    use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _, DuplexStream, duplex};
     use tokio::time::{Instant, timeout};
 
     use super::*;
@@ -111,17 +109,15 @@ mod tests {
     const REQUEST: &[u8] = b"PUT / HTTP/1.1\r\nContent-Length: 1\r\n\r\n1";
 
     /// Returns both ends of a connection, the client's first.
-    async fn connect() -> (TcpStream, ClientStream) {
-        let listener = TcpListener::bind(("127.0.0.1", 0)).await.unwrap();
-        let client = TcpStream::connect(listener.local_addr().unwrap()).await.unwrap();
-        let (stream, _) = listener.accept().await.unwrap();
+    fn connect() -> (DuplexStream, ClientStream<DuplexStream>) {
+        let (client, stream) = duplex(1 << 10);
         (client, ClientStream::new(stream, TIMEOUTS, Connections::new(1).open()))
     }
 
     #[tokio::test]
     async fn a_stalled_head_ends_the_connection() {
         for partial_head in [&b"G"[..], b"\r\nG", b"GET / HTTP/1.1\r\nHost: a\r\n"] {
-            let (mut client, mut server) = connect().await;
+            let (mut client, mut server) = connect();
             let began = Instant::now();
             client.write_all(&[REQUEST, partial_head].concat()).await.unwrap();
             let mut received = Vec::new();
@@ -133,7 +129,7 @@ mod tests {
 
     #[tokio::test]
     async fn after_an_empty_line_the_next_request_has_the_idle_time_to_begin() {
-        let (mut client, mut server) = connect().await;
+        let (mut client, mut server) = connect();
         let mut deadlines = Vec::new();
         let began = Instant::now();
         for sent in [&[REQUEST, b"\r\n"].concat()[..], b"\r\n"] {
@@ -153,7 +149,7 @@ mod tests {
 
     #[tokio::test]
     async fn trailers_do_not_affect_the_next_request() {
-        let (mut client, mut server) = connect().await;
+        let (mut client, mut server) = connect();
         let sent = b"PUT / HTTP/1.1\r\nTransfer-Encoding: chunked\r\n\r\n\
             0\r\nX: y\r\nContent-Length: 999999999999\r\n\r\nG";
         client.write_all(sent).await.unwrap();
@@ -166,7 +162,7 @@ mod tests {
     #[tokio::test]
     async fn between_requests_and_within_a_body_there_is_no_deadline_for_heads() {
         for sent in [REQUEST, &REQUEST[..REQUEST.len() - 1]] {
-            let (mut client, mut server) = connect().await;
+            let (mut client, mut server) = connect();
             client.write_all(sent).await.unwrap();
             let read = timeout(3 * HEAD_TIMEOUT, server.read_to_end(&mut Vec::new())).await;
             assert!(read.is_err(), "the connection ended");

@@ -157,6 +157,12 @@ pub enum WriteRefusal {
     /// The only member cannot be removed.
     #[error("the last member cannot be removed")]
     LastMember,
+    /// The change has not passed the [`Gate`](crate::Gate).
+    #[error("the change needs protocol {protocol_min}; upgrade every region first")]
+    UpgradeNeeded {
+        /// The first protocol that reads the change.
+        protocol_min: u8,
+    },
     /// This region was removed, so its writes would reach no peer.
     #[error("this region was removed from the cluster; use another region")]
     NotAMember,

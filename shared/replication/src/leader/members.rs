@@ -46,12 +46,15 @@ impl Leader {
             MemberPlan::Change => {
                 let present = present.clone();
                 let written = self.allocate_dot(now_ms, None)?;
-                let members = match command {
-                    MemberCommand::Add { region, address } if self.catalog().has_protocol_4() => {
-                        present.with_newcomer(region, address, written.dot)
+                let joining = match &command {
+                    MemberCommand::Add { region, address } => {
+                        Some(present.with_newcomer(*region, address.clone(), written.dot))
                     }
-                    command => present.after(command, written.dot),
+                    MemberCommand::Remove { .. } => None,
                 };
+                // Where a list cannot hold joining members yet, an added region counts at once.
+                let joining = joining.filter(|it| self.catalog().gate().allows(it.protocol_min()));
+                let members = joining.unwrap_or_else(|| present.after(command, written.dot));
                 self.applier.update_members(&members);
                 let change = self.change(written, Body::Members(Box::new(members)));
                 Ok(MemberDecision::Change(Box::new(change)))

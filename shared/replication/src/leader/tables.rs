@@ -41,18 +41,6 @@ pub enum TableOperation {
     Reconfigure(Box<Reconfiguration>),
 }
 
-impl TableOperation {
-    /// Returns true if regions on protocol 2 or lower cannot decode the resulting change.
-    pub fn needs_upgrade(&self) -> bool {
-        match self {
-            Self::Define(shape) => shape.needs_upgrade(),
-            Self::Alter(consistency) => consistency.is_some_and(Consistency::needs_upgrade),
-            Self::Drop => false,
-            Self::Reconfigure(_) => true,
-        }
-    }
-}
-
 impl Leader {
     /// Decides a table command. Returns `Ok(None)` if it changes nothing.
     ///
@@ -136,7 +124,9 @@ impl Leader {
         if !consistency.fits(definition.shape.strategy) {
             return Err(WriteRefusal::NoHome);
         }
-        if self.catalog().has_protocol_4() && definition.created_with.is_none() {
+        let mut next = TableDefinition::clone(definition);
+        next.shape.consistency = consistency;
+        if self.in_recorded_protocol(next).created_with != definition.created_with {
             // Only a whole definition can record what the table was created with.
             let change = Reconfiguration::Strategy(definition.shape.strategy, Some(consistency));
             return self.reconfigure(now_ms, name, change);
@@ -176,14 +166,17 @@ impl Leader {
     /// Fits the next version of a table to what all regions read. From protocol 4 on, a table keeps its preset
     /// and remembers what it was created with.
     pub(super) fn in_recorded_protocol(&self, mut next: TableDefinition) -> TableDefinition {
-        if !self.catalog().has_protocol_4() {
-            next.shape.strategy = next.shape.strategy.without_preset();
-        } else if let Some(present) = self.catalog().by_id(&next.id) {
+        let mut full = next.clone();
+        if let Some(present) = self.catalog().by_id(&next.id) {
             let original = present.original();
             if original != next.original() || !original.is_like(&next.shape) {
-                next.created_with = Some((original.strategy, original.consistency));
+                full.created_with = Some((original.strategy, original.consistency));
             }
         }
+        if self.catalog().gate().allows(full.protocol_min()) {
+            return full;
+        }
+        next.shape.strategy = next.shape.strategy.without_preset();
         next
     }
 

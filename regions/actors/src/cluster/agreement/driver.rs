@@ -9,6 +9,7 @@ use std::sync::Arc;
 use tokio::sync::mpsc;
 use tokio::time::{MissedTickBehavior, interval, sleep};
 use tombolo_agreement::{AgreementError, Node, NodeStep, RegionFacts, Status, VoterRecord};
+use tombolo_replication::Gate;
 use tombolo_storage::disk::Disk;
 use tombolo_storage::{SPACE_RETRY_INTERVAL, StorageError, voter_record};
 
@@ -66,7 +67,7 @@ impl Driver {
             let agreement = Arc::clone(&self.agreement);
             // Hold the lock until the status is published, so that a waiting sequencer sees the new group.
             let fence = agreement.sequencer_lock.try_lock();
-            transport.require(member.as_ref().map_or(0, |member| member.membership.protocol()));
+            transport.set_gate(member.as_ref().map_or(Gate::OLDEST, |it| it.membership.gate()));
             let facts = member.as_mut().map(LocalMember::facts).unwrap_or_default();
             let is_ready = facts.is_ready && fence.is_ok();
             self.node.observe(RegionFacts { is_ready, connected: transport.connected(), ..facts });

@@ -11,8 +11,8 @@ use tokio::sync::mpsc;
 use tokio::time::sleep;
 use tombolo_agreement::{PACKET_BYTES_MAX, Packet, REGIONS_MAX, Status};
 use tombolo_causality::{RegionId, ReplicaId, VersionVector};
-use tombolo_protocol::{Frame, HandshakeRefusal, Hello, Protocols, Purpose, RefusalCode, Welcome};
-use tombolo_replication::StreamPosition;
+use tombolo_protocol::{Frame, HandshakeRefusal, Protocols, Purpose, Welcome};
+use tombolo_replication::{Gate, StreamPosition};
 use tombolo_topology::Settings;
 
 use super::Input;
@@ -46,8 +46,7 @@ struct Connections {
     dialled: BTreeSet<RegionId>,
     /// The protocol of each witness's last handshake.
     witness_protocols: BTreeMap<RegionId, u8>,
-    /// The protocol that the catalog records.
-    required: u8,
+    gate: Gate,
 }
 
 impl Transport {
@@ -92,21 +91,29 @@ impl Transport {
         self.witnesses.keys().map(|witness| (*witness, heard.get(witness).copied())).collect()
     }
 
-    /// Refuses regions with an earlier protocol from now on.
-    pub(super) fn require(&self, protocol: u8) {
-        self.connections().required = protocol;
+    /// Keeps no new connection with a region that cannot read what `gate` allows.
+    pub(super) fn set_gate(&self, gate: Gate) {
+        self.connections().gate = gate;
     }
 
-    /// Records the protocol of a handshake, and refuses an outdated one.
-    fn check_protocol(&self, peer: RegionId, protocol: u8) -> Result<(), HandshakeRefusal> {
-        if let Some(link) = self.links.get(&peer) {
-            link.facts().protocol = Some(protocol);
-        }
-        let mut connections = self.connections();
+    /// Records the protocol of a handshake if `peer` is a witness.
+    pub(crate) fn record_witness(&self, peer: RegionId, protocol: u8) {
         if self.witnesses.contains_key(&peer) {
-            connections.witness_protocols.insert(peer, protocol);
+            self.connections().witness_protocols.insert(peer, protocol);
         }
-        Protocols::require_recorded(peer, protocol, connections.required)
+    }
+
+    /// Returns true if no further region may connect.
+    pub(crate) fn is_full(&self) -> bool {
+        self.connected().len() >= REGIONS_MAX / 2
+    }
+
+    /// Returns true if `peer` may exchange packets without a link. A witness knows no members, and a removed
+    /// member must still hand over its vote.
+    pub(crate) fn may_vote(&self, peer: RegionId) -> bool {
+        self.is_witness()
+            || self.witnesses.contains_key(&peer)
+            || self.status.borrow().voters().contains(&peer)
     }
 
     pub(super) fn send(&self, peer: RegionId, packet: Packet) {
@@ -133,30 +140,36 @@ impl Transport {
 
     async fn dial(self: Arc<Self>, peer: RegionId, endpoint: Endpoint) {
         let pause = sleep(self.silence_max / 2);
-        let hello = hello(&self.cluster, self.own, VersionVector::new(), Purpose::Agree);
-        let reason = match dial(&endpoint, hello, peer, self.dial_timeout).await {
-            Ok((reader, writer, welcome)) => match self.check_protocol(peer, welcome.protocol) {
-                Ok(()) => self.run_connection((peer, self.own.region), reader, writer).await,
-                Err(refusal) => refusing(refusal),
-            },
-            Err(error) => error,
-        };
+        let (Ok(reason) | Err(reason)) = self.connect(peer, &endpoint).await;
         tracing::debug!(%peer, %reason, "Raft connection closed");
         pause.await;
         self.connections().dialled.remove(&peer);
     }
 
-    /// Answers a hello and serves the connection until it ends.
-    pub(crate) async fn accept(
+    /// Dials `peer` and runs the connection. Returns the reason why it ended: `Err` before it ran.
+    async fn connect(
         &self,
-        hello: &Hello,
+        peer: RegionId,
+        endpoint: &Endpoint,
+    ) -> Result<ConnectionError, ConnectionError> {
+        let hello = hello(&self.cluster, self.own, VersionVector::new(), Purpose::Agree);
+        let (reader, writer, welcome) = dial(endpoint, hello, peer, self.dial_timeout).await?;
+        if let Some(link) = self.links.get(&peer) {
+            link.facts().protocol = Some(welcome.protocol);
+        }
+        self.record_witness(peer, welcome.protocol);
+        Protocols::require(peer, welcome.protocol, self.connections().gate)?;
+        Ok(self.run_connection(peer, self.own.region, reader, writer).await)
+    }
+
+    /// Welcomes an admitted peer and serves its connection until it ends.
+    pub(crate) async fn serve(
+        &self,
+        peer: RegionId,
+        protocol: u8,
         reader: FrameReader,
         mut writer: FrameWriter,
     ) -> ConnectionError {
-        let protocol = match self.admit(hello) {
-            Ok(protocol) => protocol,
-            Err(reason) => return writer.end(refusing(reason), self.silence_max).await,
-        };
         let welcome = Welcome {
             replica: self.own,
             protocol,
@@ -166,41 +179,20 @@ impl Transport {
             knows_more_members: false,
         };
         match writer.write(&Frame::Welcome(welcome)).await {
-            Ok(_) => self.run_connection((hello.region, hello.region), reader, writer).await,
+            Ok(_) => self.run_connection(peer, peer, reader, writer).await,
             Err(error) => error,
         }
     }
 
-    fn admit(&self, hello: &Hello) -> Result<u8, HandshakeRefusal> {
-        let protocol = Protocols::SUPPORTED.admit_voter(&self.cluster, hello)?;
-        if self.connected().len() >= REGIONS_MAX / 2 {
-            return Err((RefusalCode::Unavailable, "too many regions are connected".to_owned()));
-        }
-        self.check(hello.region)?;
-        self.check_protocol(hello.region, protocol).map(|()| protocol)
-    }
-
-    /// Checks that `peer` may exchange packets. A witness knows no members, and a removed member must still
-    /// hand over its vote.
+    /// Checks that `peer` may still exchange packets.
     fn check(&self, peer: RegionId) -> Result<(), HandshakeRefusal> {
-        let own = self.own.region;
-        let is_voter = || self.status.borrow().voters().contains(&peer);
-        match self.links.get(&peer) {
-            Some(link) if link.is_paused() => {
-                Err((RefusalCode::Paused, format!("{own} has paused the link")))
-            }
-            Some(_) => Ok(()),
-            None if self.is_witness() || self.witnesses.contains_key(&peer) || is_voter() => Ok(()),
-            None => Err((
-                RefusalCode::UnknownRegion,
-                format!("{peer} is not in the voter list of {own}"),
-            )),
-        }
+        self.links.standing(peer, || self.may_vote(peer)).check(self.own.region, peer)
     }
 
     async fn run_connection(
         &self,
-        (peer, dialler): (RegionId, RegionId),
+        peer: RegionId,
+        dialler: RegionId,
         reader: FrameReader,
         writer: FrameWriter,
     ) -> ConnectionError {
@@ -223,7 +215,7 @@ impl Transport {
         mut packets: mpsc::Receiver<Box<Packet>>,
     ) -> Result<(), ConnectionError> {
         while let Some(packet) = packets.recv().await {
-            self.check(peer).map_err(refusing)?;
+            self.check(peer)?;
             writer.write(&Frame::Agreement(packet)).await?;
         }
         Ok(())
@@ -236,7 +228,7 @@ impl Transport {
             else {
                 return Err(ConnectionError::Unexpected { what: "expected a Raft message" });
             };
-            self.check(peer).map_err(refusing)?;
+            self.check(peer)?;
             self.send_to_driver(Input::Packet(peer, packet)).await?;
         }
     }
@@ -244,8 +236,4 @@ impl Transport {
     async fn send_to_driver(&self, input: Input) -> Result<(), ConnectionError> {
         self.inputs.send(input).await.map_err(|_| ConnectionError::Stopped)
     }
-}
-
-fn refusing((code, detail): HandshakeRefusal) -> ConnectionError {
-    ConnectionError::Refusing { code, detail }
 }

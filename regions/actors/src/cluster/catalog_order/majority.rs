@@ -6,10 +6,11 @@ use std::sync::Arc;
 use tokio::time::timeout;
 use tombolo_agreement::{ConfirmedRead, Leadership, Status};
 use tombolo_causality::{RegionId, VersionVector};
+use tombolo_replication::Gate;
 
 use super::CatalogOrder;
 use crate::cluster::agreement::Input;
-use crate::error::{MemberError, SubmitError, TableError};
+use crate::error::{MemberError, SubmitError};
 
 /// No majority of the voters has answered in time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
@@ -44,38 +45,12 @@ impl CatalogOrder {
 
     /// Returns true if the cluster agrees by majority. It never goes back to the sequencer.
     pub(crate) fn has_begun(&self) -> bool {
-        self.agreement.status.borrow().term > 0 || self.membership.has_agreed()
-    }
-
-    /// Succeeds once agreement has begun, so that all members read this release's formats.
-    pub(crate) async fn upgraded(&self) -> Result<(), TableError> {
-        if self.begins_within(self.wait).await {
-            return Ok(());
-        }
-        self.sequencer()?;
-        let regions = self.earlier_releases();
-        Err(if regions.is_empty() {
-            TableError::Unsettled { regions: self.agreement.status().silent.clone() }
-        } else {
-            TableError::UpgradeNeeded { regions }
-        })
+        self.gate().allows(Gate::WITH_AGREEMENT)
     }
 
     /// Returns true if calls go to the agreement. A new cluster gets a moment to found its group.
     pub(crate) async fn is_by_majority(&self) -> bool {
-        self.begins_within(self.wait / 2).await
-    }
-
-    async fn begins_within(&self, wait: Duration) -> bool {
-        let may_begin = || self.earlier_releases().is_empty() && self.sequencer().is_ok();
-        self.until_none(|| (!self.has_begun() && may_begin()).then_some(()), wait).await.ok();
-        self.has_begun()
-    }
-
-    /// The members that are known to run a release without agreement.
-    pub(crate) fn earlier_releases(&self) -> Vec<RegionId> {
-        let links = self.links.all();
-        links.iter().filter(|link| link.lacks_agreement()).map(|link| link.peer).collect()
+        self.await_gate(Gate::WITH_AGREEMENT, self.wait / 2).await
     }
 
     /// Founds a group of the reachable regions, unless a majority answers in time. Returns the regions left

@@ -45,9 +45,7 @@ impl Homes {
         command: TableCommand,
         scope: ConfirmationScope,
     ) -> Result<TableAnswer, TableError> {
-        if command.operation.needs_upgrade() {
-            self.tables.catalog_order.upgraded().await?;
-        }
+        self.tables.catalog_order.require(command.operation.protocol_min()).await?;
         self.check_call(&command).await?;
         let sets_quorums = matches!(&command.operation, TableOperation::Reconfigure(change)
             if matches!(**change, Reconfiguration::Strategy(Strategy::Quorum(_), _)));

@@ -4,6 +4,7 @@
 
 use tombolo_agreement::CHANGE_BYTES_MAX;
 use tombolo_protocol::encode_definition;
+use tombolo_replication::Body;
 use tombolo_replication::leader::{CatalogCommand, ReignStep};
 
 use super::Homes;
@@ -29,7 +30,7 @@ impl Homes {
 
     fn batches(&self, steps: Vec<ReignStep>) -> Vec<Vec<ReignStep>> {
         let view = self.replicas.views.load();
-        let is_readable = view.catalog().has_protocol_4();
+        let is_readable = view.catalog().gate().allows(Body::REDEFINE_MANY_PROTOCOL_MIN);
         let (mut batches, mut room) = (Vec::<Vec<_>>::new(), 0);
         for step in steps {
             let table = view.catalog().by_id(&step.table);

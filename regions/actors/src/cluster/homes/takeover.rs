@@ -84,7 +84,7 @@ impl Homes {
         let (view, is_fenced) = (replicas.views.load(), !answers.has_former(&reign));
         let voids = is_fenced
             && table.reign.may_cut(takeover, answers.counted(&members), members.members().len())
-            && view.catalog().has_protocol_4();
+            && view.catalog().gate().allows(Cut::PROTOCOL_MIN);
         let end = reign.holder.map(|former| ReignEnd {
             epoch: former.epoch,
             replica: former.replica,

@@ -1,0 +1,203 @@
+//! Every connection from another region enters here: at a member or a witness, and for any purpose.
+//!
+//! [`Admission::admit`] gathers the facts, and [`AdmissionPolicy`] decides. The number of connections that have
+//! not identified themselves is limited.
+
+use core::time::Duration;
+use std::sync::Arc;
+
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+use tokio::time::{sleep, timeout};
+use tombolo_causality::RegionId;
+use tombolo_protocol::{
+    AdmissionPolicy, Caller, Frame, HandshakeRefusal, Hello, Protocols, Purpose,
+};
+use tombolo_replication::Gate;
+use tombolo_topology::Settings;
+
+use crate::cluster::agreement::AgreementHandle;
+use crate::host::supervisor::spawn_isolated;
+use crate::host::{Connection, Socket};
+use crate::peers::connection::{ConnectionError, FrameReader, FrameWriter, HELLO_BYTES_MAX};
+use crate::peers::links::Links;
+use crate::status::membership_view::MembershipView;
+
+/// The reason for a refusal before the region is open.
+pub(crate) const STARTING: &str = "the region is starting";
+
+/// A member or a witness, which serves the admitted peers.
+pub(crate) trait PeerService: Clone + 'static {
+    /// Returns the agreement, once it runs.
+    fn agreement(&self) -> Option<Arc<AgreementHandle>>;
+
+    /// Serves a connection. Returns the reason why it ended.
+    async fn serve(self, peer: AdmittedPeer) -> ConnectionError;
+}
+
+/// A connection whose hello has been accepted, but not yet answered.
+pub(crate) struct AdmittedPeer {
+    pub(crate) hello: Hello,
+    /// The negotiated protocol.
+    pub(crate) protocol: u8,
+    pub(crate) reader: FrameReader,
+    pub(crate) writer: FrameWriter,
+}
+
+#[derive(Debug)]
+pub(crate) struct Admission {
+    cluster: String,
+    links: Arc<Links>,
+    /// A witness has no list of members.
+    membership: Option<Arc<MembershipView>>,
+    permits: Arc<Semaphore>,
+    hello_timeout: Duration,
+}
+
+impl Admission {
+    pub(crate) fn new(
+        settings: &Settings,
+        links: Arc<Links>,
+        membership: Option<Arc<MembershipView>>,
+    ) -> Self {
+        Self {
+            cluster: settings.cluster.id.as_str().to_owned(),
+            links,
+            membership,
+            permits: Arc::new(Semaphore::new(settings.replication.unauthenticated_connections_max)),
+            hello_timeout: settings.replication.hello_timeout,
+        }
+    }
+
+    /// Accepts connections for ever, and passes the admitted ones to `service`.
+    pub(crate) async fn listen(self, mut socket: Socket, service: impl PeerService) {
+        let admission = Arc::new(self);
+        loop {
+            let (connection, from) = match socket.accept().await {
+                Ok(accepted) => accepted,
+                Err(error) => {
+                    // File descriptors have probably run out. Wait for some to close.
+                    tracing::warn!(%error, "cannot accept a connection");
+                    sleep(admission.hello_timeout / 10).await;
+                    continue;
+                }
+            };
+            let Ok(permit) = Arc::clone(&admission.permits).try_acquire_owned() else {
+                tracing::warn!(%from, "too many pending handshakes; closed a new connection");
+                continue;
+            };
+            let (admission, service) = (Arc::clone(&admission), service.clone());
+            spawn_isolated(async move {
+                let reason = admission.handle(connection, permit, service).await;
+                tracing::debug!(%from, %reason, "peer connection closed");
+            });
+        }
+    }
+
+    async fn handle(
+        &self,
+        connection: Connection,
+        permit: OwnedSemaphorePermit,
+        service: impl PeerService,
+    ) -> ConnectionError {
+        let peer = match self.admit(connection, || service.agreement()).await {
+            Ok(peer) => peer,
+            Err(error) => return error,
+        };
+        // Other purposes need no permit, because a new connection replaces the previous one.
+        let needs_permit = matches!(peer.hello.purpose, Purpose::Identify | Purpose::History);
+        let _permit = needs_permit.then_some(permit);
+        service.serve(peer).await
+    }
+
+    /// Reads the hello and admits its sender, or tells it why not.
+    async fn admit(
+        &self,
+        Connection { reader, writer, peer }: Connection,
+        agreement: impl FnOnce() -> Option<Arc<AgreementHandle>>,
+    ) -> Result<AdmittedPeer, ConnectionError> {
+        let (mut reader, mut writer) = (FrameReader::new(reader), FrameWriter::new(writer));
+        let first = timeout(self.hello_timeout, reader.read(HELLO_BYTES_MAX, self.hello_timeout));
+        let Frame::Hello(hello) = first.await.map_err(|_| ConnectionError::Silent)?? else {
+            return Err(ConnectionError::Unexpected { what: "expected a handshake" });
+        };
+        match self.decide(&hello, peer, agreement().as_deref()) {
+            Ok(protocol) => Ok(AdmittedPeer { hello, protocol, reader, writer }),
+            Err(refusal) => Err(writer.end(refusal.into(), self.hello_timeout).await),
+        }
+    }
+
+    /// Returns the negotiated protocol. Records it even if it is too old, so that operators see whom to upgrade.
+    fn decide(
+        &self,
+        hello: &Hello,
+        peer: Option<RegionId>,
+        agreement: Option<&AgreementHandle>,
+    ) -> Result<u8, HandshakeRefusal> {
+        let (region, transport) = (hello.region, agreement.map(|it| &*it.transport));
+        let members = self.membership.as_ref().map(|membership| membership.members());
+        let policy = AdmissionPolicy {
+            cluster: &self.cluster,
+            region: self.links.own(),
+            protocols: Protocols::SUPPORTED,
+            members: members.as_deref(),
+            agreement_unavailable: match transport {
+                Some(transport) => transport.is_full().then_some("too many regions are connected"),
+                None => Some(STARTING),
+            },
+        };
+        let may_vote = || transport.is_some_and(|transport| transport.may_vote(region));
+        let standing = self.links.standing(region, may_vote);
+        let protocol = policy.admit(hello, Caller { peer, standing })?;
+        if let Some(link) = self.links.get(&region) {
+            link.facts().protocol = Some(protocol);
+        }
+        if let Some(transport) = transport {
+            transport.record_witness(region, protocol);
+        }
+        let gate = match (&self.membership, agreement) {
+            (Some(membership), Some(agreement)) => agreement.gate(membership),
+            (Some(membership), None) => membership.gate(),
+            (None, _) => Gate::OLDEST,
+        };
+        Protocols::require(region, protocol, gate).map(|()| protocol)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use tombolo_causality::{Incarnation, ReplicaId, VersionVector};
+    use tombolo_protocol::RefusalCode;
+
+    use super::*;
+    use crate::peers::handshake::hello;
+
+    /// Returns the refusal for a hello of `b` on a connection of `peer`, at a witness that is starting.
+    async fn refusal(peer: Option<&str>) -> RefusalCode {
+        let region = |name| RegionId::new(name).unwrap();
+        let settings = Settings::for_region(region("a"), "/unused");
+        let admission = Admission::new(&settings, Arc::new(Links::new(region("a"))), None);
+        let (near, far) = tokio::io::duplex(1 << 10);
+        let ((reader, writer), (answers, requests)) =
+            (tokio::io::split(near), tokio::io::split(far));
+        let own = ReplicaId::new(region("b"), Incarnation(1));
+        let hello = hello(settings.cluster.id.as_str(), own, VersionVector::new(), Purpose::Agree);
+        FrameWriter::new(Box::new(requests)).write(&Frame::Hello(hello)).await.unwrap();
+        let connection = Connection {
+            reader: Box::new(reader),
+            writer: Box::new(writer),
+            peer: peer.map(region),
+        };
+        assert!(admission.admit(connection, || None).await.is_err());
+        match FrameReader::new(Box::new(answers)).read(HELLO_BYTES_MAX, Duration::MAX).await {
+            Ok(Frame::Refused { code, .. }) => code,
+            other => panic!("{other:?}"),
+        }
+    }
+
+    #[tokio::test]
+    async fn a_hello_is_compared_with_the_peer_of_its_connection() {
+        assert_eq!(refusal(None).await, RefusalCode::Unavailable);
+        assert_eq!(refusal(Some("b")).await, RefusalCode::Unavailable);
+        assert_eq!(refusal(Some("c")).await, RefusalCode::Malformed);
+    }
+}

@@ -1,0 +1,187 @@
+//! The gate keeps out of the log what a member cannot read. An older peer would refuse the whole stream.
+//!
+//! Everything that enters the log states its `protocol_min()`, and [`Gate::allows`] alone compares that with
+//! the cluster. If the gate refuses, the caller uses an older form or refuses the call. A new data type only
+//! states its protocol: no item of it exists before its table has passed the gate.
+
+use tombolo_causality::Epoch;
+
+use crate::idempotency::RecordedBody;
+use crate::leader::TableOperation;
+use crate::tentative::Tentative;
+use crate::{
+    Body, Catalog, Change, Consistency, Cut, Membership, Reign, Strategy, TableDefinition,
+    TableShape,
+};
+
+/// The protocol that every member and witness reads. It never decreases.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Gate(u8);
+
+impl Gate {
+    /// The protocol that every release reads.
+    pub const FIRST: u8 = 1;
+    /// The protocol that all members read once agreement has begun.
+    pub const WITH_AGREEMENT: u8 = 3;
+    /// The first protocol that a catalog records.
+    pub const FIRST_RECORDED: u8 = 4;
+
+    /// The gate of a cluster that has begun no agreement and recorded no protocol.
+    pub const OLDEST: Self = Self(Self::FIRST);
+
+    /// Returns the gate once agreement has begun.
+    #[must_use]
+    pub fn with_agreement(self) -> Self {
+        Self(self.0.max(Self::WITH_AGREEMENT))
+    }
+
+    /// Returns true if every member reads what needs `protocol_min`.
+    pub fn allows(self, protocol_min: u8) -> bool {
+        protocol_min <= self.0
+    }
+
+    /// Returns the protocol. A region that speaks only earlier ones is refused.
+    pub fn protocol(self) -> u8 {
+        self.0
+    }
+}
+
+impl Default for Gate {
+    fn default() -> Self {
+        Self::OLDEST
+    }
+}
+
+impl Catalog {
+    /// Returns the gate by the recorded protocol.
+    pub fn gate(&self) -> Gate {
+        Gate(self.protocol().max(Gate::FIRST))
+    }
+}
+
+/// Returns `protocol` if the feature that needs it is used.
+fn needs(protocol: u8, is_used: bool) -> u8 {
+    if is_used { protocol } else { Gate::FIRST }
+}
+
+fn newest(protocols: impl Iterator<Item = u8>) -> u8 {
+    protocols.fold(Gate::FIRST, u8::max)
+}
+
+impl Consistency {
+    /// Returns the first protocol that reads this level as a table's default.
+    pub fn protocol_min(self) -> u8 {
+        match self {
+            Self::Eventual | Self::ReadYourWrites | Self::MonotonicReads | Self::Session => 1,
+            Self::Bounded | Self::Quorum | Self::Strong => 3,
+        }
+    }
+}
+
+impl TableShape {
+    /// Returns the first protocol that reads this shape. A quorum's preset does not count: it is optional.
+    pub fn protocol_min(&self) -> u8 {
+        let strategy = needs(3, self.strategy != Strategy::MultiLeader);
+        strategy.max(self.data_type.protocol_min()).max(self.consistency.protocol_min())
+    }
+}
+
+impl TableOperation {
+    /// Returns the first protocol in which this operation can enter the log.
+    pub fn protocol_min(&self) -> u8 {
+        match self {
+            Self::Define(shape) => shape.protocol_min(),
+            Self::Alter(Some(consistency)) => consistency.protocol_min(),
+            Self::Alter(None) | Self::Drop => 1,
+            Self::Reconfigure(_) => 3,
+        }
+    }
+}
+
+impl Cut {
+    /// The first protocol that reads a cut.
+    pub const PROTOCOL_MIN: u8 = 4;
+}
+
+impl Tentative {
+    /// The first protocol that reads a tentative change.
+    pub const PROTOCOL_MIN: u8 = 4;
+}
+
+impl TableDefinition {
+    /// Returns the first protocol that reads this definition.
+    pub fn protocol_min(&self) -> u8 {
+        let Self { shape, reign, created_with, .. } = self;
+        let has_preset = shape.strategy != shape.strategy.without_preset();
+        let has_cuts = reign.forgotten > 0 || reign.ends.iter().any(|end| end.cut.is_some());
+        (shape.protocol_min())
+            .max(needs(3, *reign != Reign::default()))
+            .max(needs(4, has_preset || created_with.is_some()))
+            .max(needs(Cut::PROTOCOL_MIN, has_cuts))
+    }
+}
+
+impl Membership {
+    /// Returns the first protocol that reads this list.
+    pub fn protocol_min(&self) -> u8 {
+        let (_, revision) = self.version();
+        needs(4, revision > 0 || !self.joining().is_empty())
+    }
+}
+
+impl Body {
+    /// The first protocol that reads [`Self::RedefineMany`].
+    pub const REDEFINE_MANY_PROTOCOL_MIN: u8 = 4;
+
+    /// Returns the first protocol that reads this body.
+    pub fn protocol_min(&self) -> u8 {
+        match self {
+            Self::Items(items) => {
+                newest(items.iter().map(|item| item.delta.body.data_type().protocol_min()))
+            }
+            Self::Define(table) => table.protocol_min(),
+            Self::Alter { consistency, .. } => consistency.protocol_min(),
+            Self::Redefine(table) => table.protocol_min().max(3),
+            Self::RedefineMany(tables) => newest(tables.iter().map(TableDefinition::protocol_min))
+                .max(Self::REDEFINE_MANY_PROTOCOL_MIN),
+            Self::Members(members) => members.protocol_min(),
+            Self::Upgrade(_) => Gate::FIRST_RECORDED,
+            Self::Drop(_) | Self::Collect(_) | Self::Stub(_) => 1,
+        }
+    }
+}
+
+impl Change {
+    /// The first protocol that reads a stamp with an epoch, as a home's write or a global claim has.
+    pub const EPOCH_PROTOCOL_MIN: u8 = 3;
+
+    /// Returns the first protocol that reads this change.
+    pub fn protocol_min(&self) -> u8 {
+        let answer = match self.idempotency.as_ref().map(|record| &record.response.body) {
+            Some(RecordedBody::Table(table)) => table.protocol_min(),
+            _ => Gate::FIRST,
+        };
+        (self.body.protocol_min().max(answer))
+            .max(needs(Self::EPOCH_PROTOCOL_MIN, self.stamp.epoch() != Epoch::default()))
+            .max(needs(Tentative::PROTOCOL_MIN, self.tentative.is_some()))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_gate_opens_with_agreement_and_with_each_recorded_protocol() {
+        let allowed = |gate: Gate| (1..=6).filter(|it| gate.allows(*it)).max();
+        let mut catalog = Catalog::default();
+        assert_eq!(catalog.gate(), Gate::OLDEST);
+        assert_eq!(allowed(catalog.gate()), Some(1));
+        assert_eq!(allowed(catalog.gate().with_agreement()), Some(3));
+        for protocol in [4, 5] {
+            catalog.upgrade(protocol);
+            assert_eq!(allowed(catalog.gate()), Some(protocol));
+            assert_eq!(allowed(catalog.gate().with_agreement()), Some(protocol));
+        }
+    }
+}
