@@ -1,9 +1,11 @@
-//! Fuzzes input from peers: frames, batches, changes and probes.
+//! Fuzzes input from peers: frames, their parts, batches, changes and probes.
+
+use core::num::NonZeroUsize;
 
 use tombolo_causality::{Incarnation, RegionId, ReplicaId};
 use tombolo_protocol::{
-    BatchFrame, DecodeError, FRAME_HEADER_BYTES, Frame, FrameError, FrameHeader, Probe, ProbeReply,
-    change_dot, decode_change, decode_frame, encode_frame, seal,
+    BatchFrame, DecodeError, FRAME_HEADER_BYTES, Frame, FrameAssembler, FrameError, FrameHeader,
+    Probe, ProbeReply, change_dot, decode_change, decode_frame, encode_frame, seal, split_frame,
 };
 use tombolo_replication::RunningHash;
 
@@ -20,6 +22,7 @@ pub fn frames(bytes: &[u8]) {
     connection(&framed(bytes));
     // A mutated frame has lost its checksum, so it gets a new header.
     connection(&framed(bytes.get(FRAME_HEADER_BYTES..).unwrap_or_default()));
+    connection(&in_parts(&framed(bytes.get(FRAME_HEADER_BYTES..).unwrap_or_default())));
     packed(bytes);
     probe(bytes);
 }
@@ -40,6 +43,7 @@ fn probe(bytes: &[u8]) {
 
 /// Decodes frames until one is refused or incomplete.
 fn connection(mut bytes: &[u8]) {
+    let mut assembler = FrameAssembler::default();
     while let Some((header, rest)) = bytes.split_first_chunk::<FRAME_HEADER_BYTES>() {
         let header = match FrameHeader::decode(*header, FRAME_BYTES_MAX) {
             Ok(header) => header,
@@ -47,12 +51,37 @@ fn connection(mut bytes: &[u8]) {
         };
         assert!(header.payload_bytes <= FRAME_BYTES_MAX, "a header passes its bound");
         let Some((payload, after)) = rest.split_at_checked(header.payload_bytes) else { return };
-        match decode_frame(header, payload) {
-            Ok(frame) => check_frame(&frame),
-            Err(error) => return check_error(&error),
+        if let Err(error) = receive(header, payload, &mut assembler) {
+            return check_error(&error);
         }
         bytes = after;
     }
+}
+
+fn receive(
+    header: FrameHeader,
+    payload: &[u8],
+    assembler: &mut FrameAssembler,
+) -> Result<(), FrameError> {
+    let frame = decode_frame(header, payload)?;
+    check_frame(&frame);
+    if let Frame::Part(part) = frame
+        && assembler.add(&part)?
+    {
+        let whole = core::mem::take(assembler).finish()?;
+        assert!(!matches!(whole, Frame::Part(_)), "parts give a part");
+        check_frame(&whole);
+    }
+    Ok(())
+}
+
+/// Splits an encoded frame into about three parts.
+fn in_parts(encoded: &[u8]) -> Vec<u8> {
+    let part_bytes = NonZeroUsize::MIN.saturating_add(encoded.len() / 3);
+    let Ok(parts) = split_frame(encoded, part_bytes) else { unreachable!("inputs are small") };
+    let parts: Result<Vec<_>, _> = parts.map(|part| encode_frame(&part)).collect();
+    let Ok(parts) = parts else { unreachable!("any part can be encoded") };
+    parts.concat()
 }
 
 fn check_frame(frame: &Frame) {

@@ -99,6 +99,7 @@ counted! {
         LinkUp => "link connected",
         HeldBack => "change held back for its dependencies",
         FrameRefused => "frame refused",
+        FrameSplit => "frame sent in parts",
         SilenceEnded => "silent connection closed",
         DialFailed => "connection failed and retried",
         StorageFull => "write refused for a full disk",

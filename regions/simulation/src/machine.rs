@@ -3,6 +3,7 @@
 mod thread;
 
 use core::cell::{Cell, RefCell};
+use core::num::NonZeroUsize;
 use core::time::Duration;
 use std::io;
 use std::net::SocketAddr;
@@ -27,6 +28,9 @@ const MATERIALIZER: &str = "materializer";
 
 /// A thread pauses briefly once in this many wake-ups.
 const STALL_ONE_IN: u64 = 16;
+
+/// Parts are so small that ordinary items and answers travel in several.
+const PART_BYTES: NonZeroUsize = NonZeroUsize::new(128).unwrap();
 
 /// The parts of a machine that outlive its processes.
 #[derive(Debug)]
@@ -178,6 +182,10 @@ impl Host for Machine {
         // No peer dials a secondary machine.
         let is_dialled = region == site_of(region);
         Ok(if is_dialled { self.wire.listen(region) } else { unbounded_channel().1 })
+    }
+
+    fn part_bytes(&self) -> NonZeroUsize {
+        PART_BYTES
     }
 
     fn commit_time(&self) -> Duration {

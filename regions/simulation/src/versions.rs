@@ -44,6 +44,11 @@ pub(crate) fn is_agreement_frame(frame: &[u8]) -> bool {
     frame.get(KIND) == Some(&50)
 }
 
+/// Returns true if the frame is a part of a larger one.
+pub(crate) fn is_part(frame: &[u8]) -> bool {
+    frame.get(KIND) == Some(&51)
+}
+
 /// Decodes a frame if it is intact.
 fn decode(bytes: &[u8]) -> Option<Frame> {
     let (head, payload) = bytes.split_at_checked(FRAME_HEADER_BYTES)?;

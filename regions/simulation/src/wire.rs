@@ -24,7 +24,7 @@ use tombolo_protocol::Protocols;
 
 use self::halves::ReceiveBuffer;
 use crate::Random;
-use crate::coverage::Coverage;
+use crate::coverage::{Coverage, PathKind};
 use crate::mutant::Mutant;
 use crate::network::{ConnectionId, Delivery, Network, NetworkEvent, RegionIndex, site_of};
 use crate::queue::EventQueue;
@@ -177,6 +177,9 @@ impl Wire {
             let protocols = state.protocols[site_of(from)];
             let frame =
                 versions::translate_outgoing(frame, (protocols, agreed), &state.of_newer_kind);
+            if versions::is_part(&frame) {
+                state.coverage.path(PathKind::FrameSplit);
+            }
             state.trace.word(now_us);
             state.trace.word(from as u64);
             state.trace.bytes(&frame);

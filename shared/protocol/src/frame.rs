@@ -13,6 +13,7 @@ mod catch_up;
 mod codec;
 mod forward;
 mod members;
+mod part;
 mod reconcile;
 mod tables;
 
@@ -26,6 +27,7 @@ use tombolo_replication::{RunningHash, StreamPosition};
 pub use self::codec::{FRAME_HEADER_BYTES, FrameError, FrameHeader, decode_frame, encode_frame};
 pub use self::forward::{Forward, Forwarded};
 pub use self::members::{MemberAction, MemberReply};
+pub use self::part::{FrameAssembler, Part, split_frame};
 pub use self::tables::{TableAction, TableReply, TableRequest};
 
 /// A message from one region to another.
@@ -148,6 +150,8 @@ pub enum Frame {
     },
     /// An agreement packet, for the receiver to handle or relay.
     Agreement(Box<Packet>),
+    /// A piece of a larger frame, since [`Protocols::WITH_PARTS`](crate::Protocols::WITH_PARTS).
+    Part(Part),
 }
 
 /// The response to a heartbeat. It reveals the round-trip time and the responder's clock.
@@ -195,6 +199,18 @@ pub enum Purpose {
     History,
     /// Exchange agreement packets in both directions.
     Agree,
+}
+
+impl Purpose {
+    /// Returns true if the dialer sends whole items, which may need [parts](Part).
+    pub fn dialer_sends_items(self) -> bool {
+        self == Self::Verify
+    }
+
+    /// Returns true if the listener sends whole items, which may need [parts](Part).
+    pub fn listener_sends_items(self) -> bool {
+        matches!(self, Self::Forward | Self::Verify | Self::CatchUp)
+    }
 }
 
 /// The listener's identity and progress.

@@ -32,6 +32,9 @@ impl Protocols {
     /// The first protocol with [agreement](crate::Frame::Agreement).
     pub const WITH_AGREEMENT: u8 = Gate::WITH_AGREEMENT;
 
+    /// The first protocol in which large frames travel in [parts](crate::Part).
+    pub const WITH_PARTS: u8 = 4;
+
     /// Refuses a region that cannot read what `gate` lets into the log.
     pub fn require(region: RegionId, protocol: u8, gate: Gate) -> Result<(), HandshakeRefusal> {
         let needed = gate.protocol();

@@ -11,7 +11,7 @@ use tombolo_causality::ReplicaId;
 use tombolo_replication::StreamPosition;
 
 use crate::envelope::{append, length, strip_version, take, take_prefixed};
-use crate::limits::STREAMS_MAX;
+use crate::limits::{JOINED_BYTES_MAX, STREAMS_MAX};
 use crate::rules::{at_most, distinct};
 use crate::wire::StreamV1;
 use crate::{DecodeError, EncodeError};
@@ -96,6 +96,7 @@ impl JournalFrameBuilder {
 
     /// Adds an encoded [`JoinedItem`](crate::JoinedItem). On error, the frame is unchanged.
     pub fn add_joined(&mut self, bytes: &[u8]) -> Result<(), EncodeError> {
+        at_most("bytes of joined items", self.bytes() + bytes.len(), JOINED_BYTES_MAX)?;
         self.record(record_kind::JOINED, bytes)
     }
 

@@ -26,3 +26,11 @@ pub const HEADERS_MAX: usize = 64;
 
 /// The most items that one frame lists or offers.
 pub const LISTED_MAX: usize = 1024;
+
+/// The largest payload of a frame that travels in [parts](crate::Part). It bounds an item that regions can
+/// transfer or repair, and a forwarded answer.
+pub const SPLIT_BYTES_MAX: usize = 512 << 20;
+
+/// A journal frame takes no joined item beyond this size. That leaves room for a group of changes below the
+/// journal's own limit, at which the region would stop.
+pub const JOINED_BYTES_MAX: usize = 640 << 20;

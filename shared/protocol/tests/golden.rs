@@ -25,13 +25,14 @@ use std::path::PathBuf;
 
 use tombolo_causality::{Dot, Session};
 use tombolo_protocol::{
-    FRAME_HEADER_BYTES, Frame, FrameHeader, JournalFrame, JournalFrameBuilder, JournalRecord,
-    Probe, ProbeReply, RowReplicas, ScanCursor, SessionKey, change_dot, decode_catalog,
-    decode_change, decode_cursor, decode_exceptions, decode_frame, decode_joined_item,
-    decode_ledger_record, decode_position, decode_row, decode_session, decode_timeline,
-    decode_void_write, decode_voter_record, encode_catalog, encode_cursor, encode_exceptions,
-    encode_frame, encode_joined_item, encode_ledger_record, encode_position, encode_row,
-    encode_session, encode_timeline, encode_version, encode_void_write, encode_voter_record, seal,
+    FRAME_HEADER_BYTES, Frame, FrameAssembler, FrameHeader, JournalFrame, JournalFrameBuilder,
+    JournalRecord, Probe, ProbeReply, RowReplicas, ScanCursor, SessionKey, change_dot,
+    decode_catalog, decode_change, decode_cursor, decode_exceptions, decode_frame,
+    decode_joined_item, decode_ledger_record, decode_position, decode_row, decode_session,
+    decode_timeline, decode_void_write, decode_voter_record, encode_catalog, encode_cursor,
+    encode_exceptions, encode_frame, encode_joined_item, encode_ledger_record, encode_position,
+    encode_row, encode_session, encode_timeline, encode_version, encode_void_write,
+    encode_voter_record, seal, split_frame,
 };
 use tombolo_replication::{Key, TableId};
 
@@ -102,6 +103,22 @@ fn frames() {
         let bytes = golden(name, &encode_frame(&frame).unwrap());
         assert_eq!(read_frame(&bytes), frame, "{name}");
     }
+}
+
+#[test]
+fn a_frame_in_parts() {
+    let whole = read_frame(&unhex(&fs::read_to_string(folder().join("frame-offer.hex")).unwrap()));
+    let encoded = encode_frame(&whole).unwrap();
+    let parts = split_frame(&encoded, 64.try_into().unwrap()).unwrap();
+    let parts: Vec<_> = parts.map(|part| encode_frame(&part).unwrap()).collect();
+    golden("frame-part", &parts[1]);
+    golden("frame-offer-in-parts", &parts.concat());
+    let mut assembler = FrameAssembler::default();
+    for (at, bytes) in parts.iter().enumerate() {
+        let Frame::Part(part) = read_frame(bytes) else { panic!("not a part") };
+        assert_eq!(assembler.add(&part), Ok(at + 1 == parts.len()));
+    }
+    assert_eq!(assembler.finish(), Ok(whole));
 }
 
 #[test]
@@ -273,6 +290,8 @@ fn every_golden_file_is_checked() {
     let names =
         names.chain(["journal-frame", "position", "catalog", "version", "cursor", "session"]);
     let names = names.chain([
+        "frame-part",
+        "frame-offer-in-parts",
         "cursor-in-place",
         "cursor-beside",
         "request-record",

@@ -8,7 +8,9 @@ use tombolo_causality::{Dot, HybridTimestamp, Incarnation, RegionId, ReplicaId, 
 use tombolo_datatypes::{
     DataType, Delta, DeltaBody, FlagDelta, ItemState, Outcome, RegisterDelta, Write,
 };
-use tombolo_protocol::limits::{ITEMS_MAX, LISTED_MAX, REPLACED_MAX, STREAMS_MAX};
+use tombolo_protocol::limits::{
+    ITEMS_MAX, JOINED_BYTES_MAX, LISTED_MAX, REPLACED_MAX, STREAMS_MAX,
+};
 use tombolo_protocol::{
     DecodeError, EncodeError, Frame, FrameHeader, JournalFrame, JournalFrameBuilder,
     RegionPosition, RowReplicas, decode_catalog, decode_change, decode_exceptions, decode_frame,
@@ -311,4 +313,16 @@ fn a_row_lists_its_own_replicas_if_the_shared_table_is_full() {
     let row = of_file.encode_row(&state).unwrap();
     assert_eq!((&row, of_file.count()), (&encode_row(&state).unwrap(), STREAMS_MAX));
     assert_eq!(of_file.decode_row(&row), Ok(state));
+}
+
+#[test]
+fn joined_items_of_a_journal_frame() {
+    let mut frame = JournalFrameBuilder::default();
+    frame.add_joined(&[1]).unwrap();
+    let (before, max) = (frame.bytes(), JOINED_BYTES_MAX);
+    // Untouched zeros take no memory.
+    let refused = frame.add_joined(&vec![0; max + 1 - before]);
+    let what = "bytes of joined items";
+    assert_eq!(refused, Err(EncodeError::TooLarge { what, actual: max + 1, max }));
+    assert_eq!(frame.bytes(), before);
 }

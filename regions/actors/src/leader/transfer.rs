@@ -72,7 +72,11 @@ impl Handler<RunTransferStep> for LeaderActor {
                     );
                 });
             }
-            Err(error) => super::send_reply(reply, Err(error)),
+            Err(error) => {
+                // Commit the items that were staged before the error, so that a repetition has room.
+                self.schedule_flush(ctx);
+                super::send_reply(reply, Err(error));
+            }
         }
         self.when_capacity_available(move || super::send_reply(capacity, ()), ctx);
     }

@@ -3,8 +3,13 @@
 //! Silence is measured in bytes, not frames, because a large frame on a slow link can outlast the timeout. A
 //! partial frame must still make progress: otherwise a damaged length would swallow all later frames while
 //! heartbeats keep the connection up.
+//!
+//! A frame that holds whole items may travel in [`parts`]. Callers see only the whole.
+
+mod parts;
 
 use core::cell::Cell;
+use core::num::NonZeroUsize;
 use core::time::Duration;
 use std::io;
 use std::rc::Rc;
@@ -16,6 +21,7 @@ use tombolo_protocol::{
     RefusalCode, decode_frame, encode_frame,
 };
 
+pub(crate) use self::parts::item_bytes_max;
 use crate::peers::endpoint::DialError;
 
 /// The allowance for a frame's size beyond its content.
@@ -107,16 +113,30 @@ pub(crate) struct FrameReader {
     half: Box<dyn AsyncRead + Unpin>,
     payload: Vec<u8>,
     bytes_read: Rc<Cell<u64>>,
+    accepts_parts: bool,
 }
 
 impl FrameReader {
     pub(crate) fn new(half: Box<dyn AsyncRead + Unpin>) -> Self {
-        Self { half, payload: Vec::new(), bytes_read: Rc::default() }
+        Self { half, payload: Vec::new(), bytes_read: Rc::default(), accepts_parts: false }
     }
 
-    /// Reads a frame of at most `content_bytes_max` plus overhead. Fails if it stalls for `silence_max`. Not
-    /// cancel safe.
+    /// Reads a frame of at most `content_bytes_max` plus overhead, or one in parts of that size. Fails if it
+    /// stalls for `silence_max`. Not cancel safe.
     pub(crate) async fn read(
+        &mut self,
+        content_bytes_max: usize,
+        silence_max: Duration,
+    ) -> Result<Frame, ConnectionError> {
+        match self.read_one(content_bytes_max, silence_max).await? {
+            Frame::Part(first) if self.accepts_parts => {
+                self.read_parts(first, content_bytes_max, silence_max).await
+            }
+            frame => Ok(frame),
+        }
+    }
+
+    async fn read_one(
         &mut self,
         content_bytes_max: usize,
         silence_max: Duration,
@@ -184,19 +204,36 @@ impl FrameReader {
 
 pub(crate) struct FrameWriter {
     half: Box<dyn AsyncWrite + Unpin>,
+    bytes_written: Rc<Cell<u64>>,
+    /// The size above which a frame is split, if the peer accepts parts.
+    part_bytes: Option<NonZeroUsize>,
 }
 
 impl FrameWriter {
     pub(crate) fn new(half: Box<dyn AsyncWrite + Unpin>) -> Self {
-        Self { half }
+        Self { half, bytes_written: Rc::default(), part_bytes: None }
     }
 
     /// Sends a frame and returns its size on the wire.
     pub(crate) async fn write(&mut self, frame: &Frame) -> Result<u64, ConnectionError> {
-        let bytes = encode_frame(frame)?;
-        self.half.write_all(&bytes).await?;
+        let before = self.bytes_written.get();
+        match self.part_bytes {
+            Some(part_bytes) => self.write_parts(frame, part_bytes).await?,
+            None => self.write_one(&encode_frame(frame)?).await?,
+        }
+        Ok(self.bytes_written.get() - before)
+    }
+
+    async fn write_one(&mut self, encoded: &[u8]) -> Result<(), ConnectionError> {
+        self.half.write_all(encoded).await?;
         self.half.flush().await?;
-        Ok(bytes.len() as u64)
+        self.bytes_written.set(self.bytes_written.get() + encoded.len() as u64);
+        Ok(())
+    }
+
+    /// Returns the counter of bytes sent. It grows with each frame and each part.
+    pub(crate) fn bytes_written(&self) -> Rc<Cell<u64>> {
+        Rc::clone(&self.bytes_written)
     }
 
     /// Sends the reason to the peer if `ended` is this region's refusal, waiting at most `wait`. Returns

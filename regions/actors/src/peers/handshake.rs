@@ -41,6 +41,7 @@ pub(crate) async fn dial(
         Protocols::check_region(peer, expected)?;
     }
     let (mut reader, mut writer) = (FrameReader::new(reader), FrameWriter::new(writer));
+    let purpose = hello.purpose;
     let answer = timeout_at(attempt.deadline, async {
         writer.write(&Frame::Hello(hello)).await?;
         reader.read(HELLO_BYTES_MAX, Duration::MAX).await
@@ -50,6 +51,12 @@ pub(crate) async fn dial(
         Frame::Welcome(welcome) => {
             Protocols::SUPPORTED.check(&welcome, expected)?;
             attempt.confirm();
+            if purpose.listener_sends_items() {
+                reader.accept_parts(welcome.protocol);
+            }
+            if purpose.dialer_sends_items() {
+                writer.send_parts(welcome.protocol);
+            }
             Ok((reader, writer, welcome))
         }
         Frame::Refused { code, detail } => Err(ConnectionError::Refused { code, detail }),

@@ -18,14 +18,14 @@ use tombolo_replication::reconciler::{ComparisonOutcome, Conclusion, Findings, S
 
 use self::initiator::PeerComparison;
 pub(crate) use self::initiator::VerifyInitiator;
-pub(crate) use self::local_data::LocalData;
+pub(crate) use self::local_data::{LocalData, PageSize};
 pub(crate) use self::responder::VerifyResponder;
 pub use self::results::Verification;
 use self::results::VerificationHistory;
 use crate::host::clock::wall_ms;
 
-/// The limits of an offer: items, and bytes of their states. A larger item travels alone.
-const OFFER_LIMITS: (usize, usize) = (256, 256 << 10);
+/// The limits of an offer.
+const OFFER_LIMITS: PageSize = PageSize { items: 256, bytes: 256 << 10 };
 
 const RUNS_MAX: usize = 1;
 
@@ -150,8 +150,9 @@ async fn verify(own: RegionId, peers: &[&PeerComparison]) -> Vec<PeerVerificatio
     let mut all: Vec<PeerVerification> = Vec::new();
     while let Some((region, authority)) = survey.next_peer() {
         let Some(peer) = peers.iter().find(|peer| peer.link.peer == region) else { break };
-        let verified = verify_one(peer, &authority).await;
+        let mut verified = verify_one(peer, &authority).await;
         survey.record_outcome(verified.outcome());
+        verified.reason = verified.reason.or_else(|| peer.explain_oversized(&verified.findings));
         match all.iter_mut().find(|before| before.region == region) {
             Some(before) => {
                 let found = &mut before.findings;

@@ -22,7 +22,7 @@ use crate::host::clock::monotonic_ms;
 use crate::host::watch;
 use crate::leader::intake::{GetStreamPosition, IntakeActor, deliver_to_intake};
 use crate::leader::{AwaitDurable, LeaderActor};
-use crate::peers::connection::{ConnectionError, FrameReader, FrameWriter, HELLO_BYTES_MAX};
+use crate::peers::connection::{ConnectionError, FrameReader, FrameWriter, item_bytes_max};
 use crate::peers::forwarding::{ForwardHandlers, ForwardServer};
 use crate::peers::links::{Link, Links};
 use crate::recovery::duplicate_process::still_runs;
@@ -92,7 +92,10 @@ impl PeerService for ReplicationListener {
 
 impl ReplicationListener {
     async fn dispatch(self, peer: AdmittedPeer) -> Ended {
-        let AdmittedPeer { hello, protocol, reader, mut writer } = peer;
+        let AdmittedPeer { hello, protocol, mut reader, mut writer } = peer;
+        if hello.purpose.dialer_sends_items() {
+            reader.accept_parts(protocol);
+        }
         // The link may have ended since the admission.
         let caller = || {
             let link = self.links.get(&hello.region).ok_or(ConnectionError::Closed)?;
@@ -216,7 +219,7 @@ impl ReplicationListener {
         });
         match checked {
             Ok(open) => {
-                writer.write(&Frame::Welcome(self.welcome(open.own, caller))).await?;
+                self.send_welcome(caller, writer).await?;
                 Ok(open)
             }
             Err(reason) => Err(self.refuse(writer, reason).await),
@@ -246,8 +249,7 @@ impl ReplicationListener {
             thread: self.handler_thread.clone(),
             in_flight_max: self.forwards_in_flight_max,
             request_bytes_max: self.forward_bytes_max,
-            // Leave space in the frame for the headers.
-            answer_bytes_max: self.frame_bytes_max - HELLO_BYTES_MAX,
+            answer_bytes_max: item_bytes_max(caller.protocol, self.frame_bytes_max),
             timeout_max: self.forward_timeout_max,
             silence_max: self.silence_max,
         };
@@ -263,8 +265,8 @@ impl ReplicationListener {
         let open = self.welcome_if_ready(&caller, &mut writer).await?;
         let server = verification::VerifyResponder {
             link: caller.link,
+            protocol: caller.protocol,
             local_data: open.local_data,
-            frame_bytes_max: self.frame_bytes_max,
             silence_max: self.silence_max,
         };
         Ok(server.run(reader, writer).await)
@@ -278,7 +280,8 @@ impl ReplicationListener {
     ) -> Ended {
         let open = self.welcome_if_ready(&caller, &mut writer).await?;
         let (local_data, silence_max) = (open.local_data, self.silence_max);
-        Ok(DonorSession { link: caller.link, local_data, silence_max }.run(reader, writer).await)
+        let Caller { link, protocol, .. } = caller;
+        Ok(DonorSession { link, protocol, local_data, silence_max }.run(reader, writer).await)
     }
 
     /// Welcomes a caller whether the region is open or not.
@@ -289,6 +292,9 @@ impl ReplicationListener {
     ) -> Result<(), ConnectionError> {
         let own = self.open.borrow().as_ref().map_or(self.previous_replica, |open| open.own);
         writer.write(&Frame::Welcome(self.welcome(own, caller))).await?;
+        if caller.hello.purpose.listener_sends_items() {
+            writer.send_parts(caller.protocol);
+        }
         Ok(())
     }
 

@@ -82,7 +82,7 @@ pub(super) const ALL: &[Scenario] = &[
         steps: &[
             Quiet, Ready, Ask(0, 0, Enable("enabled", "a")), Ask(0, 0, Enable("enabled", "b")),
             Ask(0, 0, Enable("disabled", "a")), Ask(0, 0, Enable("disabled", "b")),
-            Expect(&[F::RowSetBack], &[P::ComparedSame, P::Repaired]),
+            Expect(&[F::RowSetBack], &[P::ComparedSame, P::Repaired, P::FrameSplit]),
         ],
     },
     Scenario {

@@ -70,7 +70,8 @@ impl View {
     ) -> Result<Vec<ItemCopy>, StorageError> {
         let (mut held, mut bytes) = (Vec::new(), 0);
         for key in keys {
-            let state = self.get(&ItemKey { table, key })?;
+            let item = ItemKey { table, key };
+            let state = self.get(&item)?;
             let row_bytes = state.as_deref().map_or(Ok(0), row_bytes)?;
             let fits = row_bytes <= limits.row_bytes_max;
             bytes += if fits { row_bytes } else { 0 };
@@ -81,7 +82,12 @@ impl View {
             held.push(match state {
                 None => ItemCopy::Absent,
                 Some(state) if fits => ItemCopy::State(state),
-                Some(_) => ItemCopy::TooLarge,
+                Some(_) => {
+                    let table = self.catalog.by_id(&table).map(|table| table.name.as_str());
+                    let (key, bytes_max) = (item.key.as_str(), limits.row_bytes_max);
+                    tracing::warn!(table, key, row_bytes, bytes_max, "item too large to repair");
+                    ItemCopy::TooLarge
+                }
             });
         }
         Ok(held)

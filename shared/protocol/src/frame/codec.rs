@@ -6,6 +6,7 @@ use tombolo_replication::{RunningHash, StreamPosition};
 
 use super::catch_up::{decode_pull, decode_pulled, encode_pull, encode_pulled};
 use super::forward::{decode_forward, decode_forwarded, encode_forward, encode_forwarded};
+use super::part::{decode_part, encode_part};
 use super::reconcile::{
     decode_compare, decode_compared, decode_offer, decode_offered, encode_compare, encode_compared,
     encode_offer, encode_offered,
@@ -92,6 +93,7 @@ mod kind {
     pub(super) const WELCOME_MORE_MEMBERS: u8 = 44;
     pub(super) const WELCOME_MORE_MEMBERS_WITH_HORIZON: u8 = 45;
     pub(super) const AGREEMENT: u8 = 50;
+    pub(super) const PART: u8 = 51;
 }
 
 /// Encodes a frame with its header.
@@ -158,6 +160,7 @@ pub fn encode_frame(frame: &Frame) -> Result<Vec<u8>, EncodeError> {
             encode_offered(begin(kind), offered)
         }
         Frame::Agreement(packet) => encode_packet(begin(kind::AGREEMENT), packet),
+        Frame::Part(part) => encode_part(begin(kind::PART), part),
         Frame::Pull(pull) => encode_pull(begin(kind::PULL), pull),
         Frame::Pulled(pulled) => {
             let kind = match &pulled.content {
@@ -263,6 +266,7 @@ fn decode_content(kind: u8, body: &[u8]) -> Result<Frame, DecodeError> {
             Frame::Offered(decode_offered(body, kind == kind::OFFERED_WITH_HORIZON)?)
         }
         kind::AGREEMENT => Frame::Agreement(decode_packet(body)?),
+        kind::PART => Frame::Part(decode_part(body)?),
         kind::PULL => Frame::Pull(decode_pull(body)?),
         kind::PULLED | kind::PULLED_WITH_HORIZON => {
             Frame::Pulled(decode_pulled(body, kind == kind::PULLED_WITH_HORIZON)?)

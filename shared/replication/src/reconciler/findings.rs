@@ -11,6 +11,8 @@ pub struct Findings {
     pub differing_items: u64,
     /// Differing items that were repaired.
     pub repaired_items: u64,
+    /// Differing items that were too large to send.
+    pub oversized_items: u64,
     /// Items that had changes in flight in every round.
     pub in_flight_items: u64,
     /// Tables that the peer lacks although it has applied their definitions.

@@ -149,6 +149,7 @@ impl RepairRound {
             return Some(SuspectItems { keys, rounds, ..suspects });
         }
         for (_, verdict) in deferred {
+            findings.oversized_items += u64::from(verdict == ItemVerdict::TooLarge);
             match verdict {
                 ItemVerdict::InFlight => findings.in_flight_items += 1,
                 _ => findings.differing_items += 1,

@@ -263,7 +263,7 @@ fn an_oversized_item_is_reported_as_unrepaired() {
         if request == 3 {
             let findings =
                 Findings { spans: 1, compared_items: 1, differing_items: 1, ..Findings::default() };
-            assert_eq!(outputs, [Output::Done(findings)]);
+            assert_eq!(outputs, [Output::Done(Findings { oversized_items: 1, ..findings })]);
         }
     }
 }

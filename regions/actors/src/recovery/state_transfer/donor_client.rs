@@ -6,7 +6,7 @@ use std::sync::Arc;
 use arc_swap::ArcSwap;
 use tokio::sync::mpsc;
 use tombolo_causality::{RegionId, ReplicaId, VersionVector};
-use tombolo_protocol::{Frame, Purpose};
+use tombolo_protocol::{DecodeError, Frame, FrameError, Protocols, Purpose};
 use tombolo_replication::state_transfer::coordinator::{DonorCandidate, TransferEvent};
 use tombolo_replication::state_transfer::{Pull, Pulled};
 use tombolo_storage::View;
@@ -27,7 +27,7 @@ pub(crate) struct DonorClient {
     pub(crate) links: Arc<Links>,
     pub(crate) views: Arc<ArcSwap<View>>,
     pub(crate) dial_timeout: Duration,
-    pub(crate) part_bytes_max: usize,
+    pub(crate) frame_bytes_max: usize,
     pub(crate) silence_ms_max: u64,
 }
 
@@ -87,9 +87,9 @@ impl DonorClient {
             loop {
                 events.send(Ok(event)).await.map_err(|_| ConnectionError::Stopped)?;
                 let pull = requests.recv().await.ok_or(ConnectionError::Stopped)?;
-                event = TransferEvent::Pulled(
-                    self.pull(&link, (&mut reader, &mut writer), pull).await?,
-                );
+                let pulled = self.pull(&link, &mut reader, &mut writer, pull).await;
+                let pulled = pulled.inspect_err(|error| advise(error, donor, welcome.protocol));
+                event = TransferEvent::Pulled(pulled?);
             }
         };
         let result: Result<core::convert::Infallible, ConnectionError> = tokio::select! {
@@ -104,20 +104,32 @@ impl DonorClient {
     async fn pull(
         &self,
         link: &Link,
-        (reader, writer): (&mut FrameReader, &mut FrameWriter),
+        reader: &mut FrameReader,
+        writer: &mut FrameWriter,
         pull: Pull,
     ) -> Result<Pulled, ConnectionError> {
         let bytes = writer.write(&Frame::Pull(pull)).await?;
         link.facts().bytes_sent += bytes;
         let bytes_read = reader.bytes_read();
         let before = bytes_read.get();
-        let frame = reader.read(self.part_bytes_max, RESPONSE_TIMEOUT).await;
+        let frame = reader.read(self.frame_bytes_max, RESPONSE_TIMEOUT).await;
         link.facts().bytes_received += bytes_read.get() - before;
         match frame? {
             Frame::Pulled(pulled) => Ok(pulled),
             Frame::Refused { code, detail } => Err(ConnectionError::Refused { code, detail }),
             _ => Err(ConnectionError::Unexpected { what: "expected a snapshot part" }),
         }
+    }
+}
+
+/// Names the remedy if a donor without parts has sent an item that no frame holds.
+fn advise(error: &ConnectionError, donor: RegionId, protocol: u8) {
+    if let ConnectionError::Frame(FrameError::Decode(DecodeError::TooLarge { .. })) = error
+        && protocol < Protocols::WITH_PARTS
+    {
+        let reason =
+            format!("{donor} runs a release that cannot send it in parts; upgrade {donor}");
+        tracing::error!(%error, reason, "an item is too large for the state transfer");
     }
 }
 

@@ -3,21 +3,22 @@
 use core::cell::{Cell, RefCell};
 use core::time::Duration;
 use std::collections::VecDeque;
+use std::rc::Rc;
 use std::sync::Arc;
 
 use tokio::sync::mpsc;
 use tokio::time::timeout;
 use tombolo_causality::{Dot, RegionId, ReplicaId, VersionVector};
-use tombolo_protocol::{Frame, Purpose, RefusalCode};
+use tombolo_protocol::{Frame, Protocols, Purpose, RefusalCode};
 use tombolo_replication::leader::MergeAuthority;
 use tombolo_replication::reconciler::{
     ComparisonContext, Conclusion, Findings, Input, Limits, LogTimeout, Output, Reconciler,
 };
 use tombolo_storage::journal::JournalReader;
 
-use super::{LocalData, OFFER_LIMITS};
+use super::{LocalData, OFFER_LIMITS, PageSize};
 use crate::leader::ItemRepairError;
-use crate::peers::connection::{ConnectionError, FrameReader, FrameWriter};
+use crate::peers::connection::{ConnectionError, FrameReader, FrameWriter, item_bytes_max};
 use crate::peers::handshake::{dial, hello};
 use crate::peers::links::{Link, Links};
 use crate::peers::quarantine_announcer;
@@ -29,8 +30,8 @@ const SPANS_MAX: usize = 4;
 /// The limit of attempts on an item that keeps changing.
 const ROUNDS_MAX: u32 = 4;
 
-/// The limits of a span: items, and bytes of their states.
-const SPAN_LIMITS: (usize, usize) = (500, 256 << 10);
+/// The limits of a span.
+const SPAN_LIMITS: PageSize = PageSize { items: 500, bytes: 256 << 10 };
 
 /// The longest silence allowed from the peer.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(30);
@@ -44,7 +45,6 @@ pub(crate) struct VerifyInitiator {
     pub(crate) local_data: LocalData,
     pub(crate) journal: JournalReader,
     pub(crate) dial_timeout: Duration,
-    pub(crate) frame_bytes_max: usize,
 }
 
 #[derive(Debug)]
@@ -57,6 +57,9 @@ pub(super) struct PeerComparison {
 struct Run<'a> {
     authority_over: &'a [RegionId],
     progress: RefCell<ComparisonContext>,
+    protocol: u8,
+    lag_timeout: Cell<LogTimeout>,
+    bytes_written: Rc<Cell<u64>>,
 }
 
 impl VerifyInitiator {
@@ -90,8 +93,14 @@ impl PeerComparison {
             let machine = Reconciler::new(limits, tables, authority_over.to_vec());
             let machine = machine.with_peer_only_quarantined(progress.peer_only_quarantined());
             drop(view);
-            let run = Run { authority_over, progress: RefCell::new(progress) };
-            let findings = self.run_connection((&mut reader, &mut writer), machine, &run).await?;
+            let run = Run {
+                authority_over,
+                progress: RefCell::new(progress),
+                protocol: welcome.protocol,
+                lag_timeout: Cell::default(),
+                bytes_written: writer.bytes_written(),
+            };
+            let findings = self.run_connection(&mut reader, &mut writer, machine, &run).await?;
             // Exchange the lists again, to cover the changes that the peer has received meanwhile.
             let quarantined = self.exchange_quarantined(&mut reader, &mut writer).await?;
             Ok(run.progress.into_inner().conclude(findings, &quarantined))
@@ -101,6 +110,19 @@ impl PeerComparison {
             verified = verified => verified,
             closed = self.link.closed() => Err(closed),
         }
+    }
+
+    /// Returns the reason and the remedy if `findings` count items that were too large to repair.
+    pub(super) fn explain_oversized(&self, findings: &Findings) -> Option<String> {
+        let count = Some(findings.oversized_items).filter(|count| *count > 0)?;
+        let (peer, protocol) = (self.link.peer, self.link.facts().protocol?);
+        let bytes_max = item_bytes_max(protocol, self.initiator.local_data.frame_bytes_max);
+        let remedy = if protocol < Protocols::WITH_PARTS {
+            format!("upgrade {peer}, whose release cannot repair an item in parts")
+        } else {
+            "make them smaller; the logs name their keys".to_owned()
+        };
+        Some(format!("cannot repair items above {bytes_max} bytes ({count} found); {remedy}"))
     }
 
     /// Refuses a peer that knows a different history of any stream. Joining states in which one dot names two
@@ -137,7 +159,7 @@ impl PeerComparison {
             .write(&quarantine_announcer::announcement(&self.initiator.local_data.view()))
             .await?;
         self.link.facts().bytes_sent += bytes;
-        match self.read(reader).await? {
+        match self.read(reader, || false).await? {
             Frame::Quarantined { dots } => Ok(dots),
             frame => Err(unexpected(frame)),
         }
@@ -146,7 +168,8 @@ impl PeerComparison {
     /// Sends and receives concurrently, so that neither end waits for the other to read.
     async fn run_connection(
         &self,
-        (reader, writer): (&mut FrameReader, &mut FrameWriter),
+        reader: &mut FrameReader,
+        writer: &mut FrameWriter,
         machine: Reconciler,
         run: &Run<'_>,
     ) -> Result<Findings, ConnectionError> {
@@ -176,13 +199,12 @@ impl PeerComparison {
         run: &Run<'_>,
     ) -> Result<Findings, ConnectionError> {
         let mut outputs = VecDeque::from(machine.begin());
-        let lag_timeout = Cell::<LogTimeout>::default();
         loop {
             self.initiator.local_data.check()?;
             let input = match outputs.pop_front() {
                 Some(Output::Done(findings)) => return Ok(findings),
-                Some(output) => self.perform(output, to_peer, (run, &lag_timeout)).await?,
-                None => Some(self.receive(reader, &run.progress).await?),
+                Some(output) => self.perform(output, to_peer, run).await?,
+                None => Some(self.receive(reader, run).await?),
             };
             if let Some(input) = input {
                 let to_error = |error: tombolo_replication::reconciler::UnexpectedResponse| {
@@ -196,9 +218,12 @@ impl PeerComparison {
     async fn receive(
         &self,
         reader: &mut FrameReader,
-        progress: &RefCell<ComparisonContext>,
+        Run { progress, bytes_written, .. }: &Run<'_>,
     ) -> Result<Input, ConnectionError> {
-        match self.read(reader).await? {
+        // The peer cannot answer while a large offer is still on its way.
+        let sent = Cell::new(bytes_written.get());
+        let is_sending = || sent.replace(bytes_written.get()) < bytes_written.get();
+        match self.read(reader, is_sending).await? {
             Frame::Compared(compared) => {
                 self.initiator.local_data.metrics.spans_compared.inc();
                 progress.borrow_mut().record_peer_vector(&compared.vector);
@@ -212,10 +237,15 @@ impl PeerComparison {
         }
     }
 
-    async fn read(&self, reader: &mut FrameReader) -> Result<Frame, ConnectionError> {
+    async fn read(
+        &self,
+        reader: &mut FrameReader,
+        is_sending: impl Fn() -> bool,
+    ) -> Result<Frame, ConnectionError> {
         let bytes_read = reader.bytes_read();
         let before = bytes_read.get();
-        let frame = reader.read(self.initiator.frame_bytes_max, RESPONSE_TIMEOUT).await;
+        let frame_bytes_max = self.initiator.local_data.frame_bytes_max;
+        let frame = reader.read_awaited(frame_bytes_max, RESPONSE_TIMEOUT, is_sending).await;
         self.link.facts().bytes_received += bytes_read.get() - before;
         if let Err(ConnectionError::Frame(_)) = &frame {
             self.initiator.local_data.metrics.states_refused.inc();
@@ -227,16 +257,16 @@ impl PeerComparison {
         &self,
         output: Output,
         to_peer: &mpsc::Sender<Frame>,
-        (run, lag_timeout): (&Run<'_>, &Cell<LogTimeout>),
+        run: &Run<'_>,
     ) -> Result<Option<Input>, ConnectionError> {
-        let ours = &self.initiator.local_data;
+        let (ours, lag_timeout) = (&self.initiator.local_data, &run.lag_timeout);
         #[cfg(feature = "planted-bugs")]
         let output = crate::planted::alter_outgoing_compare(&ours.view(), output);
         let frame = match output {
             Output::Compare(compare) => Frame::Compare(compare),
             Output::Offer(offer) => Frame::Offer(offer),
             Output::Read(span) => {
-                let listed = ours.list(span, SPAN_LIMITS).await?;
+                let listed = ours.list(span, ours.limits(SPAN_LIMITS, run.protocol)).await?;
                 let (listing, rest) = listed.map_or((None, None), |(l, rest)| (Some(l), rest));
                 return Ok(Some(Input::Read { listing, rest }));
             }
@@ -246,7 +276,8 @@ impl PeerComparison {
             }
             Output::Load { table, keys, vector } => {
                 ours.wait_until_applied(&vector, lag_timeout).await?;
-                let (vector, horizon, items) = ours.load(table, keys, OFFER_LIMITS).await?;
+                let limits = ours.limits(OFFER_LIMITS, run.protocol);
+                let (vector, horizon, items) = ours.load(table, keys, limits).await?;
                 return Ok(Some(Input::Loaded { vector, horizon, items }));
             }
             Output::Join { table, items, vector } => {

@@ -19,9 +19,17 @@ use tombolo_storage::{ListingLimits, StorageError, View};
 use crate::host::Thread;
 use crate::host::watch;
 use crate::leader::{ItemRepairError, LeaderActor, RepairCounts, RepairItems};
-use crate::peers::connection::ConnectionError;
+use crate::peers::connection::{ConnectionError, item_bytes_max};
 use crate::status::metrics::RegionMetrics;
 use crate::status::transfer_status::TransferStatus;
+
+/// The size of one page of items. A larger item fills a page alone.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct PageSize {
+    pub(crate) items: usize,
+    /// The bytes of their states.
+    pub(crate) bytes: usize,
+}
 
 /// The handle that reads and repairs local data. Cloning shares it.
 #[derive(Clone, Debug)]
@@ -32,7 +40,7 @@ pub(crate) struct LocalData {
     pub(crate) leader: Addr<LeaderActor>,
     pub(crate) thread: Thread,
     pub(crate) metrics: Arc<RegionMetrics>,
-    pub(crate) row_bytes_max: usize,
+    pub(crate) frame_bytes_max: usize,
     pub(crate) transfer: Arc<TransferStatus>,
 }
 
@@ -64,8 +72,10 @@ impl LocalData {
         caught_up.unwrap_or(Ok(()))
     }
 
-    pub(crate) fn limits(&self, (items_max, bytes_max): (usize, usize)) -> ListingLimits {
-        ListingLimits { items_max, bytes_max, row_bytes_max: self.row_bytes_max }
+    /// Returns the limits of a page for a connection of `protocol`.
+    pub(crate) fn limits(&self, page: PageSize, protocol: u8) -> ListingLimits {
+        let row_bytes_max = item_bytes_max(protocol, self.frame_bytes_max);
+        ListingLimits { items_max: page.items, bytes_max: page.bytes, row_bytes_max }
     }
 
     /// Fails during a state transfer, when the local data is inconsistent.
@@ -81,9 +91,8 @@ impl LocalData {
     pub(super) async fn list(
         &self,
         span: Span,
-        chunk: (usize, usize),
+        limits: ListingLimits,
     ) -> Result<Option<(Listing, Option<Span>)>, ConnectionError> {
-        let limits = self.limits(chunk);
         self.read(move |view| view.list(span, limits)).await
     }
 
@@ -93,9 +102,8 @@ impl LocalData {
         &self,
         table: TableId,
         keys: Vec<Key>,
-        chunk: (usize, usize),
+        limits: ListingLimits,
     ) -> Result<(VersionVector, VersionVector, Vec<ItemCopy>), ConnectionError> {
-        let limits = self.limits(chunk);
         let load = move |view: &View| {
             let (vector, horizon) = (view.vector(), view.catalog().horizon_in(&table));
             Ok((

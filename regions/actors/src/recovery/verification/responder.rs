@@ -11,13 +11,13 @@ use tombolo_replication::leader::MergeAuthority;
 use tombolo_replication::reconciler::{Compare, Compared, LogTimeout, Offer, Offered};
 
 use super::initiator::repair_refusal;
-use super::{LocalData, OFFER_LIMITS};
+use super::{LocalData, OFFER_LIMITS, PageSize};
 use crate::peers::connection::{ConnectionError, FrameReader, FrameWriter};
 use crate::peers::links::Link;
 use crate::peers::quarantine_announcer;
 
-/// The limits of a span's listing: items, and bytes of their states.
-const LISTING_LIMITS: (usize, usize) = (LISTED_MAX, 1 << 20);
+/// The limits of a span's listing.
+const LISTING_LIMITS: PageSize = PageSize { items: LISTED_MAX, bytes: 1 << 20 };
 
 /// The longest silence allowed from the initiator, which waits for its leader and its reads.
 const REQUEST_TIMEOUT: Duration = Duration::from_mins(1);
@@ -25,8 +25,8 @@ const REQUEST_TIMEOUT: Duration = Duration::from_mins(1);
 #[derive(Debug)]
 pub(crate) struct VerifyResponder {
     pub(crate) link: Arc<Link>,
+    pub(crate) protocol: u8,
     pub(crate) local_data: LocalData,
-    pub(crate) frame_bytes_max: usize,
     pub(crate) silence_max: Duration,
 }
 
@@ -52,7 +52,7 @@ impl VerifyResponder {
         let (bytes_read, mut counted) = (reader.bytes_read(), 0);
         let (lag_timeout, mut quarantined) = (Cell::<LogTimeout>::default(), Vec::new());
         loop {
-            let frame = reader.read(self.frame_bytes_max, REQUEST_TIMEOUT).await;
+            let frame = reader.read(self.local_data.frame_bytes_max, REQUEST_TIMEOUT).await;
             self.link.facts().bytes_received += bytes_read.get() - counted;
             counted = bytes_read.get();
             let answered = match frame {
@@ -107,7 +107,7 @@ impl VerifyResponder {
         lag_timeout: &Cell<LogTimeout>,
     ) -> Result<Compared, ConnectionError> {
         self.local_data.wait_until_applied(&compare.vector, lag_timeout).await?;
-        let limits = self.local_data.limits(LISTING_LIMITS);
+        let limits = self.local_data.limits(LISTING_LIMITS, self.protocol);
         #[cfg(feature = "planted-bugs")]
         let compare =
             crate::planted::alter_incoming_compare(&self.local_data.view(), compare, limits);
@@ -122,7 +122,7 @@ impl VerifyResponder {
     ) -> Result<Offered, ConnectionError> {
         let ours = &self.local_data;
         ours.wait_until_applied(&offer.vector, lag_timeout).await?;
-        let (limits, table) = (ours.limits(OFFER_LIMITS), offer.table);
+        let (limits, table) = (ours.limits(OFFER_LIMITS, self.protocol), offer.table);
         let authority = MergeAuthority::for_responder(ours.own, &offer.authority, quarantined);
         let (offered, states) = ours.read(move |view| view.answer_offer(&offer, limits)).await?;
         if !states.is_empty() {
