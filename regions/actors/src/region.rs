@@ -309,7 +309,7 @@ impl Region {
     /// Returns the clock at fault, if any, when a peer's is ahead by `skew_ms`.
     fn wrong_clock(&self, skew_ms: i64) -> Option<WrongClock> {
         let links = self.0.links.all().into_iter();
-        let all_ms: Vec<_> = links.filter_map(|link| link.facts().clock_skew.ms()).collect();
+        let all_ms: Vec<_> = links.filter_map(|link| link.health().clock_skew.ms()).collect();
         WrongClock::find(skew_ms, &all_ms, clock::ms(self.settings().leader.clock_skew_max))
     }
 

@@ -149,7 +149,7 @@ impl Admission {
         let standing = self.links.standing(region, may_vote);
         let protocol = policy.admit(hello, Caller { peer, standing })?;
         if let Some(link) = self.links.get(&region) {
-            link.facts().protocol = Some(protocol);
+            link.health().protocol = Some(protocol);
         }
         if let Some(transport) = transport {
             transport.record_witness(region, protocol);

@@ -150,9 +150,9 @@ impl CatalogOrder {
     pub(crate) async fn declare_loss(&self, command: &MemberCommand) -> Result<(), SubmitError> {
         if let MemberCommand::Remove { region, is_lost: true } = command
             && let Some(link) = self.links.get(region)
-            && !link.facts().is_connected()
+            && !link.health().is_connected()
         {
-            link.facts().sequencer = None;
+            link.health().sequencer = None;
             self.agreement.send(Input::DeclareLost(*region)).await?;
         }
         Ok(())
@@ -219,19 +219,20 @@ impl CatalogOrder {
         if let Some(MemberCommand::Remove { region, is_lost: true }) = command
             && let Some(link) = self.links.get(region)
         {
-            link.facts().known.declare_lost();
+            link.progress().known.declare_lost();
         }
         let before = || {
             let view = self.views.load();
             let current =
-                self.links.all().iter().filter_map(|l| l.facts().known.replica()).collect();
+                self.links.all().iter().filter_map(|l| l.progress().known.replica()).collect();
             let has_no_more = |peer: RegionId| {
                 self.links.get(&peer).is_some_and(|link| {
-                    let facts = link.facts();
+                    let health = link.health();
                     // A peer may have an inbound connection although it cannot be dialled.
-                    let is_connected = facts.is_connected();
-                    let contact = if is_connected { PeerContact::Direct } else { facts.contact() };
-                    facts.known.has_no_more(contact, (own, &current), view.vector())
+                    let is_connected = health.is_connected();
+                    let contact = if is_connected { PeerContact::Direct } else { health.contact() };
+                    drop(health);
+                    link.progress().known.has_no_more(contact, (own, &current), view.vector())
                 })
             };
             let has_no_more = (!view.catalog().is_sequenced_by(self.own)).then_some(has_no_more);
@@ -306,9 +307,9 @@ impl CatalogOrder {
     /// Returns true if a joining region has its data and is reachable, so that it may serve clients.
     fn follows_log(&self, joining: &Member) -> bool {
         self.links.get(&joining.region).is_some_and(|link| {
-            let facts = link.facts();
-            facts.contact() == PeerContact::Direct
-                && joining.since.is_some_and(|since| facts.known.contains(&since))
+            let contact = link.health().contact();
+            contact == PeerContact::Direct
+                && joining.since.is_some_and(|since| link.progress().known.contains(&since))
         })
     }
 
@@ -316,7 +317,7 @@ impl CatalogOrder {
         if region == self.links.own() {
             return self.has_applied(dot);
         }
-        self.links.get(&region).is_some_and(|link| link.facts().known.contains(dot))
+        self.links.get(&region).is_some_and(|link| link.progress().known.contains(dot))
     }
 
     fn has_applied(&self, dot: &Dot) -> bool {

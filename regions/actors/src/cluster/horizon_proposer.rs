@@ -48,14 +48,15 @@ impl HorizonProposer {
             return None;
         }
         let view = catalog_order.views.load_full();
-        let announced = |peer| catalog_order.links.get(&peer)?.facts().announced.stable().cloned();
+        let announced =
+            |peer| catalog_order.links.get(&peer)?.progress().announced.stable().cloned();
         #[cfg(feature = "planted-bugs")]
         let announced = crate::planted::announced(announced, view.vector());
         let members = catalog_order.membership.members();
         let horizon =
             collection::horizon(catalog_order.links.own(), view.vector(), &members, announced)?;
         let peers = catalog_order.links.all().into_iter();
-        let quarantined = peers.map(|link| link.facts().known.quarantined().clone());
+        let quarantined = peers.map(|link| link.progress().known.quarantined().clone());
         let quarantined: Vec<_> = quarantined.chain([view.exceptions().dots().collect()]).collect();
         Some(collection::undisputed(&horizon, &quarantined))
     }

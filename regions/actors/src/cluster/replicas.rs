@@ -103,7 +103,7 @@ impl Replicas {
     pub(crate) fn holders(&self, view: &View, changes: &VersionVector) -> Vec<RegionId> {
         let holds = |region: &RegionId| {
             let Some(link) = self.links.get(region) else { return *region == self.own.region };
-            let known = &link.facts().known;
+            let known = &link.progress().known;
             changes.iter().all(|(replica, seq)| known.contains(&Dot::new(replica, seq)))
                 && !known.has_later_catalog(view.vector())
         };
@@ -122,7 +122,7 @@ impl Replicas {
             return 0;
         }
         self.counted_link(region).map_or(u64::MAX, |link| {
-            monotonic_ms().saturating_sub(link.facts().last_heard_ms.unwrap_or(self.started_ms))
+            monotonic_ms().saturating_sub(link.health().last_heard_ms.unwrap_or(self.started_ms))
         })
     }
 

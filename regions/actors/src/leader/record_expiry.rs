@@ -85,7 +85,7 @@ impl ExpiryTask {
     fn clocks(&self) -> Clocks {
         let (links, now_us) = (self.links.all(), monotonic_us());
         let peer_clock =
-            |link: &Arc<Link>| Some((link.peer, link.facts().clock_skew.peer_ms(now_us)?));
+            |link: &Arc<Link>| Some((link.peer, link.health().clock_skew.peer_ms(now_us)?));
         let peers = links.iter().filter_map(peer_clock);
         Clocks::new(peers.chain([(self.links.own(), wall_ms())]), links.is_empty())
     }

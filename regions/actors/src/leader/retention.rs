@@ -45,7 +45,7 @@ impl RetentionActor {
             }
         };
         let acknowledged: Vec<_> =
-            self.links.all().iter().map(|link| link.facts().known.direct().clone()).collect();
+            self.links.all().iter().map(|link| link.progress().known.direct().clone()).collect();
         let before = release_before(
             &closed,
             open.number,
@@ -68,9 +68,9 @@ impl RetentionActor {
         let gone = last.end.iter().filter(|(replica, _)| replica.region == own);
         let gone = gone.collect::<VersionVector>();
         for link in self.links.all() {
-            let mut facts = link.facts();
-            if !facts.known.direct().descends(&gone) {
-                facts.needs_snapshot = true;
+            let mut progress = link.progress();
+            if !progress.known.direct().descends(&gone) {
+                progress.needs_snapshot = true;
             }
         }
     }

@@ -45,7 +45,7 @@ impl LagRecorder {
         let (now_ms, wall_ms) = (monotonic_ms(), wall_ms());
         let links = self.links.all();
         let at = |lag_ms: u64| wall_ms.saturating_sub(lag_ms);
-        let at_ms = links.iter().map(|link| (link.peer, at(link.facts().lag.at(now_ms))));
+        let at_ms = links.iter().map(|link| (link.peer, at(link.progress().lag.at(now_ms))));
         LastCaughtUp { at_ms: at_ms.collect() }
     }
 }

@@ -31,17 +31,18 @@ pub(crate) async fn still_runs(link: &Link, within: Duration) -> bool {
 
 /// Returns the result, or `None` if it is not known yet.
 fn poll(link: &Link, started_ms: u64, within_ms: u64) -> Option<bool> {
-    let facts = link.facts();
+    let health = link.health();
     let now_ms = monotonic_ms();
-    if facts.is_connected()
-        && facts.last_received_ms.is_some_and(|received_ms| received_ms > started_ms)
+    if health.is_connected()
+        && health.last_received_ms.is_some_and(|received_ms| received_ms > started_ms)
     {
         return Some(true);
     }
     // Another process may have just passed its identity check and be about to connect.
-    let is_awaited =
-        facts.identified_at_ms.is_some_and(|identified_ms| now_ms - identified_ms <= 2 * within_ms);
-    let may_send = facts.is_connected() || is_awaited;
+    let is_awaited = health
+        .identified_at_ms
+        .is_some_and(|identified_ms| now_ms - identified_ms <= 2 * within_ms);
+    let may_send = health.is_connected() || is_awaited;
     (!may_send || now_ms - started_ms > within_ms).then_some(false)
 }
 
@@ -59,9 +60,9 @@ mod tests {
         let link = Links::new(own).add(peer, ("b".to_owned(), 1), None, false);
         let _connection = link.open_outbox();
         let started_ms = monotonic_ms();
-        link.facts().last_heard_ms = Some(started_ms + 1);
+        link.health().last_heard_ms = Some(started_ms + 1);
         assert_eq!(poll(&link, started_ms, u64::MAX), None);
-        link.facts().last_received_ms = Some(started_ms + 1);
+        link.health().last_received_ms = Some(started_ms + 1);
         assert_eq!(poll(&link, started_ms, u64::MAX), Some(true));
     }
 }

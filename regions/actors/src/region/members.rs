@@ -58,7 +58,7 @@ impl Region {
                 return Some((own, (**self.view().vector()).clone()));
             }
             let link = self.0.links.get(&member.region)?;
-            let vector = link.facts().known.vector();
+            let vector = link.progress().known.vector();
             Some((member.region, vector))
         });
         let vectors: Vec<_> = vectors.collect();

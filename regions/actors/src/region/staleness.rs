@@ -110,10 +110,10 @@ impl Region {
             return Staleness::NONE;
         }
         let ms = self.0.links.get(&region).map_or(u64::MAX, |link| {
-            let mut facts = link.facts();
-            facts.staleness.record_visible(applied);
+            let mut progress = link.progress();
+            progress.staleness.record_visible(applied);
             // Add one, because times are truncated to whole ms.
-            facts.staleness.at(monotonic_ms()).saturating_add(1)
+            progress.staleness.at(monotonic_ms()).saturating_add(1)
         });
         Staleness { behind: Some(region), ms }
     }

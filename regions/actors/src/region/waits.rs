@@ -211,7 +211,7 @@ impl Region {
                 return self.view().has_applied(dot);
             }
             let link = self.0.links.get(region);
-            link.is_some_and(|link| link.facts().known.contains(dot))
+            link.is_some_and(|link| link.progress().known.contains(dot))
         };
         let members = self.0.membership.members();
         let regions = members.members().iter().map(|member| member.region);
@@ -222,7 +222,7 @@ impl Region {
     pub fn applied_everywhere(&self) -> VersionVector {
         let mut everywhere = (**self.view().vector()).clone();
         for link in self.0.links.all() {
-            everywhere.meet(&link.facts().known.vector());
+            everywhere.meet(&link.progress().known.vector());
         }
         everywhere
     }
@@ -231,16 +231,17 @@ impl Region {
         let silence_ms_max = ms(self.0.settings.replication.silence_max);
         self.0.links.all().into_iter().map(move |link| {
             let is_usable = link.is_usable(silence_ms_max);
-            let facts = link.facts();
+            let rtt_us = link.health().rtt_us;
+            let progress = link.progress();
             // After twice the silence timeout, all changes from an earlier incarnation have arrived and been
             // reported.
-            let is_settled = monotonic_ms() > facts.incarnation_since_ms + 2 * silence_ms_max;
+            let is_settled = monotonic_ms() > progress.incarnation_since_ms + 2 * silence_ms_max;
             ReadCandidate {
                 region: link.peer,
-                replica: facts.known.replica().filter(|_| is_settled),
-                vector: facts.known.vector(),
+                replica: progress.known.replica().filter(|_| is_settled),
+                vector: progress.known.vector(),
                 is_usable,
-                rtt_us: facts.rtt_us,
+                rtt_us,
             }
         })
     }

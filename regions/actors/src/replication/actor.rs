@@ -117,24 +117,24 @@ impl ReplicationActor {
         let link = Arc::clone(&self.outbound.link);
         link.breakers.link_down(&BreakerFault::from(ended));
         let changed = {
-            let mut facts = link.facts();
-            let changed = facts.reason.as_deref() != Some(&*ended.to_string());
-            facts.reason = Some(ended.to_string());
-            facts.in_flight_bytes = 0;
-            facts.paused_by_peer =
+            let mut health = link.health();
+            let changed = health.reason.as_deref() != Some(&*ended.to_string());
+            health.reason = Some(ended.to_string());
+            health.paused_by_peer =
                 matches!(ended, ConnectionError::Refused { code: RefusalCode::Paused, .. });
-            if matches!(ended, ConnectionError::Refused { code: RefusalCode::UnknownRegion, .. }) {
-                facts.known.record_denial();
-            }
             changed
         };
         if changed {
             self.log_down(&ended.to_string());
         }
+        link.traffic().in_flight_bytes = 0;
+        if matches!(ended, ConnectionError::Refused { code: RefusalCode::UnknownRegion, .. }) {
+            link.progress().known.record_denial();
+        }
         if matches!(ended, ConnectionError::Refused { code: RefusalCode::Removed, .. }) {
             self.membership_status.record_removal(link.peer);
         }
-        if link.facts().paused_by_peer {
+        if link.health().paused_by_peer {
             self.queued_calls.clear();
         }
         if matches!(ended, ConnectionError::Refused { .. }) {
@@ -157,9 +157,9 @@ impl ReplicationActor {
     }
 
     fn publish_breaker(&self) {
-        let mut facts = self.outbound.link.facts();
-        facts.breaker = self.breaker.state();
-        facts.record_directions();
+        let mut health = self.outbound.link.health();
+        health.breaker = self.breaker.state();
+        health.record_directions();
     }
 }
 
@@ -187,9 +187,9 @@ impl Handler<Connected> for ReplicationActor {
         self.breaker.record_message(monotonic_ms());
         self.outbound.link.breakers.link_up();
         {
-            let mut facts = self.outbound.link.facts();
-            facts.reason = None;
-            facts.paused_by_peer = false;
+            let mut health = self.outbound.link.health();
+            health.reason = None;
+            health.paused_by_peer = false;
         }
         self.publish_breaker();
         if let Some((_, calls)) = &self.connection {
@@ -229,7 +229,7 @@ impl Handler<Reconnect> for ReplicationActor {
 
     fn handle(&mut self, _: Reconnect, ctx: &mut Self::Context) {
         let link = &self.outbound.link;
-        if !link.facts().needs_snapshot || link.is_closed() {
+        if !link.progress().needs_snapshot || link.is_closed() {
             return;
         }
         if let Some((handle, _)) = self.connection.take() {
@@ -247,7 +247,7 @@ impl Handler<PeerConnected> for ReplicationActor {
     type Result = ();
 
     fn handle(&mut self, _: PeerConnected, ctx: &mut Self::Context) {
-        self.outbound.link.facts().paused_by_peer = false;
+        self.outbound.link.health().paused_by_peer = false;
         if self.connection.is_none() {
             self.breaker.try_now(monotonic_ms());
             self.schedule(ctx);
@@ -260,7 +260,7 @@ impl Handler<SendCall> for ReplicationActor {
 
     fn handle(&mut self, SendCall(call): SendCall, _: &mut Self::Context) -> bool {
         let link = &self.outbound.link;
-        if link.is_closed() || link.facts().paused_by_peer {
+        if link.is_closed() || link.health().paused_by_peer {
             return false;
         }
         match &self.connection {

@@ -119,12 +119,9 @@ impl InboundConnection {
                 Err(ConnectionError::Frame(error)) => return malformed(&error),
                 Err(error) => return error,
             };
-            {
-                let mut facts = self.link.facts();
-                facts.record_activity();
-                facts.bytes_received += echo.bytes_read.get() - counted;
-                counted = echo.bytes_read.get();
-            }
+            self.link.health().record_activity();
+            self.link.traffic().bytes_received += echo.bytes_read.get() - counted;
+            counted = echo.bytes_read.get();
             echo.is_busy.set(true);
             if let Err(error) = self.handle_frame(frame, echo, &mut window).await {
                 return error;
@@ -153,7 +150,7 @@ impl InboundConnection {
                 window.send(&self.intake, input).await
             }
             Frame::Sequencer { region } => {
-                self.link.facts().sequencer = Some(region);
+                self.link.health().sequencer = Some(region);
                 match self.tables.catalog_order.sequencer() {
                     Err(error @ SubmitError::SettingsDiffer { region })
                         if region == self.link.peer =>
@@ -205,12 +202,12 @@ impl InboundConnection {
         let peer = self.link.peer;
         let own = watermark.iter().filter(|(replica, _)| replica.region == peer).collect();
         self.link.acknowledge(watermark);
-        let mut facts = self.link.facts();
-        let one_way_ms = facts.rtt_us.unwrap_or_default() / 2_000;
-        facts.lag.record_heartbeat(monotonic_ms(), one_way_ms, own, view.vector());
+        let one_way_ms = self.link.health().rtt_us.unwrap_or_default() / 2_000;
+        let mut progress = self.link.progress();
+        progress.lag.record_heartbeat(monotonic_ms(), one_way_ms, own, view.vector());
         let is_new_incarnation =
-            facts.announced.record_heartbeat(self.peer_replica, watermark, view.vector());
-        drop(facts);
+            progress.announced.record_heartbeat(self.peer_replica, watermark, view.vector());
+        drop(progress);
         if is_new_incarnation {
             self.links.reset_announcements();
         }
@@ -248,10 +245,10 @@ impl InboundConnection {
                 _ = keepalive.tick() => {
                     let before = replace(&mut bytes_read, echo.bytes_read.get());
                     if before < bytes_read {
-                        self.link.facts().record_activity();
+                        self.link.health().record_activity();
                     } else if echo.is_busy.get() {
                         // Reading is paused, so the peer may be alive or dead.
-                        self.link.facts().last_heard_ms = Some(monotonic_ms());
+                        self.link.health().last_heard_ms = Some(monotonic_ms());
                     } else {
                         continue;
                     }
@@ -286,7 +283,7 @@ impl InboundConnection {
             };
             for frame in frames.iter().flatten() {
                 match writer.write(frame).await {
-                    Ok(bytes) => self.link.facts().bytes_sent += bytes,
+                    Ok(bytes) => self.link.traffic().bytes_sent += bytes,
                     Err(error) => return error,
                 }
             }

@@ -157,7 +157,7 @@ impl ReplicationListener {
             durable.await.map_err(|_| ConnectionError::Stopped)?.ok();
         }
         let own = open.map_or(self.previous_replica, |open| open.own);
-        link.facts().identified_at_ms = Some(monotonic_ms());
+        link.health().identified_at_ms = Some(monotonic_ms());
         let mut welcome = self.welcome(own, caller);
         // Count held-back changes too: they are applied once their dependencies arrive.
         welcome.dialer_position = welcome.dialer_position.or_further(received);
@@ -182,7 +182,7 @@ impl ReplicationListener {
         link.record_hello(hello.replica, &hello.vector);
         if protocol < Protocols::WITH_SEQUENCER {
             // Discard the sequencer that the peer reported under a newer protocol.
-            link.facts().sequencer = None;
+            link.health().sequencer = None;
         }
         if let Some(replication) = link.replication()
             && replication.peer_connected().await.is_err()
@@ -232,7 +232,7 @@ impl ReplicationListener {
         let Caller { link, hello, .. } = caller;
         let ours = self.views.load().vector().get(&own);
         let theirs = hello.vector.get(&own);
-        let is_forked = theirs > ours || link.facts().is_forked;
+        let is_forked = theirs > ours || link.fork().is_forked;
         is_forked.then(|| format!("{} has a different history of {own}", hello.region))
     }
 

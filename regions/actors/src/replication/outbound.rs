@@ -67,7 +67,7 @@ impl OutboundConnection {
             Ok(dialled) => dialled,
             Err(error) => return error,
         };
-        self.link.facts().protocol = Some(welcome.protocol);
+        self.link.health().protocol = Some(welcome.protocol);
         let gate = self.membership.gate();
         if let Err(refusal) = Protocols::require(self.link.peer, welcome.protocol, gate) {
             return refusal.into();
@@ -153,12 +153,9 @@ impl ReceiveHalf {
                 Ok(frame) => frame,
                 Err(error) => return error,
             };
-            {
-                let mut facts = self.link.facts();
-                facts.record_activity();
-                facts.bytes_received += bytes_read.get() - counted;
-                counted = bytes_read.get();
-            }
+            self.link.health().record_activity();
+            self.link.traffic().bytes_received += bytes_read.get() - counted;
+            counted = bytes_read.get();
             match frame {
                 Frame::Acknowledge { vector, echo } => {
                     if let Some(echo) = echo {
@@ -166,10 +163,10 @@ impl ReceiveHalf {
                         let rtt_us = now_us.saturating_sub(echo.sent_us);
                         let (peer_wall_us, wall_us) = (echo.wall_us, wall_us());
                         let trip = RoundTrip { rtt_us, peer_wall_us, wall_us, now_us };
-                        let mut facts = self.link.facts();
-                        facts.rtt_us = Some(rtt_us);
-                        facts.clock_skew.record(trip);
-                        drop(facts);
+                        let mut health = self.link.health();
+                        health.rtt_us = Some(rtt_us);
+                        health.clock_skew.record(trip);
+                        drop(health);
                         self.link.record_heartbeat_reply(
                             rtt_us,
                             vector.clone(),
@@ -318,9 +315,8 @@ impl SendHalf {
                 tokio::task::yield_now().await;
             }
         }
-        let mut facts = outbound.link.facts();
-        facts.in_flight_bytes = self.shipper.in_flight_bytes() as u64;
-        facts.needs_snapshot = self.shipper.needs_snapshot();
+        outbound.link.traffic().in_flight_bytes = self.shipper.in_flight_bytes() as u64;
+        outbound.link.progress().needs_snapshot = self.shipper.needs_snapshot();
         Ok(())
     }
 
@@ -339,7 +335,7 @@ impl SendHalf {
         let changes = run.changes.iter().map(Vec::as_slice);
         let batch = BatchFrame::pack(origin, run.hash_before, changes, outbound.compression_level)?;
         self.write(outbound, &Frame::Batch(batch)).await?;
-        outbound.link.facts().batches_sent += 1;
+        outbound.link.traffic().batches_sent += 1;
         Ok(Input::Loaded { origin, extent: BatchExtent { last: run.last, bytes: run.bytes } })
     }
 
@@ -349,7 +345,7 @@ impl SendHalf {
         frame: &Frame,
     ) -> Result<(), ConnectionError> {
         let bytes = self.writer.write(frame).await?;
-        outbound.link.facts().bytes_sent += bytes;
+        outbound.link.traffic().bytes_sent += bytes;
         Ok(())
     }
 }

@@ -155,7 +155,7 @@ impl Transport {
         let hello = hello(&self.cluster, self.own, VersionVector::new(), Purpose::Agree);
         let (reader, writer, welcome) = dial(endpoint, hello, peer, self.dial_timeout).await?;
         if let Some(link) = self.links.get(&peer) {
-            link.facts().protocol = Some(welcome.protocol);
+            link.health().protocol = Some(welcome.protocol);
         }
         self.record_witness(peer, welcome.protocol);
         Protocols::require(peer, welcome.protocol, self.connections().gate)?;

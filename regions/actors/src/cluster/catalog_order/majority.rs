@@ -71,7 +71,7 @@ impl CatalogOrder {
         }
         let silent = self.agreement.status().silent.clone();
         // A region that still ships changes is alive, even if it does not vote.
-        let ships = |it: &RegionId| self.links.get(it).is_some_and(|it| it.facts().is_connected());
+        let ships = |it: &RegionId| self.links.get(it).is_some_and(|it| it.health().is_connected());
         let alive: Vec<_> = silent.iter().copied().filter(ships).collect();
         if !alive.is_empty() {
             return Err(MemberError::StillConnected { regions: alive });

@@ -97,7 +97,7 @@ impl CatalogOrder {
 
     /// Returns the peers and witnesses whose protocol passes `test`. It is `None` before a handshake.
     fn speaking(&self, test: impl Fn(Option<u8>) -> bool) -> Vec<RegionId> {
-        let protocol_of = |peer| self.links.get(&peer)?.facts().protocol;
+        let protocol_of = |peer| self.links.get(&peer)?.health().protocol;
         let peers =
             self.membership.peers().into_iter().map(|it| (it.region, protocol_of(it.region)));
         let all = peers.chain(self.agreement.transport.witness_protocols());

@@ -135,7 +135,7 @@ impl Homes {
         let (replicas, home) = (&self.replicas, former.replica.region);
         // The new home inherits from all followers.
         let followers = replicas.links.all().into_iter().filter(|link| link.peer != home);
-        let held = followers.map(|link| link.facts().known.vector().get(&former.replica));
+        let held = followers.map(|link| link.progress().known.vector().get(&former.replica));
         let own = (home != replicas.own.region)
             .then(|| replicas.views.load().vector().get(&former.replica));
         let accepted = held.chain(own).max().unwrap_or(0);

@@ -56,7 +56,7 @@ impl Homes {
         };
         // A request that a peer sent before it heard of the stop may still be on its way.
         let links = replicas.links.all().into_iter().filter(|link| heirs.contains(&link.peer));
-        let rtt_us = links.filter_map(|link| link.facts().rtt_us).max();
+        let rtt_us = links.filter_map(|link| link.health().rtt_us).max();
         sleep(rtt_us.map_or(Duration::ZERO, |us| Duration::from_micros(us / 2) + RETRY)).await;
         until(&|| !self.can_agree() || self.handovers(heirs).is_empty() && !self.is_awaited())
             .await;

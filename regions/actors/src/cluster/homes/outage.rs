@@ -46,7 +46,7 @@ impl Homes {
 
     fn replica_of(&self, region: RegionId) -> Option<ReplicaId> {
         match self.replicas.links.get(&region) {
-            Some(link) => link.facts().known.replica(),
+            Some(link) => link.progress().known.replica(),
             None => Some(self.replicas.own),
         }
     }

@@ -51,7 +51,7 @@ impl Replicas {
         let mut goals = BTreeMap::new();
         loop {
             for link in self.links.all() {
-                let known = &link.facts().known;
+                let known = &link.progress().known;
                 if known.replica().is_some() && known.direct().descends(since) {
                     // A peer may lose changes too, so a goal can shrink.
                     goals

@@ -22,7 +22,7 @@ impl Replicas {
         if region == self.own.region {
             return self.health.impairment();
         }
-        self.links.get(&region)?.facts().impairment().map(|(impairment, _)| impairment)
+        self.links.get(&region)?.health().impairment().map(|(impairment, _)| impairment)
     }
 
     /// Returns true if `region` reports that it cannot commit.
@@ -33,19 +33,19 @@ impl Replicas {
     pub(crate) fn is_fit(&self, region: RegionId) -> bool {
         self.is_usable(region)
             && self.impairment(region).is_none()
-            && self.links.get(&region).is_none_or(|link| link.facts().is_connected())
+            && self.links.get(&region).is_none_or(|link| link.health().is_connected())
     }
 
     /// Returns the time for which a peer has been silent or impaired.
     pub(crate) fn absent_ms(&self, region: RegionId) -> u64 {
-        let impaired = self.links.get(&region).and_then(|link| link.facts().impairment());
+        let impaired = self.links.get(&region).and_then(|link| link.health().impairment());
         self.silence_ms(region).max(impaired.map_or(0, |(_, lasted_ms)| lasted_ms))
     }
 
     /// Returns the time for which a peer has been silent, impaired, or not connected both ways.
     pub(crate) fn unfit_ms(&self, region: RegionId) -> u64 {
         let link = self.links.get(&region);
-        self.absent_ms(region).max(link.and_then(|it| it.facts().disconnected_ms()).unwrap_or(0))
+        self.absent_ms(region).max(link.and_then(|it| it.health().disconnected_ms()).unwrap_or(0))
     }
 
     /// Probes the usable peers, and returns the replies of those that are fit.
@@ -86,7 +86,7 @@ impl Replicas {
         let named = headers.iter().find(|(name, _)| name == IMPAIRED);
         let impairment = named.and_then(|(_, value)| Impairment::from_name(value));
         if let Some(link) = self.links.get(&peer) {
-            link.facts().record_impairment(impairment, self.silence_ms_max);
+            link.health().record_impairment(impairment, self.silence_ms_max);
         }
     }
 }

@@ -58,7 +58,7 @@ impl Replicas {
             let Some(link) = self.links.get(&region) else {
                 return (region == self.own.region).then(|| applied.get(&self.own));
             };
-            let known = &link.facts().known;
+            let known = &link.progress().known;
             let counts = known.is_vetted(applied) && !known.has_later_catalog(applied);
             counts.then(|| known.acknowledged_of(&self.own))
         };
@@ -69,7 +69,7 @@ impl Replicas {
     }
 
     pub(crate) fn is_vetted(&self, view: &View, region: RegionId) -> bool {
-        self.links.get(&region).is_none_or(|link| link.facts().known.is_vetted(view.vector()))
+        self.links.get(&region).is_none_or(|link| link.progress().known.is_vetted(view.vector()))
     }
 
     /// Vets the peers' new incarnations, for as long as the region runs.
@@ -80,7 +80,7 @@ impl Replicas {
                 sleep(VET_INTERVAL).await;
                 continue;
             }
-            let known = links.iter().map(|link| link.facts().known.incarnations().collect());
+            let known = links.iter().map(|link| link.progress().known.incarnations().collect());
             let known: Vec<_> = known.collect();
             if catalog_order.read_index(catalog_order.wait).await.is_ok() {
                 for (link, incarnations) in links.iter().zip(known) {

@@ -44,7 +44,7 @@ impl Replicas {
                 return;
             }
             // A member that cannot dial this region ships nothing to it.
-            let ships = |peer| self.links.get(&peer).is_some_and(|it| it.facts().is_connected());
+            let ships = |peer| self.links.get(&peer).is_some_and(|it| it.health().is_connected());
             let counted = members.members().iter().map(|member| member.region);
             if counted.clone().all(|peer| self.is_usable(peer) && ships(peer))
                 && !self.transfer.is_running()

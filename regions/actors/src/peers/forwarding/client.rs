@@ -134,7 +134,7 @@ impl ForwardClient {
         loop {
             if let Some(request) = next {
                 match writer.write(&Frame::Forward(request)).await {
-                    Ok(bytes) => self.link.facts().bytes_sent += bytes,
+                    Ok(bytes) => self.link.traffic().bytes_sent += bytes,
                     Err(error) => return error,
                 }
             }
@@ -160,7 +160,7 @@ async fn receive(
     loop {
         // Health checks judge the silence between frames.
         let frame = reader.read_awaited(frame_bytes_max, IDLE_MAX, || true).await;
-        link.facts().bytes_received += bytes_read.get() - counted;
+        link.traffic().bytes_received += bytes_read.get() - counted;
         counted = bytes_read.get();
         match frame {
             Ok(Frame::Forwarded(answer)) => {

@@ -62,7 +62,7 @@ impl ForwardServer {
         // Permits for immediate answers: probes, health checks and refusals.
         let immediate = Arc::new(Semaphore::new(PROBES_IN_FLIGHT_MAX));
         let is_needed = || {
-            in_flight.available_permits() < self.in_flight_max || self.link.facts().is_connected()
+            in_flight.available_permits() < self.in_flight_max || self.link.health().is_connected()
         };
         let (bytes_read, mut counted) = (reader.bytes_read(), 0);
         let mut last_request = 0;
@@ -73,7 +73,7 @@ impl ForwardServer {
                 frame = reader.read_awaited(self.request_bytes_max, 2 * IDLE_MAX, is_needed) => frame,
                 () = self.wait_for_cut() => Err(ConnectionError::Silent),
             };
-            self.link.facts().bytes_received += bytes_read.get() - counted;
+            self.link.traffic().bytes_received += bytes_read.get() - counted;
             counted = bytes_read.get();
             let forward = match frame {
                 Ok(Frame::Forward(forward)) => forward,
@@ -171,7 +171,7 @@ impl ForwardServer {
     ) -> ConnectionError {
         while let Some((answer, _permit)) = answered.recv().await {
             match writer.write(&Frame::Forwarded(answer)).await {
-                Ok(bytes) => self.link.facts().bytes_sent += bytes,
+                Ok(bytes) => self.link.traffic().bytes_sent += bytes,
                 Err(error) => return error,
             }
         }

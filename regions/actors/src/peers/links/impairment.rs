@@ -2,7 +2,7 @@
 
 use tombolo_replication::circuit_breaker::BreakerState;
 
-use super::PeerFacts;
+use super::LinkHealth;
 use crate::host::clock::monotonic_ms;
 use crate::status::health::Impairment;
 
@@ -28,7 +28,7 @@ impl PeerImpairment {
     }
 }
 
-impl PeerFacts {
+impl LinkHealth {
     /// Call this after either connection has begun or ended.
     pub(crate) fn record_directions(&mut self) {
         let is_two_way = self.is_connected() && self.breaker == BreakerState::Closed;

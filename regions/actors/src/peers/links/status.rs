@@ -93,23 +93,30 @@ impl Link {
     ) -> LinkStatus {
         let now_ms = monotonic_ms();
         let paused = self.is_paused();
-        let mut facts = self.facts();
-        facts.lag.record_visible(visible);
-        let inbound_lag_ms = facts.lag.at(now_ms);
-        let last_heard_ms = facts.last_heard_ms.map(|at| now_ms.saturating_sub(at));
+        let mut progress = self.progress();
+        progress.lag.record_visible(visible);
+        let (inbound_lag_ms, needs_snapshot) = (progress.lag.at(now_ms), progress.needs_snapshot);
+        let own = visible.iter().filter(|(replica, _)| replica.region == self.own);
+        let own = own.map(|(own, seq)| (own, seq, progress.known.direct().get(&own)));
+        let pending: Vec<_> = own.filter(|(_, seq, acknowledged)| acknowledged < seq).collect();
+        drop(progress);
+        let bytes = pending.iter().map(|(own, _, acknowledged)| bytes_after(own, *acknowledged));
+        let (outbound_pending_bytes, traffic) = (bytes.sum(), *self.traffic());
+        let mut health = self.health();
+        let last_heard_ms = health.last_heard_ms.map(|at| now_ms.saturating_sub(at));
         let silent = last_heard_ms.is_none_or(|ago| ago > silence_ms_max);
         let (state, reason) = if paused {
             (LinkState::Paused, Some("paused here".to_owned()))
-        } else if facts.paused_by_peer {
+        } else if health.paused_by_peer {
             (LinkState::Paused, Some(format!("paused by {}", self.peer)))
-        } else if facts.needs_snapshot {
+        } else if needs_snapshot {
             let reason = "the peer needs changes that are no longer in the journal";
             (LinkState::NeedsSnapshot, Some(reason.to_owned()))
-        } else if silent || facts.breaker != BreakerState::Closed {
+        } else if silent || health.breaker != BreakerState::Closed {
             let reason =
-                facts.reason.clone().unwrap_or_else(|| "no messages from the peer".to_owned());
+                health.reason.clone().unwrap_or_else(|| "no messages from the peer".to_owned());
             (LinkState::Down, Some(reason))
-        } else if facts.disconnected_ms().is_some_and(|ms| ms > silence_ms_max) {
+        } else if health.disconnected_ms().is_some_and(|ms| ms > silence_ms_max) {
             (LinkState::Down, Some(format!("{} cannot connect to this region", self.peer)))
         } else if inbound_lag_ms > LAGGING_MS {
             (
@@ -119,38 +126,30 @@ impl Link {
         } else {
             (LinkState::Up, None)
         };
-        let own = visible.iter().filter(|(replica, _)| replica.region == self.own);
-        let own = own.map(|(own, seq)| (own, seq, facts.known.direct().get(&own)));
-        let pending: Vec<_> = own.filter(|(_, seq, acknowledged)| acknowledged < seq).collect();
-        let (breakers, wall_ms) = (self.breakers.status(facts.breaker), wall_ms());
+        let (breakers, wall_ms) = (self.breakers.status(health.breaker), wall_ms());
         let heard_at_ms = last_heard_ms.map(|ago| wall_ms.saturating_sub(ago));
         let breaker_since_ms = breakers[0].history.since_ms();
-        let mut status = LinkStatus {
+        LinkStatus {
             peer: self.peer,
             state,
-            since_ms: facts.state_change.observe(state, wall_ms, heard_at_ms, breaker_since_ms),
+            since_ms: health.state_change.observe(state, wall_ms, heard_at_ms, breaker_since_ms),
             reason,
-            impairment: facts.impairment().map(|(impairment, _)| impairment),
-            breaker: facts.breaker,
+            impairment: health.impairment().map(|(impairment, _)| impairment),
+            breaker: health.breaker,
             breakers,
             inbound_lag_ms,
             last_heard_ms,
             outbound_pending_changes: pending.iter().map(|(_, seq, known)| seq - known).sum(),
-            outbound_pending_bytes: 0,
-            in_flight_bytes: facts.in_flight_bytes,
+            outbound_pending_bytes,
+            in_flight_bytes: traffic.in_flight_bytes,
             #[expect(clippy::cast_precision_loss, reason = "a round trip has few digits")]
-            rtt_ms: facts.rtt_us.map(|us| us as f64 / 1_000.0),
-            clock_skew_ms: facts.clock_skew.ms(),
+            rtt_ms: health.rtt_us.map(|us| us as f64 / 1_000.0),
+            clock_skew_ms: health.clock_skew.ms(),
             // The caller fills this in, because it needs all links.
             wrong_clock: None,
-            bytes_sent: facts.bytes_sent,
-            bytes_received: facts.bytes_received,
-            batches_sent: facts.batches_sent,
-        };
-        // Release the lock, because computing the sizes takes a moment.
-        drop(facts);
-        let bytes = pending.iter().map(|(own, _, acknowledged)| bytes_after(own, *acknowledged));
-        status.outbound_pending_bytes = bytes.sum();
-        status
+            bytes_sent: traffic.bytes_sent,
+            bytes_received: traffic.bytes_received,
+            batches_sent: traffic.batches_sent,
+        }
     }
 }

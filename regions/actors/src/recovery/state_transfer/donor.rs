@@ -67,7 +67,7 @@ impl DonorSession {
                 Err(error) => return error,
             };
             match written {
-                Ok(bytes) => self.link.facts().bytes_sent += bytes,
+                Ok(bytes) => self.link.traffic().bytes_sent += bytes,
                 Err(error) => return error,
             }
         }

@@ -47,7 +47,7 @@ impl DonorClient {
             DonorCandidate {
                 region: link.peer,
                 is_usable,
-                has: link.facts().known.direct().clone(),
+                has: link.progress().known.direct().clone(),
             }
         };
         links.map(peer).collect()
@@ -109,11 +109,11 @@ impl DonorClient {
         pull: Pull,
     ) -> Result<Pulled, ConnectionError> {
         let bytes = writer.write(&Frame::Pull(pull)).await?;
-        link.facts().bytes_sent += bytes;
+        link.traffic().bytes_sent += bytes;
         let bytes_read = reader.bytes_read();
         let before = bytes_read.get();
         let frame = reader.read(self.frame_bytes_max, RESPONSE_TIMEOUT).await;
-        link.facts().bytes_received += bytes_read.get() - before;
+        link.traffic().bytes_received += bytes_read.get() - before;
         match frame? {
             Frame::Pulled(pulled) => Ok(pulled),
             Frame::Refused { code, detail } => Err(ConnectionError::Refused { code, detail }),

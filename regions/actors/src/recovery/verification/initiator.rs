@@ -115,7 +115,7 @@ impl PeerComparison {
     /// Returns the reason and the remedy if `findings` count items that were too large to repair.
     pub(super) fn explain_oversized(&self, findings: &Findings) -> Option<String> {
         let count = Some(findings.oversized_items).filter(|count| *count > 0)?;
-        let (peer, protocol) = (self.link.peer, self.link.facts().protocol?);
+        let (peer, protocol) = (self.link.peer, self.link.health().protocol?);
         let bytes_max = item_bytes_max(protocol, self.initiator.local_data.frame_bytes_max);
         let remedy = if protocol < Protocols::WITH_PARTS {
             format!("upgrade {peer}, whose release cannot repair an item in parts")
@@ -158,7 +158,7 @@ impl PeerComparison {
         let bytes = writer
             .write(&quarantine_announcer::announcement(&self.initiator.local_data.view()))
             .await?;
-        self.link.facts().bytes_sent += bytes;
+        self.link.traffic().bytes_sent += bytes;
         match self.read(reader, || false).await? {
             Frame::Quarantined { dots } => Ok(dots),
             frame => Err(unexpected(frame)),
@@ -178,7 +178,7 @@ impl PeerComparison {
         let sending = async {
             while let Some(frame) = frames.recv().await {
                 match writer.write(&frame).await {
-                    Ok(bytes) => self.link.facts().bytes_sent += bytes,
+                    Ok(bytes) => self.link.traffic().bytes_sent += bytes,
                     Err(error) => return error,
                 }
             }
@@ -246,7 +246,7 @@ impl PeerComparison {
         let before = bytes_read.get();
         let frame_bytes_max = self.initiator.local_data.frame_bytes_max;
         let frame = reader.read_awaited(frame_bytes_max, RESPONSE_TIMEOUT, is_sending).await;
-        self.link.facts().bytes_received += bytes_read.get() - before;
+        self.link.traffic().bytes_received += bytes_read.get() - before;
         if let Err(ConnectionError::Frame(_)) = &frame {
             self.initiator.local_data.metrics.states_refused.inc();
         }

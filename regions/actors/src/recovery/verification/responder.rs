@@ -53,7 +53,7 @@ impl VerifyResponder {
         let (lag_timeout, mut quarantined) = (Cell::<LogTimeout>::default(), Vec::new());
         loop {
             let frame = reader.read(self.local_data.frame_bytes_max, REQUEST_TIMEOUT).await;
-            self.link.facts().bytes_received += bytes_read.get() - counted;
+            self.link.traffic().bytes_received += bytes_read.get() - counted;
             counted = bytes_read.get();
             let answered = match frame {
                 Ok(frame) => self.answer(frame, &lag_timeout, &mut quarantined).await,
@@ -68,7 +68,7 @@ impl VerifyResponder {
                 Err(error) => return error,
             };
             match written {
-                Ok(bytes) => self.link.facts().bytes_sent += bytes,
+                Ok(bytes) => self.link.traffic().bytes_sent += bytes,
                 Err(error) => return error,
             }
         }

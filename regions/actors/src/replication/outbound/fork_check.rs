@@ -24,7 +24,7 @@ impl OutboundConnection {
             (log, None) => self.find_earlier_fork(log, welcome).await?,
             found => found,
         };
-        let was_forked = core::mem::replace(&mut self.link.facts().is_forked, forked.is_some());
+        let was_forked = core::mem::replace(&mut self.link.fork().is_forked, forked.is_some());
         let Some(Dot { replica, seq }) = forked else { return Ok(log) };
         let detail = format!(
             "found a different history of {replica} at change {seq}: its data directory is a copy that \
@@ -54,7 +54,7 @@ impl OutboundConnection {
         earlier.retain(|(incarnation, _)| {
             *incarnation != self.own && welcome.vector.get(incarnation) > 0
         });
-        if earlier.is_empty() || link.facts().confirmed_by == Some(welcome.replica) {
+        if earlier.is_empty() || link.fork().confirmed_by == Some(welcome.replica) {
             return Ok((log, None));
         }
         let vector = (**self.views.load().vector()).clone();
@@ -64,7 +64,7 @@ impl OutboundConnection {
         let search = timeout(wait, client.find_divergence(&earlier, log));
         let (log, forked) = search.await.unwrap_or(Err(ConnectionError::Silent))?;
         if forked.is_none() {
-            link.facts().confirmed_by = Some(welcome.replica);
+            link.fork().confirmed_by = Some(welcome.replica);
         }
         Ok((log, forked))
     }

@@ -1,0 +1,101 @@
+//! A link records the changes that its peer holds, and wakes the requests that wait for them.
+
+use tombolo_causality::{Dot, ReplicaId, VersionVector};
+use tombolo_replication::acknowledgements::{PeerContact, PeerProgress};
+use tombolo_replication::collection::PeerWatermark;
+use tombolo_replication::lag::Lag;
+
+use super::Link;
+use crate::host::clock::monotonic_ms;
+
+/// How far the peer and this region have followed each other.
+#[derive(Debug)]
+pub(crate) struct LinkProgress {
+    /// The changes that the peer is known to hold durably and to have applied.
+    pub(crate) known: PeerProgress,
+    /// The changes that the peer has itself announced and that are applied here too.
+    pub(crate) announced: PeerWatermark,
+    pub(crate) lag: Lag,
+    /// The staleness against the peer, by its answers to heartbeats (see `region::staleness`).
+    pub(crate) staleness: Lag,
+    /// The time at which the peer's current incarnation was first seen.
+    pub(crate) incarnation_since_ms: u64,
+    pub(crate) needs_snapshot: bool,
+}
+
+impl LinkProgress {
+    pub(super) fn new() -> Self {
+        Self {
+            known: PeerProgress::default(),
+            announced: PeerWatermark::default(),
+            lag: Lag::new(monotonic_ms(), 0),
+            staleness: Lag::new(monotonic_ms(), u64::MAX),
+            incarnation_since_ms: 0,
+            needs_snapshot: false,
+        }
+    }
+}
+
+impl Link {
+    /// Records the peer's welcome. Its vector is lower than before if it has lost its directory.
+    pub(crate) fn record_welcome(&self, replica: ReplicaId, vector: &VersionVector) {
+        {
+            let mut progress = self.progress();
+            if progress.known.replica() != Some(replica) {
+                progress.incarnation_since_ms = monotonic_ms();
+            }
+            progress.known.record_connection(replica, vector);
+        }
+        self.acknowledged.send_modify(|count| *count += 1);
+    }
+
+    /// Records the peer's hello: it is `replica` and holds `vector` durably.
+    pub(crate) fn record_hello(&self, replica: ReplicaId, vector: &VersionVector) {
+        self.progress().known.record_hello(replica, vector);
+        self.acknowledged.send_modify(|count| *count += 1);
+    }
+
+    pub(crate) fn record_quarantined(&self, replica: ReplicaId, dots: &[Dot]) {
+        self.progress().known.record_quarantined(replica, dots);
+    }
+
+    /// Records that the peer holds `vector` durably.
+    pub(crate) fn acknowledge(&self, vector: &VersionVector) {
+        let has_grown = self.progress().known.record_ack(vector);
+        if has_grown {
+            self.acknowledged.send_modify(|count| *count += 1);
+        }
+    }
+
+    pub(crate) fn record_vetted(&self, incarnations: Vec<ReplicaId>, applied: &VersionVector) {
+        self.progress().known.record_vetted(incarnations, applied.clone());
+        self.acknowledged.send_modify(|count| *count += 1);
+    }
+
+    /// Records the peer's `vector` from its reply to a heartbeat sent `rtt_us` ago. `applied` is local.
+    pub(crate) fn record_heartbeat_reply(
+        &self,
+        rtt_us: u64,
+        vector: VersionVector,
+        applied: &VersionVector,
+    ) {
+        let (now_ms, ago_ms) = (monotonic_ms(), rtt_us.div_ceil(1_000));
+        self.progress().staleness.record_heartbeat(now_ms, ago_ms, vector, applied);
+        self.acknowledged.send_modify(|count| *count += 1);
+    }
+
+    /// Records another region's report that this peer is `replica` and holds `vector` durably. Returns true
+    /// if that is a new incarnation of an unreachable peer.
+    pub(super) fn record_relayed_vector(&self, replica: ReplicaId, vector: &VersionVector) -> bool {
+        let (has_grown, is_new_incarnation) = {
+            let contact = self.health().contact();
+            let mut progress = self.progress();
+            let has_grown = progress.known.record_relayed(contact, replica, vector);
+            (has_grown, contact == PeerContact::Cut && progress.announced.record_replica(replica))
+        };
+        if has_grown {
+            self.acknowledged.send_modify(|count| *count += 1);
+        }
+        is_new_incarnation
+    }
+}
