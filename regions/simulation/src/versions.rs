@@ -59,7 +59,8 @@ fn decode(bytes: &[u8]) -> Option<Frame> {
 /// Translates an outgoing frame for a process that supports `protocols`, on a connection that uses `agreed`.
 pub(crate) fn translate_outgoing(
     frame: &[u8],
-    (protocols, agreed): (Protocols, u8),
+    protocols: Protocols,
+    agreed: u8,
     of_newer_kind: &BTreeSet<Dot>,
 ) -> Vec<u8> {
     let unchanged = || frame.to_vec();

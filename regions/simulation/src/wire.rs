@@ -176,7 +176,7 @@ impl Wire {
             let agreed = state.network.protocol(connection);
             let protocols = state.protocols[site_of(from)];
             let frame =
-                versions::translate_outgoing(frame, (protocols, agreed), &state.of_newer_kind);
+                versions::translate_outgoing(frame, protocols, agreed, &state.of_newer_kind);
             if versions::is_part(&frame) {
                 state.coverage.path(PathKind::FrameSplit);
             }

@@ -123,9 +123,9 @@ impl Reconciler {
                 self.spans.push_back(Span::of(table));
             }
             Input::Loaded { vector, horizon, items } => {
-                let offer = (self.next_request(), self.authority.clone());
+                let (request, authority) = (self.next_request(), self.authority.clone());
                 let round = self.round.as_mut().ok_or(unexpected)?;
-                outputs.push(round.loaded(offer, (vector, horizon), items)?);
+                outputs.push(round.loaded(request, authority, vector, horizon, items)?);
             }
             Input::Offered(offered) => {
                 let round = self.round.as_mut().ok_or(unexpected)?;

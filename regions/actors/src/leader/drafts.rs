@@ -44,7 +44,7 @@ impl Handler<DraftChange> for LeaderActor {
         let mut basis = Catalog::changes(&self.machine.catalog().named(), self.machine.applied());
         basis.join(&frontier);
         let founding = self.membership.founding();
-        let draft = self.machine.draft(wall_ms(), (stream, &basis), founding, command);
+        let draft = self.machine.draft(wall_ms(), stream, &basis, founding, command);
         let hash_before = self.overlay.position().streams.get(&stream).hash;
         super::send_reply(reply, Ok(Drafted { draft, basis, hash_before }));
     }

@@ -67,13 +67,18 @@ pub(crate) struct ReplicationListener {
     pub(crate) journal: JournalReader,
     pub(crate) transfer: Arc<TransferStatus>,
     pub(crate) open: watch::Receiver<Option<OpenRegion>>,
+    pub(crate) handlers: ForwardHandlers,
+    pub(crate) handler_thread: Thread,
+    pub(crate) limits: ListenerLimits,
+}
+
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct ListenerLimits {
     pub(crate) hello_timeout: Duration,
     /// The time to watch for a duplicate process of a starting peer.
     pub(crate) duplicate_wait: Duration,
     pub(crate) silence_max: Duration,
     pub(crate) frame_bytes_max: usize,
-    pub(crate) handlers: ForwardHandlers,
-    pub(crate) handler_thread: Thread,
     pub(crate) forwards_in_flight_max: usize,
     pub(crate) forward_bytes_max: usize,
     pub(crate) forward_timeout_max: Duration,
@@ -122,7 +127,7 @@ impl ReplicationListener {
     }
 
     async fn refuse(&self, writer: &mut FrameWriter, refusal: HandshakeRefusal) -> ConnectionError {
-        writer.end(refusal.into(), self.hello_timeout).await
+        writer.end(refusal.into(), self.limits.hello_timeout).await
     }
 
     /// Reports to a starting peer how much of its stream is known here. First makes sure that nothing more
@@ -133,7 +138,7 @@ impl ReplicationListener {
         writer: &mut FrameWriter,
     ) -> Result<(), ConnectionError> {
         let link = &caller.link;
-        if still_runs(link, self.duplicate_wait).await {
+        if still_runs(link, self.limits.duplicate_wait).await {
             let detail = format!("another process of {} is still running", caller.hello.region);
             return Err(self.refuse(writer, (RefusalCode::Running, detail)).await);
         }
@@ -168,7 +173,8 @@ impl ReplicationListener {
     /// Serves history requests against the current stream positions.
     async fn serve_hashes(self, reader: FrameReader, writer: FrameWriter) -> ConnectionError {
         let position = Arc::clone(self.views.load().position());
-        serve_history(&position.streams, self.journal, reader, writer, self.silence_max).await
+        serve_history(&position.streams, self.journal, reader, writer, self.limits.silence_max)
+            .await
     }
 
     async fn serve_replication(
@@ -199,8 +205,8 @@ impl ReplicationListener {
             tables: open.tables.clone(),
             members: open.members.clone(),
             transfer: open.local_data.transfer.clone(),
-            silence_max: self.silence_max,
-            frame_bytes_max: self.frame_bytes_max,
+            silence_max: self.limits.silence_max,
+            frame_bytes_max: self.limits.frame_bytes_max,
         };
         Ok(inbound.run(reader, writer).await)
     }
@@ -247,11 +253,11 @@ impl ReplicationListener {
             link: caller.link,
             handlers: self.handlers.clone(),
             thread: self.handler_thread.clone(),
-            in_flight_max: self.forwards_in_flight_max,
-            request_bytes_max: self.forward_bytes_max,
-            answer_bytes_max: item_bytes_max(caller.protocol, self.frame_bytes_max),
-            timeout_max: self.forward_timeout_max,
-            silence_max: self.silence_max,
+            in_flight_max: self.limits.forwards_in_flight_max,
+            request_bytes_max: self.limits.forward_bytes_max,
+            answer_bytes_max: item_bytes_max(caller.protocol, self.limits.frame_bytes_max),
+            timeout_max: self.limits.forward_timeout_max,
+            silence_max: self.limits.silence_max,
         };
         Ok(server.run(reader, writer).await)
     }
@@ -267,7 +273,7 @@ impl ReplicationListener {
             link: caller.link,
             protocol: caller.protocol,
             local_data: open.local_data,
-            silence_max: self.silence_max,
+            silence_max: self.limits.silence_max,
         };
         Ok(server.run(reader, writer).await)
     }
@@ -279,7 +285,7 @@ impl ReplicationListener {
         mut writer: FrameWriter,
     ) -> Ended {
         let open = self.welcome_if_ready(&caller, &mut writer).await?;
-        let (local_data, silence_max) = (open.local_data, self.silence_max);
+        let (local_data, silence_max) = (open.local_data, self.limits.silence_max);
         let Caller { link, protocol, .. } = caller;
         Ok(DonorSession { link, protocol, local_data, silence_max }.run(reader, writer).await)
     }

@@ -49,7 +49,8 @@ impl Leader {
     pub fn draft(
         &mut self,
         now_ms: u64,
-        (stream, basis): (ReplicaId, &VersionVector),
+        stream: ReplicaId,
+        basis: &VersionVector,
         founding: &Membership,
         command: CatalogCommand,
     ) -> Result<Draft, WriteRefusal> {

@@ -65,8 +65,10 @@ impl RepairRound {
 
     pub(super) fn loaded(
         &mut self,
-        (request, authority): (u64, Vec<RegionId>),
-        (vector, horizon): (VersionVector, VersionVector),
+        request: u64,
+        authority: Vec<RegionId>,
+        vector: VersionVector,
+        horizon: VersionVector,
         items: Vec<ItemCopy>,
     ) -> Result<Output, UnexpectedResponse> {
         let fit = matches!(self.stage, Stage::Loading)

@@ -126,7 +126,8 @@ impl Homes {
     pub(super) async fn report_unshipped(
         &self,
         table: Arc<TableDefinition>,
-        (former, takeover): (Option<Holder>, Takeover),
+        former: Option<Holder>,
+        takeover: Takeover,
         deadline: Instant,
     ) -> Result<HomeReport, RequestError> {
         let Some(former) = former else {

@@ -94,7 +94,7 @@ impl Homes {
             let preview = Some(MovePreview { home: to, epoch: after.epoch, deposed, obstacle });
             let former = table.reign.holder.filter(|_| may_strand(table));
             let report =
-                self.report_unshipped(Arc::clone(table), (former, takeover), deadline).await?;
+                self.report_unshipped(Arc::clone(table), former, takeover, deadline).await?;
             reports.push(HomeReport { preview, ..report });
         }
         Ok(reports)

@@ -38,7 +38,8 @@ pub(crate) fn incarnations(view: &View, region: RegionId) -> Vec<(ReplicaId, Str
 /// Returns the local running hash at `seq` of a stream that ends at `local`.
 pub(crate) fn local_hash(
     log: &mut LogReader,
-    (replica, local): (ReplicaId, StreamPosition),
+    replica: ReplicaId,
+    local: StreamPosition,
     seq: u64,
 ) -> Result<Option<RunningHash>, StorageError> {
     if seq == local.seq { Ok(Some(local.hash)) } else { log.hash_at(replica, seq) }
@@ -60,7 +61,8 @@ impl HistoryClient {
     pub(super) fn from_connection(
         own: ReplicaId,
         welcome: Welcome,
-        (reader, writer): (FrameReader, FrameWriter),
+        reader: FrameReader,
+        writer: FrameWriter,
     ) -> Self {
         Self { peer: welcome.replica.region, welcome, own, reader, writer }
     }
@@ -136,7 +138,7 @@ pub(crate) async fn first_forked(
         for StreamPositions { replica, local, remote } in incarnations {
             let is_local = remote.seq <= local.seq;
             let then =
-                if is_local { local_hash(&mut log, (replica, local), remote.seq)? } else { None };
+                if is_local { local_hash(&mut log, replica, local, remote.seq)? } else { None };
             if is_forked(local, remote, then) {
                 return Ok((log, Some(Dot::new(replica, remote.seq))));
             }

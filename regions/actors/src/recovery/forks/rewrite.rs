@@ -57,7 +57,7 @@ impl ForkedDisk {
         check_owner(&identity, settings)?;
         let store = Store::open(disk, OpenMode::Existing, &store_options(settings)?)?;
         let view = store.overlay.views().load_full();
-        let fork = find(settings, without, own, (&store, &view)).await?;
+        let fork = find(settings, without, own, &store, &view).await?;
         Ok(Self { disk: Arc::clone(disk), own, store, fork })
     }
 

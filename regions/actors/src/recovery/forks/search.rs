@@ -72,7 +72,8 @@ pub(super) async fn find(
     settings: &Settings,
     without: &[RegionId],
     own: ReplicaId,
-    (store, view): (&Store, &View),
+    store: &Store,
+    view: &View,
 ) -> Result<Fork, ForkRecoveryError> {
     let membership = MembershipView::new(settings, store.overlay.views());
     let mut peers = membership.peers();
@@ -106,7 +107,7 @@ pub(super) async fn find(
         let mut comparison = HistoryComparison { client, wait, log: store.reader.log() };
         for (replica, local) in incarnations(view, own.region) {
             let compared =
-                comparison.compare((replica, local), reports.entry(replica).or_default()).await;
+                comparison.compare(replica, local, reports.entry(replica).or_default()).await;
             match compared {
                 Err(ForkRecoveryError::LogTooShort { from, to, .. }) => {
                     inconclusive.push(comparison.inconclusive(replica, (from, to)).await?);
@@ -155,11 +156,12 @@ struct HistoryComparison {
 impl HistoryComparison {
     async fn compare(
         &mut self,
-        replica: (ReplicaId, StreamPosition),
+        replica: ReplicaId,
+        local: StreamPosition,
         reports: &mut Reports,
     ) -> Result<(), ForkRecoveryError> {
-        let both = self.client.shared_seq(replica.0, replica.1);
-        if both == 0 || self.is_same(replica, both).await? {
+        let both = self.client.shared_seq(replica, local);
+        if both == 0 || self.is_same(replica, local, both).await? {
             if reports.longest_match.is_none_or(|(_, most)| most < both) {
                 reports.longest_match = Some((self.client.peer, both));
             }
@@ -169,7 +171,7 @@ impl HistoryComparison {
         let common = loop {
             match search.step() {
                 SearchStep::Probe(seq) => {
-                    let (ours, theirs) = self.hashes(replica, seq).await?;
+                    let (ours, theirs) = self.hashes(replica, local, seq).await?;
                     search.record(seq, ours, theirs);
                 }
                 SearchStep::Found(common) => break common,
@@ -182,10 +184,11 @@ impl HistoryComparison {
 
     async fn is_same(
         &mut self,
-        replica: (ReplicaId, StreamPosition),
+        replica: ReplicaId,
+        local: StreamPosition,
         seq: u64,
     ) -> Result<bool, ForkRecoveryError> {
-        match self.hashes(replica, seq).await? {
+        match self.hashes(replica, local, seq).await? {
             (Some(ours), Some(theirs)) => Ok(ours == theirs),
             _ => Err(self.too_short(0, seq)),
         }
@@ -198,11 +201,12 @@ impl HistoryComparison {
     /// Returns the local and the remote running hash at `seq`.
     async fn hashes(
         &mut self,
-        replica: (ReplicaId, StreamPosition),
+        replica: ReplicaId,
+        local: StreamPosition,
         seq: u64,
     ) -> Result<(Option<RunningHash>, Option<RunningHash>), ForkRecoveryError> {
-        let ours = local_hash(&mut self.log, replica, seq)?;
-        let theirs = hashes_of(&mut self.client, &[Dot::new(replica.0, seq)], self.wait).await?;
+        let ours = local_hash(&mut self.log, replica, local, seq)?;
+        let theirs = hashes_of(&mut self.client, &[Dot::new(replica, seq)], self.wait).await?;
         Ok((ours, theirs.into_iter().flatten().next()))
     }
 
@@ -264,7 +268,7 @@ mod tests {
         };
         let (reader, writer) =
             (FrameReader::new(Box::new(reading)), FrameWriter::new(Box::new(writing)));
-        let mut other = HistoryClient::from_connection(peer, welcome, (reader, writer));
+        let mut other = HistoryClient::from_connection(peer, welcome, reader, writer);
         let remote = Some(StreamPosition { seq: 7, hash: hash(ours) });
         let inconclusive = Inconclusive { peer: replica.region, replica, remote, between: (0, 7) };
         let answers = async {

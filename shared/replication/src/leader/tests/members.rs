@@ -74,8 +74,9 @@ fn a_protocol_is_recorded_once_and_only_if_every_member_reads_it() {
     let draft = |leader: &mut Leader, readers: &[&str]| {
         let readers = readers.iter().map(|name| region(name)).collect();
         let command = CatalogCommand::Upgrade { protocol: 4, readers };
-        let on = (replica("b"), &VersionVector::new());
-        leader.draft(1_000, on, &founding(&["a", "b"]), command).unwrap()
+        leader
+            .draft(1_000, replica("b"), &VersionVector::new(), &founding(&["a", "b"]), command)
+            .unwrap()
     };
     assert_eq!(draft(&mut a, &["a"]), Draft::Unchanged(None));
     let Draft::Change(change) = draft(&mut a, &["a", "b"]) else { panic!("no change") };
@@ -98,7 +99,7 @@ fn an_added_region_counts_once_it_has_caught_up_with_the_present_list() {
     assert_eq!([names(list.members()), names(list.joining())], ["ab", "cd"]);
     let mut caught_up = |name, version| {
         let command = CatalogCommand::CaughtUp { region: region(name), version };
-        a.draft(1_000, (replica("b"), &VersionVector::new()), &list, command).unwrap()
+        a.draft(1_000, replica("b"), &VersionVector::new(), &list, command).unwrap()
     };
     assert_eq!(caught_up("d", (1, 0)), Draft::Unchanged(None));
     assert_eq!(caught_up("b", (2, 0)), Draft::Unchanged(None));
