@@ -23,6 +23,7 @@ mod ratios;
 mod reactions;
 mod report;
 mod run;
+mod sets;
 mod strategies;
 mod tether;
 mod trial;
@@ -70,6 +71,8 @@ enum Measure {
     Cost(BenchCommand<cost::Options>),
     /// Speed, memory, disk and restarts of one region as the number of items grows.
     Growth(BenchCommand<growth::Options>),
+    /// The cost of an add to a set of 100 and of 100,000 elements, in the writer and in a peer.
+    Sets(BenchCommand<sets::Options>),
     /// The cost of a partition and the recovery from it, under load.
     Heal(BenchCommand<heal::Options>),
     /// Replication bytes per write, and how much connected peers slow down writes.
@@ -141,6 +144,7 @@ impl Measure {
             Self::Write(command) => command.run().await,
             Self::Cost(command) => command.run().await,
             Self::Growth(command) => command.run().await,
+            Self::Sets(command) => command.run().await,
             Self::Heal(command) => command.run().await,
             Self::Wire(command) => command.run().await,
             Self::Latency(command) => command.run().await,

@@ -17,7 +17,7 @@ use crate::report::{BenchReport, progress};
 use crate::run::{BenchRun, Benchmark};
 
 /// The command lines to run. `heal` has no rounds of its own, so it is repeated.
-const RUNS: [&str; 10] = [
+const RUNS: [&str; 11] = [
     "write --connections 1,64 --seconds 3 --rounds 6",
     "heal",
     "latency --no-cuts",
@@ -25,6 +25,7 @@ const RUNS: [&str; 10] = [
     "heal",
     "wire --rounds 6",
     "reactions",
+    "sets",
     "workloads --items 20000 --seconds 2 --rounds 3",
     "heal",
     "growth --items 10000,1000000,10000000 --updates 10 --seconds 5 --rounds 2 --only-goals",

@@ -22,13 +22,14 @@ const LATENCY: &str = "latency --no-cuts";
 const REDIS: &str = "peers --stores redis --rounds 8 --warm-up-seconds 0 --only-goals";
 /// The command lines to run. Sensitive ones run three times and are judged together. Round counts are even,
 /// so both orders of the sides occur equally often.
-const RUNS: [&str; 15] = [
+const RUNS: [&str; 16] = [
     WRITE,
     LATENCY,
     REDIS,
     "heal",
     "strategies --only-goals",
     "reactions",
+    "sets --rounds 4",
     "wire --rounds 6",
     "peers --stores postgres,pouchdb --rounds 2 --only-goals",
     WRITE,
@@ -165,7 +166,7 @@ mod tests {
         let refusal = lines("Heal").unwrap_err().to_string();
         assert!(
             refusal.ends_with(
-                "use one of: growth, heal, latency, peers, reactions, strategies, wire, write"
+                "use one of: growth, heal, latency, peers, reactions, sets, strategies, wire, write"
             ),
             "{refusal}"
         );

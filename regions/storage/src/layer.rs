@@ -3,6 +3,9 @@
 //! Each version carries the commit number of the group that wrote it. A reader at commit *c* sees each item's
 //! newest version at or before *c*. Staged and visible versions therefore share one structure, and a view
 //! needs only a number, not a copy.
+//!
+//! The versions of a large item share most of their memory. The layer counts the rest of each version, and the
+//! overlay adds the shared part once.
 
 use core::ops::Bound;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -57,7 +60,7 @@ impl Layer {
         });
         let versions = Arc::clone(entry.value());
         if is_new {
-            self.add_weight(KEY_BYTES + key.len() + weight(&state));
+            self.add_weight(KEY_BYTES + key.len() + version_weight(&state));
         } else {
             self.replace(&versions, commit, state, oldest_read);
         }
@@ -81,15 +84,15 @@ impl Layer {
     pub(crate) fn prune(&self, items: &[Arc<Versions>], oldest_read: u64) {
         let mut dropped = 0;
         for item in items {
-            item.prune(oldest_read, |state| dropped += weight(state));
+            item.prune(oldest_read, |state| dropped += version_weight(state));
         }
         self.bytes.fetch_sub(dropped, Ordering::Relaxed);
     }
 
     fn replace(&self, versions: &Versions, commit: u64, state: Arc<ItemState>, oldest_read: u64) {
-        let added = weight(&state);
+        let added = version_weight(&state);
         let mut dropped = 0;
-        versions.push(commit, state, oldest_read, |state| dropped += weight(state));
+        versions.push(commit, state, oldest_read, |state| dropped += version_weight(state));
         self.add_weight(added);
         self.bytes.fetch_sub(dropped, Ordering::Relaxed);
     }
@@ -197,12 +200,19 @@ impl Layer {
     }
 }
 
+/// Returns the approximate memory of a state.
 pub(crate) fn weight(state: &ItemState) -> usize {
+    version_weight(state) + state.summary().shared_bytes
+}
+
+/// Returns the part of [`weight`] that a state does not share with its earlier versions.
+fn version_weight(state: &ItemState) -> usize {
     let undo = state.undo_log().map_or(0, |undo| {
-        weight(&undo.base)
+        version_weight(&undo.base)
             + undo.writes.iter().map(|it| KEY_BYTES + it.delta.bytes()).sum::<usize>()
     });
-    VERSION_BYTES + state.summary().bytes + undo
+    let summary = state.summary();
+    VERSION_BYTES + summary.bytes - summary.shared_bytes + undo
 }
 
 #[cfg(test)]

@@ -51,8 +51,13 @@ pub enum SettleAction {
 /// The size limits of one item.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ItemLimits {
-    /// The longest value. A set counts each element's text plus 24 bytes.
+    /// The longest value that one request sends.
     pub value_bytes_max: usize,
+    /// The largest item that grows by small writes. A set counts each element's text plus 24 bytes.
+    pub item_bytes_max: usize,
+    /// The largest change to such an item. A change lists every element that it removes, and a set must stay
+    /// deletable and replaceable after concurrent adds have oversized it.
+    pub change_bytes_max: usize,
     /// The most siblings.
     pub siblings_max: usize,
     /// The most lost writes per item. The next write drops the oldest excess, settled ones before open ones.
@@ -62,15 +67,29 @@ pub struct ItemLimits {
 }
 
 impl ItemLimits {
-    /// The largest change to a set, as a multiple of the longest value. A change lists every element that it
-    /// removes, and a set must stay deletable and replaceable after concurrent adds have oversized it.
+    /// Every region accepts a change of this many of the longest values.
     pub const CHANGE_VALUES_MAX: usize = 8;
+
+    /// The default of [`Self::item_bytes_max`]. It holds 135,000 ids of 36 characters.
+    pub const ITEM_BYTES_DEFAULT: usize = 8 << 20;
+
+    /// The first protocol that carries large items between regions.
+    pub const LARGE_ITEMS_PROTOCOL_MIN: u8 = 4;
+
+    /// Returns the limits for a cluster with older members, where an item is no larger than a value.
+    #[must_use]
+    pub fn without_large_items(self) -> Self {
+        let change_bytes_max = Self::CHANGE_VALUES_MAX * self.value_bytes_max;
+        Self { item_bytes_max: self.value_bytes_max, change_bytes_max, ..self }
+    }
 }
 
 impl Default for ItemLimits {
     fn default() -> Self {
         Self {
             value_bytes_max: 1 << 20,
+            item_bytes_max: Self::ITEM_BYTES_DEFAULT,
+            change_bytes_max: 2 * Self::ITEM_BYTES_DEFAULT,
             siblings_max: 100,
             conflicts_max: 100,
             conflict_bytes_max: 4 << 20,
@@ -117,7 +136,7 @@ pub enum OperationError {
     /// The set, or this change to it, would exceed the size limit.
     #[error("the set or this update would exceed {bytes_max} bytes")]
     TooLarge {
-        /// The limit on a value's size.
+        /// The limit on the item's size, or on the change's.
         bytes_max: usize,
     },
     /// The counter would leave ± (2⁵³ − 1).

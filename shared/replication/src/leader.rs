@@ -72,6 +72,12 @@ impl Leader {
         Self { limits, ..self }
     }
 
+    /// Returns the limits in force. An older member could not transfer or repair a large item.
+    fn item_limits(&self) -> ItemLimits {
+        let is_allowed = self.catalog().protocol() >= ItemLimits::LARGE_ITEMS_PROTOCOL_MIN;
+        if is_allowed { self.limits } else { self.limits.without_large_items() }
+    }
+
     /// Sets how far the hybrid clock may run ahead of the wall clock.
     #[must_use]
     pub fn with_clock_ahead_max(self, ahead_ms_max: u64) -> Self {
@@ -219,7 +225,7 @@ impl Leader {
         operation: Operation,
         is_idempotent: bool,
     ) -> Result<Delta, OperationError> {
-        let mut limits = self.limits;
+        let mut limits = self.item_limits();
         let mut recorded_bytes = 0;
         if is_idempotent {
             // The remaining siblings are recorded with the response, which is part of the change.

@@ -122,3 +122,33 @@ fn the_recorded_response_for_a_large_set_is_bounded() {
     assert_eq!(remove(Some(idempotent.into())), Err(OperationError::TooLarge { bytes_max }.into()));
     assert_eq!(remove(None), Ok(()));
 }
+
+#[test]
+fn a_set_outgrows_a_value_once_all_members_carry_large_items() {
+    // Each element counts 28 bytes.
+    for (protocol, bytes_max, elements_max) in [(0, 280, 10), (4, 2_800, 100)] {
+        let mut catalog = Catalog::default();
+        catalog.upgrade(protocol);
+        let applier = Applier::resume(VersionVector::new(), HybridTimestamp::ZERO, catalog);
+        let limits =
+            ItemLimits { value_bytes_max: 280, item_bytes_max: 2_800, ..ItemLimits::default() };
+        let mut leader = Leader::resume(replica(1), applier).with_limits(limits);
+        let set = TableShape { data_type: DataType::Set, ..register(ResolverKind::AddWins) };
+        let table = TableId(leader.define(1_000, &name(0), &set).unwrap().unwrap().dot);
+        let item = ItemKey { table, key: Key::new("k").unwrap() };
+        let mut state = ItemState::new(DataType::Set);
+        let mut write = |operation| {
+            let command = ItemCommand::new(item.clone(), operation);
+            state = leader.decide(1_000, command, Some(&state))?.state;
+            Ok::<_, WriteRefusal>(())
+        };
+        let add = |nth: i64| {
+            let added = vec![Element::new(&JsonText::from(1_000 + nth)).unwrap()];
+            Operation::Elements { added, removed: Vec::new() }
+        };
+        (0..elements_max).try_for_each(|nth| write(add(nth))).unwrap();
+        assert_eq!(write(add(elements_max)), Err(OperationError::TooLarge { bytes_max }.into()));
+        assert_eq!(write(add(0)), Ok(()), "the set does not grow");
+        assert_eq!(write(Operation::Delete), Ok(()));
+    }
+}

@@ -89,9 +89,23 @@ impl Overlay {
         self.active.expire_requests(expired);
     }
 
+    /// Adds the shared memory of a large state to the active layer, apart from what the cache or that layer
+    /// already counts. Otherwise each small write to a large item would fill a layer and rewrite its row.
+    ///
+    /// So a layer holds at most the cache's size beyond its own.
+    fn count_shared(&self, key: &[u8], state: &ItemState) {
+        let shared = state.summary().shared_bytes;
+        if shared > 0 {
+            let before = self.cache.state(key).cloned().or_else(|| self.active.get(key, u64::MAX));
+            let counted = before.map_or(0, |before| before.summary().shared_bytes);
+            self.active.add_weight(shared.saturating_sub(counted));
+        }
+    }
+
     pub(super) fn stage_state(&mut self, item: &ItemKey, state: Arc<ItemState>) {
         self.tentative.update(item, &state);
         let key = item_bytes(item);
+        self.count_shared(&key, &state);
         let (active, number) = (&self.active, self.active_number);
         let (commit, oldest_read) = (self.commit, self.oldest_read);
         let Some(cached) = self.cache.get_mut(&key) else {

@@ -1,5 +1,7 @@
 //! These tests check when writes become visible and when layers are materialized.
 
+mod large_items;
+
 use tombolo_datatypes::DataType;
 
 use super::*;

@@ -9,13 +9,35 @@ use super::{Settings, SettingsError};
 /// The overhead of a change beyond its values: key, ids and vectors.
 pub(super) const CHANGE_MARGIN_BYTES: u64 = 64 << 10;
 
+impl Settings {
+    /// Returns the limits of one item.
+    pub fn item_limits(&self) -> ItemLimits {
+        let Self { http, items, replication, .. } = self;
+        // The deletion of a set is one change, and must fit into a frame beside a batch.
+        let room = replication.frame_bytes_max.saturating_sub(replication.batch_bytes);
+        let item_bytes_max = items.item_bytes_max.min(room / 2).max(http.value_bytes_max);
+        let change_bytes_min = ItemLimits::CHANGE_VALUES_MAX * http.value_bytes_max;
+        ItemLimits {
+            value_bytes_max: http.value_bytes_max,
+            item_bytes_max,
+            change_bytes_max: room.min(3 * item_bytes_max).max(change_bytes_min),
+            siblings_max: items.siblings_max,
+            conflicts_max: items.conflicts_max,
+            conflict_bytes_max: items.conflict_bytes_max,
+        }
+    }
+}
+
 /// Refuses the first setting that is too small for another.
 pub(super) fn check(settings: &Settings) -> Result<(), SettingsError> {
-    let Settings { http, leader, journal, replication, .. } = settings;
+    let Settings { http, items, leader, journal, replication, .. } = settings;
     let value_bytes_max = number(http.value_bytes_max);
     let group_bytes_max = number(leader.group_bytes_max);
     let batch_bytes = number(replication.batch_bytes);
     let frame_bytes_max = number(replication.frame_bytes_max);
+    // Settings of earlier releases may have a small frame, which lowers the default instead.
+    let is_raised = items.item_bytes_max > ItemLimits::ITEM_BYTES_DEFAULT;
+    let raised_item_bytes = if is_raised { number(items.item_bytes_max) } else { 0 };
     let minima = [
         Minimum {
             key: "leader.group_bytes_max",
@@ -46,6 +68,13 @@ pub(super) fn check(settings: &Settings) -> Result<(), SettingsError> {
                 .saturating_add(batch_bytes),
             beside: "http.value_bytes_max × 8 + replication.batch_bytes",
             reason: "a frame must hold a full batch plus the largest change",
+        },
+        Minimum {
+            key: "replication.frame_bytes_max",
+            given: frame_bytes_max,
+            needed: raised_item_bytes.saturating_mul(2).saturating_add(batch_bytes),
+            beside: "items.item_bytes_max × 2 + replication.batch_bytes",
+            reason: "the deletion of the largest set must fit in a frame",
         },
         Minimum {
             key: "replication.window_bytes_max",
@@ -123,6 +152,25 @@ mod tests {
     #[test]
     fn defaults_go_together() {
         assert_eq!(check(&defaults()).ok(), Some(()));
+    }
+
+    #[test]
+    fn the_item_limit_is_at_least_a_value_and_fits_the_frame() {
+        let limits = |change: fn(&mut Settings)| {
+            let mut settings = defaults();
+            change(&mut settings);
+            let limits = settings.item_limits();
+            (limits.item_bytes_max, limits.change_bytes_max)
+        };
+        assert_eq!(limits(|_| {}), (8 << 20, (24 << 20) - (256 << 10)));
+        assert_eq!(limits(|s| s.http.value_bytes_max = 16 << 20), (16 << 20, 128 << 20));
+        let small_frame =
+            |s: &mut Settings| s.replication.frame_bytes_max = (8 << 20) + (256 << 10);
+        assert_eq!(limits(small_frame), (4 << 20, 8 << 20));
+        assert_eq!(
+            refused(|s| s.items.item_bytes_max = 16 << 20),
+            ("replication.frame_bytes_max", (32 << 20) + (256 << 10))
+        );
     }
 
     #[test]

@@ -3,6 +3,8 @@
 
 use std::time::Duration;
 
+use tombolo_datatypes::ItemLimits;
+
 use super::reference::Allowed;
 use super::section::{range, section};
 
@@ -33,6 +35,11 @@ section! {
 section! {
     /// The limits of one item.
     "items" Items {
+        /// The largest set, counting each element's JSON plus 24 bytes. A write that would leave more gets 413.
+        /// `http.value_bytes_max` applies instead if it is larger, or while a member runs a release before 0.3.0.
+        /// `replication.frame_bytes_max` must hold twice this size and a batch; a smaller one lowers the default.
+        "item_bytes_max" item_bytes_max: usize [Bytes] = ItemLimits::ITEM_BYTES_DEFAULT,
+            range(1 << 10, 64 << 20);
         /// The maximum number of concurrent values of an item in a `siblings` table. A put that would leave
         /// more gets 409.
         "siblings_max" siblings_max: usize [Count] = 100, range(1, 1_000);
@@ -93,6 +100,7 @@ section! {
         /// for each buffer that was not flushed.
         "replay_bytes" replay_bytes: usize [Bytes] = 64 << 20, range(64 << 10, 4 << 30);
         /// The memory for caching recently written items, so that the next write to one needs no search.
+        /// A set takes about 200 bytes per element, plus its text.
         "recent_bytes_max" recent_bytes_max: usize [Bytes] = 64 << 20, range(0, 1 << 40);
     }
 }

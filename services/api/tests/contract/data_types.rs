@@ -65,9 +65,16 @@ async fn invalid_set_writes_get_their_codes() {
     running.stop().await;
 }
 
+async fn with_small_items() -> Running {
+    Running::start_with(|settings| {
+        (settings.http.value_bytes_max, settings.items.item_bytes_max) = (2_048, 2_048);
+    })
+    .await
+}
+
 #[actix_rt::test]
-async fn a_set_is_no_longer_than_a_value() {
-    let running = Running::start_with(|settings| settings.http.value_bytes_max = 2_048).await;
+async fn a_set_is_no_larger_than_the_item_limit() {
+    let running = with_small_items().await;
     running.define("t", r#"{"type":"set"}"#).await;
     let long = "x".repeat(1_000);
     let one = format!(r#"{{"add":["1{long}"]}}"#);
@@ -82,7 +89,7 @@ async fn a_set_is_no_longer_than_a_value() {
 /// A removal lists each element and the writes that it replaces, so it is larger than the set.
 #[actix_rt::test]
 async fn the_largest_set_is_replaced_and_deleted() {
-    let running = Running::start_with(|settings| settings.http.value_bytes_max = 2_048).await;
+    let running = with_small_items().await;
     running.define("t", r#"{"type":"set"}"#).await;
     let numbers = |from: u32| {
         let numbers: Vec<_> = (from..from + 75).map(|number| number.to_string()).collect();

@@ -1,6 +1,7 @@
 //! Tests depth, length, member names and white space at and just beyond their limits.
 
 use super::{in_path, refused, send, text_of, value_text, with_tables};
+use crate::support::{Cluster, Distance};
 
 const VALUE_BYTES_MAX: usize = 1 << 20;
 /// The size overhead of a set element.
@@ -40,8 +41,12 @@ fn a_depth_of_64_comes_back_and_65_is_refused() {
 
 #[test]
 fn a_value_of_exactly_1_mib_comes_back_and_one_byte_more_is_refused() {
-    let cluster = with_tables(&[("notes", "register"), ("tags", "set")]);
+    let cluster = Cluster::start_with(Distance::None, &|settings| {
+        settings.items.item_bytes_max = VALUE_BYTES_MAX;
+    });
     let [a, _, c] = cluster.all();
+    a.define("notes", "register");
+    a.define("tags", "set");
     let text = |bytes: usize| format!("\"{}\"", "x".repeat(bytes - 2));
     let expected = (413, "value_too_large");
 

@@ -76,7 +76,6 @@ impl SetState {
         wins: Presence,
         limits: &ItemLimits,
     ) -> Result<(), OperationError> {
-        let bytes_max = limits.value_bytes_max;
         let (mut new, mut added, mut replaced) = (0, 0, 0);
         for (element, touch) in &delta.touched {
             let (live, bytes) = (self.elements.get(element), element.bytes());
@@ -86,11 +85,11 @@ impl SetState {
         }
         // Every delta that recreates a set touches all of its leftover elements.
         let after = self.elements.present_bytes(wins) - replaced + added;
-        if new > bytes_max
-            || leaf_bytes(&delta.touched) > ItemLimits::CHANGE_VALUES_MAX * bytes_max
-            || added > 0 && after > bytes_max
-        {
-            return Err(OperationError::TooLarge { bytes_max });
+        if new > limits.item_bytes_max || added > 0 && after > limits.item_bytes_max {
+            return Err(OperationError::TooLarge { bytes_max: limits.item_bytes_max });
+        }
+        if leaf_bytes(&delta.touched) > limits.change_bytes_max {
+            return Err(OperationError::TooLarge { bytes_max: limits.change_bytes_max });
         }
         Ok(())
     }
