@@ -1,11 +1,12 @@
-//! Fuzzes input from peers: frames, their parts, batches, changes and probes.
+//! Fuzzes input from peers: frames, their parts, batches, changes, probes and forwarded requests.
 
 use core::num::NonZeroUsize;
 
 use tombolo_causality::{Incarnation, RegionId, ReplicaId};
 use tombolo_protocol::{
-    BatchFrame, DecodeError, FRAME_HEADER_BYTES, Frame, FrameAssembler, FrameError, FrameHeader,
-    Probe, ProbeReply, change_dot, decode_change, decode_frame, encode_frame, seal, split_frame,
+    BatchFrame, DecodeError, FRAME_HEADER_BYTES, ForwardedRequest, ForwardedResponse, Frame,
+    FrameAssembler, FrameError, FrameHeader, Probe, ProbeReply, change_dot, decode_change,
+    decode_frame, encode_frame, seal, split_frame,
 };
 use tombolo_replication::RunningHash;
 
@@ -16,7 +17,7 @@ const FRAME_BYTES_MAX: usize = 1 << 20;
 const UNPACKED_BYTES_MAX: usize = 1 << 20;
 
 /// Decodes `bytes` as a connection's stream, as a frame with a valid header, as a packed change and as a
-/// probe. Checksums are recomputed, since a hostile peer can do so too.
+/// forwarded body. Checksums are recomputed, since a hostile peer can do so too.
 pub fn frames(bytes: &[u8]) {
     connection(bytes);
     connection(&framed(bytes));
@@ -24,11 +25,23 @@ pub fn frames(bytes: &[u8]) {
     connection(&framed(bytes.get(FRAME_HEADER_BYTES..).unwrap_or_default()));
     connection(&in_parts(&framed(bytes.get(FRAME_HEADER_BYTES..).unwrap_or_default())));
     packed(bytes);
-    probe(bytes);
+    forwarded(bytes);
 }
 
-/// Reads `bytes` as a probe and as the reply to one.
-fn probe(bytes: &[u8]) {
+/// Reads `bytes` as each body of a forwarded request or its reply.
+fn forwarded(bytes: &[u8]) {
+    match ForwardedRequest::decode(bytes) {
+        Ok(it) => {
+            check_round_trip(&it, ForwardedRequest::encode, |it| ForwardedRequest::decode(it));
+        }
+        Err(error) => check_error(&error),
+    }
+    match ForwardedResponse::decode(bytes) {
+        Ok(it) => {
+            check_round_trip(&it, ForwardedResponse::encode, |it| ForwardedResponse::decode(it));
+        }
+        Err(error) => check_error(&error),
+    }
     match Probe::decode(bytes) {
         Ok(probe) => check_round_trip(&probe, Probe::encode, |bytes| Probe::decode(bytes)),
         Err(error) => check_error(&error),
@@ -88,8 +101,8 @@ fn check_frame(frame: &Frame) {
     check_round_trip(frame, encode_frame, |encoded| read(encoded));
     match frame {
         Frame::Batch(batch) => check_batch(batch),
-        Frame::Forward(request) => probe(&request.body),
-        Frame::Forwarded(answer) => probe(&answer.body),
+        Frame::Forward(request) => forwarded(&request.body),
+        Frame::Forwarded(answer) => forwarded(&answer.body),
         _ => {}
     }
 }

@@ -25,7 +25,7 @@ impl Target {
         Self {
             name: "frames",
             run: frames,
-            golden: &["frame-", "change-", "probe"],
+            golden: &["frame-", "change-", "probe", "item-"],
             files: &[],
             // This covers a batch's declared size and the compression window.
             memory_base_bytes_max: 3 << 20,

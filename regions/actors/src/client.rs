@@ -1,4 +1,4 @@
-//! The coordinator routes one request according to its table's strategy and its read level.
+//! A client reads and writes items by their tables' strategies. Every protocol and the simulation use it.
 //!
 //! ```text
 //! multi_leader     session ─▶ write ─▶ w regions
@@ -6,62 +6,44 @@
 //! leader_follower  home ─▶ session ─▶ write ─▶ followers of this epoch
 //! ```
 //!
-//! It knows no HTTP, so REST and the simulated clients share it. Futures that wait for other regions are
-//! boxed, so that a local request does not carry their state.
+//! It looks tables up, refuses requests during a state transfer, keeps the session, and forwards what this
+//! region cannot answer. A result is the same whichever region produced it.
 
+mod answer;
+mod call;
 mod claim;
 mod forwarding;
 mod home;
 mod read;
+mod scan;
 mod session;
 mod write;
 
+use core::fmt::Debug;
+use core::time::Duration;
 use std::collections::BTreeMap;
-use std::time::Duration;
+use std::sync::Arc;
 
-use tombolo_causality::{RegionId, ReplicaId, Session};
+use tombolo_causality::{RegionId, ReplicaId, Session, VersionVector};
+use tombolo_protocol::{ItemRequest, ItemResponse};
+use tombolo_replication::idempotency::RequestIdentity;
+use tombolo_replication::leader::{Condition, WriteRefusal};
 use tombolo_replication::read_router::Hop;
-use tombolo_replication::{Consistency, Quorum};
+use tombolo_replication::request::{
+    Found, Guarantees, Item, ItemWrite, Returns, WriteOptions, Written, WrittenItem,
+};
+use tombolo_replication::{ItemKey, Key, Quorum, TableDefinition, TableName};
+use tombolo_storage::View;
 
-use crate::error::{RequestError, RouteError};
-use crate::leader::WriteAnswer;
-use crate::peers::forwarding::{ForwardReply, ForwardRequest};
-use crate::region::{Region, WaitPermit};
+pub use self::answer::Answered;
+use self::call::{Call, ConfirmedWrite, Served};
+use crate::error::{RequestError, SubmitError};
+use crate::leader::AnsweredItems;
+use crate::peers::forwarding::ForwardRequest;
+use crate::region::Region;
+use crate::status::metrics::WriteTimes;
 
-/// The guarantees that a request asks for. The table supplies the defaults.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Guarantees {
-    /// The read level.
-    pub consistency: Option<Consistency>,
-    /// The bound on staleness.
-    pub staleness_ms_max: Option<u64>,
-    /// The number of regions that a read consults.
-    pub r: Option<usize>,
-    /// The number of regions that must hold a write.
-    pub w: Option<usize>,
-    /// True if a condition must hold for the whole cluster.
-    pub is_global: bool,
-    /// The time to wait for the session's changes, or for an unreachable region.
-    pub wait: Duration,
-    /// The time to wait for answers from other regions.
-    pub timeout: Duration,
-}
-
-impl Default for Guarantees {
-    fn default() -> Self {
-        Self {
-            consistency: None,
-            staleness_ms_max: None,
-            r: None,
-            w: None,
-            is_global: false,
-            wait: Duration::from_secs(1),
-            timeout: Duration::from_secs(5),
-        }
-    }
-}
-
-/// The client's state during a request. The response reports it, even after a failure.
+/// A client's state. A response reports it, even after a failure.
 #[derive(Clone, Debug)]
 pub struct ClientContext {
     /// The request's origin: the client itself, or a forwarding region.
@@ -74,58 +56,219 @@ pub struct ClientContext {
     pub is_decided_globally: bool,
     /// The quorums of the request, if they do not overlap.
     pub weak_quorum: Option<Quorum>,
+    /// The region that answered, if it was another one.
+    pub served_by: Option<RegionId>,
+    /// The times of a write's steps, if this region made it.
+    pub times: Option<WriteTimes>,
 }
 
 impl ClientContext {
     /// Creates the context for a client with `session`.
     pub fn new(hop: Hop, session: Session) -> Self {
-        Self { hop, session, lost: BTreeMap::new(), is_decided_globally: false, weak_quorum: None }
+        Self {
+            hop,
+            session,
+            lost: BTreeMap::new(),
+            is_decided_globally: false,
+            weak_quorum: None,
+            served_by: None,
+            times: None,
+        }
     }
 }
 
-/// A local result, or the reply of another region.
-#[derive(Debug)]
-pub enum Served<T> {
-    /// This region has the result.
-    Here(T),
-    /// The caller passes this reply on unchanged.
-    Elsewhere(ForwardReply),
+/// The HTTP request behind a client's calls. It is forwarded where no typed request can be: to a release
+/// before protocol 4, or for [`Client::view`] and [`Client::catch_up`].
+pub trait HttpForm: Debug {
+    /// Packs the whole request for a peer.
+    fn to_forward(&self, timeout: Duration) -> ForwardRequest;
+
+    /// Returns the headers that continue the request's trace in a peer.
+    fn trace_headers(&self) -> Vec<(String, String)>;
 }
 
-/// A write that has met its guarantees.
+/// One client of a region.
 #[derive(Debug)]
-pub struct ConfirmedWrite {
-    /// The leader's answer.
-    pub answer: WriteAnswer,
-    /// The regions that hold the write, if others than this one may.
-    pub holders: Option<Vec<RegionId>>,
-}
-
-/// The coordinator of one read or write.
-#[derive(Debug)]
-pub struct Coordinator<'a, F> {
+pub struct Client<'a> {
     region: &'a Region,
-    client: &'a mut ClientContext,
-    guarantees: Guarantees,
-    to_forward: F,
+    context: &'a mut ClientContext,
+    http: Option<Box<dyn HttpForm + 'a>>,
 }
 
-impl<'a, F: Fn(Duration) -> ForwardRequest> Coordinator<'a, F> {
-    /// Creates a coordinator. `to_forward` packs the request for a peer, with a timeout.
-    pub fn new(
-        region: &'a Region,
-        client: &'a mut ClientContext,
+impl<'a> Client<'a> {
+    /// Creates a client that keeps its state in `context`.
+    pub fn new(region: &'a Region, context: &'a mut ClientContext) -> Self {
+        Self { region, context, http: None }
+    }
+
+    /// Lets the client forward `form`. A call may then end in [`RequestError::Relayed`].
+    #[must_use]
+    pub fn with_http_form(self, form: impl HttpForm + 'a) -> Self {
+        Self { http: Some(Box::new(form)), ..self }
+    }
+
+    /// Reads one item. If it has a value, it must have a version that `condition` names.
+    pub async fn get(
+        &mut self,
+        table: &str,
+        key: &Key,
+        condition: Option<&Condition>,
         guarantees: Guarantees,
-        to_forward: F,
-    ) -> Self {
-        Self { region, client, guarantees, to_forward }
+    ) -> Result<Found, RequestError> {
+        let typed = || ItemRequest::Get {
+            table: table.to_owned(),
+            key: key.clone(),
+            condition: condition.cloned(),
+            guarantees,
+        };
+        let version = condition.and_then(Condition::named);
+        let mut call = self.call(guarantees, Some(&typed))?;
+        let view = match call.read(Some(table), Some(key), version.as_ref()).await? {
+            Served::Here(view) => view,
+            Served::Elsewhere(reply) => {
+                return self.receive(reply, |it| match it {
+                    ItemResponse::Found(found) => Some(found),
+                    _ => None,
+                });
+            }
+        };
+        self.check_caught_up()?;
+        let table = find_table(&view, table)?;
+        let (id, applied) =
+            (ItemKey { table: table.id, key: key.clone() }, Arc::clone(view.vector()));
+        let Some(state) = view.get(&id)? else {
+            return Ok(Found { item: Item::absent(id), applied });
+        };
+        // The session records deletions too, so that the item cannot reappear.
+        self.context.session.record_read(state.context());
+        let item = Item::new(id, &state, table.shape.resolver);
+        if let (Some(Condition::Versions(versions)), Some(_)) = (condition, &item.value) {
+            let horizon = view.catalog().horizon_in(&table.id);
+            if !versions.iter().any(|version| state.has_version(version, horizon)) {
+                return Err(SubmitError::Refused(WriteRefusal::VersionMismatch).into());
+            }
+        }
+        Ok(Found { item, applied })
     }
 
-    fn members(&self) -> usize {
-        self.region.members().members().len()
+    /// Writes distinct items as one change: all of them or none, visible together in every region.
+    pub async fn write(
+        &mut self,
+        writes: &[ItemWrite],
+        options: WriteOptions,
+    ) -> Result<Written, RequestError> {
+        let typed = || ItemRequest::Write { writes: writes.to_vec(), options };
+        match self.call(options.guarantees, Some(&typed))?.write_items(writes, options).await? {
+            Served::Here(confirmed) => self.respond(confirmed, options.returns),
+            Served::Elsewhere(reply) => self.receive(reply, |it| match it {
+                ItemResponse::Written(written) => Some(written),
+                _ => None,
+            }),
+        }
     }
 
-    fn wait_permit(&self) -> Result<WaitPermit, RequestError> {
-        Ok(self.region.wait_permit().ok_or(RouteError::Overloaded)?)
+    /// Repeats the response to a request that settled a conflict. Returns `None` if the request is new.
+    pub async fn recall(
+        &mut self,
+        request: RequestIdentity,
+        guarantees: Guarantees,
+    ) -> Result<Option<Written>, RequestError> {
+        let recalled = self.call(guarantees, None)?.recall(request).await?;
+        recalled.map(|confirmed| self.respond(confirmed, Returns::Value)).transpose()
     }
+
+    /// Returns a view that meets `guarantees` for one item, one table or everything.
+    ///
+    /// The caller finds out from it whether the table exists, and adds what it reads to the session.
+    pub async fn view(
+        &mut self,
+        table: Option<&str>,
+        key: Option<&Key>,
+        guarantees: Guarantees,
+    ) -> Result<Arc<View>, RequestError> {
+        match self.call(guarantees, None)?.read(table, key, None).await? {
+            Served::Here(view) => self.check_caught_up().map(|()| view),
+            Served::Elsewhere(reply) => Err(reply.relayed()),
+        }
+    }
+
+    /// Waits until this region has what a write would follow: the session's changes and `version`. It serves
+    /// a caller that must look at the data before it can name its write.
+    pub async fn catch_up(
+        &mut self,
+        version: Option<&VersionVector>,
+        guarantees: Guarantees,
+    ) -> Result<(), RequestError> {
+        let reply = self.call(guarantees, None)?.prepare_write(None, version, false).await?;
+        reply.map_or(Ok(()), |reply| Err(reply.relayed()))
+    }
+
+    /// Returns the table that has this name in this region now.
+    pub fn table(&self, name: &str) -> Result<Arc<TableDefinition>, RequestError> {
+        find_table(&self.region.0.views.load(), name).cloned()
+    }
+
+    fn call<'c>(
+        &'c mut self,
+        guarantees: Guarantees,
+        typed: Option<&'c dyn Fn() -> ItemRequest>,
+    ) -> Result<Call<'c>, RequestError> {
+        self.check_caught_up()?;
+        let http = self.http.as_ref().map(|form| &**form as &dyn HttpForm);
+        Ok(Call { region: self.region, client: self.context, guarantees, typed, http })
+    }
+
+    /// Refuses a request during a state transfer. A read checks again once it has its view, which may hold the
+    /// first items of a transfer that has just begun.
+    fn check_caught_up(&self) -> Result<(), RequestError> {
+        if self.region.is_catching_up() { Err(SubmitError::CatchingUp.into()) } else { Ok(()) }
+    }
+
+    fn respond(
+        &mut self,
+        confirmed: ConfirmedWrite,
+        returns: Returns,
+    ) -> Result<Written, RequestError> {
+        let ConfirmedWrite { answer, holders } = confirmed;
+        self.context.times = answer.times;
+        let is_repeated = answer.repetition().is_some();
+        let items = match answer.items {
+            AnsweredItems::Decided(items) => {
+                items.into_iter().map(|item| item.into_response(returns)).collect()
+            }
+            AnsweredItems::Repeated(items, record) => {
+                let mut items = record.repeat(items, returns);
+                for item in items.iter_mut().filter(|item| item.has_current_values) {
+                    self.add_current_values(item, returns)?;
+                }
+                items
+            }
+        };
+        Ok(Written { dot: answer.dot, items, holders, is_repeated })
+    }
+
+    fn add_current_values(
+        &mut self,
+        written: &mut WrittenItem,
+        returns: Returns,
+    ) -> Result<(), RequestError> {
+        let (view, id) = (self.region.view(), &written.item.id);
+        if let (Some(table), Some(state)) = (view.catalog().by_id(&id.table), view.get(id)?) {
+            self.context.session.record_read(state.context());
+            written.add_current_values(&state, table.shape.resolver, returns);
+        }
+        written.has_current_values = returns == Returns::Value || written.item.value.is_some();
+        Ok(())
+    }
+}
+
+/// Finds a table in `view`. The name is validated only if it is not found.
+pub fn find_table<'v>(
+    view: &'v View,
+    name: &str,
+) -> Result<&'v Arc<TableDefinition>, RequestError> {
+    view.catalog().by_name(name).ok_or_else(|| match TableName::new(name) {
+        Ok(_) => RequestError::NoSuchTable { name: name.to_owned() },
+        Err(error) => error.into(),
+    })
 }

@@ -1,17 +1,22 @@
 //! A region reports its failures with these errors.
 
+mod failure;
+mod relayed;
 mod request;
 
 use std::io;
 use std::net::SocketAddr;
 
 use tombolo_causality::RegionId;
-use tombolo_replication::leader::{ItemCommand, WriteRefusal};
+use tombolo_replication::leader::{WriteCommand, WriteRefusal};
 use tombolo_storage::disk::DiskOpenError;
 use tombolo_storage::{Exhausted, StorageError};
 
+pub use tombolo_replication::request::Shortfall;
+
+pub use self::relayed::ForwardReply;
 pub(crate) use self::request::LINK_PAUSED;
-pub use self::request::{Obstacle, RequestError, Shortfall};
+pub use self::request::{Obstacle, RequestError};
 
 /// The reason why a region did not start.
 #[derive(Debug, thiserror::Error)]
@@ -110,7 +115,7 @@ pub enum SubmitError {
     Stopping,
     /// The table has another home, or a takeover is under way. The caller gets its command back.
     #[error("this region is not the table's home region")]
-    NotHome(Box<ItemCommand>),
+    NotHome(Box<WriteCommand>),
     /// The item or its table has as many unconfirmed writes as it may have. Nothing was done.
     #[error("too many writes are waiting for followers to confirm them")]
     TooManyUnconfirmed,

@@ -33,7 +33,8 @@ use tombolo_replication::{Change, ItemKey};
 use tombolo_storage::journal::JournalPosition;
 use tombolo_storage::{DiskSpace, Overlay, SPACE_RETRY_INTERVAL, SealedLayer, StorageError};
 
-pub use self::answer::{ItemAfterWrite, WriteAnswer};
+pub(crate) use self::answer::AnsweredItems;
+pub use self::answer::WriteAnswer;
 pub(crate) use self::drafts::{CheckWritable, DraftChange, Drafted};
 use self::group_commit::PendingGroup;
 pub(crate) use self::group_commit::ReleaseSegments;
@@ -219,7 +220,7 @@ impl LeaderActor {
     fn stage(
         &mut self,
         change: Change,
-        state: Option<(ItemKey, Arc<ItemState>)>,
+        states: impl IntoIterator<Item = (ItemKey, Arc<ItemState>)>,
         ctx: &mut Context<Self>,
         waiter: Waiter,
     ) {
@@ -233,7 +234,7 @@ impl LeaderActor {
         self.observe_authored(&change);
         let staged = seal(change)
             .map_err(StorageError::from)
-            .and_then(|sealed| self.overlay.stage(&sealed, state));
+            .and_then(|sealed| self.overlay.stage(&sealed, states));
         match staged {
             Ok(()) => self.schedule_flush(ctx),
             Err(error) => self.fail(&error),

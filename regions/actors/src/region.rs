@@ -14,7 +14,7 @@ use tokio::sync::oneshot;
 use tombolo_causality::{RegionId, ReplicaId};
 use tombolo_replication::clock_skew::WrongClock;
 use tombolo_replication::idempotency::RequestIdentity;
-use tombolo_replication::leader::{ItemCommand, TableCommand};
+use tombolo_replication::leader::{TableCommand, WriteCommand};
 use tombolo_storage::disk::{Disk, RealDisk};
 use tombolo_storage::journal::JournalReader;
 use tombolo_storage::{Exhausted, StorageError, View};
@@ -149,7 +149,7 @@ impl Region {
     /// Submits a command to the leader, in call order. The future resolves once the write is durable here.
     pub fn submit(
         &self,
-        command: ItemCommand,
+        command: WriteCommand,
     ) -> impl Future<Output = Result<WriteAnswer, SubmitError>> + use<> {
         let enqueued = self.enqueue(command);
         async move { enqueued?.await.unwrap_or(Err(SubmitError::Unknown)) }
@@ -157,7 +157,7 @@ impl Region {
 
     fn enqueue(
         &self,
-        command: ItemCommand,
+        command: WriteCommand,
     ) -> Result<oneshot::Receiver<Result<WriteAnswer, SubmitError>>, SubmitError> {
         if let Some(exhausted) = self.0.disk_space.exhausted() {
             // Check here too, because a leader that waits for the disk may not read its mailbox.
@@ -170,7 +170,7 @@ impl Region {
     }
 
     /// Returns the recorded answer to an idempotent request that settled a conflict, once it is durable here.
-    pub async fn recall(
+    pub(crate) async fn recall(
         &self,
         request: RequestIdentity,
     ) -> Result<Option<WriteAnswer>, SubmitError> {

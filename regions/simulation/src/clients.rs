@@ -5,7 +5,7 @@ use tombolo_causality::{Session, VersionVector};
 use tombolo_datatypes::{DataType, Element, JsonText, Operation, SettleAction};
 use tombolo_replication::idempotency::{IdempotencyKeyHash, IdempotentRequest, RequestHash};
 use tombolo_replication::leader::{Condition, TableCommand, TableOperation};
-use tombolo_replication::read_router::Hop;
+use tombolo_replication::request::{ItemWrite, Returns};
 use tombolo_replication::{Consistency, Key, Strategy, TableName, TableShape};
 use tombolo_resolvers::ResolverKind;
 
@@ -49,6 +49,11 @@ pub(crate) fn multi_leader_table(
         TableOperation::Define(TableShape { data_type, resolver, strategy, consistency });
     let name = TableName::new(name).ok()?;
     Some(ClusterCommand::Table(TableCommand { name, operation, condition: None, request: None }))
+}
+
+pub(crate) fn short_key(text: &str) -> Key {
+    let Ok(key) = Key::new(text) else { unreachable!("a short key") };
+    key
 }
 
 /// A request without a final answer.
@@ -160,7 +165,6 @@ impl SessionClient {
             session: self.session.clone(),
             consistency: pending.consistency,
             wait_ms: 1_000,
-            hop: Hop::First,
             kind: pending.kind.clone(),
         };
         self.pending = Some(pending);
@@ -168,11 +172,10 @@ impl SessionClient {
     }
 
     fn random_kind(&mut self, plan: &WorldPlan, random: &mut Random) -> ClientOperation {
-        let (table, data_type, resolver) = random.pick(TABLES);
+        let of_table @ (table, _, resolver) = random.pick(TABLES);
         // An immutable item takes only one write, so use more keys.
         let spread = if resolver == ResolverKind::FirstWriteWins { 20 } else { 1 };
-        let key = format!("k{}", random.below(plan.keys * spread));
-        let Ok(key) = Key::new(&key) else { unreachable!("a short key") };
+        let key = short_key(&format!("k{}", random.below(plan.keys * spread)));
         if random.one_in(3) {
             return ClientOperation::Read { table, key };
         }
@@ -184,6 +187,24 @@ impl SessionClient {
             };
             return ClientOperation::Settle { table, key, verdict };
         }
+        let writes = if random.one_in(10) {
+            // These keys are their own, because a recorded history holds only operations on one item.
+            let keys = (0..2 + random.below(2)).map(|nth| short_key(&format!("m{nth}")));
+            keys.map(|key| self.write(random.pick(TABLES), key, random)).collect()
+        } else {
+            vec![self.write(of_table, key, random)]
+        };
+        let returns = if random.one_in(8) { Returns::Version } else { Returns::Value };
+        let named = random.one_in(3).then(|| self.idempotency_key());
+        ClientOperation::Write { writes, returns, named, is_global: false }
+    }
+
+    fn write(
+        &mut self,
+        (table, data_type, resolver): (&str, DataType, ResolverKind),
+        key: Key,
+        random: &mut Random,
+    ) -> ItemWrite {
         self.values += 1;
         let operation = self.operation(data_type, resolver, random);
         let condition = match random.below(12) {
@@ -194,8 +215,7 @@ impl SessionClient {
             }),
             _ => None,
         };
-        let named = random.one_in(3).then(|| self.idempotency_key());
-        ClientOperation::Write { table, key, operation, condition, named, is_global: false }
+        ItemWrite { table: table.to_owned(), key, operation, condition }
     }
 
     fn idempotency_key(&self) -> IdempotentRequest {

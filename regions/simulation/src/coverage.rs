@@ -110,6 +110,7 @@ counted! {
         RefusedStale => "request refused as stale",
         SessionLetGo => "session dropped lost writes",
         Repeated => "idempotent request replayed",
+        SeveralWritten => "several items written as one change",
         ConditionUnmet => "condition unmet",
         PastTheLog => "peer behind the journal",
         CatchUpBegun => "state transfer started",

@@ -14,7 +14,7 @@ use crate::coverage::PathKind;
 use crate::disk::SimulatedDisk;
 use crate::invariant::Violation;
 use crate::network::RegionIndex;
-use crate::oracle::SubmittedWrite;
+use crate::oracle::Submission;
 use crate::region::OpenedRegion;
 use crate::request::{Request, SimulatedReply};
 
@@ -36,7 +36,7 @@ pub(crate) enum ObservedEvent {
     /// A journal group is durable and visible.
     Committed(RegionIndex, Vec<u8>),
     /// A command is on its way to the leader.
-    Submitted(SubmittedWrite),
+    Submitted(Submission),
     /// A region has answered a read of an item from a view with this vector.
     Read { item: ItemKey, shown: Vec<String>, vector: VersionVector },
     /// A session no longer requires changes beyond these stream ends.

@@ -15,15 +15,15 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use tombolo_causality::{Dot, RegionId, ReplicaId, VersionVector};
-use tombolo_datatypes::{DataType, Operation};
+use tombolo_datatypes::DataType;
 use tombolo_protocol::{JournalFrame, JournalRecord, decode_change, decode_position};
 use tombolo_replication::idempotency::IdempotencyKeyHash;
 use tombolo_replication::{Body, Change, ItemKey, Membership, SpanContext, TableId};
 use tombolo_resolvers::ResolverKind;
 use tombolo_storage::View;
 
-use self::authors::rewritten_claim;
-pub(crate) use self::authors::seen_by;
+pub(crate) use self::authors::{Submission, seen_by};
+use self::authors::{SubmittedWrite, rewritten_claim};
 use self::cuts::Cuts;
 pub(crate) use self::forks::ForkPoints;
 use self::forks::Renamed;
@@ -31,18 +31,6 @@ pub(crate) use self::item::Item;
 use self::members::MembershipLog;
 use crate::invariant::{Invariant, Violation};
 use crate::network::RegionIndex;
-
-/// A client's request to a leader.
-#[derive(Clone, Debug)]
-pub(crate) struct SubmittedWrite {
-    pub(crate) item: ItemKey,
-    pub(crate) operation: Operation,
-    /// The versions in a write's condition.
-    pub(crate) if_match: Option<Vec<VersionVector>>,
-    pub(crate) request: Option<IdempotencyKeyHash>,
-    /// The client, and the number of its request.
-    pub(crate) by: (usize, u64),
-}
 
 #[derive(Clone, Debug)]
 struct DurableChange {
@@ -72,9 +60,9 @@ pub(crate) struct Oracle {
     /// The dots of all changes, in the order in which they first became durable.
     assigned: Vec<Dot>,
     /// All requests, by client and number.
-    submissions: BTreeMap<(usize, u64), SubmittedWrite>,
+    submissions: BTreeMap<(usize, u64), Submission>,
     /// The request behind each change.
-    submission_by_dot: BTreeMap<Dot, SubmittedWrite>,
+    submission_by_dot: BTreeMap<Dot, Submission<SubmittedWrite>>,
     /// The collection horizons, by the change that agreed on each.
     horizons: BTreeMap<Dot, VersionVector>,
     tables: BTreeMap<TableId, (DataType, ResolverKind)>,
@@ -133,7 +121,7 @@ impl Oracle {
     }
 
     /// Records a request sent to a leader.
-    pub(crate) fn submitted(&mut self, submission: SubmittedWrite) {
+    pub(crate) fn submitted(&mut self, submission: Submission) {
         self.submissions.insert(submission.by, submission);
     }
 
@@ -151,22 +139,14 @@ impl Oracle {
             };
             (usize::try_from(number(&trace[..8])).unwrap_or(usize::MAX), number(&trace[8..]))
         });
-        match by.and_then(|by| self.submissions.get(&by)) {
-            Some(submission) => {
-                let mut submission = submission.clone();
-                for version in submission.if_match.iter_mut().flatten() {
-                    *version = self.translate_version(&dot, version);
-                }
-                if let Operation::Settle(settlement) = &mut submission.operation {
-                    settlement.dot = self.translate_dot(&dot, settlement.dot);
-                }
-                self.submission_by_dot.insert(dot, submission);
-            }
-            None => match rewritten_claim(change) {
-                Some(rewrite) => drop(self.submission_by_dot.insert(dot, rewrite)),
-                None => drop(self.submission_by_dot.remove(&dot)),
-            },
-        }
+        let submission = match by.and_then(|by| self.submissions.get(&by)) {
+            Some(submission) => self.attribute(change, submission),
+            None => rewritten_claim(change),
+        };
+        match submission {
+            Some(submission) => self.submission_by_dot.insert(dot, submission),
+            None => self.submission_by_dot.remove(&dot),
+        };
     }
 
     /// Returns the assigned dots in order. A lost dot may appear again.
@@ -290,25 +270,31 @@ impl Oracle {
                     let dot = change.dot;
                     return Err(Invariant::I3.violated(format!("no client requested {dot}")));
                 };
-                let Some((data_type, resolver)) = self.tables.get(&submission.item.table) else {
-                    return Ok(());
-                };
-                let author = self.context_of(change, submission, *resolver);
-                let item = self.items.entry(submission.item.clone());
-                let item = item.or_insert_with(|| Item::new(*data_type, *resolver));
-                match self.cuts.voided_by(change) {
-                    None => item.apply(&author, &submission.operation),
-                    Some(_) => self.cuts.note_void_write(&submission.item),
+                for write in submission.writes.clone() {
+                    self.learn_write(change, &write);
                 }
             }
-            Body::Redefine(table) => self.learn_cuts(table, change.dot)?,
+            Body::Redefine(table) => self.learn_cuts(table, change.dot),
             Body::RedefineMany(tables) => {
-                tables.iter().try_for_each(|table| self.learn_cuts(table, change.dot))?;
+                for table in tables {
+                    self.learn_cuts(table, change.dot);
+                }
             }
             Body::Collect(horizon) => drop(self.horizons.insert(change.dot, horizon.clone())),
             _ => {}
         }
         Ok(())
+    }
+
+    fn learn_write(&mut self, change: &Change, write: &SubmittedWrite) {
+        let Some((data_type, resolver)) = self.tables.get(&write.item.table) else { return };
+        let author = self.context_of(change, write, *resolver);
+        let item = self.items.entry(write.item.clone());
+        let item = item.or_insert_with(|| Item::new(*data_type, *resolver));
+        match self.cuts.voided_by(change) {
+            None => item.apply(&author, &write.operation),
+            Some(_) => self.cuts.note_void_write(&write.item),
+        }
     }
 
     /// Returns the latest membership that any region holds.
@@ -361,7 +347,7 @@ impl Oracle {
     pub(crate) fn check_answer(
         &self,
         dot: Dot,
-        answered: Option<&[String]>,
+        answers: &[Option<Vec<String>>],
     ) -> Result<(), Violation> {
         let index = usize::try_from(dot.seq - 1).unwrap_or(usize::MAX);
         let known = self.streams.get(&dot.replica).and_then(|stream| stream.get(index));
@@ -370,16 +356,17 @@ impl Oracle {
         };
         let mut seen = self.decided_on(&known.change);
         seen.learn(dot);
-        let shown = self.visible_at(&submission.item, &seen);
-        match answered {
-            Some(answered) if answered != shown && !self.has_partial_streams => {
-                let item = &submission.item;
+        for (SubmittedWrite { item, .. }, answered) in submission.writes.iter().zip(answers) {
+            let shown = self.visible_at(item, &seen);
+            if let Some(answered) =
+                answered.as_ref().filter(|it| **it != shown && !self.has_partial_streams)
+            {
                 let detail =
                     format!("{dot} returned {answered:?} for {item:?}, expected {shown:?}");
-                Err(Invariant::I3.violated(detail))
+                return Err(Invariant::I3.violated(detail));
             }
-            _ => Ok(()),
         }
+        Ok(())
     }
 
     pub(crate) fn items(&self) -> impl Iterator<Item = (&ItemKey, &Item, ResolverKind)> {

@@ -15,7 +15,7 @@ use tombolo_replication::Membership;
 use tombolo_storage::disk::Disk;
 use tombolo_storage::{StorageError, View, with_causes};
 
-use crate::api::{ForwardTable, SimulatedApi};
+use crate::api::SimulatedApi;
 use crate::disk::{DiskFault, Lie, SimulatedDisk};
 use crate::env::WorldEnv;
 use crate::events::{Events, ObservedEvent, ProcessId};
@@ -81,7 +81,6 @@ pub(crate) struct WorldHandles {
     pub(crate) wire: Rc<Wire>,
     pub(crate) tasks: Rc<LocalSet>,
     pub(crate) events: Events,
-    pub(crate) forwards: ForwardTable,
 }
 
 #[expect(clippy::struct_excessive_bools, reason = "what befell a disk is several things at once")]
@@ -160,7 +159,7 @@ impl SimulatedRegion {
         let on = (&self.hardware, &handles.wire);
         let machine = Machine::new(process, on, &handles.tasks, &env.plan, seed);
         let (disk, settings) = (self.disk(), settings(env, self.name));
-        let (events, forwards) = (handles.events.clone(), handles.forwards.clone());
+        let events = handles.events.clone();
         machine.run(async move {
             let region = match tombolo_actors::Region::start_on(disk, settings).await {
                 Ok(region) => region,
@@ -171,12 +170,7 @@ impl SimulatedRegion {
                 Arc::new(CommitObserver { region: process.region, events: events.clone() });
             let observer: Arc<dyn Observer> = Arc::<CommitObserver>::clone(&commit_observer);
             region.set_observer(&observer);
-            let api = SimulatedApi::new(
-                (region.clone(), process.region),
-                events.clone(),
-                forwards,
-                mutant,
-            );
+            let api = SimulatedApi::new((region.clone(), process.region), events.clone(), mutant);
             let opened = OpenedRegion { region: region.clone(), api, _observer: commit_observer };
             events.push(ObservedEvent::Started(process, Ok(opened)));
             region.failed().await;

@@ -1,10 +1,10 @@
 //! Simulated clients and regions exchange these requests and replies.
 
 use tombolo_causality::{Dot, RegionId, Session, VersionVector};
-use tombolo_datatypes::{Operation, SettleAction};
+use tombolo_datatypes::SettleAction;
 use tombolo_replication::idempotency::IdempotentRequest;
-use tombolo_replication::leader::{Condition, TableCommand, WriteRefusal};
-use tombolo_replication::read_router::Hop;
+use tombolo_replication::leader::TableCommand;
+use tombolo_replication::request::{ErrorCode, ItemWrite, Returns};
 use tombolo_replication::{Consistency, Key, MemberCommand, Takeover};
 
 /// A command that is sequenced for the whole cluster.
@@ -26,7 +26,6 @@ pub(crate) struct Request {
     pub(crate) session: Session,
     pub(crate) consistency: Consistency,
     pub(crate) wait_ms: u64,
-    pub(crate) hop: Hop,
     pub(crate) kind: ClientOperation,
 }
 
@@ -34,12 +33,10 @@ pub(crate) struct Request {
 pub(crate) enum ClientOperation {
     /// Reads an item.
     Read { table: &'static str, key: Key },
-    /// Writes an item.
+    /// Writes items as one change.
     Write {
-        table: &'static str,
-        key: Key,
-        operation: Operation,
-        condition: Option<Condition>,
+        writes: Vec<ItemWrite>,
+        returns: Returns,
         named: Option<IdempotentRequest>,
         /// True if the condition must hold for the whole cluster.
         is_global: bool,
@@ -62,15 +59,26 @@ pub(crate) enum SimulatedReply {
         by: RegionId,
         /// The region's applied vector. Only the checks use it.
         vector: VersionVector,
+        /// The session after the read.
+        session: Session,
     },
     /// The write was applied.
-    Wrote { dot: Dot, context: VersionVector, shown: Option<Vec<String>>, repeated: bool },
+    Wrote {
+        dot: Dot,
+        /// The versions of all its items, joined.
+        context: VersionVector,
+        /// For each item, the value or the siblings that the write left, if they were returned.
+        shown: Vec<Option<Vec<String>>>,
+        repeated: bool,
+        /// The session after the write.
+        session: Session,
+    },
     /// The command was sequenced and all regions have it.
     Ordered,
     /// The command was sequenced, but not all regions have confirmed it.
     Pending,
     /// The request was refused and never takes effect.
-    Refused(WriteRefusal),
+    Refused(ErrorCode),
     /// There is nothing to settle.
     NothingToSettle,
     /// This region and all reachable peers are behind the session.

@@ -21,7 +21,6 @@ use tokio::sync::oneshot;
 use tokio::time::{sleep, timeout};
 use tombolo_causality::{RegionId, Session};
 use tombolo_replication::Consistency;
-use tombolo_replication::read_router::Hop;
 
 use self::client::TimelineClient;
 use self::operator::Operator;
@@ -146,9 +145,9 @@ impl StrategiesWorkload {
         consistency: Consistency,
         kind: ClientOperation,
     ) -> SimulatedReply {
-        let (number, hop) = (self.next_number(), Hop::First);
+        let number = self.next_number();
         let request =
-            Request { client: CLIENT, number, session, consistency, wait_ms: 1_000, hop, kind };
+            Request { client: CLIENT, number, session, consistency, wait_ms: 1_000, kind };
         let (sender, reply) = oneshot::channel();
         self.events.push(ObservedEvent::WorkloadRequest(region, Box::new(request), sender));
         timeout(REPLY_TIMEOUT, reply)

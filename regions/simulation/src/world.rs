@@ -35,7 +35,6 @@ use tombolo_topology::places::PLACES;
 use tombolo_topology::{LatencyMatrix, Place};
 
 use crate::Random;
-use crate::api::ForwardTable;
 use crate::clients::{SessionClient, TABLES};
 use crate::coverage::Coverage;
 use crate::env::WorldEnv;
@@ -237,7 +236,7 @@ impl World {
         let sites = names.iter().copied().chain(witness).collect();
         let wire = Rc::new(Wire::new(network, sites, random.next_u64(), plan.mutant));
         tasks.spawn_local(Rc::clone(&wire).run());
-        let (tasks, forwards) = (Rc::clone(tasks), ForwardTable::default());
+        let tasks = Rc::clone(tasks);
         let env = WorldEnv {
             now_us: 0,
             oracle: Oracle::new(names.clone(), Arc::clone(&founding)),
@@ -271,7 +270,7 @@ impl World {
                 .filter_map(|p| RegionId::new(p.name).ok())
                 .collect(),
             env,
-            handles: WorldHandles { wire, tasks, events, forwards },
+            handles: WorldHandles { wire, tasks, events },
             regions,
             clients,
             workload: None,

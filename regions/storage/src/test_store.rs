@@ -8,7 +8,7 @@ use tombolo_causality::{HybridTimestamp, Incarnation, RegionId, ReplicaId, Versi
 use tombolo_datatypes::{DataType, ItemState, JsonText, Operation};
 use tombolo_protocol::{encode_position, seal};
 use tombolo_replication::idempotency::{IdempotentRequest, LedgerLimits};
-use tombolo_replication::leader::{Applier, Decided, ItemCommand, Leader, MemberDecision};
+use tombolo_replication::leader::{Applier, ItemCommand, Leader, MemberDecision, WriteCommand};
 use tombolo_replication::{
     Catalog, Change, Consistency, ItemKey, Key, MemberAddress, MemberCommand, Membership,
     SealedChange, Strategy, TableId, TableName, TableShape,
@@ -185,18 +185,19 @@ impl TestStore {
     ) {
         let json = JsonText::parse(value.to_string().as_bytes()).unwrap();
         let command = ItemCommand::new(item.clone(), Operation::Put(json));
-        self.submit(ItemCommand { request: Some(request.into()), ..command });
+        self.submit(WriteCommand { request: Some(request.into()), ..WriteCommand::from(command) });
     }
 
     pub(crate) fn operate(&mut self, item: &ItemKey, operation: Operation) -> SealedChange {
         self.submit(ItemCommand::new(item.clone(), operation))
     }
 
-    pub(crate) fn submit(&mut self, command: ItemCommand) -> SealedChange {
-        let state = self.overlay.latest(&command.item).unwrap();
-        let decided = self.leader.decide(self.now_ms, command, state.as_deref()).unwrap();
-        let Decided { change, item, state, .. } = decided;
-        self.stage(change, Some((item, state.into())))
+    pub(crate) fn submit(&mut self, command: impl Into<WriteCommand>) -> SealedChange {
+        let command = command.into();
+        let state = self.overlay.latest(&command.items[0].item).unwrap();
+        let decided = self.leader.decide(self.now_ms, command, &[state.as_deref()]).unwrap();
+        let (states, change) = (decided.states(), decided.change);
+        self.stage(change, states.into_iter().next())
     }
 
     pub(crate) fn stage(
@@ -220,14 +221,14 @@ impl TestStore {
     pub(crate) fn relay(&mut self, other: &mut Leader, item: &ItemKey, by: i64) -> SealedChange {
         let state = self.overlay.latest(item).unwrap();
         let command = ItemCommand::new(item.clone(), Operation::Increment(by));
-        let change = other.decide(1, command, state.as_deref()).unwrap().change;
+        let change = other.decide(1, command, &[state.as_deref()]).unwrap().change;
         self.apply_remote(change)
     }
 
     /// Stages an operation by another region that has never seen the item.
     pub(crate) fn relay_blind(&mut self, other: &mut Leader, item: &ItemKey, operation: Operation) {
         let command = ItemCommand::new(item.clone(), operation);
-        let change = other.decide(1, command, None).unwrap().change;
+        let change = other.decide(1, command, &[None]).unwrap().change;
         self.apply_remote(change);
     }
 

@@ -57,8 +57,6 @@ pub(crate) enum Problem {
     BadKey(#[from] KeyError),
     #[error("the parameter `key` is missing")]
     NoKey,
-    #[error(transparent)]
-    BadTableName(#[from] TableNameError),
     #[error("invalid parameter `{name}`: {detail}")]
     BadParameter { name: &'static str, detail: String },
     #[error("unknown parameter {name:?}; this call accepts {}", read.join(", "))]
@@ -72,8 +70,6 @@ pub(crate) enum Problem {
     /// The cursor is malformed or damaged.
     #[error("invalid cursor: {0}")]
     BadCursor(#[source] DecodeError),
-    #[error("the cursor belongs to another listing; repeat the parameters of the first page")]
-    ForeignCursor,
     /// A part of the contract that this version does not have.
     #[error("this release does not support {what}")]
     NotSupportedYet { what: String },
@@ -126,8 +122,6 @@ pub(crate) enum Problem {
     RegionsMismatch { detail: String },
     #[error("invalid backup request: {detail}; send {{\"path\":\"/…\"}}")]
     BadBackup { detail: String },
-    #[error("table {name:?} not found")]
-    NoSuchTable { name: String },
     /// The item has no visible value.
     #[error("item not found")]
     NoSuchItem,
@@ -215,6 +209,12 @@ impl From<RequestError> for Problem {
 }
 
 /// Returns the hint on escaping a key's slashes, to be appended to an error.
+impl From<TableNameError> for Problem {
+    fn from(error: TableNameError) -> Self {
+        Self::Request(error.into())
+    }
+}
+
 fn slash_hint(escaped: Option<&str>) -> String {
     let written = |path| format!("; write a slash in a key as %2F: {:?}", excerpt(path));
     escaped.map(written).unwrap_or_default()

@@ -9,7 +9,7 @@ pub(crate) mod forwarding;
 pub(crate) mod guarantees;
 pub(crate) mod idempotency;
 pub(crate) mod patch;
-pub(crate) mod permits;
+pub(crate) mod preferences;
 pub(crate) mod query;
 pub(crate) mod sessions;
 
@@ -20,7 +20,6 @@ use actix_web::dev::Payload;
 use actix_web::http::header::HeaderMap;
 use actix_web::http::uri::PathAndQuery;
 use actix_web::http::{Method, Uri};
-use tombolo_actors::metrics::WriteTimes;
 use tombolo_actors::{ClientContext, Guarantees};
 use tombolo_datatypes::JsonText;
 use tombolo_replication::idempotency::RequestIdentity;
@@ -44,13 +43,11 @@ pub(crate) struct ApiRequest<'a> {
     pub(crate) headers: &'a HeaderMap,
     pub(crate) payload: Payload,
     /// The session, and the guarantees that the response reports.
-    pub(crate) client: ClientContext,
+    pub(crate) context: ClientContext,
     /// The request's span, if it is traced.
     pub(crate) span: Option<SpanContext>,
     /// The sampling decision, which a forwarded request carries.
     pub(crate) trace: Option<&'a RequestSpan<'a>>,
-    /// The times of a write's steps. The handler sets them.
-    pub(crate) times: Option<WriteTimes>,
 }
 
 impl<'a> ApiRequest<'a> {

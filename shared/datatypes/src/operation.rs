@@ -117,7 +117,6 @@ impl Operation {
 
 /// The reason why an operation was refused. The item is unchanged.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[non_exhaustive]
 pub enum OperationError {
     /// The data type has no such operation.
     #[error("a {data_type} does not support {operation}")]

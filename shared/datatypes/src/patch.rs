@@ -11,7 +11,7 @@ pub type Patch<'a> = BTreeMap<&'a str, &'a str>;
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum PatchError {
     /// An operand has the wrong form.
-    #[error("`{operation}` needs {expected}, not {given:.80}")]
+    #[error("`{operation}` needs {expected}, not {}", excerpt(given))]
     WrongOperand {
         /// The operation's name.
         operation: &'static str,
@@ -27,7 +27,7 @@ pub enum PatchError {
         operations: [&'static str; 2],
     },
     /// One element is both added and removed.
-    #[error("{:.80} is in both `add` and `remove`", element.text().as_str())]
+    #[error("{} is in both `add` and `remove`", excerpt(element.text().as_str()))]
     AddedAndRemoved {
         /// The element.
         element: Element,
@@ -47,4 +47,12 @@ impl PatchError {
     pub(crate) fn operand(operation: &'static str, expected: &'static str, given: &str) -> Self {
         Self::WrongOperand { operation, expected, given: given.to_owned() }
     }
+}
+
+/// Returns the start of a client's JSON, with control characters escaped.
+fn excerpt(json: &str) -> String {
+    let escaped = |letter: char| {
+        if letter.is_control() { format!("\\u{:04x}", u32::from(letter)) } else { letter.into() }
+    };
+    json.chars().take(80).map(escaped).collect()
 }

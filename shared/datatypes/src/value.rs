@@ -18,6 +18,19 @@ pub enum VisibleValue<'a> {
 }
 
 impl VisibleValue<'_> {
+    /// Returns true if its JSON text has at most `bytes_max` bytes. It reads no more of the value than that.
+    pub fn fits(self, bytes_max: usize) -> bool {
+        match self {
+            Self::Json(_) | Self::Integer(_) | Self::Clamped(_) | Self::Boolean(_) => {
+                self.to_json().as_str().len() <= bytes_max
+            }
+            Self::Set(set) => {
+                let mut bytes = set.elements().map(|element| element.text().as_str().len() + 1);
+                bytes.try_fold(bytes_max, usize::checked_sub).is_some_and(|left| left > 0)
+            }
+        }
+    }
+
     /// Converts the value to JSON text.
     pub fn to_json(self) -> JsonText {
         match self {

@@ -2,7 +2,7 @@
 
 mod body;
 pub(crate) mod idempotency;
-mod recorded_conflict;
+pub(crate) mod recorded_conflict;
 
 use std::sync::Arc;
 

@@ -20,6 +20,8 @@ mod error;
 mod exceptions;
 mod frame;
 mod handshake;
+mod item_request;
+mod item_response;
 mod joined_item;
 mod journal;
 mod ledger_record;
@@ -58,6 +60,8 @@ pub use frame::{
 pub use handshake::{
     HandshakeRefusal, Protocols, evidence_from_refusal, initial_donor, peer_requiring_transfer,
 };
+pub use item_request::{ForwardedRequest, ItemRequest, ScanRange};
+pub use item_response::{ForwardedResponse, ItemResponse, Page};
 pub use joined_item::{JoinedItem, decode_joined_item, encode_joined_item};
 pub use journal::{JournalFrame, JournalFrameBuilder, JournalRecord, StreamStart};
 pub use ledger_record::{decode_ledger_record, encode_ledger_record};

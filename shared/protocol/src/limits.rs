@@ -4,13 +4,13 @@
 //! [`FrameHeader::decode`](crate::FrameHeader::decode) and [`BatchFrame::unpack`](crate::BatchFrame::unpack).
 
 use tombolo_datatypes::Delta;
-use tombolo_replication::Streams;
+use tombolo_replication::{Change, Streams};
 
 /// The most replicas in one encoding, such as a vector's entries or a region's streams.
 pub const STREAMS_MAX: usize = Streams::REPLICAS_MAX;
 
 /// The most item deltas in a change, or tables in a stub.
-pub const ITEMS_MAX: usize = 4096;
+pub const ITEMS_MAX: usize = Change::ITEMS_MAX;
 
 /// The most dots that a delta replaces per item or set element.
 pub const REPLACED_MAX: usize = Delta::REPLACED_MAX;

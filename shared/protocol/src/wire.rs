@@ -58,11 +58,18 @@ pub(crate) struct IdempotencyV1<'a> {
     pub(crate) existed: bool,
     pub(crate) context: Vec<WireDot>,
     #[serde(borrow)]
-    pub(crate) body: RecordedBodyV1<'a>,
+    pub(crate) body: RecordedBodyV1<'a, Vec<RecordedItemV1<'a>>>,
 }
 
+/// The response for one of several items: whether it existed, its context, and the rest.
+pub(crate) type RecordedItemV1<'a> = (bool, Vec<WireDot>, RecordedBodyV1<'a, NoItems>);
+
+/// Takes the place of a list within a list, so that no input can nest without bound.
 #[derive(Serialize, Deserialize)]
-pub(crate) enum RecordedBodyV1<'a> {
+pub(crate) enum NoItems {}
+
+#[derive(Serialize, Deserialize)]
+pub(crate) enum RecordedBodyV1<'a, Items> {
     Nothing,
     Value(&'a str),
     #[serde(borrow)]
@@ -72,6 +79,10 @@ pub(crate) enum RecordedBodyV1<'a> {
     Contested(u64, Option<&'a str>),
     Siblings(Vec<EntryV1<&'a str>>),
     Clamped(i64),
+    /// The number of open conflicts.
+    Omitted(u64),
+    SettledOmitted(RecordedConflictV1<'a>),
+    Items(Items),
 }
 
 #[derive(Serialize, Deserialize)]

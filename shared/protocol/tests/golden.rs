@@ -12,6 +12,8 @@ mod changes;
 mod frames;
 #[path = "golden/protocol_4.rs"]
 mod protocol_4;
+#[path = "golden/requests.rs"]
+mod requests;
 #[path = "golden/rows.rs"]
 mod rows;
 #[path = "golden/stored.rs"]
@@ -25,14 +27,14 @@ use std::path::PathBuf;
 
 use tombolo_causality::{Dot, Session};
 use tombolo_protocol::{
-    FRAME_HEADER_BYTES, Frame, FrameAssembler, FrameHeader, JournalFrame, JournalFrameBuilder,
-    JournalRecord, Probe, ProbeReply, RowReplicas, ScanCursor, SessionKey, change_dot,
-    decode_catalog, decode_change, decode_cursor, decode_exceptions, decode_frame,
-    decode_joined_item, decode_ledger_record, decode_position, decode_row, decode_session,
-    decode_timeline, decode_void_write, decode_voter_record, encode_catalog, encode_cursor,
-    encode_exceptions, encode_frame, encode_joined_item, encode_ledger_record, encode_position,
-    encode_row, encode_session, encode_timeline, encode_version, encode_void_write,
-    encode_voter_record, seal, split_frame,
+    FRAME_HEADER_BYTES, ForwardedRequest, ForwardedResponse, Frame, FrameAssembler, FrameHeader,
+    JournalFrame, JournalFrameBuilder, JournalRecord, Probe, ProbeReply, RowReplicas, ScanCursor,
+    SessionKey, change_dot, decode_catalog, decode_change, decode_cursor, decode_exceptions,
+    decode_frame, decode_joined_item, decode_ledger_record, decode_position, decode_row,
+    decode_session, decode_timeline, decode_void_write, decode_voter_record, encode_catalog,
+    encode_cursor, encode_exceptions, encode_frame, encode_joined_item, encode_ledger_record,
+    encode_position, encode_row, encode_session, encode_timeline, encode_version,
+    encode_void_write, encode_voter_record, seal, split_frame,
 };
 use tombolo_replication::{Key, TableId};
 
@@ -210,6 +212,20 @@ fn probes() {
 }
 
 #[test]
+fn item_requests_and_responses() {
+    for (name, request) in requests::requests() {
+        assert_eq!(
+            ForwardedRequest::decode(&golden(name, &request.encode().unwrap())),
+            Ok(request)
+        );
+    }
+    for (name, response) in requests::responses() {
+        let bytes = golden(name, &response.encode().unwrap());
+        assert_eq!(ForwardedResponse::decode(&bytes), Ok(response), "{name}");
+    }
+}
+
+#[test]
 fn exceptions() {
     let exceptions = stored::exceptions();
     let bytes = golden("exceptions", &encode_exceptions(&exceptions).unwrap());
@@ -314,6 +330,8 @@ fn every_golden_file_is_checked() {
         "probe",
         "probe-reply",
     ]);
+    let names = names.chain(requests::requests().into_iter().map(|(name, _)| name));
+    let names = names.chain(requests::responses().into_iter().map(|(name, _)| name));
     let names: BTreeSet<_> = names.map(|name| format!("{name}.hex")).collect();
     let files = fs::read_dir(folder()).unwrap().map(|file| file.unwrap().file_name());
     let files = files.map(|name| name.into_string().unwrap()).filter(|name| name != "README.md");

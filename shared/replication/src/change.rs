@@ -33,6 +33,11 @@ pub struct Change {
     pub tentative: Option<Tentative>,
 }
 
+impl Change {
+    /// The most items of one change.
+    pub const ITEMS_MAX: usize = 4096;
+}
+
 /// The effect of a change.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Body {

@@ -151,16 +151,35 @@ impl Body {
     }
 }
 
+impl RecordedBody {
+    /// The first protocol that reads a response without its values, or one for several items.
+    pub const EXTENDED_PROTOCOL_MIN: u8 = 4;
+
+    /// Returns the first protocol that reads this response.
+    pub fn protocol_min(&self) -> u8 {
+        match self {
+            Self::Empty
+            | Self::Value(_)
+            | Self::Clamped(_)
+            | Self::Contested { .. }
+            | Self::Siblings(_)
+            | Self::Settled(_) => 1,
+            Self::Table(table) => table.protocol_min(),
+            Self::Omitted { .. } | Self::SettledOmitted(_) | Self::Items(_) => {
+                Self::EXTENDED_PROTOCOL_MIN
+            }
+        }
+    }
+}
+
 impl Change {
     /// The first protocol that reads a stamp with an epoch, as a home's write or a global claim has.
     pub const EPOCH_PROTOCOL_MIN: u8 = 3;
 
     /// Returns the first protocol that reads this change.
     pub fn protocol_min(&self) -> u8 {
-        let answer = match self.idempotency.as_ref().map(|record| &record.response.body) {
-            Some(RecordedBody::Table(table)) => table.protocol_min(),
-            _ => Gate::FIRST,
-        };
+        let answer =
+            self.idempotency.as_ref().map_or(Gate::FIRST, |it| it.response.body.protocol_min());
         (self.body.protocol_min().max(answer))
             .max(needs(Self::EPOCH_PROTOCOL_MIN, self.stamp.epoch() != Epoch::default()))
             .max(needs(Tentative::PROTOCOL_MIN, self.tentative.is_some()))

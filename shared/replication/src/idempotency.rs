@@ -4,7 +4,9 @@
 
 mod identity;
 mod ledger;
+mod values;
 
+use core::iter::zip;
 use std::sync::Arc;
 
 use tombolo_causality::{Dot, HybridTimestamp, VersionVector};
@@ -13,6 +15,7 @@ use tombolo_resolvers::{Siblings, VisibleItem, VisibleValue, WriteId};
 
 pub use self::identity::RequestIdentity;
 pub use self::ledger::{Ledger, LedgerLimits, LedgerLookup};
+use crate::request::{Item, ItemValue, Returns, WrittenItem};
 use crate::tentative::Fate;
 use crate::{Body, Catalog, Change, ConflictRecord, ItemKey, TableDefinition, TableId};
 
@@ -76,15 +79,23 @@ pub enum RecordedBody {
     Settled(Box<RecordedConflict>),
     /// The table.
     Table(Arc<TableDefinition>),
+    /// The item had a value, which is not kept.
+    Omitted {
+        /// The number of open conflicts.
+        conflicts: u64,
+    },
+    /// The conflict that was settled, with `null` in place of each value.
+    SettledOmitted(Box<RecordedConflict>),
+    /// The response for each of several items. None of them is a list again.
+    Items(Vec<RecordedResponse>),
 }
 
 impl RecordedBody {
-    /// Returns true if the response includes the item's value.
-    pub fn has_value(&self) -> bool {
+    /// Returns the conflict that the request settled.
+    pub fn settled(&self) -> Option<&RecordedConflict> {
         match self {
-            Self::Value(_) | Self::Clamped(_) | Self::Siblings(_) => true,
-            Self::Contested { visible, .. } => visible.is_some(),
-            Self::Empty | Self::Settled(_) | Self::Table(_) => false,
+            Self::Settled(conflict) | Self::SettledOmitted(conflict) => Some(conflict),
+            _ => None,
         }
     }
 }
@@ -130,18 +141,52 @@ impl LedgerRecord {
         catalog.by_id(&table).map_or(Fate::Committed, |table| catalog.fate(table, epoch, self.dot))
     }
 
-    /// Returns the item's value as the response reported it.
-    pub fn visible(&self) -> VisibleItem<'_> {
+    /// Repeats the response for each of `items`. Where [`WrittenItem::has_current_values`] is set, the caller
+    /// must [add them](WrittenItem::add_current_values).
+    pub fn repeat(
+        &self,
+        items: impl IntoIterator<Item = ItemKey>,
+        returns: Returns,
+    ) -> Vec<WrittenItem> {
         let written = WriteId { dot: self.dot, stamp: self.stamp };
+        let repeat = |(id, response): (_, &RecordedResponse)| response.repeat(id, written, returns);
+        zip(items, self.responses()).map(repeat).collect()
+    }
+
+    /// Returns the response for each item of the request.
+    pub fn responses(&self) -> &[RecordedResponse] {
         match &self.record.response.body {
-            RecordedBody::Value(text) | RecordedBody::Contested { visible: Some(text), .. } => {
-                VisibleItem::Value(VisibleValue::Json(text), written)
+            RecordedBody::Items(responses) => responses,
+            _ => core::slice::from_ref(&self.record.response),
+        }
+    }
+}
+
+impl RecordedResponse {
+    fn repeat(&self, id: ItemKey, written: WriteId, returns: Returns) -> WrittenItem {
+        let json = |text| VisibleItem::Value(VisibleValue::Json(text), written);
+        let (conflicts, visible) = match &self.body {
+            RecordedBody::Value(text) => (0, json(text)),
+            RecordedBody::Contested { conflicts, visible: Some(text) } => (*conflicts, json(text)),
+            RecordedBody::Contested { conflicts, .. } | RecordedBody::Omitted { conflicts } => {
+                (*conflicts, VisibleItem::Absent)
             }
             RecordedBody::Clamped(nearest) => {
-                VisibleItem::Value(VisibleValue::Clamped(*nearest), written)
+                (0, VisibleItem::Value(VisibleValue::Clamped(*nearest), written))
             }
-            RecordedBody::Siblings(register) => VisibleItem::Siblings(Siblings::new(register)),
-            _ => VisibleItem::Absent,
+            RecordedBody::Siblings(register) => (0, VisibleItem::Siblings(Siblings::new(register))),
+            _ => (0, VisibleItem::Absent),
+        };
+        let conflicts = usize::try_from(conflicts).unwrap_or(usize::MAX);
+        let value = ItemValue::new(visible, returns);
+        WrittenItem {
+            item: Item { id, version: self.context.clone(), conflicts, value },
+            existed: self.existed,
+            settled: self.body.settled().map(|conflict| Box::new(conflict.record.clone())),
+            has_current_values: matches!(
+                self.body,
+                RecordedBody::Omitted { .. } | RecordedBody::SettledOmitted(_)
+            ),
         }
     }
 }

@@ -12,31 +12,31 @@ mod draft;
 mod horizon;
 mod members;
 mod prune;
+mod recording;
 mod reigns;
 mod state_join;
 mod tables;
+mod write;
 
 use std::sync::Arc;
 
-use tombolo_causality::{Epoch, HybridTimestamp, ReplicaId, VersionVector};
-use tombolo_datatypes::{Delta, ItemLimits, ItemState, Operation, OperationError};
-use tombolo_resolvers::{Resolver, VisibleItem, VisibleValue, WriteId};
+use tombolo_causality::{HybridTimestamp, ReplicaId, VersionVector};
+use tombolo_datatypes::{ItemLimits, ItemState};
+use tombolo_resolvers::WriteId;
 
 pub use self::applier::Applier;
 pub use self::decision::{
-    AppliedChange, ApplyError, Condition, Decided, ItemCommand, WriteRefusal,
+    AppliedChange, ApplyError, Condition, Decided, DecidedItem, ItemCommand, WriteCommand,
+    WriteRefusal,
 };
 pub use self::draft::{CatalogCommand, Draft};
 pub use self::members::MemberDecision;
 pub use self::reigns::ReignStep;
 pub use self::state_join::{JoinScope, MergeAuthority, StateJoinError};
 pub use self::tables::{TableCommand, TableOperation};
-use crate::idempotency::{IdempotencyRecord, LedgerLookup, LedgerRecord, RequestIdentity};
+use crate::idempotency::{LedgerLookup, LedgerRecord, RequestIdentity};
 use crate::state_transfer::{Adopted, RecordPosition};
-use crate::tentative::{self, CommitPoint, Tentative};
-use crate::{
-    Body, Catalog, Change, Exceptions, ItemDelta, ItemKey, Streams, TableDefinition, conflicts,
-};
+use crate::{Body, Catalog, Change, Exceptions, ItemKey, Streams};
 
 /// The state machine that decides local writes and applies remote ones.
 #[derive(Debug)]
@@ -74,7 +74,7 @@ impl Leader {
 
     /// Returns the limits in force. An older member could not transfer or repair a large item.
     fn item_limits(&self) -> ItemLimits {
-        let is_allowed = self.catalog().protocol() >= ItemLimits::LARGE_ITEMS_PROTOCOL_MIN;
+        let is_allowed = self.catalog().gate().allows(ItemLimits::LARGE_ITEMS_PROTOCOL_MIN);
         if is_allowed { self.limits } else { self.limits.without_large_items() }
     }
 
@@ -119,137 +119,6 @@ impl Leader {
     pub fn expire(&mut self, expired: ExpiredChanges) -> Vec<RecordPosition> {
         self.expired_conflicts = expired.conflicts;
         self.applier.expire_requests(expired.now_ms, &expired.requests)
-    }
-
-    /// Returns true if the command's table has a home, and this replica does not serve it in the command's
-    /// epoch.
-    pub fn is_fenced(&self, command: &ItemCommand) -> bool {
-        self.catalog().by_id(&command.item.table).is_some_and(|table| {
-            let epoch = table.shape.strategy.home().map(|_| table.reign.epoch);
-            !table.is_writable_by(self.replica) || epoch != command.commit_point.map(|it| it.epoch)
-        })
-    }
-
-    /// Returns the mark for `operation` if a failover may void it.
-    fn tentative(
-        &self,
-        table: &TableDefinition,
-        commit_point: Option<CommitPoint>,
-        operation: &Operation,
-    ) -> Option<Tentative> {
-        let is_allowed = self.catalog().gate().allows(Tentative::PROTOCOL_MIN);
-        table.reign.holder.filter(|holder| holder.survives_failover && is_allowed)?;
-        // The write builds on collected tombstones, so no undo log may hold them as tentative.
-        let committed = commit_point?.seq.max(self.applier.horizon().get(&self.replica));
-        let increment = if let Operation::Increment(by) = operation { *by } else { 0 };
-        Some(Tentative { committed, increment })
-    }
-
-    /// Decides a command on one item, whose present state is `state`. The caller has ruled out
-    /// [`Self::is_fenced`].
-    pub fn decide(
-        &mut self,
-        now_ms: u64,
-        command: ItemCommand,
-        state: Option<&ItemState>,
-    ) -> Result<Decided, WriteRefusal> {
-        if !self.is_member() {
-            return Err(WriteRefusal::NotAMember);
-        }
-        let ItemCommand { item, operation, condition, request, span, claim, commit_point } =
-            command;
-        let definition = self.catalog().by_id(&item.table);
-        let definition = definition.ok_or(WriteRefusal::NoSuchTable)?.clone();
-        let resolver = definition.shape.resolver.resolver();
-        let mut state = match state {
-            Some(state) => state.clone(),
-            None => ItemState::new(definition.shape.data_type),
-        };
-        let horizon = self.catalog().horizon_in(&item.table);
-        state.collect_tombstones(horizon);
-        let existed = resolver.visible(&state).exists();
-        let settles = match &operation {
-            Operation::Settle(settlement) => Some((settlement.clone(), state.clone())),
-            _ => None,
-        };
-        // A deleted item can still have conflicts, and settling them may be conditional on its version.
-        let has_version =
-            existed || settles.is_some() && matches!(condition, Some(Condition::Versions(_)));
-        let is_present = |version: &VersionVector| state.has_version(version, horizon);
-        let present = (state.context(), &is_present as condition::IsPresent<'_>);
-        let version = condition::check(condition, definition.shape.resolver, present, has_version)?;
-        let is_put = matches!(operation, Operation::Put(_));
-        let returns_value = match operation {
-            Operation::Put(_) => definition.shape.resolver.ranks_values(),
-            Operation::Delete | Operation::Settle(_) => false,
-            _ => true,
-        };
-        let tentative = self.tentative(&definition, commit_point, &operation);
-        let basis = (&state, version.as_ref());
-        let delta = self.delta(resolver, basis, operation, request.is_some())?;
-        let epoch = Epoch { reign: definition.reign.epoch, claim };
-        let floor = state.latest_stamp().unwrap_or_default().in_epoch(epoch);
-        let mut written = self.allocate_dot(now_ms, Some(floor))?;
-        if claim > 0 {
-            written.stamp = written.stamp.marked_by_term();
-            self.applier.observe(written.stamp);
-        }
-        let horizon = self.catalog().horizon_in(&item.table);
-        tentative::join(resolver, &mut state, (written, &delta), tentative, horizon);
-        // The returned version covers all siblings, so the client must see them before it writes on that
-        // version.
-        let returns_value =
-            returns_value || is_put && matches!(resolver.visible(&state), VisibleItem::Siblings(_));
-        let settled = settles.and_then(|(settlement, before)| {
-            conflicts::settled(&item, (&before, &state), definition.shape.resolver, &settlement)
-        });
-        let ItemKey { table, key } = item.clone();
-        let mut change = self.change(written, Body::Items(vec![ItemDelta { table, key, delta }]));
-        (change.span, change.tentative) = (span, tentative);
-        let resolver = definition.shape.resolver;
-        let mut decided =
-            Decided { change, item, state, resolver, existed, returns_value, settled };
-        if let Some(RequestIdentity { request, .. }) = request {
-            let response = decided.recorded_response();
-            decided.change.idempotency = Some(IdempotencyRecord { request, response });
-            self.applier.record_response(&decided.change);
-        }
-        Ok(decided)
-    }
-
-    /// Computes the delta of `operation` on `state`, or on the `version` that the operation builds on.
-    fn delta(
-        &self,
-        resolver: &dyn Resolver,
-        (state, version): (&ItemState, Option<&VersionVector>),
-        operation: Operation,
-        is_idempotent: bool,
-    ) -> Result<Delta, OperationError> {
-        let mut limits = self.item_limits();
-        let mut recorded_bytes = 0;
-        if is_idempotent {
-            // The remaining siblings are recorded with the response, which is part of the change.
-            limits.conflict_bytes_max = limits.conflict_bytes_max.min(limits.value_bytes_max);
-            recorded_bytes = set_bytes(resolver, state, &operation);
-        }
-        let mut delta = resolver.operate(state, self.replica, operation, version, &limits)?;
-        let bytes_max = limits.value_bytes_max;
-        // Concurrent additions may have grown the set beyond the limit for one region.
-        if recorded_bytes > 0
-            && recorded_bytes + delta.bytes() > ItemLimits::CHANGE_VALUES_MAX * bytes_max
-        {
-            return Err(OperationError::TooLarge { bytes_max });
-        }
-        prune::prune_conflicts(resolver, state, &mut delta, &self.expired_conflicts, &self.limits);
-        if self.applier.horizon().get(&self.replica) > 0 {
-            delta.restart_unknown_tally(state, &self.replica);
-        }
-        let max = Delta::REPLACED_MAX;
-        if delta.longest_dot_list() > max {
-            Err(OperationError::TooManyReplaced { max })
-        } else {
-            Ok(delta)
-        }
     }
 
     /// Joins a remote change; see [`Applier::apply`]. It also checks the dependency on the local stream,
@@ -333,16 +202,6 @@ pub struct ExpiredChanges {
     pub requests: VersionVector,
     /// The changes whose conflicts have expired.
     pub conflicts: VersionVector,
-}
-
-/// Returns the size of the set that the response to an element operation includes, or 0 for other operations.
-fn set_bytes(resolver: &dyn Resolver, state: &ItemState, operation: &Operation) -> usize {
-    match (operation, resolver.visible(state).value()) {
-        (Operation::Elements { .. }, Some(VisibleValue::Set(set))) => {
-            set.elements().map(|element| element.text().as_str().len() + 1).sum()
-        }
-        _ => 0,
-    }
 }
 
 #[cfg(test)]

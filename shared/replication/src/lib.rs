@@ -1,7 +1,7 @@
 //! This crate holds the sans-IO state machines of one region.
 //!
 //! ```text
-//!  client ─ ItemCommand ─▶ leader ─ Change ─▶ (journal) ─▶ shipper ─ batch ─▶ … another region …
+//!  client ─ WriteCommand ▶ leader ─ Change ─▶ (journal) ─▶ shipper ─ batch ─▶ … another region …
 //!                            ▲                                                      │
 //!                            └────────── Apply ◀── intake ◀──────── batch ──────────┘
 //! ```
@@ -37,6 +37,7 @@ pub mod read_level;
 pub mod read_router;
 pub mod reconciler;
 mod reign;
+pub mod request;
 pub mod retention;
 pub mod shipper;
 mod span_context;

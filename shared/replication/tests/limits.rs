@@ -2,13 +2,15 @@
 
 #![expect(clippy::unwrap_used, reason = "a failed unwrap fails the test, and says where")]
 
+use std::sync::Arc;
+
 use tombolo_causality::{Dot, HybridTimestamp, Incarnation, RegionId, ReplicaId, VersionVector};
 use tombolo_datatypes::{
     DataType, Delta, Element, Entry, ItemLimits, ItemState, JsonText, Live, Operation,
     OperationError, RegisterState, TypeState, WriteId,
 };
 use tombolo_replication::idempotency::{IdempotencyKeyHash, IdempotentRequest, RequestHash};
-use tombolo_replication::leader::{Applier, ItemCommand, Leader, WriteRefusal};
+use tombolo_replication::leader::{Applier, ItemCommand, Leader, WriteCommand, WriteRefusal};
 use tombolo_replication::{
     Catalog, Consistency, ItemKey, Key, Strategy, Streams, TableId, TableName, TableShape,
 };
@@ -84,7 +86,7 @@ fn a_write_replaces_a_bounded_number_of_siblings() {
     let item = ItemKey { table, key: Key::new("k").unwrap() };
     let mut put = |count| {
         let command = ItemCommand::new(item.clone(), Operation::Put(JsonText::from(2)));
-        leader.decide(1_000, command, Some(&siblings(count)))
+        leader.decide(1_000, command, &[Some(&siblings(count))])
     };
     let max = Delta::REPLACED_MAX;
     let refused = WriteRefusal::Operation(OperationError::TooManyReplaced { max });
@@ -106,7 +108,7 @@ fn the_recorded_response_for_a_large_set_is_bounded() {
     let elements: Vec<_> = (1_000..2_000).map(|n| n.to_string()).collect();
     let listed = JsonText::parse(format!("[{}]", elements.join(",")).as_bytes()).unwrap();
     let put = ItemCommand::new(item.clone(), Operation::Put(listed));
-    let state = leader.decide(1_000, put, None).unwrap().state;
+    let state = leader.decide(1_000, put, &[None]).unwrap().items.remove(0).state;
 
     let bytes_max = 500;
     let limits = ItemLimits { value_bytes_max: bytes_max, ..ItemLimits::default() };
@@ -114,8 +116,11 @@ fn the_recorded_response_for_a_large_set_is_bounded() {
     let mut remove = |request| {
         let removed = vec![Element::new(&JsonText::from(1_000)).unwrap()];
         let operation = Operation::Elements { added: Vec::new(), removed };
-        let command = ItemCommand { request, ..ItemCommand::new(item.clone(), operation) };
-        leader.decide(1_000, command, Some(&state)).map(|_| ())
+        let command = WriteCommand {
+            request,
+            ..WriteCommand::from(ItemCommand::new(item.clone(), operation))
+        };
+        leader.decide(1_000, command, &[Some(&state)]).map(|_| ())
     };
     let idempotent =
         IdempotentRequest { key: IdempotencyKeyHash([1; 16]), hash: RequestHash([1; 16]) };
@@ -136,10 +141,10 @@ fn a_set_outgrows_a_value_once_all_members_carry_large_items() {
         let set = TableShape { data_type: DataType::Set, ..register(ResolverKind::AddWins) };
         let table = TableId(leader.define(1_000, &name(0), &set).unwrap().unwrap().dot);
         let item = ItemKey { table, key: Key::new("k").unwrap() };
-        let mut state = ItemState::new(DataType::Set);
+        let mut state = Arc::new(ItemState::new(DataType::Set));
         let mut write = |operation| {
             let command = ItemCommand::new(item.clone(), operation);
-            state = leader.decide(1_000, command, Some(&state))?.state;
+            state = leader.decide(1_000, command, &[Some(&state)])?.items.remove(0).state;
             Ok::<_, WriteRefusal>(())
         };
         let add = |nth: i64| {

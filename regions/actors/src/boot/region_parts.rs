@@ -16,6 +16,7 @@ use crate::cluster::members::MemberCalls;
 use crate::cluster::replicas::Replicas;
 use crate::cluster::tables::TableCalls;
 use crate::host::Thread;
+use crate::host::permits::ReadPermits;
 use crate::host::supervisor::Supervisor;
 use crate::host::watch;
 use crate::leader::LeaderActor;
@@ -56,6 +57,7 @@ pub(crate) struct RegionParts {
     pub(crate) published: watch::Receiver<u64>,
     /// The permits for requests that wait for other regions.
     pub(crate) wait_permits: Arc<Semaphore>,
+    pub(crate) scan_permits: ReadPermits,
     pub(crate) supervisor: Supervisor,
     pub(crate) threads: Vec<Thread>,
 }

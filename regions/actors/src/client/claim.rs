@@ -5,38 +5,35 @@
 //! A leader that finds a claim of an earlier term rewrites it in its own before it answers, so every claim
 //! that it did not find loses.
 
-use std::time::Duration;
-
 use tokio::time::{Instant, sleep};
+use tombolo_agreement::Leadership;
 use tombolo_causality::{RegionId, VersionVector};
 use tombolo_datatypes::ItemState;
 use tombolo_replication::Change;
 use tombolo_replication::idempotency::LedgerRecord;
-use tombolo_replication::leader::{Condition, ItemCommand, WriteRefusal};
-use tombolo_replication::majority;
+use tombolo_replication::leader::{Condition, WriteCommand, WriteRefusal};
 use tombolo_replication::read_router::Hop;
+use tombolo_replication::{ItemKey, majority};
 use tombolo_storage::View;
 
+use super::call::{Call, ConfirmedWrite, Served};
 use super::forwarding::{ForwardOutcome, misdirected};
-use super::{ConfirmedWrite, Coordinator, Served};
 use crate::cluster::replicas::RETRY;
 use crate::error::{RequestError, Shortfall, SubmitError, TableError};
-use crate::leader::ItemAfterWrite;
-use crate::peers::forwarding::ForwardRequest;
-use tombolo_agreement::Leadership;
 
 const NO_MAJORITY: &str = "a majority of the regions is unreachable";
 
-impl<F: Fn(Duration) -> ForwardRequest> Coordinator<'_, F> {
+impl Call<'_> {
     pub(super) async fn claim(
         &mut self,
-        command: ItemCommand,
+        command: WriteCommand,
     ) -> Result<Served<ConfirmedWrite>, RequestError> {
-        if command.condition != Some(Condition::Absent) {
+        let claimed = command.only_item().filter(|it| it.condition == Some(Condition::Absent));
+        let Some(item) = claimed.map(|it| it.item.clone()) else {
             return Err(RequestError::Unsupported(
                 "without a leader_follower table, `scope=global` supports only `If-None-Match: *`",
             ));
-        }
+        };
         let deadline = Instant::now() + self.guarantees.timeout;
         let _permit = self.wait_permit()?;
         let catalog_order = &self.region.0.tables.catalog_order;
@@ -48,10 +45,10 @@ impl<F: Fn(Duration) -> ForwardRequest> Coordinator<'_, F> {
             let mut cause = NO_MAJORITY.to_owned();
             match catalog_order.leadership() {
                 Some(leadership) if leadership.leader == self.region.name() => {
-                    return self.grant(command, leadership, deadline).await.map(Served::Here);
+                    return self.grant(item, command, leadership, deadline).await.map(Served::Here);
                 }
                 _ if self.client.hop == Hop::Forwarded => {
-                    return Ok(Served::Elsewhere(misdirected()));
+                    return Ok(Served::Elsewhere(misdirected(self.region.name())));
                 }
                 Some(Leadership { leader, .. }) => {
                     if let ForwardOutcome::Answered(reply) =
@@ -75,18 +72,19 @@ impl<F: Fn(Duration) -> ForwardRequest> Coordinator<'_, F> {
 
     async fn grant(
         &mut self,
-        command: ItemCommand,
+        item: ItemKey,
+        command: WriteCommand,
         leadership: Leadership,
         deadline: Instant,
     ) -> Result<ConfirmedWrite, RequestError> {
         let majority = majority(self.members());
-        let w = majority.max(self.copies(&*self.table(command.item.table)?));
-        let read = self.read_quorum(Some(command.item.clone()), majority, deadline).await;
+        let w = majority.max(self.copies(&*self.table(item.table)?));
+        let read = self.read_quorum(Some(item.clone()), majority, deadline).await;
         read.map_err(|error| RequestError::ClaimUndecided(error.to_string()))?;
         self.client.is_decided_globally = true;
-        let (item, is_idempotent) = (command.item.clone(), command.request.is_some());
+        let is_idempotent = command.request.is_some();
         let found = self.region.view().get(&item)?;
-        let submitted = self.submit(ItemCommand { claim: leadership.term, ..command }).await;
+        let submitted = self.submit(WriteCommand { claim: leadership.term, ..command }).await;
         let view = self.region.view();
         let state = view.get(&item)?;
         let is_open = state.as_deref().is_some_and(|it| view.catalog().open_claim(it).is_some());
@@ -115,7 +113,7 @@ impl<F: Fn(Duration) -> ForwardRequest> Coordinator<'_, F> {
         let time = |state: &ItemState| state.latest_write().map(|(latest, _)| latest.stamp.time());
         let found =
             found.filter(|found| state.as_deref().is_some_and(|now| time(now) == time(found)));
-        if let (ItemAfterWrite::Repeated(record), Some(state)) = (&answer.after, found.or(state))
+        if let (Some((_, record)), Some(state)) = (answer.repetition(), found.or(state))
             && self.has_lost(record, &state).await?
         {
             return Err(SubmitError::Refused(WriteRefusal::VersionMismatch).into());

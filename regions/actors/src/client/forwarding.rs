@@ -1,39 +1,70 @@
-//! The coordinator forwards a request one hop at most. It never resends a write that may have been applied.
+//! A call is forwarded one hop at most. A write that may have been applied is never sent again.
 
 use std::time::Duration;
 
 use tombolo_causality::RegionId;
+use tombolo_datatypes::OperationError;
+use tombolo_protocol::{ForwardedRequest, ForwardedResponse, ItemResponse};
 
-use super::Coordinator;
-use crate::error::RequestError;
-use crate::peers::forwarding::{ForwardError, ForwardReply, ForwardRequest, NOT_DONE, is_safe};
+use super::call::Call;
+use super::{Client, HttpForm};
+use crate::error::{RequestError, SubmitError, TableError};
+use crate::peers::forwarding::{
+    ForwardError, ForwardReply, ForwardRequest, NOT_DONE, body_bytes_max, is_safe,
+};
 use crate::status::health::Impairment;
 
 /// The status that means "another region decides". Clients never see it.
 const MISDIRECTED: u16 = 421;
 
 pub(super) enum ForwardOutcome {
-    Answered(ForwardReply),
+    Answered(PeerReply),
     /// The peer did nothing, because in its view another region decides, or soon will.
     Misdirected,
     /// The peer did nothing, because it is unreachable or not ready.
     Unreachable,
 }
 
-/// The reply to a forwarded request that this region does not decide.
-pub(super) fn misdirected() -> ForwardReply {
-    ForwardReply::without_content(MISDIRECTED)
+pub(super) struct PeerReply {
+    peer: RegionId,
+    /// True if it answers the typed form of a call.
+    is_typed: bool,
+    reply: Box<ForwardReply>,
 }
 
-impl<F: Fn(Duration) -> ForwardRequest> Coordinator<'_, F> {
-    /// Forwards the request to `peer`. The timeout allows for the peer's own wait.
+impl PeerReply {
+    pub(super) fn status(&self) -> u16 {
+        self.reply.status
+    }
+
+    /// Hands the reply to the caller as it is.
+    pub(super) fn relayed(self) -> RequestError {
+        RequestError::Relayed(self.reply)
+    }
+}
+
+/// The reply of the region `own` to a forwarded request that it does not decide.
+pub(super) fn misdirected(own: RegionId) -> PeerReply {
+    PeerReply {
+        peer: own,
+        is_typed: false,
+        reply: Box::new(ForwardReply::without_content(MISDIRECTED)),
+    }
+}
+
+impl Call<'_> {
+    /// Forwards the call to `peer`. The timeout allows for the peer's own wait.
     pub(super) async fn forward(
         &self,
         peer: RegionId,
         peer_wait: Duration,
     ) -> Result<ForwardOutcome, RequestError> {
-        let request =
-            (self.to_forward)(self.region.settings().replication.forward_timeout + peer_wait);
+        let timeout = self.region.settings().replication.forward_timeout + peer_wait;
+        let typed = self.typed_form(timeout)?;
+        let is_typed = typed.is_some();
+        let Some(request) = typed.or_else(|| self.http.map(|http| http.to_forward(timeout))) else {
+            return Ok(ForwardOutcome::Unreachable);
+        };
         let is_write = !is_safe(&request.method);
         // Such a peer might leave a write unanswered, and its outcome unknown.
         match self.region.0.replicas.impairment(peer) {
@@ -46,7 +77,9 @@ impl<F: Fn(Duration) -> ForwardRequest> Coordinator<'_, F> {
             Ok(reply) if reply.status == NOT_DONE && reply.body.is_empty() => {
                 Ok(ForwardOutcome::Unreachable)
             }
-            Ok(reply) => Ok(ForwardOutcome::Answered(reply)),
+            Ok(reply) => {
+                Ok(ForwardOutcome::Answered(PeerReply { peer, is_typed, reply: Box::new(reply) }))
+            }
             Err(ForwardError::Unanswered) if is_write => {
                 Err(RequestError::ForwardUnanswered { region: peer })
             }
@@ -54,5 +87,59 @@ impl<F: Fn(Duration) -> ForwardRequest> Coordinator<'_, F> {
                 Ok(ForwardOutcome::Unreachable)
             }
         }
+    }
+
+    /// Packs the typed form, unless there is an HTTP form and a member may not be able to read this one.
+    fn typed_form(&self, timeout: Duration) -> Result<Option<ForwardRequest>, RequestError> {
+        let is_allowed = self.region.view().catalog().gate().allows(ForwardedRequest::PROTOCOL_MIN);
+        let Some(typed) = self.typed.filter(|_| is_allowed || self.http.is_none()) else {
+            return Ok(None);
+        };
+        let request = ForwardedRequest { session: self.client.session.clone(), request: typed() };
+        let bytes_max = body_bytes_max(self.region.settings());
+        // The peer would end the connection over a longer frame.
+        let Some(body) = request.encode().ok().filter(|body| body.len() <= bytes_max) else {
+            let too_large = OperationError::TooLarge { bytes_max };
+            return self.http.map(|_| None).ok_or(SubmitError::Refused(too_large.into()).into());
+        };
+        Ok(Some(ForwardRequest {
+            method: request.method().to_owned(),
+            target: String::new(),
+            headers: self.http.map(HttpForm::trace_headers).unwrap_or_default(),
+            body,
+            timeout,
+        }))
+    }
+}
+
+impl Client<'_> {
+    /// Takes over a peer's result and the client's new state. `expected` picks the response that fits the call.
+    pub(super) fn receive<T>(
+        &mut self,
+        reply: PeerReply,
+        expected: impl FnOnce(ItemResponse) -> Option<T>,
+    ) -> Result<T, RequestError> {
+        let peer = reply.peer;
+        if !reply.is_typed {
+            return Err(reply.relayed());
+        }
+        // An earlier release refuses the unknown method in HTTP.
+        if !reply.reply.headers.is_empty() {
+            return Err(TableError::UpgradeNeeded { regions: vec![peer] }.into());
+        }
+        let unanswered = || RequestError::ForwardUnanswered { region: peer };
+        let response = ForwardedResponse::decode(&reply.reply.body).map_err(|error| {
+            tracing::warn!(%peer, %error, "invalid response to a forwarded request");
+            unanswered()
+        })?;
+        let context = &mut *self.context;
+        context.session = response.session;
+        context.lost.extend(response.lost);
+        context.is_decided_globally = response.is_decided_globally;
+        context.weak_quorum = response.weak_quorum;
+        context.served_by = Some(peer);
+        let response =
+            response.result.map_err(|failure| RequestError::Remote(Box::new(failure)))?;
+        expected(response).ok_or_else(unanswered)
     }
 }

@@ -4,33 +4,33 @@
 //! for it, so a planned switchover fails none.
 
 use std::sync::Arc;
-use std::time::Duration;
 
 use tokio::time::{Instant, sleep};
 use tombolo_causality::{Dot, RegionId, VersionVector};
-use tombolo_replication::leader::{Condition, ItemCommand, WriteRefusal};
+use tombolo_replication::leader::{WriteCommand, WriteRefusal};
 use tombolo_replication::read_router::Hop;
 use tombolo_replication::tentative::{CommitPoint, Fate};
 use tombolo_replication::{ItemKey, TableDefinition, TableId};
 use tombolo_storage::View;
 
+use super::call::{Call, ConfirmedWrite, Served};
 use super::forwarding::{ForwardOutcome, misdirected};
 use super::session::Demand;
-use super::{ConfirmedWrite, Coordinator, Served};
+use super::write::named_by;
 use crate::cluster::replicas::{RETRY, Replicas};
 use crate::error::{RequestError, Shortfall, SubmitError};
 use crate::leader::WriteAnswer;
-use crate::peers::forwarding::ForwardRequest;
 
-impl<F: Fn(Duration) -> ForwardRequest> Coordinator<'_, F> {
+impl Call<'_> {
     pub(super) async fn write_at_home(
         &mut self,
-        command: ItemCommand,
+        id: TableId,
+        command: WriteCommand,
     ) -> Result<Served<ConfirmedWrite>, RequestError> {
         let deadline = Instant::now() + self.guarantees.timeout;
-        let version = command.condition.as_ref().and_then(Condition::named);
+        let version = named_by(command.items.iter().map(|it| it.condition.as_ref()));
         let demand = self.demand_of_write(None, version.as_ref());
-        let table = match self.reach_home(command.item.table, demand, deadline).await? {
+        let table = match self.reach_home(id, demand, deadline).await? {
             Served::Here(table) => table,
             Served::Elsewhere(reply) => return Ok(Served::Elsewhere(reply)),
         };
@@ -68,7 +68,8 @@ impl<F: Fn(Duration) -> ForwardRequest> Coordinator<'_, F> {
             Err(RequestError::Submit(SubmitError::Refused(
                 refusal @ (WriteRefusal::VersionMismatch | WriteRefusal::Operation(_)),
             ))) if settings.acks.policy().survives_failover() => {
-                match self.confirmed_view(&table, Some(&command.item), deadline).await? {
+                let item = command.only_item().map(|it| &it.item);
+                match self.confirmed_view(&table, item, deadline).await? {
                     Some(_) => Err(SubmitError::Refused(refusal).into()),
                     None => Err(SubmitError::NotHome(Box::new(command)).into()),
                 }
@@ -81,12 +82,12 @@ impl<F: Fn(Duration) -> ForwardRequest> Coordinator<'_, F> {
     async fn submit_at_home(
         &mut self,
         table: &TableDefinition,
-        command: &ItemCommand,
+        command: &WriteCommand,
         deadline: Instant,
     ) -> Result<WriteAnswer, RequestError> {
         loop {
             let commit_point = Some(self.commit_point(table));
-            match self.submit(ItemCommand { commit_point, ..command.clone() }).await {
+            match self.submit(WriteCommand { commit_point, ..command.clone() }).await {
                 Err(RequestError::Submit(full @ SubmitError::TooManyUnconfirmed)) => {
                     if Instant::now() >= deadline {
                         return Err(self.unavailable(self.region.name(), full.to_string()));
@@ -163,7 +164,7 @@ impl<F: Fn(Duration) -> ForwardRequest> Coordinator<'_, F> {
                 let outage = self.region.homes().outage(&table);
                 (deadline, outage.unwrap_or_else(|| "a takeover is in progress".to_owned()))
             } else if self.client.hop == Hop::Forwarded {
-                return Ok(Served::Elsewhere(misdirected()));
+                return Ok(Served::Elsewhere(misdirected(self.region.name())));
             } else {
                 match self.forward(home, self.guarantees.timeout + self.guarantees.wait).await? {
                     ForwardOutcome::Answered(reply) => return Ok(Served::Elsewhere(reply)),

@@ -1,7 +1,6 @@
 //! A read gets the view that its level promises.
 
 use std::sync::Arc;
-use std::time::Duration;
 
 use tokio::time::Instant;
 use tombolo_causality::VersionVector;
@@ -10,17 +9,16 @@ use tombolo_replication::read_level::ReadSource;
 use tombolo_replication::{Consistency, ItemKey, Key, Quorum, Strategy};
 use tombolo_storage::View;
 
+use super::call::{Call, Served};
 use super::session::Demand;
-use super::{Coordinator, Served};
 use crate::error::{RequestError, SubmitError};
-use crate::peers::forwarding::ForwardRequest;
 
-impl<F: Fn(Duration) -> ForwardRequest> Coordinator<'_, F> {
+impl Call<'_> {
     /// Finds the view that answers a read of `key` in the table `name`.
     ///
     /// A read without a key covers the table, and one without a table covers everything. `version` holds the
     /// changes that a condition names. The caller finds out from the view whether the table exists.
-    pub async fn read(
+    pub(super) async fn read(
         &mut self,
         name: Option<&str>,
         key: Option<&Key>,

@@ -10,10 +10,10 @@ use tombolo_replication::read_router::Hop;
 use tombolo_replication::{Consistency, Strategy, TableDefinition};
 use tombolo_resolvers::ResolverKind;
 
-use super::Coordinator;
-use super::forwarding::ForwardOutcome;
+use super::call::Call;
+use super::forwarding::{ForwardOutcome, PeerReply};
 use crate::error::{RequestError, RouteError};
-use crate::peers::forwarding::{ForwardReply, ForwardRequest, NOT_DONE};
+use crate::peers::forwarding::NOT_DONE;
 use crate::region::Routed;
 
 /// The status by which earlier releases refuse a read level that they lack.
@@ -48,12 +48,12 @@ impl<'a> Demand<'a> {
     }
 }
 
-impl<F: Fn(Duration) -> ForwardRequest> Coordinator<'_, F> {
+impl Call<'_> {
     /// Returns `None` once this region satisfies `demand`, or the reply of a region that does.
     pub(super) async fn satisfy(
         &mut self,
         demand: Demand<'_>,
-    ) -> Result<Option<ForwardReply>, RequestError> {
+    ) -> Result<Option<PeerReply>, RequestError> {
         let is_free = demand.staleness_ms_max.is_none() && demand.version.is_none();
         if is_free && self.client.session.is_empty() {
             return Ok(None);
@@ -77,7 +77,7 @@ impl<F: Fn(Duration) -> ForwardRequest> Coordinator<'_, F> {
         &mut self,
         demand: Demand<'_>,
         mut wait: Duration,
-    ) -> Result<Option<ForwardReply>, RequestError> {
+    ) -> Result<Option<PeerReply>, RequestError> {
         let mut required = demand.level.level().required(&self.client.session);
         if let Some(version) = demand.version {
             required.join(version);
@@ -100,8 +100,8 @@ impl<F: Fn(Duration) -> ForwardRequest> Coordinator<'_, F> {
             self.truncate_session(router.last_seqs().clone());
             let Routed::There(peer) = found? else { return Ok(None) };
             if let ForwardOutcome::Answered(reply) = self.forward(peer, peer_wait).await?
-                && reply.status != NOT_DONE
-                && !(router.is_bounded() && reply.status == UNSUPPORTED)
+                && reply.status() != NOT_DONE
+                && !(router.is_bounded() && reply.status() == UNSUPPORTED)
             {
                 return Ok(Some(reply));
             }

@@ -7,25 +7,58 @@ use tokio::time::Instant;
 use tombolo_causality::VersionVector;
 use tombolo_datatypes::Operation;
 use tombolo_replication::idempotency::RequestIdentity;
-use tombolo_replication::leader::{ItemCommand, WriteRefusal};
-use tombolo_replication::{Consistency, Quorum, Strategy, TableDefinition, TableId};
+use tombolo_replication::leader::{Condition, ItemCommand, WriteCommand, WriteRefusal};
+use tombolo_replication::request::{ItemWrite, WriteOptions};
+use tombolo_replication::{
+    Change, Consistency, ItemKey, Quorum, Strategy, TableDefinition, TableId,
+};
 
+use super::call::{Call, ConfirmedWrite, Served};
+use super::find_table;
+use super::forwarding::PeerReply;
 use super::session::Demand;
-use super::{ConfirmedWrite, Coordinator, Served};
-use crate::error::{RequestError, SubmitError};
-use crate::leader::{ItemAfterWrite, WriteAnswer};
-use crate::peers::forwarding::{ForwardReply, ForwardRequest};
+use crate::error::{RequestError, SubmitError, TableError};
+use crate::leader::WriteAnswer;
 use crate::region::WaitPermit;
 
-impl<F: Fn(Duration) -> ForwardRequest> Coordinator<'_, F> {
-    /// Orders a write after its session and after `version`. Call it before the command is built.
+impl Call<'_> {
+    /// Orders `writes` after the session and the versions that they name, and executes them as one change.
+    pub(super) async fn write_items(
+        &mut self,
+        writes: &[ItemWrite],
+        options: WriteOptions,
+    ) -> Result<Served<ConfirmedWrite>, RequestError> {
+        let count = writes.len();
+        let Some(first) = writes.first().filter(|_| count <= Change::ITEMS_MAX) else {
+            return Err(SubmitError::Refused(WriteRefusal::ItemCount { count }).into());
+        };
+        let version = named_by(writes.iter().map(|write| write.condition.as_ref()));
+        let replaces = !matches!(first.operation, Operation::Settle(_));
+        if let Some(reply) =
+            self.prepare_write(Some(&first.table), version.as_ref(), replaces).await?
+        {
+            return Ok(Served::Elsewhere(reply));
+        }
+        let view = self.region.0.views.load();
+        let command = |ItemWrite { table, key, operation, condition }: &ItemWrite| {
+            let item = ItemKey { table: find_table(&view, table)?.id, key: key.clone() };
+            Ok(ItemCommand { item, operation: operation.clone(), condition: condition.clone() })
+        };
+        let items = writes.iter().map(command).collect::<Result<_, RequestError>>()?;
+        drop(view);
+        let WriteOptions { identity: request, returns, span, .. } = options;
+        self.write(WriteCommand { items, request, returns, span, ..WriteCommand::default() }).await
+    }
+
+    /// Waits for the session's changes and for `version`, which may name the values that the write `replaces`.
     ///
     /// Returns the reply of another region if this one is behind. A table with a home waits there instead.
-    pub async fn prepare_write(
+    pub(super) async fn prepare_write(
         &mut self,
         table: Option<&str>,
         version: Option<&VersionVector>,
-    ) -> Result<Option<ForwardReply>, RequestError> {
+        replaces: bool,
+    ) -> Result<Option<PeerReply>, RequestError> {
         if self.client.session.is_empty() && version.is_none() {
             return Ok(None);
         }
@@ -34,31 +67,24 @@ impl<F: Fn(Duration) -> ForwardRequest> Coordinator<'_, F> {
             return Ok(None);
         }
         let demand = self.demand_of_write(found.as_deref(), version);
-        // A settlement names no table, and its version replaces nothing.
-        self.satisfy(Demand { needs_version: demand.needs_version && table.is_some(), ..demand })
-            .await
+        self.satisfy(Demand { needs_version: demand.needs_version && replaces, ..demand }).await
     }
 
     /// Executes `command` and waits for the regions that must hold it.
-    pub async fn write(
+    async fn write(
         &mut self,
-        mut command: ItemCommand,
+        mut command: WriteCommand,
     ) -> Result<Served<ConfirmedWrite>, RequestError> {
+        let table = command.table().map_err(SubmitError::Refused)?;
         loop {
-            let strategy = self
-                .region
-                .0
-                .views
-                .load()
-                .catalog()
-                .by_id(&command.item.table)
-                .map(|it| it.shape.strategy);
+            let strategy =
+                self.region.0.views.load().catalog().by_id(&table).map(|it| it.shape.strategy);
             let strategy = strategy.unwrap_or_default();
             if self.guarantees.consistency.is_some_and(|level| !level.fits(strategy)) {
                 return Err(SubmitError::Refused(WriteRefusal::NoHome).into());
             }
             let written = match strategy {
-                Strategy::LeaderFollower(_) => Box::pin(self.write_at_home(command)).await,
+                Strategy::LeaderFollower(_) => Box::pin(self.write_at_home(table, command)).await,
                 _ if self.guarantees.is_global => Box::pin(self.claim(command)).await,
                 Strategy::Quorum(quorum) => {
                     Box::pin(self.write_quorum(command, quorum)).await.map(Served::Here)
@@ -71,7 +97,7 @@ impl<F: Fn(Duration) -> ForwardRequest> Coordinator<'_, F> {
             match written {
                 // The table has changed since it was looked up.
                 Err(RequestError::Submit(SubmitError::NotHome(returned))) => {
-                    command = ItemCommand { claim: 0, commit_point: None, ..*returned };
+                    command = WriteCommand { claim: 0, commit_point: None, ..*returned };
                 }
                 written => return written,
             }
@@ -79,21 +105,21 @@ impl<F: Fn(Duration) -> ForwardRequest> Coordinator<'_, F> {
     }
 
     /// Returns the recorded answer to a request that settled a conflict, or `None` if the request is new.
-    pub async fn recall(
+    pub(super) async fn recall(
         &mut self,
         request: RequestIdentity,
     ) -> Result<Option<ConfirmedWrite>, RequestError> {
         let Some(answer) = self.region.recall(request).await? else { return Ok(None) };
-        if let ItemAfterWrite::Repeated(record) = &answer.after
-            && let Some(tentative) = record.tentative
+        let Some(([item], record)) = answer.repetition() else { return Ok(None) };
+        if let Some(tentative) = record.tentative
             && Box::pin(self.is_void(tentative, answer.dot)).await?
         {
             return Ok(None);
         }
-        let table = self.table(answer.item.table)?;
+        let table = self.table(item.table)?;
         let w = self.copies(&table);
         let permit = (w > 1).then(|| self.wait_permit()).transpose()?;
-        self.record_in_session(&answer);
+        answer.record_in(&mut self.client.session);
         self.replicate((answer, true), w, self.guarantees.timeout, permit).await.map(Some)
     }
 
@@ -111,7 +137,7 @@ impl<F: Fn(Duration) -> ForwardRequest> Coordinator<'_, F> {
 
     async fn write_quorum(
         &mut self,
-        command: ItemCommand,
+        command: WriteCommand,
         quorum: Quorum,
     ) -> Result<ConfirmedWrite, RequestError> {
         let deadline = Instant::now() + self.guarantees.timeout;
@@ -119,11 +145,15 @@ impl<F: Fn(Duration) -> ForwardRequest> Coordinator<'_, F> {
         let w = self.guarantees.w.unwrap_or(quorum.w);
         self.note_quorum(Quorum { w, ..quorum });
         // Increments commute, so they need no order.
-        let commutes =
-            command.condition.is_none() && matches!(command.operation, Operation::Increment(_));
-        if !commutes && quorum.is_ordered && self.client.weak_quorum.is_none() {
-            self.read_quorum(Some(command.item.clone()), quorum.read_before_write(w), deadline)
-                .await?;
+        let commutes = |it: &ItemCommand| {
+            it.condition.is_none() && matches!(it.operation, Operation::Increment(_))
+        };
+        if !command.items.iter().all(commutes)
+            && quorum.is_ordered
+            && self.client.weak_quorum.is_none()
+        {
+            let item = command.only_item().map(|it| it.item.clone());
+            self.read_quorum(item, quorum.read_before_write(w), deadline).await?;
         }
         let is_idempotent = command.request.is_some();
         let written =
@@ -147,7 +177,7 @@ impl<F: Fn(Duration) -> ForwardRequest> Coordinator<'_, F> {
     /// Writes in this region and waits until `w` regions hold it.
     async fn write_here(
         &mut self,
-        command: ItemCommand,
+        command: WriteCommand,
         w: usize,
         timeout: Duration,
     ) -> Result<ConfirmedWrite, RequestError> {
@@ -165,7 +195,7 @@ impl<F: Fn(Duration) -> ForwardRequest> Coordinator<'_, F> {
         permit: Option<WaitPermit>,
     ) -> Result<ConfirmedWrite, RequestError> {
         let Some(permit) = permit else {
-            let holders = answer.is_repeated().then(|| self.region.holders(&answer.dot));
+            let holders = answer.repetition().map(|_| self.region.holders(&answer.dot));
             return Ok(ConfirmedWrite { answer, holders });
         };
         match Box::pin(self.region.wait_for_copies(answer.dot, w, timeout, permit)).await {
@@ -179,29 +209,30 @@ impl<F: Fn(Duration) -> ForwardRequest> Coordinator<'_, F> {
     /// Submits `command` to this region's leader and updates the session.
     pub(super) async fn submit(
         &mut self,
-        command: ItemCommand,
+        command: WriteCommand,
     ) -> Result<WriteAnswer, RequestError> {
-        let item = command.item.clone();
+        let items: Vec<_> = command.items.iter().map(|it| it.item.clone()).collect();
         match self.region.submit(command).await {
             Ok(answer) => {
-                self.record_in_session(&answer);
+                answer.record_in(&mut self.client.session);
                 Ok(answer)
             }
-            Err(error) => {
-                // A refusal reveals the item's state, so it counts as a read.
-                if matches!(error, SubmitError::Refused(_))
-                    && let Some(state) = self.region.view().get(&item)?
-                {
-                    self.client.session.record_read(state.context());
-                }
-                Err(error.into())
+            Err(SubmitError::Refused(WriteRefusal::UpgradeNeeded { .. })) => {
+                let regions = self.region.0.tables.catalog_order.outdated();
+                Err(TableError::UpgradeNeeded { regions }.into())
             }
+            // A refusal reveals the items' states, so it counts as a read.
+            Err(refusal @ SubmitError::Refused(_)) => {
+                let view = self.region.view();
+                for item in &items {
+                    if let Some(state) = view.get(item)? {
+                        self.client.session.record_read(state.context());
+                    }
+                }
+                Err(refusal.into())
+            }
+            Err(error) => Err(error.into()),
         }
-    }
-
-    fn record_in_session(&mut self, answer: &WriteAnswer) {
-        self.client.session.record_write(answer.dot);
-        self.client.session.record_read(answer.context());
     }
 
     pub(super) fn table(&self, id: TableId) -> Result<Arc<TableDefinition>, SubmitError> {
@@ -221,6 +252,16 @@ impl<F: Fn(Duration) -> ForwardRequest> Coordinator<'_, F> {
         };
         Demand::new(table, level, version)
     }
+}
+
+/// Returns the changes that any of the conditions names.
+pub(super) fn named_by<'c>(
+    conditions: impl Iterator<Item = Option<&'c Condition>>,
+) -> Option<VersionVector> {
+    conditions.flatten().filter_map(Condition::named).reduce(|mut all, version| {
+        all.join(&version);
+        all
+    })
 }
 
 /// Marks an unmet write concern as leaderless: a quorum read may or may not return the write.

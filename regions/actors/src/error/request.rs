@@ -1,36 +1,14 @@
-//! The coordinator returns these errors when a request cannot get its guarantees.
-
-use core::fmt;
-use std::collections::BTreeMap;
+//! A client gets these errors when a request on items fails.
 
 use tombolo_causality::RegionId;
+use tombolo_replication::TableNameError;
+use tombolo_replication::request::{Failure, Shortfall};
 use tombolo_storage::StorageError;
 
-use super::{RouteError, SubmitError, TableError, names};
+use super::{ForwardReply, RouteError, SubmitError, TableError};
 
 /// The cause that errors give for a region behind a paused link.
 pub(crate) const LINK_PAUSED: &str = "the link is paused";
-
-/// Too few regions have answered.
-#[derive(Clone, Debug, PartialEq, Eq, Default)]
-pub struct Shortfall {
-    /// The size of the quorum.
-    pub needed: usize,
-    /// The regions that count, this one included.
-    pub received: Vec<RegionId>,
-    /// The cause for each of the others.
-    pub causes: BTreeMap<RegionId, String>,
-}
-
-impl fmt::Display for Shortfall {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{} of {} required regions answered", self.received.len(), self.needed)?;
-        if !self.received.is_empty() {
-            write!(f, " ({})", names(&self.received))?;
-        }
-        self.causes.iter().try_for_each(|(region, cause)| write!(f, "; {region}: {cause}"))
-    }
-}
 
 /// The reason why a change of a table's home or strategy could not complete.
 #[derive(Clone, Debug, thiserror::Error)]
@@ -100,6 +78,24 @@ pub enum RequestError {
         /// The region that was asked.
         region: RegionId,
     },
+    /// No table has that name. Nothing was done.
+    #[error("table {name:?} not found")]
+    NoSuchTable {
+        /// The name, which is valid.
+        name: String,
+    },
+    /// No table can have that name. Nothing was done.
+    #[error(transparent)]
+    BadTableName(#[from] TableNameError),
+    /// The cursor comes from a scan of another table. Nothing was done.
+    #[error("the cursor belongs to another listing; repeat the parameters of the first page")]
+    ForeignCursor,
+    /// The request was forwarded, and failed in the other region.
+    #[error(transparent)]
+    Remote(Box<Failure>),
+    /// Another region has answered the request's [HTTP form](crate::HttpForm). The caller passes the reply on.
+    #[error("another region answered the request in HTTP")]
+    Relayed(Box<ForwardReply>),
 }
 
 /// Tells a home behind a paused link from one that may be reachable and cannot serve.

@@ -4,10 +4,10 @@ use std::sync::Arc;
 
 use actix::prelude::*;
 use tombolo_datatypes::ItemState;
-use tombolo_replication::leader::{Decided, ItemCommand};
+use tombolo_replication::leader::WriteCommand;
 use tombolo_storage::{StorageError, with_causes};
 
-use super::{ItemAfterWrite, LeaderActor, Submit, Waiter, WriteAnswer, send_reply};
+use super::{AnsweredItems, LeaderActor, Submit, Waiter, WriteAnswer, send_reply};
 use crate::error::SubmitError;
 use crate::host::clock::{instant, wall_ms};
 use crate::status::metrics::WriteTimes;
@@ -27,19 +27,20 @@ impl LeaderActor {
             let fenced = SubmitError::NotHome(Box::new(command));
             return self.when_durable(move |result| send_reply(reply, result.and(Err(fenced))));
         }
-        let mut state = match self.state_for(&command) {
-            Ok(state) => state,
+        let mut states = match self.states_for(&command) {
+            Ok(states) => states,
             Err(error) => {
                 send_reply(reply, Err(SubmitError::Unreadable { detail: with_causes(&error) }));
                 return self.fail(&error);
             }
         };
-        if let Some(before) = state.as_deref().filter(|_| command.claim > 0) {
-            match self.machine.rewrite_claim(wall_ms(), (&command.item, before), command.claim) {
+        let claimed = command.only_item().filter(|_| command.claim > 0);
+        if let (Some(claimed), [Some(state)]) = (claimed, states.as_mut_slice()) {
+            match self.machine.rewrite_claim(wall_ms(), (&claimed.item, state), command.claim) {
                 Ok(None) => {}
                 Ok(Some((change, after))) => {
-                    state = Some(Arc::new(after));
-                    let staged = state.clone().map(|state| (command.item.clone(), state));
+                    *state = Arc::new(after);
+                    let staged = [(claimed.item.clone(), Arc::clone(state))];
                     // The command's own answer waits for this change.
                     self.stage(change, staged, ctx, Waiter::Other(Box::new(drop)));
                     if self.is_failed {
@@ -49,50 +50,51 @@ impl LeaderActor {
                 Err(refusal) => return self.refuse(refusal, reply),
             }
         }
+        let states: Vec<_> = states.iter().map(Option::as_deref).collect();
         match command.request.map(|request| self.machine.repeated(&request)) {
             None | Some(Ok(None)) => {}
             Some(Ok(Some(record))) => {
                 self.metrics.repeated.inc();
-                let record = match state.as_deref().filter(|_| command.claim > 0) {
-                    Some(claimed) => self.machine.winning_attempt(record, claimed),
-                    None => record,
+                let record = match (claimed, states.as_slice()) {
+                    (Some(_), [Some(state)]) => self.machine.winning_attempt(record, state),
+                    _ => record,
                 };
-                let repeated = WriteAnswer::repeated(command.item, record);
+                let items = command.items.into_iter().map(|it| it.item).collect();
+                let repeated = WriteAnswer::repeated(items, record);
                 // The original change may not be durable yet, so wait for it.
                 return self
                     .when_durable(move |result| send_reply(reply, result.map(|()| repeated)));
             }
             Some(Err(refusal)) => return self.refuse(refusal, reply),
         }
-        if let Some(point) = command.commit_point
-            && (self.overlay.is_full_of_tentative(&command.item.table)
-                || state.as_deref().is_some_and(|state| point.is_full(state)))
+        if let (Some(point), Ok(table)) = (command.commit_point, command.table())
+            && (self.overlay.is_full_of_tentative(&table)
+                || states.iter().flatten().any(|state| point.is_full(state)))
         {
             return send_reply(reply, Err(SubmitError::TooManyUnconfirmed));
         }
-        match self.machine.decide(wall_ms(), command, state.as_deref()) {
+        match self.machine.decide(wall_ms(), command, &states) {
             Err(refusal) => self.refuse(refusal, reply),
-            Ok(Decided { change, item, state, resolver, existed, returns_value, settled }) => {
-                let (dot, state, now) = (change.dot, Arc::new(state), instant());
+            Ok(decided) => {
+                let (states, now) = (decided.states(), instant());
                 let answer = WriteAnswer {
-                    dot,
-                    item: item.clone(),
-                    existed,
-                    returns_value,
-                    after: ItemAfterWrite::Written { state: state.clone(), resolver },
-                    settled,
+                    dot: decided.change.dot,
+                    items: AnsweredItems::Decided(decided.items),
                     times: Some(WriteTimes { enqueued, dequeued, staged: now, durable: now }),
                 };
-                self.stage(change, Some((item, state)), ctx, Waiter::Command(reply, answer));
+                self.stage(decided.change, states, ctx, Waiter::Command(reply, answer));
             }
         }
     }
 
-    /// Commits the writes up to the command's commit point, and returns the state of its item.
-    fn state_for(&mut self, command: &ItemCommand) -> Result<Option<Arc<ItemState>>, StorageError> {
-        if let Some(point) = command.commit_point {
-            self.overlay.commit_tentative(&command.item.table, point)?;
+    /// Commits the writes up to the command's commit point, and returns the states of its items.
+    fn states_for(
+        &mut self,
+        command: &WriteCommand,
+    ) -> Result<Vec<Option<Arc<ItemState>>>, StorageError> {
+        if let (Some(point), Ok(table)) = (command.commit_point, command.table()) {
+            self.overlay.commit_tentative(&table, point)?;
         }
-        self.overlay.latest(&command.item)
+        command.items.iter().map(|it| self.overlay.latest(&it.item)).collect()
     }
 }

@@ -11,7 +11,7 @@ use tombolo_protocol::RefusalCode;
 use tombolo_replication::idempotency::{LedgerRecord, RequestIdentity};
 use tombolo_replication::intake::DeliveredChange;
 use tombolo_replication::leader::{
-    ExpiredChanges, ItemCommand, MemberDecision, TableCommand, WriteRefusal,
+    ExpiredChanges, MemberDecision, TableCommand, WriteCommand, WriteRefusal,
 };
 use tombolo_replication::{Change, MemberCommand, Streams, TableName};
 
@@ -23,7 +23,7 @@ use crate::host::clock::wall_ms;
 #[derive(Debug, Message)]
 #[rtype(result = "()")]
 pub(crate) struct Submit {
-    pub(crate) command: ItemCommand,
+    pub(crate) command: WriteCommand,
     /// The time at which the command entered the mailbox.
     pub(crate) enqueued: Instant,
     pub(crate) reply: oneshot::Sender<Result<WriteAnswer, SubmitError>>,

@@ -13,19 +13,37 @@ use std::sync::{Arc, OnceLock, Weak};
 
 use tombolo_causality::RegionId;
 use tombolo_protocol::Probe;
+use tombolo_topology::Settings;
 
 pub(crate) use self::client::ForwardClient;
 pub(crate) use self::server::{ForwardServer, is_safe};
-pub use crate::peers::links::{ForwardError, ForwardReply, ForwardRequest};
+pub use crate::error::ForwardReply;
+pub use crate::peers::links::{ForwardError, ForwardRequest};
 
 /// The status of an empty reply that means "nothing was done".
 pub(crate) const NOT_DONE: u16 = 503;
 
 /// The status of an empty reply that means "possibly done, but the answer is too large to send".
-const UNKNOWN: u16 = 504;
+pub(crate) const UNKNOWN: u16 = 504;
+
+/// The only status that counts against a peer. 503 and 504 usually report on other regions.
+pub(crate) const INTERNAL_ERROR: u16 = 500;
 
 /// The method of a health check. Any answer passes, even an older release's refusal.
 const HEALTH_CHECK: &str = "PING";
+
+/// The allowance for a forwarded request's key, headers and tokens.
+const FORWARD_OVERHEAD_BYTES: usize = 64 << 10;
+
+/// Returns the size limit of a frame with a forwarded request.
+pub(crate) fn request_bytes_max(settings: &Settings) -> usize {
+    settings.http.value_bytes_max + FORWARD_OVERHEAD_BYTES
+}
+
+/// Returns the size limit of a typed body. The rest of the frame holds the headers of a trace.
+pub(crate) fn body_bytes_max(settings: &Settings) -> usize {
+    request_bytes_max(settings) - FORWARD_OVERHEAD_BYTES / 16
+}
 
 /// The future reply to a forwarded request.
 pub type ForwardAnswer = Pin<Box<dyn Future<Output = ForwardReply>>>;

@@ -25,7 +25,7 @@ use tombolo_protocol::Standing;
 
 pub use self::breakers::BreakerStatus;
 pub(crate) use self::breakers::{Breakers, RequestPath};
-pub use self::forwarder::{ForwardError, ForwardReply, ForwardRequest};
+pub use self::forwarder::{ForwardError, ForwardRequest};
 pub(crate) use self::forwarder::{ForwardJob, Forwarder, PROBES_IN_FLIGHT_MAX, ReplySlot};
 use self::health::LinkHealth;
 use self::mode::LinkMode;

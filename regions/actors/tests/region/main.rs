@@ -91,7 +91,7 @@ impl TestRegion {
         let value = JsonText::parse(json.as_bytes()).unwrap();
         let command = ItemCommand::new(self.item(key), Operation::Put(value));
         let region = self.region.clone();
-        async move { region.submit(command).await }
+        async move { region.submit(command.into()).await }
     }
 }
 

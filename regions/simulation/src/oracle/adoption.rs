@@ -7,7 +7,7 @@ use tombolo_causality::Dot;
 use tombolo_replication::{Change, ItemKey, Streams};
 use tombolo_storage::View;
 
-use super::{Oracle, seen_by};
+use super::{Oracle, SubmittedWrite, seen_by};
 use crate::invariant::{Invariant, Violation};
 use crate::network::RegionIndex;
 
@@ -61,8 +61,9 @@ impl Oracle {
             return Ok(Some(change));
         };
         // An item's context covers all earlier writes of each replica in it.
-        let state = view.get(&submission.item).ok().flatten();
-        if state.is_some_and(|state| state.context().contains(&dot)) {
+        let mut states =
+            submission.writes.iter().filter_map(|it| view.get(&it.item).ok().flatten());
+        if states.any(|state| state.context().contains(&dot)) {
             self.lost.remove(&dot);
             self.revive(&change)?;
         }
@@ -71,32 +72,37 @@ impl Oracle {
 
     /// Restores the effect of a change that was counted as lost.
     pub(super) fn revive(&mut self, change: &Change) -> Result<(), Violation> {
-        match self.submission_by_dot.get(&change.dot) {
-            Some(submission) => self.rebuild_item(&submission.item.clone()),
-            None => self.learn(change),
+        if !self.submission_by_dot.contains_key(&change.dot) {
+            return self.learn(change);
         }
+        for write in self.writes_of(&change.dot).to_vec() {
+            self.rebuild_item(&write.item);
+        }
+        Ok(())
     }
 
     /// Rebuilds an item's model from scratch, because an earlier change has reappeared or is void.
-    pub(super) fn rebuild_item(&mut self, item: &ItemKey) -> Result<(), Violation> {
+    pub(super) fn rebuild_item(&mut self, item: &ItemKey) {
         self.items.remove(item);
-        self.changes_of(item).iter().try_for_each(|change| self.learn(change))
+        for (change, write) in self.changes_of(item) {
+            self.learn_write(&change, &write);
+        }
     }
 
-    /// Returns the surviving changes of `item`, in causal order.
-    pub(super) fn changes_of(&self, item: &ItemKey) -> Vec<Arc<Change>> {
+    /// Returns the surviving changes of `item` with their writes to it, in causal order.
+    pub(super) fn changes_of(&self, item: &ItemKey) -> Vec<(Arc<Change>, SubmittedWrite)> {
         let all = self.streams.values().flatten().map(|known| &known.change);
-        let touches_item = |change: &&Arc<Change>| {
-            let submission = self.submission_by_dot.get(&change.dot);
-            submission.is_some_and(|submission| submission.item == *item)
-                && !self.lost.contains(&change.dot)
+        let of_item = |change: &Arc<Change>| {
+            let write = self.writes_of(&change.dot).iter().find(|write| write.item == *item)?;
+            let counts = !self.lost.contains(&change.dot) && !self.forged.contains(&change.dot);
+            counts.then(|| (Arc::clone(change), write.clone()))
         };
-        let mut changes: Vec<_> = all.filter(touches_item).cloned().collect();
+        let mut changes: Vec<_> = all.filter_map(of_item).collect();
         // Sort causally, regardless of stamps.
         let seen = |change: &Change| -> u128 {
             seen_by(change).iter().map(|(_, seq)| u128::from(seq)).sum()
         };
-        changes.sort_by_cached_key(|change| (seen(change), change.dot));
+        changes.sort_by_cached_key(|(change, _)| (seen(change), change.dot));
         changes
     }
 

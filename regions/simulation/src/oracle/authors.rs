@@ -1,13 +1,74 @@
 //! The oracle derives what the author of a change had seen, and what it meant to write.
 
-use tombolo_causality::VersionVector;
+use tombolo_causality::{Dot, VersionVector};
+use tombolo_datatypes::Operation;
+use tombolo_replication::idempotency::IdempotencyKeyHash;
+use tombolo_replication::leader::Condition;
+use tombolo_replication::request::ItemWrite;
 use tombolo_replication::{Body, Change, ItemDelta, ItemKey};
 use tombolo_resolvers::ResolverKind;
 
+use super::Oracle;
 use super::item::WriteContext;
-use super::{Oracle, SubmittedWrite};
+
+/// A client's write request.
+#[derive(Clone, Debug)]
+pub(crate) struct Submission<W = ItemWrite> {
+    pub(crate) writes: Vec<W>,
+    pub(crate) request: Option<IdempotencyKeyHash>,
+    /// The client, and the number of its request.
+    pub(crate) by: (usize, u64),
+}
+
+/// One item of a request that has become a change.
+#[derive(Clone, Debug)]
+pub(super) struct SubmittedWrite {
+    pub(super) item: ItemKey,
+    pub(super) operation: Operation,
+    /// The versions in its condition.
+    if_match: Option<Vec<VersionVector>>,
+}
 
 impl Oracle {
+    /// Pairs the items of `change` with those of its request. Returns `None` unless it has exactly those.
+    pub(super) fn attribute(
+        &self,
+        change: &Change,
+        submission: &Submission,
+    ) -> Option<Submission<SubmittedWrite>> {
+        let Body::Items(items) = &change.body else { return None };
+        if !items.iter().map(|it| &it.key).eq(submission.writes.iter().map(|it| &it.key)) {
+            return None;
+        }
+        let writes = items.iter().zip(&submission.writes).map(|(delta, write)| {
+            let mut operation = write.operation.clone();
+            if let Operation::Settle(settlement) = &mut operation {
+                settlement.dot = self.translate_dot(&change.dot, settlement.dot);
+            }
+            let if_match = match &write.condition {
+                Some(Condition::Versions(versions)) => Some(
+                    versions.iter().map(|it| self.translate_version(&change.dot, it)).collect(),
+                ),
+                _ => None,
+            };
+            SubmittedWrite {
+                item: ItemKey { table: delta.table, key: delta.key.clone() },
+                operation,
+                if_match,
+            }
+        });
+        Some(Submission {
+            writes: writes.collect(),
+            request: submission.request,
+            by: submission.by,
+        })
+    }
+
+    /// Returns the writes of the change `dot`, if a client asked for it.
+    pub(super) fn writes_of(&self, dot: &Dot) -> &[SubmittedWrite] {
+        self.submission_by_dot.get(dot).map_or(&[], |submission| &submission.writes)
+    }
+
     pub(super) fn context_of(
         &self,
         change: &Change,
@@ -44,11 +105,12 @@ pub(crate) fn seen_by(change: &Change) -> VersionVector {
 }
 
 /// Returns the write that `change` stands for if a leader has rewritten a claim, which no client asks for.
-pub(super) fn rewritten_claim(change: &Change) -> Option<SubmittedWrite> {
+pub(super) fn rewritten_claim(change: &Change) -> Option<Submission<SubmittedWrite>> {
     let (Body::Items(items), 1..) = (&change.body, change.stamp.epoch().claim) else { return None };
     let ItemDelta { table, key, delta } = items.first()?;
     let (item, operation) = (ItemKey { table: *table, key: key.clone() }, delta.operation(None)?);
-    Some(SubmittedWrite { item, operation, if_match: None, request: None, by: (usize::MAX, 0) })
+    let writes = vec![SubmittedWrite { item, operation, if_match: None }];
+    Some(Submission { writes, request: None, by: (usize::MAX, 0) })
 }
 
 fn author(

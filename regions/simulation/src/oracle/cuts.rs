@@ -6,7 +6,6 @@ use tombolo_causality::{Dot, RegionId, VersionVector};
 use tombolo_replication::{Body, Change, Holder, ItemKey, ReignEnd, TableDefinition, TableId};
 
 use super::{Item, Oracle};
-use crate::invariant::Violation;
 
 #[derive(Debug, Default)]
 pub(super) struct Cuts {
@@ -33,7 +32,7 @@ impl Cuts {
 
 impl Oracle {
     /// Records the new cuts of `table` as made by the change `by`, and takes their writes out of the items.
-    pub(super) fn learn_cuts(&mut self, table: &TableDefinition, by: Dot) -> Result<(), Violation> {
+    pub(super) fn learn_cuts(&mut self, table: &TableDefinition, by: Dot) {
         self.cuts.holders.insert(table.id, table.reign.holder);
         for end in table.reign.ends.iter().filter(|end| end.cut.is_some()) {
             if self.cuts.ends.contains_key(&(table.id, end.epoch)) {
@@ -42,11 +41,11 @@ impl Oracle {
             self.cuts.ends.insert((table.id, end.epoch), (*end, by));
             let changes = self.streams.get(&end.replica).into_iter().flatten();
             let void = changes.filter(|known| self.cuts.voided_by(&known.change) == Some(by));
-            let items = void.filter_map(|known| self.submission_by_dot.get(&known.change.dot));
-            let items: BTreeSet<_> = items.map(|submission| submission.item.clone()).collect();
-            items.iter().try_for_each(|item| self.rebuild_item(item))?;
+            let writes = void.flat_map(|known| self.writes_of(&known.change.dot));
+            for item in writes.map(|write| write.item.clone()).collect::<BTreeSet<_>>() {
+                self.rebuild_item(&item);
+            }
         }
-        Ok(())
     }
 
     /// Returns true if `region` is a `sync` or `semi_sync` home that has deposed all its followers.
@@ -68,16 +67,15 @@ impl Oracle {
     pub(super) fn before_cuts(&self, item: &ItemKey, seen: &VersionVector) -> Option<Item> {
         self.cuts.items.get(item)?;
         let mut changes = self.changes_of(item);
-        changes.retain(|change| {
+        changes.retain(|(change, _)| {
             seen.contains(&change.dot)
                 && self.cuts.voided_by(change).is_none_or(|by| !seen.contains(&by))
         });
-        changes.iter().find_map(|change| self.cuts.voided_by(change))?;
+        changes.iter().find_map(|(change, _)| self.cuts.voided_by(change))?;
         let (data_type, resolver) = *self.tables.get(&item.table)?;
         let mut model = Item::new(data_type, resolver);
-        for change in &changes {
-            let submission = self.submission_by_dot.get(&change.dot)?;
-            model.apply(&self.context_of(change, submission, resolver), &submission.operation);
+        for (change, write) in &changes {
+            model.apply(&self.context_of(change, write, resolver), &write.operation);
         }
         Some(model)
     }

@@ -71,10 +71,10 @@ impl Oracle {
             if self.tables.contains_key(&TableId(dot)) {
                 self.items.retain(|item, _| item.table != TableId(dot));
             }
-            if let Some(submission) = self.submission_by_dot.get(&dot)
-                && let Some(item) = self.items.get_mut(&submission.item)
-            {
-                item.forget(dot);
+            for write in self.submission_by_dot.get(&dot).into_iter().flat_map(|it| &it.writes) {
+                if let Some(item) = self.items.get_mut(&write.item) {
+                    item.forget(dot);
+                }
             }
             self.lost_changes.extend(stream.pop().map(|known| (dot, known)));
         }

@@ -2,7 +2,7 @@
 
 use tombolo_datatypes::SettleAction::{Dismiss, Undo};
 
-use super::ItemCall::{Create, Delete, Put, Read, Settle};
+use super::ItemCall::{Create, Delete, Pair, Put, Read, Settle};
 use super::Step::{
     Ask, Cut, Equal, Expect, Fill, Inject, LoseAnswers, Mend, Quiet, Ready, Truncate, Until, Wait,
 };
@@ -68,9 +68,10 @@ pub(super) const ALL: &[Scenario] = &[
         steps: &[
             Quiet, Ready, Inject(F::RegionCutOff, 1), Wait(2_000), Ask(0, 0, Put), Ask(1, 1, Put),
             Ask(0, 1, Read), Mend, Equal, Ask(0, 0, Create), Ask(0, 0, Settle(Dismiss)),
-            Ask(0, 0, Settle(Undo)),
+            Ask(0, 0, Settle(Undo)), Ask(0, 0, Pair),
             Expect(&[], &[
                 P::RefusedStale, P::ConditionUnmet, P::ConflictSettled, P::SettlementUndone, P::ConflictKept,
+                P::SeveralWritten,
             ]),
         ],
     },

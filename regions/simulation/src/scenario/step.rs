@@ -74,6 +74,8 @@ pub(crate) enum ItemCall {
     /// A put with the condition that the item is absent.
     Create,
     Delete,
+    /// Puts to two tables as one change.
+    Pair,
     Settle(SettleAction),
     /// Sets the flag of this table and key.
     Enable(&'static str, &'static str),

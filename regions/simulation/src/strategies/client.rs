@@ -6,12 +6,14 @@ use tokio::time::sleep;
 use tombolo_causality::{Session, VersionVector};
 use tombolo_datatypes::{JsonText, Operation};
 use tombolo_replication::idempotency::{IdempotencyKeyHash, IdempotentRequest, RequestHash};
-use tombolo_replication::leader::{Condition, WriteRefusal};
+use tombolo_replication::leader::Condition;
+use tombolo_replication::request::{ErrorCode, ItemWrite, Returns};
 use tombolo_replication::{Consistency, Key};
 
 use super::table::WorkloadTable;
 use super::{RETRY, StrategiesWorkload, Weakening};
 use crate::Random;
+use crate::clients::short_key;
 use crate::coverage::PathKind;
 use crate::invariant::Violation;
 use crate::network::RegionIndex;
@@ -93,6 +95,11 @@ impl<'a> TimelineClient<'a> {
                     found.map_or(Condition::Absent, |_| Condition::Versions(vec![version]));
                 self.write(item, KeyAction::Swap(found, value), Some(condition)).await
             }
+            5 if is_register => {
+                let (other, next) = ((item.0, item.1 + 1), Some(self.workload.next_number()));
+                let calls = [(item, KeyAction::Write(value)), (other, KeyAction::Write(next))];
+                self.write_all(&calls, None).await
+            }
             0..7 => self.put(item).await,
             _ => self.read(item).await.is_some(),
         };
@@ -122,7 +129,7 @@ impl<'a> TimelineClient<'a> {
         };
         // The world has checked that a client wrote this text.
         let value = shown.first().and_then(|text| text.parse().ok());
-        self.record(item, KeyAction::Read(value), began_us, Some(self.workload.wire.now_us()));
+        self.record(&[(item, KeyAction::Read(value))], began_us, Some(self.workload.wire.now_us()));
         let is_strong = level == Consistency::Strong;
         self.workload.record_path(if is_strong {
             PathKind::StrongRead
@@ -147,39 +154,63 @@ impl<'a> TimelineClient<'a> {
     }
 
     /// Returns whether the write was decided.
+    async fn write(&mut self, item: Item, action: KeyAction, condition: Option<Condition>) -> bool {
+        self.write_all(&[(item, action)], condition).await
+    }
+
+    /// Writes items of one table as one change. Only a single item may have a condition.
     ///
     /// Where one region decides, all attempts are one call. Elsewhere each unanswered attempt may take effect
     /// by itself.
-    async fn write(&mut self, item: Item, action: KeyAction, condition: Option<Condition>) -> bool {
+    async fn write_all(
+        &mut self,
+        calls: &[(Item, KeyAction)],
+        condition: Option<Condition>,
+    ) -> bool {
         let StrategiesWorkload { plan, wire, .. } = self.workload;
-        let operation = match action {
-            _ if item.0.is_counter() => Operation::Increment(1),
-            KeyAction::Write(Some(value)) | KeyAction::Swap(_, Some(value)) => {
-                Operation::Put(JsonText::from_checked(value.to_string().as_str()))
-            }
-            _ => Operation::Delete,
+        let (item, action) = calls[0];
+        let write = |&(item, action): &(Item, KeyAction)| {
+            let operation = match action {
+                _ if item.0.is_counter() => Operation::Increment(1),
+                KeyAction::Write(Some(value)) | KeyAction::Swap(_, Some(value)) => {
+                    Operation::Put(JsonText::from_checked(value.to_string().as_str()))
+                }
+                _ => Operation::Delete,
+            };
+            let (table, condition) = (item.0.name().to_owned(), condition.clone());
+            ItemWrite { table, key: key_of(item), operation, condition }
         };
+        let writes = calls.iter().map(write).collect();
         let name = u128::from(self.workload.next_number()).to_le_bytes();
         let named = IdempotentRequest { key: IdempotencyKeyHash(name), hash: RequestHash(name) };
         let named = self.random.one_in(2).then_some(named);
         let is_global =
             item.0 == WorkloadTable::Claims && plan.weakening != Some(Weakening::LocalClaims);
-        let (table, key) = (item.0.name(), key_of(item));
-        let kind = ClientOperation::Write { table, key, operation, condition, named, is_global };
+        let kind = ClientOperation::Write { writes, returns: Returns::Value, named, is_global };
         let (began_us, mut is_unanswered) = (wire.now_us(), false);
         for _ in 0..named.map_or(1, |_| ATTEMPTS_MAX) {
-            let decided = match (self.send(Consistency::Session, kind.clone()).await, action) {
-                (SimulatedReply::Wrote { .. }, _) => action,
-                (
-                    SimulatedReply::Refused(WriteRefusal::VersionMismatch),
-                    KeyAction::Swap(from, _),
-                ) => KeyAction::Mismatch(from),
+            match (self.send(Consistency::Session, kind.clone()).await, action) {
+                (SimulatedReply::Wrote { .. }, _) => {
+                    if is_global {
+                        self.workload.record_path(PathKind::ClaimGranted);
+                    }
+                    self.record(calls, began_us, Some(wire.now_us()));
+                    return true;
+                }
+                (SimulatedReply::Refused(ErrorCode::VersionMismatch), KeyAction::Swap(from, _)) => {
+                    self.record(
+                        &[(item, KeyAction::Mismatch(from))],
+                        began_us,
+                        Some(wire.now_us()),
+                    );
+                    return true;
+                }
                 (reply, _) => {
                     if matches!(reply, SimulatedReply::Unknown) {
                         self.workload.record_path(PathKind::WriteUnconfirmed);
                         is_unanswered = item.0.has_one_decider();
                         if !is_unanswered {
-                            self.record(item, action, began_us, None);
+                            self.record(calls, began_us, None);
                         }
                     }
                     // A repetition may go to any region.
@@ -187,17 +218,11 @@ impl<'a> TimelineClient<'a> {
                         self.region = self.random.index(plan.regions);
                     }
                     sleep(RETRY).await;
-                    continue;
                 }
-            };
-            if is_global && decided == action {
-                self.workload.record_path(PathKind::ClaimGranted);
             }
-            self.record(item, decided, began_us, Some(wire.now_us()));
-            return true;
         }
         if is_unanswered {
-            self.record(item, action, began_us, None);
+            self.record(calls, began_us, None);
         }
         false
     }
@@ -205,21 +230,25 @@ impl<'a> TimelineClient<'a> {
     async fn send(&mut self, level: Consistency, kind: ClientOperation) -> SimulatedReply {
         let session = self.session.clone().unwrap_or_default();
         let reply = self.workload.send(self.region, session, level, kind).await;
-        match (&mut self.session, &reply) {
-            (Some(session), SimulatedReply::Read { context, .. }) => session.record_read(context),
-            (Some(session), SimulatedReply::Wrote { dot, .. }) => session.record_write(*dot),
-            _ => {}
+        if let (
+            Some(session),
+            SimulatedReply::Read { session: updated, .. }
+            | SimulatedReply::Wrote { session: updated, .. },
+        ) = (&mut self.session, &reply)
+        {
+            session.clone_from(updated);
         }
         reply
     }
 
-    fn record(&self, item: Item, action: KeyAction, began_us: u64, ended_us: Option<u64>) {
+    fn record(&self, calls: &[(Item, KeyAction)], began_us: u64, ended_us: Option<u64>) {
         let mut timelines = self.workload.timelines.borrow_mut();
-        timelines.entry(item).or_default().0.push(Call { action, began_us, ended_us });
+        for &(item, action) in calls {
+            timelines.entry(item).or_default().0.push(Call { action, began_us, ended_us });
+        }
     }
 }
 
 fn key_of((_, key): Item) -> Key {
-    let Ok(key) = Key::new(&key.to_string()) else { unreachable!("a short key") };
-    key
+    short_key(&key.to_string())
 }

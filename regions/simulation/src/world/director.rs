@@ -4,11 +4,13 @@ use std::io;
 
 use tombolo_datatypes::{JsonText, Operation};
 use tombolo_replication::leader::Condition;
-use tombolo_replication::{Consistency, Key, Strategy};
+use tombolo_replication::request::{ItemWrite, Returns};
+use tombolo_replication::{Consistency, Strategy};
 
 use super::faults::FaultFollowUp;
 use super::{ScheduledEvent, World};
 use crate::clients::PendingRequest;
+use crate::clients::short_key;
 use crate::coverage::FaultKind;
 use crate::invariant::Invariant;
 use crate::network::RegionIndex;
@@ -184,27 +186,24 @@ impl World {
 fn operation(call: ItemCall, value: u64) -> ClientOperation {
     let (table, name) = ("latest", "k0");
     let put = || Operation::Put(JsonText::from_checked(&format!("\"directed{value}\"")));
-    match call {
-        ItemCall::Read => ClientOperation::Read { table, key: key(name) },
-        ItemCall::Put => write(table, name, put(), None),
-        ItemCall::Create => write(table, name, put(), Some(Condition::Absent)),
-        ItemCall::Delete => write(table, name, Operation::Delete, None),
-        ItemCall::Settle(verdict) => ClientOperation::Settle { table, key: key(name), verdict },
-        ItemCall::Enable(table, name) => write(table, name, Operation::Switch(true), None),
-    }
-}
-
-fn write(
-    table: &'static str,
-    name: &str,
-    operation: Operation,
-    condition: Option<Condition>,
-) -> ClientOperation {
-    let key = key(name);
-    ClientOperation::Write { table, key, operation, condition, named: None, is_global: false }
-}
-
-fn key(name: &str) -> Key {
-    let Ok(key) = Key::new(name) else { unreachable!("a short key") };
-    key
+    let write = |table: &str, name, operation| ItemWrite {
+        table: table.to_owned(),
+        key: short_key(name),
+        operation,
+        condition: None,
+    };
+    let writes = match call {
+        ItemCall::Read => return ClientOperation::Read { table, key: short_key(name) },
+        ItemCall::Settle(verdict) => {
+            return ClientOperation::Settle { table, key: short_key(name), verdict };
+        }
+        ItemCall::Put => vec![write(table, name, put())],
+        ItemCall::Create => {
+            vec![ItemWrite { condition: Some(Condition::Absent), ..write(table, name, put()) }]
+        }
+        ItemCall::Delete => vec![write(table, name, Operation::Delete)],
+        ItemCall::Pair => vec![write(table, "m0", put()), write("siblings", "m1", put())],
+        ItemCall::Enable(table, name) => vec![write(table, name, Operation::Switch(true))],
+    };
+    ClientOperation::Write { writes, returns: Returns::Value, named: None, is_global: false }
 }

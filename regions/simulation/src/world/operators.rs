@@ -1,7 +1,6 @@
 //! Operators send each membership command to random regions until it is decided.
 
 use tombolo_causality::{RegionId, Session};
-use tombolo_replication::read_router::Hop;
 use tombolo_replication::{Consistency, MemberCommand};
 
 use super::{ScheduledEvent, World};
@@ -69,7 +68,6 @@ impl World {
                 session: Session::new(),
                 consistency: Consistency::Eventual,
                 wait_ms: 0,
-                hop: Hop::First,
                 kind: ClientOperation::ClusterCommand(ClusterCommand::Member(command)),
             };
             self.dispatch(region, request);

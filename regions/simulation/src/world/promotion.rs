@@ -14,7 +14,6 @@ use tombolo_actors::{AgreementReport, MemberError};
 use tombolo_causality::{RegionId, Session};
 use tombolo_datatypes::DataType;
 use tombolo_replication::Consistency;
-use tombolo_replication::read_router::Hop;
 use tombolo_resolvers::ResolverKind;
 
 use super::{ScheduledEvent, World};
@@ -185,7 +184,6 @@ impl World {
                 session: Session::new(),
                 consistency: Consistency::Eventual,
                 wait_ms: 0,
-                hop: Hop::First,
                 kind: ClientOperation::ClusterCommand(command),
             };
             self.dispatch(promotion.survivor, request);

@@ -9,6 +9,7 @@ use std::sync::Arc;
 use tombolo_causality::{Dot, RegionId};
 use tombolo_datatypes::ItemState;
 use tombolo_replication::leader;
+use tombolo_replication::request::ItemWrite;
 use tombolo_replication::{Consistency, ItemKey, Key};
 use tombolo_resolvers::{Resolver, VisibleItem};
 
@@ -67,19 +68,20 @@ impl HistoryRecorder {
 
     pub(super) fn record_request(&mut self, at_us: u64, region: RegionId, request: &Request) {
         let (table, key, asked, condition, name) = match &request.kind {
-            ClientOperation::Read { table, key } => (table, key, RecordedRequest::Read, None, None),
-            ClientOperation::Settle { table, key, .. } => {
-                (table, key, RecordedRequest::Settle, None, None)
+            ClientOperation::Read { table, key } => {
+                (*table, key, RecordedRequest::Read, None, None)
             }
-            ClientOperation::Write { table, key, operation, condition, named, .. } => {
+            ClientOperation::Settle { table, key, .. } => {
+                (*table, key, RecordedRequest::Settle, None, None)
+            }
+            ClientOperation::Write { writes, named, .. } => {
+                // Only the oracle checks writes of several items.
+                let [ItemWrite { table, key, operation, condition }] = writes.as_slice() else {
+                    return;
+                };
                 let name = named.map(|named| format!("{:032x}", u128::from_be_bytes(named.key.0)));
-                (
-                    table,
-                    key,
-                    RecordedRequest::from(operation),
-                    condition.as_ref().and_then(recorded_condition),
-                    name,
-                )
+                let condition = condition.as_ref().and_then(recorded_condition);
+                (table.as_str(), key, RecordedRequest::from(operation), condition, name)
             }
             ClientOperation::ClusterCommand(_) => return,
         };
@@ -90,7 +92,7 @@ impl HistoryRecorder {
             level: request.consistency,
             region,
             served_by: region,
-            table: (*table).to_owned(),
+            table: table.to_owned(),
             key: key.as_str().to_owned(),
             asked,
             condition,
@@ -114,8 +116,8 @@ impl HistoryRecorder {
             }
             SimulatedReply::Wrote { dot, context, shown, .. } => {
                 operation.served_by = dot.replica.region;
-                let version = Some(context.clone());
-                RecordedOutcome::Done(Answer { dot: Some(*dot), version, shown: shown.clone() })
+                let (version, shown) = (Some(context.clone()), shown.first().cloned().flatten());
+                RecordedOutcome::Done(Answer { dot: Some(*dot), version, shown })
             }
             SimulatedReply::Unknown => RecordedOutcome::Unknown,
             refused => RecordedOutcome::Refused(format!("{refused:?}")),

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use tombolo_causality::{Dot, ReplicaId};
 use tombolo_replication::Consistency;
-use tombolo_replication::leader::WriteRefusal;
+use tombolo_replication::request::ErrorCode;
 
 use super::operators::OPERATOR;
 use super::{ScheduledEvent, World};
@@ -125,7 +125,7 @@ impl World {
             SimulatedReply::Stale => self.env.record_path(PathKind::RefusedStale),
             SimulatedReply::CatchingUp => self.env.record_path(PathKind::RefusedSilent),
             SimulatedReply::Overloaded => self.env.record_path(PathKind::Overloaded),
-            SimulatedReply::NotAMember | SimulatedReply::Refused(WriteRefusal::NotAMember) => {
+            SimulatedReply::NotAMember => {
                 self.env.record_path(PathKind::WriteOfRemovedRefused);
             }
             _ => {}
@@ -160,25 +160,24 @@ impl World {
         let client = &mut self.clients[index];
         match reply {
             SimulatedReply::Unknown | SimulatedReply::Unreachable => return self.unanswered(index),
-            SimulatedReply::Read { context, vector, .. } => {
+            SimulatedReply::Read { context, vector, session, .. } => {
                 if !vector.descends(&client.must_see(pending.consistency)) {
                     let detail = format!("client {index} read older data than it had seen before");
                     self.env.violations.push(Invariant::I7.violated(detail));
                 }
-                client.session.record_read(&context);
+                client.session = session;
                 client.read.join(&context);
                 if let ClientOperation::Read { table, key } = pending.kind {
                     client.remember_version(table, key, context);
                 }
             }
-            SimulatedReply::Wrote { dot, context, shown, repeated } => {
-                let checked = self.env.oracle.check_answer(dot, shown.as_deref());
+            SimulatedReply::Wrote { dot, context, shown, repeated, session } => {
+                let checked = self.env.oracle.check_answer(dot, &shown);
                 self.env.check(checked);
                 if repeated {
                     self.env.coverage.path(PathKind::Repeated);
                 }
-                client.session.record_write(dot);
-                client.session.record_read(&context);
+                client.session = session;
                 client.written.learn(dot);
                 client.read.join(&context);
                 // The author holds the change. The client may have contacted another region.
@@ -196,7 +195,7 @@ impl World {
                 client.reset_session(&mut self.env);
                 self.recorder.end_session(index);
             }
-            SimulatedReply::Refused(WriteRefusal::VersionMismatch) => {
+            SimulatedReply::Refused(ErrorCode::VersionMismatch) => {
                 self.env.coverage.path(PathKind::ConditionUnmet);
             }
             _ => {}

@@ -50,7 +50,7 @@ impl World {
         self.answered += 1;
         match &reply {
             SimulatedReply::Wrote { dot, shown, .. } => {
-                let checked = self.env.oracle.check_answer(*dot, shown.as_deref());
+                let checked = self.env.oracle.check_answer(*dot, shown);
                 self.env.check(checked);
             }
             SimulatedReply::Unknown | SimulatedReply::Read { .. } => {}

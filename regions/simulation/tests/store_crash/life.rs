@@ -5,10 +5,7 @@ use std::{collections::VecDeque, sync::Arc};
 use tombolo_causality::ReplicaId;
 use tombolo_datatypes::ItemState;
 use tombolo_protocol::{encode_position, seal};
-use tombolo_replication::{
-    Change, Consistency, ItemKey,
-    leader::{Decided, Leader},
-};
+use tombolo_replication::{Change, Consistency, ItemKey, leader::Leader};
 use tombolo_simulation::Random;
 use tombolo_storage::{
     CommitGroup, LogReader, MaterializedLayer, Materializer, Overlay, SealedLayer, Store, View,
@@ -159,12 +156,12 @@ impl<'a> StoreProcess<'a> {
         };
         let state = self.overlay.latest(&command.item)?;
         let now_ms = self.now_ms();
-        let Ok(decided) = self.leader.decide(now_ms, command, state.as_deref()) else {
+        let Ok(decided) = self.leader.decide(now_ms, command, &[state.as_deref()]) else {
             return Ok(());
         };
-        let Decided { change, item, state, .. } = decided;
-        let added = added.map(|by| (item.clone(), by));
-        self.author(change, added, &[(item, state.into())])
+        let (states, change) = (decided.states(), decided.change);
+        let added = added.map(|by| (states[0].0.clone(), by));
+        self.author(change, added, &states)
     }
 
     fn change_tables(&mut self) -> Result<(), Failure> {

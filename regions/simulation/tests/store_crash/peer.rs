@@ -7,7 +7,7 @@ use tombolo_datatypes::ItemState;
 use tombolo_protocol::{decode_change, seal};
 use tombolo_replication::{
     Catalog, ItemKey,
-    leader::{Applier, Decided, Leader},
+    leader::{Applier, Leader},
 };
 use tombolo_simulation::Random;
 
@@ -53,12 +53,12 @@ impl Peer {
             return Ok(());
         };
         let state = self.states.get(&command.item).cloned();
-        let Ok(decided) = self.leader.decide(now_ms, command, state.as_deref()) else {
+        let Ok(decided) = self.leader.decide(now_ms, command, &[state.as_deref()]) else {
             return Ok(());
         };
-        let Decided { change, item, state, .. } = decided;
-        self.states.insert(item.clone(), state.into());
-        let added = added.map(|by| (item, by));
+        let (states, change) = (decided.states(), decided.change);
+        let added = added.map(|by| (states[0].0.clone(), by));
+        self.states.extend(states);
         self.written.push(Written { sealed: seal(change)?, added });
         Ok(())
     }

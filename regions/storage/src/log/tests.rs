@@ -229,7 +229,7 @@ fn an_adopted_range_reads_as_released() {
     for _ in 0..6 {
         let state = region.overlay.latest(&k).unwrap();
         let command = ItemCommand::new(k.clone(), Operation::Increment(1));
-        let decided = other.decide(1, command, state.as_deref()).unwrap();
+        let decided = other.decide(1, command, &[state.as_deref()]).unwrap();
         theirs.push(tombolo_protocol::seal(decided.change).unwrap());
     }
     let at = StreamPosition { seq: 8, hash: hash_after(&theirs) };

@@ -8,14 +8,14 @@ use std::sync::Arc;
 use actix_web::HttpResponse;
 use actix_web::http::StatusCode;
 use serde::Serialize;
+use tombolo_actors::find_table;
+use tombolo_actors::host::permits::run_blocking;
 use utoipa::ToSchema;
 
 use crate::admin::region::{ExceptionBody, exceptions, vector_object};
-use crate::data::tables;
 use crate::problem::Problem;
 use crate::request::ApiRequest;
 use crate::request::context::ApiContext;
-use crate::request::permits::run_blocking;
 
 /// A hash of all visible data.
 #[derive(Serialize, ToSchema)]
@@ -40,10 +40,10 @@ pub(crate) async fn get(
         Arc::clone(&cx.digest_permits).acquire_owned().await.map_err(|_| Problem::Stopping)?;
     let view = cx.region.view();
     let table = match name {
-        Some(name) => Some(tables::find(&view, name)?.id),
+        Some(name) => Some(find_table(&view, &name)?.id),
         None => None,
     };
-    request.client.session.record_read(view.vector());
+    request.context.session.record_read(view.vector());
     let (version_vector, exceptions) = (vector_object(view.vector()), exceptions(&view));
     let (digest, items) = run_blocking(permit, move || view.digest(table.as_ref())).await??;
     let digest = digest.to_string();

@@ -5,13 +5,12 @@ use actix_web::http::StatusCode;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
-use tombolo_actors::{HomeReport, MovePreview, StrandedWrite};
+use tombolo_actors::{HomeReport, MovePreview, StrandedWrite, find_table};
 use tombolo_causality::RegionId;
 use tombolo_datatypes::{Element, Operation};
 use tombolo_replication::Takeover;
 use utoipa::ToSchema;
 
-use crate::data::tables;
 use crate::http::rfc3339;
 use crate::problem::{Problem, excerpt};
 use crate::request::ApiRequest;
@@ -144,7 +143,7 @@ pub(crate) async fn get(
     cx: &ApiContext,
     request: &mut ApiRequest<'_>,
 ) -> Result<HttpResponse, Problem> {
-    let table = tables::find(&cx.region.view(), request.name()?)?.clone();
+    let table = find_table(&cx.region.view(), &request.name()?)?.clone();
     let report = cx.region.homes().report(table).await?;
     Ok(cx.responses.serialize(StatusCode::OK, &HomeBody::new(cx, report)))
 }
@@ -154,7 +153,7 @@ pub(crate) async fn fail_over(
     cx: &ApiContext,
     request: &mut ApiRequest<'_>,
 ) -> Result<HttpResponse, Problem> {
-    let table = tables::find(&cx.region.view(), request.name()?)?.clone();
+    let table = find_table(&cx.region.view(), &request.name()?)?.clone();
     let text = request.json(cx).await?;
     let bad = |detail: String| Problem::BadHome { detail: excerpt(&detail) };
     let requested: HomeRequestBody = object(text.as_str()).map_err(bad)?;

@@ -9,7 +9,8 @@ mod settlement;
 use actix_web::HttpResponse;
 use actix_web::http::StatusCode;
 use serde::Serialize;
-use tombolo_actors::Served;
+use tombolo_actors::host::permits::run_blocking;
+use tombolo_actors::{RequestError, find_table};
 use tombolo_datatypes::Outcome;
 use tombolo_protocol::{decode_conflict_cursor, encode_conflict_cursor};
 use tombolo_replication::Key;
@@ -18,12 +19,9 @@ use tombolo_storage::View;
 use self::page::{ConflictQuery, FoundConflict};
 pub(crate) use self::record::{ConflictBody, ConflictSideBody, raw};
 pub(crate) use self::settlement::settle;
-use crate::data::tables;
 use crate::problem::Problem;
 use crate::request::ApiRequest;
 use crate::request::context::ApiContext;
-use crate::request::forwarding::{coordinator, from_forward_reply};
-use crate::request::permits::run_blocking;
 use crate::request::query::Query;
 
 const LIMIT: &str = "limit";
@@ -46,14 +44,9 @@ pub(crate) async fn list(
     let query = request.query();
     let guarantees = request.read_guarantees(cx)?;
     let name = query.non_empty("table")?.filter(|_| guarantees.consistency.is_some());
-    let read = coordinator(cx, request, guarantees, &[]).read(name.as_deref(), None, None).await?;
-    let view = match read {
-        Served::Here(view) => view,
-        Served::Elsewhere(reply) => return Ok(from_forward_reply(cx, reply)),
-    };
-
+    let view = request.client(cx, &[]).view(name.as_deref(), None, guarantees).await?;
     let permit = cx.conflict_page_permits.acquire().await?;
-    request.client.session.record_read(view.vector());
+    request.context.session.record_read(view.vector());
     let selection = page_query(&view, query)?;
     let page = run_blocking(permit, move || page::page(&view, &selection)).await??;
     let next = page.next.as_ref().map(encode_conflict_cursor).transpose()?;
@@ -68,7 +61,7 @@ fn page_query(view: &View, query: Query<'_>) -> Result<ConflictQuery, Problem> {
         return Err(Problem::BadParameter { name: LIMIT, detail });
     }
     let table = match query.non_empty("table")? {
-        Some(name) => Some(tables::find(view, name)?.clone()),
+        Some(name) => Some(find_table(view, &name)?.clone()),
         None => None,
     };
     let key = query.key()?.filter(|key| !key.is_empty());
@@ -81,7 +74,7 @@ fn page_query(view: &View, query: Query<'_>) -> Result<ConflictQuery, Problem> {
             && key.as_ref().is_none_or(|key| *key == cursor.item.key)
     });
     if !cursor_matches {
-        return Err(Problem::ForeignCursor);
+        return Err(RequestError::ForeignCursor.into());
     }
     let limit = usize::try_from(limit).unwrap_or(1);
     Ok(ConflictQuery { table, key, outcome, start, limit })

@@ -6,7 +6,7 @@ use actix_web::HttpResponse;
 use actix_web::http::StatusCode;
 use serde::Serialize;
 use serde_json::value::RawValue;
-use tombolo_actors::Served;
+use tombolo_actors::find_table;
 use tombolo_datatypes::{ItemState, Outcome};
 use tombolo_protocol::encode_version;
 use tombolo_replication::{
@@ -15,13 +15,11 @@ use tombolo_replication::{
 };
 
 use crate::data::conflicts::{ConflictBody, ConflictSideBody, raw};
-use crate::data::tables;
 use crate::http::reply::with_etag;
 use crate::http::rfc3339;
 use crate::problem::Problem;
 use crate::request::ApiRequest;
 use crate::request::context::ApiContext;
-use crate::request::forwarding::{coordinator, from_forward_reply};
 
 /// The most writes in a history, and the most conflicts.
 const WRITES_MAX: usize = 1_000;
@@ -67,19 +65,13 @@ pub(crate) async fn get(
     let key = request.key()?;
     let guarantees = request.read_guarantees(cx)?;
     let name = request.name()?;
-    let read =
-        coordinator(cx, request, guarantees, &[]).read(Some(&name), Some(&key), None).await?;
-    let view = match read {
-        Served::Here(view) => view,
-        Served::Elsewhere(reply) => return Ok(from_forward_reply(cx, reply)),
-    };
-
-    let table = tables::find(&view, name)?;
+    let view = request.client(cx, &[]).view(Some(&name), Some(&key), guarantees).await?;
+    let table = find_table(&view, &name)?;
     let item = ItemKey { table: table.id, key };
     // An item whose only writes are void has an empty context.
     let state = view.get(&item)?.filter(|state| !state.context().is_empty());
     let state = state.ok_or(Problem::NoSuchItem)?;
-    request.client.session.record_read(state.context());
+    request.context.session.record_read(state.context());
     let resolver = table.shape.resolver;
     let writes = history(&state, resolver, WRITES_MAX);
     let mut records = conflicts(&table.id, &item.key, &state, resolver);

@@ -1,23 +1,19 @@
-//! These handlers read items from the region's current view and write them through its leader.
+//! These handlers translate requests on one item into calls of a [`Client`].
 
 use actix_web::HttpResponse;
+use actix_web::http::header::HeaderMap;
 use actix_web::http::{Method, StatusCode};
-use tombolo_actors::{ConfirmedWrite, Served, SubmitError};
+use tombolo_actors::Client;
 use tombolo_datatypes::{JsonText, Operation};
-use tombolo_replication::ItemKey;
-use tombolo_replication::leader::{Condition, ItemCommand, WriteRefusal};
+use tombolo_protocol::encode_version;
+use tombolo_replication::request::{ItemWrite, Returns, WriteOptions, Written, WrittenItem};
 
 use crate::data::item_json;
-use crate::data::item_json::Version;
-use crate::data::tables;
-use crate::http::reply::{set_acks, with_etag, with_region_scope};
+use crate::http::reply::{set_acks, set_current_value, set_minimal, with_etag, with_region_scope};
 use crate::problem::Problem;
-use crate::request::ApiRequest;
 use crate::request::body::{Media, read_json};
-use crate::request::conditions;
 use crate::request::context::ApiContext;
-use crate::request::forwarding::{coordinator, from_forward_reply};
-use crate::request::patch;
+use crate::request::{ApiRequest, conditions, patch, preferences};
 
 /// Answers `GET` of an item.
 pub(crate) async fn get(
@@ -27,35 +23,19 @@ pub(crate) async fn get(
     let (key, name) = (request.key()?, request.name()?);
     let guarantees = request.read_guarantees(cx)?;
     let condition = conditions::for_read(request.headers)?;
-
-    let version = condition.as_ref().and_then(Condition::named);
-    let read = coordinator(cx, request, guarantees, &[])
-        .read(Some(&name), Some(&key), version.as_ref())
-        .await?;
-    let view = match read {
-        Served::Here(view) => view,
-        Served::Elsewhere(reply) => return Ok(from_forward_reply(cx, reply)),
-    };
-    let table = tables::find(&view, name)?;
-    let item = ItemKey { table: table.id, key };
-    let state = view.get(&item)?.ok_or(Problem::NoSuchItem)?;
-    // The session records deletions too, so that the item cannot reappear.
-    request.client.session.record_read(state.context());
-    let resolver = table.shape.resolver.resolver();
-    let (visible, version) = (resolver.visible(&state), Version::from_state(&state, resolver)?);
-    let body = item_json::read(&item.key, visible, &version).ok_or(Problem::NoSuchItem)?;
-    if let Some(Condition::Versions(versions)) = &condition {
-        let horizon = view.catalog().horizon_in(&item.table);
-        if !versions.iter().any(|version| state.has_version(version, horizon)) {
-            return Err(SubmitError::Refused(WriteRefusal::VersionMismatch).into());
-        }
+    let item = request.client(cx, &[]).get(&name, &key, condition.as_ref(), guarantees).await?.item;
+    if item.value.is_none() {
+        return Err(Problem::NoSuchItem);
     }
 
-    let is_cached = conditions::is_not_modified(request.headers, &version.text);
-    let responses = &cx.responses;
-    let reply =
-        if is_cached { responses.not_modified() } else { responses.json(StatusCode::OK, body) };
-    let reply = with_etag(reply, &version.text);
+    let version = encode_version(&item.version)?;
+    let is_cached = conditions::is_not_modified(request.headers, &version);
+    let reply = if is_cached {
+        cx.responses.not_modified()
+    } else {
+        cx.responses.json(StatusCode::OK, item_json::read(&item, &version))
+    };
+    let reply = with_etag(reply, &version);
     Ok(if is_cached || condition.is_some() { with_region_scope(reply) } else { reply })
 }
 
@@ -65,43 +45,35 @@ pub(crate) async fn write(
     request: &mut ApiRequest<'_>,
 ) -> Result<HttpResponse, Problem> {
     let ApiRequest { method, headers, span, .. } = *request;
-    let (key, name) = (request.key()?, request.name()?);
+    let (key, table) = (request.key()?, request.name()?.into_owned());
     let guarantees = request.write_guarantees(cx)?;
     let condition = conditions::for_write(headers)?;
     let sent = read_body(cx, request).await?;
     let body = sent.as_ref().map_or(&[][..], |sent| sent.as_str().as_bytes());
-    let identity = request.identity(body)?;
+    let (identity, returns) = (request.identity(body)?, preferences::returns(headers));
 
-    let mut coordinator = coordinator(cx, request, guarantees, body);
-    let version = condition.as_ref().and_then(Condition::named);
-    if let Some(reply) = coordinator.prepare_write(Some(&name), version.as_ref()).await? {
-        return Ok(from_forward_reply(cx, reply));
-    }
-    let (table, data_type) =
-        tables::find(&cx.region.view(), name).map(|table| (table.id, table.shape.data_type))?;
+    let mut client = request.client(cx, body);
     let operation = match (method, &sent) {
         (&Method::PUT, Some(value)) => Operation::Put(value.clone()),
         (&Method::PATCH, Some(text)) => {
-            if Media::declared(headers) == Media::MergePatch {
-                let operation = "JSON merge patch".to_owned();
-                return Err(Problem::WrongOperation { data_type, operation });
+            if let Ok(operation) = parse_patch(&client, &table, headers, text) {
+                operation
+            } else {
+                // The table's definition may be among the session's changes that are still on their way.
+                Box::pin(client.catch_up(None, guarantees)).await?;
+                parse_patch(&client, &table, headers, text)?
             }
-            patch::parse(text, data_type)?
         }
         _ => Operation::Delete,
     };
-    let item = ItemKey { table, key };
     let is_conditional = condition.is_some();
-    let command =
-        ItemCommand { condition, request: identity, span, ..ItemCommand::new(item, operation) };
-    let written = match coordinator.write(command).await? {
-        Served::Here(written) => written,
-        Served::Elsewhere(reply) => return Ok(from_forward_reply(cx, reply)),
-    };
-    drop(coordinator);
+    let writes = [ItemWrite { table, key, operation, condition }];
+    let written =
+        client.write(&writes, WriteOptions { guarantees, identity, returns, span }).await?;
+    drop(client);
 
-    request.times = written.answer.times;
-    let reply = reply(cx, &written, method)?;
+    let item = written.items.first().ok_or(Problem::NoSuchItem)?;
+    let reply = acknowledge(cx, request, &written, reply(cx, item, method, returns)?);
     Ok(if is_conditional { with_region_scope(reply) } else { reply })
 }
 
@@ -121,41 +93,56 @@ async fn read_body(
     }
 }
 
-fn reply(
-    cx: &ApiContext,
-    written: &ConfirmedWrite,
-    method: &Method,
-) -> Result<HttpResponse, Problem> {
-    let (answer, responses) = (&written.answer, &cx.responses);
-    let version = Version::new(answer.context(), answer.conflicts())?;
-    let key = &answer.item.key;
-    let visible = || item_json::with_value(key, answer.shown(), &version);
-    let reply = match *method {
-        Method::PUT => {
-            let status = if answer.existed { StatusCode::OK } else { StatusCode::CREATED };
-            // The written value may not be the winning one.
-            let body = if answer.returns_value { visible() } else { None };
-            let body = body.unwrap_or_else(|| item_json::version_only(key, &version));
-            with_etag(responses.json(status, body), &version.text)
-        }
-        Method::PATCH => {
-            let body = visible().ok_or(Problem::NoSuchItem)?;
-            with_etag(responses.json(StatusCode::OK, body), &version.text)
-        }
-        _ => responses.no_content(),
-    };
-    Ok(acknowledge(cx, written, reply))
+fn parse_patch(
+    client: &Client<'_>,
+    table: &str,
+    headers: &HeaderMap,
+    text: &JsonText,
+) -> Result<Operation, Problem> {
+    let data_type = client.table(table)?.shape.data_type;
+    if Media::declared(headers) == Media::MergePatch {
+        return Err(Problem::WrongOperation {
+            data_type,
+            operation: "JSON merge patch".to_owned(),
+        });
+    }
+    patch::parse(text, data_type)
 }
 
-/// Adds `Tombolo-Acks`, the regions that hold the write durably.
+fn reply(
+    cx: &ApiContext,
+    WrittenItem { item, existed, .. }: &WrittenItem,
+    method: &Method,
+    returns: Returns,
+) -> Result<HttpResponse, Problem> {
+    let mut reply = if method == Method::DELETE {
+        cx.responses.no_content()
+    } else {
+        let status =
+            if method == Method::PUT && !existed { StatusCode::CREATED } else { StatusCode::OK };
+        let version = encode_version(&item.version)?;
+        with_etag(cx.responses.json(status, item_json::written(item, &version)), &version)
+    };
+    if returns == Returns::Version && item.value.is_none() {
+        set_minimal(&mut reply);
+    }
+    Ok(reply)
+}
+
+/// Adds the headers of every write: the regions that hold it durably, and whether its values are the first.
 pub(crate) fn acknowledge(
     cx: &ApiContext,
-    written: &ConfirmedWrite,
+    request: &ApiRequest<'_>,
+    written: &Written,
     reply: HttpResponse,
 ) -> HttpResponse {
     let mut reply = cx.responses.with_local_ack(reply);
-    if let Some(holders) = &written.holders {
+    let served_by = request.context.served_by.as_ref().map(core::slice::from_ref);
+    if let Some(holders) = written.holders.as_deref().or(served_by) {
         set_acks(&mut reply, holders);
+    }
+    if written.items.iter().any(|item| item.has_current_values) {
+        set_current_value(&mut reply);
     }
     reply
 }

@@ -1,73 +1,49 @@
-//! A scan lists a table's items in key order, a page at a time.
-//!
-//! A page is read from one view on a blocking thread. It ends at the requested limit, [`PAGE_BYTES_MAX`] or
-//! [`ROWS_MAX`], so only a missing cursor marks the last page. A cursor is just a position: the server keeps
-//! no state between pages, and each page reads the current view.
-
-mod page;
+//! This handler lists a table's items, a page at a time: `{"items":[…],"next":"…"|null}`.
 
 use actix_web::HttpResponse;
 use actix_web::http::StatusCode;
-use tombolo_actors::Served;
-use tombolo_protocol::{ScanCursor, decode_cursor};
-use tombolo_storage::KeyRange;
+use tombolo_protocol::{Page, ScanCursor, ScanRange, decode_cursor, encode_cursor, encode_version};
 
-use self::page::{Bounds, page};
-use crate::data::tables;
+use crate::data::item_json;
 use crate::problem::Problem;
 use crate::request::ApiRequest;
 use crate::request::context::ApiContext;
-use crate::request::forwarding::{coordinator, from_forward_reply};
-use crate::request::permits::run_blocking;
 use crate::request::query::Query;
 
 const LIMIT_DEFAULT: usize = 100;
 const LIMIT_MAX: u64 = 1_000;
-/// The largest page, unless its first item alone is larger.
-const PAGE_BYTES_MAX: usize = 4 << 20;
-/// The most rows that one call examines, including tombstones.
-const ROWS_MAX: usize = 4_096;
 
 /// Answers `GET /v1/tables/{table}/items?prefix=&from=&to=&cursor=&limit=`.
 pub(crate) async fn list(
     cx: &ApiContext,
     request: &mut ApiRequest<'_>,
 ) -> Result<HttpResponse, Problem> {
-    let query = request.query();
-    let (range, cursor) = (range(query)?, cursor(query)?);
-    let bounds = Bounds { items: limit(query)?, bytes: PAGE_BYTES_MAX, rows: ROWS_MAX };
-    let requested = request.read_guarantees(cx)?;
+    let range = range(request.query())?;
+    let guarantees = request.read_guarantees(cx)?;
     let name = request.name()?;
-    let read = coordinator(cx, request, requested, &[]).read(Some(&name), None, None).await?;
-    let view = match read {
-        Served::Here(view) => view,
-        Served::Elsewhere(reply) => return Ok(from_forward_reply(cx, reply)),
-    };
-    let table = tables::find(&view, name)?.clone();
-    let permit = cx.scan_permits.acquire().await?;
-    // The session records the whole view, so that deleted items cannot reappear.
-    request.client.session.record_read(view.vector());
-    let range = match cursor {
-        Some(cursor) if !cursor.belongs_to(&table.id) => return Err(Problem::ForeignCursor),
-        Some(cursor) => range.after(cursor.into_position()),
-        None => range,
-    };
-    let body = run_blocking(permit, move || page(&view, &table, &range, bounds)).await??;
+    let Page { items, next } = request.client(cx, &[]).scan(&name, &range, guarantees).await?;
+
+    let mut body = b"{\"items\":[".to_vec();
+    for (nth, item) in items.iter().enumerate() {
+        if nth > 0 {
+            body.push(b',');
+        }
+        item_json::add_read(&mut body, item, &encode_version(&item.version)?);
+    }
+    let next =
+        next.map_or_else(|| "null".to_owned(), |next| format!("\"{}\"", encode_cursor(&next)));
+    body.extend_from_slice(format!("],\"next\":{next}}}").as_bytes());
     Ok(cx.responses.json(StatusCode::OK, body))
 }
 
-fn range(query: Query<'_>) -> Result<KeyRange, Problem> {
-    let mut range = KeyRange::all();
-    if let Some(prefix) = query.get("prefix")? {
-        range = range.with_prefix(prefix);
-    }
-    if let Some(from) = query.get("from")? {
-        range = range.starting_at(from);
-    }
-    if let Some(to) = query.non_empty("to")? {
-        range = range.before(to);
-    }
-    Ok(range)
+fn range(query: Query<'_>) -> Result<ScanRange, Problem> {
+    Ok(ScanRange {
+        prefix: query.get("prefix")?.unwrap_or_default().into_owned(),
+        from: query.get("from")?.unwrap_or_default().into_owned(),
+        to: query.non_empty("to")?.map(String::from),
+        cursor: cursor(query)?,
+        limit: limit(query)?,
+    })
 }
 
 fn cursor(query: Query<'_>) -> Result<Option<ScanCursor>, Problem> {
@@ -104,7 +80,10 @@ mod tests {
 
     #[test]
     fn empty_parameters_bound_nothing() {
-        assert_eq!(range(Query("prefix=&from=&to=&cursor=")).unwrap(), KeyRange::all());
+        assert_eq!(
+            range(Query("prefix=&from=&to=&cursor=")).unwrap(),
+            ScanRange { limit: LIMIT_DEFAULT, ..ScanRange::default() }
+        );
         assert_eq!(cursor(Query("cursor=")).unwrap(), None);
         assert!(matches!(cursor(Query("cursor=x")), Err(Problem::BadCursor(_))));
     }

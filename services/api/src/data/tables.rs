@@ -3,20 +3,16 @@
 mod tag;
 mod update;
 
-use std::borrow::Cow;
-use std::sync::Arc;
-
 use actix_web::HttpResponse;
 use actix_web::http::{Method, StatusCode};
 use serde::Serialize;
 use tombolo_actors::{
-    ConfirmationScope, Guarantees, RequestError, Served, SubmitError, TableError,
+    ConfirmationScope, Guarantees, RequestError, SubmitError, TableError, find_table,
 };
 use tombolo_causality::{RegionId, Session};
 use tombolo_datatypes::JsonText;
 use tombolo_replication::leader::{Condition, TableCommand, TableOperation, WriteRefusal};
 use tombolo_replication::{Consistency, Strategy, TableDefinition, TableName, Takeover};
-use tombolo_storage::View;
 use utoipa::ToSchema;
 
 use self::tag::RegionsTag;
@@ -27,7 +23,6 @@ use crate::request::conditions;
 use crate::request::context::ApiContext;
 use crate::request::definition;
 use crate::request::definition::strategy::StrategyBody;
-use crate::request::forwarding::{coordinator, from_forward_reply};
 use crate::request::guarantees;
 use crate::request::idempotency::IDEMPOTENCY_KEY;
 
@@ -90,28 +85,13 @@ impl<'a> Definition<'a> {
     }
 }
 
-pub(crate) fn find<'v>(
-    view: &'v View,
-    name: Cow<'_, str>,
-) -> Result<&'v Arc<TableDefinition>, Problem> {
-    // The name is validated only if it is not found.
-    view.catalog().by_name(&name).ok_or_else(|| match TableName::new(&name) {
-        Ok(_) => Problem::NoSuchTable { name: name.into_owned() },
-        Err(error) => error.into(),
-    })
-}
-
 /// Answers `GET /v1/tables`, sorted by name.
 pub(crate) async fn list(
     cx: &ApiContext,
     request: &mut ApiRequest<'_>,
 ) -> Result<HttpResponse, Problem> {
     let guarantees = request.read_guarantees(cx)?;
-    let read = coordinator(cx, request, guarantees, &[]).read(None, None, None).await?;
-    let view = match read {
-        Served::Here(view) => view,
-        Served::Elsewhere(reply) => return Ok(from_forward_reply(cx, reply)),
-    };
+    let view = request.client(cx, &[]).view(None, None, guarantees).await?;
 
     let regions = cx.regions();
     let regions = names(&regions);
@@ -125,16 +105,12 @@ pub(crate) async fn get(
     request: &mut ApiRequest<'_>,
 ) -> Result<HttpResponse, Problem> {
     let guarantees = request.read_guarantees(cx)?;
-    let read = coordinator(cx, request, guarantees, &[]).read(None, None, None).await?;
-    if let Served::Elsewhere(reply) = read {
-        return Ok(from_forward_reply(cx, reply));
-    }
+    let view = request.client(cx, &[]).view(None, None, guarantees).await?;
 
     let regions = cx.regions();
     let regions = RegionsTag::new(&names(&regions));
     let condition = conditions::for_read_with(request.headers, &|tag| regions.version(tag))?;
-    let view = cx.region.view();
-    let table = find(&view, request.name()?)?;
+    let table = find_table(&view, &request.name()?)?;
     let version = table.version();
     if let Some(Condition::Versions(versions)) = &condition
         && !versions.contains(&version)
@@ -161,7 +137,7 @@ pub(crate) async fn write(
     let (command, kind) = read_command(cx, request).await?;
     let is_conditional = command.condition.is_some();
     let reply = if command.operation == TableOperation::Drop {
-        drop_table(cx, command, guarantees, &mut request.client.session).await?
+        drop_table(cx, command, guarantees, &mut request.context.session).await?
     } else {
         // Every region confirms the change, so any write concern is met.
         let done = match &kind {
@@ -171,7 +147,7 @@ pub(crate) async fn write(
                 cx.region.call_table(command, ConfirmationScope::Everywhere).await?
             }
         };
-        request.client.session.record_write(done.dot);
+        request.context.session.record_write(done.dot);
         let status = if done.existed { StatusCode::OK } else { StatusCode::CREATED };
         let table = done.table.ok_or(TableError::Gone)?;
         let mut reply = respond(cx, status, &table)?;
@@ -215,7 +191,7 @@ async fn read_command(
     let condition = conditions::for_write_with(headers, &|tag| regions.version(tag))?;
     // A repeated idempotent request is answered even if its table has been dropped since.
     if method == Method::PATCH && !headers.contains_key(&IDEMPOTENCY_KEY) {
-        find(&cx.region.view(), request.name()?)?;
+        find_table(&cx.region.view(), &request.name()?)?;
     }
     let name = TableName::new(&request.name()?)?;
     let sent = if method == Method::DELETE { None } else { Some(request.json(cx).await?) };

@@ -18,6 +18,10 @@ static ACKS: HeaderName = HeaderName::from_static("tombolo-acks");
 /// The scope in which a condition was checked.
 static SCOPE: HeaderName = HeaderName::from_static("tombolo-condition-scope");
 
+/// Says that a repeated response shows the item's current value.
+static VALUE: HeaderName = HeaderName::from_static("tombolo-value");
+
+static PREFERENCE_APPLIED: HeaderName = HeaderName::from_static("preference-applied");
 static ACCEPT_PATCH: HeaderName = HeaderName::from_static("accept-patch");
 
 /// Responses carry a session, so only private caches may store them, and must revalidate them.
@@ -112,6 +116,26 @@ pub(crate) fn with_etag(mut reply: HttpResponse, version: &str) -> HttpResponse 
 pub(crate) fn add_accept_patch(reply: &mut HttpResponse) {
     let json = HeaderValue::from_static("application/json");
     reply.headers_mut().insert(ACCEPT_PATCH.clone(), json);
+}
+
+/// Names the peer that answered in this region's place.
+pub(crate) fn set_served_by(reply: &mut HttpResponse, peer: RegionId) {
+    // A region's name is a valid header value.
+    if let Ok(name) = HeaderValue::from_str(peer.as_str()) {
+        reply.headers_mut().insert(SERVED_BY.clone(), name);
+    }
+}
+
+/// Reports that the response has no value because the client preferred none.
+pub(crate) fn set_minimal(reply: &mut HttpResponse) {
+    reply
+        .headers_mut()
+        .insert(PREFERENCE_APPLIED.clone(), HeaderValue::from_static("return=minimal"));
+}
+
+/// Reports that a repeated response has the current value in place of the first one.
+pub(crate) fn set_current_value(reply: &mut HttpResponse) {
+    reply.headers_mut().insert(VALUE.clone(), HeaderValue::from_static("current"));
 }
 
 pub(crate) fn set_acks(reply: &mut HttpResponse, holders: &[RegionId]) {

@@ -2,8 +2,8 @@
 
 use super::operations::{OperationSpec, ResponseSpec, json, read};
 use super::parameters::{
-    ACKS, CONFLICT, CONFLICT_HINTS, CONFLICTS, ETAG, ORDERED, Param, READ, SCOPE, WRITE,
-    WRITE_CONDITIONS,
+    ACKS, CONFLICT, CONFLICT_HINTS, CONFLICTS, CURRENT_VALUE, ETAG, ORDERED, Param, READ, SCOPE,
+    WRITE, WRITE_CONDITIONS,
 };
 use super::problems::{
     BEHIND, CONCERN, CONDITIONS, GUARANTEES, ITEM_KEY, READ_ROWS, UNANSWERED, UNMET, WRITE_ITEM,
@@ -13,7 +13,7 @@ use crate::http::route::{RouteClass, Verb};
 static SETTLE_PARAMS: &[&[&Param]] =
     &[&[&CONFLICT], &CONFLICT_HINTS, &WRITE, &ORDERED, &WRITE_CONDITIONS];
 static SETTLED: &[ResponseSpec] = &[ResponseSpec {
-    headers: &[&ACKS, &ETAG, &SCOPE],
+    headers: &[&ACKS, &ETAG, &SCOPE, &CURRENT_VALUE],
     ..json(200, "The updated conflict.", "Conflict")
 }];
 

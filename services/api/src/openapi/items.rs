@@ -2,8 +2,8 @@
 
 use super::operations::{OperationSpec, ResponseSpec, json, json_body, read};
 use super::parameters::{
-    ACKS, ETAG, KEY, KEY_IN_QUERY, ORDERED, Param, RANGE, READ, READ_CONDITIONS, SCOPE, TABLE,
-    WRITE, WRITE_CONDITIONS,
+    ACKS, CURRENT_VALUE, ETAG, KEY, KEY_IN_QUERY, ORDERED, PREFER, PREFERENCE_APPLIED, Param,
+    RANGE, READ, READ_CONDITIONS, SCOPE, TABLE, WRITE, WRITE_CONDITIONS,
 };
 use super::problems::{
     BEHIND, CONCERN, CONDITIONS, GUARANTEES, ITEM_KEY, JSON_BODY, READ_ITEM, READ_ROWS, TABLE_PATH,
@@ -12,7 +12,7 @@ use super::problems::{
 use crate::http::route::{RouteClass, Verb};
 
 const READ_HEADERS: &[&Param] = &[&ETAG, &SCOPE];
-const WRITE_HEADERS: &[&Param] = &[&ETAG, &ACKS, &SCOPE];
+const WRITE_HEADERS: &[&Param] = &[&ETAG, &ACKS, &SCOPE, &PREFERENCE_APPLIED, &CURRENT_VALUE];
 
 const fn written(status: u16, meaning: &'static str, schema: &'static str) -> ResponseSpec {
     ResponseSpec { headers: WRITE_HEADERS, ..json(status, meaning, schema) }
@@ -61,7 +61,7 @@ macro_rules! items {
                 id: $put,
                 tag: "items",
                 summary: "Set an item's value",
-                parameters: &[&[&TABLE, &$key], &WRITE, &ORDERED, &WRITE_CONDITIONS],
+                parameters: &[&[&TABLE, &$key, &PREFER], &WRITE, &ORDERED, &WRITE_CONDITIONS],
                 body: Some(json_body("Any JSON value that the table's type accepts.", "Value")),
                 replies: &[
                     written(
@@ -92,7 +92,7 @@ macro_rules! items {
                 id: $patch,
                 tag: "items",
                 summary: "Update a counter, set or flag atomically, creating it if it is absent",
-                parameters: &[&[&TABLE, &$key], &WRITE, &ORDERED, &WRITE_CONDITIONS],
+                parameters: &[&[&TABLE, &$key, &PREFER], &WRITE, &ORDERED, &WRITE_CONDITIONS],
                 body: Some(json_body("The operations.", "Operations")),
                 replies: &[written(200, "The operations are durable in this region.", "Operated")],
                 problems: &[
@@ -115,13 +115,13 @@ macro_rules! items {
                 id: $delete,
                 tag: "items",
                 summary: "Delete an item",
-                parameters: &[&[&TABLE, &$key], &WRITE, &ORDERED, &WRITE_CONDITIONS],
+                parameters: &[&[&TABLE, &$key, &PREFER], &WRITE, &ORDERED, &WRITE_CONDITIONS],
                 body: None,
                 replies: &[ResponseSpec {
                     status: 204,
                     meaning: "The deletion is durable in this region.",
                     body: None,
-                    headers: &[&ACKS, &SCOPE],
+                    headers: &[&ACKS, &SCOPE, &PREFERENCE_APPLIED],
                 }],
                 problems: &[
                     GUARANTEES,

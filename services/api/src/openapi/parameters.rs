@@ -149,6 +149,11 @@ pub(super) static WRITE_CONDITIONS: [&Param; 3] = [
         )
     },
 ];
+pub(super) static PREFER: Param = header(
+    "Prefer",
+    "`return=minimal` leaves the value out of the response, so the write costs only what it changes. \
+     Siblings are still returned.",
+);
 /// The conditions of a read.
 pub(super) static READ_CONDITIONS: [&Param; 2] = [
     &header("If-Match", "The current version must be one of these."),
@@ -192,6 +197,15 @@ pub(super) static TABLE_ETAG: Param =
 pub(super) static ACKS: Param = required_header(
     "Tombolo-Acks",
     "The regions that held the write durably when it was answered.",
+);
+pub(super) static PREFERENCE_APPLIED: Param = header(
+    "Preference-Applied",
+    "`return=minimal`, if the value was left out as the request preferred.",
+);
+pub(super) static CURRENT_VALUE: Param = header(
+    "Tombolo-Value",
+    "`current`, if this repeats a response whose value was not kept. The value is then the current one; the \
+     status and the version are the first.",
 );
 pub(super) static ACKS_IF_UNMET: Param =
     header("Tombolo-Acks", "The regions known to hold the write, if `w` was not met.");

@@ -2,6 +2,8 @@
 
 use std::collections::BTreeSet;
 
+use tombolo_replication::request::ErrorCode;
+
 use super::*;
 use crate::http::route::Route;
 use crate::http::vocabulary::PARAMETERS;
@@ -42,18 +44,15 @@ fn exactly_the_served_routes_and_methods_are_documented() {
 
 /// Extracts the codes from the error table's source. Each needs a sample and an operation that returns it.
 fn codes_in_the_table() -> BTreeSet<String> {
-    let source =
-        concat!(include_str!("../problem/table/request.rs"), include_str!("../problem/table.rs"));
+    let source = include_str!("../problem/table.rs");
     let code = source.split("#[cfg(test)]").next().unwrap_or_default();
-    // These are the outcomes, and the fallback code that no error uses yet.
-    let others = ["not_applied", "applied_locally", "unknown", "refused"];
-    let mut literals = code.split('"').skip(1).step_by(2);
+    let literals = code.split('"').skip(1).step_by(2);
+    let all = literals.chain(ErrorCode::ALL.iter().map(|code| code.name()));
+    // No call is meant to get the fallback code.
     let is_code = |text: &&str| {
-        !text.is_empty()
-            && text.bytes().all(|b| b.is_ascii_lowercase() || b == b'_')
-            && !others.contains(text)
+        text.bytes().all(|b| b.is_ascii_lowercase() || b == b'_') && !["", "refused"].contains(text)
     };
-    literals.by_ref().filter(is_code).map(str::to_owned).collect()
+    all.filter(is_code).map(str::to_owned).collect()
 }
 
 #[test]

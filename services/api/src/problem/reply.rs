@@ -5,17 +5,14 @@ use std::collections::BTreeMap;
 use actix_web::HttpResponse;
 use actix_web::http::header::{self, HeaderName, HeaderValue};
 use serde::Serialize;
-use tombolo_actors::{MemberError, RequestError, SubmitError, TableError};
+use tombolo_actors::MemberError;
 use tombolo_causality::RegionId;
-use tombolo_replication::leader::WriteRefusal;
+use tombolo_replication::request::{ErrorCode, Failure};
 use utoipa::ToSchema;
 
 use super::table::{ProblemEntry, Retry};
 use super::{Problem, Subject};
 use crate::http::reply::{ResponseHeaders, set_acks, with_global_scope, with_region_scope};
-
-/// The default delay before a retry.
-const RETRY_AFTER_S: HeaderValue = HeaderValue::from_static("1");
 
 /// The reason why a request failed (RFC 9457).
 #[derive(Serialize, ToSchema)]
@@ -61,13 +58,9 @@ impl Problem {
         responses: &ResponseHeaders,
     ) -> HttpResponse {
         let ProblemEntry { status, code, title, retry, outcome } = self.entry();
-        let shortfall = match self {
-            Self::Request(
-                RequestError::QuorumUnavailable(shortfall)
-                | RequestError::ConcernUnmet { shortfall, .. },
-            ) => Some(shortfall),
-            _ => None,
-        };
+        let failure = self.failure();
+        let shortfall = failure.as_ref().and_then(|failure| failure.shortfall.as_ref());
+        let regions = failure.as_ref().and_then(|failure| failure.regions.as_deref());
         let body = ProblemBody {
             r#type: format!("urn:tombolo:problem:{code}"),
             title,
@@ -80,7 +73,8 @@ impl Problem {
                 Self::Json(error) => Some(error.offset),
                 _ => None,
             },
-            regions: self.regions(),
+            regions: (regions.or_else(|| self.members()))
+                .map(|all| all.iter().map(RegionId::as_str).collect()),
             needed: shortfall.map(|it| it.needed),
             received: shortfall.map(|it| it.received.len()),
             causes: shortfall.map(|it| {
@@ -91,34 +85,31 @@ impl Problem {
         let content_type = HeaderValue::from_static("application/problem+json");
         let mut reply = responses.reply(status, content_type, body);
         if retry == Retry::Later {
-            reply.headers_mut().insert(header::RETRY_AFTER, self.retry_after_s());
+            let after_ms = failure.as_ref().map_or(0, |failure| failure.retry_after_ms);
+            let seconds = HeaderValue::from(after_ms.div_ceil(1_000).max(1));
+            reply.headers_mut().insert(header::RETRY_AFTER, seconds);
         }
-        if let Self::Request(RequestError::ConcernUnmet { shortfall, .. }) = self {
+        let kind = failure.as_ref().map(|failure| failure.code);
+        if let (Some(ErrorCode::WriteConcernUnmet), Some(shortfall)) = (kind, shortfall) {
             set_acks(&mut reply, &shortfall.received);
         }
         if let Some((name, value)) = self.header() {
             reply.headers_mut().insert(name, HeaderValue::from_static(value));
         }
-        match self {
-            Self::Submit(SubmitError::Refused(WriteRefusal::VersionMismatch)) => {
-                with_region_scope(reply)
-            }
-            Self::Table(TableError::Submit(SubmitError::Refused(
-                WriteRefusal::VersionMismatch,
-            ))) => with_global_scope(reply),
+        match (kind, self) {
+            (Some(ErrorCode::VersionMismatch), Self::Table(_)) => with_global_scope(reply),
+            (Some(ErrorCode::VersionMismatch), _) => with_region_scope(reply),
             _ => reply,
         }
     }
 
-    fn retry_after_s(&self) -> HeaderValue {
+    /// Returns the region's own description, if the problem comes from there.
+    fn failure(&self) -> Option<Failure> {
         match self {
-            Self::Submit(SubmitError::Refused(WriteRefusal::TooManyIdempotencyKeys {
-                retry_after_ms,
-            }))
-            | Self::Table(TableError::Submit(SubmitError::Refused(
-                WriteRefusal::TooManyIdempotencyKeys { retry_after_ms },
-            ))) => HeaderValue::from(retry_after_ms.div_ceil(1_000).max(1)),
-            _ => RETRY_AFTER_S,
+            Self::Request(error) => Some(error.failure()),
+            Self::Submit(error) => Some(error.failure()),
+            Self::Table(error) => Some(error.failure()),
+            _ => None,
         }
     }
 
@@ -132,26 +123,19 @@ impl Problem {
         }
     }
 
-    fn regions(&self) -> Option<Vec<&str>> {
+    /// Returns the regions that a membership call waits for.
+    fn members(&self) -> Option<&[RegionId]> {
         match self {
-            Self::Table(
-                TableError::Pending { regions }
-                | TableError::Undecided { regions }
-                | TableError::Unsettled { regions }
-                | TableError::UpgradeNeeded { regions },
-            )
-            | Self::Member(
+            Self::Member(
                 MemberError::Pending { regions }
                 | MemberError::TooFewCopies { regions }
                 | MemberError::RemovalPending { regions }
                 | MemberError::Undecided { regions }
                 | MemberError::StillConnected { regions }
                 | MemberError::Unsettled { regions },
-            ) => Some(regions.iter().map(RegionId::as_str).collect()),
-            Self::Request(RequestError::HomeUnavailable { home: region, .. })
-            | Self::Table(TableError::SequencerUnreachable { region })
-            | Self::Member(MemberError::SequencerUnreachable { region }) => {
-                Some(vec![region.as_str()])
+            ) => Some(regions),
+            Self::Member(MemberError::SequencerUnreachable { region }) => {
+                Some(core::slice::from_ref(region))
             }
             _ => None,
         }

@@ -3,14 +3,11 @@
 mod request;
 
 use actix_web::http::StatusCode;
-use tombolo_actors::{
-    MemberError, PauseError, RegionBackupError, ResyncError, RouteError, SubmitError, TableError,
-    VerifyError,
-};
-use tombolo_datatypes::OperationError;
-use tombolo_replication::leader::WriteRefusal;
+use tombolo_actors::{MemberError, PauseError, RegionBackupError, ResyncError, VerifyError};
+use tombolo_replication::request::{ErrorCode, RequestOutcome};
 use tombolo_storage::backup::BackupTargetError;
 
+use self::request::{entry, usual};
 use super::Problem;
 
 /// One row of the error table.
@@ -22,7 +19,7 @@ pub(crate) struct ProblemEntry {
     /// The code in words.
     pub(crate) title: &'static str,
     pub(crate) retry: Retry,
-    pub(crate) outcome: ProblemOutcome,
+    pub(crate) outcome: RequestOutcome,
 }
 
 /// The advice on repeating the exact request.
@@ -36,99 +33,18 @@ pub(crate) enum Retry {
     Later,
 }
 
-/// The effect of a failed request.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum ProblemOutcome {
-    /// It has no effect, now or later.
-    NotApplied,
-    /// It is durable in one region.
-    AppliedLocally,
-    /// It may have been done, or may be done later.
-    Unknown,
-}
-
-impl ProblemOutcome {
-    pub(crate) fn name(self) -> &'static str {
-        match self {
-            Self::NotApplied => "not_applied",
-            Self::AppliedLocally => "applied_locally",
-            Self::Unknown => "unknown",
-        }
-    }
-}
-
 /// Describes a permanent error without effect.
 const fn refused(status: StatusCode, code: &'static str, title: &'static str) -> ProblemEntry {
-    ProblemEntry { status, code, title, retry: Retry::No, outcome: ProblemOutcome::NotApplied }
+    ProblemEntry { status, code, title, retry: Retry::No, outcome: RequestOutcome::NotApplied }
 }
 
 /// Describes a temporary error without effect.
 const fn unavailable(code: &'static str, title: &'static str) -> ProblemEntry {
     let status = StatusCode::SERVICE_UNAVAILABLE;
-    ProblemEntry { status, code, title, retry: Retry::Later, outcome: ProblemOutcome::NotApplied }
+    ProblemEntry { status, code, title, retry: Retry::Later, outcome: RequestOutcome::NotApplied }
 }
 
-const OVERLOADED: ProblemEntry = unavailable("overloaded", "The region is overloaded");
-const STORAGE_FULL: ProblemEntry = ProblemEntry {
-    status: StatusCode::INSUFFICIENT_STORAGE,
-    ..unavailable("storage_full", "The region's disk is full")
-};
-const CLOCK_AHEAD: ProblemEntry = unavailable("clock_ahead", "The region's clock is too far ahead");
-const STARTING: ProblemEntry = unavailable("starting", "The region is starting");
-const CATCHING_UP: ProblemEntry = unavailable("catching_up", "The region is copying a snapshot");
-const STOPPING: ProblemEntry = unavailable("stopping", "The region is stopping");
-const NO_SUCH_TABLE: ProblemEntry =
-    refused(StatusCode::NOT_FOUND, "no_such_table", "Table not found");
-const NO_SUCH_ITEM: ProblemEntry = refused(StatusCode::NOT_FOUND, "no_such_item", "Item not found");
-const NO_SUCH_CONFLICT: ProblemEntry =
-    refused(StatusCode::NOT_FOUND, "no_such_conflict", "Conflict not found");
-const TOO_LARGE: ProblemEntry =
-    refused(StatusCode::PAYLOAD_TOO_LARGE, "value_too_large", "The value is too large");
 const NO_SUCH_PEER: ProblemEntry = refused(StatusCode::NOT_FOUND, "no_such_peer", "Peer not found");
-const UPGRADE_NEEDED: ProblemEntry =
-    unavailable("upgrade_needed", "A member runs an earlier release");
-const NOT_A_MEMBER: ProblemEntry =
-    refused(StatusCode::CONFLICT, "not_a_member", "The region was removed from its cluster");
-const NO_SUCH_MEMBER: ProblemEntry =
-    refused(StatusCode::NOT_FOUND, "no_such_member", "Member not found");
-const BAD_KEY: ProblemEntry = refused(StatusCode::BAD_REQUEST, "bad_key", "Invalid key");
-const TABLE_EXISTS: ProblemEntry =
-    refused(StatusCode::CONFLICT, "table_exists", "The table exists with a different definition");
-const TOO_MANY_TABLES: ProblemEntry =
-    refused(StatusCode::UNPROCESSABLE_ENTITY, "too_many_tables", "Too many tables");
-const VERSION_MISMATCH: ProblemEntry =
-    refused(StatusCode::PRECONDITION_FAILED, "version_mismatch", "Precondition failed");
-const IDEMPOTENCY_KEY_REUSED: ProblemEntry = refused(
-    StatusCode::UNPROCESSABLE_ENTITY,
-    "idempotency_key_reused",
-    "The idempotency key was used for a different request",
-);
-const TOO_MANY_IDEMPOTENCY_KEYS: ProblemEntry = ProblemEntry {
-    status: StatusCode::TOO_MANY_REQUESTS,
-    ..unavailable("too_many_idempotency_keys", "Too many idempotency keys")
-};
-const WRONG_OPERATION: ProblemEntry = refused(
-    StatusCode::UNPROCESSABLE_ENTITY,
-    "wrong_type_operation",
-    "The table's type does not support the operation",
-);
-const COUNTER_OVERFLOW: ProblemEntry =
-    refused(StatusCode::UNPROCESSABLE_ENTITY, "counter_overflow", "Counter overflow");
-/// The error precedes any change, so a retry is safe.
-const UNREADABLE: ProblemEntry = ProblemEntry {
-    status: StatusCode::INTERNAL_SERVER_ERROR,
-    code: "storage_unreadable",
-    title: "Stored data cannot be read",
-    retry: Retry::Yes,
-    outcome: ProblemOutcome::NotApplied,
-};
-const WRITE_UNKNOWN: ProblemEntry = ProblemEntry {
-    status: StatusCode::INTERNAL_SERVER_ERROR,
-    code: "storage_failed",
-    title: "Storage error; the outcome is unknown",
-    retry: Retry::No,
-    outcome: ProblemOutcome::Unknown,
-};
 
 impl Problem {
     pub(crate) fn entry(&self) -> ProblemEntry {
@@ -144,22 +60,23 @@ impl Problem {
                 refused(S::METHOD_NOT_ALLOWED, "method_not_allowed", "Method not allowed")
             }
             Self::BadEncoding { .. } => malformed("bad_path", "Invalid path"),
-            Self::UnreadableKey(_) | Self::BadKey(_) | Self::NoKey => BAD_KEY,
-            Self::BadTableName(_) => malformed("bad_table_name", "Invalid table name"),
+            Self::UnreadableKey(_) | Self::BadKey(_) | Self::NoKey => {
+                malformed("bad_key", "Invalid key")
+            }
             Self::BadParameter { .. } => malformed("bad_parameter", "Invalid parameter"),
             Self::UnknownParameter { .. } => malformed("unknown_parameter", "Unknown parameter"),
             Self::BadHeader { .. } => malformed("bad_header", "Invalid header"),
-            Self::BadCursor(_) | Self::ForeignCursor => malformed("bad_cursor", "Invalid cursor"),
+            Self::BadCursor(_) => usual(ErrorCode::BadCursor),
             Self::NotSupportedYet { .. } => {
                 unfit("not_supported_yet", "Not supported in this release")
             }
-            Self::StrongNeedsHome => request::NO_HOME,
+            Self::StrongNeedsHome => usual(ErrorCode::StrongNeedsHome),
             Self::MediaType { .. } | Self::ContentEncoding => refused(
                 S::UNSUPPORTED_MEDIA_TYPE,
                 "unsupported_media_type",
                 "Unsupported media type",
             ),
-            Self::TooLarge { .. } => TOO_LARGE,
+            Self::TooLarge { .. } => usual(ErrorCode::ValueTooLarge),
             Self::BodyTimeout { .. } => ProblemEntry {
                 retry: Retry::Yes,
                 ..refused(S::REQUEST_TIMEOUT, "body_timeout", "Timed out reading the body")
@@ -172,8 +89,8 @@ impl Problem {
                 malformed("malformed_json", "Invalid JSON")
             }
             Self::BadPatch { .. } => malformed("bad_patch", "Invalid patch"),
-            Self::WrongOperation { .. } => WRONG_OPERATION,
-            Self::NumberTooLarge => COUNTER_OVERFLOW,
+            Self::WrongOperation { .. } => usual(ErrorCode::WrongTypeOperation),
+            Self::NumberTooLarge => usual(ErrorCode::CounterOverflow),
             Self::BadDefinition { .. } => malformed("bad_definition", "Invalid table definition"),
             Self::UnknownMember { .. } => unfit("unknown_member", "Unknown field"),
             Self::FixedMember { .. } => unfit("fixed_member", "The field cannot be changed"),
@@ -185,9 +102,8 @@ impl Problem {
             }
             Self::RegionsMismatch { .. } => unfit("regions_mismatch", "Invalid regions"),
             Self::BadBackup { .. } => malformed("bad_backup", "Invalid backup request"),
-            Self::NoSuchTable { .. } => NO_SUCH_TABLE,
-            Self::NoSuchItem => NO_SUCH_ITEM,
-            Self::NoSuchConflict => NO_SUCH_CONFLICT,
+            Self::NoSuchItem => usual(ErrorCode::NoSuchItem),
+            Self::NoSuchConflict => usual(ErrorCode::NoSuchConflict),
             Self::NoSuchPeer { .. } | Self::Resync(ResyncError::UnknownPeer(_)) => NO_SUCH_PEER,
             Self::ForeignHost { .. } => refused(S::FORBIDDEN, "foreign_host", "Host not allowed"),
             Self::ForeignOrigin { .. } => {
@@ -200,21 +116,23 @@ impl Problem {
             Self::ReadQuorumTooLarge { .. } => {
                 unfit("read_quorum_too_large", "More regions requested than the cluster has")
             }
-            Self::StrategyMismatch { .. } => request::STRATEGY_MISMATCH,
+            Self::StrategyMismatch { .. } => usual(ErrorCode::StrategyMismatch),
             Self::BadHome { .. } | Self::BadFailover { .. } => {
                 malformed("bad_home", "Invalid failover request")
             }
-            Self::Request(error) => request::entry(error),
+            Self::Request(error) => entry(&error.failure()),
             Self::NotReady { .. } => unavailable("not_ready", "The region is not ready"),
-            Self::Stopping => STOPPING,
+            Self::Stopping => usual(ErrorCode::Stopping),
             Self::Verify(error) | Self::Resync(ResyncError::Verify(error)) => verify(*error),
             Self::Backup(error) => backup(error),
-            Self::Unreadable(_) => UNREADABLE,
-            Self::Version(_) => ProblemEntry { code: "version_unwritable", ..WRITE_UNKNOWN },
+            Self::Unreadable(_) => usual(ErrorCode::StorageUnreadable),
+            Self::Version(_) => {
+                ProblemEntry { code: "version_unwritable", ..usual(ErrorCode::StorageFailed) }
+            }
             Self::Pause(error) => pause(error),
-            Self::Submit(error) => submit(error),
-            Self::Table(error) => table(error),
-            Self::NoSuchMember { .. } => NO_SUCH_MEMBER,
+            Self::Submit(error) => entry(&error.failure()),
+            Self::Table(error) => entry(&error.failure()),
+            Self::NoSuchMember { .. } => usual(ErrorCode::NoSuchMember),
             Self::BadMember { .. } => malformed("bad_member", "Invalid member"),
             Self::Member(error) => member(error),
         }
@@ -224,8 +142,8 @@ impl Problem {
 fn pause(error: &PauseError) -> ProblemEntry {
     match error {
         PauseError::UnknownPeer(_) => NO_SUCH_PEER,
-        PauseError::Stopping => STOPPING,
-        _ => WRITE_UNKNOWN,
+        PauseError::Stopping => usual(ErrorCode::Stopping),
+        _ => usual(ErrorCode::StorageFailed),
     }
 }
 
@@ -235,9 +153,9 @@ fn verify(error: VerifyError) -> ProblemEntry {
             retry: Retry::Yes,
             ..refused(StatusCode::CONFLICT, "verify_running", "Another verification is running")
         },
-        VerifyError::CatchingUp => CATCHING_UP,
+        VerifyError::CatchingUp => usual(ErrorCode::CatchingUp),
         // No other error has any effect either.
-        _ => STOPPING,
+        _ => usual(ErrorCode::Stopping),
     }
 }
 
@@ -256,111 +174,15 @@ fn backup(error: &RegionBackupError) -> ProblemEntry {
             retry: Retry::Yes,
             ..conflict("backup_running", "Another backup is running")
         },
-        RegionBackupError::CatchingUp => CATCHING_UP,
-        RegionBackupError::Full { .. } => STORAGE_FULL,
-        RegionBackupError::Stopping => STOPPING,
+        RegionBackupError::CatchingUp => usual(ErrorCode::CatchingUp),
+        RegionBackupError::Full { .. } => usual(ErrorCode::StorageFull),
+        RegionBackupError::Stopping => usual(ErrorCode::Stopping),
         // A failed backup leaves no files.
-        _ => ProblemEntry { code: "backup_failed", title: "The backup failed", ..UNREADABLE },
-    }
-}
-
-fn submit(error: &SubmitError) -> ProblemEntry {
-    match error {
-        SubmitError::Overloaded => OVERLOADED,
-        SubmitError::StorageFull => STORAGE_FULL,
-        SubmitError::ClockAhead => CLOCK_AHEAD,
-        SubmitError::Starting => STARTING,
-        SubmitError::CatchingUp => CATCHING_UP,
-        SubmitError::NotAMember => NOT_A_MEMBER,
-        SubmitError::SettingsDiffer { .. } => {
-            refused(StatusCode::CONFLICT, "settings_differ", "The regions' cluster settings differ")
-        }
-        SubmitError::Stopping => STOPPING,
-        SubmitError::Refused(refusal) => refusal_entry(refusal),
-        SubmitError::Unreadable { .. } => UNREADABLE,
-        // Any other error may have taken effect.
-        _ => WRITE_UNKNOWN,
-    }
-}
-
-fn route(error: RouteError) -> ProblemEntry {
-    match error {
-        RouteError::Overloaded => OVERLOADED,
-        RouteError::Stopping => STOPPING,
-        // No other error has any effect either.
-        _ => unavailable("stale_replica", "The region's data is too stale for the request"),
-    }
-}
-
-fn refusal_entry(refusal: &WriteRefusal) -> ProblemEntry {
-    match refusal {
-        WriteRefusal::NoSuchTable => NO_SUCH_TABLE,
-        WriteRefusal::NoHome => request::NO_HOME,
-        WriteRefusal::TableExists => TABLE_EXISTS,
-        WriteRefusal::TooManyTables => TOO_MANY_TABLES,
-        WriteRefusal::VersionMismatch => VERSION_MISMATCH,
-        WriteRefusal::IdempotencyKeyReused => IDEMPOTENCY_KEY_REUSED,
-        WriteRefusal::TooManyIdempotencyKeys { .. } => TOO_MANY_IDEMPOTENCY_KEYS,
-        WriteRefusal::MemberExists => refused(
-            StatusCode::CONFLICT,
-            "member_exists",
-            "The member exists with a different address",
-        ),
-        WriteRefusal::NoSuchMember => NO_SUCH_MEMBER,
-        WriteRefusal::TooManyMembers => {
-            refused(StatusCode::UNPROCESSABLE_ENTITY, "too_many_members", "Too many members")
-        }
-        WriteRefusal::LastMember => {
-            refused(StatusCode::CONFLICT, "last_member", "The last member cannot be removed")
-        }
-        WriteRefusal::UpgradeNeeded { .. } => UPGRADE_NEEDED,
-        WriteRefusal::NotAMember => NOT_A_MEMBER,
-        WriteRefusal::Operation(error) => operation(error),
-        _ => refused(StatusCode::UNPROCESSABLE_ENTITY, "refused", "Refused"),
-    }
-}
-
-fn operation(error: &OperationError) -> ProblemEntry {
-    use OperationError as E;
-    let unfit = |code, title| refused(StatusCode::UNPROCESSABLE_ENTITY, code, title);
-    let conflict = |code, title| refused(StatusCode::CONFLICT, code, title);
-    match error {
-        E::NoSuchItem => NO_SUCH_ITEM,
-        E::CounterOverflow { .. } => COUNTER_OVERFLOW,
-        E::Unsupported { .. } => WRONG_OPERATION,
-        E::WrongValue { .. } => unfit("wrong_value", "Invalid value for the table's type"),
-        E::TooLarge { .. } => TOO_LARGE,
-        E::Immutable => unfit("immutable", "Items of a `first_write_wins` table cannot be deleted"),
-        E::AlreadyWritten => conflict("already_written", "The item already has its first write"),
-        E::TooManySiblings { .. } | E::TooManyReplaced { .. } | E::SiblingsTooLong { .. } => {
-            conflict("too_many_siblings", "Too many siblings")
-        }
-        E::NoSuchConflict => NO_SUCH_CONFLICT,
-        E::AlreadySettled { .. } => conflict("already_settled", "The conflict is already settled"),
-        E::NotSettled => conflict("not_settled", "The conflict is not settled"),
-        E::NotUndoable => unfit("not_undoable", "The restore cannot be undone"),
-        E::WouldLoseAgain { .. } => {
-            unfit("would_lose_again", "The restored value would lose again")
-        }
-        _ => unfit("refused", "Refused"),
-    }
-}
-
-fn table(error: &TableError) -> ProblemEntry {
-    let pending = |outcome| ProblemEntry {
-        outcome,
-        ..unavailable("definition_pending", "The table change is not confirmed by every region")
-    };
-    match error {
-        TableError::Gone => NO_SUCH_TABLE,
-        TableError::UpgradeNeeded { .. } => UPGRADE_NEEDED,
-        TableError::Pending { .. } => pending(ProblemOutcome::AppliedLocally),
-        TableError::Unsettled { .. } => pending(ProblemOutcome::NotApplied),
-        TableError::SequencerUnreachable { .. } | TableError::Undecided { .. } => {
-            pending(ProblemOutcome::Unknown)
-        }
-        TableError::Submit(error) => submit(error),
-        _ => WRITE_UNKNOWN,
+        _ => ProblemEntry {
+            code: "backup_failed",
+            title: "The backup failed",
+            ..usual(ErrorCode::StorageUnreadable)
+        },
     }
 }
 
@@ -373,20 +195,20 @@ fn member(error: &MemberError) -> ProblemEntry {
         )
     };
     match error {
-        MemberError::Pending { .. } => pending(ProblemOutcome::AppliedLocally),
+        MemberError::Pending { .. } => pending(RequestOutcome::AppliedLocally),
         MemberError::RemovalPending { .. }
         | MemberError::Unsettled { .. }
         | MemberError::StillConnected { .. }
         | MemberError::TooFewCopies { .. }
-        | MemberError::SequencerUnsettled { .. } => pending(ProblemOutcome::NotApplied),
+        | MemberError::SequencerUnsettled { .. } => pending(RequestOutcome::NotApplied),
         MemberError::SequencerUnreachable { .. }
         | MemberError::Undecided { .. }
-        | MemberError::NotPromoted => pending(ProblemOutcome::Unknown),
+        | MemberError::NotPromoted => pending(RequestOutcome::Unknown),
         MemberError::SelfRemoval => {
             refused(StatusCode::CONFLICT, "asked_to_leave", "A region cannot remove itself")
         }
-        MemberError::Submit(error) => submit(error),
-        _ => WRITE_UNKNOWN,
+        MemberError::Submit(error) => entry(&error.failure()),
+        _ => usual(ErrorCode::StorageFailed),
     }
 }
 

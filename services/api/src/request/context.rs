@@ -4,13 +4,13 @@ use std::sync::Arc;
 
 use tokio::sync::Semaphore;
 use tombolo_actors::Region;
+use tombolo_actors::host::permits::{CONCURRENT_PAGES, ReadPermits};
 use tombolo_causality::RegionId;
 
 use crate::http::connections::Connections;
 use crate::http::reply::ResponseHeaders;
 use crate::request::body::BodyLimits;
 use crate::request::guarantees::WaitLimits;
-use crate::request::permits::{CONCURRENT_PAGES, ReadPermits};
 use crate::telemetry::traces::Tracer;
 
 /// The region, and the limits under which it is served.
@@ -23,7 +23,6 @@ pub(crate) struct ApiContext {
     /// The connections of the API listener and of the admin listener.
     pub(crate) connections: [Arc<Connections>; 2],
     pub(crate) tracer: Tracer,
-    pub(crate) scan_permits: ReadPermits,
     pub(crate) conflict_page_permits: ReadPermits,
     /// Unlike a page, a search may read all conflicts.
     pub(crate) conflict_search_permits: ReadPermits,
@@ -39,7 +38,6 @@ impl ApiContext {
             wait_limits: WaitLimits { wait_max: http.wait_max, timeout_max: http.timeout_max },
             connections,
             tracer: Tracer::start(&region),
-            scan_permits: ReadPermits::new(CONCURRENT_PAGES),
             conflict_page_permits: ReadPermits::new(CONCURRENT_PAGES),
             conflict_search_permits: ReadPermits::new(1),
             digest_permits: Arc::new(Semaphore::new(1)),

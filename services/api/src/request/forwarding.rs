@@ -1,50 +1,88 @@
 //! This module converts HTTP requests and responses to messages between regions, and back.
 
-use actix_web::http::StatusCode;
 use actix_web::http::header::{HeaderMap, HeaderName, HeaderValue, IF_MATCH, IF_NONE_MATCH};
+use actix_web::http::{Method, StatusCode};
 use actix_web::web::Bytes;
 use actix_web::{HttpResponse, body::MessageBody};
 use core::time::Duration;
-use tombolo_actors::{Coordinator, ForwardReply, ForwardRequest, Guarantees};
+use tombolo_actors::{Client, ForwardReply, ForwardRequest, HttpForm};
 
 use crate::http::entity_tags;
+use crate::http::route::{Route, RouteClass};
 use crate::request::ApiRequest;
 use crate::request::context::ApiContext;
-use crate::telemetry::traces::{RequestSpan, TRACEPARENT, TRACESTATE};
+use crate::request::preferences::PREFER;
+use crate::telemetry::traces::{
+    RequestSpan, SPAN_NAME, TRACE_HEADER_BYTES_MAX, TRACEPARENT, TRACESTATE,
+};
 
 /// The forwarded headers, apart from those that may have several lines.
 const FORWARDED_HEADERS: [&str; 5] =
     ["accept", "content-type", "content-encoding", "idempotency-key", "tombolo-session"];
 
-/// Creates the request's coordinator, which serves it here or forwards it.
-pub(crate) fn coordinator<'a>(
-    cx: &'a ApiContext,
-    request: &'a mut ApiRequest<'_>,
-    guarantees: Guarantees,
+/// The parts of a request that a peer needs to answer it in HTTP.
+#[derive(Debug)]
+struct Sent<'a> {
+    method: &'a Method,
+    target: &'a str,
+    class: Option<RouteClass>,
+    headers: &'a HeaderMap,
     body: &'a [u8],
-) -> Coordinator<'a, impl Fn(Duration) -> ForwardRequest + use<'a>> {
-    let (method, target): (&'a str, &'a str) = (request.method.as_str(), request.target());
-    let (headers, span): (&'a HeaderMap, _) = (request.headers, request.trace);
-    let to_forward = move |timeout| ForwardRequest {
-        method: method.to_owned(),
-        target: target.to_owned(),
-        headers: forwarded_headers(headers, span),
-        body: body.to_vec(),
-        timeout,
-    };
-    Coordinator::new(&cx.region, &mut request.client, guarantees, to_forward)
+    span: Option<&'a RequestSpan<'a>>,
 }
 
-fn forwarded_headers(headers: &HeaderMap, span: Option<&RequestSpan<'_>>) -> Vec<(String, String)> {
-    let one =
-        |name: &&str| Some(((*name).to_owned(), headers.get(*name)?.to_str().ok()?.to_owned()));
-    let list = |name: HeaderName| Some((name.to_string(), entity_tags::joined(headers, &name)?));
-    let lists = [IF_MATCH, IF_NONE_MATCH, TRACEPARENT, TRACESTATE].into_iter().filter_map(list);
-    let mut passed = FORWARDED_HEADERS.iter().filter_map(one).chain(lists).collect();
-    if let Some(span) = span {
-        span.inject(&mut passed);
+impl ApiRequest<'_> {
+    /// Returns the request's client. `body` is the part of the request that has been read.
+    pub(crate) fn client<'c>(&'c mut self, cx: &'c ApiContext, body: &'c [u8]) -> Client<'c> {
+        let sent = Sent {
+            method: self.method,
+            target: self.target(),
+            class: self.route.map(Route::class),
+            headers: self.headers,
+            body,
+            span: self.trace,
+        };
+        Client::new(&cx.region, &mut self.context).with_http_form(sent)
     }
-    passed
+}
+
+impl Sent<'_> {
+    fn list(&self, name: &HeaderName) -> Option<(String, String)> {
+        Some((name.to_string(), entity_tags::joined(self.headers, name)?))
+    }
+
+    fn trace_context(&self) -> Vec<(String, String)> {
+        let mut passed =
+            [TRACEPARENT, TRACESTATE].iter().filter_map(|name| self.list(name)).collect();
+        if let Some(span) = self.span {
+            span.inject(&mut passed);
+        }
+        passed
+    }
+}
+
+impl HttpForm for Sent<'_> {
+    fn to_forward(&self, timeout: Duration) -> ForwardRequest {
+        let one =
+            |name: &str| Some((name.to_owned(), self.headers.get(name)?.to_str().ok()?.to_owned()));
+        let lists = [IF_MATCH, IF_NONE_MATCH, PREFER].map(|name| self.list(&name));
+        let headers = FORWARDED_HEADERS.map(one).into_iter().chain(lists).flatten();
+        ForwardRequest {
+            method: self.method.as_str().to_owned(),
+            target: self.target.to_owned(),
+            headers: headers.chain(self.trace_context()).collect(),
+            body: self.body.to_vec(),
+            timeout,
+        }
+    }
+
+    fn trace_headers(&self) -> Vec<(String, String)> {
+        let mut headers = self.trace_context();
+        headers.retain(|(_, value)| value.len() <= TRACE_HEADER_BYTES_MAX);
+        let name = |class: RouteClass| format!("{} {}", self.method, class.template());
+        headers.extend(self.class.map(|class| (SPAN_NAME.to_owned(), name(class))));
+        headers
+    }
 }
 
 /// Converts a peer's reply into this region's response.

@@ -14,7 +14,7 @@ use std::time::Instant;
 use actix_web::dev::Payload;
 use actix_web::http::{Method, StatusCode};
 use actix_web::{HttpRequest, HttpResponse};
-use tombolo_actors::{ClientContext, Region, SubmitError};
+use tombolo_actors::{ClientContext, Region, RequestError, SubmitError};
 use tombolo_causality::Session;
 use tombolo_replication::read_router::Hop;
 
@@ -35,7 +35,7 @@ use crate::data::items;
 use crate::data::scan;
 use crate::data::tables;
 use crate::http::connections::Connections;
-use crate::http::reply::add_accept_patch;
+use crate::http::reply::{add_accept_patch, set_served_by};
 use crate::http::route::{self, ListenerKind, PATH_BYTES_MAX, Route, RouteClass, Verb};
 use crate::http::unread;
 use crate::openapi;
@@ -43,6 +43,7 @@ use crate::openapi::pages;
 use crate::problem::{Problem, excerpt};
 use crate::request::ApiRequest;
 use crate::request::context::ApiContext;
+use crate::request::forwarding::from_forward_reply;
 use crate::request::guarantees;
 use crate::request::query::Query;
 use crate::request::sessions::Sessions;
@@ -113,16 +114,15 @@ impl Api {
             route,
             headers,
             payload,
-            client: ClientContext::new(Hop::First, Session::new()),
+            context: ClientContext::new(Hop::First, Session::new()),
             span: span.as_ref().and_then(RequestSpan::context),
             trace: span.as_ref(),
-            times: None,
         };
         let cors = (listener == ListenerKind::Api).then_some(&self.0.cors);
         let preflight = cors.and_then(|cors| cors.preflight(route, method, headers, &cx.responses));
         let mut reply = if let Some(mut reply) = preflight {
             // A browser sends a preflight by itself, without a session.
-            self.0.sessions.sign(&mut reply, &request.client, &cx.region);
+            self.0.sessions.sign(&mut reply, &request.context, &cx.region);
             reply
         } else {
             self.reply(&mut request, own_host).await
@@ -131,11 +131,11 @@ impl Api {
             cors.add_headers(headers, &mut reply);
         }
         let now = Instant::now();
-        if let Some(times) = request.times {
+        if let Some(times) = request.context.times {
             self.0.requests.record_write(began, times, now);
         }
         if let Some(span) = &span {
-            span.end(reply.status(), request.times, now);
+            span.end(reply.status(), request.context.times, now);
         }
         let duration = now.saturating_duration_since(began);
         self.0.requests.record_request(class, verb, reply.status(), duration);
@@ -146,11 +146,14 @@ impl Api {
     async fn reply(&self, request: &mut ApiRequest<'_>, own_host: IpAddr) -> HttpResponse {
         let result = self.handle(request, own_host).await;
         let mut reply = result.unwrap_or_else(|problem| request.refuse(&problem, self.cx()));
+        if let Some(peer) = request.context.served_by {
+            set_served_by(&mut reply, peer);
+        }
         if reply.status() == StatusCode::UNSUPPORTED_MEDIA_TYPE && request.method == Method::PATCH {
             add_accept_patch(&mut reply);
         }
-        guarantees::add_headers(&mut reply, &request.client);
-        self.0.sessions.sign(&mut reply, &request.client, &self.cx().region);
+        guarantees::add_headers(&mut reply, &request.context);
+        self.0.sessions.sign(&mut reply, &request.context, &self.cx().region);
         reply
     }
 
@@ -162,7 +165,7 @@ impl Api {
     ) -> Result<HttpResponse, Problem> {
         let ApiRequest { listener, method, headers, .. } = *request;
         let token = self.0.sessions.read(headers, request.query());
-        let token = token.map(|session| request.client.session = session.unwrap_or_default());
+        let token = token.map(|session| request.context.session = session.unwrap_or_default());
         let path = request.uri.path();
         if path.len() > PATH_BYTES_MAX {
             return Err(Problem::PathTooLong { bytes_max: PATH_BYTES_MAX });
@@ -184,7 +187,12 @@ impl Api {
         let needs_data = route.needs_data();
         self.check_caught_up(needs_data)?;
         check_parameters(request.query(), route.class(), verb)?;
-        let result = self.dispatch(request, route, verb).await;
+        let result = match self.dispatch(request, route, verb).await {
+            Err(Problem::Request(RequestError::Relayed(reply))) => {
+                Ok(from_forward_reply(self.cx(), *reply))
+            }
+            result => result,
+        };
         // A state transfer may have begun during the read, which then saw a partial state.
         self.check_caught_up(needs_data && verb.is_safe())?;
         if needs_data { self.0.send_budget.admit(result?, verb) } else { result }

@@ -14,13 +14,14 @@ use crate::http::route::Route;
 /// The extra headers that a page may send. Tracing libraries add the last three by themselves, and a browser
 /// sends no request if one of its headers is missing here.
 const REQUEST_HEADERS: HeaderValue = HeaderValue::from_static(
-    "content-type, if-match, if-none-match, idempotency-key, last-event-id, tombolo-session, \
-     traceparent, tracestate, baggage",
+    "content-type, if-match, if-none-match, idempotency-key, last-event-id, prefer, \
+     tombolo-session, traceparent, tracestate, baggage",
 );
 /// The extra headers that a page may read.
 const EXPOSED_HEADERS: HeaderValue = HeaderValue::from_static(
-    "accept-patch, allow, etag, location, retry-after, tombolo-acks, tombolo-condition-scope, tombolo-region, \
-     tombolo-served-by, tombolo-session, tombolo-session-lost, tombolo-warning",
+    "accept-patch, allow, etag, location, preference-applied, retry-after, tombolo-acks, \
+     tombolo-condition-scope, tombolo-region, tombolo-served-by, tombolo-session, tombolo-session-lost, \
+     tombolo-value, tombolo-warning",
 );
 /// The request headers on which answers depend if only some sites are allowed.
 const VARY: HeaderValue = HeaderValue::from_static("origin, tombolo-session");

@@ -26,7 +26,7 @@ use std::time::Instant;
 
 use actix_web::http::Uri;
 use actix_web::http::header::HeaderMap;
-use opentelemetry::trace::TracerProvider as _;
+use opentelemetry::trace::{SpanBuilder, SpanKind, TracerProvider as _};
 use opentelemetry::{Context, InstrumentationScope};
 use opentelemetry_sdk::trace::{Sampler, SdkTracer, SdkTracerProvider};
 use tombolo_actors::{Observer, Region};
@@ -35,7 +35,7 @@ use tombolo_replication::read_router::Hop;
 use self::config::Config;
 use self::environment::Environment;
 use self::exporter::Exporter;
-pub(crate) use self::propagation::{TRACEPARENT, TRACESTATE};
+pub(crate) use self::propagation::{SPAN_NAME, TRACE_HEADER_BYTES_MAX, TRACEPARENT, TRACESTATE};
 use self::queue::SpanQueue;
 use self::replication::ReplicationSpans;
 pub(crate) use self::request::RequestSpan;
@@ -107,8 +107,30 @@ impl Tracer {
         hop: Hop,
         began: Instant,
     ) -> Option<RequestSpan<'_>> {
-        let Pipeline { sampling, following, continues_traces, .. } = self.pipeline.as_ref()?;
+        self.pipeline.as_ref()?;
         let span = request::describe(class?, verb.filter(|verb| !verb.is_safe())?, uri.query());
+        self.begin_span(span, headers, hop, began)
+    }
+
+    /// Begins the span of a write that a peer has forwarded in typed form, if there is a collector.
+    pub(crate) fn begin_forwarded(
+        &self,
+        headers: &HeaderMap,
+        began: Instant,
+    ) -> Option<RequestSpan<'_>> {
+        let name = headers.get(SPAN_NAME).and_then(|name| name.to_str().ok()).unwrap_or("write");
+        let span = SpanBuilder::from_name(name.to_owned()).with_kind(SpanKind::Server);
+        self.begin_span(span, headers, Hop::Forwarded, began)
+    }
+
+    fn begin_span(
+        &self,
+        span: SpanBuilder,
+        headers: &HeaderMap,
+        hop: Hop,
+        began: Instant,
+    ) -> Option<RequestSpan<'_>> {
+        let Pipeline { sampling, following, continues_traces, .. } = self.pipeline.as_ref()?;
         let is_decided = hop == Hop::Forwarded && propagation::is_decided(headers);
         let has_parent = is_decided || *continues_traces;
         let parent = if has_parent { propagation::extract(headers) } else { Context::new() };

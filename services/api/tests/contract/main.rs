@@ -17,6 +17,7 @@ mod full_disk;
 mod hostile;
 mod items;
 mod keys;
+mod large_answers;
 mod members;
 mod metrics;
 mod openapi;

@@ -66,7 +66,7 @@ async fn counts_span_slices_and_follow_deletions_and_settlements() {
             let put = |nth| {
                 let item = ItemKey { table, key: Key::new(&format!("k{nth}")).unwrap() };
                 let operation = Operation::Put(JsonText::parse(value).unwrap());
-                running.region().submit(ItemCommand::new(item, operation))
+                running.region().submit(ItemCommand::new(item, operation).into())
             };
             let writes: JoinSet<_> = (first..first + 100).map(put).collect();
             assert!(writes.join_all().await.iter().all(Result::is_ok));

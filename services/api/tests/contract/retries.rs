@@ -2,7 +2,7 @@
 
 use tombolo_datatypes::Operation;
 use tombolo_replication::idempotency::{IdempotencyKeyHash, IdempotentRequest, RequestHash};
-use tombolo_replication::leader::ItemCommand;
+use tombolo_replication::leader::{ItemCommand, WriteCommand};
 use tombolo_replication::{ItemKey, Key};
 
 use crate::support::{Reply, Running, refused};
@@ -115,7 +115,7 @@ async fn a_request_that_an_earlier_release_recorded_with_its_query_is_found() {
     let command = ItemCommand::new(item, Operation::Increment(1));
     running
         .region()
-        .submit(ItemCommand { request: Some(request.into()), ..command })
+        .submit(WriteCommand { request: Some(request.into()), ..WriteCommand::from(command) })
         .await
         .unwrap();
 

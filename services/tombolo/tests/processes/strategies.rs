@@ -2,6 +2,7 @@
 
 mod claims;
 mod failover;
+mod forwarding;
 mod homes;
 mod leader_follower;
 mod quorum;

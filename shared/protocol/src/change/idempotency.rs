@@ -11,11 +11,15 @@ use tombolo_resolvers::Siblings;
 
 use super::recorded_conflict;
 use crate::definition::{decode_table, encode_table};
+use crate::limits::ITEMS_MAX;
 use crate::live::{decode_live, encode_write_id};
 use crate::replica_table::{ReplicaLookup, ReplicaTable};
+use crate::rules::at_most;
 use crate::types::decode_json;
-use crate::wire::{IdempotencyV1, RecordedBodyV1};
+use crate::wire::{IdempotencyV1, NoItems, RecordedBodyV1, RecordedItemV1};
 use crate::{DecodeError, EncodeError};
+
+const ITEMS: &str = "items of a recorded response";
 
 pub(crate) fn encode<'a>(
     record: &'a IdempotencyRecord,
@@ -27,25 +31,53 @@ pub(crate) fn encode<'a>(
         request_hash: request.hash.0,
         existed: response.existed,
         context: replicas.vector(&response.context)?,
-        body: match &response.body {
-            RecordedBody::Empty => RecordedBodyV1::Nothing,
-            RecordedBody::Value(visible) => RecordedBodyV1::Value(visible.as_str()),
-            RecordedBody::Settled(conflict) => {
-                RecordedBodyV1::Settled(recorded_conflict::encode(conflict, replicas)?)
-            }
-            RecordedBody::Table(table) => RecordedBodyV1::Table(encode_table(table, replicas)?),
-            RecordedBody::Contested { conflicts, visible } => {
-                RecordedBodyV1::Contested(*conflicts, visible.as_ref().map(JsonText::as_str))
-            }
-            RecordedBody::Clamped(nearest) => RecordedBodyV1::Clamped(*nearest),
-            RecordedBody::Siblings(register) => {
-                let values = Siblings::new(register).values().map(|(value, written)| {
-                    let (dot, stamp) = encode_write_id(written, replicas)?;
-                    Ok((dot, stamp, value.as_str()))
-                });
-                RecordedBodyV1::Siblings(values.collect::<Result<_, EncodeError>>()?)
-            }
-        },
+        body: encode_body(&response.body, replicas, encode_items)?,
+    })
+}
+
+fn encode_items<'a>(
+    items: &'a [RecordedResponse],
+    replicas: &mut ReplicaTable,
+) -> Result<Vec<RecordedItemV1<'a>>, EncodeError> {
+    at_most(ITEMS, items.len(), ITEMS_MAX)?;
+    let nested = |_, _: &mut _| Err(EncodeError::Unencodable { what: ITEMS });
+    let encode = |item: &'a RecordedResponse| {
+        let context = replicas.vector(&item.context)?;
+        Ok((item.existed, context, encode_body(&item.body, replicas, nested)?))
+    };
+    items.iter().map(encode).collect()
+}
+
+fn encode_body<'a, Items>(
+    body: &'a RecordedBody,
+    replicas: &mut ReplicaTable,
+    items: impl FnOnce(&'a [RecordedResponse], &mut ReplicaTable) -> Result<Items, EncodeError>,
+) -> Result<RecordedBodyV1<'a, Items>, EncodeError> {
+    Ok(match body {
+        RecordedBody::Empty => RecordedBodyV1::Nothing,
+        RecordedBody::Value(visible) => RecordedBodyV1::Value(visible.as_str()),
+        RecordedBody::Settled(conflict) => RecordedBodyV1::Settled(recorded_conflict::encode(
+            &conflict.item,
+            &conflict.record,
+            replicas,
+        )?),
+        RecordedBody::Table(table) => RecordedBodyV1::Table(encode_table(table, replicas)?),
+        RecordedBody::Contested { conflicts, visible } => {
+            RecordedBodyV1::Contested(*conflicts, visible.as_ref().map(JsonText::as_str))
+        }
+        RecordedBody::Clamped(nearest) => RecordedBodyV1::Clamped(*nearest),
+        RecordedBody::Siblings(register) => {
+            let values = Siblings::new(register).values().map(|(value, written)| {
+                let (dot, stamp) = encode_write_id(written, replicas)?;
+                Ok((dot, stamp, value.as_str()))
+            });
+            RecordedBodyV1::Siblings(values.collect::<Result<_, EncodeError>>()?)
+        }
+        RecordedBody::Omitted { conflicts } => RecordedBodyV1::Omitted(*conflicts),
+        RecordedBody::SettledOmitted(conflict) => RecordedBodyV1::SettledOmitted(
+            recorded_conflict::encode(&conflict.item, &conflict.record, replicas)?,
+        ),
+        RecordedBody::Items(responses) => RecordedBodyV1::Items(items(responses, replicas)?),
     })
 }
 
@@ -57,7 +89,30 @@ pub(crate) fn decode(
         key: IdempotencyKeyHash(wire.name),
         hash: RequestHash(wire.request_hash),
     };
-    let body = match &wire.body {
+    let body = decode_body(&wire.body, replicas, |items| decode_items(items, replicas))?;
+    let context = replicas.vector(&wire.context)?;
+    let response = RecordedResponse { existed: wire.existed, context, body };
+    Ok(IdempotencyRecord { request, response })
+}
+
+fn decode_items(
+    items: &[RecordedItemV1<'_>],
+    replicas: ReplicaLookup<'_>,
+) -> Result<Vec<RecordedResponse>, DecodeError> {
+    at_most(ITEMS, items.len(), ITEMS_MAX)?;
+    let decode = |(existed, context, body): &RecordedItemV1<'_>| {
+        let body = decode_body(body, replicas, |nested: &NoItems| match *nested {})?;
+        Ok(RecordedResponse { existed: *existed, context: replicas.vector(context)?, body })
+    };
+    items.iter().map(decode).collect()
+}
+
+fn decode_body<Items>(
+    wire: &RecordedBodyV1<'_, Items>,
+    replicas: ReplicaLookup<'_>,
+    items: impl FnOnce(&Items) -> Result<Vec<RecordedResponse>, DecodeError>,
+) -> Result<RecordedBody, DecodeError> {
+    Ok(match wire {
         RecordedBodyV1::Nothing => RecordedBody::Empty,
         RecordedBodyV1::Value(visible) => RecordedBody::Value(decode_json(visible)?),
         RecordedBodyV1::Settled(conflict) => {
@@ -76,8 +131,10 @@ pub(crate) fn decode(
             let live = decode_live(values.clone(), replicas, write)?;
             RecordedBody::Siblings(Box::new(RegisterState { live, kept: None }))
         }
-    };
-    let context = replicas.vector(&wire.context)?;
-    let response = RecordedResponse { existed: wire.existed, context, body };
-    Ok(IdempotencyRecord { request, response })
+        RecordedBodyV1::Omitted(conflicts) => RecordedBody::Omitted { conflicts: *conflicts },
+        RecordedBodyV1::SettledOmitted(conflict) => {
+            RecordedBody::SettledOmitted(Box::new(recorded_conflict::decode(conflict, replicas)?))
+        }
+        RecordedBodyV1::Items(responses) => RecordedBody::Items(items(responses)?),
+    })
 }

@@ -14,8 +14,9 @@ use crate::types::{decode_element, decode_json};
 use crate::wire::{RecordedConflictV1, RecordedValueV1};
 use crate::{DecodeError, EncodeError};
 
-pub(super) fn encode<'a>(
-    RecordedConflict { item, record }: &'a RecordedConflict,
+pub(crate) fn encode<'a>(
+    item: &'a ItemKey,
+    record: &'a ConflictRecord,
     replicas: &mut ReplicaTable,
 ) -> Result<RecordedConflictV1<'a>, EncodeError> {
     let json = |value: Option<&'a JsonText>| {
@@ -42,7 +43,7 @@ pub(super) fn encode<'a>(
     })
 }
 
-pub(super) fn decode(
+pub(crate) fn decode(
     wire: &RecordedConflictV1<'_>,
     replicas: ReplicaLookup<'_>,
 ) -> Result<RecordedConflict, DecodeError> {

@@ -279,6 +279,7 @@ fn idempotency() -> impl Strategy<Value = IdempotencyRecord> {
         (number(), option::of(json()))
             .prop_map(|(conflicts, visible)| RecordedBody::Contested { conflicts, visible }),
         any::<i64>().prop_map(RecordedBody::Clamped),
+        number().prop_map(|conflicts| RecordedBody::Omitted { conflicts }),
         live(json().prop_map(|value| Write::from(Some(value))))
             .prop_map(|live| RecordedBody::Siblings(Box::new(RegisterState { live, kept: None }))),
     ];

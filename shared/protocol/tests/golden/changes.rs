@@ -173,7 +173,7 @@ fn restore() -> Change {
     change(17, Body::Items(vec![item]))
 }
 
-fn idempotent_restore() -> Change {
+pub(crate) fn idempotent_restore() -> Change {
     let item = ItemKey { table: TableId(Dot::new(eu(), 5)), key: Key::new("s").unwrap() };
     let write = |value, dot| RecordedWrite { value, written: WriteId { stamp: stamp(3), dot } };
     let writes = (write(None, Dot::new(eu(), 70_000)), write(Some(json("1.0")), Dot::new(us(), 2)));
@@ -198,7 +198,7 @@ fn idempotent_increment() -> Change {
     Change { idempotency: idempotent_put(clamped).idempotency, ..adjust() }
 }
 
-fn idempotent_put(body: RecordedBody) -> Change {
+pub(crate) fn idempotent_put(body: RecordedBody) -> Change {
     let response = RecordedResponse { context: vector(), body, ..RecordedResponse::default() };
     Change {
         idempotency: Some(IdempotencyRecord { request: idempotent_request(), response }),

@@ -71,13 +71,16 @@ pub(crate) fn changes() -> Vec<(&'static str, Change)> {
     let mut table = definition(Dot::new(us(), 7), "users", DataType::Register);
     let preset = Some(Preset::ReadHeavy);
     table.shape.strategy = Strategy::Quorum(Quorum { n: 3, w: 3, r: 1, is_ordered: true, preset });
-    vec![
+    [
         ("change-tentative", tentative_change()),
         ("change-upgrade", change(1, Body::Upgrade(4))),
         ("change-members-joining", change(19, Body::Members(Box::new(with_joining())))),
         ("change-define-preset", change(7, Body::Define(Box::new(table)))),
         ("change-redefine-extended", change(30, Body::Redefine(Box::new(extended())))),
     ]
+    .into_iter()
+    .chain(crate::requests::changes())
+    .collect()
 }
 
 pub(crate) fn catalog() -> Catalog {

@@ -248,8 +248,8 @@ fn forked(
         let all = common.iter().chain(branch).zip(1_000..);
         let changes = all.map(|(operation, now_ms)| {
             let command = ItemCommand::new(item(), operation.clone());
-            let decided = leader.decide(now_ms, command, state.as_ref()).unwrap();
-            state = Some(decided.state);
+            let decided = leader.decide(now_ms, command, &[state.as_ref()]).unwrap();
+            state = Some(ItemState::clone(&decided.items[0].state));
             decided.change
         });
         changes.collect()

@@ -5,6 +5,9 @@
 //! because the local clock may have been wrong. If eviction frees too little, new keys are refused: no record
 //! is dropped early.
 //!
+//! Large values may fill half of the ledger. Beyond that a record is kept without its values, so a few large
+//! responses cannot make a region refuse all keys.
+//!
 //! Two regions may execute one request without knowing of each other. The ledger then keeps both records.
 
 use core::ops::RangeBounds;
@@ -13,7 +16,7 @@ use std::sync::Arc;
 
 use tombolo_causality::{Dot, HybridTimestamp, VersionVector};
 
-use super::{IdempotencyKeyHash, IdempotentRequest, LedgerRecord, RecordedBody, RecordedConflict};
+use super::{IdempotencyKeyHash, IdempotentRequest, LedgerRecord};
 use crate::Change;
 use crate::state_transfer::RecordPosition;
 
@@ -59,6 +62,8 @@ pub struct Ledger {
     by_age: BTreeSet<(u64, EntryKey)>,
     by_change: BTreeMap<Dot, EntryKey>,
     bytes: usize,
+    /// The part of `bytes` that large values take.
+    large_bytes: usize,
     /// The latest confirmed time, in ms since 1970, or 0 before the first update.
     now_ms: u64,
     /// The time since startup, in ms, excluding clock steps.
@@ -84,11 +89,8 @@ const CLOCK_STEP_DIVISOR: u64 = 8;
 /// The overhead of a record: its entries in three trees, its keys and a vector.
 const RECORD_BYTES: usize = 320;
 
-/// The size of a table definition, including its name.
-const TABLE_BYTES: usize = 256;
-
-/// The overhead of one sibling.
-const SIBLING_BYTES: usize = 128;
+/// The values of a response are always kept up to this size, which is below a record's overhead.
+const SMALL_BYTES_MAX: usize = 256;
 
 impl Ledger {
     /// Creates an empty ledger.
@@ -100,6 +102,7 @@ impl Ledger {
             by_age: BTreeSet::new(),
             by_change: BTreeMap::new(),
             bytes: 0,
+            large_bytes: 0,
             now_ms: 0,
             elapsed_ms: 0,
             removed: Vec::new(),
@@ -183,7 +186,10 @@ impl Ledger {
         self.insert_entry(LedgerEntry { stored: Arc::new(stored), created_ms: None });
     }
 
-    fn insert_entry(&mut self, entry: LedgerEntry) {
+    fn insert_entry(&mut self, mut entry: LedgerEntry) {
+        if entry.stored.record.response.value_bytes() > self.room_for_values() {
+            Arc::make_mut(&mut entry.stored).record.response.omit_values();
+        }
         let (stored, ttl_ms) = (&entry.stored, self.limits.ttl_ms);
         let key = (stored.record.request.key, stored.stamp);
         if self.records(key.0).any(|it| it.dot == stored.dot || supersedes(it, stored, ttl_ms)) {
@@ -191,6 +197,7 @@ impl Ledger {
         }
         self.remove_records(key.0, |before| supersedes(stored, before, ttl_ms));
         self.bytes += bytes_of(stored);
+        self.large_bytes += large_bytes_of(stored);
         match entry.created_ms {
             Some(created_ms) => self.by_age.insert((created_ms, key)),
             None => self.by_stamp.insert((stored.stamp, key.0)),
@@ -243,6 +250,12 @@ impl Ledger {
         remote.max(local)
     }
 
+    /// Returns the size up to which the values of the next response are kept.
+    pub(crate) fn room_for_values(&self) -> usize {
+        let half = self.limits.bytes_max / 2;
+        half.saturating_sub(self.large_bytes + 1).max(SMALL_BYTES_MAX)
+    }
+
     /// Returns the approximate memory use.
     pub fn bytes(&self) -> usize {
         self.bytes
@@ -256,6 +269,7 @@ impl Ledger {
             };
             self.by_change.remove(&stored.dot);
             self.bytes -= bytes_of(&stored);
+            self.large_bytes -= large_bytes_of(&stored);
             self.removed.push(RecordPosition::of(&stored));
         }
     }
@@ -282,30 +296,12 @@ fn supersedes(record: &LedgerRecord, other: &LedgerRecord, ttl_ms: u64) -> bool 
 
 fn bytes_of(stored: &LedgerRecord) -> usize {
     let response = &stored.record.response;
-    let body_bytes = match &response.body {
-        RecordedBody::Value(visible) | RecordedBody::Contested { visible: Some(visible), .. } => {
-            visible.as_str().len()
-        }
-        RecordedBody::Empty
-        | RecordedBody::Clamped(_)
-        | RecordedBody::Contested { visible: None, .. } => 0,
-        RecordedBody::Siblings(register) => {
-            let values = register.live.iter().filter_map(|write| write.value.value.as_ref());
-            values.map(|value| SIBLING_BYTES + value.as_str().len()).sum()
-        }
-        RecordedBody::Settled(conflict) => conflict.bytes(),
-        RecordedBody::Table(_) => TABLE_BYTES,
-    };
-    RECORD_BYTES + 48 * response.context.len() + body_bytes
+    RECORD_BYTES + response.fixed_bytes() + response.value_bytes()
 }
 
-impl RecordedConflict {
-    fn bytes(&self) -> usize {
-        let Self { item, record } = self;
-        let values = [&record.lost, &record.kept]
-            .map(|write| write.value.as_ref().map_or(0, |value| value.as_str().len()));
-        RECORD_BYTES + item.key.as_str().len() + 2 * record.path.len() + values[0] + values[1]
-    }
+fn large_bytes_of(stored: &LedgerRecord) -> usize {
+    let bytes = stored.record.response.value_bytes();
+    if bytes > SMALL_BYTES_MAX { bytes } else { 0 }
 }
 
 #[cfg(test)]

@@ -1,12 +1,15 @@
 //! The leader receives commands and returns decisions or refusals.
 
+use std::sync::Arc;
+
 use tombolo_causality::{Dot, VersionVector};
 use tombolo_datatypes::{ItemState, Operation, OperationError};
-use tombolo_resolvers::{ResolverKind, VisibleItem, VisibleValue};
+use tombolo_resolvers::{ResolverKind, VisibleItem};
 
-use crate::idempotency::{RecordedBody, RecordedConflict, RecordedResponse, RequestIdentity};
+use crate::idempotency::RequestIdentity;
+use crate::request::{Item, ItemValue, Returns, WrittenItem};
 use crate::tentative::{CommitPoint, VoidWrite};
-use crate::{Change, ConflictRecord, ItemKey, QuarantineReason, SpanContext};
+use crate::{Change, ConflictRecord, ItemKey, Key, QuarantineReason, SpanContext, TableId};
 
 /// A client's operation on one item.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -17,8 +20,24 @@ pub struct ItemCommand {
     pub operation: Operation,
     /// The precondition, if any.
     pub condition: Option<Condition>,
+}
+
+impl ItemCommand {
+    /// Creates a command without a condition.
+    pub fn new(item: ItemKey, operation: Operation) -> Self {
+        Self { item, operation, condition: None }
+    }
+}
+
+/// Operations on distinct items that become one change, or are all refused.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct WriteCommand {
+    /// The operations.
+    pub items: Vec<ItemCommand>,
     /// The identity of an idempotent request, which is executed only once.
     pub request: Option<RequestIdentity>,
+    /// The content of the response.
+    pub returns: Returns,
     /// The span of a traced request. It travels with the change.
     pub span: Option<SpanContext>,
     /// The consensus term in which it is a global claim; 0 for any other write.
@@ -27,18 +46,21 @@ pub struct ItemCommand {
     pub commit_point: Option<CommitPoint>,
 }
 
-impl ItemCommand {
-    /// Creates a command without a condition, idempotency key or span.
-    pub fn new(item: ItemKey, operation: Operation) -> Self {
-        Self {
-            item,
-            operation,
-            condition: None,
-            request: None,
-            span: None,
-            claim: 0,
-            commit_point: None,
-        }
+impl WriteCommand {
+    /// Returns the table of the first item. Any other table must be decided in the same way.
+    pub fn table(&self) -> Result<TableId, WriteRefusal> {
+        Ok(self.items.first().ok_or(WriteRefusal::ItemCount { count: 0 })?.item.table)
+    }
+
+    /// Returns the operation, if there is exactly one.
+    pub fn only_item(&self) -> Option<&ItemCommand> {
+        self.items.first().filter(|_| self.items.len() == 1)
+    }
+}
+
+impl From<ItemCommand> for WriteCommand {
+    fn from(item: ItemCommand) -> Self {
+        Self { items: vec![item], ..Self::default() }
     }
 }
 
@@ -67,50 +89,50 @@ impl Condition {
 pub struct Decided {
     /// The change to journal and ship.
     pub change: Change,
-    /// The item it touches.
+    /// The items, in the order of the command.
+    pub items: Vec<DecidedItem>,
+}
+
+/// One item of an accepted command.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct DecidedItem {
+    /// The item.
     pub item: ItemKey,
-    /// The item's state after it.
-    pub state: ItemState,
+    /// The item's state after the change.
+    pub state: Arc<ItemState>,
     /// The resolver of the item's table.
     pub resolver: ResolverKind,
     /// True if the item had a visible value before.
     pub existed: bool,
-    /// True if the response includes the item's new value.
+    /// True if the client cannot infer the item's new value, so that a full response includes it.
     pub returns_value: bool,
     /// The updated record of the conflict that the command settled.
     pub settled: Option<Box<ConflictRecord>>,
 }
 
 impl Decided {
-    /// Returns the item's visible value after the command.
-    pub fn visible(&self) -> VisibleItem<'_> {
-        self.resolver.resolver().visible(&self.state)
+    /// Returns the new states, to be staged.
+    pub fn states(&self) -> Vec<(ItemKey, Arc<ItemState>)> {
+        self.items.iter().map(|it| (it.item.clone(), Arc::clone(&it.state))).collect()
+    }
+}
+
+impl DecidedItem {
+    /// Returns the value that a full response includes.
+    pub(super) fn returned(&self) -> VisibleItem<'_> {
+        let visible = || self.resolver.resolver().visible(&self.state);
+        if self.returns_value { visible() } else { VisibleItem::Absent }
     }
 
-    pub(super) fn recorded_response(&self) -> RecordedResponse {
-        let context = self.state.context().clone();
-        RecordedResponse { existed: self.existed, context, body: self.recorded_body() }
-    }
-
-    fn recorded_body(&self) -> RecordedBody {
-        if let Some(record) = &self.settled {
-            let (item, record) = (self.item.clone(), (**record).clone());
-            return RecordedBody::Settled(Box::new(RecordedConflict { item, record }));
-        }
-        let visible = match self.visible() {
-            VisibleItem::Siblings(siblings) if self.returns_value => {
-                return RecordedBody::Siblings(Box::new(siblings.to_register()));
-            }
-            VisibleItem::Value(VisibleValue::Clamped(nearest), _) if self.returns_value => {
-                return RecordedBody::Clamped(nearest);
-            }
-            visible => visible.value().filter(|_| self.returns_value).map(VisibleValue::to_json),
-        };
-        let conflicts = self.resolver.resolver().conflict_count(&self.state);
-        match (u64::try_from(conflicts).unwrap_or(u64::MAX), visible) {
-            (0, None) => RecordedBody::Empty,
-            (0, Some(visible)) => RecordedBody::Value(visible),
-            (conflicts, visible) => RecordedBody::Contested { conflicts, visible },
+    /// Builds the response. That takes as long as the value is, so the leader leaves it to its caller.
+    pub fn into_response(self, returns: Returns) -> WrittenItem {
+        let value = ItemValue::new(self.returned(), returns);
+        let item = Item { value, ..Item::without_value(self.item, &self.state, self.resolver) };
+        WrittenItem {
+            item,
+            existed: self.existed,
+            settled: self.settled,
+            has_current_values: false,
         }
     }
 }
@@ -172,6 +194,24 @@ pub enum WriteRefusal {
         max = crate::Streams::REPLICAS_MAX
     )]
     TooManyReplicas,
+    /// The write has no items, or too many.
+    #[error("a write must have 1 to {} items, not {count}", Change::ITEMS_MAX)]
+    ItemCount {
+        /// The number of its items.
+        count: usize,
+    },
+    /// The write names an item twice.
+    #[error("key {:?} appears twice in one write", key.as_str())]
+    DuplicateItem {
+        /// The item's key.
+        key: Key,
+    },
+    /// The items are in several tables, and one change cannot serve the strategies of all.
+    #[error("a write can span tables only if all are multi_leader and never had a home")]
+    MixedTables,
+    /// A tentative change records one increment for all its items.
+    #[error("a sync or semi_sync table cannot change counters by different amounts in one write")]
+    MixedIncrements,
     /// The data type refuses the operation.
     #[error(transparent)]
     Operation(#[from] OperationError),

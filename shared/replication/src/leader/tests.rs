@@ -4,12 +4,15 @@ mod claims;
 mod definitions;
 mod horizon;
 mod members;
+mod several;
 mod tables;
 
 use core::convert::Infallible;
 
 use tombolo_causality::{Dot, HybridTimestamp, Incarnation};
-use tombolo_datatypes::{DataType, DeltaBody, JsonText, OperationError, RegisterDelta};
+use tombolo_datatypes::{
+    DataType, Delta, DeltaBody, JsonText, Operation, OperationError, RegisterDelta,
+};
 use tombolo_resolvers::{ResolverKind, VisibleItem, VisibleValue};
 
 use super::*;
@@ -18,8 +21,8 @@ use crate::idempotency::{
     IdempotencyKeyHash, IdempotentRequest, Ledger, LedgerLimits, RecordedBody, RequestHash,
 };
 use crate::{
-    Consistency, Exceptions, Key, QuarantineReason, Strategy, TableDefinition, TableId, TableName,
-    TableShape,
+    Consistency, Exceptions, ItemDelta, Key, QuarantineReason, Strategy, TableDefinition, TableId,
+    TableName, TableShape,
 };
 
 fn leader(region: &str) -> Leader {
@@ -59,6 +62,10 @@ fn command(table: TableId, key: &str, operation: Operation) -> ItemCommand {
     ItemCommand::new(ItemKey { table, key: Key::new(key).unwrap() }, operation)
 }
 
+fn visible(decided: &Decided) -> VisibleItem<'_> {
+    decided.items[0].resolver.resolver().visible(&decided.items[0].state)
+}
+
 fn put(text: &str) -> Operation {
     Operation::Put(JsonText::parse(text.as_bytes()).unwrap())
 }
@@ -71,8 +78,9 @@ fn no_state(_: &ItemKey) -> Result<Option<Arc<ItemState>>, Infallible> {
 fn a_put_replaces_the_visible_write_in_one_change() {
     let mut a = leader("a");
     let table = TableId(define(&mut a, "users", DataType::Register).dot);
-    let first = a.decide(1_000, command(table, "alice", put("1")), None).unwrap();
-    let second = a.decide(1_000, command(table, "alice", put("2")), Some(&first.state)).unwrap();
+    let first = a.decide(1_000, command(table, "alice", put("1")), &[None]).unwrap();
+    let second =
+        a.decide(1_000, command(table, "alice", put("2")), &[Some(&first.items[0].state)]).unwrap();
     let value = JsonText::parse(b"2").unwrap();
     assert_eq!(
         second.change,
@@ -94,9 +102,9 @@ fn a_put_replaces_the_visible_write_in_one_change() {
             tentative: None,
         }
     );
-    assert!(!first.existed && second.existed);
+    assert!(!first.items[0].existed && second.items[0].existed);
     assert!(
-        matches!(second.visible(), VisibleItem::Value(VisibleValue::Json(v), _) if *v == value)
+        matches!(visible(&second), VisibleItem::Value(VisibleValue::Json(v), _) if *v == value)
     );
 }
 
@@ -105,13 +113,13 @@ fn a_refused_command_uses_no_dot() {
     let mut a = leader("a");
     let table = TableId(define(&mut a, "hits", DataType::Counter).dot);
     let before = a.applied().clone();
-    let refused = a.decide(1_000, command(table, "k", put("1")), None);
+    let refused = a.decide(1_000, command(table, "k", put("1")), &[None]);
     assert!(matches!(refused, Err(WriteRefusal::Operation(OperationError::Unsupported { .. }))));
-    let refused = a.decide(1_000, command(table, "k", Operation::Delete), None);
+    let refused = a.decide(1_000, command(table, "k", Operation::Delete), &[None]);
     assert_eq!(refused, Err(WriteRefusal::Operation(OperationError::NoSuchItem)));
     let unknown = TableId(Dot::new(replica("z"), 1));
     assert_eq!(
-        a.decide(1_000, command(unknown, "k", put("1")), None),
+        a.decide(1_000, command(unknown, "k", put("1")), &[None]),
         Err(WriteRefusal::NoSuchTable)
     );
     assert_eq!(*a.applied(), before);
@@ -123,34 +131,35 @@ fn a_counter_refuses_only_steps_away_from_its_range() {
     let defined = define(&mut a, "hits", DataType::Counter);
     let table = TableId(defined.dot);
     let max = tombolo_datatypes::CounterState::VALUE_MAX;
-    let full = a.decide(1, command(table, "k", Operation::Increment(max)), None).unwrap();
-    let over = a.decide(1, command(table, "k", Operation::Increment(1)), Some(&full.state));
+    let full = a.decide(1, command(table, "k", Operation::Increment(max)), &[None]).unwrap();
+    let over =
+        a.decide(1, command(table, "k", Operation::Increment(1)), &[Some(&full.items[0].state)]);
     let overflow = OperationError::CounterOverflow { value: max, by: 1 };
     assert_eq!(over, Err(WriteRefusal::Operation(overflow)));
     let less = command(table, "k", Operation::Increment(-1));
-    assert!(a.decide(1, less, Some(&full.state)).is_ok());
+    assert!(a.decide(1, less, &[Some(&full.items[0].state)]).is_ok());
 
     // After a merge overflows the range, steps towards the range are accepted.
     let mut b = leader("b");
     b.apply(&defined, no_state).unwrap();
-    let theirs = b.decide(1, command(table, "k", Operation::Increment(max)), None).unwrap();
-    let state = Arc::new(full.state);
+    let theirs = b.decide(1, command(table, "k", Operation::Increment(max)), &[None]).unwrap();
+    let state = Arc::clone(&full.items[0].state);
     let applied = a.apply(&theirs.change, |_| Ok::<_, Infallible>(Some(Arc::clone(&state))));
     let (_, beyond) = &applied.unwrap().states[0];
     let mut is_accepted = |by| {
         let step = command(table, "k", Operation::Increment(by));
-        a.decide(1, step, Some(beyond)).is_ok()
+        a.decide(1, step, &[Some(beyond)]).is_ok()
     };
     assert_eq!([1, -1, -max].map(&mut is_accepted), [false, true, true]);
 
     // The recorded response reports the clamping too.
     let request =
         IdempotentRequest { key: IdempotencyKeyHash([1; 16]), hash: RequestHash([1; 16]) };
-    let step = ItemCommand {
+    let step = WriteCommand {
         request: Some(request.into()),
-        ..command(table, "k", Operation::Increment(-1))
+        ..WriteCommand::from(command(table, "k", Operation::Increment(-1)))
     };
-    let response = a.decide(1, step, Some(beyond)).unwrap().change.idempotency.unwrap().response;
+    let response = a.decide(1, step, &[Some(beyond)]).unwrap().change.idempotency.unwrap().response;
     assert_eq!(response.body, RecordedBody::Clamped(max));
 }
 
@@ -161,15 +170,22 @@ fn a_write_that_leaves_siblings_returns_them_all() {
     let siblings = TableShape { resolver: ResolverKind::Siblings, ..shape(DataType::Register) };
     let defined = a.define(1_000, &TableName::new("notes").unwrap(), &siblings).unwrap().unwrap();
     let table = TableId(defined.dot);
-    let first = a.decide(1, command(table, "k", put("0")), None).unwrap();
+    let first = a.decide(1, command(table, "k", put("0")), &[None]).unwrap();
     let on = |value, version: &VersionVector| {
         let condition = Some(Condition::Versions(vec![version.clone()]));
         ItemCommand { condition, ..command(table, "k", put(value)) }
     };
-    let second = a.decide(2, on("1", first.state.context()), Some(&first.state)).unwrap();
-    let third = a.decide(3, on("2", first.state.context()), Some(&second.state)).unwrap();
-    assert_eq!([&first, &second, &third].map(|done| done.returns_value), [false, false, true]);
-    let VisibleItem::Siblings(both) = third.visible() else { panic!("{third:?}") };
+    let second = a
+        .decide(2, on("1", first.items[0].state.context()), &[Some(&first.items[0].state)])
+        .unwrap();
+    let third = a
+        .decide(3, on("2", first.items[0].state.context()), &[Some(&second.items[0].state)])
+        .unwrap();
+    assert_eq!(
+        [&first, &second, &third].map(|done| done.items[0].returns_value),
+        [false, false, true]
+    );
+    let VisibleItem::Siblings(both) = visible(&third) else { panic!("{third:?}") };
     let shown: Vec<_> = both.values().map(|(value, _)| value.as_str()).collect();
     assert_eq!(shown, ["1", "2"]);
 }
@@ -189,11 +205,11 @@ fn idempotency_survives_a_slow_clock_and_a_full_ledger() {
         key: IdempotencyKeyHash([name; 16]),
         hash: RequestHash([1; 16]),
     };
-    let command = |name| ItemCommand {
+    let command = |name| WriteCommand {
         request: Some(request(name).into()),
-        ..command(table, "k", Operation::Increment(1))
+        ..WriteCommand::from(command(table, "k", Operation::Increment(1)))
     };
-    a.decide(8 * DAY_MS, command(1), None).unwrap();
+    a.decide(8 * DAY_MS, command(1), &[None]).unwrap();
     let is_done = |a: &mut Leader| a.repeated(&request(1).into()).unwrap().is_some();
     assert!(is_done(&mut a));
     let other = a.repeated(&request(2).into());
@@ -213,16 +229,19 @@ fn a_change_is_applied_once_in_order_and_moves_the_clock() {
     let (mut a, mut b) = (leader("a"), leader("b"));
     let defined = define(&mut a, "users", DataType::Register);
     let table = TableId(defined.dot);
-    let write = a.decide(9_000, command(table, "alice", put("1")), None).unwrap();
+    let write = a.decide(9_000, command(table, "alice", put("1")), &[None]).unwrap();
 
     let early = b.apply(&write.change, no_state);
     assert_eq!(early, Err(ApplyError::OutOfOrder { dot: write.change.dot }));
     assert!(b.apply(&defined, no_state).unwrap().is_new);
     let applied = b.apply(&write.change, no_state).unwrap();
-    assert_eq!(applied.states, vec![(write.item.clone(), write.state.clone())]);
+    assert_eq!(
+        applied.states,
+        vec![(write.items[0].item.clone(), ItemState::clone(&write.items[0].state))]
+    );
     assert_eq!(b.apply(&write.change, no_state).unwrap(), AppliedChange::default());
 
-    let next = b.decide(8_500, command(table, "bob", put("2")), None).unwrap();
+    let next = b.decide(8_500, command(table, "bob", put("2")), &[None]).unwrap();
     assert!(next.change.stamp > write.change.stamp);
     assert_eq!(*next.change.deps, [(replica("a"), 2)].into_iter().collect());
 }
@@ -235,14 +254,14 @@ fn a_future_stamp_is_overwritten_and_does_not_spread() {
     let defined = define(&mut a, "users", DataType::Register);
     let table = TableId(defined.dot);
     b.apply(&defined, no_state).unwrap();
-    let ahead = a.decide(MONTH_MS, command(table, "alice", put("1")), None).unwrap();
+    let ahead = a.decide(MONTH_MS, command(table, "alice", put("1")), &[None]).unwrap();
     b.apply(&ahead.change, no_state).unwrap();
     for (region, wall_ms) in [(&mut a, 9_000), (&mut b, 5_000)] {
         let on_top = command(table, "alice", put("2"));
-        let on_top = region.decide(wall_ms, on_top, Some(&ahead.state)).unwrap();
+        let on_top = region.decide(wall_ms, on_top, &[Some(&ahead.items[0].state)]).unwrap();
         assert!(on_top.change.stamp > ahead.change.stamp);
-        assert_eq!(on_top.visible().value().unwrap().to_json().as_str(), "2");
-        let other = region.decide(wall_ms, command(table, "bob", put("3")), None).unwrap();
+        assert_eq!(visible(&on_top).value().unwrap().to_json().as_str(), "2");
+        let other = region.decide(wall_ms, command(table, "bob", put("3")), &[None]).unwrap();
         assert!(other.change.stamp.millis() <= wall_ms + 1_000);
     }
 }
@@ -253,12 +272,12 @@ fn a_dependency_on_an_unwritten_local_change_is_refused() {
     let defined = define(&mut a, "users", DataType::Register);
     let table = TableId(defined.dot);
     b.apply(&defined, no_state).unwrap();
-    let sound = b.decide(1, command(table, "k", put("1")), None).unwrap().change;
+    let sound = b.decide(1, command(table, "k", put("1")), &[None]).unwrap().change;
     let deps = Arc::new([(replica("a"), 2)].into_iter().collect());
     let forged = Change { deps, ..sound.clone() };
     let refused = ApplyError::OwnFuture { dot: forged.dot, seq: 2 };
     assert_eq!(a.apply(&forged, no_state), Err(refused));
-    let next = a.decide(2, command(table, "k", put("2")), None).unwrap().change;
+    let next = a.decide(2, command(table, "k", put("2")), &[None]).unwrap().change;
     assert_eq!((next.dot.seq, next.deps.is_empty()), (2, true));
     assert!(a.apply(&sound, no_state).unwrap().is_new);
 }
@@ -269,7 +288,7 @@ fn deltas_of_a_dropped_table_are_counted_and_without_effect() {
     let defined = define(&mut a, "users", DataType::Register);
     b.apply(&defined, no_state).unwrap();
     let table = TableId(defined.dot);
-    let late = b.decide(1, command(table, "alice", put("1")), None).unwrap();
+    let late = b.decide(1, command(table, "alice", put("1")), &[None]).unwrap();
     a.drop_table(1, "users").unwrap();
     let applied = a.apply(&late.change, no_state).unwrap();
     assert_eq!((applied.is_new, applied.states.len(), applied.of_dropped_tables), (true, 0, 1));
@@ -277,7 +296,7 @@ fn deltas_of_a_dropped_table_are_counted_and_without_effect() {
 
 /// Forges a change of `a` whose second delta is a counter's, in a table of registers.
 fn forged(a: &mut Leader, table: TableId, keys: [&str; 2]) -> Change {
-    let mut change = a.decide(1, command(table, keys[0], put("1")), None).unwrap().change;
+    let mut change = a.decide(1, command(table, keys[0], put("1")), &[None]).unwrap().change;
     let Body::Items(deltas) = &mut change.body else { unreachable!() };
     let mut second = deltas[0].clone();
     second.key = Key::new(keys[1]).unwrap();
@@ -304,10 +323,10 @@ fn a_mistyped_delta_quarantines_its_whole_change() {
     assert_eq!(b.apply(&forged, no_state).unwrap(), AppliedChange::default());
 
     // The stream and its dependants continue.
-    let next = a.decide(2, command(TableId(defined.dot), "k", put("2")), None).unwrap();
+    let next = a.decide(2, command(TableId(defined.dot), "k", put("2")), &[None]).unwrap();
     let applied = b.apply(&next.change, no_state).unwrap();
     assert_eq!((applied.states.len(), applied.quarantined), (1, None));
-    let later = b.decide(3, command(TableId(defined.dot), "m", put("3")), None).unwrap();
+    let later = b.decide(3, command(TableId(defined.dot), "m", put("3")), &[None]).unwrap();
     assert_eq!(*later.change.deps, [(replica("a"), 3)].into_iter().collect());
 }
 
@@ -366,9 +385,9 @@ fn a_change_that_replaces_an_unseen_write_is_quarantined() {
     let table = TableId(defined.dot);
     b.apply(&defined, no_state).unwrap();
     c.apply(&defined, no_state).unwrap();
-    let unseen = b.decide(1, command(table, "k", put("1")), None).unwrap().change;
+    let unseen = b.decide(1, command(table, "k", put("1")), &[None]).unwrap().change;
     let mut forge = |ctx: Vec<Dot>, deps: &[(ReplicaId, u64)]| {
-        let mut change = a.decide(1, command(table, "k", put("2")), None).unwrap().change;
+        let mut change = a.decide(1, command(table, "k", put("2")), &[None]).unwrap().change;
         let Body::Items(items) = &mut change.body else { unreachable!() };
         items[0].delta.ctx = ctx;
         change.deps = Arc::new(deps.iter().copied().collect());

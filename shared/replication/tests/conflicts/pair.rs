@@ -69,8 +69,8 @@ impl Region {
     fn decide(&mut self, command: ItemCommand) -> Change {
         let item = command.item.clone();
         let state = self.states.get(&item).map(|state| &**state);
-        let decided = self.leader.decide(self.now_ms, command, state).unwrap();
-        self.states.insert(item, Arc::new(decided.state));
+        let decided = self.leader.decide(self.now_ms, command, &[state]).unwrap();
+        self.states.insert(item, Arc::clone(&decided.items[0].state));
         decided.change
     }
 
@@ -158,7 +158,7 @@ impl Pair {
         let operation = settle(&self.records()[0], action);
         let state = &self.a.states[&self.item];
         let command = ItemCommand::new(self.item.clone(), operation);
-        self.a.leader.decide(self.a.now_ms, command, Some(state)).unwrap_err()
+        self.a.leader.decide(self.a.now_ms, command, &[Some(state)]).unwrap_err()
     }
 }
 

@@ -10,7 +10,7 @@ use tombolo_storage::{LogRead, LogReader, StorageError};
 use super::Homes;
 use crate::error::{RequestError, SubmitError};
 use crate::host;
-use crate::leader::{ItemAfterWrite, WriteAnswer};
+use crate::leader::WriteAnswer;
 
 impl Homes {
     /// Returns true if `answer` repeats a stranded write that may never have been visible.
@@ -19,8 +19,8 @@ impl Homes {
         table: &TableDefinition,
         answer: &WriteAnswer,
     ) -> Result<bool, RequestError> {
-        let (ItemAfterWrite::Repeated(kept), ResolverKind::LastWriteWins) =
-            (&answer.after, table.shape.resolver)
+        let (Some((items, kept)), ResolverKind::LastWriteWins) =
+            (answer.repetition(), table.shape.resolver)
         else {
             return Ok(false);
         };
@@ -28,15 +28,22 @@ impl Homes {
         let may_strand =
             |end: &&ReignEnd| end.replica == dot.replica && reign.has_stranded(end.epoch, dot);
         let Some(end) = reign.ends.iter().find(may_strand) else { return Ok(false) };
-        let latest =
-            self.replicas.views.load().get(&answer.item)?.and_then(|state| state.latest_stamp());
-        if latest.is_some_and(|latest| latest.time() == kept.stamp) {
+        let view = self.replicas.views.load_full();
+        let mut replaced = Vec::new();
+        for item in items {
+            let latest = view.get(item)?.and_then(|state| state.latest_stamp());
+            if latest.is_none_or(|latest| latest.time() != kept.stamp) {
+                replaced.push(latest);
+            }
+        }
+        drop(view);
+        if replaced.is_empty() {
             return Ok(false);
         }
         // Its author may have been the home again since. Without the journal, assume that it was not.
         let epoch = self.epoch_of(dot).await?.map_or(end.epoch, |epoch| epoch.reign);
         Ok(reign.has_stranded(epoch, dot)
-            && latest.is_none_or(|latest| latest.epoch().reign > epoch))
+            && replaced.iter().any(|latest| latest.is_none_or(|it| it.epoch().reign > epoch)))
     }
 
     /// The epoch in which `dot` was written, if the journal still has the change.

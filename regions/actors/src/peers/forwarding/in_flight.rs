@@ -8,13 +8,10 @@ use std::collections::BTreeMap;
 use tombolo_protocol::{Forward, Forwarded};
 use tombolo_replication::circuit_breaker::{BreakerFault, Cause, RequestBreaker};
 
-use super::{ForwardError, ForwardReply, ForwardRequest, HEALTH_CHECK, UNKNOWN};
+use super::{ForwardError, ForwardReply, ForwardRequest, HEALTH_CHECK, INTERNAL_ERROR, UNKNOWN};
 use crate::host::clock::ms;
 use crate::peers::connection::PROGRESS_BYTES;
 use crate::peers::links::{Breakers, ForwardJob, ReplySlot, RequestPath};
-
-/// The only status that counts against a peer. 503 and 504 usually report on other regions.
-const INTERNAL_ERROR: u16 = 500;
 
 /// A connection is given up once its health check has taken this many times the limit for slowness.
 const STALLED_FACTOR: u64 = 3;

@@ -9,7 +9,7 @@ use std::sync::Arc;
 
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
 use tokio::time::{sleep, timeout};
-use tombolo_protocol::{Forward, Forwarded, Frame, RefusalCode};
+use tombolo_protocol::{Forward, Forwarded, ForwardedRequest, Frame, RefusalCode};
 
 use super::client::{IDLE_MAX, wait_for_silence};
 use super::{ForwardHandlers, ForwardReply, ForwardRequest, HEALTH_CHECK, NOT_DONE, UNKNOWN};
@@ -181,5 +181,5 @@ impl ForwardServer {
 
 /// Returns true if the method has no side effects, so that another peer may be tried.
 pub(crate) fn is_safe(method: &str) -> bool {
-    matches!(method, "GET" | "HEAD")
+    matches!(method, "GET" | "HEAD" | ForwardedRequest::READ)
 }

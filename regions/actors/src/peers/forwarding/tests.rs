@@ -128,13 +128,15 @@ async fn with_peer<T>(bytes: usize, test: impl AsyncFnOnce(&Forwarder, &Breakers
             knows_more_members: false,
         };
         writer.write(&Frame::Welcome(welcome)).await.unwrap();
-        answering.run(reader, writer).await
+        // The client may close the connection before the test has seen why.
+        answering.run(reader, writer).await;
+        core::future::pending().await
     };
     tokio::select! {
         biased;
         result = test(&forwarder, &breakers) => result,
         () = client.run() => panic!("nobody asks any more"),
-        ended = serving => panic!("{ended}"),
+        never = serving => never,
     }
 }
 

@@ -7,6 +7,7 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot};
 use tokio::time::timeout;
 
 use super::{Breakers, RequestPath};
+use crate::error::ForwardReply;
 
 /// Probes in flight to one peer. They have their own limit, so that waiting writes cannot starve them.
 pub(crate) const PROBES_IN_FLIGHT_MAX: usize = 1_024;
@@ -35,23 +36,6 @@ pub struct ForwardRequest {
     pub body: Vec<u8>,
     /// The timeout for the answer.
     pub timeout: Duration,
-}
-
-/// A peer's answer.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct ForwardReply {
-    /// The HTTP status.
-    pub status: u16,
-    /// The headers.
-    pub headers: Vec<(String, String)>,
-    /// The body.
-    pub body: Vec<u8>,
-}
-
-impl ForwardReply {
-    pub(crate) fn without_content(status: u16) -> Self {
-        Self { status, headers: Vec::new(), body: Vec::new() }
-    }
 }
 
 /// The reason why a forwarded request has no answer.

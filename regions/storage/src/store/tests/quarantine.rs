@@ -11,7 +11,8 @@ use crate::LogRead;
 /// Forges a register write by `other` that carries a counter delta.
 pub(super) fn forged(other: &mut Leader, key: &str, table: TableId) -> Change {
     let put = Operation::Put(JsonText::from(1));
-    let mut change = other.decide(1, ItemCommand::new(item(table, key), put), None).unwrap().change;
+    let mut change =
+        other.decide(1, ItemCommand::new(item(table, key), put), &[None]).unwrap().change;
     let Body::Items(items) = &mut change.body else { unreachable!("a write is of items") };
     items[0].delta.body =
         DeltaBody::Counter(CounterDelta::Adjusted(Tally { up: 1, ..Tally::default() }));
@@ -78,7 +79,7 @@ fn a_change_that_refers_to_unseen_writes_is_quarantined() {
     let mut quarantined = Exceptions::default();
     for first in [1, 1_000] {
         let increment = ItemCommand::new(k.clone(), Operation::Increment(1));
-        let mut change = other.decide(1, increment, None).unwrap().change;
+        let mut change = other.decide(1, increment, &[None]).unwrap().change;
         let Body::Items(items) = &mut change.body else { unreachable!("a write is of items") };
         let replica = |n| ReplicaId::new(change.dot.replica.region, Incarnation(n));
         let tallies =

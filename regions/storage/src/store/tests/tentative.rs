@@ -3,7 +3,7 @@
 use tombolo_causality::ReplicaId;
 use tombolo_datatypes::{Element, ItemState, JsonText};
 use tombolo_replication::leader::{
-    ItemCommand, Leader, MergeAuthority, TableCommand, TableOperation,
+    ItemCommand, Leader, MergeAuthority, TableCommand, TableOperation, WriteCommand,
 };
 use tombolo_replication::state_transfer::{Donor, PartContent};
 use tombolo_replication::tentative::CommitPoint;
@@ -78,18 +78,22 @@ impl Home {
         self.region.leader.applied().get(&self.region.leader.replica())
     }
 
-    fn command(&self, operation: Operation, committed: u64) -> ItemCommand {
+    fn command(&self, operation: Operation, committed: u64) -> WriteCommand {
         let commit_point = Some(CommitPoint { epoch: self.reign().epoch, seq: committed });
-        ItemCommand { commit_point, ..ItemCommand::new(self.item.clone(), operation) }
+        WriteCommand {
+            commit_point,
+            ..WriteCommand::from(ItemCommand::new(self.item.clone(), operation))
+        }
     }
 
     /// Returns false if the data type or the resolver refuses the operation.
-    fn write(&mut self, command: ItemCommand) -> bool {
-        let state = self.region.overlay.latest(&command.item).unwrap();
-        let Ok(decided) = self.region.leader.decide(1, command, state.as_deref()) else {
+    fn write(&mut self, command: WriteCommand) -> bool {
+        let state = self.region.overlay.latest(&command.items[0].item).unwrap();
+        let Ok(decided) = self.region.leader.decide(1, command, &[state.as_deref()]) else {
             return false;
         };
-        self.region.stage(decided.change, Some((decided.item, decided.state.into())));
+        let state = decided.states().pop();
+        self.region.stage(decided.change, state);
         self.region.commit_and_install();
         true
     }
@@ -97,7 +101,7 @@ impl Home {
     fn add(&mut self, by: i64, committed: u64) {
         let request = Some(request(by).into());
         assert!(
-            self.write(ItemCommand {
+            self.write(WriteCommand {
                 request,
                 ..self.command(Operation::Increment(by), committed)
             })
@@ -230,9 +234,9 @@ fn without_a_cut_a_stranded_write_stays() {
 }
 
 /// Returns the home's change that increments by `by`, on an item that it has never written.
-fn stranded_increment(former: &mut Leader, command: ItemCommand, by: i64) -> Change {
-    let command = ItemCommand { request: Some(request(by).into()), ..command };
-    former.decide(1, command, None).unwrap().change
+fn stranded_increment(former: &mut Leader, command: WriteCommand, by: i64) -> Change {
+    let command = WriteCommand { request: Some(request(by).into()), ..command };
+    former.decide(1, command, &[None]).unwrap().change
 }
 
 #[test]
@@ -280,7 +284,7 @@ fn a_transfer_revives_no_deletion_that_the_donor_has_collected() {
             home.region.overlay.commit_tentative(&table, point).unwrap();
         }
         // The donor's tentative write does not name the deletion.
-        let theirs = Arc::new(home.region.leader.decide(2, command, None).unwrap().state);
+        let theirs = home.region.leader.decide(2, command, &[None]).unwrap().items.remove(0).state;
 
         let items = vec![(home.item.key.clone(), Arc::clone(&theirs))];
         let (part, donor) = (PartContent::Items { table, horizon, items }, replica("next").region);
@@ -298,10 +302,8 @@ fn the_commit_point_keeps_undo_logs_short() {
         home.add(by, home.seq() - 2);
     }
     assert_eq!(home.state().unwrap().undo_log().unwrap().writes.len(), 3);
-    let other = ItemCommand {
-        item: item(home.item.table, "other"),
-        ..home.command(Operation::Increment(1), home.seq())
-    };
+    let mut other = home.command(Operation::Increment(1), home.seq());
+    other.items[0].item = item(home.item.table, "other");
     assert!(home.write(other));
     assert_eq!((home.state().unwrap().undo_log(), home.value()), (None, Some(210)));
 }

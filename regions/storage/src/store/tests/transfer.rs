@@ -268,8 +268,8 @@ fn a_stale_donor_does_not_resurrect_collected_items() {
     let mut copy = recipient.other_region("copy");
     let late = item(table, "late");
     let written =
-        copy.decide(9_000, ItemCommand::new(late.clone(), Operation::Put(3.into())), None);
-    let mut items = vec![(late.key.clone(), Arc::new(written.unwrap().state))];
+        copy.decide(9_000, ItemCommand::new(late.clone(), Operation::Put(3.into())), &[None]);
+    let mut items = vec![(late.key.clone(), written.unwrap().items.remove(0).state)];
     let held = |item: &ItemKey| (item.key.clone(), before.get(item).unwrap().unwrap());
     items.extend([&gone, &rewritten, &stays].map(held));
     items.sort_by(|(one, _), (other, _)| one.cmp(other));

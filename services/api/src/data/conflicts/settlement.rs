@@ -5,11 +5,12 @@
 
 use actix_web::HttpResponse;
 use actix_web::http::StatusCode;
-use tombolo_actors::{ConfirmedWrite, Served};
+use tombolo_actors::host::permits::run_blocking;
 use tombolo_datatypes::{Operation, SettleAction, Settlement};
 use tombolo_protocol::encode_version;
-use tombolo_replication::leader::{Condition, ItemCommand};
-use tombolo_replication::{ConflictId, ItemKey, Key};
+use tombolo_replication::leader::Condition;
+use tombolo_replication::request::{ItemWrite, WriteOptions, Written, WrittenItem};
+use tombolo_replication::{ConflictId, Key};
 
 use super::ConflictBody;
 use super::page::{self, FoundConflict};
@@ -20,8 +21,6 @@ use crate::problem::Problem;
 use crate::request::ApiRequest;
 use crate::request::conditions;
 use crate::request::context::ApiContext;
-use crate::request::forwarding::{coordinator, from_forward_reply};
-use crate::request::permits::run_blocking;
 use crate::request::query::Query;
 
 /// Answers `POST /v1/conflicts/{id}/{action}` with the updated record.
@@ -36,18 +35,15 @@ pub(crate) async fn settle(
     let identity = request.identity(&[])?;
     let id: ConflictId = id.parse().map_err(|_| Problem::NoSuchConflict)?;
     let (query, span) = (request.query(), request.span);
-    let mut coordinator = coordinator(cx, request, guarantees, &[]);
-    let version = condition.as_ref().and_then(Condition::named);
-    if let Some(reply) = coordinator.prepare_write(None, version.as_ref()).await? {
-        return Ok(from_forward_reply(cx, reply));
-    }
+    let mut client = request.client(cx, &[]);
+    client.catch_up(condition.as_ref().and_then(Condition::named).as_ref(), guarantees).await?;
     let is_conditional = condition.is_some();
     let recalled = match identity {
-        Some(identity) => coordinator.recall(identity).await?,
+        Some(identity) => client.recall(identity, guarantees).await?,
         None => None,
     };
-    let confirmed = if let Some(confirmed) = recalled {
-        confirmed
+    let written = if let Some(written) = recalled {
+        written
     } else {
         let found = find(cx, id, query).await?;
         let operation = Operation::Settle(Settlement {
@@ -55,17 +51,14 @@ pub(crate) async fn settle(
             dot: found.record.lost.written.dot,
             action: action.settle_action(),
         });
-        let item = ItemKey { table: found.table.id, key: found.key };
-        let command =
-            ItemCommand { condition, request: identity, span, ..ItemCommand::new(item, operation) };
-        match coordinator.write(command).await? {
-            Served::Here(written) => written,
-            Served::Elsewhere(reply) => return Ok(from_forward_reply(cx, reply)),
-        }
+        let table = found.table.name.as_str().to_owned();
+        let write = ItemWrite { table, key: found.key, operation, condition };
+        client
+            .write(&[write], WriteOptions { guarantees, identity, span, ..WriteOptions::default() })
+            .await?
     };
-    drop(coordinator);
-    request.times = confirmed.answer.times;
-    let reply = answer(cx, &confirmed)?;
+    drop(client);
+    let reply = items::acknowledge(cx, request, &written, answer(cx, &written)?);
     Ok(if is_conditional { with_region_scope(reply) } else { reply })
 }
 
@@ -94,14 +87,14 @@ impl ConflictAction {
     }
 }
 
-fn answer(cx: &ApiContext, confirmed: &ConfirmedWrite) -> Result<HttpResponse, Problem> {
+fn answer(cx: &ApiContext, written: &Written) -> Result<HttpResponse, Problem> {
+    let [WrittenItem { item, settled: Some(record), .. }] = written.items.as_slice() else {
+        return Err(Problem::NoSuchConflict);
+    };
     let view = cx.region.view();
-    let ItemKey { table, key } = &confirmed.answer.item;
-    let (table, record) = (view.catalog().by_id(table), &confirmed.answer.settled);
     // The table may have been dropped since.
-    let (Some(table), Some(record)) = (table, record) else { return Err(Problem::NoSuchConflict) };
-    let record = ConflictBody::new(table.name.as_str(), key.as_str(), record);
+    let table = view.catalog().by_id(&item.id.table).ok_or(Problem::NoSuchConflict)?;
+    let record = ConflictBody::new(table.name.as_str(), item.id.key.as_str(), record);
     let reply = cx.responses.serialize(StatusCode::OK, &record);
-    let reply = with_etag(reply, &encode_version(confirmed.answer.context())?);
-    Ok(items::acknowledge(cx, confirmed, reply))
+    Ok(with_etag(reply, &encode_version(&item.version)?))
 }

@@ -1,25 +1,27 @@
 //! These tests pin the rows that clients rely on.
 
-use tombolo_actors::{RequestError, Shortfall};
+use tombolo_actors::{RequestError, RouteError, Shortfall, SubmitError, TableError};
 use tombolo_causality::RegionId;
+use tombolo_datatypes::OperationError;
+use tombolo_replication::leader::WriteRefusal;
 
 use super::*;
 
-fn row(problem: impl Into<Problem>) -> (u16, &'static str, Retry, ProblemOutcome) {
+fn row(problem: impl Into<Problem>) -> (u16, &'static str, Retry, RequestOutcome) {
     let ProblemEntry { status, code, retry, outcome, .. } = problem.into().entry();
     (status.as_u16(), code, retry, outcome)
 }
 
 #[test]
 fn an_unstarted_request_can_be_retried_later() {
-    let later = |code| (503, code, Retry::Later, ProblemOutcome::NotApplied);
+    let later = |code| (503, code, Retry::Later, RequestOutcome::NotApplied);
     assert_eq!(row(SubmitError::Overloaded), later("overloaded"));
     assert_eq!(row(SubmitError::Starting), later("starting"));
     assert_eq!(row(SubmitError::CatchingUp), later("catching_up"));
     assert_eq!(row(VerifyError::CatchingUp), later("catching_up"));
     assert_eq!(row(SubmitError::Stopping), later("stopping"));
     assert_eq!(row(PauseError::Stopping), later("stopping"));
-    let full = (507, "storage_full", Retry::Later, ProblemOutcome::NotApplied);
+    let full = (507, "storage_full", Retry::Later, RequestOutcome::NotApplied);
     assert_eq!(row(SubmitError::StorageFull), full);
     assert_eq!(row(TableError::Submit(SubmitError::StorageFull)), full);
     assert_eq!(row(TableError::Submit(SubmitError::Overloaded)), later("overloaded"));
@@ -27,15 +29,15 @@ fn an_unstarted_request_can_be_retried_later() {
 
 #[test]
 fn one_comparison_is_made_at_a_time() {
-    let running = (409, "verify_running", Retry::Yes, ProblemOutcome::NotApplied);
+    let running = (409, "verify_running", Retry::Yes, RequestOutcome::NotApplied);
     assert_eq!(row(VerifyError::Running), running);
-    let stopping = (503, "stopping", Retry::Later, ProblemOutcome::NotApplied);
+    let stopping = (503, "stopping", Retry::Later, RequestOutcome::NotApplied);
     assert_eq!(row(VerifyError::Stopping), stopping);
 }
 
 #[test]
 fn a_backup_is_refused_by_kind_and_leaves_nothing() {
-    let refused = |status, code| (status, code, Retry::No, ProblemOutcome::NotApplied);
+    let refused = |status, code| (status, code, Retry::No, RequestOutcome::NotApplied);
     let unconfigured = refused(422, "backups_not_configured");
     assert_eq!(row(RegionBackupError::NotConfigured), unconfigured);
     let path = || std::path::PathBuf::from("/x");
@@ -44,18 +46,18 @@ fn a_backup_is_refused_by_kind_and_leaves_nothing() {
     let outside = BackupTargetError::Outside { path: path(), root: path(), detail: "x" };
     let outside = row(RegionBackupError::Place(outside));
     assert_eq!(outside, refused(422, "backup_path_refused"));
-    let running = (409, "backup_running", Retry::Yes, ProblemOutcome::NotApplied);
+    let running = (409, "backup_running", Retry::Yes, RequestOutcome::NotApplied);
     assert_eq!(row(RegionBackupError::Running), running);
-    let full = (507, "storage_full", Retry::Later, ProblemOutcome::NotApplied);
+    let full = (507, "storage_full", Retry::Later, RequestOutcome::NotApplied);
     assert_eq!(row(RegionBackupError::Full { path: "/backups/a".into() }), full);
     let failed = RegionBackupError::Failed { detail: String::new() };
-    let expected = (500, "backup_failed", Retry::Yes, ProblemOutcome::NotApplied);
+    let expected = (500, "backup_failed", Retry::Yes, RequestOutcome::NotApplied);
     assert_eq!(row(failed), expected);
 }
 
 #[test]
 fn an_unroutable_request_can_be_retried_later() {
-    let later = |code| (503, code, Retry::Later, ProblemOutcome::NotApplied);
+    let later = |code| (503, code, Retry::Later, RequestOutcome::NotApplied);
     assert_eq!(row(RequestError::Route(RouteError::Stale)), later("stale_replica"));
     let peer = RegionId::new("eu-west").unwrap();
     let too_old = RouteError::TooOld { peer, staleness_ms_max: 1 };
@@ -74,25 +76,25 @@ fn an_unconfirmed_write_is_not_retryable_without_a_key() {
                 is_leaderless: false,
                 is_idempotent
             }),
-            (504, "write_concern_unmet", retry, ProblemOutcome::AppliedLocally)
+            (504, "write_concern_unmet", retry, RequestOutcome::AppliedLocally)
         );
     }
     assert_eq!(
         row(RequestError::ForwardUnanswered { region }),
-        (504, "forward_unanswered", Retry::No, ProblemOutcome::Unknown)
+        (504, "forward_unanswered", Retry::No, RequestOutcome::Unknown)
     );
 }
 
 #[test]
 fn a_write_of_unknown_outcome_is_not_retryable() {
-    let unknown = (500, "storage_failed", Retry::No, ProblemOutcome::Unknown);
+    let unknown = (500, "storage_failed", Retry::No, RequestOutcome::Unknown);
     assert_eq!(row(SubmitError::Unknown), unknown);
     assert_eq!(row(TableError::Submit(SubmitError::Unknown)), unknown);
 }
 
 #[test]
 fn leader_refusals_have_the_codes_of_the_contract() {
-    let refused = |status, code| (status, code, Retry::No, ProblemOutcome::NotApplied);
+    let refused = |status, code| (status, code, Retry::No, RequestOutcome::NotApplied);
     let submitted = |refusal| row(SubmitError::Refused(refusal));
     let overflow = OperationError::CounterOverflow { value: 1, by: 1 };
     assert_eq!(submitted(WriteRefusal::NoSuchTable), refused(404, "no_such_table"));
@@ -114,18 +116,18 @@ fn a_pending_membership_change_is_retryable() {
     let pending = |outcome| (503, "membership_pending", Retry::Later, outcome);
     let regions = vec![region];
     let under_way = MemberError::Pending { regions: regions.clone() };
-    assert_eq!(row(under_way), pending(ProblemOutcome::AppliedLocally));
+    assert_eq!(row(under_way), pending(RequestOutcome::AppliedLocally));
     let waiting = MemberError::RemovalPending { regions: regions.clone() };
-    assert_eq!(row(waiting), pending(ProblemOutcome::NotApplied));
+    assert_eq!(row(waiting), pending(RequestOutcome::NotApplied));
     let unsettled = MemberError::Unsettled { regions };
-    assert_eq!(row(unsettled), pending(ProblemOutcome::NotApplied));
+    assert_eq!(row(unsettled), pending(RequestOutcome::NotApplied));
     let unreachable = MemberError::SequencerUnreachable { region };
-    assert_eq!(row(unreachable), pending(ProblemOutcome::Unknown));
+    assert_eq!(row(unreachable), pending(RequestOutcome::Unknown));
 }
 
 #[test]
 fn a_removed_region_refuses_writes_permanently() {
-    let refused = |status, code| (status, code, Retry::No, ProblemOutcome::NotApplied);
+    let refused = |status, code| (status, code, Retry::No, RequestOutcome::NotApplied);
     assert_eq!(row(SubmitError::NotAMember), refused(409, "not_a_member"));
     let known = SubmitError::Refused(WriteRefusal::NotAMember);
     assert_eq!(row(known), refused(409, "not_a_member"));
@@ -135,7 +137,7 @@ fn a_removed_region_refuses_writes_permanently() {
 #[test]
 fn settings_with_two_sequencers_are_a_conflict() {
     let differ = SubmitError::SettingsDiffer { region: RegionId::new("eu-west").unwrap() };
-    let refused = (409, "settings_differ", Retry::No, ProblemOutcome::NotApplied);
+    let refused = (409, "settings_differ", Retry::No, RequestOutcome::NotApplied);
     assert_eq!(row(TableError::Submit(differ.clone())), refused);
     assert_eq!(row(MemberError::Submit(differ)), refused);
 }
@@ -146,9 +148,17 @@ fn a_pending_definition_is_retryable() {
     let pending = |outcome| (503, "definition_pending", Retry::Later, outcome);
     assert_eq!(
         row(TableError::Pending { regions: vec![region] }),
-        pending(ProblemOutcome::AppliedLocally)
+        pending(RequestOutcome::AppliedLocally)
     );
     let unsettled = TableError::Unsettled { regions: vec![region] };
-    assert_eq!(row(unsettled), pending(ProblemOutcome::NotApplied));
-    assert_eq!(row(TableError::SequencerUnreachable { region }), pending(ProblemOutcome::Unknown));
+    assert_eq!(row(unsettled), pending(RequestOutcome::NotApplied));
+    assert_eq!(row(TableError::SequencerUnreachable { region }), pending(RequestOutcome::Unknown));
+}
+
+/// A region that forwards a request tries another peer after exactly these.
+#[test]
+fn the_codes_that_mean_unavailable_are_those_with_status_503() {
+    for &code in ErrorCode::ALL {
+        assert_eq!(code.is_unavailable(), usual(code).status == 503, "{code:?}");
+    }
 }

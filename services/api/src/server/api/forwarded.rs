@@ -8,10 +8,15 @@ use std::time::Instant;
 
 use actix_web::dev::Payload;
 use actix_web::http::header::{HeaderMap, HeaderName, HeaderValue};
-use actix_web::http::{Method, Uri};
+use actix_web::http::{Method, StatusCode, Uri};
 use actix_web::web::Bytes;
-use tombolo_actors::{ClientContext, ForwardAnswer, ForwardHandler, ForwardReply, ForwardRequest};
+use tombolo_actors::metrics::WriteTimes;
+use tombolo_actors::{
+    Answered, Client, ClientContext, ForwardAnswer, ForwardHandler, ForwardReply, ForwardRequest,
+    RequestError,
+};
 use tombolo_causality::{RegionId, Session};
+use tombolo_protocol::ForwardedRequest;
 use tombolo_replication::read_router::Hop;
 
 use super::Api;
@@ -23,9 +28,15 @@ use crate::telemetry::traces::RequestSpan;
 
 impl ForwardHandler for Api {
     fn answer(self: Arc<Self>, _from: RegionId, request: ForwardRequest) -> ForwardAnswer {
-        Box::pin(
-            async move { self.answer_message(request, ListenerKind::Api, Hop::Forwarded).await },
-        )
+        Box::pin(async move {
+            match request.method.as_str() {
+                ForwardedRequest::READ => {
+                    Client::answer(&self.cx().region, &request.body, None).await.reply
+                }
+                ForwardedRequest::WRITE => self.answer_write(request).await,
+                _ => self.answer_message(request, ListenerKind::Api, Hop::Forwarded).await,
+            }
+        })
     }
 }
 
@@ -35,6 +46,40 @@ impl Api {
         // The browser's `Host` and `Origin` were checked when its form arrived.
         request.headers.push(("host".to_owned(), "localhost".to_owned()));
         self.answer_message(request, ListenerKind::Admin, Hop::First).await
+    }
+
+    /// Executes a write in typed form, and records its steps and its span.
+    async fn answer_write(&self, request: ForwardRequest) -> ForwardReply {
+        let (cx, began) = (self.cx(), Instant::now());
+        let span = cx.tracer.begin_forwarded(&header_map(request.headers), began);
+        let carried = span.as_ref().and_then(RequestSpan::context);
+        let Answered { reply, result, times } =
+            Client::answer(&cx.region, &request.body, carried).await;
+        let status = match result {
+            Some(Err(failure)) => {
+                Problem::from(RequestError::Remote(failure.into())).entry().status
+            }
+            _ => StatusCode::from_u16(reply.status).unwrap_or(StatusCode::OK),
+        };
+        self.record_forwarded(span.as_ref(), status, times, began);
+        reply
+    }
+
+    /// The region that the client asked counts the request. The writing region counts its steps.
+    fn record_forwarded(
+        &self,
+        span: Option<&RequestSpan<'_>>,
+        status: StatusCode,
+        times: Option<WriteTimes>,
+        began: Instant,
+    ) {
+        let ended = Instant::now();
+        if let Some(times) = times {
+            self.0.requests.record_write(began, times, ended);
+        }
+        if let Some(span) = span {
+            span.end(status, times, ended);
+        }
     }
 
     async fn answer_message(
@@ -54,14 +99,7 @@ impl Api {
             listener == ListenerKind::Admin
                 || route.class().is_open_to_peers(Verb::from_method(&method))
         };
-        let mut headers = HeaderMap::with_capacity(sent.len());
-        for (name, value) in sent {
-            if let (Ok(name), Ok(value)) =
-                (HeaderName::try_from(name), HeaderValue::try_from(value))
-            {
-                headers.insert(name, value);
-            }
-        }
+        let headers = header_map(sent);
         let route = Route::parse(uri.path(), ListenerKind::Admin).filter(is_open);
         let span = self.cx().tracer.begin(
             route.map(Route::class),
@@ -77,20 +115,23 @@ impl Api {
             uri: &uri,
             headers: &headers,
             payload: Payload::from(Bytes::from(body)),
-            client: ClientContext::new(hop, Session::new()),
-            times: None,
+            context: ClientContext::new(hop, Session::new()),
             route,
             span: span.as_ref().and_then(RequestSpan::context),
             trace: span.as_ref(),
         };
         let reply = self.reply(&mut request, IpAddr::V4(Ipv4Addr::LOCALHOST)).await;
-        if let Some(times) = request.times {
-            // The receiving region counts the request. The writing region counts its steps.
-            self.0.requests.record_write(began, times, Instant::now());
-        }
-        if let Some(span) = &span {
-            span.end(reply.status(), request.times, Instant::now());
-        }
+        self.record_forwarded(span.as_ref(), reply.status(), request.context.times, began);
         to_forward_reply(reply).await
     }
+}
+
+fn header_map(sent: Vec<(String, String)>) -> HeaderMap {
+    let mut headers = HeaderMap::with_capacity(sent.len());
+    for (name, value) in sent {
+        if let (Ok(name), Ok(value)) = (HeaderName::try_from(name), HeaderValue::try_from(value)) {
+            headers.insert(name, value);
+        }
+    }
+    headers
 }

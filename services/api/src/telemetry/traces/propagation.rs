@@ -13,13 +13,15 @@ use crate::http::entity_tags::joined;
 
 pub(crate) const TRACEPARENT: HeaderName = HeaderName::from_static("traceparent");
 pub(crate) const TRACESTATE: HeaderName = HeaderName::from_static("tracestate");
+/// Names the span of a forwarded request in typed form, which has no route.
+pub(crate) const SPAN_NAME: &str = "tombolo-span-name";
 /// Marks a forwarded request whose `traceparent` holds the asked region's sampling decision. A region without
 /// a collector decides nothing, and passes on its client's headers.
 const DECIDED: &str = "tombolo-sampling-decided";
 
 /// A longer `traceparent` is ignored, and a longer `tracestate` loses entries. Each queued span holds a copy of
 /// the state.
-const TRACE_HEADER_BYTES_MAX: usize = 512;
+pub(crate) const TRACE_HEADER_BYTES_MAX: usize = 512;
 /// The standard drops entries of `tracestate` that are longer than this first.
 const LONG_ENTRY_BYTES: usize = 128;
 /// The entries of `tracestate` that the standard allows.

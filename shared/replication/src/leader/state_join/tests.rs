@@ -8,7 +8,7 @@ use tombolo_resolvers::ResolverKind;
 
 use super::*;
 use crate::fixtures::region;
-use crate::leader::{Applier, ItemCommand};
+use crate::leader::{Applier, Decided, ItemCommand};
 use crate::{
     Catalog, Change, Consistency, Exceptions, Key, QuarantineReason, Strategy, TableId, TableName,
     TableShape,
@@ -42,8 +42,13 @@ fn apply(leader: &mut Leader, change: &Change) {
 
 fn put(leader: &mut Leader, item: &ItemKey, value: i64) -> (Change, ItemState) {
     let command = ItemCommand::new(item.clone(), Operation::Put(JsonText::from(value)));
-    let decided = leader.decide(2_000, command, None).unwrap();
-    (decided.change, decided.state)
+    let decided = leader.decide(2_000, command, &[None]).unwrap();
+    let state = state_of(&decided);
+    (decided.change, state)
+}
+
+fn state_of(decided: &Decided) -> ItemState {
+    ItemState::clone(&decided.items[0].state)
 }
 
 fn authority(ours: &str, theirs: &str) -> MergeAuthority {
@@ -168,16 +173,22 @@ fn a_write_wins_over_a_tombstone_that_the_donor_collected() {
         let (change, written) = put(&mut a, &item, 1);
         apply(&mut b, &change);
         let delete = ItemCommand::new(item.clone(), Operation::Delete);
-        let deleted = a.decide(3_000, delete, Some(&written)).unwrap();
+        let deleted = a.decide(3_000, delete, &[Some(&written)]).unwrap();
         apply(&mut b, &deleted.change);
         let horizon = a.applied().clone();
         a.decide_horizon(4_000, horizon.clone()).unwrap().unwrap();
         let rewritten = ItemCommand::new(item.clone(), Operation::Put(JsonText::from(0)));
-        let rewritten = a.decide(5_000, rewritten, Some(&deleted.state)).unwrap().state;
+        let rewritten =
+            state_of(&a.decide(5_000, rewritten, &[Some(&deleted.items[0].state)]).unwrap());
         let merge_authority =
             MergeAuthority { horizon: a.catalog().horizon().clone(), ..authority("b", "a") };
-        let joined =
-            b.join(&item, Some(&deleted.state), &rewritten, &merge_authority, JoinScope::Ahead);
+        let joined = b.join(
+            &item,
+            Some(&deleted.items[0].state),
+            &rewritten,
+            &merge_authority,
+            JoinScope::Ahead,
+        );
         assert_eq!(joined, Ok(Some(rewritten)), "{resolver}");
     }
 }
@@ -189,19 +200,19 @@ fn a_rolled_back_row_does_not_erase_a_concurrent_removal() {
     let element = |value: i64| Element::new(&JsonText::from(value)).unwrap();
     let edit = |leader: &mut Leader, added, removed| {
         let command = ItemCommand::new(item.clone(), Operation::Elements { added, removed });
-        leader.decide(2_000, command, None).unwrap()
+        leader.decide(2_000, command, &[None]).unwrap()
     };
     let removing = edit(&mut a, vec![element(1)], vec![element(2)]);
     let adding = edit(&mut b, vec![element(2)], vec![]).change;
     apply(&mut a, &adding);
     apply(&mut b, &removing.change);
-    let mut whole = removing.state.clone();
+    let mut whole = state_of(&removing);
     let crate::Body::Items(items) = &adding.body else { unreachable!("it writes items") };
     whole.apply(adding.dot, adding.stamp, &items[0].delta);
     let all = a.applied().clone();
     apply(&mut b, &a.decide_horizon(3_000, all.clone()).unwrap().unwrap());
 
-    let mut rolled_back = removing.state;
+    let mut rolled_back = state_of(&removing);
     assert!(rolled_back.collect_tombstones(&all));
     let joined =
         b.join(&item, Some(&whole), &rolled_back, &authority("b", "a"), JoinScope::Applied);
@@ -217,16 +228,16 @@ fn a_lost_row_is_repaired_after_later_writes() {
     let element = |value: i64| Element::new(&JsonText::from(value)).unwrap();
     let add = |leader: &mut Leader, value, state: Option<&ItemState>| {
         let operation = Operation::Elements { added: vec![element(value)], removed: vec![] };
-        leader.decide(2_000, ItemCommand::new(item.clone(), operation), state).unwrap()
+        leader.decide(2_000, ItemCommand::new(item.clone(), operation), &[state]).unwrap()
     };
     let first = add(&mut a, 1, None);
     let second = add(&mut a, 2, None);
     apply(&mut b, &first.change);
     apply(&mut b, &second.change);
-    let mut whole = first.state;
+    let mut whole = state_of(&first);
     let crate::Body::Items(items) = &second.change.body else { unreachable!("it writes items") };
     whole.apply(second.change.dot, second.change.stamp, &items[0].delta);
-    let lost = second.state;
+    let lost = state_of(&second);
     assert_eq!(lost.context(), whole.context());
 
     let join = |leader: &Leader, ours, theirs, our_authority: &[&str], their_authority: &[&str]| {
@@ -258,7 +269,7 @@ fn a_lost_row_is_repaired_after_later_writes() {
 fn a_transfer_joins_states_ahead_of_the_log() {
     let (mut a, b, item) = two_regions();
     let command = ItemCommand::new(item.clone(), Operation::Put(JsonText::from(1)));
-    let state = a.decide(30 * 86_400_000, command, None).unwrap().state;
+    let state = state_of(&a.decide(30 * 86_400_000, command, &[None]).unwrap());
     let joined = b.join(&item, None, &state, &authority("b", "c"), JoinScope::Ahead);
     assert_eq!(joined, Ok(Some(state)));
 }

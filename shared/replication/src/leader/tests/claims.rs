@@ -6,9 +6,13 @@ fn claim(leader: &mut Leader, table: TableId, term: u32, operation: Operation) -
     let request =
         IdempotentRequest { key: IdempotencyKeyHash([1; 16]), hash: RequestHash([1; 16]) };
     let (condition, request) = (Some(Condition::Absent), Some(request.into()));
-    let command = ItemCommand { claim: term, condition, request, ..command(table, "k", operation) };
+    let command = WriteCommand {
+        claim: term,
+        request,
+        ..ItemCommand { condition, ..command(table, "k", operation) }.into()
+    };
     // The clock of each later leader is further behind.
-    leader.decide(30_000 - u64::from(term) * 10_000, command, None).unwrap()
+    leader.decide(30_000 - u64::from(term) * 10_000, command, &[None]).unwrap()
 }
 
 /// Returns three leaders that know one table.
@@ -34,8 +38,9 @@ fn a_rewritten_claim_beats_one_of_a_term_in_between() {
         let alice = claim(&mut x, table, 1, put(r#""alice""#));
         let bob = claim(&mut y, table, 2, put(r#""bob""#));
         let found = joined(&mut z, &alice.change, None);
-        let (_, rewritten) = z.rewrite_claim(30_000, (&alice.item, &found), 3).unwrap().unwrap();
-        assert_eq!(z.rewrite_claim(30_000, (&alice.item, &rewritten), 3), Ok(None));
+        let (_, rewritten) =
+            z.rewrite_claim(30_000, (&alice.items[0].item, &found), 3).unwrap().unwrap();
+        assert_eq!(z.rewrite_claim(30_000, (&alice.items[0].item, &rewritten), 3), Ok(None));
         let state = joined(&mut z, &bob.change, Some(&rewritten));
         let VisibleItem::Value(value, written) = resolver.resolver().visible(&state) else {
             panic!("no value");
@@ -54,8 +59,9 @@ fn a_rewritten_claim_beats_one_of_a_term_in_between() {
 fn claims_of_two_terms_never_share_a_time() {
     let (mut leaders, table) = cluster(DataType::Register, ResolverKind::LastWriteWins);
     let [one, other] = [1, 2].map(|term| {
-        let command = ItemCommand { claim: term, ..command(table, "k", put("1")) };
-        leaders[term as usize].decide(5_000, command, None).unwrap().change.stamp.time()
+        let command =
+            WriteCommand { claim: term, ..WriteCommand::from(command(table, "k", put("1"))) };
+        leaders[term as usize].decide(5_000, command, &[None]).unwrap().change.stamp.time()
     });
     assert_eq!((one.millis(), other.millis()), (5_000, 5_000));
     assert_ne!(one, other);
@@ -73,12 +79,13 @@ fn a_rewrite_changes_no_value() {
             let ([mut x, mut y, _], table) = cluster(data_type, *resolver);
             let first = claim(&mut x, table, 1, operation.clone());
             let found = joined(&mut y, &first.change, None);
-            let (change, state) = y.rewrite_claim(1, (&first.item, &found), 2).unwrap().unwrap();
+            let (change, state) =
+                y.rewrite_claim(1, (&first.items[0].item, &found), 2).unwrap().unwrap();
             let value =
                 |state| resolver.resolver().visible(state).value().map(VisibleValue::to_json);
             assert_eq!(value(&state), value(&found), "{resolver:?}");
             assert_eq!(resolver.resolver().conflict_count(&state), 0, "{resolver:?}");
-            assert_eq!(joined(&mut x, &change, Some(&first.state)), state, "{resolver:?}");
+            assert_eq!(joined(&mut x, &change, Some(&first.items[0].state)), state, "{resolver:?}");
         }
     }
 }
@@ -88,7 +95,7 @@ fn a_claim_that_all_members_have_needs_no_rewrite() {
     let ([mut x, ..], table) = cluster(DataType::Register, ResolverKind::LastWriteWins);
     let granted = claim(&mut x, table, 1, put("1"));
     x.decide_horizon(1, x.applied().clone()).unwrap();
-    assert_eq!(x.rewrite_claim(1, (&granted.item, &granted.state), 2), Ok(None));
+    assert_eq!(x.rewrite_claim(1, (&granted.items[0].item, &granted.items[0].state), 2), Ok(None));
 }
 
 /// Returns the change of the attempt that answers a repetition of `claimed`.
@@ -102,9 +109,9 @@ fn answering(leader: &mut Leader, claimed: &Decided, state: &ItemState) -> Dot {
 fn of_two_attempts_at_one_claim_the_higher_term_answers() {
     let ([mut x, mut y, _], table) = cluster(DataType::Register, ResolverKind::LastWriteWins);
     let (earlier, later) = (claim(&mut x, table, 1, put("1")), claim(&mut y, table, 2, put("1")));
-    let state = joined(&mut x, &later.change, Some(&earlier.state));
+    let state = joined(&mut x, &later.change, Some(&earlier.items[0].state));
     assert_eq!(answering(&mut x, &later, &state), later.change.dot);
-    let state = joined(&mut y, &earlier.change, Some(&later.state));
+    let state = joined(&mut y, &earlier.change, Some(&later.items[0].state));
     assert_eq!(answering(&mut y, &later, &state), later.change.dot);
 }
 
@@ -113,7 +120,8 @@ fn of_two_attempts_at_one_claim_the_rewritten_one_answers() {
     let ([mut x, mut y, mut z], table) = cluster(DataType::Register, ResolverKind::LastWriteWins);
     let (earlier, later) = (claim(&mut x, table, 1, put("1")), claim(&mut y, table, 2, put("1")));
     let found = joined(&mut z, &earlier.change, None);
-    let (_, rewritten) = z.rewrite_claim(30_000, (&earlier.item, &found), 3).unwrap().unwrap();
+    let (_, rewritten) =
+        z.rewrite_claim(30_000, (&earlier.items[0].item, &found), 3).unwrap().unwrap();
     let state = joined(&mut z, &later.change, Some(&rewritten));
     assert_eq!(answering(&mut z, &later, &state), earlier.change.dot);
 }

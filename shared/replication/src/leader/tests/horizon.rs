@@ -9,18 +9,20 @@ fn after_collection() -> (Leader, Leader, TableId, Change) {
     let (mut a, mut b) = (leader("a"), leader("b"));
     let defined = define(&mut a, "notes", DataType::Register);
     let table = TableId(defined.dot);
-    let written = a.decide(2, command(table, "k", put("1")), None).unwrap();
-    let deleted = a.decide(3, command(table, "k", Operation::Delete), Some(&written.state));
+    let written = a.decide(2, command(table, "k", put("1")), &[None]).unwrap();
+    let deleted =
+        a.decide(3, command(table, "k", Operation::Delete), &[Some(&written.items[0].state)]);
     let deleted = deleted.unwrap();
     let collected = a.decide_horizon(4, a.applied().clone()).unwrap().unwrap();
     for change in [&defined, &written.change, &deleted.change, &collected] {
-        apply(&mut b, change, Some(&written.state));
+        apply(&mut b, change, Some(&written.items[0].state));
     }
     assert_eq!((a.catalog(), b.catalog().horizon().len()), (b.catalog(), 1));
     // The item behaves as if it had never been written.
-    let again = b.decide(5, command(table, "k", put("2")), Some(&deleted.state)).unwrap();
-    assert_eq!((again.existed, again.state.context().len()), (false, 1));
-    apply(&mut a, &again.change, Some(&deleted.state));
+    let again =
+        b.decide(5, command(table, "k", put("2")), &[Some(&deleted.items[0].state)]).unwrap();
+    assert_eq!((again.items[0].existed, again.items[0].state.context().len()), (false, 1));
+    apply(&mut a, &again.change, Some(&deleted.items[0].state));
     (a, b, table, deleted.change)
 }
 
@@ -32,8 +34,8 @@ fn apply(leader: &mut Leader, change: &Change, state: Option<&ItemState>) -> App
 #[test]
 fn a_redelivered_removal_has_no_effect_after_collection() {
     let (_, mut b, table, deleted) = after_collection();
-    let rewritten = b.decide(6, command(table, "k", put("3")), None).unwrap();
-    let late = apply(&mut b, &deleted, Some(&rewritten.state));
+    let rewritten = b.decide(6, command(table, "k", put("3")), &[None]).unwrap();
+    let late = apply(&mut b, &deleted, Some(&rewritten.items[0].state));
     assert_eq!(late, AppliedChange::default());
 }
 
@@ -45,7 +47,7 @@ fn an_author_behind_the_horizon_is_refused() {
     let old = Applier::resume(known, HybridTimestamp::ZERO, Catalog::clone(b.catalog()));
     let replica = ReplicaId { incarnation: Incarnation(2), ..b.replica() };
     let mut old = Leader::resume(replica, old);
-    let late = old.decide(9, command(table, "k", put("4")), None).unwrap().change;
+    let late = old.decide(9, command(table, "k", put("4")), &[None]).unwrap().change;
     let refused = a.apply(&late, |_| Ok::<_, Infallible>(None));
     assert_eq!(refused, Err(ApplyError::BeforeHorizon { dot: late.dot }));
     assert!(!a.applied().contains(&late.dot));
@@ -66,9 +68,9 @@ fn a_horizon_is_agreed_once_and_grows() {
 #[test]
 fn a_conditional_write_succeeds_on_a_recreated_item() {
     let (mut a, mut b, table, _) = after_collection();
-    let rewritten = b.decide(6, command(table, "k", put("3")), None).unwrap();
+    let rewritten = b.decide(6, command(table, "k", put("3")), &[None]).unwrap();
     let shown = apply(&mut a, &rewritten.change, None).states.remove(0).1;
-    let condition = Some(Condition::Versions(vec![rewritten.state.context().clone()]));
+    let condition = Some(Condition::Versions(vec![rewritten.items[0].state.context().clone()]));
     let on_it = ItemCommand { condition, ..command(table, "k", put("4")) };
-    assert!(a.decide(7, on_it, Some(&shown)).is_ok());
+    assert!(a.decide(7, on_it, &[Some(&shown)]).is_ok());
 }

@@ -35,11 +35,11 @@ fn a_region_that_has_applied_its_removal_writes_nothing_any_more() {
     let defined = define(&mut a, "users", DataType::Register);
     b.apply(&defined, no_state).unwrap();
     let table = TableId(defined.dot);
-    assert!(b.decide(1_000, command(table, "alice", put("1")), None).is_ok());
+    assert!(b.decide(1_000, command(table, "alice", put("1")), &[None]).is_ok());
     let removal = decide(&mut a, MemberCommand::Remove { region: region("b"), is_lost: false });
     b.apply(&removal, no_state).unwrap();
     assert!(a.is_member() && !b.is_member());
-    let refused = b.decide(1_000, command(table, "alice", put("2")), None);
+    let refused = b.decide(1_000, command(table, "alice", put("2")), &[None]);
     assert_eq!(refused, Err(WriteRefusal::NotAMember));
     let refused = b.decide_members(1_000, &founding(&["a", "b"]), add("c"));
     assert_eq!(refused, Err(WriteRefusal::NotAMember));

@@ -4,61 +4,60 @@
 use core::time::Duration;
 use std::sync::Arc;
 
-use actix_web::web;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::timeout;
-use tombolo_actors::SubmitError;
 
-use crate::problem::Problem;
+use crate::error::SubmitError;
 
 /// The most concurrent page reads of one kind.
-pub(crate) const CONCURRENT_PAGES: usize = 8;
+pub const CONCURRENT_PAGES: usize = 8;
 
 /// The longest wait for a permit.
 const WAIT_MAX: Duration = Duration::from_secs(10);
 
 /// A semaphore with a timeout.
 #[derive(Debug)]
-pub(crate) struct ReadPermits {
+pub struct ReadPermits {
     free: Arc<Semaphore>,
     wait: Duration,
 }
 
 impl ReadPermits {
-    pub(crate) fn new(count: usize) -> Self {
+    /// Creates `count` permits.
+    pub fn new(count: usize) -> Self {
         Self { free: Arc::new(Semaphore::new(count)), wait: WAIT_MAX }
     }
 
     /// Waits for a permit. Fails with `overloaded` after the timeout.
-    pub(crate) async fn acquire(&self) -> Result<OwnedSemaphorePermit, Problem> {
+    pub async fn acquire(&self) -> Result<OwnedSemaphorePermit, SubmitError> {
         match timeout(self.wait, Arc::clone(&self.free).acquire_owned()).await {
-            Ok(permit) => permit.map_err(|_| Problem::Stopping),
-            Err(_) => Err(SubmitError::Overloaded.into()),
+            Ok(permit) => permit.map_err(|_| SubmitError::Stopping),
+            Err(_) => Err(SubmitError::Overloaded),
         }
     }
 }
 
 /// Runs `work` on a blocking thread. The permit is held until it ends, even if the client leaves.
-pub(crate) async fn run_blocking<T: Send + 'static>(
+pub async fn run_blocking<T: Send + 'static>(
     permit: OwnedSemaphorePermit,
     work: impl FnOnce() -> T + Send + 'static,
-) -> Result<T, Problem> {
-    let done = web::block(move || {
+) -> Result<T, SubmitError> {
+    let done = super::blocking(move || {
         let _permit = permit;
         work()
     });
-    done.await.map_err(|_| Problem::Stopping)
+    done.await.map_err(|_| SubmitError::Stopping)
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    #[actix_rt::test]
+    #[tokio::test]
     async fn a_call_without_a_permit_in_time_is_refused() {
         let permits = ReadPermits { wait: Duration::ZERO, ..ReadPermits::new(1) };
         let first = permits.acquire().await.unwrap();
-        assert_eq!(permits.acquire().await.unwrap_err().entry().code, "overloaded");
+        assert!(matches!(permits.acquire().await, Err(SubmitError::Overloaded)));
         drop(first);
         assert!(permits.acquire().await.is_ok());
     }

@@ -1,0 +1,98 @@
+//! A region executes a request that a peer has forwarded in typed form.
+
+use tombolo_causality::Session;
+use tombolo_protocol::{ForwardedRequest, ForwardedResponse, ItemRequest, ItemResponse};
+use tombolo_replication::SpanContext;
+use tombolo_replication::read_router::Hop;
+use tombolo_replication::request::{ErrorCode, Failure, Guarantees, WriteOptions};
+
+use super::{Client, ClientContext};
+use crate::error::RequestError;
+use crate::peers::forwarding::{ForwardReply, INTERNAL_ERROR, NOT_DONE, UNKNOWN};
+use crate::region::Region;
+use crate::status::metrics::WriteTimes;
+
+/// The status of a result or a final refusal.
+const DONE: u16 = 200;
+
+/// The reply to a forwarded request, and what an observer learns of it.
+#[derive(Debug)]
+pub struct Answered {
+    /// The reply to send.
+    pub reply: ForwardReply,
+    /// The result, unless the request was unreadable or meant for another region.
+    pub result: Option<Result<ItemResponse, Failure>>,
+    /// The times of a write's steps.
+    pub times: Option<WriteTimes>,
+}
+
+impl Answered {
+    fn unexecuted(reply: ForwardReply) -> Self {
+        Self { reply, result: None, times: None }
+    }
+}
+
+impl Client<'_> {
+    /// Answers the `body` of a [`ForwardedRequest`]. A write carries `span` instead of the sender's.
+    pub async fn answer(region: &Region, body: &[u8], span: Option<SpanContext>) -> Answered {
+        let mut context = ClientContext::new(Hop::Forwarded, Session::new());
+        let request = match ForwardedRequest::decode(body) {
+            Ok(ForwardedRequest { session, request }) => {
+                context.session = session;
+                request
+            }
+            Err(error) => {
+                tracing::warn!(%error, "invalid forwarded request");
+                return Answered::unexecuted(ForwardReply::without_content(NOT_DONE));
+            }
+        };
+        let result = match Client::new(region, &mut context).execute(request, span).await {
+            Err(RequestError::Relayed(misdirected)) => return Answered::unexecuted(*misdirected),
+            result => result.map_err(|error| error.failure()),
+        };
+        let status = match result.as_ref().map_err(|failure| failure.code) {
+            Err(code) if code.is_unavailable() => NOT_DONE,
+            Err(ErrorCode::StorageFailed | ErrorCode::StorageUnreadable) => INTERNAL_ERROR,
+            _ => DONE,
+        };
+        let ClientContext { session, lost, is_decided_globally, weak_quorum, times, .. } = context;
+        let response =
+            ForwardedResponse { session, lost, is_decided_globally, weak_quorum, result };
+        let reply = match response.encode() {
+            Ok(body) => ForwardReply { status, headers: Vec::new(), body },
+            Err(error) => {
+                tracing::warn!(%error, "cannot encode the response to a forwarded request");
+                ForwardReply::without_content(UNKNOWN)
+            }
+        };
+        Answered { reply, result: Some(response.result), times }
+    }
+
+    async fn execute(
+        &mut self,
+        request: ItemRequest,
+        span: Option<SpanContext>,
+    ) -> Result<ItemResponse, RequestError> {
+        let limits = &self.region.settings().http;
+        let bounded = |asked: Guarantees| Guarantees {
+            wait: asked.wait.min(limits.wait_max),
+            timeout: asked.timeout.min(limits.timeout_max),
+            ..asked
+        };
+        match request {
+            ItemRequest::Get { table, key, condition, guarantees } => {
+                let found = self.get(&table, &key, condition.as_ref(), bounded(guarantees)).await;
+                found.map(ItemResponse::Found)
+            }
+            ItemRequest::Scan { table, range, guarantees } => {
+                self.scan(&table, &range, bounded(guarantees)).await.map(ItemResponse::Page)
+            }
+            ItemRequest::Write { writes, options } => {
+                let (guarantees, span) = (bounded(options.guarantees), span.or(options.span));
+                let written =
+                    self.write(&writes, WriteOptions { guarantees, span, ..options }).await;
+                written.map(ItemResponse::Written)
+            }
+        }
+    }
+}

@@ -1,0 +1,101 @@
+//! Each error of a request maps to one failure: its code, its outcome, and whether to retry.
+
+use tombolo_replication::leader::WriteRefusal;
+use tombolo_replication::request::{ErrorCode, Failure, RequestOutcome};
+
+use super::{RequestError, RouteError, SubmitError, TableError};
+
+impl RequestError {
+    /// Describes the error for a client of any protocol.
+    pub fn failure(&self) -> Failure {
+        let plain = |code| Failure::new(code, self.to_string());
+        match self {
+            Self::Route(RouteError::Overloaded) => plain(ErrorCode::Overloaded),
+            Self::Route(RouteError::Stopping) => plain(ErrorCode::Stopping),
+            Self::Route(RouteError::Stale | RouteError::TooOld { .. }) => {
+                plain(ErrorCode::StaleReplica)
+            }
+            Self::Submit(error) => error.failure(),
+            Self::Table(error) => error.failure(),
+            Self::Unreadable(_) => plain(ErrorCode::StorageUnreadable),
+            Self::Unsupported(_) => plain(ErrorCode::StrategyMismatch),
+            Self::HomeUnavailable { home, .. } => {
+                Failure { regions: Some(vec![*home]), ..plain(ErrorCode::HomeUnavailable) }
+            }
+            Self::QuorumUnavailable(shortfall) => Failure {
+                shortfall: Some(shortfall.clone()),
+                ..plain(ErrorCode::QuorumUnavailable)
+            },
+            Self::ClaimUndecided(_) => plain(ErrorCode::ClaimUndecided),
+            Self::ConcernUnmet { shortfall, is_leaderless, is_idempotent } => Failure {
+                outcome: if *is_leaderless {
+                    RequestOutcome::Unknown
+                } else {
+                    RequestOutcome::AppliedLocally
+                },
+                is_retryable: *is_idempotent,
+                shortfall: Some(shortfall.clone()),
+                ..plain(ErrorCode::WriteConcernUnmet)
+            },
+            Self::ForwardUnanswered { .. } | Self::Relayed(_) => {
+                plain(ErrorCode::ForwardUnanswered)
+            }
+            Self::NoSuchTable { .. } => plain(ErrorCode::NoSuchTable),
+            Self::BadTableName(_) => plain(ErrorCode::BadTableName),
+            Self::ForeignCursor => plain(ErrorCode::BadCursor),
+            Self::Remote(failure) => (**failure).clone(),
+        }
+    }
+}
+
+impl SubmitError {
+    /// Describes the error for a client of any protocol.
+    pub fn failure(&self) -> Failure {
+        let code = match self {
+            Self::Overloaded => ErrorCode::Overloaded,
+            Self::StorageFull => ErrorCode::StorageFull,
+            Self::ClockAhead => ErrorCode::ClockAhead,
+            Self::Starting => ErrorCode::Starting,
+            Self::CatchingUp => ErrorCode::CatchingUp,
+            Self::NotAMember => ErrorCode::NotAMember,
+            Self::SettingsDiffer { .. } => ErrorCode::SettingsDiffer,
+            Self::Stopping => ErrorCode::Stopping,
+            Self::Refused(refusal) => refusal.into(),
+            Self::Unreadable { .. } => ErrorCode::StorageUnreadable,
+            // The client retries the first two itself, so no caller gets them.
+            Self::NotHome(_) | Self::TooManyUnconfirmed | Self::Unknown => ErrorCode::StorageFailed,
+        };
+        let retry_after_ms = match self {
+            Self::Refused(WriteRefusal::TooManyIdempotencyKeys { retry_after_ms }) => {
+                *retry_after_ms
+            }
+            _ => 0,
+        };
+        Failure { retry_after_ms, ..Failure::new(code, self.to_string()) }
+    }
+}
+
+impl TableError {
+    /// Describes the error for a client of any protocol.
+    pub fn failure(&self) -> Failure {
+        use RequestOutcome::{AppliedLocally, NotApplied, Unknown};
+        let waiting = |code, outcome, regions| Failure {
+            outcome,
+            regions: Some(regions),
+            ..Failure::new(code, self.to_string())
+        };
+        let pending = ErrorCode::DefinitionPending;
+        match self {
+            Self::Gone => Failure::new(ErrorCode::NoSuchTable, self.to_string()),
+            Self::Obstructed(obstacle) => RequestError::from(obstacle.clone()).failure(),
+            Self::UpgradeNeeded { regions } => {
+                waiting(ErrorCode::UpgradeNeeded, NotApplied, regions.clone())
+            }
+            Self::Pending { regions } => waiting(pending, AppliedLocally, regions.clone()),
+            Self::Unsettled { regions } => waiting(pending, NotApplied, regions.clone()),
+            Self::Undecided { regions } => waiting(pending, Unknown, regions.clone()),
+            Self::SequencerUnreachable { region } => waiting(pending, Unknown, vec![*region]),
+            Self::Submit(error) => error.failure(),
+        }
+    }
+}

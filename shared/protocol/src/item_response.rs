@@ -1,0 +1,266 @@
+//! A region answers a [forwarded request](crate::ForwardedRequest) in this form.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use serde::{Deserialize, Serialize};
+use tombolo_causality::{Dot, HybridTimestamp, RegionId, ReplicaId, Session};
+use tombolo_datatypes::{JsonText, WriteId};
+use tombolo_replication::request::{
+    ErrorCode, Failure, Found, Item, ItemValue, RequestOutcome, Shortfall, Written, WrittenItem,
+};
+use tombolo_replication::{ItemKey, Quorum, TableId};
+
+use crate::change::recorded_conflict;
+use crate::envelope::{append, collect_exact, decode_exact, strip_version};
+use crate::item_request::{SessionV1, decode_key, decode_session, encode_session};
+use crate::replica_table::{ReplicaLookup, ReplicaTable};
+use crate::rules::require;
+use crate::types::decode_json;
+use crate::vector::{VectorV1, decode_vector, encode_vector};
+use crate::wire::{RecordedConflictV1, WireStamp};
+use crate::{DecodeError, EncodeError, ScanCursor, decode_cursor, encode_cursor};
+
+const VERSION: u8 = 1;
+const WHAT: &str = "item response";
+
+/// The result of a forwarded request, and what it changed for the client.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ForwardedResponse {
+    /// The session after the request.
+    pub session: Session,
+    /// The streams whose lost changes the session has dropped, each with its last remaining sequence.
+    pub lost: BTreeMap<ReplicaId, u64>,
+    /// True if conditions were decided for the whole cluster.
+    pub is_decided_globally: bool,
+    /// The quorums of the request, if they do not overlap. Only their sizes are encoded.
+    pub weak_quorum: Option<Quorum>,
+    /// The result.
+    pub result: Result<ItemResponse, Failure>,
+}
+
+/// The result of an [`ItemRequest`](crate::ItemRequest) that succeeded.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum ItemResponse {
+    /// An item was read.
+    Found(Found),
+    /// A page was read.
+    Page(Page),
+    /// Items were written.
+    Written(Written),
+}
+
+/// A part of a scan.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Page {
+    /// The items that have a value, in key order.
+    pub items: Vec<Item>,
+    /// The cursor of the next page, which may be empty. Only the last page has none.
+    pub next: Option<ScanCursor>,
+}
+
+#[derive(Serialize, Deserialize)]
+struct ResponseV1<'a> {
+    session: SessionV1,
+    lost: BTreeMap<ReplicaId, u64>,
+    is_decided_globally: bool,
+    /// N, W and R.
+    weak_quorum: Option<(usize, usize, usize)>,
+    #[serde(borrow)]
+    result: ResultV1<'a>,
+}
+
+#[derive(Serialize, Deserialize)]
+enum ResultV1<'a> {
+    #[serde(borrow)]
+    Failed(FailureV1<'a>),
+    Found(ItemV1<'a>, VectorV1),
+    Page(Vec<ItemV1<'a>>, Option<String>),
+    Written {
+        dot: Dot,
+        items: Vec<WrittenV1<'a>>,
+        holders: Option<Vec<RegionId>>,
+        is_repeated: bool,
+    },
+}
+
+#[derive(Serialize, Deserialize)]
+struct FailureV1<'a> {
+    code: &'a str,
+    detail: &'a str,
+    outcome: &'a str,
+    is_retryable: bool,
+    retry_after_ms: u64,
+    regions: Option<Vec<RegionId>>,
+    shortfall: Option<(usize, Vec<RegionId>, BTreeMap<RegionId, String>)>,
+}
+
+/// Table, key, version, the number of conflicts, and the value.
+type ItemV1<'a> = (Dot, &'a str, VectorV1, usize, Option<ValueV1<'a>>);
+
+#[derive(Serialize, Deserialize)]
+enum ValueV1<'a> {
+    Json(&'a str, WriteIdV1),
+    Clamped(i64, WriteIdV1),
+    Siblings(Vec<(&'a str, WriteIdV1)>),
+}
+
+type WriteIdV1 = (Dot, WireStamp);
+
+#[derive(Serialize, Deserialize)]
+struct WrittenV1<'a> {
+    #[serde(borrow)]
+    item: ItemV1<'a>,
+    existed: bool,
+    has_current_values: bool,
+    settled: Option<Box<(Vec<ReplicaId>, RecordedConflictV1<'a>)>>,
+}
+
+impl ForwardedResponse {
+    /// Encodes the response.
+    pub fn encode(&self) -> Result<Vec<u8>, EncodeError> {
+        let result = match &self.result {
+            Err(failure) => ResultV1::Failed(encode_failure(failure)),
+            Ok(ItemResponse::Found(Found { item, applied })) => {
+                ResultV1::Found(encode_item(item)?, encode_vector(applied)?)
+            }
+            Ok(ItemResponse::Page(Page { items, next })) => {
+                let items = collect_exact(items.iter().map(encode_item))?;
+                ResultV1::Page(items, next.as_ref().map(encode_cursor))
+            }
+            Ok(ItemResponse::Written(written)) => ResultV1::Written {
+                dot: written.dot,
+                items: collect_exact(written.items.iter().map(encode_written))?,
+                holders: written.holders.clone(),
+                is_repeated: written.is_repeated,
+            },
+        };
+        let wire = ResponseV1 {
+            session: encode_session(&self.session)?,
+            lost: self.lost.clone(),
+            is_decided_globally: self.is_decided_globally,
+            weak_quorum: self.weak_quorum.map(|Quorum { n, w, r, .. }| (n, w, r)),
+            result,
+        };
+        append(WHAT, vec![VERSION], &wire)
+    }
+
+    /// The inverse of [`Self::encode`].
+    pub fn decode(bytes: &[u8]) -> Result<Self, DecodeError> {
+        let wire: ResponseV1<'_> = decode_exact(WHAT, strip_version(WHAT, VERSION, bytes)?)?;
+        let result = match wire.result {
+            ResultV1::Failed(failure) => Err(decode_failure(failure)),
+            ResultV1::Found(item, applied) => {
+                let applied = Arc::new(decode_vector(applied)?);
+                Ok(ItemResponse::Found(Found { item: decode_item(item)?, applied }))
+            }
+            ResultV1::Page(items, next) => {
+                let items = collect_exact(items.into_iter().map(decode_item))?;
+                let next = next.as_deref().map(decode_cursor).transpose()?;
+                Ok(ItemResponse::Page(Page { items, next }))
+            }
+            ResultV1::Written { dot, items, holders, is_repeated } => {
+                let items = collect_exact(items.into_iter().map(decode_written))?;
+                Ok(ItemResponse::Written(Written { dot, items, holders, is_repeated }))
+            }
+        };
+        let quorum = |(n, w, r)| Quorum { n, w, r, is_ordered: false, preset: None };
+        Ok(Self {
+            session: decode_session(wire.session)?,
+            lost: wire.lost,
+            is_decided_globally: wire.is_decided_globally,
+            weak_quorum: wire.weak_quorum.map(quorum),
+            result,
+        })
+    }
+}
+
+fn encode_failure(failure: &Failure) -> FailureV1<'_> {
+    FailureV1 {
+        code: failure.code.name(),
+        detail: &failure.detail,
+        outcome: failure.outcome.name(),
+        is_retryable: failure.is_retryable,
+        retry_after_ms: failure.retry_after_ms,
+        regions: failure.regions.clone(),
+        shortfall: failure.shortfall.clone().map(|it| (it.needed, it.received, it.causes)),
+    }
+}
+
+/// A later release may have more codes. Its detail and outcome still reach the client.
+fn decode_failure(wire: FailureV1<'_>) -> Failure {
+    let code = ErrorCode::ALL.iter().copied().find(|code| code.name() == wire.code);
+    let known = [RequestOutcome::NotApplied, RequestOutcome::AppliedLocally];
+    let outcome = known.into_iter().find(|outcome| outcome.name() == wire.outcome);
+    Failure {
+        code: code.unwrap_or(ErrorCode::Refused),
+        detail: wire.detail.to_owned(),
+        outcome: outcome.unwrap_or(RequestOutcome::Unknown),
+        is_retryable: wire.is_retryable,
+        retry_after_ms: wire.retry_after_ms,
+        regions: wire.regions,
+        shortfall: wire.shortfall.map(|(needed, received, causes)| Shortfall {
+            needed,
+            received,
+            causes,
+        }),
+    }
+}
+
+fn encode_item(Item { id, version, conflicts, value }: &Item) -> Result<ItemV1<'_>, EncodeError> {
+    let write_id = |written: &WriteId| (written.dot, written.stamp.to_wide_bits());
+    let value = value.as_ref().map(|value| match value {
+        ItemValue::Json(text, written) => ValueV1::Json(text.as_str(), write_id(written)),
+        ItemValue::Clamped(nearest, written) => ValueV1::Clamped(*nearest, write_id(written)),
+        ItemValue::Siblings(values) => ValueV1::Siblings(
+            values.iter().map(|(text, written)| (text.as_str(), write_id(written))).collect(),
+        ),
+    });
+    Ok((id.table.0, id.key.as_str(), encode_vector(version)?, *conflicts, value))
+}
+
+fn decode_item((table, key, version, conflicts, value): ItemV1<'_>) -> Result<Item, DecodeError> {
+    let write_id = |(dot, stamp)| WriteId { dot, stamp: HybridTimestamp::from_wide_bits(stamp) };
+    let json = |(text, written)| decode_json(text).map(|text: JsonText| (text, write_id(written)));
+    let value = match value {
+        None => None,
+        Some(ValueV1::Json(text, written)) => {
+            Some(ItemValue::Json(decode_json(text)?, write_id(written)))
+        }
+        Some(ValueV1::Clamped(nearest, written)) => {
+            Some(ItemValue::Clamped(nearest, write_id(written)))
+        }
+        Some(ValueV1::Siblings(values)) => {
+            Some(ItemValue::Siblings(collect_exact(values.into_iter().map(json))?))
+        }
+    };
+    let id = ItemKey { table: TableId(table), key: decode_key(key)? };
+    Ok(Item { id, version: decode_vector(version)?, conflicts, value })
+}
+
+fn encode_written(written: &WrittenItem) -> Result<WrittenV1<'_>, EncodeError> {
+    let WrittenItem { item, existed, settled, has_current_values } = written;
+    let settled = settled.as_deref().map(|record| {
+        let mut replicas = ReplicaTable::default();
+        let record = recorded_conflict::encode(&item.id, record, &mut replicas);
+        record.map(|record| Box::new((replicas.into_replicas(), record)))
+    });
+    Ok(WrittenV1 {
+        item: encode_item(item)?,
+        existed: *existed,
+        has_current_values: *has_current_values,
+        settled: settled.transpose()?,
+    })
+}
+
+fn decode_written(wire: WrittenV1<'_>) -> Result<WrittenItem, DecodeError> {
+    let WrittenV1 { item, existed, has_current_values, settled } = wire;
+    let item = decode_item(item)?;
+    let settled = settled.as_deref().map(|(replicas, record)| {
+        let conflict = recorded_conflict::decode(record, ReplicaLookup::new(replicas)?)?;
+        require("settled conflict", conflict.item == item.id)?;
+        Ok::<_, DecodeError>(Box::new(conflict.record))
+    });
+    let settled = settled.transpose()?;
+    Ok(WrittenItem { item, existed, settled, has_current_values })
+}

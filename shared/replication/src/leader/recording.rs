@@ -1,0 +1,110 @@
+//! The leader records the response to an idempotent request in the request's change.
+//!
+//! It omits values that the client did not ask for, or that fit neither the ledger nor the change. Members
+//! before protocol 4 cannot read such a record, so until all are upgraded every value is recorded.
+
+use tombolo_datatypes::OperationError;
+use tombolo_resolvers::{VisibleItem, VisibleValue};
+
+use super::write::Prepared;
+use super::{Decided, DecidedItem, Leader, WriteRefusal};
+use crate::Body;
+use crate::idempotency::{
+    IdempotencyRecord, IdempotentRequest, RecordedBody, RecordedConflict, RecordedResponse,
+};
+use crate::request::Returns;
+
+impl Leader {
+    fn may_omit_values(&self) -> bool {
+        self.catalog().gate().allows(RecordedBody::EXTENDED_PROTOCOL_MIN)
+    }
+
+    /// Refuses a request whose record an older member could not read or receive.
+    pub(super) fn check_recordable(&self, prepared: &[Prepared]) -> Result<(), WriteRefusal> {
+        if self.may_omit_values() {
+            return Ok(());
+        }
+        let [Prepared { state, delta, resolver, returns_value, .. }] = prepared else {
+            let protocol_min = RecordedBody::EXTENDED_PROTOCOL_MIN;
+            return Err(WriteRefusal::UpgradeNeeded { protocol_min });
+        };
+        // Concurrent additions may have grown a set beyond the limit for one region.
+        let room = self.change_bytes_max().saturating_sub(delta.bytes());
+        if *returns_value && !fits(resolver.resolver().visible(state), room) {
+            return Err(OperationError::TooLarge { bytes_max: self.limits.value_bytes_max }.into());
+        }
+        Ok(())
+    }
+
+    /// Adds the response to the change and to the ledger.
+    pub(super) fn record(
+        &mut self,
+        decided: &mut Decided,
+        request: IdempotentRequest,
+        returns: Returns,
+    ) {
+        let (mut room, returns) = if self.may_omit_values() {
+            let deltas = match &decided.change.body {
+                Body::Items(items) => items.iter().map(|item| item.delta.bytes()).sum(),
+                _ => 0,
+            };
+            let in_change = self.change_bytes_max().saturating_sub(deltas);
+            (self.applier.ledger().room_for_values().min(in_change), returns)
+        } else {
+            (usize::MAX, Returns::Value)
+        };
+        let mut record = |item: &DecidedItem| {
+            let response = item.recorded(returns, room);
+            room -= response.value_bytes();
+            response
+        };
+        let response = match decided.items.as_slice() {
+            [item] => record(item),
+            items => {
+                let body = RecordedBody::Items(items.iter().map(record).collect());
+                RecordedResponse { body, ..RecordedResponse::default() }
+            }
+        };
+        decided.change.idempotency = Some(IdempotencyRecord { request, response });
+        self.applier.record_response(&decided.change);
+    }
+}
+
+impl DecidedItem {
+    /// Records the response, with values of at most `room` bytes.
+    fn recorded(&self, returns: Returns, room: usize) -> RecordedResponse {
+        let conflicts = self.resolver.resolver().conflict_count(&self.state) as u64;
+        let body = match (&self.settled, self.returned()) {
+            (Some(record), _) => {
+                let (item, record) = (self.item.clone(), (**record).clone());
+                RecordedBody::Settled(Box::new(RecordedConflict { item, record }))
+            }
+            (None, VisibleItem::Siblings(siblings)) => {
+                RecordedBody::Siblings(Box::new(siblings.to_register()))
+            }
+            (None, visible @ VisibleItem::Value(..))
+                if returns == Returns::Version || !fits(visible, room) =>
+            {
+                RecordedBody::Omitted { conflicts }
+            }
+            (None, VisibleItem::Value(VisibleValue::Clamped(nearest), _)) => {
+                RecordedBody::Clamped(nearest)
+            }
+            (None, visible) => match (conflicts, visible.value().map(VisibleValue::to_json)) {
+                (0, None) => RecordedBody::Empty,
+                (0, Some(visible)) => RecordedBody::Value(visible),
+                (conflicts, visible) => RecordedBody::Contested { conflicts, visible },
+            },
+        };
+        let context = self.state.context().clone();
+        let mut response = RecordedResponse { existed: self.existed, context, body };
+        if response.value_bytes() > room {
+            response.omit_values();
+        }
+        response
+    }
+}
+
+fn fits(visible: VisibleItem<'_>, room: usize) -> bool {
+    visible.value().is_none_or(|value| value.fits(room))
+}

@@ -1,0 +1,165 @@
+//! These tests check writes of several items, and the values that a record keeps.
+
+use tombolo_datatypes::Element;
+
+use super::*;
+use crate::idempotency::{LedgerRecord, RequestIdentity};
+use crate::request::{ItemValue, Returns};
+
+fn table(leader: &mut Leader, name: &str, data_type: DataType) -> TableId {
+    TableId(define(leader, name, data_type).dot)
+}
+
+fn several(items: impl IntoIterator<Item = ItemCommand>) -> WriteCommand {
+    WriteCommand { items: items.into_iter().collect(), ..WriteCommand::default() }
+}
+
+fn identity(key: u8) -> RequestIdentity {
+    IdempotentRequest { key: IdempotencyKeyHash([key; 16]), hash: RequestHash([0; 16]) }.into()
+}
+
+fn add(numbers: core::ops::Range<i64>) -> Operation {
+    let added = numbers.map(|number| Element::new(&JsonText::from(number)).unwrap()).collect();
+    Operation::Elements { added, removed: Vec::new() }
+}
+
+fn recorded(decided: &Decided) -> &RecordedBody {
+    &decided.change.idempotency.as_ref().unwrap().response.body
+}
+
+#[test]
+fn items_of_several_tables_become_one_change_that_a_peer_applies_whole() {
+    let (mut a, mut b) = (leader("a"), leader("b"));
+    let defined = [("t", DataType::Register), ("n", DataType::Counter)];
+    let [t, n] = defined.map(|(name, data_type)| {
+        let change = define(&mut a, name, data_type);
+        b.apply(&change, no_state).unwrap();
+        TableId(change.dot)
+    });
+    let write = several([command(t, "k", put("1")), command(n, "k", Operation::Increment(2))]);
+    let decided = a.decide(1, write, &[None, None]).unwrap();
+    assert_eq!(decided.change.dot, Dot::new(replica("a"), 3));
+    let applied = b.apply(&decided.change, no_state).unwrap().states;
+    let applied: Vec<_> =
+        applied.into_iter().map(|(item, state)| (item, Arc::new(state))).collect();
+    assert_eq!((applied.len(), applied), (2, decided.states()));
+}
+
+#[test]
+fn one_refused_item_refuses_all_and_allocates_no_dot() {
+    let mut a = leader("a");
+    let t = table(&mut a, "t", DataType::Register);
+    let (before, first) = (a.applied().clone(), command(t, "k", put("1")));
+    let absent = ItemCommand { condition: Some(Condition::Present), ..command(t, "m", put("2")) };
+    let mut refusal = |items: Vec<_>| {
+        let states = vec![None; items.len()];
+        a.decide(1, several(items), &states).unwrap_err()
+    };
+    assert_eq!(refusal(vec![first.clone(), absent]), WriteRefusal::VersionMismatch);
+    let key = first.item.key.clone();
+    assert_eq!(refusal(vec![first.clone(); 2]), WriteRefusal::DuplicateItem { key });
+    assert_eq!(refusal(Vec::new()), WriteRefusal::ItemCount { count: 0 });
+    let count = Change::ITEMS_MAX + 1;
+    assert_eq!(refusal(vec![first; count]), WriteRefusal::ItemCount { count });
+    let large = put(&format!("\"{}\"", "x".repeat(1_000_000)));
+    let too_large =
+        refusal((0..9).map(|nth| command(t, &nth.to_string(), large.clone())).collect());
+    assert_eq!(too_large, OperationError::TooLarge { bytes_max: 8 << 20 }.into());
+    assert_eq!(a.applied(), &before);
+}
+
+#[test]
+fn a_write_spans_only_tables_that_never_had_a_home() {
+    let mut a = leader("a");
+    let plain = table(&mut a, "t", DataType::Flag);
+    let mut former = definition(9, "former");
+    former.reign.epoch = 2;
+    let mut catalog = Catalog::clone(a.catalog());
+    catalog.define(former.clone());
+    a.replace_catalog(Arc::new(catalog));
+    let enable = |table, key| command(table, key, put("true"));
+    let across = several([enable(plain, "k"), enable(former.id, "k")]);
+    assert_eq!(a.decide(1, across, &[None, None]), Err(WriteRefusal::MixedTables));
+    let within = several([enable(former.id, "k"), enable(former.id, "m")]);
+    assert_eq!(a.decide(1, within, &[None, None]).unwrap().change.stamp.epoch().reign, 2);
+}
+
+#[test]
+fn a_repetition_of_several_items_gets_each_first_response() {
+    for mut a in [leader("a"), upgraded("a")] {
+        let n = table(&mut a, "n", DataType::Counter);
+        let items =
+            [command(n, "k", Operation::Increment(2)), command(n, "m", Operation::Increment(7))];
+        let write = WriteCommand { request: Some(identity(1)), ..several(items.clone()) };
+        let decided = a.decide(1, write, &[None, None]);
+        if a.catalog().protocol() < 4 {
+            assert_eq!(decided, Err(WriteRefusal::UpgradeNeeded { protocol_min: 4 }));
+            continue;
+        }
+        let first = decided.unwrap().items.into_iter().map(|it| it.into_response(Returns::Value));
+        let record = a.repeated(&identity(1)).unwrap().unwrap();
+        assert_eq!(
+            record.repeat(items.map(|it| it.item), Returns::Value),
+            first.collect::<Vec<_>>()
+        );
+    }
+}
+
+#[test]
+fn a_value_that_was_not_asked_for_is_recorded_only_for_older_members() {
+    let value = RecordedBody::Value(JsonText::from_checked("[1]"));
+    for (mut a, body) in
+        [(leader("a"), value), (upgraded("a"), RecordedBody::Omitted { conflicts: 0 })]
+    {
+        let write = command(table(&mut a, "s", DataType::Set), "k", add(1..2));
+        let write =
+            WriteCommand { request: Some(identity(1)), returns: Returns::Version, ..write.into() };
+        let mut decided = a.decide(1, write, &[None]).unwrap();
+        assert_eq!(recorded(&decided), &body);
+        assert_eq!(decided.items.remove(0).into_response(Returns::Version).item.value, None);
+    }
+}
+
+#[test]
+fn large_values_fill_less_than_half_of_the_ledger_of_the_writer_and_of_a_peer() {
+    let limits = LedgerLimits { bytes_max: 200_000, ..LedgerLimits::default() };
+    for (mut a, is_upgraded) in [(leader("a"), false), (upgraded("a"), true)] {
+        a.applier = a.applier.with_ledger(Ledger::new(limits));
+        let mut peer = Ledger::new(limits);
+        let s = table(&mut a, "s", DataType::Set);
+        // The set's text has just over 10,000 bytes.
+        let mut state =
+            a.decide(1, command(s, "k", add(1_000..3_000)), &[None]).unwrap().items.remove(0).state;
+        for nth in 0..200 {
+            let request = identity(nth);
+            assert_eq!(a.repeated(&request), Ok(None));
+            let write = command(s, "k", add(nth.into()..i64::from(nth) + 1));
+            let write = WriteCommand { request: Some(request), ..write.into() };
+            let mut decided = a.decide(2, write, &[Some(&state)]).unwrap();
+            let is_shipped = matches!(recorded(&decided), RecordedBody::Value(_));
+            assert_eq!(is_shipped, nth < 9 || !is_upgraded, "{nth}");
+            peer.record_applied(&decided.change);
+            let first = decided.items.remove(0);
+            state = Arc::clone(&first.state);
+
+            let LedgerLookup::Done(in_peer) = peer.look_up(&request.request) else {
+                panic!("{nth}")
+            };
+            let repeat = |record: &LedgerRecord| {
+                record.repeat([first.item.clone()], Returns::Value).remove(0)
+            };
+            let mut repeated = repeat(&a.repeated(&request).unwrap().unwrap());
+            assert_eq!(repeated, repeat(&in_peer));
+            assert_eq!(
+                (&repeated.item.version, repeated.has_current_values),
+                (state.context(), nth >= 9)
+            );
+            if repeated.has_current_values {
+                assert_eq!(repeated.item.value, None);
+                repeated.add_current_values(&state, first.resolver, Returns::Value);
+            }
+            let Some(ItemValue::Json(text, _)) = repeated.item.value else { panic!("{nth}") };
+            assert_eq!(text, first.returned().value().unwrap().to_json());
+        }
+    }
+}

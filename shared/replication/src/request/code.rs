@@ -1,0 +1,157 @@
+//! An error code names the kind of a failure. Programs rely on codes, so none is ever renamed.
+
+use tombolo_datatypes::OperationError;
+
+use super::RequestOutcome;
+use crate::leader::WriteRefusal;
+
+macro_rules! error_codes {
+    ($($variant:ident = $name:literal,)*) => {
+        /// The kind of a region's failure, in every protocol.
+        #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+        pub enum ErrorCode {
+            $(#[doc = concat!("`", $name, "`")] $variant,)*
+        }
+
+        impl ErrorCode {
+            /// All codes.
+            pub const ALL: &[Self] = &[$(Self::$variant,)*];
+
+            /// Returns the word that clients get.
+            pub const fn name(self) -> &'static str {
+                match self {
+                    $(Self::$variant => $name,)*
+                }
+            }
+        }
+    };
+}
+
+error_codes! {
+    AlreadySettled = "already_settled",
+    AlreadyWritten = "already_written",
+    BadCursor = "bad_cursor",
+    BadTableName = "bad_table_name",
+    CatchingUp = "catching_up",
+    ClaimUndecided = "claim_undecided",
+    ClockAhead = "clock_ahead",
+    CounterOverflow = "counter_overflow",
+    DefinitionPending = "definition_pending",
+    ForwardUnanswered = "forward_unanswered",
+    HomeUnavailable = "home_unavailable",
+    IdempotencyKeyReused = "idempotency_key_reused",
+    Immutable = "immutable",
+    LastMember = "last_member",
+    MemberExists = "member_exists",
+    NoSuchConflict = "no_such_conflict",
+    NoSuchItem = "no_such_item",
+    NoSuchMember = "no_such_member",
+    NoSuchTable = "no_such_table",
+    NotAMember = "not_a_member",
+    NotSettled = "not_settled",
+    NotUndoable = "not_undoable",
+    Overloaded = "overloaded",
+    QuorumUnavailable = "quorum_unavailable",
+    Refused = "refused",
+    SettingsDiffer = "settings_differ",
+    StaleReplica = "stale_replica",
+    Starting = "starting",
+    Stopping = "stopping",
+    StorageFailed = "storage_failed",
+    StorageFull = "storage_full",
+    StorageUnreadable = "storage_unreadable",
+    StrategyMismatch = "strategy_mismatch",
+    StrongNeedsHome = "strong_needs_home",
+    TableExists = "table_exists",
+    TooManyIdempotencyKeys = "too_many_idempotency_keys",
+    TooManyMembers = "too_many_members",
+    TooManySiblings = "too_many_siblings",
+    TooManyTables = "too_many_tables",
+    UpgradeNeeded = "upgrade_needed",
+    ValueTooLarge = "value_too_large",
+    VersionMismatch = "version_mismatch",
+    WouldLoseAgain = "would_lose_again",
+    WriteConcernUnmet = "write_concern_unmet",
+    WrongTypeOperation = "wrong_type_operation",
+    WrongValue = "wrong_value",
+}
+
+impl ErrorCode {
+    /// Returns true if the region cannot serve the request now. Another region may.
+    pub fn is_unavailable(self) -> bool {
+        matches!(
+            self,
+            Self::CatchingUp
+                | Self::ClaimUndecided
+                | Self::ClockAhead
+                | Self::DefinitionPending
+                | Self::HomeUnavailable
+                | Self::Overloaded
+                | Self::QuorumUnavailable
+                | Self::StaleReplica
+                | Self::Starting
+                | Self::Stopping
+                | Self::UpgradeNeeded
+        )
+    }
+
+    /// Returns true if the region's storage is the obstacle, and may cease to be.
+    pub(super) fn is_transient(self) -> bool {
+        matches!(self, Self::StorageFull | Self::StorageUnreadable | Self::TooManyIdempotencyKeys)
+    }
+
+    pub(super) fn outcome(self) -> RequestOutcome {
+        match self {
+            Self::ForwardUnanswered | Self::StorageFailed => RequestOutcome::Unknown,
+            Self::WriteConcernUnmet => RequestOutcome::AppliedLocally,
+            _ => RequestOutcome::NotApplied,
+        }
+    }
+}
+
+impl From<&WriteRefusal> for ErrorCode {
+    fn from(refusal: &WriteRefusal) -> Self {
+        use WriteRefusal as R;
+        match refusal {
+            R::NoSuchTable => Self::NoSuchTable,
+            R::NoHome => Self::StrongNeedsHome,
+            R::TableExists => Self::TableExists,
+            R::TooManyTables => Self::TooManyTables,
+            R::VersionMismatch => Self::VersionMismatch,
+            R::IdempotencyKeyReused => Self::IdempotencyKeyReused,
+            R::TooManyIdempotencyKeys { .. } => Self::TooManyIdempotencyKeys,
+            R::MemberExists => Self::MemberExists,
+            R::NoSuchMember => Self::NoSuchMember,
+            R::TooManyMembers => Self::TooManyMembers,
+            R::LastMember => Self::LastMember,
+            R::UpgradeNeeded { .. } => Self::UpgradeNeeded,
+            R::NotAMember => Self::NotAMember,
+            R::MixedTables | R::MixedIncrements => Self::StrategyMismatch,
+            R::TooManyReplicas | R::ItemCount { .. } | R::DuplicateItem { .. } => Self::Refused,
+            R::Operation(error) => error.into(),
+        }
+    }
+}
+
+impl From<&OperationError> for ErrorCode {
+    fn from(error: &OperationError) -> Self {
+        use OperationError as E;
+        match error {
+            E::NoSuchItem => Self::NoSuchItem,
+            E::CounterOverflow { .. } => Self::CounterOverflow,
+            E::Unsupported { .. } => Self::WrongTypeOperation,
+            E::WrongValue { .. } => Self::WrongValue,
+            E::TooLarge { .. } => Self::ValueTooLarge,
+            E::Immutable => Self::Immutable,
+            E::AlreadyWritten => Self::AlreadyWritten,
+            E::TooManySiblings { .. } | E::TooManyReplaced { .. } | E::SiblingsTooLong { .. } => {
+                Self::TooManySiblings
+            }
+            E::NoSuchConflict => Self::NoSuchConflict,
+            E::AlreadySettled { .. } => Self::AlreadySettled,
+            E::NotSettled => Self::NotSettled,
+            E::NotUndoable => Self::NotUndoable,
+            E::WouldLoseAgain { .. } => Self::WouldLoseAgain,
+        }
+    }
+}

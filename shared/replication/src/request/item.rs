@@ -1,0 +1,121 @@
+//! A client sees an item as a version and a resolved value, whatever its data type.
+
+use tombolo_causality::VersionVector;
+use tombolo_datatypes::{ItemState, JsonText, WriteId};
+use tombolo_resolvers::{ResolverKind, VisibleItem, VisibleValue};
+
+use crate::{ConflictRecord, ItemKey, conflicts};
+
+/// The content of a response.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Returns {
+    /// The version and the value.
+    #[default]
+    Value,
+    /// The version alone, at a cost that does not grow with the item. Siblings are still returned: the
+    /// version covers them, so a write on it would otherwise replace values that the client never saw.
+    Version,
+}
+
+/// An item as a client sees it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Item {
+    /// The table and the key.
+    pub id: ItemKey,
+    /// The changes that have touched the item.
+    pub version: VersionVector,
+    /// The number of losing values that the version covers. A write conditional on it replaces them.
+    pub conflicts: usize,
+    /// The value, if the item has one and the response includes it.
+    pub value: Option<ItemValue>,
+}
+
+/// A resolved value with the write that produced it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum ItemValue {
+    /// One value.
+    Json(JsonText, WriteId),
+    /// The nearest valid value of a counter that merging has pushed out of range.
+    Clamped(i64, WriteId),
+    /// Concurrent values, oldest first.
+    Siblings(Vec<(JsonText, WriteId)>),
+}
+
+/// An item after a write.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct WrittenItem {
+    /// The item.
+    pub item: Item,
+    /// True if the item had a value before.
+    pub existed: bool,
+    /// The conflict that the write settled, in its new state.
+    pub settled: Option<Box<ConflictRecord>>,
+    /// True if this repeats a response whose values were not kept. The values are then the current ones, and
+    /// all else is as it was.
+    pub has_current_values: bool,
+}
+
+impl Item {
+    /// Resolves `state`, with its value.
+    pub fn new(id: ItemKey, state: &ItemState, resolver: ResolverKind) -> Self {
+        let value = ItemValue::new(resolver.resolver().visible(state), Returns::Value);
+        Self { value, ..Self::without_value(id, state, resolver) }
+    }
+
+    /// Describes `state`, without its value.
+    pub fn without_value(id: ItemKey, state: &ItemState, resolver: ResolverKind) -> Self {
+        let conflicts = resolver.resolver().conflict_count(state);
+        Self { id, version: state.context().clone(), conflicts, value: None }
+    }
+
+    /// Returns an item that was never written.
+    pub fn absent(id: ItemKey) -> Self {
+        Self { id, version: VersionVector::new(), conflicts: 0, value: None }
+    }
+}
+
+impl WrittenItem {
+    /// Takes the values that a record has not kept from the item's current `state`.
+    pub fn add_current_values(
+        &mut self,
+        state: &ItemState,
+        resolver: ResolverKind,
+        returns: Returns,
+    ) {
+        let Some(settled) = &mut self.settled else {
+            self.item.value = ItemValue::new(resolver.resolver().visible(state), returns);
+            return;
+        };
+        let ItemKey { table, key } = &self.item.id;
+        let records = conflicts(table, key, state, resolver);
+        if let Some(current) = records.into_iter().find(|record| record.id == settled.id) {
+            (settled.lost, settled.kept) = (current.lost, current.kept);
+        }
+    }
+}
+
+impl ItemValue {
+    /// Copies as much of `visible` as a response `returns`.
+    pub fn new(visible: VisibleItem<'_>, returns: Returns) -> Option<Self> {
+        match (visible, returns) {
+            (VisibleItem::Siblings(siblings), _) => {
+                let values = siblings.values().map(|(value, written)| (value.clone(), written));
+                Some(Self::Siblings(values.collect()))
+            }
+            (VisibleItem::Absent, _) | (_, Returns::Version) => None,
+            (VisibleItem::Value(VisibleValue::Clamped(nearest), written), _) => {
+                Some(Self::Clamped(nearest, written))
+            }
+            (VisibleItem::Value(value, written), _) => Some(Self::Json(value.to_json(), written)),
+        }
+    }
+
+    /// Returns the length of its JSON texts.
+    pub fn bytes(&self) -> usize {
+        match self {
+            Self::Json(text, _) => text.as_str().len(),
+            Self::Clamped(..) => size_of::<i64>(),
+            Self::Siblings(values) => values.iter().map(|(text, _)| text.as_str().len()).sum(),
+        }
+    }
+}
