@@ -7,6 +7,7 @@ mod items;
 mod operators;
 mod simulate;
 mod strategy;
+mod version;
 
 use std::io;
 use std::path::PathBuf;
@@ -33,7 +34,7 @@ pub(crate) use self::strategy::{Failover, StrategyArgs};
 /// Exit codes: 0 success, 1 failure, 2 wrong usage, 3 not found, 4 refused or in conflict, 5 region
 /// unreachable.
 #[derive(Debug, Parser)]
-#[command(version, propagate_version = true)]
+#[command(version = version::VERSION,  propagate_version = true)]
 pub(crate) struct Cli {
     #[command(subcommand)]
     pub(crate) command: CliCommand,
