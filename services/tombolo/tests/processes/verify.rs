@@ -1,6 +1,7 @@
 //! Verification finds and repairs damaged items, and ignores changes in flight.
 
 mod damage;
+mod large_item;
 
 use std::path::Path;
 use std::time::Duration;
