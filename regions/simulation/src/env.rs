@@ -13,8 +13,8 @@ use crate::network::RegionIndex;
 use crate::oracle::Oracle;
 use crate::plan::WorldPlan;
 use crate::queue::EventQueue;
+use crate::scheduled_event::ScheduledEvent;
 use crate::trace::Trace;
-use crate::world::ScheduledEvent;
 
 #[derive(Debug)]
 pub(crate) struct WorldEnv {

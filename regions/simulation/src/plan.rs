@@ -7,7 +7,7 @@ use crate::coverage::FaultKind;
 use crate::mutant::Mutant;
 use crate::network::NetworkConditions;
 use crate::scenario::Scenario;
-use crate::strategies::Weakening;
+use crate::weakening::Weakening;
 
 /// The settings of a world's regions.
 #[derive(Clone, Copy, Debug)]

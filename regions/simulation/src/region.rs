@@ -22,6 +22,7 @@ use crate::events::{Events, ObservedEvent, ProcessId};
 use crate::machine::{Hardware, Machine};
 use crate::mutant::Mutant;
 use crate::network::RegionIndex;
+use crate::opened_region::OpenedRegion;
 use crate::plan::WorldPlan;
 use crate::wire::Wire;
 
@@ -55,15 +56,6 @@ impl From<&StartError> for ProcessFailure {
             error => Self { reason: error.to_string(), is_damage: false },
         }
     }
-}
-
-/// An open region, with its API and the observer of its commits.
-#[derive(Debug)]
-pub(crate) struct OpenedRegion {
-    pub(crate) region: tombolo_actors::Region,
-    pub(crate) api: Arc<SimulatedApi>,
-    /// Keeps the observer alive. The region reports every group to it.
-    _observer: Arc<CommitObserver>,
 }
 
 pub(crate) enum ProcessState {

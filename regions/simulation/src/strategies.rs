@@ -44,21 +44,6 @@ const RETRY: Duration = Duration::from_millis(500);
 /// The time after healing by which every table must serve. Stopped processes take up to 20 s of it.
 const RECOVERY_MS_MAX: u64 = 90_000;
 
-/// The workload asks for less than its checks demand. The checks must notice.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Weakening {
-    /// `eventual` reads take the place of `strong` ones.
-    EventualReads,
-    /// An `async` table fails over as if it were `semi_sync`.
-    AsyncFailover,
-    /// W + R = N.
-    SmallQuorums,
-    /// A quorum write does not read its item first.
-    UnorderedWrites,
-    /// Claims lack `scope=global`.
-    LocalClaims,
-}
-
 /// The state that the workload's clients and operator share.
 pub(crate) struct StrategiesWorkload {
     plan: WorldPlan,

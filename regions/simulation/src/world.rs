@@ -47,40 +47,14 @@ use crate::oracle::{ForkPoints, Oracle};
 use crate::plan::WorldPlan;
 use crate::queue::EventQueue;
 use crate::region::{SimulatedRegion, WorldHandles};
+use crate::scheduled_event::ScheduledEvent;
 use crate::trace::Trace;
 use crate::wire::Wire;
 
 use self::copies::DiskCopy;
-use self::faults::FaultFollowUp;
 use self::processes::AfterStop;
 use self::recorder::HistoryRecorder;
 use self::verification::{SavedRow, VerificationPhase};
-
-#[derive(Clone, Copy, Debug)]
-pub(crate) enum ScheduledEvent {
-    /// A client's think time ends.
-    Client { client: usize },
-    /// A client's request times out.
-    Timeout { client: usize, number: u64 },
-    /// A fault is injected, or a scenario goes on.
-    Fault,
-    /// A fault ends or takes its next step.
-    FollowUp(FaultFollowUp),
-    /// All faults end.
-    Heal,
-    /// An operator sends a pending membership command.
-    MemberCommand { number: u64 },
-    /// A process starts, unless another has started since.
-    Restart(ProcessId),
-    /// A process that has not stopped cleanly by now is killed.
-    Kill(ProcessId),
-    /// An operator ends a duplicate process.
-    EndDuplicate { number: u64 },
-    /// The witness starts, unless it runs.
-    StartWitness,
-    /// A promotion goes on.
-    Promotion,
-}
 
 /// The result of running a world.
 #[derive(Clone, Debug)]

@@ -9,8 +9,8 @@ use crate::coverage::FaultKind;
 use crate::invariant::{Invariant, Violation};
 use crate::network::{NetworkConditions, RegionIndex};
 use crate::region::SimulatedRegion;
+use crate::scheduled_event::ScheduledEvent;
 use crate::versions::{BOTH, is_newer};
-use crate::world::ScheduledEvent;
 
 /// The baseline of the idle check, taken once all regions are equal.
 #[derive(Clone, Debug)]

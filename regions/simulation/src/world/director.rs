@@ -7,8 +7,7 @@ use tombolo_replication::leader::Condition;
 use tombolo_replication::request::{ItemWrite, Returns};
 use tombolo_replication::{Consistency, Strategy};
 
-use super::faults::FaultFollowUp;
-use super::{ScheduledEvent, World};
+use super::World;
 use crate::clients::PendingRequest;
 use crate::clients::short_key;
 use crate::coverage::FaultKind;
@@ -17,6 +16,7 @@ use crate::network::RegionIndex;
 use crate::region::ProcessState;
 use crate::request::ClientOperation;
 use crate::scenario::{ItemCall, Step};
+use crate::scheduled_event::{FaultFollowUp, ScheduledEvent};
 
 /// The interval at which a step is tried again, in µs.
 const RETRY_US: u64 = 20_000;

@@ -12,7 +12,7 @@ use std::rc::Rc;
 use tombolo_actors::host::enter;
 use tombolo_actors::{Region, StartError};
 
-use super::{ScheduledEvent, World};
+use super::World;
 use crate::coverage::PathKind;
 use crate::disk::SimulatedDisk;
 use crate::events::{ObservedEvent, ProcessId};
@@ -20,6 +20,7 @@ use crate::invariant::Invariant;
 use crate::machine::{Hardware, Machine};
 use crate::network::{RegionIndex, secondary_of};
 use crate::region::{SimulatedRegion, settings};
+use crate::scheduled_event::ScheduledEvent;
 use crate::versions::is_newer;
 use crate::wire::WireState;
 

@@ -1,37 +1,15 @@
 //! The world injects faults and schedules their repair.
 
+use super::World;
 use super::processes::AfterStop;
-use super::{ScheduledEvent, World};
 use crate::clock::SimulatedClock;
 use crate::coverage::FaultKind;
 use crate::disk::{DiskFault, Lie};
 use crate::network::RegionIndex;
 use crate::random::Random;
 use crate::region::ProcessState;
+use crate::scheduled_event::{FaultFollowUp, ScheduledEvent};
 use crate::versions::{BOTH, NEWER_ONLY, OLDER, PREVIOUS};
-
-/// The repair or next step of a fault.
-#[derive(Clone, Copy, Debug)]
-pub(crate) enum FaultFollowUp {
-    /// Restores one direction of a link at full speed.
-    Link { from: RegionIndex, to: RegionIndex },
-    /// Toggles a flapping link, about `left` more times.
-    Flap { from: RegionIndex, to: RegionIndex, left: u64 },
-    /// Restores a disk's space and speed.
-    Disk { region: RegionIndex },
-    /// Corrects a clock.
-    Clock { region: RegionIndex },
-    /// Resumes a paused link.
-    Resume { region: RegionIndex, peer: RegionIndex },
-    /// Cuts the power of a disk that has lied.
-    PowerCut { region: RegionIndex },
-    /// Restores an old disk image.
-    Image { region: RegionIndex },
-    /// Rolls a region back to before its isolated writes.
-    Before { region: RegionIndex },
-    /// Restores a region from its backup.
-    Backup { region: RegionIndex },
-}
 
 impl World {
     pub(super) fn next_fault_in_us(&mut self) -> u64 {

@@ -11,8 +11,7 @@ use tombolo_actors::{ForkRecoveryError, ForkedDisk, Rewritten};
 use tombolo_causality::RegionId;
 use tombolo_storage::{OpenMode, ReauthoredReader, RetainedChange, StorageError, Store};
 
-use super::faults::FaultFollowUp;
-use super::{ScheduledEvent, World};
+use super::World;
 use crate::coverage::{FaultKind, PathKind};
 use crate::disk::SimulatedDisk;
 use crate::events::ObservedEvent;
@@ -21,6 +20,7 @@ use crate::machine::Machine;
 use crate::network::RegionIndex;
 use crate::oracle::ForkPoints;
 use crate::region::{ProcessState, settings, store_options};
+use crate::scheduled_event::{FaultFollowUp, ScheduledEvent};
 
 impl World {
     /// Copies and isolates `region`, so that no peer sees its next writes. Always returns false.

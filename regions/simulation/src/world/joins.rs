@@ -6,12 +6,13 @@ use std::sync::Arc;
 use tombolo_causality::RegionId;
 use tombolo_replication::{MemberCommand, Membership};
 
-use super::{ScheduledEvent, World, address_of};
+use super::{World, address_of};
 use crate::clients::SessionClient;
 use crate::coverage::PathKind;
 use crate::machine::Hardware;
 use crate::network::RegionIndex;
 use crate::region::SimulatedRegion;
+use crate::scheduled_event::ScheduledEvent;
 use crate::versions::{BOTH, is_newer};
 
 /// The most new regions that can join one world.

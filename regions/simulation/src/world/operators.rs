@@ -3,9 +3,10 @@
 use tombolo_causality::{RegionId, Session};
 use tombolo_replication::{Consistency, MemberCommand};
 
-use super::{ScheduledEvent, World};
+use super::World;
 use crate::network::RegionIndex;
 use crate::request::{ClientOperation, ClusterCommand, Request, SimulatedReply};
+use crate::scheduled_event::ScheduledEvent;
 
 /// The client id of operators.
 pub(super) const OPERATOR: usize = usize::MAX;

@@ -1,11 +1,11 @@
 //! These faults leave a region heard by all, but unable to get writes confirmed.
 
 use super::World;
-use super::faults::FaultFollowUp;
 use crate::coverage::FaultKind;
 use crate::disk::DiskFault;
 use crate::network::RegionIndex;
 use crate::plan::Outage;
+use crate::scheduled_event::FaultFollowUp;
 
 impl World {
     /// Injects the plan's one fault, which lasts until the world heals.

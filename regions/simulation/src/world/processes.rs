@@ -8,14 +8,16 @@ use tombolo_causality::{RegionId, VersionVector};
 use tombolo_storage::disk::Disk;
 use tombolo_storage::{Identity, OpenMode, Removal, Store};
 
+use super::World;
 use super::verification::SavedRow;
-use super::{ScheduledEvent, World};
 use crate::coverage::{FaultKind, PathKind};
 use crate::disk::DiskFault;
 use crate::invariant::Invariant;
 use crate::log_lines;
 use crate::network::RegionIndex;
-use crate::region::{OpenedRegion, ProcessFailure, ProcessState, SimulatedRegion, store_options};
+use crate::opened_region::OpenedRegion;
+use crate::region::{ProcessFailure, ProcessState, SimulatedRegion, store_options};
+use crate::scheduled_event::ScheduledEvent;
 
 /// The time allowed for a clean shutdown before the process is killed, in µs.
 const STOP_US_MAX: u64 = 30_000_000;

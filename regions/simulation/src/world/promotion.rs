@@ -16,7 +16,7 @@ use tombolo_datatypes::DataType;
 use tombolo_replication::Consistency;
 use tombolo_resolvers::ResolverKind;
 
-use super::{ScheduledEvent, World};
+use super::World;
 use crate::clients::multi_leader_table;
 use crate::coverage::PathKind;
 use crate::events::ObservedEvent;
@@ -24,6 +24,7 @@ use crate::invariant::Invariant;
 use crate::network::RegionIndex;
 use crate::region::ProcessState;
 use crate::request::{ClientOperation, Request};
+use crate::scheduled_event::ScheduledEvent;
 
 /// The client id of the operator's definitions. The world looks at the catalog, not at the answers.
 pub(super) const PROMOTER: usize = usize::MAX - 2;

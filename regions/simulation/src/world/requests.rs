@@ -7,8 +7,8 @@ use tombolo_causality::{Dot, ReplicaId};
 use tombolo_replication::Consistency;
 use tombolo_replication::request::ErrorCode;
 
+use super::World;
 use super::operators::OPERATOR;
-use super::{ScheduledEvent, World};
 use crate::clients::{PendingRequest, definition};
 use crate::coverage::{FaultKind, PathKind};
 use crate::events::ObservedEvent;
@@ -16,6 +16,7 @@ use crate::invariant::Invariant;
 use crate::network::RegionIndex;
 use crate::region::{ProcessState, SimulatedRegion};
 use crate::request::{ClientOperation, Request, SimulatedReply};
+use crate::scheduled_event::ScheduledEvent;
 
 const CLIENT_TIMEOUT_US: u64 = 5_000_000;
 

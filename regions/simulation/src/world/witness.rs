@@ -7,8 +7,7 @@ use tombolo_actors::{AgreementReport, StartError, Witness};
 use tombolo_causality::RegionId;
 use tombolo_protocol::Protocols;
 
-use super::faults::FaultFollowUp;
-use super::{ScheduledEvent, World};
+use super::World;
 use crate::coverage::FaultKind;
 use crate::disk::SimulatedDisk;
 use crate::events::{ObservedEvent, ProcessId};
@@ -18,6 +17,7 @@ use crate::machine::{Hardware, Machine};
 use crate::network::RegionIndex;
 use crate::plan::WorldPlan;
 use crate::region::settings;
+use crate::scheduled_event::{FaultFollowUp, ScheduledEvent};
 
 pub(super) struct SimulatedWitness {
     name: RegionId,
