@@ -124,7 +124,7 @@ impl World {
             Step::Fill(region) => {
                 return self.ask((region, region), FILL_VALUES, |value| {
                     let text = JsonText::from_checked(&format!("\"{value:0FILL_BYTES$}\""));
-                    write("latest", &format!("large{value}"), Operation::Put(text), None)
+                    request(vec![write("latest", &format!("large{value}"), Operation::Put(text))])
                 });
             }
         }
@@ -186,12 +186,6 @@ impl World {
 fn operation(call: ItemCall, value: u64) -> ClientOperation {
     let (table, name) = ("latest", "k0");
     let put = || Operation::Put(JsonText::from_checked(&format!("\"directed{value}\"")));
-    let write = |table: &str, name, operation| ItemWrite {
-        table: table.to_owned(),
-        key: short_key(name),
-        operation,
-        condition: None,
-    };
     let writes = match call {
         ItemCall::Read => return ClientOperation::Read { table, key: short_key(name) },
         ItemCall::Settle(verdict) => {
@@ -205,5 +199,13 @@ fn operation(call: ItemCall, value: u64) -> ClientOperation {
         ItemCall::Pair => vec![write(table, "m0", put()), write("siblings", "m1", put())],
         ItemCall::Enable(table, name) => vec![write(table, name, Operation::Switch(true))],
     };
+    request(writes)
+}
+
+fn write(table: &str, name: &str, operation: Operation) -> ItemWrite {
+    ItemWrite { table: table.to_owned(), key: short_key(name), operation, condition: None }
+}
+
+fn request(writes: Vec<ItemWrite>) -> ClientOperation {
     ClientOperation::Write { writes, returns: Returns::Value, named: None, is_global: false }
 }
