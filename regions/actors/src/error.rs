@@ -246,7 +246,7 @@ pub enum MemberError {
     /// The call was forwarded to the sequencer, which is still waiting for its peers. Nothing was done.
     #[error(
         "region {region}, which coordinates member changes, is waiting for other regions to report \
-         earlier changes; send the request there to see which"
+         earlier changes; send the request there to list those regions"
     )]
     SequencerUnsettled {
         /// The sequencer.

@@ -321,9 +321,9 @@ impl LeaderActor {
 
     /// Stops deciding for good. Staged changes may or may not become durable.
     fn fail(&mut self, error: &(dyn std::error::Error + 'static)) {
-        tracing::error!(error, "fatal error; stopping the region");
+        tracing::error!(error, "cannot commit writes; stopping the region");
         self.is_failed = true;
-        self.supervisor.fail("leader");
+        self.supervisor.fail("write path");
         let pending_group = self.pending_group.take().map(|pending_group| pending_group.waiters);
         let waiting = pending_group.into_iter().flatten().chain(self.group_waiters.drain(..));
         waiting.for_each(|waiter| waiter.notify(Err(SubmitError::Unknown), &self.metrics));

@@ -30,7 +30,7 @@ pub enum StateImportError {
     #[error(transparent)]
     Adopt(#[from] AdoptionError),
     /// The import would exceed the stream limit.
-    #[error("the import would exceed the limit on replicas")]
+    #[error("the peer's snapshot would exceed the limit on replica ids")]
     TooManyStreams,
     /// Reading the local state or staging the result failed.
     #[error(transparent)]

@@ -15,7 +15,7 @@ pub fn read(disk: &dyn Disk) -> Result<VoterRecord, StorageError> {
     let bytes = small_file::read_up_to(disk, FILE, PACKET_BYTES_MAX as u64);
     let Some(bytes) = bytes.map_err(StorageError::Disk)? else { return Ok(VoterRecord::default()) };
     decode_voter_record(&bytes)
-        .map_err(|source| StorageError::Decode { what: "file `agreement`", source })
+        .map_err(|source| StorageError::Decode { what: "Raft state (file `agreement`)", source })
 }
 
 /// Writes the record; durable at return.

@@ -12,7 +12,7 @@ use crate::{DecodeError, EncodeError};
 
 const VERSION: u8 = 1;
 const RECORD: &str = "voter's record";
-const PACKET: &str = "agreement packet";
+const PACKET: &str = "Raft packet";
 
 /// Encodes a voter's record.
 pub fn encode_voter_record(record: &VoterRecord) -> Result<Vec<u8>, EncodeError> {

@@ -80,7 +80,7 @@ impl ResolverKind {
     pub fn rule(self) -> &'static str {
         match self {
             Self::LastWriteWins => {
-                "The latest of concurrent writes wins. A write that a failover stranded loses."
+                "The latest of concurrent writes wins. A write left unreplicated by a failover loses."
             }
             Self::FirstWriteWins => "The first write wins, and cannot be changed or deleted.",
             Self::Siblings => "All concurrent values are kept until a write replaces them.",

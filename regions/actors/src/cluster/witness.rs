@@ -45,7 +45,7 @@ impl Witness {
         let bound = Socket::bind(address).await;
         let (address, socket) = bound.map_err(|source| StartError::Listen { address, source })?;
         let supervisor = Supervisor::default();
-        spawn(supervisor.essential("agreement", driver.run(None)));
+        spawn(supervisor.essential("Raft task", driver.run(None)));
         let admission = Admission::new(&settings, links, None);
         let witness = Self { agreement, settings: Arc::new(settings), address, supervisor };
         let listener = admission.listen(socket, witness.clone());

@@ -209,7 +209,7 @@ impl Handler<ProposeHorizon> for LeaderActor {
                 self.stage(change, None, ctx, waiter);
             }
             Err(refusal) => {
-                tracing::debug!(%refusal, "cannot propose a horizon for purging tombstones");
+                tracing::debug!(%refusal, "cannot propose a tombstone purge");
             }
         }
     }

@@ -52,7 +52,7 @@ impl TransferStatus {
     pub(crate) fn report_end_of_log(&self, end: EndOfLog) {
         if self.gaps.try_send(end).is_err() {
             // The peer repeats the report on its next connection.
-            tracing::debug!(peer = %end.peer, "dropped a peer's end-of-log notice: too many are queued");
+            tracing::debug!(peer = %end.peer, "dropped a peer's journal gap notice: too many are queued");
         }
     }
 

@@ -61,7 +61,7 @@ pub(crate) fn make_private(paths: impl IntoIterator<Item = impl AsRef<Path>>) {
     }
     if let Some((path, error)) = failed {
         let path = path.as_ref().display();
-        tracing::warn!(%path, %error, "cannot restrict permissions; other users may read it");
+        tracing::warn!(%path, %error, "cannot restrict a path's permissions; other users may read it");
     }
 }
 

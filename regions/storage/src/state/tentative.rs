@@ -85,8 +85,10 @@ impl StateSnapshot {
     ) -> Result<impl Iterator<Item = Result<VoidWrite, StorageError>>, StorageError> {
         let void = self.0.as_ref().and_then(|tables| tables.tentative.void.as_ref());
         scan(void, table, |_, bytes| {
-            decode_void_write(bytes)
-                .map_err(|source| StorageError::Decode { what: "void write", source })
+            decode_void_write(bytes).map_err(|source| StorageError::Decode {
+                what: "write that a failover discarded",
+                source,
+            })
         })
     }
 }

@@ -79,7 +79,7 @@ impl From<PeerVerification> for Peer {
     fn from(verified: PeerVerification) -> Self {
         let identical = verified.is_identical();
         let PeerVerification { region, vector, findings, differing_exceptions, reason } = verified;
-        let lacks = "the peer lacks tables that its catalog lists".to_owned();
+        let lacks = "the peer is missing tables that it should have".to_owned();
         let differ = "the two regions have quarantined different changes".to_owned();
         Self {
             region: region.as_str().to_owned(),

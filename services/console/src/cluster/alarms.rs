@@ -144,9 +144,10 @@ fn of_agreement(cx: &Context, agreement: &Agreement) -> Vec<Alarm> {
             id: "agreement".into(),
             title: "The cluster has no Raft leader".into(),
             why: "A majority of the voters is reachable, but has not elected a leader yet.".into(),
-            effect: "Strong reads, global claims, failovers and changes to tables or members \
+            effect:
+                "Strong reads, scope=global writes, failovers and changes to tables or members \
                      fail here. Writes to multi-leader tables continue."
-                .into(),
+                    .into(),
             advice: "Wait for the election.".into(),
             ..Alarm::default()
         };

@@ -132,7 +132,7 @@ pub(super) async fn promote(cx: &Context) -> PageResult {
         let Promoted { without } =
             cx.send(AdminCall::new("POST", "/v1/promotion")).await?.json()?;
         let notice = if without.is_empty() {
-            "A majority is reachable, so nothing was changed.".to_owned()
+            "A majority is reachable, so no promotion is needed. Nothing was changed.".to_owned()
         } else {
             format!("A new majority was formed without {}.", format::list(&without))
         };

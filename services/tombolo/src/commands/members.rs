@@ -137,7 +137,7 @@ fn promote(cx: &mut CommandContext<'_>, admin: &Address) -> Result<(), CliError>
     }
     let Promotion { without, agreement } = reply.read()?;
     let result = if without.is_empty() {
-        "a majority is reachable, so nothing was changed".to_owned()
+        "a majority is reachable, so no promotion is needed; nothing was changed".to_owned()
     } else {
         format!("formed a new majority without {}", without.join(", "))
     };

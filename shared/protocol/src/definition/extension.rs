@@ -43,7 +43,11 @@ impl ExtensionV3 {
         });
         let cuts: Vec<_> = cuts.collect();
         at_most("cuts", cuts.len(), Reign::CUTS_MAX)?;
-        at_most("former epochs", table.reign.ends.len() - cuts.len(), Reign::ENDS_MAX)?;
+        at_most(
+            "former home regions of a table",
+            table.reign.ends.len() - cuts.len(),
+            Reign::ENDS_MAX,
+        )?;
         let (created_with, forgotten) = (created_with.transpose()?, table.reign.forgotten);
         Ok(Self { preset, created_with, cuts, forgotten })
     }

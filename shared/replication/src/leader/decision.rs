@@ -254,8 +254,8 @@ pub enum ApplyError<E> {
     /// The author had not applied removals whose tombstones are collected, so the change could resurrect
     /// deleted data. Only a region that lost acknowledged data writes such a change.
     #[error(
-        "change {dot} could restore deleted data: its author lost deletions whose tombstones are already \
-         purged"
+        "change {dot} could restore deleted data: the region that wrote it is missing deletions whose \
+         tombstones are already purged"
     )]
     BeforeHorizon {
         /// The change.

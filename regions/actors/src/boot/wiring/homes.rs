@@ -44,9 +44,9 @@ impl Wiring<'_> {
         let (watched, heartbeat) = (Arc::clone(&homes), self.settings.replication.heartbeat);
         threads.links.run_essential("Raft leader watcher", move || watched.watch_lead(heartbeat));
         let announcer = Arc::clone(&replicas);
-        threads
-            .links
-            .run_essential("health announcer", move || announcer.announce_impairments(heartbeat));
+        threads.links.run_essential("health reporting task", move || {
+            announcer.announce_impairments(heartbeat)
+        });
         if has_amnesia {
             let (replicas, disk) = (Arc::clone(&replicas), Arc::clone(disk));
             let catalog_order = open.tables.catalog_order.clone();

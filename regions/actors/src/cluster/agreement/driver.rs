@@ -43,7 +43,7 @@ impl Driver {
     pub(crate) async fn run(mut self, member: Option<LocalMember>) {
         let Err(error) = self.drive(member).await;
         let error = &error as &dyn std::error::Error;
-        tracing::error!(error, "fatal error; stopping the region");
+        tracing::error!(error, "the Raft task failed; stopping the region");
     }
 
     async fn drive(&mut self, mut member: Option<LocalMember>) -> Result<Infallible, DriverError> {

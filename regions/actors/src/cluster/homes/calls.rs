@@ -20,8 +20,8 @@ use crate::host;
 pub(super) const NO_HOME: RequestError =
     RequestError::Unsupported("only a leader_follower table has a home region");
 
-const TRUNCATED: &str = "the list is truncated, or old journal segments are deleted; the former home lists \
-                         all discarded writes, and merged writes that lost are open conflicts";
+const TRUNCATED: &str = "the list is truncated, or old journal segments are deleted; ask the former home \
+                         for all discarded writes, and see the open conflicts for writes that lost a merge";
 
 /// The reign of a table, and its stranded writes.
 #[derive(Clone, Debug)]
@@ -161,7 +161,8 @@ impl Homes {
     ) -> Result<HomeReport, RequestError> {
         let home = table.shape.strategy.home().ok_or(NO_HOME)?;
         if !ends.is_empty() && Instant::now() >= deadline {
-            let incomplete = Some("too many tables to search; request this table alone".to_owned());
+            let incomplete =
+                Some("timed out listing stranded writes; request this table alone".to_owned());
             return Ok(HomeReport { table, home, stranded: Vec::new(), incomplete, preview: None });
         }
         let (view, log, id) = (self.replicas.views.load_full(), self.journal.log(), table.id);

@@ -34,14 +34,14 @@ impl Homes {
             }
         });
         if handed_over.await.is_err() {
-            tracing::warn!("handover timed out; stopping anyway");
+            tracing::warn!("timed out moving tables to other home regions; stopping anyway");
         }
     }
 
     async fn propose_handovers(&self, heirs: &BTreeSet<RegionId>) {
         loop {
             if let Err(error) = self.propose(self.handovers(heirs)).await {
-                tracing::debug!(%error, "handover failed; retrying");
+                tracing::debug!(%error, "cannot move a table to another home region; retrying");
             }
             sleep(RETRY).await;
         }

@@ -43,7 +43,11 @@ impl FrameReader {
             part = match self.read_one(content_bytes_max, silence_max).await? {
                 Frame::Part(next) => next,
                 refusal @ Frame::Refused { .. } => return Ok(refusal),
-                _ => return Err(ConnectionError::Unexpected { what: "expected the next part" }),
+                _ => {
+                    return Err(ConnectionError::Unexpected {
+                        what: "expected the rest of a frame",
+                    });
+                }
             };
         }
         let whole = host::blocking(move || assembler.finish()).await;

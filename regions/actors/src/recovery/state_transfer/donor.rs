@@ -94,7 +94,7 @@ impl DonorSession {
         let peer = self.link.peer;
         if self.protocol < Protocols::WITH_PARTS {
             let reason =
-                format!("{item}, and {peer} runs a release that cannot receive it in parts");
+                format!("{item}, and {peer} runs a release that cannot receive so large an item");
             tracing::warn!(%peer, reason, "state transfer may fail; upgrade the peer if it does");
             return Ok(());
         }

@@ -128,7 +128,7 @@ fn advise(error: &ConnectionError, donor: RegionId, protocol: u8) {
         && protocol < Protocols::WITH_PARTS
     {
         let reason =
-            format!("{donor} runs a release that cannot send it in parts; upgrade {donor}");
+            format!("{donor} runs a release that cannot send so large an item; upgrade {donor}");
         tracing::error!(%error, reason, "an item is too large for the state transfer");
     }
 }

@@ -118,7 +118,7 @@ impl PeerComparison {
         let (peer, protocol) = (self.link.peer, self.link.health().protocol?);
         let bytes_max = item_bytes_max(protocol, self.initiator.local_data.frame_bytes_max);
         let remedy = if protocol < Protocols::WITH_PARTS {
-            format!("upgrade {peer}, whose release cannot repair an item in parts")
+            format!("upgrade {peer}, whose release cannot repair such large items")
         } else {
             "make them smaller; the logs name their keys".to_owned()
         };

@@ -28,7 +28,7 @@ fn row(code: ErrorCode) -> (StatusCode, &'static str) {
     let unfit = |title| (S::UNPROCESSABLE_ENTITY, title);
     match code {
         C::AlreadySettled => (S::CONFLICT, "The conflict is already settled"),
-        C::AlreadyWritten => (S::CONFLICT, "The item already has its first write"),
+        C::AlreadyWritten => (S::CONFLICT, "The item exists and cannot be overwritten"),
         C::BadCursor => (S::BAD_REQUEST, "Invalid cursor"),
         C::BadTableName => (S::BAD_REQUEST, "Invalid table name"),
         C::CatchingUp => unavailable("The region is copying a snapshot"),
@@ -69,7 +69,7 @@ fn row(code: ErrorCode) -> (StatusCode, &'static str) {
         C::UpgradeNeeded => unavailable("A member runs an earlier release"),
         C::ValueTooLarge => (S::PAYLOAD_TOO_LARGE, "The value is too large"),
         C::VersionMismatch => (S::PRECONDITION_FAILED, "Precondition failed"),
-        C::WouldLoseAgain => unfit("The restored value would lose again"),
+        C::WouldLoseAgain => unfit("The restored value would lose the conflict again"),
         C::WriteConcernUnmet => (S::GATEWAY_TIMEOUT, "Too few regions confirmed the write in time"),
         C::WrongTypeOperation => unfit("The table's type does not support the operation"),
         C::WrongValue => unfit("Invalid value for the table's type"),

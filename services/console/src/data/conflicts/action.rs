@@ -69,7 +69,7 @@ impl Action {
                 Some("Items of a first_write_wins table cannot be changed.")
             }
             (Self::Restore, _) if conflict.reason.ends_with("_than_standing") => {
-                Some("The value would lose again.")
+                Some("The value would lose the conflict again.")
             }
             _ => None,
         }

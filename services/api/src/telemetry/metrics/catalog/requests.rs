@@ -116,7 +116,7 @@ pub(super) static METRICS: [Metric; 19] = [
     metric(
         "tombolo_requests_refused_total",
         COUNTER,
-        "Requests answered 503 overloaded. The label full names the limit: mailbox, overlay or waiting (requests that wait for other regions).",
+        "Requests answered 503 overloaded, by the limit reached (label full): mailbox (queued writes), overlay (changes not yet in the state file) or waiting (requests that wait for other regions).",
         |scrape, out| {
             let metrics = scrape.region.metrics();
             out.value(&[("full", "mailbox")], metrics.refused_mailbox.get());
