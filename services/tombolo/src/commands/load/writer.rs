@@ -2,7 +2,7 @@
 //!
 //! Most tables replace the value, so a repeated write changes nothing. A counter would count twice, and a
 //! `first_write_wins` table refuses a second write, so both skip existing items. A `max` or `min` table would
-//! keep every losing value as an open conflict, so the item is read first.
+//! keep every losing value as an open conflict, so the item is read first. A large set is written in parts.
 
 use core::cmp::Ordering;
 
@@ -18,10 +18,15 @@ use crate::files::{FileError, FileFault, FileItem, ItemContent};
 /// The longest value that the settings of any region allow.
 const VALUE_BYTES_MAX: usize = 16 << 20;
 
+/// A longer set is written in parts of this size, because a region with default settings takes no longer request.
+const PART_BYTES_MAX: usize = 1 << 20;
+
 /// The way to write items, given the table's type and resolver.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum WriteMode {
     Replace,
+    /// Replace a set, in several requests if it is large.
+    ReplaceSet,
     /// Replace all values of a table that keeps siblings.
     ReplaceSiblings,
     /// Write only if there is no item.
@@ -94,6 +99,7 @@ impl WriteMode {
         let Definition { r#type, resolver } = reply.read()?;
         Ok(match (r#type.as_str(), resolver.as_str()) {
             ("counter", _) => Self::CreateCounter,
+            ("set", _) => Self::ReplaceSet,
             (_, "first_write_wins") => Self::CreateOnly,
             (_, "siblings") => Self::ReplaceSiblings,
             (_, "max") => Self::Exceed(Ordering::Greater),
@@ -113,7 +119,7 @@ impl WriteMode {
             return Err(FileFault::UnsupportedSiblings.at(item.at));
         }
         let mut lengths = item.content.values().iter().map(|value| value.as_str().len());
-        if lengths.any(|bytes| bytes > VALUE_BYTES_MAX) {
+        if self != Self::ReplaceSet && lengths.any(|bytes| bytes > VALUE_BYTES_MAX) {
             return Err(FileFault::TooLong { bytes_max: VALUE_BYTES_MAX }.at(item.at));
         }
         Ok(())
@@ -129,6 +135,9 @@ impl Writer<'_> {
             }
             ItemContent::Value(value) if self.is_redundant(&item.key, value)? => {
                 Ok(ItemOutcome::Skipped)
+            }
+            ItemContent::Value(value) if self.mode == WriteMode::ReplaceSet => {
+                self.replace_set(&item.key, value)
             }
             ItemContent::Value(value) => Ok(self.replace(&item.key, value, None)?.0),
             ItemContent::Siblings(values) => self.replace_siblings(&item.key, values),
@@ -183,6 +192,18 @@ impl Writer<'_> {
         Ok((outcome, version))
     }
 
+    /// Replaces a set with its first part, and adds the others. Readers may see it before it is complete.
+    fn replace_set(&self, key: &str, value: &JsonText) -> Result<ItemOutcome, CliError> {
+        let mut parts = parts(value, PART_BYTES_MAX).into_iter();
+        let (outcome, _) = self.replace(key, parts.next().as_ref().unwrap_or(value), None)?;
+        for part in parts {
+            let minimal = vec![("prefer", "return=minimal".to_owned())];
+            let call = call("PATCH", self.url, self.arguments, key).headers(minimal);
+            self.client.send(call.json(format!("{{\"add\":{}}}", part.as_str())))?;
+        }
+        Ok(outcome)
+    }
+
     /// Replaces the item with siblings. All of them replace one version, so that none replaces another.
     fn replace_siblings(&self, key: &str, values: &[JsonText]) -> Result<ItemOutcome, CliError> {
         let (outcome, before) = self.replace(key, &values[0], None)?;
@@ -191,6 +212,22 @@ impl Writer<'_> {
         }
         Ok(outcome)
     }
+}
+
+/// Splits an array that is longer than `bytes_max` into arrays that fit a patch of that size. Returns none for
+/// any other value.
+fn parts(value: &JsonText, bytes_max: usize) -> Vec<JsonText> {
+    let is_long = value.as_str().len() > bytes_max;
+    let elements = is_long.then(|| value.elements()).flatten().unwrap_or_default();
+    let room = bytes_max - r#"{"add":[]}"#.len();
+    let mut parts: Vec<String> = Vec::new();
+    for element in elements.iter().map(JsonText::as_str) {
+        match parts.last_mut() {
+            Some(part) if part.len() + 1 + element.len() <= room => part.extend([",", element]),
+            _ => parts.push(element.to_owned()),
+        }
+    }
+    parts.iter().map(|part| JsonText::from_checked(&format!("[{part}]"))).collect()
 }
 
 #[cfg(test)]
@@ -209,6 +246,22 @@ mod tests {
         assert_eq!(checked(WriteMode::Replace, value(VALUE_BYTES_MAX)), None);
         let refused = checked(WriteMode::Replace, value(VALUE_BYTES_MAX + 1)).unwrap();
         assert!(refused.starts_with("line 1, column 1: the entry exceeds 16777216 bytes"));
+    }
+
+    #[test]
+    fn only_a_long_array_is_split() {
+        let split = |text| -> Vec<_> {
+            parts(&JsonText::from_checked(text), 17)
+                .iter()
+                .map(|it| it.as_str().to_owned())
+                .collect()
+        };
+        assert_eq!(
+            split(r#"[1,2,3,4,5,"a,b,c,d,e",6]"#),
+            ["[1,2,3,4]", "[5]", r#"["a,b,c,d,e"]"#, "[6]"]
+        );
+        assert_eq!(split("[1,2,3,4,5,6,7,8]"), [""; 0]);
+        assert_eq!(split(r#""a string that is too long""#), [""; 0]);
     }
 
     #[test]

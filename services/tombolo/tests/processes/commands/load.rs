@@ -167,6 +167,19 @@ fn exports_load_unchanged_and_idempotently() {
 }
 
 #[test]
+fn a_set_longer_than_a_request_loads_and_exports_unchanged() {
+    let cluster = Cluster::start();
+    let a = cluster.at("a");
+    a.define("t", "set");
+    let elements: Vec<_> = (0..2_500).map(|nth| format!("\"{nth:01000}\"")).collect();
+    let line = format!("{{\"key\":\"k\",\"value\":[{}]}}\n", elements.join(","));
+    for _ in 0..2 {
+        CliRun::with_input(a, &["put", "t", "--from", "-"], &line).expect(0);
+        assert!(CliRun::at(a, &["export", "t"]).expect(0).out == line);
+    }
+}
+
+#[test]
 fn an_export_for_excel_begins_with_a_mark_and_loads_unchanged() {
     let cluster = Cluster::start();
     let a = cluster.at("a");
