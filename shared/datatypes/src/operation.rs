@@ -132,10 +132,18 @@ pub enum OperationError {
         /// The table's data type.
         data_type: DataType,
     },
-    /// The set, or this change to it, would exceed the size limit.
-    #[error("the set or this update would exceed {bytes_max} bytes")]
+    /// The item would exceed its size limit.
+    #[error(
+        "the item would exceed {bytes_max} bytes; remove elements, or raise items.item_bytes_max"
+    )]
+    ItemTooLarge {
+        /// The limit.
+        bytes_max: usize,
+    },
+    /// The change would exceed its size limit.
+    #[error("the write would exceed {bytes_max} bytes; split it into smaller writes")]
     TooLarge {
-        /// The limit on the item's size, or on the change's.
+        /// The limit.
         bytes_max: usize,
     },
     /// The counter would leave ± (2⁵³ − 1).

@@ -124,7 +124,10 @@ fn the_recorded_response_for_a_large_set_is_bounded() {
     };
     let idempotent =
         IdempotentRequest { key: IdempotencyKeyHash([1; 16]), hash: RequestHash([1; 16]) };
-    assert_eq!(remove(Some(idempotent.into())), Err(OperationError::TooLarge { bytes_max }.into()));
+    assert_eq!(
+        remove(Some(idempotent.into())),
+        Err(OperationError::ItemTooLarge { bytes_max }.into())
+    );
     assert_eq!(remove(None), Ok(()));
 }
 
@@ -152,7 +155,10 @@ fn a_set_outgrows_a_value_once_all_members_carry_large_items() {
             Operation::Elements { added, removed: Vec::new() }
         };
         (0..elements_max).try_for_each(|nth| write(add(nth))).unwrap();
-        assert_eq!(write(add(elements_max)), Err(OperationError::TooLarge { bytes_max }.into()));
+        assert_eq!(
+            write(add(elements_max)),
+            Err(OperationError::ItemTooLarge { bytes_max }.into())
+        );
         assert_eq!(write(add(0)), Ok(()), "the set does not grow");
         assert_eq!(write(Operation::Delete), Ok(()));
     }

@@ -31,7 +31,9 @@ impl Leader {
         // Concurrent additions may have grown a set beyond the limit for one region.
         let room = self.change_bytes_max().saturating_sub(delta.bytes());
         if *returns_value && !fits(resolver.resolver().visible(state), room) {
-            return Err(OperationError::TooLarge { bytes_max: self.limits.value_bytes_max }.into());
+            return Err(
+                OperationError::ItemTooLarge { bytes_max: self.limits.value_bytes_max }.into()
+            );
         }
         Ok(())
     }

@@ -141,7 +141,7 @@ impl From<&OperationError> for ErrorCode {
             E::CounterOverflow { .. } => Self::CounterOverflow,
             E::Unsupported { .. } => Self::WrongTypeOperation,
             E::WrongValue { .. } => Self::WrongValue,
-            E::TooLarge { .. } => Self::ValueTooLarge,
+            E::ItemTooLarge { .. } | E::TooLarge { .. } => Self::ValueTooLarge,
             E::Immutable => Self::Immutable,
             E::AlreadyWritten => Self::AlreadyWritten,
             E::TooManySiblings { .. } | E::TooManyReplaced { .. } | E::SiblingsTooLong { .. } => {

@@ -86,7 +86,7 @@ impl SetState {
         // Every delta that recreates a set touches all of its leftover elements.
         let after = self.elements.present_bytes(wins) - replaced + added;
         if new > limits.item_bytes_max || added > 0 && after > limits.item_bytes_max {
-            return Err(OperationError::TooLarge { bytes_max: limits.item_bytes_max });
+            return Err(OperationError::ItemTooLarge { bytes_max: limits.item_bytes_max });
         }
         if leaf_bytes(&delta.touched) > limits.change_bytes_max {
             return Err(OperationError::TooLarge { bytes_max: limits.change_bytes_max });
