@@ -52,13 +52,9 @@ impl fmt::Display for ProblemReply {
                 "HTTP status {status} from a proxy or another server, not from a region"
             );
         };
-        // Some details state the outcome themselves.
-        let says = |words| detail.contains(words);
         let outcome = match outcome.as_str() {
-            "applied_locally" if !says("is applied") && !says("is stored") => {
-                "; the change is applied in this region"
-            }
-            "unknown" if !says("outcome is unknown") => "; the outcome is unknown",
+            "applied_locally" => "; the change is applied in this region",
+            "unknown" if !detail.contains("outcome is unknown") => "; the outcome is unknown",
             _ => "",
         };
         write!(f, "{}{outcome} ({})", plain(detail), plain(code))
@@ -82,13 +78,8 @@ mod tests {
         let applied = "Why; the change is applied in this region (code)";
         assert_eq!(problem("Why", "applied_locally"), applied);
         assert_eq!(problem("Why", "unknown"), "Why; the outcome is unknown (code)");
-        for (detail, outcome) in [
-            ("the write is stored, but not confirmed", "applied_locally"),
-            ("the change is applied, but not yet confirmed by b", "applied_locally"),
-            ("the disk failed, so the outcome is unknown: no space", "unknown"),
-        ] {
-            assert_eq!(problem(detail, outcome), format!("{detail} (code)"));
-        }
+        let detail = "the disk failed, so the outcome is unknown: no space";
+        assert_eq!(problem(detail, "unknown"), format!("{detail} (code)"));
     }
 
     #[test]
