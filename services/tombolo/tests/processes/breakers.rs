@@ -74,7 +74,8 @@ fn the_breakers_of_a_stopped_region_open_and_say_why() {
     });
     until(WAIT_TIMEOUT, "the command shows it", || {
         let links = CliRun::at(a, &["links"]).expect(0).out;
-        let is_shown = links.contains("the peer; replication, forwarding, quorum open since 20");
+        let is_shown =
+            links.contains("the peer; breaker for replication, forwarding, quorum open since 20");
         is_shown.then_some(()).ok_or(links)
     });
     let shown = CliRun::at(a, &["links", "breakers"]).expect(0);
