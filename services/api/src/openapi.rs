@@ -21,10 +21,11 @@ use actix_web::HttpResponse;
 use actix_web::http::StatusCode;
 use utoipa::openapi::path::{Operation, OperationBuilder};
 use utoipa::openapi::request_body::RequestBodyBuilder;
+use utoipa::openapi::schema::{AnyOfBuilder, Schema};
 use utoipa::openapi::tag::TagBuilder;
 use utoipa::openapi::{
     ComponentsBuilder, ContentBuilder, InfoBuilder, LicenseBuilder, OpenApi, OpenApiBuilder,
-    PathItem, PathsBuilder, Ref, Required, Response, ResponseBuilder,
+    PathItem, PathsBuilder, Ref, RefOr, Required, Response, ResponseBuilder,
 };
 
 use self::operations::{BodySpec, OperationSpec, ResponseSpec};
@@ -149,8 +150,16 @@ fn describe(operation: &OperationSpec, listener: ListenerKind) -> Operation {
     described.build()
 }
 
+/// Refers to one schema, or to the two of `Usual or Other`.
 fn content(schema: &str) -> utoipa::openapi::Content {
-    ContentBuilder::new().schema(Some(Ref::from_schema_name(schema))).build()
+    let schema: RefOr<Schema> = match schema.split_once(" or ") {
+        None => Ref::from_schema_name(schema).into(),
+        Some((usual, other)) => {
+            let [usual, other] = [usual, other].map(Ref::from_schema_name);
+            Schema::AnyOf(AnyOfBuilder::new().item(usual).item(other).build()).into()
+        }
+    };
+    ContentBuilder::new().schema(Some(schema)).build()
 }
 
 fn success_response(reply: &ResponseSpec) -> Response {

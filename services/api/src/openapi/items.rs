@@ -94,7 +94,7 @@ macro_rules! items {
                 summary: "Update a counter, set or flag atomically, creating it if it is absent",
                 parameters: &[&[&TABLE, &$key, &PREFER], &WRITE, &ORDERED, &WRITE_CONDITIONS],
                 body: Some(json_body("The operations.", "Operations")),
-                replies: &[written(200, "The operations are durable in this region.", "Operated")],
+                replies: &[written(200, "The operations are durable in this region. `Prefer: return=minimal` omits the value.", "Operated or Written")],
                 problems: &[
                     GUARANTEES,
                     CONCERN,

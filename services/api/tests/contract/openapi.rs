@@ -30,7 +30,8 @@ pub(crate) fn check(document: &Value, (method, path): (&str, &str), reply: &Repl
         return;
     };
     let media = reply.header("content-type").unwrap().split(';').next().unwrap();
-    let reference = content[media]["schema"]["$ref"].as_str().unwrap();
+    let schema = &content[media]["schema"];
+    let reference = schema.pointer("/anyOf/0").unwrap_or(schema)["$ref"].as_str().unwrap();
     if media.ends_with("json") {
         let body = serde_json::from_slice(&reply.body).unwrap();
         assert_schema(document, reference, &body);

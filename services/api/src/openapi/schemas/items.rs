@@ -72,7 +72,7 @@ pub(super) struct Items {
     next: Option<String>,
 }
 
-/// The result of a PUT.
+/// The result of a PUT, or of a PATCH whose value is omitted.
 #[derive(Serialize, ToSchema)]
 pub(super) struct Written {
     key: String,
@@ -92,8 +92,8 @@ pub(super) struct Written {
 #[derive(Serialize, ToSchema)]
 pub(super) struct Operated {
     key: String,
-    /// The value after the operation, here. `Prefer: return=minimal` leaves it out.
-    #[schema(required = false, value_type = Json)]
+    /// The value after the operation, here.
+    #[schema(value_type = Json)]
     value: Json,
     version: String,
     /// The number of open conflicts, as in a read.
