@@ -192,14 +192,16 @@ impl<'a> Client<'a> {
         }
     }
 
-    /// Waits until this region has what a write would follow: the session's changes and `version`. It serves
-    /// a caller that must look at the data before it can name its write.
+    /// Waits until this region has what a write to `table` would follow: the session's changes and `version`.
+    /// It serves a caller that must look at the data to build its write. A settlement names no table.
     pub async fn catch_up(
         &mut self,
+        table: Option<&str>,
         version: Option<&VersionVector>,
         guarantees: Guarantees,
     ) -> Result<(), RequestError> {
-        let reply = self.call(guarantees, None)?.prepare_write(None, version, false).await?;
+        let reply =
+            self.call(guarantees, None)?.prepare_write(table, version, table.is_some()).await?;
         reply.map_or(Ok(()), |reply| Err(reply.relayed()))
     }
 

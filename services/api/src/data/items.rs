@@ -6,6 +6,7 @@ use actix_web::http::{Method, StatusCode};
 use tombolo_actors::Client;
 use tombolo_datatypes::{JsonText, Operation};
 use tombolo_protocol::encode_version;
+use tombolo_replication::leader::Condition;
 use tombolo_replication::request::{ItemWrite, Returns, WriteOptions, Written, WrittenItem};
 
 use crate::data::item_json;
@@ -59,8 +60,9 @@ pub(crate) async fn write(
             if let Ok(operation) = parse_patch(&client, &table, headers, text) {
                 operation
             } else {
-                // The table's definition may be among the session's changes that are still on their way.
-                Box::pin(client.catch_up(None, guarantees)).await?;
+                // The table's definition may be among the changes that are still on their way.
+                let version = condition.as_ref().and_then(Condition::named);
+                Box::pin(client.catch_up(Some(&table), version.as_ref(), guarantees)).await?;
                 parse_patch(&client, &table, headers, text)?
             }
         }

@@ -186,6 +186,12 @@ async fn a_version_that_never_arrives_is_a_mismatch_except_for_siblings() {
         assert_eq!(read.refusal(), expected);
         assert_eq!(running.get(&item).await.json()["value"], 1);
     }
+    // The table itself may be among the changes that the version names.
+    let headers = format!("Content-Type: application/json\r\n{only}\r\n");
+    for (method, body) in [("PUT", "1"), ("PATCH", r#"{"increment":1}"#), ("DELETE", "")] {
+        let reply = running.call(method, "/v1/tables/new/items/k?wait_ms=1", &headers, body).await;
+        assert_eq!(reply.refusal(), refused(503, "stale_replica"), "{method}");
+    }
     // A session that is ahead of the region gets `stale_replica`, not a mismatch.
     let session = format!("{only}\r\nTombolo-Session: {}", crate::sessions::ahead());
     let behind = put_if(&running, &format!("{ITEM}?wait_ms=1"), &session, "2").await;

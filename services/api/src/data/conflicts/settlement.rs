@@ -36,7 +36,9 @@ pub(crate) async fn settle(
     let id: ConflictId = id.parse().map_err(|_| Problem::NoSuchConflict)?;
     let (query, span) = (request.query(), request.span);
     let mut client = request.client(cx, &[]);
-    client.catch_up(condition.as_ref().and_then(Condition::named).as_ref(), guarantees).await?;
+    client
+        .catch_up(None, condition.as_ref().and_then(Condition::named).as_ref(), guarantees)
+        .await?;
     let is_conditional = condition.is_some();
     let recalled = match identity {
         Some(identity) => client.recall(identity, guarantees).await?,
