@@ -14,7 +14,7 @@ use crate::{
     VisibleValue, WriteId,
 };
 
-/// Defines the three enums over data types, and [`dispatch`]. `$d` is a dollar sign for the inner macro.
+/// Defines the three enums over data types, and `dispatch!`. `$d` is a dollar sign for the inner macro.
 macro_rules! data_types {
     ($d:tt $(#[$doc:meta] $name:ident($state:ident),)*) => {
         /// The data type of a table's items.
