@@ -13,7 +13,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 
 use crossbeam_skiplist::map::Entry;
 use crossbeam_skiplist::{SkipMap, SkipSet};
-use tombolo_datatypes::ItemState;
+use tombolo_datatypes::{Footprint, ItemState};
 
 use tombolo_replication::idempotency::LedgerRecord;
 use tombolo_replication::state_transfer::RecordPosition;
@@ -202,17 +202,20 @@ impl Layer {
 
 /// Returns the approximate memory of a state.
 pub(crate) fn weight(state: &ItemState) -> usize {
-    version_weight(state) + state.summary().shared_bytes
+    VERSION_BYTES + state.footprint().bytes + undo_weight(state)
 }
 
 /// Returns the part of [`weight`] that a state does not share with its earlier versions.
 fn version_weight(state: &ItemState) -> usize {
-    let undo = state.undo_log().map_or(0, |undo| {
+    let Footprint { bytes, shared_bytes } = state.footprint();
+    VERSION_BYTES + bytes - shared_bytes + undo_weight(state)
+}
+
+fn undo_weight(state: &ItemState) -> usize {
+    state.undo_log().map_or(0, |undo| {
         version_weight(&undo.base)
             + undo.writes.iter().map(|it| KEY_BYTES + it.delta.bytes()).sum::<usize>()
-    });
-    let summary = state.summary();
-    VERSION_BYTES + summary.bytes - summary.shared_bytes + undo
+    })
 }
 
 #[cfg(test)]

@@ -9,9 +9,9 @@ use core::any::Any;
 use tombolo_causality::{Dot, ReplicaId, VersionVector};
 
 use crate::{
-    Basis, CellDeltas, CellMap, Content, Delta, DeltaHeader, Disputed, Entry, ItemLimits, Live,
-    Operation, OperationError, Patch, PatchError, Presence, Renaming, Repair, Summary, Tally,
-    VisibleValue, WriteId,
+    Basis, CellDeltas, CellMap, Content, Delta, DeltaHeader, Disputed, Entry, Footprint,
+    ItemLimits, Live, Operation, OperationError, Patch, PatchError, Presence, Renaming, Repair,
+    Tally, VisibleValue, WriteId,
 };
 
 /// Defines the three enums over data types, and `dispatch!`. `$d` is a dollar sign for the inner macro.
@@ -96,7 +96,7 @@ data_types! { $
     Flag(FlagState),
 }
 
-/// The state of a data type. `clone` and [`Self::summary`] must not grow with the item.
+/// The state of a data type. `clone` and [`Self::footprint`] must not grow with the item.
 pub trait Crdt: Clone + Default + Eq + 'static {
     /// One change's effect.
     type Delta: Clone + Eq + 'static;
@@ -162,9 +162,9 @@ pub trait Crdt: Clone + Default + Eq + 'static {
         None
     }
 
-    /// Returns the facts that each write of the item needs.
-    fn summary(&self) -> Summary {
-        Summary::of_cells(self)
+    /// Returns the approximate memory of the state.
+    fn footprint(&self) -> Footprint {
+        Footprint::of_cells(self)
     }
 
     /// Rewrites a client's operation to name the paths that the state has.

@@ -27,11 +27,6 @@ use tombolo_causality::{Dot, ReplicaId, VersionVector};
 use crate::{Content, Crdt, ItemState};
 
 impl ItemState {
-    /// True if collection might drop something. This quick check allows false positives.
-    pub fn may_have_tombstones(&self) -> bool {
-        self.summary().may_have_tombstones
-    }
-
     /// Collects the tombstones within `horizon`. Returns true if the item survives.
     pub fn collect_tombstones(&mut self, horizon: &VersionVector) -> bool {
         if horizon.is_empty() || !self.may_have_tombstones() {

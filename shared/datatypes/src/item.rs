@@ -6,7 +6,7 @@ use tombolo_causality::{Dot, HybridTimestamp, ReplicaId, VersionVector};
 
 use crate::{
     Basis, ConflictDecision, Crdt, DataType, Delta, DeltaHeader, ItemLimits, Operation,
-    OperationError, Presence, Summary, TypeState, UndoLog, VisibleValue, WriteId,
+    OperationError, Presence, TypeState, UndoLog, VisibleValue, WriteId,
 };
 
 /// One region's state of an item. A missing item means "unknown", never "deleted".
@@ -42,21 +42,6 @@ impl ItemState {
     /// Returns the data type.
     pub fn data_type(&self) -> DataType {
         self.value.data_type()
-    }
-
-    /// Returns the size and the status of the state, without its undo log.
-    pub fn summary(&self) -> Summary {
-        dispatch!(&self.value, TypeState(state) => state.summary())
-    }
-
-    /// See [`Summary::is_contested`].
-    pub fn is_contested(&self) -> bool {
-        self.summary().is_contested
-    }
-
-    /// See [`Summary::latest_stamp`].
-    pub fn latest_stamp(&self) -> Option<HybridTimestamp> {
-        self.summary().latest_stamp
     }
 
     /// Returns the value if the side `wins` wins in each cell, and the latest write behind it.

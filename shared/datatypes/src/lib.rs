@@ -42,7 +42,7 @@ pub use item::ItemState;
 pub use json::{JsonError, JsonFault, JsonText};
 pub use operation::{ItemLimits, Operation, OperationError, SettleAction, Settlement};
 pub use patch::{Patch, PatchError};
-pub use summary::Summary;
+pub use summary::Footprint;
 pub use types::counter::{CounterDelta, CounterState, Tally};
 pub use types::flag::{FlagDelta, FlagState};
 pub use types::register::{RegisterDelta, RegisterState, Write};

@@ -1,44 +1,64 @@
-//! A summary holds the facts that each write of an item needs. It takes no time that grows with the leaves.
+//! Each write of an item needs its size and its status. None of them takes time that grows with the leaves.
 
 use tombolo_causality::HybridTimestamp;
 
-use crate::{Content, Crdt, Entry};
+use crate::{CellMap, Content, Crdt, Entry, ItemState};
 
 /// The memory that one write is assumed to copy from the leaves: a chunk and the way to it.
 const COPIED_BYTES: usize = 2 << 10;
 
-/// The size and the status of a state.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Summary {
-    /// The approximate memory of the state.
+/// The approximate memory of a state.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Footprint {
+    /// The whole state.
     pub bytes: usize,
     /// The part of `bytes` that the state shares with the one before a small write.
     pub shared_bytes: usize,
-    /// True if concurrent or settled writes may be conflicts under some resolver.
-    pub is_contested: bool,
-    /// True if garbage collection might drop something. False positives are allowed.
-    pub may_have_tombstones: bool,
-    /// The largest stamp of any write or decision. That of a collected tombstone may still count.
-    pub latest_stamp: Option<HybridTimestamp>,
 }
 
-impl Summary {
-    /// Summarizes the cells of `state` and its kept write.
+impl Footprint {
+    /// Measures the cells of `state` and its kept write.
     pub(crate) fn of_cells<T: Crdt>(state: &T) -> Self {
-        let ((root, leaves), kept) = (state.cells(), state.kept());
-        let leaves = leaves.map(crate::CellMap::summary).unwrap_or_default();
-        let writes = root.all().chain(kept);
-        let stamps = writes.clone().flat_map(Entry::write_ids).map(|written| written.stamp);
-        Self {
-            bytes: writes.clone().map(|entry| entry.value.memory_bytes()).sum::<usize>()
-                + leaves.bytes,
-            shared_bytes: leaves.bytes.saturating_sub(COPIED_BYTES),
-            is_contested: leaves.is_contested
-                || root.is_contested()
-                || kept.is_some() && !root.is_empty(),
-            may_have_tombstones: leaves.may_have_tombstones
-                || writes.clone().all(|entry| entry.value.is_removal()),
-            latest_stamp: stamps.max().max(leaves.latest_stamp),
-        }
+        let leaves = state.cells().1.map_or(0, CellMap::memory_bytes);
+        let root: usize = root_writes(state).map(|entry| entry.value.memory_bytes()).sum();
+        Self { bytes: root + leaves, shared_bytes: leaves.saturating_sub(COPIED_BYTES) }
     }
+}
+
+impl ItemState {
+    /// Returns the memory of the state, without its undo log.
+    pub fn footprint(&self) -> Footprint {
+        dispatch!(&self.value, TypeState(state) => state.footprint())
+    }
+
+    /// True if concurrent or settled writes may be conflicts under some resolver.
+    pub fn is_contested(&self) -> bool {
+        dispatch!(&self.value, TypeState(state) => {
+            let (root, leaves) = state.cells();
+            root.is_contested()
+                || leaves.is_some_and(CellMap::is_contested)
+                || state.kept().is_some() && !root.is_empty()
+        })
+    }
+
+    /// True if collection might drop something. This quick check allows false positives.
+    pub fn may_have_tombstones(&self) -> bool {
+        dispatch!(&self.value, TypeState(state) => {
+            state.cells().1.is_some_and(CellMap::has_tombstones)
+                || root_writes(state).map(|entry| &entry.value).all(Content::is_removal)
+        })
+    }
+
+    /// Returns the largest stamp of any write or decision. That of a collected tombstone may still count.
+    pub fn latest_stamp(&self) -> Option<HybridTimestamp> {
+        dispatch!(&self.value, TypeState(state) => {
+            let root = root_writes(state).flat_map(Entry::write_ids).map(|it| it.stamp).max();
+            root.max(state.cells().1.and_then(CellMap::latest_stamp))
+        })
+    }
+}
+
+/// Returns the writes of the root cell, and the one that the state keeps beside it.
+fn root_writes<T: Crdt>(state: &T) -> impl Iterator<Item = &Entry<T::Root>> {
+    state.cells().0.all().chain(state.kept())
 }

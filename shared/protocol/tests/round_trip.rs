@@ -38,7 +38,10 @@ fn rebuilt(state: &ItemState) -> ItemState {
         TypeState::Set(set) => {
             let elements = set.elements.iter().rev();
             let elements = elements.map(|(element, entries)| (element.clone(), live(entries)));
-            TypeState::Set(SetState { elements: elements.collect(), live: live(&set.live) })
+            TypeState::Set(SetState {
+                elements: Box::new(elements.collect()),
+                live: live(&set.live),
+            })
         }
         TypeState::Flag(flag) => TypeState::Flag(FlagState { live: live(&flag.live) }),
         TypeState::Counter(counter) => TypeState::Counter(CounterState {

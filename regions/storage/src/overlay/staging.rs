@@ -94,10 +94,10 @@ impl Overlay {
     ///
     /// So a layer holds at most the cache's size beyond its own.
     fn count_shared(&self, key: &[u8], state: &ItemState) {
-        let shared = state.summary().shared_bytes;
+        let shared = state.footprint().shared_bytes;
         if shared > 0 {
             let before = self.cache.state(key).cloned().or_else(|| self.active.get(key, u64::MAX));
-            let counted = before.map_or(0, |before| before.summary().shared_bytes);
+            let counted = before.map_or(0, |before| before.footprint().shared_bytes);
             self.active.add_weight(shared.saturating_sub(counted));
         }
     }

@@ -18,7 +18,7 @@ use immutable_chunkmap::map::Map;
 use immutable_chunkmap::set::Set;
 use tombolo_causality::{Dot, HybridTimestamp, VersionVector};
 
-use crate::{Content, DeltaHeader, Entry, Live, Path, Presence, StoredDecision, Summary};
+use crate::{Content, DeltaHeader, Entry, Live, Path, Presence, StoredDecision};
 
 /// The entries per node. A change copies one node's entries, and the smallest map reserves room for them.
 const CHUNK: usize = 16;
@@ -102,14 +102,20 @@ impl<T: Content> CellMap<T> {
         self.added_bytes - lost.map(|(path, _)| path.bytes()).sum::<usize>()
     }
 
-    pub(crate) fn summary(&self) -> Summary {
-        Summary {
-            bytes: self.memory_bytes,
-            shared_bytes: 0,
-            is_contested: self.contested > 0,
-            may_have_tombstones: self.removed.len() > 0,
-            latest_stamp: self.latest_stamp,
-        }
+    pub(crate) fn memory_bytes(&self) -> usize {
+        self.memory_bytes
+    }
+
+    pub(crate) fn is_contested(&self) -> bool {
+        self.contested > 0
+    }
+
+    pub(crate) fn has_tombstones(&self) -> bool {
+        self.removed.len() > 0
+    }
+
+    pub(crate) fn latest_stamp(&self) -> Option<HybridTimestamp> {
+        self.latest_stamp
     }
 
     /// Applies one change's effect.

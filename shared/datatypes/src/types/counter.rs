@@ -16,8 +16,8 @@ use tombolo_causality::{Dot, ReplicaId, VersionVector};
 
 pub use self::tally::Tally;
 use crate::{
-    Basis, CellDeltas, CellMap, Crdt, DataType, Delta, DeltaHeader, Disputed, ItemLimits, Live,
-    Operation, OperationError, Patch, PatchError, Presence, Renaming, Repair, Summary,
+    Basis, CellDeltas, CellMap, Crdt, DataType, Delta, DeltaHeader, Disputed, Footprint,
+    ItemLimits, Live, Operation, OperationError, Patch, PatchError, Presence, Renaming, Repair,
     VisibleValue, WriteId,
 };
 
@@ -190,8 +190,8 @@ impl Crdt for CounterState {
         part(&self.sum().to_be_bytes());
     }
 
-    fn summary(&self) -> Summary {
-        Summary { bytes: 128 * (self.totals.len() + self.bases.len()), ..Summary::of_cells(self) }
+    fn footprint(&self) -> Footprint {
+        Footprint { bytes: 128 * (self.totals.len() + self.bases.len()), shared_bytes: 0 }
     }
 
     fn join(&mut self, seen: &VersionVector, other: &Self, other_seen: &VersionVector) {

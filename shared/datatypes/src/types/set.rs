@@ -25,8 +25,8 @@ use crate::{
 /// A set's live adds and removals, and the changes that keep it alive.
 #[derive(Clone, Debug, PartialEq, Eq, Default)]
 pub struct SetState {
-    /// The live writes of each element.
-    pub elements: CellMap<Presence>,
+    /// The live writes of each element. The box keeps the items of every other type small.
+    pub elements: Box<CellMap<Presence>>,
     /// The set exists while any of these changes is live.
     pub live: Live<()>,
 }

@@ -96,6 +96,6 @@ impl Format for SetState {
         let elements: Vec<_> = elements.collect::<Result<_, DecodeError>>()?;
         ascending("elements of a set", elements.iter().map(|(element, _)| element))?;
         let live = decode_live(row.live, replicas, Ok)?;
-        Ok(Self { elements: elements.into_iter().collect(), live })
+        Ok(Self { elements: Box::new(elements.into_iter().collect()), live })
     }
 }

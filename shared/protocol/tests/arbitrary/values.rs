@@ -340,7 +340,7 @@ pub(crate) fn state() -> impl Strategy<Value = ItemState> {
             elements
         });
     let set = (elements, live(Just(()))).prop_map(|(elements, live)| {
-        TypeState::Set(SetState { elements: elements.into_iter().collect(), live })
+        TypeState::Set(SetState { elements: Box::new(elements.into_iter().collect()), live })
     });
     let flag =
         live_with_decisions(any::<bool>()).prop_map(|live| TypeState::Flag(FlagState { live }));

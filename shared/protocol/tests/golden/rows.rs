@@ -78,7 +78,7 @@ fn set(
     let elements = elements
         .into_iter()
         .map(|(text, live)| (Element::new(&json(text)).unwrap(), Live::from_entries(live)));
-    let state = SetState { elements: elements.collect(), live: Live::from_entries(live) };
+    let state = SetState { elements: Box::new(elements.collect()), live: Live::from_entries(live) };
     ItemState::from_parts(context(seen), TypeState::Set(state))
 }
 

@@ -86,7 +86,7 @@ fn an_add_allocates_at_most_twice_as_much_in_a_large_set() {
 #[test]
 fn a_layer_counts_an_uncached_set_once() {
     let (mut region, set) = with_set(2_000, OverlayOptions { recent_bytes_max: 0, ..NEVER_SEALS });
-    let whole = region.overlay.latest(&set).unwrap().unwrap().summary().bytes;
+    let whole = region.overlay.latest(&set).unwrap().unwrap().footprint().bytes;
     // A reader keeps every version alive.
     let _reader = region.view();
     for nth in 2_000..2_010 {

@@ -88,8 +88,8 @@ proptest! {
             }
             let rebuilt: CellMap<_> = plain.into_iter().collect();
             prop_assert!(map.latest_stamp >= rebuilt.latest_stamp);
-            let summary = Summary { latest_stamp: rebuilt.latest_stamp, ..map.summary() };
-            prop_assert_eq!(summary, rebuilt.summary());
+            prop_assert_eq!(map.memory_bytes, rebuilt.memory_bytes);
+            prop_assert_eq!(map.contested, rebuilt.contested);
             prop_assert_eq!(map.removed, rebuilt.removed);
         }
     }
