@@ -1,5 +1,6 @@
 //! All formats share these building blocks: a version byte, strict postcard decoding and length prefixes.
 
+use postcard::ser_flavors::Flavor;
 use serde::{Deserialize, Serialize};
 
 use crate::{DecodeError, EncodeError};
@@ -16,7 +17,29 @@ pub(crate) fn append<T: Serialize + ?Sized>(
     if out.capacity() < INITIAL_CAPACITY {
         out.reserve(INITIAL_CAPACITY);
     }
-    postcard::to_extend(value, out).map_err(|_| EncodeError::Unencodable { what })
+    postcard::serialize_with_flavor(value, Appended(out))
+        .map_err(|_| EncodeError::Unencodable { what })
+}
+
+/// The output of [`append`]. It copies whole slices, where `postcard::to_extend` goes byte by byte.
+struct Appended(Vec<u8>);
+
+impl Flavor for Appended {
+    type Output = Vec<u8>;
+
+    fn try_push(&mut self, byte: u8) -> postcard::Result<()> {
+        self.0.push(byte);
+        Ok(())
+    }
+
+    fn try_extend(&mut self, bytes: &[u8]) -> postcard::Result<()> {
+        self.0.extend_from_slice(bytes);
+        Ok(())
+    }
+
+    fn finalize(self) -> postcard::Result<Vec<u8>> {
+        Ok(self.0)
+    }
 }
 
 /// Decodes a `T` that must use all of `bytes`.
