@@ -3,12 +3,11 @@
 use std::time::Duration;
 
 use tombolo_causality::RegionId;
-use tombolo_datatypes::OperationError;
-use tombolo_protocol::{ForwardedRequest, ForwardedResponse, ItemResponse};
+use tombolo_protocol::{EncodeError, ForwardedRequest, ForwardedResponse, ItemResponse};
 
 use super::call::Call;
 use super::{Client, HttpForm};
-use crate::error::{RequestError, SubmitError, TableError};
+use crate::error::{RequestError, TableError};
 use crate::peers::forwarding::{
     ForwardError, ForwardReply, ForwardRequest, NOT_DONE, body_bytes_max, is_safe,
 };
@@ -89,18 +88,18 @@ impl Call<'_> {
         }
     }
 
-    /// Packs the typed form, unless there is an HTTP form and a member may not be able to read this one.
+    /// Packs the typed form, unless there is an HTTP form and this one is too new for a member or too long.
     fn typed_form(&self, timeout: Duration) -> Result<Option<ForwardRequest>, RequestError> {
         let is_allowed = self.region.view().catalog().gate().allows(ForwardedRequest::PROTOCOL_MIN);
         let Some(typed) = self.typed.filter(|_| is_allowed || self.http.is_none()) else {
             return Ok(None);
         };
         let request = ForwardedRequest { session: self.client.session.clone(), request: typed() };
-        let bytes_max = body_bytes_max(self.region.settings());
-        // The peer would end the connection over a longer frame.
-        let Some(body) = request.encode().ok().filter(|body| body.len() <= bytes_max) else {
-            let too_large = OperationError::TooLarge { bytes_max };
-            return self.http.map(|_| None).ok_or(SubmitError::Refused(too_large.into()).into());
+        let body = match encode_within(&request, body_bytes_max(self.region.settings())) {
+            Ok(body) => body,
+            // The client's own text may be shorter: a comma is shorter than a long element's length prefix.
+            Err(EncodeError::TooLarge { .. }) if self.http.is_some() => return Ok(None),
+            Err(error) => return Err(RequestError::Unforwardable(error)),
         };
         Ok(Some(ForwardRequest {
             method: request.method().to_owned(),
@@ -110,6 +109,15 @@ impl Call<'_> {
             timeout,
         }))
     }
+}
+
+/// Encodes `request` in at most `max` bytes. The peer would end the connection over a longer frame.
+fn encode_within(request: &ForwardedRequest, max: usize) -> Result<Vec<u8>, EncodeError> {
+    let body = request.encode()?;
+    if body.len() > max {
+        return Err(EncodeError::TooLarge { what: "bytes of a request", actual: body.len(), max });
+    }
+    Ok(body)
 }
 
 impl Client<'_> {

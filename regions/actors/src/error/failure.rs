@@ -37,6 +37,7 @@ impl RequestError {
                 shortfall: Some(shortfall.clone()),
                 ..plain(ErrorCode::WriteConcernUnmet)
             },
+            Self::Unforwardable(_) => plain(ErrorCode::ValueTooLarge),
             Self::ForwardUnanswered { .. } | Self::Relayed(_) => {
                 plain(ErrorCode::ForwardUnanswered)
             }

@@ -1,6 +1,7 @@
 //! A client gets these errors when a request on items fails.
 
 use tombolo_causality::RegionId;
+use tombolo_protocol::EncodeError;
 use tombolo_replication::TableNameError;
 use tombolo_replication::request::{Failure, Shortfall};
 use tombolo_storage::StorageError;
@@ -72,6 +73,9 @@ pub enum RequestError {
         /// True if the write has an idempotency key, which makes a retry safe.
         is_idempotent: bool,
     },
+    /// Another region must answer, and the request exceeds a limit of forwarding. Nothing was done.
+    #[error("cannot forward the request: {0}")]
+    Unforwardable(EncodeError),
     /// A forwarded write got no answer. It may have been done.
     #[error("the request was forwarded to {region}, which did not answer; the outcome is unknown")]
     ForwardUnanswered {
