@@ -155,10 +155,11 @@ impl<'a> Client<'a> {
     pub async fn write(
         &mut self,
         writes: &[ItemWrite],
-        options: WriteOptions,
+        options: &WriteOptions,
     ) -> Result<Written, RequestError> {
-        let typed = || ItemRequest::Write { writes: writes.to_vec(), options };
-        match self.call(options.guarantees, Some(&typed))?.write_items(writes, options).await? {
+        let typed = || ItemRequest::Write { writes: writes.to_vec(), options: *options };
+        let mut call = self.call(options.guarantees, Some(&typed))?;
+        match call.write_items(writes, options).await? {
             Served::Here(confirmed) => self.respond(confirmed, options.returns),
             Served::Elsewhere(reply) => self.receive(reply, |it| match it {
                 ItemResponse::Written(written) => Some(written),

@@ -67,6 +67,7 @@ pub(crate) struct Limits {
 type Waiters = Vec<Waiter>;
 
 /// A waiting caller. Commands have their own variant to avoid an allocation.
+#[expect(clippy::large_enum_variant, reason = "nearly every waiter is a command")]
 enum Waiter {
     Command(oneshot::Sender<Result<WriteAnswer, SubmitError>>, WriteAnswer),
     Other(Box<dyn FnOnce(Result<(), SubmitError>)>),

@@ -246,7 +246,7 @@ impl SimulatedApi {
             options.identity = None;
         }
         options.span = Some(span(by.0, by.1));
-        let written = Client::new(&self.region, context).write(&writes, options).await?;
+        let written = Client::new(&self.region, context).write(&writes, &options).await?;
         if writes.len() > 1 {
             self.record_path(PathKind::SeveralWritten);
         }

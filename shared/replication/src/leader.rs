@@ -26,7 +26,7 @@ use tombolo_resolvers::WriteId;
 
 pub use self::applier::Applier;
 pub use self::decision::{
-    AppliedChange, ApplyError, Condition, Decided, DecidedItem, ItemCommand, WriteCommand,
+    AppliedChange, ApplyError, Condition, Decided, DecidedItem, ItemCommand, PerItem, WriteCommand,
     WriteRefusal,
 };
 pub use self::draft::{CatalogCommand, Draft};

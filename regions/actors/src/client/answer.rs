@@ -90,7 +90,7 @@ impl Client<'_> {
             ItemRequest::Write { writes, options } => {
                 let (guarantees, span) = (bounded(options.guarantees), span.or(options.span));
                 let written =
-                    self.write(&writes, WriteOptions { guarantees, span, ..options }).await;
+                    self.write(&writes, &WriteOptions { guarantees, span, ..options }).await;
                 written.map(ItemResponse::Written)
             }
         }

@@ -7,7 +7,7 @@ use tokio::time::Instant;
 use tombolo_causality::VersionVector;
 use tombolo_datatypes::Operation;
 use tombolo_replication::idempotency::RequestIdentity;
-use tombolo_replication::leader::{Condition, ItemCommand, WriteCommand, WriteRefusal};
+use tombolo_replication::leader::{Condition, ItemCommand, PerItem, WriteCommand, WriteRefusal};
 use tombolo_replication::request::{ItemWrite, WriteOptions};
 use tombolo_replication::{
     Change, Consistency, ItemKey, Quorum, Strategy, TableDefinition, TableId,
@@ -26,7 +26,7 @@ impl Call<'_> {
     pub(super) async fn write_items(
         &mut self,
         writes: &[ItemWrite],
-        options: WriteOptions,
+        options: &WriteOptions,
     ) -> Result<Served<ConfirmedWrite>, RequestError> {
         let count = writes.len();
         let Some(first) = writes.first().filter(|_| count <= Change::ITEMS_MAX) else {
@@ -39,15 +39,58 @@ impl Call<'_> {
         {
             return Ok(Served::Elsewhere(reply));
         }
+        let mut command = self.command(writes, options)?;
+        let table = command.table().map_err(SubmitError::Refused)?;
+        loop {
+            let (w, timeout) = (self.guarantees.w.unwrap_or(1), self.guarantees.timeout);
+            let written = match self.strategy(table)? {
+                Strategy::LeaderFollower(_) => Box::pin(self.write_at_home(table, command)).await,
+                _ if self.guarantees.is_global => Box::pin(self.claim(command)).await,
+                Strategy::Quorum(quorum) => {
+                    Box::pin(self.write_quorum(command, quorum)).await.map(Served::Here)
+                }
+                Strategy::MultiLeader if w > 1 => {
+                    Box::pin(self.write_here(command, w, timeout)).await.map(Served::Here)
+                }
+                Strategy::MultiLeader => self
+                    .submit(command)
+                    .await
+                    .map(|answer| Served::Here(self.confirmed_here(answer))),
+            };
+            match written {
+                // The table has changed since it was looked up.
+                Err(RequestError::Submit(SubmitError::NotHome(returned))) => {
+                    command = WriteCommand { claim: 0, commit_point: None, ..*returned };
+                }
+                written => return written,
+            }
+        }
+    }
+
+    /// Looks up the tables of `writes`.
+    fn command(
+        &self,
+        writes: &[ItemWrite],
+        &WriteOptions { identity: request, returns, span, .. }: &WriteOptions,
+    ) -> Result<WriteCommand, RequestError> {
         let view = self.region.0.views.load();
-        let command = |ItemWrite { table, key, operation, condition }: &ItemWrite| {
+        let mut command = WriteCommand { request, returns, span, ..WriteCommand::default() };
+        for ItemWrite { table, key, operation, condition } in writes {
             let item = ItemKey { table: find_table(&view, table)?.id, key: key.clone() };
-            Ok(ItemCommand { item, operation: operation.clone(), condition: condition.clone() })
-        };
-        let items = writes.iter().map(command).collect::<Result<_, RequestError>>()?;
-        drop(view);
-        let WriteOptions { identity: request, returns, span, .. } = options;
-        self.write(WriteCommand { items, request, returns, span, ..WriteCommand::default() }).await
+            let (operation, condition) = (operation.clone(), condition.clone());
+            command.items.push(ItemCommand { item, operation, condition });
+        }
+        Ok(command)
+    }
+
+    /// Returns the table's current strategy, if the request's level fits it.
+    fn strategy(&self, table: TableId) -> Result<Strategy, SubmitError> {
+        let view = self.region.0.views.load();
+        let strategy = view.catalog().by_id(&table).map(|it| it.shape.strategy).unwrap_or_default();
+        if self.guarantees.consistency.is_some_and(|level| !level.fits(strategy)) {
+            return Err(SubmitError::Refused(WriteRefusal::NoHome));
+        }
+        Ok(strategy)
     }
 
     /// Waits for the session's changes and for `version`, which may name the values that the write `replaces`.
@@ -68,40 +111,6 @@ impl Call<'_> {
         }
         let demand = self.demand_of_write(found.as_deref(), version);
         self.satisfy(Demand { needs_version: demand.needs_version && replaces, ..demand }).await
-    }
-
-    /// Executes `command` and waits for the regions that must hold it.
-    async fn write(
-        &mut self,
-        mut command: WriteCommand,
-    ) -> Result<Served<ConfirmedWrite>, RequestError> {
-        let table = command.table().map_err(SubmitError::Refused)?;
-        loop {
-            let strategy =
-                self.region.0.views.load().catalog().by_id(&table).map(|it| it.shape.strategy);
-            let strategy = strategy.unwrap_or_default();
-            if self.guarantees.consistency.is_some_and(|level| !level.fits(strategy)) {
-                return Err(SubmitError::Refused(WriteRefusal::NoHome).into());
-            }
-            let written = match strategy {
-                Strategy::LeaderFollower(_) => Box::pin(self.write_at_home(table, command)).await,
-                _ if self.guarantees.is_global => Box::pin(self.claim(command)).await,
-                Strategy::Quorum(quorum) => {
-                    Box::pin(self.write_quorum(command, quorum)).await.map(Served::Here)
-                }
-                Strategy::MultiLeader => {
-                    let w = self.guarantees.w.unwrap_or(1);
-                    self.write_here(command, w, self.guarantees.timeout).await.map(Served::Here)
-                }
-            };
-            match written {
-                // The table has changed since it was looked up.
-                Err(RequestError::Submit(SubmitError::NotHome(returned))) => {
-                    command = WriteCommand { claim: 0, commit_point: None, ..*returned };
-                }
-                written => return written,
-            }
-        }
     }
 
     /// Returns the recorded answer to a request that settled a conflict, or `None` if the request is new.
@@ -194,10 +203,7 @@ impl Call<'_> {
         timeout: Duration,
         permit: Option<WaitPermit>,
     ) -> Result<ConfirmedWrite, RequestError> {
-        let Some(permit) = permit else {
-            let holders = answer.repetition().map(|_| self.region.holders(&answer.dot));
-            return Ok(ConfirmedWrite { answer, holders });
-        };
+        let Some(permit) = permit else { return Ok(self.confirmed_here(answer)) };
         match Box::pin(self.region.wait_for_copies(answer.dot, w, timeout, permit)).await {
             Ok(holders) => Ok(ConfirmedWrite { answer, holders: Some(holders) }),
             Err(shortfall) => {
@@ -206,32 +212,42 @@ impl Call<'_> {
         }
     }
 
-    /// Submits `command` to this region's leader and updates the session.
-    pub(super) async fn submit(
+    /// Confirms a write that needs no other region.
+    fn confirmed_here(&self, answer: WriteAnswer) -> ConfirmedWrite {
+        let holders = answer.repetition().map(|_| self.region.holders(&answer.dot));
+        ConfirmedWrite { answer, holders }
+    }
+
+    /// Submits `command` to this region's leader at once, so that the future does not carry it. The future
+    /// updates the session.
+    pub(super) fn submit(
         &mut self,
         command: WriteCommand,
-    ) -> Result<WriteAnswer, RequestError> {
-        let items: Vec<_> = command.items.iter().map(|it| it.item.clone()).collect();
-        match self.region.submit(command).await {
-            Ok(answer) => {
-                answer.record_in(&mut self.client.session);
-                Ok(answer)
-            }
-            Err(SubmitError::Refused(WriteRefusal::UpgradeNeeded { .. })) => {
-                let regions = self.region.0.tables.catalog_order.outdated();
-                Err(TableError::UpgradeNeeded { regions }.into())
-            }
-            // A refusal reveals the items' states, so it counts as a read.
-            Err(refusal @ SubmitError::Refused(_)) => {
-                let view = self.region.view();
-                for item in &items {
-                    if let Some(state) = view.get(item)? {
-                        self.client.session.record_read(state.context());
-                    }
+    ) -> impl Future<Output = Result<WriteAnswer, RequestError>> {
+        let items: PerItem<_> = command.items.iter().map(|it| it.item.clone()).collect();
+        let submitted = self.region.submit(command);
+        async move {
+            match submitted.await {
+                Ok(answer) => {
+                    answer.record_in(&mut self.client.session);
+                    Ok(answer)
                 }
-                Err(refusal.into())
+                Err(SubmitError::Refused(WriteRefusal::UpgradeNeeded { .. })) => {
+                    let regions = self.region.0.tables.catalog_order.outdated();
+                    Err(TableError::UpgradeNeeded { regions }.into())
+                }
+                // A refusal reveals the items' states, so it counts as a read.
+                Err(refusal @ SubmitError::Refused(_)) => {
+                    let view = self.region.view();
+                    for item in &items {
+                        if let Some(state) = view.get(item)? {
+                            self.client.session.record_read(state.context());
+                        }
+                    }
+                    Err(refusal.into())
+                }
+                Err(error) => Err(error.into()),
             }
-            Err(error) => Err(error.into()),
         }
     }
 

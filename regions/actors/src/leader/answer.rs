@@ -5,7 +5,7 @@ use std::sync::Arc;
 use tombolo_causality::{Dot, Session};
 use tombolo_replication::ItemKey;
 use tombolo_replication::idempotency::LedgerRecord;
-use tombolo_replication::leader::DecidedItem;
+use tombolo_replication::leader::{DecidedItem, PerItem};
 
 use crate::status::metrics::WriteTimes;
 
@@ -22,7 +22,7 @@ pub struct WriteAnswer {
 #[derive(Clone, Debug)]
 pub(crate) enum AnsweredItems {
     /// This region has just written the items.
-    Decided(Vec<DecidedItem>),
+    Decided(PerItem<DecidedItem>),
     /// The request on these items was executed before, and this is its record.
     Repeated(Vec<ItemKey>, Arc<LedgerRecord>),
 }

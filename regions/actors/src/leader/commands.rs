@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use actix::prelude::*;
 use tombolo_datatypes::ItemState;
-use tombolo_replication::leader::WriteCommand;
+use tombolo_replication::leader::{PerItem, WriteCommand};
 use tombolo_storage::{StorageError, with_causes};
 
 use super::{AnsweredItems, LeaderActor, Submit, Waiter, WriteAnswer, send_reply};
@@ -50,7 +50,7 @@ impl LeaderActor {
                 Err(refusal) => return self.refuse(refusal, reply),
             }
         }
-        let states: Vec<_> = states.iter().map(Option::as_deref).collect();
+        let states: PerItem<_> = states.iter().map(Option::as_deref).collect();
         match command.request.map(|request| self.machine.repeated(&request)) {
             None | Some(Ok(None)) => {}
             Some(Ok(Some(record))) => {
@@ -91,7 +91,7 @@ impl LeaderActor {
     fn states_for(
         &mut self,
         command: &WriteCommand,
-    ) -> Result<Vec<Option<Arc<ItemState>>>, StorageError> {
+    ) -> Result<PerItem<Option<Arc<ItemState>>>, StorageError> {
         if let (Some(point), Ok(table)) = (command.commit_point, command.table()) {
             self.overlay.commit_tentative(&table, point)?;
         }

@@ -71,7 +71,7 @@ pub(crate) async fn write(
     let is_conditional = condition.is_some();
     let writes = [ItemWrite { table, key, operation, condition }];
     let written =
-        client.write(&writes, WriteOptions { guarantees, identity, returns, span }).await?;
+        client.write(&writes, &WriteOptions { guarantees, identity, returns, span }).await?;
     drop(client);
 
     let item = written.items.first().ok_or(Problem::NoSuchItem)?;

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use smallvec::SmallVec;
 use tombolo_causality::{Dot, VersionVector};
 use tombolo_datatypes::{ItemState, Operation, OperationError};
 use tombolo_resolvers::{ResolverKind, VisibleItem};
@@ -10,6 +11,9 @@ use crate::idempotency::RequestIdentity;
 use crate::request::{Item, ItemValue, Returns, WrittenItem};
 use crate::tentative::{CommitPoint, VoidWrite};
 use crate::{Change, ConflictRecord, ItemKey, Key, QuarantineReason, SpanContext, TableId};
+
+/// One value for each item of a command. The usual single one needs no allocation.
+pub type PerItem<T> = SmallVec<[T; 1]>;
 
 /// A client's operation on one item.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -33,7 +37,7 @@ impl ItemCommand {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct WriteCommand {
     /// The operations.
-    pub items: Vec<ItemCommand>,
+    pub items: PerItem<ItemCommand>,
     /// The identity of an idempotent request, which is executed only once.
     pub request: Option<RequestIdentity>,
     /// The content of the response.
@@ -60,7 +64,7 @@ impl WriteCommand {
 
 impl From<ItemCommand> for WriteCommand {
     fn from(item: ItemCommand) -> Self {
-        Self { items: vec![item], ..Self::default() }
+        Self { items: [item].into(), ..Self::default() }
     }
 }
 
@@ -90,7 +94,7 @@ pub struct Decided {
     /// The change to journal and ship.
     pub change: Change,
     /// The items, in the order of the command.
-    pub items: Vec<DecidedItem>,
+    pub items: PerItem<DecidedItem>,
 }
 
 /// One item of an accepted command.
@@ -112,7 +116,7 @@ pub struct DecidedItem {
 
 impl Decided {
     /// Returns the new states, to be staged.
-    pub fn states(&self) -> Vec<(ItemKey, Arc<ItemState>)> {
+    pub fn states(&self) -> PerItem<(ItemKey, Arc<ItemState>)> {
         self.items.iter().map(|it| (it.item.clone(), Arc::clone(&it.state))).collect()
     }
 }

@@ -12,8 +12,8 @@ use tombolo_datatypes::{Delta, ItemState, Operation, OperationError, Settlement}
 use tombolo_resolvers::{ResolverKind, VisibleItem, WriteId};
 
 use super::{
-    Condition, Decided, DecidedItem, ItemCommand, Leader, WriteCommand, WriteRefusal, condition,
-    prune,
+    Condition, Decided, DecidedItem, ItemCommand, Leader, PerItem, WriteCommand, WriteRefusal,
+    condition, prune,
 };
 use crate::tentative::{self, Tentative};
 use crate::{Body, Change, ItemDelta, ItemKey, Strategy, TableDefinition, conflicts};
@@ -60,9 +60,10 @@ impl Leader {
         let epoch = Epoch { reign: table.reign.epoch, claim: command.claim };
         let tentative = self.tentative(table, &command)?;
         let WriteCommand { items, request, returns, span, .. } = command;
-        let prepared =
-            zip(items, states).map(|(item, state)| self.prepare(item, *state, request.is_some()));
-        let prepared = prepared.collect::<Result<Vec<_>, _>>()?;
+        let mut prepared = PerItem::new();
+        for (item, state) in zip(items, states) {
+            prepared.push(self.prepare(item, *state, request.is_some())?);
+        }
         self.check_size(&prepared)?;
         if request.is_some() {
             self.check_recordable(&prepared)?;
@@ -76,8 +77,12 @@ impl Leader {
             written.stamp = written.stamp.marked_by_term();
             self.applier.observe(written.stamp);
         }
-        let (deltas, items) =
-            prepared.into_iter().map(|it| self.join_prepared(it, written, tentative)).unzip();
+        let (mut deltas, mut items) = (Vec::with_capacity(prepared.len()), PerItem::new());
+        for prepared in prepared {
+            let (delta, item) = self.join_prepared(prepared, written, tentative);
+            deltas.push(delta);
+            items.push(item);
+        }
         let change = Change { span, tentative, ..self.change(written, Body::Items(deltas)) };
         let mut decided = Decided { change, items };
         if let Some(identity) = request {

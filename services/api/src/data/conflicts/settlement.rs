@@ -56,7 +56,10 @@ pub(crate) async fn settle(
         let table = found.table.name.as_str().to_owned();
         let write = ItemWrite { table, key: found.key, operation, condition };
         client
-            .write(&[write], WriteOptions { guarantees, identity, span, ..WriteOptions::default() })
+            .write(
+                &[write],
+                &WriteOptions { guarantees, identity, span, ..WriteOptions::default() },
+            )
             .await?
     };
     drop(client);

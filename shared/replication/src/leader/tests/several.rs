@@ -5,6 +5,8 @@ use tombolo_datatypes::Element;
 use super::*;
 use crate::idempotency::{LedgerRecord, RequestIdentity};
 use crate::request::{ItemValue, Returns};
+use crate::tentative::{CommitPoint, Tentative};
+use crate::{Holder, Redundancy};
 
 fn table(leader: &mut Leader, name: &str, data_type: DataType) -> TableId {
     TableId(define(leader, name, data_type).dot)
@@ -42,7 +44,7 @@ fn items_of_several_tables_become_one_change_that_a_peer_applies_whole() {
     let applied = b.apply(&decided.change, no_state).unwrap().states;
     let applied: Vec<_> =
         applied.into_iter().map(|(item, state)| (item, Arc::new(state))).collect();
-    assert_eq!((applied.len(), applied), (2, decided.states()));
+    assert_eq!((applied.len(), applied), (2, decided.states().into_vec()));
 }
 
 #[test]
@@ -82,6 +84,27 @@ fn a_write_spans_only_tables_that_never_had_a_home() {
     assert_eq!(a.decide(1, across, &[None, None]), Err(WriteRefusal::MixedTables));
     let within = several([enable(former.id, "k"), enable(former.id, "m")]);
     assert_eq!(a.decide(1, within, &[None, None]).unwrap().change.stamp.epoch().reign, 2);
+}
+
+#[test]
+fn a_write_that_a_failover_may_void_has_one_increment() {
+    let mut a = upgraded("a");
+    let mut table = definition(9, "n");
+    table.shape = shape(DataType::Counter);
+    let redundancy = Redundancy { copies: 2, members: 3 };
+    table.reign.holder =
+        Some(Holder { replica: replica("a"), epoch: 0, redundancy, survives_failover: true });
+    let mut catalog = Catalog::clone(a.catalog());
+    catalog.define(table.clone());
+    a.replace_catalog(Arc::new(catalog));
+    let mut decide = |increments: [(&str, i64); 2]| {
+        let items = increments.map(|(key, by)| command(table.id, key, Operation::Increment(by)));
+        let commit_point = Some(CommitPoint { epoch: 0, seq: 0 });
+        let decided = a.decide(1, WriteCommand { commit_point, ..several(items) }, &[None, None]);
+        decided.map(|decided| decided.change.tentative)
+    };
+    assert_eq!(decide([("k", 2), ("m", 3)]), Err(WriteRefusal::MixedIncrements));
+    assert_eq!(decide([("k", 2), ("m", 2)]), Ok(Some(Tentative { committed: 0, increment: 2 })));
 }
 
 #[test]
