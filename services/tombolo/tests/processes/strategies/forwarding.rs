@@ -2,8 +2,8 @@
 
 use serde_json::json;
 
-use super::{define, home_at, put, wait_serving};
-use crate::support::{Cluster, Reply};
+use super::{assert_refused, define, home_at, put, wait_serving};
+use crate::support::{Cluster, Distance, Reply, item};
 
 #[test]
 fn a_follower_answers_each_request_on_items_as_the_home_does() {
@@ -52,4 +52,26 @@ fn a_follower_answers_each_request_on_items_as_the_home_does() {
         );
         assert_eq!(seen(&forwarded), seen(&direct), "{method} {target}");
     }
+}
+
+#[test]
+fn a_request_that_fits_only_as_text_still_reaches_the_home() {
+    const BODY_BYTES: usize = 8 << 20;
+    let cluster = Cluster::start_with(Distance::None, &|settings| {
+        settings.http.value_bytes_max = BODY_BYTES;
+        settings.leader.group_bytes_max = 2 * BODY_BYTES;
+        settings.journal.segment_bytes = 4 * BODY_BYTES as u64;
+        settings.replication.frame_bytes_max = 12 * BODY_BYTES;
+        // A busy machine must not time the request out.
+        settings.replication.forward_timeout *= 10;
+    });
+    let [a, b, _] = cluster.all();
+    define(a, "s", "set", &home_at("a", "async"));
+    wait_serving(a, "s");
+    // An element of 128 bytes takes 129 as text, and 130 in a typed request.
+    let elements: Vec<_> = (0..BODY_BYTES / 129 - 1).map(|nth| format!("{nth:0126}")).collect();
+    let reply = b.call("PATCH", &item("s", "k"), Some(&json!({"add": elements})));
+    // Only the home checks the size of the set, which counts 24 more bytes for each element.
+    assert_refused(&reply, 413, "value_too_large", "not_applied");
+    assert_eq!(reply.header("tombolo-served-by"), Some("a"));
 }
