@@ -10,6 +10,7 @@
 //! does I/O, so the same code runs in production, simulation and tests. Each output names its destination,
 //! and the driver only delivers it.
 
+pub mod access;
 pub mod acknowledgements;
 mod catalog;
 mod chain;

@@ -1,0 +1,85 @@
+//! Access control says who a client is and what it may do, in terms that every protocol shares.
+//!
+//! A credential proves a [`Principal`], whose [`Grant`] each request must fit. The cluster's own credentials
+//! are [`Token`]s. Every region holds all of them in a [`TokenSet`], and checks them without asking a peer.
+
+mod grant;
+mod scope;
+mod token;
+mod token_set;
+
+use core::num::NonZeroU32;
+
+pub use self::grant::{Denial, Grant, TablePattern, TablePatternError};
+pub use self::scope::{Scope, Scopes, UnknownScope};
+pub use self::token::{Issued, Secret, Token, TokenId, TokenRefusal};
+pub use self::token_set::{PeerTokens, TokenPage, TokenSet};
+use crate::idempotency::{IdempotencyKeyHash, RequestIdentity};
+
+/// An authenticated client.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Principal {
+    /// The permanent id: a token's id, or `jwt:` and a subject. Limits and idempotency keys belong to it.
+    pub id: String,
+    /// The name in the audit log.
+    pub name: String,
+    /// Its permissions.
+    pub grant: Grant,
+    /// Its limits in each region.
+    pub limits: RequestLimits,
+}
+
+/// The limits of one principal in one region. `None` leaves a limit to the region's settings.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct RequestLimits {
+    /// The most requests in a second.
+    pub requests_per_s: Option<NonZeroU32>,
+    /// The most open connections.
+    pub connections: Option<NonZeroU32>,
+}
+
+impl Principal {
+    /// The longest name, in bytes.
+    pub const NAME_BYTES_MAX: usize = 256;
+
+    /// Returns true if `name` has 1 to [`Self::NAME_BYTES_MAX`] bytes and no control character.
+    pub fn is_name(name: &str) -> bool {
+        (1..=Self::NAME_BYTES_MAX).contains(&name.len()) && !name.contains(char::is_control)
+    }
+
+    /// Returns the identity of this principal's request. Another principal's equal request has another one.
+    pub fn own(&self, identity: RequestIdentity) -> RequestIdentity {
+        let mut request = identity.request;
+        let mut hasher = blake3::Hasher::new_derive_key("tombolo idempotency key of a principal 1");
+        hasher.update(&request.key.0).update(self.id.as_bytes());
+        let mut key = [0; 16];
+        hasher.finalize_xof().fill(&mut key);
+        request.key = IdempotencyKeyHash(key);
+        // The records of earlier releases belong to no principal.
+        request.into()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::idempotency::{IdempotentRequest, RequestHash};
+
+    #[test]
+    fn an_idempotency_key_belongs_to_the_id_of_its_principal() {
+        let key = IdempotencyKeyHash([1; 16]);
+        let request = IdempotentRequest { key, hash: RequestHash([2; 16]) };
+        let own = |id: &str, name: &str| {
+            let (id, name, limits) = (id.into(), name.into(), RequestLimits::default());
+            let principal = Principal { id, name, grant: Grant::ALL, limits };
+            principal.own(RequestIdentity { request, legacy_key: Some(key) })
+        };
+        assert_eq!(own("a", "one"), own("a", "other"));
+        assert_ne!(own("a", "one").request.key, own("b", "one").request.key);
+        assert_ne!(own("a", "one").request.key, key);
+        assert_eq!(
+            (own("a", "one").request.hash, own("a", "one").legacy_key),
+            (request.hash, None)
+        );
+    }
+}
