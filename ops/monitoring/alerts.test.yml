@@ -341,3 +341,55 @@ tests:
         exp_alerts:
           - exp_labels: { severity: warning, instance: a, reason: not_taken }
             exp_annotations: { summary: "a drops spans of traces (not_taken)", runbook: docs/alerts/spans-dropped.md }
+
+  - name: TomboloCertificateExpiring
+    interval: 1m
+    input_series:
+      - { series: 'tombolo_certificate_expiry_days{instance="a",certificate="region"}', values: 13x90 }
+      - { series: 'tombolo_certificate_expiry_days{instance="quiet",certificate="region"}', values: 14x90 }
+    alert_rule_test:
+      - { alertname: TomboloCertificateExpiring, eval_time: 9m, exp_alerts: [] }
+      - alertname: TomboloCertificateExpiring
+        eval_time: 10m
+        exp_alerts:
+          - exp_labels: { severity: warning, instance: a, certificate: region }
+            exp_annotations: { summary: "The region certificate of a has less than 14 days left", runbook: docs/alerts/certificate-expiring.md }
+
+  - name: TomboloTlsReloadFailed
+    interval: 1m
+    input_series:
+      - { series: 'tombolo_tls_reload_failed{instance="a"}', values: 1x90 }
+      - { series: 'tombolo_tls_reload_failed{instance="quiet"}', values: 1x3 0x86 }
+    alert_rule_test:
+      - { alertname: TomboloTlsReloadFailed, eval_time: 4m, exp_alerts: [] }
+      - alertname: TomboloTlsReloadFailed
+        eval_time: 5m
+        exp_alerts:
+          - exp_labels: { severity: warning, instance: a }
+            exp_annotations: { summary: "a cannot use its changed certificates", runbook: docs/alerts/tls-reload-failed.md }
+
+  - name: TomboloListenerUnprotected
+    interval: 1m
+    input_series:
+      - { series: 'tombolo_listener_unprotected{instance="a",listener="api"}', values: 1x90 }
+      - { series: 'tombolo_listener_unprotected{instance="quiet",listener="api"}', values: 1x13 0x76 }
+    alert_rule_test:
+      - { alertname: TomboloListenerUnprotected, eval_time: 14m, exp_alerts: [] }
+      - alertname: TomboloListenerUnprotected
+        eval_time: 15m
+        exp_alerts:
+          - exp_labels: { severity: warning, instance: a, listener: api }
+            exp_annotations: { summary: "The api listener of a is unprotected", runbook: docs/alerts/listener-unprotected.md }
+
+  - name: TomboloAuditEntriesLost
+    interval: 1m
+    input_series:
+      - { series: 'tombolo_audit_entries_lost_total{instance="a"}', values: 0x2 1x87 }
+      - { series: 'tombolo_audit_entries_lost_total{instance="quiet"}', values: 5x90 }
+    alert_rule_test:
+      - { alertname: TomboloAuditEntriesLost, eval_time: 2m, exp_alerts: [] }
+      - alertname: TomboloAuditEntriesLost
+        eval_time: 3m
+        exp_alerts:
+          - exp_labels: { severity: warning, instance: a }
+            exp_annotations: { summary: "a has lost entries of its audit log", runbook: docs/alerts/audit-entries-lost.md }

@@ -203,3 +203,36 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} drops spans of traces ({{ $labels.reason }})"
           runbook: docs/alerts/spans-dropped.md
+
+  - name: tombolo-security
+    rules:
+      - alert: TomboloCertificateExpiring
+        expr: tombolo_certificate_expiry_days < 14
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "The {{ $labels.certificate }} certificate of {{ $labels.instance }} has less than 14 days left"
+          runbook: docs/alerts/certificate-expiring.md
+
+      - alert: TomboloTlsReloadFailed
+        expr: tombolo_tls_reload_failed == 1
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} cannot use its changed certificates"
+          runbook: docs/alerts/tls-reload-failed.md
+
+      - alert: TomboloListenerUnprotected
+        expr: tombolo_listener_unprotected == 1
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: "The {{ $labels.listener }} listener of {{ $labels.instance }} is unprotected"
+          runbook: docs/alerts/listener-unprotected.md
+
+      - alert: TomboloAuditEntriesLost
+        expr: increase(tombolo_audit_entries_lost_total[1h]) > 0
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} has lost entries of its audit log"
+          runbook: docs/alerts/audit-entries-lost.md

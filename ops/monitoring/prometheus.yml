@@ -9,6 +9,11 @@ rule_files:
 scrape_configs:
   # Use one job for each cluster, with a name that begins with "tombolo".
   - job_name: tombolo
+    # With TLS and tokens, add these settings. The token needs the scope `monitor`.
+    # scheme: https
+    # tls_config: { ca_file: /etc/prometheus/tombolo-ca.pem }
+    # authorization: { credentials_file: /etc/prometheus/tombolo.token }
+
     # `instance` names the region. Add no `region` label: some metrics have their own.
     static_configs:
       - targets: ["127.0.0.1:7402"]

@@ -6,9 +6,9 @@ use crate::{Finding, Tree};
 const ORDERS: [(&str, &str); 2] = [
     (
         "regions/actors/src/",
-        "error planted host status peers leader cluster recovery replication boot region client lib",
+        "error planted host status peers leader cluster access recovery replication boot region client lib",
     ),
-    ("services/api/src/", "http problem telemetry request data admin openapi server lib"),
+    ("services/api/src/", "http problem telemetry request access data admin openapi server lib"),
 ];
 
 /// Every module has a place in its crate's order, and names no module after it.

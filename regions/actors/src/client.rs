@@ -6,9 +6,10 @@
 //! leader_follower  home ─▶ session ─▶ write ─▶ followers of this epoch
 //! ```
 //!
-//! It looks tables up, refuses requests during a state transfer, keeps the session, and forwards what this
-//! region cannot answer. A result is the same whichever region produced it.
+//! It checks the principal's grant, looks tables up, refuses requests during a state transfer, keeps the session,
+//! and forwards what this region cannot answer. A result is the same whichever region produced it.
 
+mod access;
 mod answer;
 mod call;
 mod claim;
@@ -26,6 +27,7 @@ use std::sync::Arc;
 
 use tombolo_causality::{RegionId, ReplicaId, Session, VersionVector};
 use tombolo_protocol::{ItemRequest, ItemResponse};
+use tombolo_replication::access::{Principal, Scope};
 use tombolo_replication::idempotency::RequestIdentity;
 use tombolo_replication::leader::{Condition, WriteRefusal};
 use tombolo_replication::read_router::Hop;
@@ -48,6 +50,8 @@ use crate::status::metrics::WriteTimes;
 pub struct ClientContext {
     /// The request's origin: the client itself, or a forwarding region.
     pub hop: Hop,
+    /// The client, once it is authenticated. With `security.tokens`, only a forwarded request may have none.
+    pub principal: Option<Arc<Principal>>,
     /// The client's writes and reads, updated as the request proceeds.
     pub session: Session,
     /// The streams whose lost changes the session has dropped, each with its last remaining sequence.
@@ -67,6 +71,7 @@ impl ClientContext {
     pub fn new(hop: Hop, session: Session) -> Self {
         Self {
             hop,
+            principal: None,
             session,
             lost: BTreeMap::new(),
             is_decided_globally: false,
@@ -115,6 +120,7 @@ impl<'a> Client<'a> {
         condition: Option<&Condition>,
         guarantees: Guarantees,
     ) -> Result<Found, RequestError> {
+        self.grant()?.check(Scope::Read, table, key.as_str())?;
         let typed = || ItemRequest::Get {
             table: table.to_owned(),
             key: key.clone(),
@@ -152,12 +158,15 @@ impl<'a> Client<'a> {
     }
 
     /// Writes distinct items as one change: all of them or none, visible together in every region.
+    ///
+    /// A principal that may not read gets no values back.
     pub async fn write(
         &mut self,
         writes: &[ItemWrite],
         options: &WriteOptions,
     ) -> Result<Written, RequestError> {
         let typed = || ItemRequest::Write { writes: writes.to_vec(), options: *options };
+        let options = &self.authorize_write(writes, options)?;
         let mut call = self.call(options.guarantees, Some(&typed))?;
         match call.write_items(writes, options).await? {
             Served::Here(confirmed) => self.respond(confirmed, options.returns),
@@ -174,19 +183,29 @@ impl<'a> Client<'a> {
         request: RequestIdentity,
         guarantees: Guarantees,
     ) -> Result<Option<Written>, RequestError> {
+        self.grant()?.check_scope(Scope::Read)?;
+        self.grant()?.check_scope(Scope::Write)?;
+        let request = self.context.own(request);
         let recalled = self.call(guarantees, None)?.recall(request).await?;
         recalled.map(|confirmed| self.respond(confirmed, Returns::Value)).transpose()
     }
 
     /// Returns a view that meets `guarantees` for one item, one table or everything.
     ///
-    /// The caller finds out from it whether the table exists, and adds what it reads to the session.
+    /// The caller finds out from it whether the table exists, and adds what it reads to the session. Without a
+    /// key, it must also leave out what [`ClientContext::grant`] does not cover.
     pub async fn view(
         &mut self,
         table: Option<&str>,
         key: Option<&Key>,
         guarantees: Guarantees,
     ) -> Result<Arc<View>, RequestError> {
+        let grant = self.grant()?;
+        match (table, key) {
+            (Some(table), Some(key)) => grant.check(Scope::Read, table, key.as_str())?,
+            (Some(table), None) => grant.check_table(table)?,
+            (None, _) => {}
+        }
         match self.call(guarantees, None)?.read(table, key, None).await? {
             Served::Here(view) => self.check_caught_up().map(|()| view),
             Served::Elsewhere(reply) => Err(reply.relayed()),
@@ -201,6 +220,8 @@ impl<'a> Client<'a> {
         version: Option<&VersionVector>,
         guarantees: Guarantees,
     ) -> Result<(), RequestError> {
+        self.grant()?.check_scope(Scope::Write)?;
+        table.map(|table| self.context.grant().check_table(table)).transpose()?;
         let reply =
             self.call(guarantees, None)?.prepare_write(table, version, table.is_some()).await?;
         reply.map_or(Ok(()), |reply| Err(reply.relayed()))
@@ -208,6 +229,7 @@ impl<'a> Client<'a> {
 
     /// Returns the table that has this name in this region now.
     pub fn table(&self, name: &str) -> Result<Arc<TableDefinition>, RequestError> {
+        self.grant()?.check_table(name)?;
         find_table(&self.region.0.views.load(), name).cloned()
     }
 
@@ -235,7 +257,7 @@ impl<'a> Client<'a> {
         let ConfirmedWrite { answer, holders } = confirmed;
         self.context.times = answer.times;
         let is_repeated = answer.repetition().is_some();
-        let items = match answer.items {
+        let mut items: Vec<_> = match answer.items {
             AnsweredItems::Decided(items) => {
                 items.into_iter().map(|item| item.into_response(returns)).collect()
             }
@@ -247,6 +269,11 @@ impl<'a> Client<'a> {
                 items
             }
         };
+        if !self.context.grant().scopes.allows(Scope::Read) {
+            for written in &mut items {
+                written.item.value = None;
+            }
+        }
         Ok(Written { dot: answer.dot, items, holders, is_repeated })
     }
 

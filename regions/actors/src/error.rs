@@ -11,6 +11,7 @@ use tombolo_causality::RegionId;
 use tombolo_replication::leader::{WriteCommand, WriteRefusal};
 use tombolo_storage::disk::DiskOpenError;
 use tombolo_storage::{Exhausted, StorageError};
+use tombolo_tls::TlsError;
 
 pub use tombolo_replication::request::Shortfall;
 
@@ -22,6 +23,9 @@ pub use self::request::{Obstacle, RequestError};
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum StartError {
+    /// The certificates cannot be used.
+    #[error(transparent)]
+    Tls(Box<TlsError>),
     /// The data directory could not be opened, or another process has locked it.
     #[error(transparent)]
     Directory(#[from] DiskOpenError),
@@ -327,4 +331,10 @@ pub struct UnknownPeer {
 fn names(regions: &[RegionId]) -> String {
     let names: Vec<_> = regions.iter().map(RegionId::as_str).collect();
     if names.is_empty() { "no region".to_owned() } else { names.join(", ") }
+}
+
+impl From<TlsError> for StartError {
+    fn from(error: TlsError) -> Self {
+        Self::Tls(Box::new(error))
+    }
 }

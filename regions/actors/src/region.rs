@@ -1,5 +1,6 @@
 //! The API and the binary control a running region through this handle.
 
+mod access;
 mod agreement;
 mod definitions;
 mod members;
@@ -18,6 +19,7 @@ use tombolo_replication::leader::{TableCommand, WriteCommand};
 use tombolo_storage::disk::{Disk, RealDisk};
 use tombolo_storage::journal::JournalReader;
 use tombolo_storage::{Exhausted, StorageError, View};
+use tombolo_tls::Tls;
 use tombolo_topology::Settings;
 
 use crate::boot;
@@ -46,15 +48,18 @@ impl Region {
     /// Opens the region's directory, checks its identity, and starts its actors.
     ///
     /// Runs in an actix system, which must outlive the region.
-    pub async fn start(settings: Settings) -> Result<Self, StartError> {
+    pub async fn start(settings: Settings, tls: Tls) -> Result<Self, StartError> {
         let disk =
             boot::retry_while_exhausted(async || Ok(RealDisk::open(&settings.region.data_dir)?));
-        Self::start_on(Arc::new(disk.await?), settings).await
+        Box::pin(boot::start(Arc::new(disk.await?), settings, tls))
+            .await
+            .map(|running| Self(Arc::new(running)))
     }
 
     /// Starts a region on the given disk, such as a simulated one.
     pub async fn start_on(disk: Arc<dyn Disk>, settings: Settings) -> Result<Self, StartError> {
-        boot::start(disk, settings).await.map(|running| Self(Arc::new(running)))
+        let tls = Tls::load(&settings)?;
+        Box::pin(boot::start(disk, settings, tls)).await.map(|running| Self(Arc::new(running)))
     }
 
     /// The region's name.
@@ -102,11 +107,13 @@ impl Region {
 
     /// Returns true if the region accepts commands.
     pub fn is_ready(&self) -> bool {
+        let lacks_tokens = self.settings().security.tokens && self.tokens().is_outdated();
         self.0.leader.connected()
             && !self.0.supervisor.has_failed()
             && !self.is_catching_up()
             && !self.0.replicas.is_about_to_count()
             && self.is_member()
+            && !lacks_tokens
             && self.impairment().is_none()
     }
 
@@ -282,7 +289,7 @@ impl Region {
         if self.is_catching_up() {
             return Err(RegionBackupError::CatchingUp);
         }
-        self.0.backups.write(path, view).await
+        self.0.backups.write(path, view, self.0.tokens.file()).await
     }
 
     /// Returns the times of the latest successful and failed backups.

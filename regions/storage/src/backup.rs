@@ -59,6 +59,13 @@ pub enum BackupWriteError {
     Cancelled,
 }
 
+impl BackupWriteError {
+    /// Tells a full disk from other errors.
+    pub fn from_storage(error: StorageError) -> Self {
+        if error.is_full_disk() { Self::Full } else { Self::Storage(error) }
+    }
+}
+
 /// Writes a backup of `view` into the empty directory `disk`; durable at return. The manifest records
 /// `author` and the wall-clock time `taken_at_ms`.
 ///
@@ -72,7 +79,7 @@ pub fn back_up(
 ) -> Result<BackupManifest, BackupWriteError> {
     let result = write(view, disk, (cluster, author, taken_at_ms), should_continue);
     result.map_err(|error| match error {
-        BackupWriteError::Storage(error) if error.is_full_disk() => BackupWriteError::Full,
+        BackupWriteError::Storage(error) => BackupWriteError::from_storage(error),
         error => error,
     })
 }

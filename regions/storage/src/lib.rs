@@ -11,6 +11,7 @@
 
 mod amnesia;
 pub mod applied_at;
+pub mod audit;
 pub mod backup;
 pub mod disk;
 mod disk_space;
@@ -43,6 +44,7 @@ mod store;
 mod suspect;
 #[cfg(test)]
 mod test_store;
+pub mod token_file;
 mod versions;
 mod view;
 pub mod voter_record;

@@ -4,8 +4,8 @@
 //! settings. The error gives the setting, its value, its source and the allowed values. Unknown names are
 //! refused, so that a typo cannot pass for a default.
 //!
-//! The section tables declare each setting once, as data ([`reference()`]). Settings are read at start and
-//! never change while a region runs.
+//! The section tables declare each setting once, as data ([`reference()`]). Settings are read at start. Only
+//! `[tls]` can change while a region runs.
 
 mod address;
 mod backup;
@@ -14,6 +14,7 @@ mod coordinates;
 mod effective;
 mod error;
 mod field;
+mod jwt;
 mod layers;
 mod listeners;
 mod logging;
@@ -27,6 +28,7 @@ mod render;
 mod replication;
 mod rules;
 mod section;
+mod security;
 mod storage;
 mod web;
 
@@ -43,11 +45,13 @@ pub use cluster::{
 pub use coordinates::{Coordinates, CoordinatesError};
 pub use effective::EffectiveSetting;
 pub use error::{Origin, SettingsError};
+pub use jwt::{Jwt, JwtAlgorithm, KeySource, PrefixTemplate};
 pub use listeners::{Http, Listen};
 pub use logging::{Log, LogFormat, LogLevel, UnknownWord};
 pub use reference::{Allowed, SettingDoc, Unit, reference};
 pub use region::RegionSettings;
 pub use replication::Replication;
+pub use security::{Listener, Security, TlsMode, TlsSettings};
 pub use storage::{Clock, Items, Journal, Leader, Overlay, Requests, State};
 pub use web::{Admin, HostName, OtlpEndpoint, Telemetry, WebOrigin, WebTextError};
 
@@ -65,6 +69,12 @@ pub struct Settings {
     pub cluster: ClusterSettings,
     /// The listening addresses.
     pub listen: Listen,
+    /// The authentication of clients.
+    pub security: Security,
+    /// The encryption of connections, as it was at the start.
+    pub tls: TlsSettings,
+    /// The JWTs of an identity provider.
+    pub jwt: Jwt,
     /// The limits of the application API.
     pub http: Http,
     /// The admin listener and the console.
@@ -143,6 +153,9 @@ impl Settings {
             region: RegionSettings { name, data_dir: data_dir.into() },
             cluster: ClusterSettings::single(name, listen.replication.into()),
             listen,
+            security: Security::default(),
+            tls: TlsSettings::default(),
+            jwt: Jwt::default(),
             http: Http::default(),
             admin: Admin::default(),
             clock: Clock::default(),
@@ -170,6 +183,7 @@ impl Settings {
         }
         self.cluster.check(self.region.name)?;
         self.listen.check()?;
+        self.check_security()?;
         rules::check(self)
     }
 
@@ -188,6 +202,9 @@ impl Settings {
         self.listen.overlay(layers)?;
         self.cluster = ClusterSettings::single(self.region.name, self.listen.replication.into());
         self.cluster.overlay(layers)?;
+        self.security.overlay(layers)?;
+        self.tls.overlay(layers)?;
+        self.jwt.overlay(layers)?;
         self.http.overlay(layers)?;
         self.admin.overlay(layers)?;
         self.clock.overlay(layers)?;
@@ -203,11 +220,14 @@ impl Settings {
         self.telemetry.overlay(layers)
     }
 
-    fn sections(&self) -> [SectionValues; 16] {
+    fn sections(&self) -> [SectionValues; 19] {
         [
             self.region.values(),
             self.cluster.values(),
             self.listen.values(),
+            self.security.values(),
+            self.tls.values(),
+            self.jwt.values(),
             self.http.values(),
             self.admin.values(),
             self.clock.values(),
@@ -225,11 +245,14 @@ impl Settings {
     }
 }
 
-fn default_sections() -> [SectionValues; 16] {
+fn default_sections() -> [SectionValues; 19] {
     [
         RegionSettings::without_values(),
         ClusterSettings::default_values(),
         Listen::default().values(),
+        Security::default().values(),
+        TlsSettings::default().values(),
+        Jwt::default().values(),
         Http::default().values(),
         Admin::default().values(),
         Clock::default().values(),
@@ -246,10 +269,13 @@ fn default_sections() -> [SectionValues; 16] {
     ]
 }
 
-const SECTIONS: [(&str, &[Fact]); 16] = [
+const SECTIONS: [(&str, &[Fact]); 19] = [
     (RegionSettings::NAME, RegionSettings::FACTS),
     (ClusterSettings::NAME, ClusterSettings::FACTS),
     (Listen::NAME, Listen::FACTS),
+    (Security::NAME, Security::FACTS),
+    (TlsSettings::NAME, TlsSettings::FACTS),
+    (Jwt::NAME, Jwt::FACTS),
     (Http::NAME, Http::FACTS),
     (Admin::NAME, Admin::FACTS),
     (Clock::NAME, Clock::FACTS),

@@ -1,6 +1,7 @@
 //! These handlers let operators inspect and control the region and its cluster.
 
 pub(crate) mod agreement;
+pub(crate) mod audit;
 pub(crate) mod backups;
 pub(crate) mod console;
 pub(crate) mod counts;
@@ -10,4 +11,5 @@ pub(crate) mod links;
 pub(crate) mod members;
 pub(crate) mod region;
 pub(crate) mod settings;
+pub(crate) mod tokens;
 pub(crate) mod verify;

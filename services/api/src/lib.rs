@@ -7,8 +7,8 @@
 //!                                any step ─▶ Problem ─▶ application/problem+json
 //! ```
 //!
-//! - Each folder uses only those before it: `http`, `problem`, `telemetry`, `request`, `data`, `admin`,
-//!   `openapi`, `server`.
+//! - Each folder uses only those before it: `http`, `problem`, `telemetry`, `request`, `access`, `data`,
+//!   `admin`, `openapi`, `server`.
 //! - `server/api.rs` dispatches. A handler takes the shared `ApiContext` and one `ApiRequest`.
 //! - All input is bounded in size and time. One table maps each error to a status, a code and an outcome.
 //! - Unimplemented parts of the contract are refused by name, never ignored.
@@ -16,6 +16,7 @@
 //!
 //! The framework answers an invalid or oversized request head with a status and no body.
 
+mod access;
 mod admin;
 mod data;
 mod http;
@@ -25,10 +26,9 @@ mod request;
 mod server;
 mod telemetry;
 
-pub use admin::agreement::serve_witness;
 pub use http::rfc3339::text as rfc3339;
 pub use request::bodies;
 pub use server::{
-    Listeners, RunningServers, StartingServers, UNAUTHENTICATED_DIVISOR, open, serve,
+    Listeners, RunningServers, StartingServers, UNAUTHENTICATED_DIVISOR, open, serve, serve_witness,
 };
 pub use telemetry::metrics::DROPPED_LOG_LINES;

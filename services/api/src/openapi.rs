@@ -3,6 +3,7 @@
 //! Calls come from [`operations`], bodies from the serialized types, and statuses from the error table. Tests
 //! check that the document has exactly the routes, methods and codes that are served.
 
+mod access;
 mod conflicts;
 mod console;
 mod examples;
@@ -22,6 +23,7 @@ use actix_web::http::StatusCode;
 use utoipa::openapi::path::{Operation, OperationBuilder};
 use utoipa::openapi::request_body::RequestBodyBuilder;
 use utoipa::openapi::schema::{AnyOfBuilder, Schema};
+use utoipa::openapi::security::{Http, HttpAuthScheme, SecurityRequirement, SecurityScheme};
 use utoipa::openapi::tag::TagBuilder;
 use utoipa::openapi::{
     ComponentsBuilder, ContentBuilder, InfoBuilder, LicenseBuilder, OpenApi, OpenApiBuilder,
@@ -30,7 +32,7 @@ use utoipa::openapi::{
 
 use self::operations::{BodySpec, OperationSpec, ResponseSpec};
 use self::parameters::{Param, ParamLocation};
-use crate::http::route::{ListenerKind, RouteClass, Verb};
+use crate::http::route::{ListenerKind, RouteClass, Rule, Verb};
 use crate::request::ApiRequest;
 use crate::request::context::ApiContext;
 
@@ -44,16 +46,21 @@ that is not valid HTTP gets a status and no body. Every response carries a sessi
 sends its latest token to any region sees nothing older than its earlier reads and writes. An unknown \
 query parameter gets 400 `unknown_parameter`. A parameter of another call is ignored, unless it selects \
 an item or a range and the call changes a table. A definition that needs a feature of a later version \
-gets 422 `not_supported_yet`.";
+gets 422 `not_supported_yet`. If the region has `security.tokens`, send `Authorization: Bearer TOKEN`. A \
+port that needs TLS answers plain text with 400 `tls_required`.";
+
+/// The name of the security scheme.
+const BEARER: &str = "bearer";
 
 /// The groups of operations, in the order in which a user needs them.
-const TAGS: [(&str, &str); 7] = [
+const TAGS: [(&str, &str); 8] = [
     ("tables", "Define tables and their rules for concurrent writes"),
     ("items", "Read and write items"),
     ("conflicts", "Review and settle writes that lost to concurrent ones"),
     ("region", "Inspect and maintain this region"),
     ("links", "Manage the links to other regions"),
     ("members", "Manage the cluster's members"),
+    ("access", "Issue and revoke tokens, and read the audit log"),
     ("pages", "Browse the API reference and the console"),
 ];
 
@@ -94,7 +101,9 @@ fn document(listener: ListenerKind) -> OpenApi {
         .license(Some(licence));
     let tags =
         TAGS.map(|(name, meaning)| TagBuilder::new().name(name).description(Some(meaning)).build());
-    let components = ComponentsBuilder::new().schemas_from_iter(schemas::all());
+    let components = ComponentsBuilder::new()
+        .schemas_from_iter(schemas::all())
+        .security_scheme(BEARER, SecurityScheme::Http(Http::new(HttpAuthScheme::Bearer)));
     OpenApiBuilder::new()
         .info(info.build())
         .paths(paths.build())
@@ -119,6 +128,13 @@ fn describe(operation: &OperationSpec, listener: ListenerKind) -> Operation {
         .summary(Some(operation.summary))
         .extensions(Some([("x-codeSamples", samples)].into_iter().collect()))
         .tag(operation.tag);
+    let rule = operation.class.rule(operation.verb);
+    if rule != Rule::Open {
+        // A region without `security.tokens` needs none.
+        let either = [SecurityRequirement::new(BEARER, [""; 0]), SecurityRequirement::default()];
+        let needs = format!("With `security.tokens`, it needs {}.", rule.describe());
+        described = described.securities(Some(either)).description(Some(needs));
+    }
     let traced: &[&Param] =
         if operation.verb.is_safe() { &[] } else { &[&parameters::TRACEPARENT] };
     let common = parameters::ON_EVERY_CALL.iter().chain(traced);
@@ -136,12 +152,14 @@ fn describe(operation: &OperationSpec, listener: ListenerKind) -> Operation {
     for reply in operation.replies {
         described = described.response(reply.status.to_string(), success_response(reply));
     }
-    let is_checked = listener == ListenerKind::Admin && !operation.verb.is_safe();
-    let operators: &[&str] = if is_checked { problems::ADMIN_WRITE } else { &[] };
+    let is_checked = listener == ListenerKind::Admin && rule != Rule::Open;
+    let operators: &[&str] = if is_checked { problems::ADMIN_CALL } else { &[] };
+    let access: &[&str] = if rule == Rule::Open { &[] } else { problems::GUARDED_CALL };
     let contract: &[&str] =
         if operation.class.refuses_unknown_parameters() { problems::V1_CALL } else { &[] };
     let data: &[&str] = if operation.class.needs_data() { problems::DATA_CALL } else { &[] };
-    let common = problems::EVERY_CALL.iter().chain(contract).chain(operators).chain(data);
+    let common =
+        problems::EVERY_CALL.iter().chain(contract).chain(operators).chain(access).chain(data);
     let codes = operation.problems.iter().copied().flatten().chain(common).copied();
     for (status, meaning) in problems::by_status(codes) {
         described = described
@@ -173,6 +191,7 @@ fn success_response(reply: &ResponseSpec) -> Response {
 
 fn error_response(verb: Verb, status: u16, meaning: &str) -> Response {
     let headers: &[&Param] = match status {
+        401 => &[&parameters::CHALLENGE],
         412 => &[&parameters::SCOPE],
         415 if verb == Verb::Patch => {
             &[&parameters::ACCEPT, &parameters::ACCEPT_ENCODING, &parameters::ACCEPT_PATCH]

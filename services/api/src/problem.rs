@@ -2,6 +2,7 @@
 //!
 //! [`table`] maps each variant to its status and code, [`detail`] words it, and [`reply`] writes the response.
 
+mod access;
 mod detail;
 mod reply;
 mod table;
@@ -11,14 +12,16 @@ use core::time::Duration;
 use actix_web::http::Method;
 use tombolo_actors::{
     Impairment, MemberError, PauseError, RegionBackupError, RequestError, ResyncError, SubmitError,
-    TableError, VerifyError,
+    TableError, TokenError, VerifyError,
 };
 use tombolo_causality::RegionId;
 use tombolo_datatypes::{DataType, JsonError};
 use tombolo_protocol::{DecodeError, EncodeError, SessionTokenError};
+use tombolo_replication::access::Denial;
 use tombolo_replication::{KeyError, TableNameError};
 use tombolo_storage::StorageError;
 
+pub(crate) use self::access::{AccessRefusal, BadCredential, Limit};
 pub(crate) use self::detail::{Expected, Subject};
 pub(crate) use self::reply::ProblemBody;
 pub(crate) use self::table::ProblemEntry;
@@ -143,6 +146,24 @@ pub(crate) enum Problem {
     ForeignHost { host: String },
     #[error("the admin listener refuses cross-origin requests from {origin:?}")]
     ForeignOrigin { origin: String },
+    #[error("this port needs TLS; use https")]
+    TlsRequired,
+    #[error(transparent)]
+    Unauthenticated(#[from] BadCredential),
+    #[error("{limit}")]
+    Limited { limit: Limit, retry_after: Duration },
+    #[error(
+        "the region was restored, and honours tokens again once it has heard a peer's revocations"
+    )]
+    TokensOutdated,
+    #[error("the region has not got the identity provider's keys yet")]
+    KeysUnavailable,
+    #[error("invalid token request: {detail}")]
+    BadTokenRequest { detail: String },
+    #[error("no token has that id; GET /v1/tokens lists them")]
+    NoSuchToken,
+    #[error(transparent)]
+    Token(#[from] TokenError),
     /// The token of a session was not issued here, or is damaged.
     #[error(transparent)]
     BadSession(#[from] SessionTokenError),
@@ -208,13 +229,19 @@ impl From<RequestError> for Problem {
     }
 }
 
-/// Returns the hint on escaping a key's slashes, to be appended to an error.
+impl From<Denial> for Problem {
+    fn from(denial: Denial) -> Self {
+        Self::Request(denial.into())
+    }
+}
+
 impl From<TableNameError> for Problem {
     fn from(error: TableNameError) -> Self {
         Self::Request(error.into())
     }
 }
 
+/// Returns the hint on escaping a key's slashes, to be appended to an error.
 fn slash_hint(escaped: Option<&str>) -> String {
     let written = |path| format!("; write a slash in a key as %2F: {:?}", excerpt(path));
     escaped.map(written).unwrap_or_default()

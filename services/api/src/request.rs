@@ -1,5 +1,6 @@
 //! A request gives its handler the path's variables, the guarantees and the body.
 
+pub(crate) mod audit;
 pub mod bodies;
 pub(crate) mod body;
 pub(crate) mod conditions;
@@ -26,16 +27,29 @@ use tombolo_replication::idempotency::RequestIdentity;
 use tombolo_replication::leader::Condition;
 use tombolo_replication::{Key, SpanContext};
 
+use self::audit::AuditTrail;
 use self::body::{Media, read_json};
 use self::context::ApiContext;
 use self::query::Query;
+use crate::http::connections::ClientConnection;
 use crate::http::percent::{Plus, decode};
 use crate::http::route::{KeyLocation, ListenerKind, Route};
 use crate::problem::{Expected, Problem, Subject};
 use crate::telemetry::traces::RequestSpan;
 
+/// The sender of a request.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Source<'a> {
+    Client(&'a ClientConnection),
+    /// The console, which repeats the credential of its viewer.
+    Console,
+    /// Another region, which has authenticated the client.
+    Peer,
+}
+
 /// A request from a client, a peer or the console.
 pub(crate) struct ApiRequest<'a> {
+    pub(crate) source: Source<'a>,
     pub(crate) listener: ListenerKind,
     pub(crate) method: &'a Method,
     pub(crate) uri: &'a Uri,
@@ -48,6 +62,8 @@ pub(crate) struct ApiRequest<'a> {
     pub(crate) span: Option<SpanContext>,
     /// The sampling decision, which a forwarded request carries.
     pub(crate) trace: Option<&'a RequestSpan<'a>>,
+    /// The entry in the audit log, if the request is an operator's action.
+    pub(crate) audit: Option<Box<AuditTrail>>,
 }
 
 impl<'a> ApiRequest<'a> {
@@ -58,6 +74,21 @@ impl<'a> ApiRequest<'a> {
 
     pub(crate) fn query(&self) -> Query<'a> {
         Query(self.uri.query().unwrap_or_default())
+    }
+
+    /// Returns the client's connection, if the request came on one.
+    pub(crate) fn connection(&self) -> Option<&'a ClientConnection> {
+        match self.source {
+            Source::Client(connection) => Some(connection),
+            Source::Console | Source::Peer => None,
+        }
+    }
+
+    /// Adds to the audit log's target what the path does not tell.
+    pub(crate) fn note(&mut self, name: &str, value: &str) {
+        if let Some(audit) = &mut self.audit {
+            audit.note(name, value);
+        }
     }
 
     /// Decodes the name of the table, peer or member in the path.

@@ -110,7 +110,7 @@ function connect() {
   stream.element.hidden = true;
   stream.element.setAttribute("hx-ext", "sse");
   stream.element.setAttribute("sse-connect", byId("connection").dataset.events);
-  stream.element.setAttribute("sse-swap", "page,beat,fault,busy");
+  stream.element.setAttribute("sse-swap", "page,beat,fault,busy,ended");
   document.body.append(stream.element);
   htmx.process(stream.element);
   schedule(lose, SILENCE_MS);
@@ -122,12 +122,26 @@ function lose() {
   showTimes(byId("offline"));
   showConnection("lost");
   schedule(connect, RECONNECT_MS);
+  if (byId("logout")) checkSession();
+}
+
+function showLogin() {
+  disconnect();
+  location.assign("login");
+}
+
+// A refused stream looks like a broken one. The login page redirects only while the session lasts.
+async function checkSession() {
+  const options = { redirect: "manual", signal: AbortSignal.timeout(SILENCE_MS) };
+  const response = await fetch("login", options).catch(() => null);
+  if ([200, 401].includes(response?.status)) showLogin();
 }
 
 function receive(event) {
   // The swap of htmx would replace nodes.
   event.preventDefault();
   const { type, data } = event.detail;
+  if (type === "ended") return showLogin();
   if (type === "busy") {
     disconnect();
     showConnection("busy", "Too many console tabs are open on this region. Reload to update this one.");

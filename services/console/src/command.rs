@@ -3,7 +3,8 @@
 use std::fmt;
 
 /// Commands that need `--admin-url`. The others take the admin listener as their `--url`.
-const ADMIN_COMMANDS: [&str; 5] = ["failover", "links", "members", "settings", "verify"];
+const ADMIN_COMMANDS: [&str; 7] =
+    ["audit", "failover", "links", "members", "settings", "tokens", "verify"];
 
 /// A `tombolo` command. Its `Display` is safe to paste, whatever the arguments hold.
 #[derive(Clone, Debug)]

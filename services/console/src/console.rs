@@ -2,18 +2,17 @@
 
 use std::sync::Arc;
 
-use askama::Template;
 use tokio::sync::Semaphore;
 
 use crate::backend::Backend;
 use crate::context::{Context, Method};
 use crate::error::Error;
 use crate::http::{Request, Response, ResponseBody};
-use crate::layout::Layout;
+use crate::layout::{Layout, Login, NavSection};
 use crate::notices::Notices;
 use crate::peer_cache::PeerCache;
 use crate::view::{Page, PageResult, Rendered};
-use crate::{assets, cluster, data, events, url};
+use crate::{assets, cluster, data, events, security, url};
 
 /// The console's permission to make changes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -46,24 +45,42 @@ impl Console {
         }
     }
 
+    /// The embedded file that a `GET` asks for, if any. Files hold no data and need no login.
+    pub fn asset(&self, request: &Request) -> Option<Response> {
+        let mut query = form_urlencoded::parse(request.query.as_bytes());
+        let version = query.find(|(name, _)| name == "v").map(|(_, value)| value);
+        assets::respond(page_path(request), version.as_deref()).filter(|_| request.form.is_none())
+    }
+
+    /// The login page, with `message` as an error. It shows nothing of the request.
+    pub fn login(&self, request: &Request, status: u16, message: Option<&str>) -> Response {
+        let (region, base) = (&*self.region, &url::base(&request.path));
+        Response::document(status, &Login { region, base, message, version: assets::version() })
+    }
+
     /// Answers a request. It must run where `tokio::task::spawn_local` works.
     pub async fn respond(&self, backend: Arc<dyn Backend>, request: Request) -> Response {
+        if let Some(file) = self.asset(&request) {
+            return file;
+        }
         let cx = Context::new(self.clone(), backend, &request);
         let method = if request.form.is_some() { Method::Post } else { Method::Get };
-        let path = match request.path.as_str() {
-            "/console" | "/console/" => "overview",
-            "/console.js" => "assets/console.js",
-            path => path.strip_prefix("/console/").unwrap_or(path),
-        };
+        let path = page_path(&request);
         if method == Method::Get {
-            if let Some(file) = assets::respond(path, cx.param("v")) {
-                return file;
-            }
             if path == "events" {
                 return events::respond(cx, Arc::clone(&self.streams));
             }
+            if path == "login" || path == "overview" && !cx.may_monitor() {
+                return redirect(&request, &NavSection::first(&cx).path());
+            }
         }
-        match route(&cx, method, path).await.unwrap_or_else(|error| Rendered::error(path, &error)) {
+        let rendered = match route(&cx, method, path).await {
+            Err(error) if error.is_unauthenticated() => {
+                return self.login(&request, 401, Some("The session has ended. Sign in again."));
+            }
+            outcome => outcome.unwrap_or_else(|error| Rendered::error(path, &error)),
+        };
+        match rendered {
             Rendered::Page(page) => self.document(&cx, &request, path, &page),
             Rendered::Fragment(html) => Response::html(200, html),
             Rendered::Json(value) => Response::new(
@@ -72,10 +89,8 @@ impl Console {
                 ResponseBody::Full(value.to_string().into_bytes()),
             ),
             Rendered::Done { target, notice } => {
-                let number = self.notices.add(notice).to_string();
-                let target = url::with_query(&target, &[("notice", &number)]);
-                let location = url::base(&request.path) + &target;
-                Response::html(303, String::new()).header("location", location)
+                let number = self.notices.add(cx.viewer(), notice).to_string();
+                redirect(&request, &url::with_query(&target, &[("notice", &number)]))
             }
         }
     }
@@ -86,22 +101,34 @@ impl Console {
         } else {
             "events".to_owned()
         };
-        let notice = cx.param("notice").and_then(|number| self.notices.take(number.parse().ok()?));
+        let number = cx.param("notice").and_then(|number| number.parse().ok());
+        let notice = number.and_then(|number| self.notices.take(cx.viewer(), number));
         let base = &url::base(&request.path);
-        match (Layout { cx, page, base, events, notice, version: assets::version() }).render() {
-            Ok(html) => Response::html(page.failure.as_ref().map_or(200, |it| it.status), html),
-            Err(error) => {
-                let text = Error::from(error).to_string().into_bytes();
-                Response::new(500, "text/plain; charset=utf-8", ResponseBody::Full(text))
-            }
-        }
+        let layout = Layout { cx, page, base, events, notice, version: assets::version() };
+        Response::document(page.failure.as_ref().map_or(200, |it| it.status), &layout)
     }
+}
+
+/// The request's path, relative to `/console/`.
+fn page_path(request: &Request) -> &str {
+    match request.path.as_str() {
+        "/console" | "/console/" => "overview",
+        "/console.js" => "assets/console.js",
+        path => path.strip_prefix("/console/").unwrap_or(path),
+    }
+}
+
+fn redirect(request: &Request, target: &str) -> Response {
+    Response::html(303, String::new()).header("location", url::base(&request.path) + target)
 }
 
 /// Runs the page or action at `path`, which is relative to `/console/`.
 pub(crate) async fn route(cx: &Context, method: Method, path: &str) -> PageResult {
     if method == Method::Post && !cx.is_writable() {
         return Err(Error::ReadOnly);
+    }
+    if let Some(outcome) = security::route(cx, method, path).await {
+        return outcome;
     }
     match cluster::route(cx, method, path).await {
         Some(outcome) => outcome,

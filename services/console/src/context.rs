@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use serde::de::DeserializeOwned;
+use tombolo_replication::access::Principal;
 
 use crate::backend::{AdminCall, AdminReply, Backend};
 use crate::cluster::model::Region;
@@ -23,7 +24,9 @@ pub(crate) enum Method {
 pub(crate) struct Context {
     console: Console,
     backend: Arc<dyn Backend>,
-    host: String,
+    /// The URL of the admin listener, as the browser reaches it.
+    url: String,
+    principal: Option<Arc<Principal>>,
     /// The form's fields, then the query's.
     params: Vec<(String, String)>,
 }
@@ -33,12 +36,23 @@ impl Context {
         let form = form_urlencoded::parse(request.form.as_deref().unwrap_or_default());
         let query = form_urlencoded::parse(request.query.as_bytes());
         let params = form.into_owned().chain(query.into_owned()).collect();
-        Self { console, backend, host: request.host.clone(), params }
+        let url = format!("{}://{}", if request.is_tls { "https" } else { "http" }, request.host);
+        Self { console, backend, url, principal: request.principal.clone(), params }
     }
 
     /// The region that serves the console.
     pub(crate) fn region(&self) -> &str {
         &self.console.region
+    }
+
+    /// The viewer, unless tokens are off.
+    pub(crate) fn principal(&self) -> Option<&Principal> {
+        self.principal.as_deref()
+    }
+
+    /// The id that owns the viewer's notices. It is empty if tokens are off.
+    pub(crate) fn viewer(&self) -> &str {
+        self.principal().map_or("", |principal| &principal.id)
     }
 
     pub(crate) fn is_writable(&self) -> bool {
@@ -85,7 +99,7 @@ impl Context {
 
     /// The latest answer of `peer`, at once. An old answer is refreshed in the background.
     pub(crate) fn cached<T: DeserializeOwned>(&self, peer: &str, target: &str) -> Cached<T> {
-        self.console.peers.get(&self.backend, peer, target)
+        self.console.peers.get(&self.backend, self.principal(), peer, target)
     }
 
     /// The names of the cluster's members.
@@ -95,6 +109,6 @@ impl Context {
 
     /// A command addressed to this region.
     pub(crate) fn command(&self, words: &[&str]) -> Command {
-        Command::new(&format!("http://{}", self.host), words)
+        Command::new(&self.url, words)
     }
 }

@@ -2,7 +2,7 @@
 //!
 //! A page reads only this region's copy. Fragments that the page loads later ask peers and walk data.
 
-mod choice;
+pub(crate) mod choice;
 mod condition;
 mod conflicts;
 mod convergence;
@@ -12,7 +12,7 @@ mod items;
 mod json;
 mod key;
 mod model;
-mod paging;
+pub(crate) mod paging;
 mod tables;
 #[cfg(test)]
 mod tests;
@@ -75,6 +75,6 @@ struct CommandLine {
     command: Command,
 }
 
-fn command(command: Command) -> PageResult {
+pub(crate) fn command(command: Command) -> PageResult {
     Rendered::fragment(&CommandLine { command })
 }

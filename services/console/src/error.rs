@@ -67,6 +67,11 @@ impl Error {
         }
     }
 
+    /// Returns true if the session has ended or its token is revoked.
+    pub(crate) fn is_unauthenticated(&self) -> bool {
+        self.status() == 401
+    }
+
     /// The contract's code of a refusal.
     pub(crate) fn code(&self) -> Option<&str> {
         match self {

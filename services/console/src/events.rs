@@ -8,6 +8,7 @@
 //! | `beat` | none: nothing has changed |
 //! | `fault` | the reason why the page cannot be rendered |
 //! | `busy` | none: too many streams are open, and this one ends |
+//! | `ended` | none: the session has ended, and so does the stream |
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -16,6 +17,7 @@ use futures_util::{StreamExt, stream};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::Instant;
 
+use crate::backend::AdminCall;
 use crate::console::route;
 use crate::context::{Context, Method};
 use crate::http::{Response, ResponseBody};
@@ -24,13 +26,16 @@ use crate::view::{Page, Rendered};
 /// Open event streams. A further page says that it is not live, and tries again.
 pub(crate) const EVENT_STREAMS_MAX: usize = 32;
 const INTERVAL: Duration = Duration::from_millis(500);
+/// A page that is not live makes no calls, so its stream checks the session this often.
+const SESSION_CHECK_INTERVAL: Duration = Duration::from_secs(10);
 
 struct Subscription {
     cx: Context,
     /// The content that the browser has.
     sent: String,
-    /// The earliest time for the next rendering; `None` if the page is not live.
-    due: Option<Instant>,
+    /// The earliest time for the next rendering or check of the session.
+    due: Instant,
+    is_live: bool,
     _permit: OwnedSemaphorePermit,
 }
 
@@ -40,13 +45,15 @@ pub(crate) fn respond(cx: Context, streams: Arc<Semaphore>) -> Response {
             let subscription = Subscription {
                 cx,
                 sent: String::new(),
-                due: Some(Instant::now()),
+                due: Instant::now(),
+                is_live: true,
                 _permit: permit,
             };
             stream::unfold((subscription, Duration::ZERO), |(mut subscription, wait)| async move {
                 tokio::time::sleep(wait).await;
-                Some((subscription.next().await, (subscription, INTERVAL)))
+                Some((subscription.next().await?, (subscription, INTERVAL)))
             })
+            .chain(stream::iter([event("ended", "")]))
             .boxed_local()
         }
         Err(_) => stream::iter([event("busy", "")]).boxed_local(),
@@ -56,27 +63,38 @@ pub(crate) fn respond(cx: Context, streams: Arc<Semaphore>) -> Response {
 }
 
 impl Subscription {
-    async fn next(&mut self) -> String {
-        let Some(path) =
-            self.cx.filled("live").filter(|_| self.due.is_some_and(|due| due <= Instant::now()))
-        else {
-            return event("beat", "");
+    /// The next event, or `None` once the session has ended.
+    async fn next(&mut self) -> Option<String> {
+        if Instant::now() < self.due {
+            return Some(event("beat", ""));
+        }
+        let Some(path) = self.cx.filled("live").filter(|_| self.is_live) else {
+            self.due = Instant::now() + SESSION_CHECK_INTERVAL;
+            return (!self.has_session_ended().await).then(|| event("beat", ""));
         };
-        match route(&self.cx, Method::Get, path).await {
+        Some(match route(&self.cx, Method::Get, path).await {
             Ok(Rendered::Page(Page { html, refresh: Some(refresh), .. })) => {
-                self.due = Some(Instant::now() + refresh);
+                self.due = Instant::now() + refresh;
                 if html == self.sent {
-                    return event("beat", "");
+                    return Some(event("beat", ""));
                 }
                 self.sent = html;
                 event("page", &self.sent)
             }
             Ok(_) => {
-                self.due = None;
+                self.is_live = false;
                 event("beat", "")
             }
+            Err(error) if error.is_unauthenticated() => return None,
             Err(error) => event("fault", &error.to_string()),
-        }
+        })
+    }
+
+    /// Asks with a call that every scope may make.
+    async fn has_session_ended(&self) -> bool {
+        let call = AdminCall::get("/v1/tables");
+        self.cx.principal().is_some()
+            && self.cx.send(call).await.is_err_and(|error| error.is_unauthenticated())
     }
 }
 

@@ -1,8 +1,13 @@
 //! Requests and responses, independent of any web framework.
 
 use std::fmt;
+use std::sync::Arc;
 
+use askama::Template;
 use futures_util::stream::LocalBoxStream;
+use tombolo_replication::access::Principal;
+
+use crate::error::Error;
 
 /// A page may load only the console's own files, and run no inline script or style.
 const POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; \
@@ -20,6 +25,10 @@ pub struct Request {
     pub host: String,
     /// The URL-encoded body of a `POST`; `None` for a `GET`.
     pub form: Option<Vec<u8>>,
+    /// True if the request came over TLS. The commands shown then use `https://`.
+    pub is_tls: bool,
+    /// The viewer, or `None` if tokens are off.
+    pub principal: Option<Arc<Principal>>,
 }
 
 /// The console's answer.
@@ -63,6 +72,17 @@ impl Response {
 
     pub(crate) fn html(status: u16, html: String) -> Self {
         Self::new(status, "text/html; charset=utf-8", ResponseBody::Full(html.into_bytes()))
+    }
+
+    /// A whole document, or the reason why it cannot be rendered.
+    pub(crate) fn document(status: u16, document: &impl Template) -> Self {
+        match document.render() {
+            Ok(html) => Self::html(status, html),
+            Err(error) => {
+                let text = Error::from(error).to_string().into_bytes();
+                Self::new(500, "text/plain; charset=utf-8", ResponseBody::Full(text))
+            }
+        }
     }
 
     /// Sets a header, replacing an earlier value.

@@ -19,22 +19,48 @@ pub(crate) enum NavSection {
     Convergence,
     Members,
     Settings,
+    Tokens,
+    Audit,
 }
 
-const NAVIGATION: [(&str, &[NavSection]); 3] = [
+const NAVIGATION: [(&str, &[NavSection]); 4] = [
     ("Monitor", &[NavSection::Overview, NavSection::Map, NavSection::Links, NavSection::Latency]),
     ("Data", &[NavSection::Tables, NavSection::Items, NavSection::Conflicts]),
     (
         "Cluster",
         &[NavSection::Failover, NavSection::Convergence, NavSection::Members, NavSection::Settings],
     ),
+    ("Security", &[NavSection::Tokens, NavSection::Audit]),
 ];
 
 impl NavSection {
     /// The section that the first segment of `path` names.
     pub(crate) fn of(path: &str) -> Option<Self> {
         let first = path.split('/').next()?;
-        NAVIGATION.iter().flat_map(|(_, group)| *group).copied().find(|it| it.path() == first)
+        Self::all().find(|it| it.path() == first)
+    }
+
+    /// The first section that the viewer may open.
+    pub(crate) fn first(cx: &Context) -> Self {
+        Self::all().find(|it| it.is_offered(cx)).unwrap_or(Self::Tables)
+    }
+
+    fn all() -> impl Iterator<Item = Self> {
+        NAVIGATION.iter().flat_map(|(_, group)| *group).copied()
+    }
+
+    /// Returns true if the viewer may make the calls of the section's page.
+    fn is_offered(self, cx: &Context) -> bool {
+        match self {
+            Self::Overview | Self::Latency | Self::Settings => cx.may_monitor(),
+            Self::Map | Self::Links | Self::Failover | Self::Convergence | Self::Members => {
+                cx.may_see_cluster()
+            }
+            Self::Tables => true,
+            Self::Items => cx.may_read_items() || cx.may_write_items(),
+            Self::Conflicts => cx.may_read_items(),
+            Self::Tokens | Self::Audit => cx.may_administer_cluster(),
+        }
     }
 
     pub(crate) fn name(self) -> &'static str {
@@ -50,10 +76,12 @@ impl NavSection {
             Self::Convergence => "Convergence",
             Self::Members => "Members",
             Self::Settings => "Settings",
+            Self::Tokens => "Tokens",
+            Self::Audit => "Audit",
         }
     }
 
-    fn path(self) -> String {
+    pub(crate) fn path(self) -> String {
         self.name().to_ascii_lowercase()
     }
 }
@@ -73,7 +101,27 @@ pub(crate) struct Layout<'a> {
     pub(crate) version: &'a str,
 }
 
+/// The document for a browser without a session. It runs no script.
+#[derive(Template)]
+#[template(path = "login.html")]
+pub(crate) struct Login<'a> {
+    pub(crate) region: &'a str,
+    pub(crate) base: &'a str,
+    pub(crate) message: Option<&'a str>,
+    pub(crate) version: &'a str,
+}
+
 impl Layout<'_> {
+    /// The groups of sections that the viewer may open.
+    fn navigation(&self) -> Vec<(&'static str, Vec<NavSection>)> {
+        let offered = |(group, sections): (_, &[NavSection])| {
+            let sections: Vec<_> =
+                sections.iter().copied().filter(|it| it.is_offered(self.cx)).collect();
+            (!sections.is_empty()).then_some((group, sections))
+        };
+        NAVIGATION.into_iter().filter_map(offered).collect()
+    }
+
     fn current(&self) -> &'static str {
         self.page.section.map_or("", NavSection::name)
     }

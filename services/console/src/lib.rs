@@ -2,9 +2,10 @@
 //!
 //! The console is a client of the admin REST contract, which it reaches through a [`Backend`].
 //! Every action is therefore a REST call with an equal command, and none bypasses a check.
-//! All files are embedded and all links are relative. No page waits for another region.
+//! All files are embedded and all links are relative. Only the audit log waits for other regions.
 //!
 //! The crate has no server and no authentication: both belong to the admin listener.
+//! It offers only what the viewer may do, but the backend decides.
 
 mod assets;
 mod backend;
@@ -20,6 +21,8 @@ mod http;
 mod layout;
 mod notices;
 mod peer_cache;
+mod permission;
+mod security;
 #[cfg(test)]
 mod tests;
 mod url;

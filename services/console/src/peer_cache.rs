@@ -1,7 +1,8 @@
 //! The latest answers of other regions, so that no page waits for one.
 //!
 //! Only a lookup starts a refresh, and each entry has at most one under way. Peers are therefore
-//! asked equally often for one viewer or many, and never for none.
+//! asked equally often for one tab or many, and never for none. An answer depends on the viewer's
+//! grant, so viewers share an entry only if both id and grant are equal.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -9,6 +10,7 @@ use std::time::Duration;
 
 use serde::de::DeserializeOwned;
 use tokio::time::Instant;
+use tombolo_replication::access::{Grant, Principal};
 
 use crate::backend::{AdminCall, AdminReply, Backend};
 
@@ -35,8 +37,8 @@ struct Entry {
     is_refreshing: bool,
 }
 
-/// A peer and a target.
-type Key = (String, String);
+/// A peer, a target, and the viewer's id and grant. Two JWTs of one subject have the same id.
+type Key = (String, String, Option<(String, Grant)>);
 
 /// The cache. Clones share it.
 #[derive(Clone, Debug, Default)]
@@ -46,10 +48,12 @@ impl PeerCache {
     pub(crate) fn get<T: DeserializeOwned>(
         &self,
         backend: &Arc<dyn Backend>,
+        viewer: Option<&Principal>,
         peer: &str,
         target: &str,
     ) -> Cached<T> {
-        let key = (peer.to_owned(), target.to_owned());
+        let viewer = viewer.map(|it| (it.id.clone(), it.grant.clone()));
+        let key = (peer.to_owned(), target.to_owned(), viewer);
         let mut entries = self.entries();
         if entries.len() >= PEER_ANSWERS_MAX && !entries.contains_key(&key) {
             let oldest = entries.iter().min_by_key(|(_, entry)| entry.asked_at);
@@ -90,15 +94,35 @@ impl PeerCache {
 
 #[cfg(test)]
 mod tests {
+    use serde_json::Value;
+    use tombolo_replication::access::RequestLimits;
+
     use super::*;
     use crate::tests::{Mock, run};
+
+    #[test]
+    fn one_subject_with_another_grant_gets_no_cached_answer() {
+        run(async {
+            let (cache, backend): (_, Arc<dyn Backend>) = (PeerCache::default(), Mock::healthy());
+            let has_answer = |grant| {
+                let (id, name, limits) = ("jwt:a".into(), "a".into(), RequestLimits::default());
+                let viewer = Principal { id, name, grant, limits };
+                cache.get::<Value>(&backend, Some(&viewer), "eu-west", "/v1/links").value.is_some()
+            };
+            let tasks = tokio::task::LocalSet::new();
+            assert!(!tasks.run_until(async { has_answer(Grant::ALL) }).await);
+            tasks.await;
+            assert!(has_answer(Grant::ALL));
+            assert!(!has_answer(Grant { key_prefix: "a/".into(), ..Grant::ALL }));
+        });
+    }
 
     #[test]
     fn the_cache_of_peer_answers_is_bounded() {
         run(async {
             let (cache, backend): (_, Arc<dyn Backend>) = (PeerCache::default(), Mock::healthy());
             for number in 0..=PEER_ANSWERS_MAX {
-                cache.get::<()>(&backend, "eu-west", &format!("/{number}"));
+                cache.get::<()>(&backend, None, "eu-west", &number.to_string());
             }
             assert_eq!(cache.entries().len(), PEER_ANSWERS_MAX);
         });

@@ -2,7 +2,10 @@
 
 mod alarms;
 mod pages;
+mod permissions;
 mod routing;
+mod security;
+mod sessions;
 
 use std::collections::BTreeMap;
 use std::future;
@@ -10,6 +13,7 @@ use std::sync::{Arc, Mutex};
 
 use futures_util::future::LocalBoxFuture;
 use serde_json::{Value, json};
+use tombolo_replication::access::{Grant, Principal, RequestLimits, Scope};
 
 use crate::{Access, AdminCall, AdminReply, Backend, Console, Request, Response, ResponseBody};
 
@@ -24,12 +28,14 @@ pub(crate) struct Mock {
     resources: Mutex<BTreeMap<(String, String), Value>>,
     calls: Mutex<Vec<AdminCall>>,
     console: Console,
+    principal: Mutex<Option<Arc<Principal>>>,
 }
 
 impl Backend for Mock {
     fn call(&self, call: AdminCall) -> LocalBoxFuture<'static, Result<AdminReply, String>> {
         self.calls.lock().unwrap().push(call.clone());
-        let key = (call.peer.unwrap_or(OWN.into()), call.target);
+        let path = call.target.split('?').next().unwrap().to_owned();
+        let key = (call.peer.unwrap_or(OWN.into()), path);
         let body = match self.resources.lock().unwrap().get(&key) {
             Some(body) => body.clone(),
             None if call.method == "GET" => return Box::pin(future::pending()),
@@ -51,7 +57,12 @@ impl Mock {
 
     fn new(access: Access) -> Arc<Self> {
         let console = Console::new(OWN.into(), access);
-        let mock = Self { resources: Mutex::default(), calls: Mutex::default(), console };
+        let mock = Self {
+            resources: Mutex::default(),
+            calls: Mutex::default(),
+            console,
+            principal: Mutex::default(),
+        };
         for region in REGIONS {
             for (name, body) in resources(region).as_object().unwrap() {
                 mock.edit(region, name, |it| *it = body.clone());
@@ -75,10 +86,15 @@ impl Mock {
     }
 
     async fn request(self: &Arc<Self>, target: &str, form: Option<&str>) -> Response {
-        let (path, query) = target.split_once('?').unwrap_or((target, ""));
-        let (path, query, form) = (path.into(), query.into(), form.map(Into::into));
-        let request = Request { path, query, host: "localhost:7402".into(), form };
-        self.console.respond(self.clone(), request).await
+        let principal = self.principal.lock().unwrap().clone();
+        self.console.respond(self.clone(), Request { principal, ..request(target, form) }).await
+    }
+
+    /// Makes the next requests as the principal `id`.
+    fn sign_in(&self, id: &str, grant: Grant) {
+        let (name, limits) = (format!("<{id}>"), RequestLimits::default());
+        *self.principal.lock().unwrap() =
+            Some(Arc::new(Principal { id: id.into(), name, grant, limits }));
     }
 
     /// A page, once the peers have answered.
@@ -98,6 +114,20 @@ impl Mock {
     }
 }
 
+fn request(target: &str, form: Option<&str>) -> Request {
+    let (path, query) = target.split_once('?').unwrap_or((target, ""));
+    let (path, query, form) = (path.into(), query.into(), form.map(Into::into));
+    Request { path, query, host: "localhost:7402".into(), form, is_tls: false, principal: None }
+}
+
+fn grant(scopes: &[Scope]) -> Grant {
+    Grant { scopes: scopes.iter().copied().collect(), ..Grant::ALL }
+}
+
+fn header<'a>(response: &'a Response, name: &str) -> &'a str {
+    &response.headers.iter().find(|(other, _)| *other == name).unwrap().1
+}
+
 fn resources(region: &str) -> Value {
     let links = REGIONS.iter().filter(|peer| **peer != region).map(|peer| {
         json!({
@@ -115,21 +145,35 @@ fn resources(region: &str) -> Value {
     };
     let settings = [setting("log.level", "info", false), setting("region.name", region, true)];
     let homed = json!({"mode": "leader_follower", "home": "ap-southeast", "acks": "async"});
+    let table = |name: &str, strategy: Value| {
+        json!({
+            "name": name, "strategy": strategy, "type": "register", "resolver": "last_write_wins",
+            "consistency": "eventual", "regions": REGIONS,
+        })
+    };
+    let (accounts, users) =
+        (table("accounts", homed), table("users", json!({"mode": "multi_leader"})));
     json!({
         "links": {"links": links.collect::<Vec<_>>()},
         "region": {
             "is_member": true, "members": REGIONS, "exceptions": [], "version": "0.1.0",
-            "storage_full": false, "catching_up": false,
+            "storage_full": false, "catching_up": false, "version_vector": {},
         },
         "members": {"epoch": 0, "members": members, "removed": [], "agreement": {
             "begun": true, "leader": OWN, "term": 1, "voters": REGIONS, "witnesses": [],
             "silent": [], "upgrade_needed": [],
         }},
-        "tables": {"tables": [
-            {"name": "accounts", "strategy": homed},
-            {"name": "users", "strategy": {"mode": "multi_leader"}},
+        "tables": {"tables": [accounts, users]},
+        "tables/accounts": accounts,
+        "tables/users": users,
+        "counts": {"tables": [
+            {"table": "accounts", "open_conflicts": 2}, {"table": "users", "open_conflicts": 3},
         ]},
-        "counts": {"tables": [{"open_conflicts": 2}, {"open_conflicts": 3}]},
+        "tokens": {"tokens": [{
+            "id": "t1", "name": "<shop>", "scopes": ["read"], "tables": ["a*"], "key_prefix": "<k>",
+            "created_at": SINCE, "created_in": OWN, "expires_at": SINCE, "expired": true,
+            "requests_per_s_max": 1000, "connections_max": null,
+        }]},
         "series": {"interval_s": 5, "times": [], "routes": [], "links": []},
         "settings": {"settings": settings},
     })

@@ -1,5 +1,6 @@
 //! Defines the command line.
 
+mod access;
 mod backups;
 mod client_args;
 mod forks;
@@ -18,6 +19,9 @@ use clap::{Args, CommandFactory, Parser, Subcommand, ValueEnum};
 use clap_complete::Shell;
 use tombolo_causality::RegionId;
 
+pub(crate) use self::access::{
+    AuditArgs, CertsArgs, CertsSubcommand, CreateToken, TokensArgs, TokensSubcommand,
+};
 pub(crate) use self::backups::{Backup, Restore};
 pub(crate) use self::client_args::{ClientArgs, DEFAULT_URL, Format};
 pub(crate) use self::forks::RecoverFork;
@@ -88,6 +92,13 @@ pub(crate) enum CliCommand {
     Counts,
     /// Show a running region's settings and where each value comes from.
     Settings,
+    /// List, create and revoke the tokens with which clients authenticate.
+    Tokens(TokensArgs),
+    /// List the operators' actions in all regions, and their refusals, newest first.
+    Audit(AuditArgs),
+    /// Create a certificate authority, and certificates for regions.
+    #[command(args = ClientArgs::hidden_except(&["output"]))]
+    Certs(CertsArgs),
     /// Back up a running region.
     Backup(Backup),
     #[command(args = ClientArgs::hidden_except(&["output"]))]
@@ -140,6 +151,9 @@ pub(crate) struct Demo {
     /// Restart a region when its process exits.
     #[arg(long)]
     pub(crate) restart: bool,
+    /// Use TLS and tokens. Prints the file of the authority as ca=FILE, and a new token as token=TOKEN.
+    #[arg(long)]
+    pub(crate) secure: bool,
     /// List the available regions and exit.
     #[arg(long)]
     pub(crate) list: bool,
@@ -209,7 +223,7 @@ mod tests {
         }
         let admin = ["tombolo", "links", "--url", "a:1", "--admin-url", "b:9"];
         assert_eq!(Cli::parse_from(admin).asking.admin().to_string(), "http://b:9");
-        assert_eq!(refused(&["links", "--url", "https://a"]), Some(ErrorKind::ValueValidation));
+        assert_eq!(refused(&["links", "--url", "ftp://a"]), Some(ErrorKind::ValueValidation));
     }
 
     fn help(command: &str) -> String {
@@ -218,7 +232,8 @@ mod tests {
 
     #[test]
     fn commands_that_call_no_region_accept_client_options_but_do_not_list_them() {
-        let options = ["--url=a:1", "--admin-url=a:2", "--session=s", "--output=json"];
+        let options =
+            ["--url=a:1", "--admin-url=a:2", "--session=s", "--ca=f", "--token=t", "--output=json"];
         for (command, prints_json) in [
             (&["serve", "--config=f"][..], false),
             (&["demo"], false),
@@ -228,7 +243,7 @@ mod tests {
             (&["recover-fork", "--config=f"], true),
         ] {
             let help = help(command[0]);
-            for hidden in ["--url", "--admin-url", "--session", "Client options"] {
+            for hidden in ["--url", "--admin-url", "--session", "--token", "Client options"] {
                 assert!(!help.contains(hidden), "{help}");
             }
             assert_eq!(help.contains("--output"), prints_json, "{help}");

@@ -1,23 +1,28 @@
 //! The REST client sends requests over persistent connections.
 //!
-//! It supports only http, follows no redirects, uses no proxies and never retries. Response sizes are
+//! It follows no redirects, uses no proxies and never retries. Response sizes are
 //! bounded, and so are waits unless a call opts out.
 
 mod address;
 mod problem;
 mod resource;
 mod session;
+mod token;
 
+use std::path::PathBuf;
+use std::sync::OnceLock;
 use std::time::Duration;
 
 use serde::Deserialize;
 use ureq::Agent;
+use ureq::http::header::AUTHORIZATION;
 use ureq::http::{HeaderValue, Request, Response};
 
 pub(crate) use self::address::Address;
 pub(crate) use self::problem::ProblemReply;
 pub(crate) use self::resource::Resource;
 pub(crate) use self::session::{CliSession, SessionSource};
+pub(crate) use self::token::TokenSource;
 use crate::failure::CliError;
 
 /// The timeout for connecting.
@@ -32,7 +37,11 @@ const SESSION: &str = "tombolo-session";
 /// A REST client that threads can share.
 #[derive(Debug)]
 pub(crate) struct CliClient {
-    agent: Agent,
+    /// The agents for http and for https. Each is made at its first use.
+    agents: [OnceLock<Agent>; 2],
+    connections: usize,
+    ca: Option<PathBuf>,
+    authorization: Option<HeaderValue>,
     session: CliSession,
 }
 
@@ -97,18 +106,33 @@ impl RestReply {
 
 impl CliClient {
     /// Creates a client that continues `session` and keeps at most `connections` idle connections per host.
-    pub(crate) fn new(session: CliSession, connections: usize) -> Self {
-        let config = Agent::config_builder()
+    pub(crate) fn new(
+        session: CliSession,
+        (ca, token): (Option<PathBuf>, Option<&TokenSource>),
+        connections: usize,
+    ) -> Result<Self, CliError> {
+        let authorization = token.map(TokenSource::header).transpose()?.flatten();
+        Ok(Self { agents: Default::default(), connections, ca, authorization, session })
+    }
+
+    fn agent(&self, is_https: bool) -> Result<&Agent, CliError> {
+        let slot = &self.agents[usize::from(is_https)];
+        if let Some(agent) = slot.get() {
+            return Ok(agent);
+        }
+        let mut config = Agent::config_builder()
             .http_status_as_error(false)
             .proxy(None)
             .max_redirects(0)
             .max_redirects_will_error(false)
             .timeout_resolve(Some(CONNECT_TIMEOUT))
             .timeout_connect(Some(CONNECT_TIMEOUT))
-            .max_idle_connections_per_host(connections)
-            .user_agent(concat!("tombolo/", env!("CARGO_PKG_VERSION")))
-            .build();
-        Self { agent: config.into(), session }
+            .max_idle_connections_per_host(self.connections)
+            .user_agent(concat!("tombolo/", env!("CARGO_PKG_VERSION")));
+        if is_https {
+            config = config.tls_config(tombolo_tls::client_config(self.ca.as_deref())?);
+        }
+        Ok(slot.get_or_init(|| config.build().into()))
     }
 
     pub(crate) fn session(&self) -> &CliSession {
@@ -117,9 +141,14 @@ impl CliClient {
 
     /// Sends a request. Any status but 2xx is a failure.
     pub(crate) fn send(&self, call: RestCall<'_>) -> Result<RestReply, CliError> {
-        let url = format!("{}{}", call.address, call.resource.target());
+        let address = call.address.or_https_if(self.ca.is_some());
+        let (url, agent) =
+            (format!("{address}{}", call.resource.target()), self.agent(address.is_https())?);
         let is_read = call.method == "GET";
         let mut request = Request::builder().method(call.method).uri(&url);
+        if let Some(authorization) = &self.authorization {
+            request = request.header(AUTHORIZATION, authorization);
+        }
         let token = self.session.token().map(|token| (SESSION, token));
         for (name, value) in call.headers.into_iter().chain(token) {
             let value = HeaderValue::try_from(value);
@@ -131,20 +160,20 @@ impl CliClient {
             detail: "the request could not be encoded".to_owned(),
         };
         let result = match call.body {
-            Some(body) => self.run(request.body(body).map_err(malformed)?, call.timeout),
-            None => self.run(request.body(()).map_err(malformed)?, call.timeout),
+            Some(body) => Self::run(agent, request.body(body).map_err(malformed)?, call.timeout),
+            None => Self::run(agent, request.body(()).map_err(malformed)?, call.timeout),
         };
         let response = result.map_err(|error| CliError::from_transport(&url, is_read, error))?;
         self.receive((url, is_read), response)
     }
 
     fn run<B: ureq::AsSendBody>(
-        &self,
+        agent: &Agent,
         request: Request<B>,
         timeout: Option<Duration>,
     ) -> Result<Response<ureq::Body>, ureq::Error> {
-        let request = self.agent.configure_request(request).timeout_global(timeout).build();
-        self.agent.run(request)
+        let request = agent.configure_request(request).timeout_global(timeout).build();
+        agent.run(request)
     }
 
     fn receive(

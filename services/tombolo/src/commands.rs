@@ -1,6 +1,8 @@
 //! Dispatches the commands that call a region or work on its data directory, and reports their failures.
 
+mod audit;
 mod backups;
+mod certs;
 mod conflicts;
 mod export;
 mod failover;
@@ -15,6 +17,7 @@ mod regions;
 mod reports;
 mod scan;
 mod tables;
+mod tokens;
 mod value;
 mod verify;
 mod watch;
@@ -49,7 +52,7 @@ pub(crate) fn run(options: &ClientArgs, command: &CliCommand) -> ExitCode {
 
 fn execute(options: &ClientArgs, command: &CliCommand) -> Result<(), CliError> {
     let session = CliSession::load(options.session.as_ref())?;
-    let client = CliClient::new(session, load::JOBS);
+    let client = CliClient::new(session, (options.ca.clone(), options.token.as_ref()), load::JOBS)?;
     let mut cx = CommandContext { options, client, printer: Printer::new(options.output) };
     let result = match command {
         CliCommand::Get(arguments) => items::get(&mut cx, arguments),
@@ -68,6 +71,9 @@ fn execute(options: &ClientArgs, command: &CliCommand) -> Result<(), CliError> {
         CliCommand::Verifications => verify::history(&mut cx),
         CliCommand::Counts => reports::counts(&mut cx),
         CliCommand::Settings => reports::settings(&mut cx),
+        CliCommand::Tokens(arguments) => tokens::run(&mut cx, arguments),
+        CliCommand::Audit(arguments) => audit::run(&mut cx, arguments),
+        CliCommand::Certs(arguments) => certs::run(&mut cx, arguments),
         CliCommand::Backup(arguments) => backups::back_up(&mut cx, arguments),
         CliCommand::Restore(arguments) => backups::restore(&mut cx, arguments),
         CliCommand::RecoverFork(arguments) => forks::recover(&mut cx, arguments),

@@ -5,6 +5,7 @@
 
 mod plan;
 mod regions;
+mod security;
 mod settings_file;
 mod walkthrough;
 
@@ -41,13 +42,18 @@ async fn demo(plan: &DemoPlan) -> anyhow::Result<()> {
     let relay = plan.relay()?;
     fs::create_dir_all(plan.backups())
         .with_context(|| format!("cannot create {}", plan.backups().display()))?;
-    for settings in plan.settings(relay.as_ref())? {
+    let mut all = plan.settings(relay.as_ref())?;
+    for settings in &all {
         let directory = &settings.region.data_dir;
         fs::create_dir_all(directory)
             .with_context(|| format!("cannot create {}", directory.display()))?;
+    }
+    let credentials =
+        if plan.is_secure { security::secure(plan.data_dir(), &mut all)? } else { None };
+    for settings in all {
         settings_file::update(&plan.settings_file(settings.region.name), settings)?;
     }
-    let mut regions = DemoProcesses::start(plan)?;
+    let mut regions = DemoProcesses::start(plan, credentials)?;
     let ended = tokio::select! {
         () = signals.next() => Ok(()),
         ended = regions.watch() => ended,

@@ -6,6 +6,7 @@ use std::process::ExitCode;
 
 use tombolo_actors::{ForkRecoveryError, RegionRestoreError};
 use tombolo_storage::backup::RestoreError;
+use tombolo_tls::TlsError;
 use tombolo_topology::settings::SettingsError;
 
 use crate::client::ProblemReply;
@@ -32,6 +33,16 @@ pub(crate) enum CliError {
     /// The connection failed, so the request had no effect.
     #[error("cannot connect to {url}: {cause}; check the address, and that the region is running")]
     Unreachable { url: String, cause: String },
+    /// The TLS handshake failed, so the request had no effect.
+    #[error(
+        "cannot connect to {url} with TLS: {cause}; check --ca, and that the region serves https under this name"
+    )]
+    Handshake { url: String, cause: String },
+    /// Certificates cannot be read or made.
+    #[error(transparent)]
+    Tls(Box<TlsError>),
+    #[error("cannot add a token to {}: {cause}", directory.display())]
+    PendingToken { directory: PathBuf, cause: String },
     /// The request was sent, but no response arrived.
     #[error("no response from {url}: {cause}{}", if *is_read { "" } else { "; the outcome is unknown" })]
     Unanswered {
@@ -105,10 +116,23 @@ pub(crate) enum CliError {
     Output(#[from] io::Error),
 }
 
+impl From<TlsError> for CliError {
+    fn from(error: TlsError) -> Self {
+        Self::Tls(Box::new(error))
+    }
+}
+
 impl CliError {
     /// Classifies a transport error by whether the request may have been sent.
     pub(crate) fn from_transport(url: &str, is_read: bool, error: ureq::Error) -> Self {
         use ureq::{Error, Timeout};
+        // The TLS library reports its refusals as invalid data.
+        if let Error::Io(cause) = &error
+            && cause.kind() == io::ErrorKind::InvalidData
+            && url.starts_with("https:")
+        {
+            return Self::Handshake { url: url.to_owned(), cause: cause.to_string() };
+        }
         let unconnected = match &error {
             Error::HostNotFound | Error::ConnectionFailed => true,
             Error::Timeout(during) => matches!(during, Timeout::Resolve | Timeout::Connect),
@@ -142,7 +166,7 @@ impl CliError {
             Self::Refused(ProblemReply { status: 404, .. }) => 3,
             Self::Refused(ProblemReply { status: 400..=499, .. }) | Self::Different { .. } => 4,
             Self::Advised { failure, .. } => failure.code(),
-            Self::Unreachable { .. } => 5,
+            Self::Unreachable { .. } | Self::Handshake { .. } => 5,
             Self::Restore { source, .. } => match **source {
                 RegionRestoreError::Restore(RestoreError::NoBackup { .. }) => 3,
                 RegionRestoreError::Restore(

@@ -51,11 +51,12 @@ pub(crate) fn start(settings: &Log) -> anyhow::Result<()> {
 
 /// Returns the filter for `level`. Below debug, actix may log only faults of the server. It narrates its start
 /// and stop as info, and logs invalid HTTP as an error, which would let any client fill the log.
+/// h2 may log nothing, because it would quote headers.
 fn directives(level: LogLevel) -> String {
     if level >= LogLevel::Debug {
-        return level.to_string();
+        return format!("{level},h2=off");
     }
-    format!("{level},actix={},actix_http::h1::dispatcher=off", level.min(LogLevel::Warn))
+    format!("{level},h2=off,actix={},actix_http::h1::dispatcher=off", level.min(LogLevel::Warn))
 }
 
 /// Waits for the lines that a healthy reader has not got yet.

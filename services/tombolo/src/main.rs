@@ -10,6 +10,7 @@ mod files;
 mod logging;
 mod open_files;
 mod output;
+mod reload;
 mod serve;
 mod signals;
 mod simulate;
@@ -26,6 +27,7 @@ static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 fn main() -> ExitCode {
     let Cli { command, asking } = Cli::parse();
+    asking.hide_token();
     let done = match command {
         CliCommand::Serve(arguments) => serve::run(&arguments),
         CliCommand::Demo(arguments) => demo::run(&arguments),

@@ -1,6 +1,6 @@
 //! `tombolo serve` runs one region until it gets a shutdown signal or fails.
 
-use std::net::TcpListener;
+use std::net::{SocketAddr, TcpListener};
 use std::path::Path;
 use std::time::Duration;
 
@@ -10,12 +10,15 @@ use tokio::time::{sleep, timeout};
 use tombolo_actors::{Impairment, Region, StartError, Witness};
 use tombolo_api::{Listeners, UNAUTHENTICATED_DIVISOR};
 use tombolo_storage::{StorageError, with_causes};
+use tombolo_tls::Tls;
 use tombolo_topology::Settings;
+use tombolo_topology::settings::TlsMode;
 
 use crate::cli::Serve;
 use crate::logging;
 use crate::open_files;
-use crate::signals::{Signals, outlive_hangups};
+use crate::reload;
+use crate::signals::Signals;
 
 /// The word printed before a region's addresses once it accepts requests.
 pub(crate) const READY: &str = "ready";
@@ -38,7 +41,7 @@ pub(crate) fn run(arguments: &Serve) -> anyhow::Result<()> {
             bail!("the parent process has exited");
         }
     }
-    actix::System::new().block_on(serve(settings))
+    actix::System::new().block_on(serve(settings, &arguments.config))
 }
 
 /// Adds the data directory and any standard advice to a startup error.
@@ -67,25 +70,29 @@ fn with_advice(error: StartError, directory: &Path) -> anyhow::Error {
     anyhow!("cannot start from the data directory {directory}{file}: {cause}{advice}")
 }
 
-async fn serve(settings: Settings) -> anyhow::Result<()> {
+async fn serve(settings: Settings, config: &Path) -> anyhow::Result<()> {
     let mut signals = Signals::catch().context("cannot install signal handlers")?;
-    outlive_hangups().context("cannot install signal handlers")?;
+    let tls = Tls::load(&settings)?;
+    reload::start(tls.clone(), config.to_owned()).context("cannot watch the certificates")?;
     let bind = |what: &str, address| {
         TcpListener::bind(address)
             .with_context(|| format!("cannot listen on {address} (listen.{what})"))
     };
     if settings.is_witness() {
-        return witness(bind("admin", settings.listen.admin)?, settings, signals).await;
+        return witness(bind("admin", settings.listen.admin)?, (settings, tls), signals).await;
     }
     let listeners = Listeners {
         api: bind("api", settings.listen.api)?,
         admin: bind("admin", settings.listen.admin)?,
     };
-    let (api, admin) = (listeners.api.local_addr()?, listeners.admin.local_addr()?);
+    let (api, admin) = (
+        url(settings.tls.api, listeners.api.local_addr()?),
+        url(settings.tls.admin, listeners.admin.local_addr()?),
+    );
     let directory = settings.region.data_dir.clone();
-    let gate = tombolo_api::open(&settings, listeners)?;
+    let gate = tombolo_api::open(&settings, &tls, listeners)?;
     let started = tokio::select! {
-        started = Region::start(settings) => Some(started),
+        started = Region::start(settings, tls) => Some(started),
         () = signals.next() => None,
     };
     let region = match started {
@@ -101,7 +108,7 @@ async fn serve(settings: Settings) -> anyhow::Result<()> {
     };
     let server = gate.serve(region.clone())?;
     logging::print_status(&format!(
-        "{} {READY} api=http://{api} admin=http://{admin} replication={} pid={}",
+        "{} {READY} api={api} admin={admin} replication={} pid={}",
         region.name(),
         region.replication_address(),
         std::process::id(),
@@ -141,6 +148,11 @@ async fn serve(settings: Settings) -> anyhow::Result<()> {
     )
 }
 
+/// Returns the URL of a listener.
+pub(crate) fn url(mode: TlsMode, address: SocketAddr) -> String {
+    format!("{}://{address}", if mode == TlsMode::Off { "http" } else { "https" })
+}
+
 /// Returns if the disk does not respond after a stop has had its time.
 async fn disk_hangs(region: &Region) {
     loop {
@@ -154,15 +166,17 @@ async fn disk_hangs(region: &Region) {
 /// Runs a region that votes and holds no data.
 async fn witness(
     listener: TcpListener,
-    settings: Settings,
+    (settings, tls): (Settings, Tls),
     mut signals: Signals,
 ) -> anyhow::Result<()> {
     let (name, directory) = (settings.region.name, settings.region.data_dir.clone());
-    let witness = Witness::start(settings).await.map_err(|error| with_advice(error, &directory))?;
-    let admin = listener.local_addr()?;
-    let server = tombolo_api::serve_witness(witness.clone(), listener)?;
+    let witness = Witness::start(settings.clone(), tls)
+        .await
+        .map_err(|error| with_advice(error, &directory))?;
+    let admin = url(settings.tls.admin, listener.local_addr()?);
+    let server = tombolo_api::serve_witness(witness.clone(), &settings, listener)?;
     logging::print_status(&format!(
-        "{name} {READY} witness admin=http://{admin} replication={} pid={}",
+        "{name} {READY} witness admin={admin} replication={} pid={}",
         witness.replication_address(),
         std::process::id(),
     ));

@@ -2,17 +2,6 @@
 
 use tokio::signal::unix::{Signal, SignalKind, signal};
 
-/// Makes the process outlive SIGHUP, which a closed terminal and log rotation send.
-pub(crate) fn outlive_hangups() -> std::io::Result<()> {
-    let mut hangups = signal(SignalKind::hangup())?;
-    tokio::spawn(async move {
-        while hangups.recv().await.is_some() {
-            tracing::info!("ignoring SIGHUP; restart the region to apply new settings");
-        }
-    });
-    Ok(())
-}
-
 /// SIGINT and SIGTERM.
 #[derive(Debug)]
 pub(crate) struct Signals {

@@ -146,11 +146,9 @@ pub enum OperationError {
         /// The limit.
         bytes_max: usize,
     },
-    /// The counter would leave ± (2⁵³ − 1).
-    #[error("adding {by} to {value} would exceed the counter's range of ±(2^53 - 1)")]
+    /// The counter would leave ± (2⁵³ − 1). The message omits the value, which a writer may not be allowed to read.
+    #[error("adding {by} would exceed the counter's range of ±(2^53 - 1)")]
     CounterOverflow {
-        /// The current value.
-        value: i64,
         /// The requested increment.
         by: i64,
     },

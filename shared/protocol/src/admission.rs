@@ -16,6 +16,8 @@ pub struct AdmissionPolicy<'a> {
     pub region: RegionId,
     /// The supported protocols.
     pub protocols: Protocols,
+    /// True if only a connection that proves its region is admitted.
+    pub needs_certificate: bool,
     /// The members known to the listener. A witness has no list.
     pub members: Option<&'a Membership>,
     /// The reason why the agreement takes no connection now, if there is one.
@@ -61,6 +63,10 @@ impl Standing {
 impl AdmissionPolicy<'_> {
     /// Admits the sender of `hello`, and returns the negotiated protocol.
     pub fn admit(&self, hello: &Hello, caller: Caller) -> Result<u8, HandshakeRefusal> {
+        if self.needs_certificate && caller.peer.is_none() {
+            let detail = format!("this address needs TLS; set tls.replication in {}", hello.region);
+            return Err((RefusalCode::Unavailable, detail));
+        }
         if hello.cluster != self.cluster {
             let detail =
                 format!("wrong cluster: this address belongs to cluster {:?}", self.cluster);
@@ -169,7 +175,14 @@ mod tests {
 
     fn policy(members: Option<&Membership>) -> AdmissionPolicy<'_> {
         let (region, protocols) = (region("a"), supporting(1, 1));
-        AdmissionPolicy { cluster: "here", region, protocols, members, agreement_unavailable: None }
+        AdmissionPolicy {
+            cluster: "here",
+            region,
+            protocols,
+            needs_certificate: false,
+            members,
+            agreement_unavailable: None,
+        }
     }
 
     fn admit(
@@ -242,6 +255,17 @@ mod tests {
             admit(policy(None), &hello("b"), Standing::Voter),
             Err(RefusalCode::Unavailable)
         );
+    }
+
+    #[test]
+    fn a_listener_that_needs_tls_admits_no_other_connection() {
+        let members = members();
+        for (members, hello) in [(Some(&members), hello("b")), (None, voting("b"))] {
+            let policy = AdmissionPolicy { needs_certificate: true, ..policy(members) };
+            assert_eq!(admit(policy, &hello, Standing::Linked), Err(RefusalCode::Unavailable));
+            let caller = Caller { peer: Some(region("b")), standing: Standing::Linked };
+            assert_eq!(policy.admit(&hello, caller), Ok(1));
+        }
     }
 
     #[test]

@@ -3,10 +3,12 @@
 //! It travels as the body of a forwarded request, as a probe does.
 
 use core::time::Duration;
+use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 use tombolo_causality::{Dot, Session};
 use tombolo_datatypes::{Element, Operation, SettleAction, Settlement};
+use tombolo_replication::access::Principal;
 use tombolo_replication::idempotency::{
     IdempotencyKeyHash, IdempotentRequest, RequestHash, RequestIdentity,
 };
@@ -14,6 +16,7 @@ use tombolo_replication::leader::Condition;
 use tombolo_replication::request::{Guarantees, ItemWrite, Returns, WriteOptions};
 use tombolo_replication::{Consistency, Key, Membership, SpanContext};
 
+use crate::access::{PrincipalV1, principal_from_wire, principal_to_wire};
 use crate::definition::decode_consistency;
 use crate::envelope::{append, collect_exact, decode_exact, strip_version};
 use crate::limits::ITEMS_MAX;
@@ -26,11 +29,13 @@ const VERSION: u8 = 1;
 const WHAT: &str = "item request";
 const WRITES: &str = "writes of a request";
 
-/// A client's request, with its session.
+/// A client's request, with its session and its principal.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ForwardedRequest {
     /// The client's writes and reads so far.
     pub session: Session,
+    /// The client, if the forwarding region checks tokens.
+    pub principal: Option<Arc<Principal>>,
     /// The request.
     pub request: ItemRequest,
 }
@@ -144,13 +149,15 @@ impl ForwardedRequest {
                 (encode_write(writes, options)?, &options.guarantees)
             }
         };
-        let wire = (encode_session(&self.session)?, encode_guarantees(guarantees), request);
+        let principal = self.principal.as_deref().map(principal_to_wire).transpose()?;
+        let session = encode_session(&self.session)?;
+        let wire = (session, encode_guarantees(guarantees), request, principal);
         append(WHAT, vec![VERSION], &wire)
     }
 
     /// The inverse of [`Self::encode`].
     pub fn decode(bytes: &[u8]) -> Result<Self, DecodeError> {
-        let (session, guarantees, request) =
+        let (session, guarantees, request, principal): (_, _, _, Option<PrincipalV1<'_>>) =
             decode_exact(WHAT, strip_version(WHAT, VERSION, bytes)?)?;
         let guarantees = decode_guarantees(guarantees)?;
         let request = match request {
@@ -185,7 +192,8 @@ impl ForwardedRequest {
                 ItemRequest::Write { writes: collect_exact(writes)?, options }
             }
         };
-        Ok(Self { session: decode_session(session)?, request })
+        let principal = principal.map(principal_from_wire).transpose()?.map(Arc::new);
+        Ok(Self { session: decode_session(session)?, principal, request })
     }
 }
 

@@ -7,6 +7,7 @@
 //! Formats never change: a new shape gets a new version beside the old one. `golden/` pins every format.
 #![doc = include_str!("../FORMAT.md")]
 
+mod access;
 mod admission;
 mod agreement;
 pub mod calls;
@@ -43,6 +44,9 @@ mod vector;
 mod version;
 mod wire;
 
+pub use access::{
+    PRINCIPAL_HEADER, TokenFile, TokenReply, TokenRequest, decode_principal, encode_principal,
+};
 pub use admission::{AdmissionPolicy, Caller, Standing};
 pub use agreement::{decode_voter_record, encode_voter_record};
 pub use catalog::{decode_catalog, encode_catalog};

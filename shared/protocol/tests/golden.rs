@@ -4,6 +4,8 @@
 
 #![expect(clippy::unwrap_used, reason = "a failed unwrap fails the test, and says where")]
 
+#[path = "golden/access.rs"]
+mod access;
 #[path = "golden/agreement.rs"]
 mod agreement;
 #[path = "golden/changes.rs"]
@@ -29,12 +31,13 @@ use tombolo_causality::{Dot, Session};
 use tombolo_protocol::{
     FRAME_HEADER_BYTES, ForwardedRequest, ForwardedResponse, Frame, FrameAssembler, FrameHeader,
     JournalFrame, JournalFrameBuilder, JournalRecord, Probe, ProbeReply, RowReplicas, ScanCursor,
-    SessionKey, change_dot, decode_catalog, decode_change, decode_cursor, decode_exceptions,
-    decode_frame, decode_joined_item, decode_ledger_record, decode_position, decode_row,
-    decode_session, decode_timeline, decode_void_write, decode_voter_record, encode_catalog,
-    encode_cursor, encode_exceptions, encode_frame, encode_joined_item, encode_ledger_record,
-    encode_position, encode_row, encode_session, encode_timeline, encode_version,
-    encode_void_write, encode_voter_record, seal, split_frame,
+    SessionKey, TokenFile, TokenReply, TokenRequest, change_dot, decode_catalog, decode_change,
+    decode_cursor, decode_exceptions, decode_frame, decode_joined_item, decode_ledger_record,
+    decode_position, decode_principal, decode_row, decode_session, decode_timeline,
+    decode_void_write, decode_voter_record, encode_catalog, encode_cursor, encode_exceptions,
+    encode_frame, encode_joined_item, encode_ledger_record, encode_position, encode_principal,
+    encode_row, encode_session, encode_timeline, encode_version, encode_void_write,
+    encode_voter_record, seal, split_frame,
 };
 use tombolo_replication::{Key, TableId};
 
@@ -226,6 +229,22 @@ fn item_requests_and_responses() {
 }
 
 #[test]
+fn tokens_and_principals() {
+    golden("token", access::secret().reveal().as_bytes());
+    let text = golden("principal", encode_principal(&access::principal()).unwrap().as_bytes());
+    assert_eq!(decode_principal(str::from_utf8(&text).unwrap()), Ok(access::principal()));
+    for (name, request) in access::requests() {
+        assert_eq!(TokenRequest::decode(&golden(name, &request.encode().unwrap())), Ok(request));
+    }
+    let bytes = golden("token-reply", &access::reply().encode().unwrap());
+    assert_eq!(TokenReply::decode(&bytes), Ok(access::reply()));
+    let mut bytes = golden("token-file", &access::file().encode().unwrap());
+    assert_eq!(TokenFile::decode(&bytes), Ok(access::file()));
+    bytes[1] ^= 1;
+    assert!(TokenFile::decode(&bytes).is_err());
+}
+
+#[test]
 fn exceptions() {
     let exceptions = stored::exceptions();
     let bytes = golden("exceptions", &encode_exceptions(&exceptions).unwrap());
@@ -306,6 +325,12 @@ fn every_golden_file_is_checked() {
     let names =
         names.chain(["journal-frame", "position", "catalog", "version", "cursor", "session"]);
     let names = names.chain([
+        "token",
+        "principal",
+        "token-pull",
+        "token-push",
+        "token-reply",
+        "token-file",
         "frame-part",
         "frame-offer-in-parts",
         "cursor-in-place",

@@ -6,6 +6,7 @@
 mod grant;
 mod scope;
 mod token;
+mod token_pull;
 mod token_set;
 
 use core::num::NonZeroU32;
@@ -13,7 +14,8 @@ use core::num::NonZeroU32;
 pub use self::grant::{Denial, Grant, TablePattern, TablePatternError};
 pub use self::scope::{Scope, Scopes, UnknownScope};
 pub use self::token::{Issued, Secret, Token, TokenId, TokenRefusal};
-pub use self::token_set::{PeerTokens, TokenPage, TokenSet};
+pub use self::token_pull::{PeerTokens, TokenCursor, TokenPull};
+pub use self::token_set::{TokenPage, TokenSet};
 use crate::idempotency::{IdempotencyKeyHash, RequestIdentity};
 
 /// An authenticated client.

@@ -1,7 +1,7 @@
 //! Evaluates the expression of a constant from its text, because most limits are private to their crates.
 //!
-//! It knows integers, `+ - * / <<`, brackets, other constants and `Duration::from_*`. Anything else has no
-//! value, which the check reports.
+//! It knows integers, `+ - * / <<`, brackets, other constants, `Duration::from_*` and `NonZeroUsize::new`.
+//! Anything else has no value, which the check reports.
 
 /// The operators of each precedence, from the lowest.
 const OPERATORS: [&[&str]; 3] = [&["<<"], &["+", "-"], &["*", "/"]];
@@ -10,7 +10,7 @@ const DURATIONS: [(&str, i128); 4] =
 
 /// Returns the value of `text`. A duration is in milliseconds. `named` gives the values of other constants.
 pub(super) fn evaluate(text: &str, named: &dyn Fn(&str) -> Option<i128>) -> Option<i128> {
-    let text = text.trim();
+    let text = text.trim().trim_end_matches(".unwrap()");
     if let Some((left, operator, right)) = OPERATORS.iter().find_map(|level| split(text, level)) {
         let (left, right) = (evaluate(left, named)?, evaluate(right, named)?);
         return match operator {
@@ -27,7 +27,7 @@ pub(super) fn evaluate(text: &str, named: &dyn Fn(&str) -> Option<i128>) -> Opti
     };
     let factor = match function.strip_prefix("Duration::from_") {
         Some(unit) => DURATIONS.iter().find(|(known, _)| *known == unit)?.1,
-        None => function.is_empty().then_some(1)?,
+        None => matches!(function, "" | "NonZeroUsize::new").then_some(1)?,
     };
     evaluate(argument, named)?.checked_mul(factor)
 }
@@ -57,6 +57,7 @@ mod tests {
         assert_eq!(value("(1 << 4) - 1 - 2 * 3"), Some(9));
         assert_eq!(value("Key::BYTES_MAX / 4 * 3"), Some(384));
         assert_eq!(value("Duration::from_mins(1 + 1)"), Some(120_000));
+        assert_eq!(value("NonZeroUsize::new(1 << 3).unwrap()"), Some(8));
     }
 
     #[test]

@@ -6,8 +6,14 @@ use crate::Tree;
 use crate::code::{code, is_word, line_of, without_tests};
 
 /// The product's folders. Limits of tools, tests and the simulation are not listed.
-const PRODUCT: [&str; 5] =
-    ["shared/", "regions/topology/", "regions/storage/", "regions/actors/", "services/"];
+const PRODUCT: [&str; 6] = [
+    "shared/",
+    "regions/topology/",
+    "regions/tls/",
+    "regions/storage/",
+    "regions/actors/",
+    "services/",
+];
 
 /// The longest chain of constants that refer to each other. It ends a circle of names.
 const DEPTH_MAX: usize = 8;

@@ -13,7 +13,7 @@ pub(super) fn quantity(name: &str, value: i128) -> String {
         in_largest_unit(value, &BYTES)
     } else if has("ms") {
         duration(value)
-    } else if has("s") {
+    } else if has("s") && !has("per") {
         duration(value * 1_000)
     } else {
         grouped(value)
@@ -50,6 +50,7 @@ mod tests {
             ("WAIT_MS_MAX", 2_500, "2,500 ms"),
             ("http.keep_alive_s", 75, "75 s"),
             ("items.retention_s", 2_592_000, "30 days"),
+            ("jwt.requests_per_s_max", 1_000, "1,000"),
             ("ITEMS_MAX", 1_000_005, "1,000,005"),
         ] {
             assert_eq!(quantity(name, value), expected);

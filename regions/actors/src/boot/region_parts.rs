@@ -11,6 +11,8 @@ use tombolo_storage::journal::JournalReader;
 use tombolo_storage::{DiskSpace, Identity, View};
 use tombolo_topology::Settings;
 
+use crate::access::audit::Audit;
+use crate::access::tokens::Tokens;
 use crate::cluster::homes::Homes;
 use crate::cluster::members::MemberCalls;
 use crate::cluster::replicas::Replicas;
@@ -49,6 +51,8 @@ pub(crate) struct RegionParts {
     pub(crate) members: MemberCalls,
     pub(crate) replicas: Arc<Replicas>,
     pub(crate) homes: Arc<Homes>,
+    pub(crate) tokens: Arc<Tokens>,
+    pub(crate) audit: Arc<Audit>,
     pub(crate) handlers: ForwardHandlers,
     pub(crate) verifier: Verifier,
     pub(crate) backups: Backups,

@@ -37,8 +37,8 @@ impl Client<'_> {
     pub async fn answer(region: &Region, body: &[u8], span: Option<SpanContext>) -> Answered {
         let mut context = ClientContext::new(Hop::Forwarded, Session::new());
         let request = match ForwardedRequest::decode(body) {
-            Ok(ForwardedRequest { session, request }) => {
-                context.session = session;
+            Ok(ForwardedRequest { session, principal, request }) => {
+                (context.session, context.principal) = (session, principal);
                 request
             }
             Err(error) => {

@@ -61,9 +61,15 @@ impl Call<'_> {
         let timeout = self.region.settings().replication.forward_timeout + peer_wait;
         let typed = self.typed_form(timeout)?;
         let is_typed = typed.is_some();
-        let Some(request) = typed.or_else(|| self.http.map(|http| http.to_forward(timeout))) else {
-            return Ok(ForwardOutcome::Unreachable);
+        let request = match (typed, self.http) {
+            (Some(typed), _) => Some(typed),
+            (None, Some(http)) => {
+                let principal = self.client.principal.as_deref();
+                self.region.with_principal(peer, http.to_forward(timeout), principal)?
+            }
+            (None, None) => None,
         };
+        let Some(request) = request else { return Ok(ForwardOutcome::Unreachable) };
         let is_write = !is_safe(&request.method);
         // Such a peer might leave a write unanswered, and its outcome unknown.
         match self.region.0.replicas.impairment(peer) {
@@ -94,7 +100,8 @@ impl Call<'_> {
         let Some(typed) = self.typed.filter(|_| is_allowed || self.http.is_none()) else {
             return Ok(None);
         };
-        let request = ForwardedRequest { session: self.client.session.clone(), request: typed() };
+        let (session, principal) = (self.client.session.clone(), self.client.principal.clone());
+        let request = ForwardedRequest { session, principal, request: typed() };
         let body = match encode_within(&request, body_bytes_max(self.region.settings())) {
             Ok(body) => body,
             // The client's own text may be shorter: a comma is shorter than a long element's length prefix.

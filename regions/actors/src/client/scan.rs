@@ -31,6 +31,7 @@ impl Client<'_> {
         range: &ScanRange,
         guarantees: Guarantees,
     ) -> Result<Page, RequestError> {
+        let range = &self.authorize_scan(table, range)?;
         let typed =
             || ItemRequest::Scan { table: table.to_owned(), range: range.clone(), guarantees };
         let view = match self.call(guarantees, Some(&typed))?.read(Some(table), None, None).await? {

@@ -4,21 +4,26 @@
 //! not identified themselves is limited.
 
 use core::time::Duration;
+use std::net::SocketAddr;
 use std::sync::Arc;
 
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
-use tokio::time::{sleep, timeout};
+use tokio::time::{Instant, sleep, timeout_at};
 use tombolo_causality::RegionId;
 use tombolo_protocol::{
     AdmissionPolicy, Caller, Frame, HandshakeRefusal, Hello, Protocols, Purpose,
 };
 use tombolo_replication::Gate;
+use tombolo_tls::HandshakeError;
 use tombolo_topology::Settings;
+use tombolo_topology::settings::{Listener, TlsMode};
 
 use crate::cluster::agreement::AgreementHandle;
 use crate::host::supervisor::spawn_isolated;
+use crate::host::transport::Incoming;
 use crate::host::{Connection, Socket};
 use crate::peers::connection::{ConnectionError, FrameReader, FrameWriter, HELLO_BYTES_MAX};
+use crate::peers::endpoint::DialError;
 use crate::peers::links::Links;
 use crate::status::membership_view::MembershipView;
 
@@ -72,7 +77,7 @@ impl Admission {
     pub(crate) async fn listen(self, mut socket: Socket, service: impl PeerService) {
         let admission = Arc::new(self);
         loop {
-            let (connection, from) = match socket.accept().await {
+            let (incoming, from) = match socket.accept().await {
                 Ok(accepted) => accepted,
                 Err(error) => {
                     // File descriptors have probably run out. Wait for some to close.
@@ -87,7 +92,7 @@ impl Admission {
             };
             let (admission, service) = (Arc::clone(&admission), service.clone());
             spawn_isolated(async move {
-                let reason = admission.handle(connection, permit, service).await;
+                let reason = admission.handle((incoming, from), permit, service).await;
                 tracing::debug!(%from, %reason, "peer connection closed");
             });
         }
@@ -95,11 +100,11 @@ impl Admission {
 
     async fn handle(
         &self,
-        connection: Connection,
+        (incoming, from): (Incoming, SocketAddr),
         permit: OwnedSemaphorePermit,
         service: impl PeerService,
     ) -> ConnectionError {
-        let peer = match self.admit(connection, || service.agreement()).await {
+        let peer = match self.admit(incoming, from, || service.agreement()).await {
             Ok(peer) => peer,
             Err(error) => return error,
         };
@@ -112,18 +117,34 @@ impl Admission {
     /// Reads the hello and admits its sender, or tells it why not.
     async fn admit(
         &self,
-        Connection { reader, writer, peer }: Connection,
+        incoming: Incoming,
+        from: SocketAddr,
         agreement: impl FnOnce() -> Option<Arc<AgreementHandle>>,
     ) -> Result<AdmittedPeer, ConnectionError> {
+        let (tls, deadline) = (&self.links.tls, Instant::now() + self.hello_timeout);
+        let opened = incoming.open(tls, deadline).await;
+        let Connection { reader, writer, peer } = opened.map_err(DialError::Tls)?;
+        let record = |error| tls.record(Listener::Replication, Some(from), &error);
+        if peer.is_none() && self.needs_certificate() {
+            record(HandshakeError::PlainText);
+        }
         let (mut reader, mut writer) = (FrameReader::new(reader), FrameWriter::new(writer));
-        let first = timeout(self.hello_timeout, reader.read(HELLO_BYTES_MAX, self.hello_timeout));
+        let first = timeout_at(deadline, reader.read(HELLO_BYTES_MAX, self.hello_timeout));
         let Frame::Hello(hello) = first.await.map_err(|_| ConnectionError::Silent)?? else {
             return Err(ConnectionError::Unexpected { what: "expected a handshake" });
         };
+        if let Some(peer) = peer.filter(|peer| *peer != hello.region) {
+            let (expected, found) = (hello.region.to_string(), peer.to_string());
+            record(HandshakeError::WrongName { expected, found });
+        }
         match self.decide(&hello, peer, agreement().as_deref()) {
             Ok(protocol) => Ok(AdmittedPeer { hello, protocol, reader, writer }),
             Err(refusal) => Err(writer.end(refusal.into(), self.hello_timeout).await),
         }
+    }
+
+    fn needs_certificate(&self) -> bool {
+        self.links.tls.mode(Listener::Replication) == TlsMode::Required
     }
 
     /// Returns the negotiated protocol. Records it even if it is too old, so that operators see whom to upgrade.
@@ -139,6 +160,7 @@ impl Admission {
             cluster: &self.cluster,
             region: self.links.own(),
             protocols: Protocols::SUPPORTED,
+            needs_certificate: self.needs_certificate(),
             members: members.as_deref(),
             agreement_unavailable: match transport {
                 Some(transport) => transport.is_full().then_some("too many regions are connected"),
@@ -175,7 +197,7 @@ mod tests {
     async fn refusal(peer: Option<&str>) -> RefusalCode {
         let region = |name| RegionId::new(name).unwrap();
         let settings = Settings::for_region(region("a"), "/unused");
-        let admission = Admission::new(&settings, Arc::new(Links::new(region("a"))), None);
+        let admission = Admission::new(&settings, Arc::new(Links::plain(region("a"))), None);
         let (near, far) = tokio::io::duplex(1 << 10);
         let ((reader, writer), (answers, requests)) =
             (tokio::io::split(near), tokio::io::split(far));
@@ -187,7 +209,8 @@ mod tests {
             writer: Box::new(writer),
             peer: peer.map(region),
         };
-        assert!(admission.admit(connection, || None).await.is_err());
+        let (incoming, from) = (Incoming::Simulated(connection), ([127, 0, 0, 1], 1).into());
+        assert!(admission.admit(incoming, from, || None).await.is_err());
         match FrameReader::new(Box::new(answers)).read(HELLO_BYTES_MAX, Duration::MAX).await {
             Ok(Frame::Refused { code, .. }) => code,
             other => panic!("{other:?}"),

@@ -9,6 +9,7 @@ use std::sync::Arc;
 use tombolo_causality::ReplicaId;
 use tombolo_storage::Identity;
 use tombolo_storage::disk::{Disk, RealDisk};
+use tombolo_tls::Tls;
 use tombolo_topology::Settings;
 
 use crate::cluster::admission::{Admission, AdmittedPeer, PeerService};
@@ -27,19 +28,25 @@ pub struct Witness {
     settings: Arc<Settings>,
     address: SocketAddr,
     supervisor: Supervisor,
+    tls: Tls,
 }
 
 impl Witness {
     /// Opens its directory and listens. It runs until its actix system ends, and needs no orderly stop.
-    pub async fn start(settings: Settings) -> Result<Self, StartError> {
-        Self::start_on(Arc::new(RealDisk::open(&settings.region.data_dir)?), settings).await
+    pub async fn start(settings: Settings, tls: Tls) -> Result<Self, StartError> {
+        Self::open(Arc::new(RealDisk::open(&settings.region.data_dir)?), settings, tls).await
     }
 
     /// Starts like [`Self::start`], on `disk` instead of the settings' directory.
     pub async fn start_on(disk: Arc<dyn Disk>, settings: Settings) -> Result<Self, StartError> {
+        let tls = Tls::load(&settings)?;
+        Self::open(disk, settings, tls).await
+    }
+
+    async fn open(disk: Arc<dyn Disk>, settings: Settings, tls: Tls) -> Result<Self, StartError> {
         let own = identify(&*disk, &settings)?;
         let voter = Voter { own, record: read_record(&*disk)?, is_confirmed: false };
-        let links = Arc::new(Links::new(own.region));
+        let links = Arc::new(Links::new(own.region, tls.clone()));
         let (agreement, driver) = AgreementHandle::new(&settings, voter, &links, &disk)?;
         let address = settings.listen.replication;
         let bound = Socket::bind(address).await;
@@ -47,10 +54,15 @@ impl Witness {
         let supervisor = Supervisor::default();
         spawn(supervisor.essential("Raft task", driver.run(None)));
         let admission = Admission::new(&settings, links, None);
-        let witness = Self { agreement, settings: Arc::new(settings), address, supervisor };
+        let witness = Self { agreement, settings: Arc::new(settings), address, supervisor, tls };
         let listener = admission.listen(socket, witness.clone());
         spawn(witness.supervisor.essential("replication listener", listener));
         Ok(witness)
+    }
+
+    /// The witness's certificates.
+    pub fn tls(&self) -> &Tls {
+        &self.tls
     }
 
     /// The address on which the members connect.

@@ -10,6 +10,8 @@ impl RequestError {
     pub fn failure(&self) -> Failure {
         let plain = |code| Failure::new(code, self.to_string());
         match self {
+            Self::Unauthenticated => plain(ErrorCode::Unauthenticated),
+            Self::Forbidden(_) => plain(ErrorCode::Forbidden),
             Self::Route(RouteError::Overloaded) => plain(ErrorCode::Overloaded),
             Self::Route(RouteError::Stopping) => plain(ErrorCode::Stopping),
             Self::Route(RouteError::Stale | RouteError::TooOld { .. }) => {

@@ -3,6 +3,7 @@
 use tombolo_causality::RegionId;
 use tombolo_protocol::EncodeError;
 use tombolo_replication::TableNameError;
+use tombolo_replication::access::Denial;
 use tombolo_replication::request::{Failure, Shortfall};
 use tombolo_storage::StorageError;
 
@@ -34,6 +35,12 @@ impl From<Obstacle> for RequestError {
 /// The reason why a read or a write did not get its guarantees.
 #[derive(Debug, thiserror::Error)]
 pub enum RequestError {
+    /// The region needs a token, and the client has no principal. Nothing was done.
+    #[error("the request has no token")]
+    Unauthenticated,
+    /// The principal's grant does not cover the request. Nothing was done.
+    #[error(transparent)]
+    Forbidden(#[from] Denial),
     /// No reachable region is fresh enough. Nothing was done.
     #[error(transparent)]
     Route(#[from] RouteError),

@@ -22,6 +22,7 @@ use tombolo_protocol::{
 };
 
 pub(crate) use self::parts::item_bytes_max;
+use crate::host::Task;
 use crate::peers::endpoint::DialError;
 
 /// The allowance for a frame's size beyond its content.
@@ -207,11 +208,19 @@ pub(crate) struct FrameWriter {
     bytes_written: Rc<Cell<u64>>,
     /// The size above which a frame is split, if the peer accepts parts.
     part_bytes: Option<NonZeroUsize>,
+    /// The source of [`Self::outdated`], on a real connection that this region has dialled.
+    pub(super) outdated: Option<Task>,
 }
 
 impl FrameWriter {
     pub(crate) fn new(half: Box<dyn AsyncWrite + Unpin>) -> Self {
-        Self { half, bytes_written: Rc::default(), part_bytes: None }
+        Self { half, bytes_written: Rc::default(), part_bytes: None, outdated: None }
+    }
+
+    /// Returns, once, a future that ends when the connection should be replaced, because TLS has been turned on
+    /// or certificates have changed. The connection goes on working meanwhile.
+    pub(crate) fn outdated(&mut self) -> Task {
+        self.outdated.take().unwrap_or_else(|| Box::pin(core::future::pending()))
     }
 
     /// Sends a frame and returns its size on the wire.

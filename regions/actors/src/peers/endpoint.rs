@@ -13,11 +13,14 @@ use std::rc::Rc;
 use std::sync::Arc;
 use std::thread;
 
-use tokio::time::{Instant, timeout};
+use tokio::time::{Instant, timeout, timeout_at};
+use tombolo_causality::RegionId;
+use tombolo_tls::{HandshakeError, Side, Tls};
+use tombolo_topology::settings::{Listener, TlsMode};
 
 use self::race::race;
 use crate::host::watch;
-use crate::host::{self, Connection};
+use crate::host::{self, Connection, Task, transport};
 
 /// The most addresses that are kept of one name.
 const ADDRESSES_MAX: usize = 32;
@@ -36,6 +39,14 @@ pub(crate) struct Endpoint {
     /// `None` if the host is an address.
     resolver: Option<Arc<Resolver>>,
     state: watch::Sender<State>,
+    tls: Tls,
+}
+
+/// The protection of one connection.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Encryption {
+    None,
+    Tls,
 }
 
 #[derive(Debug, Default)]
@@ -55,30 +66,39 @@ pub(crate) enum DialError {
     Resolve { host: Arc<str>, reason: String, is_timeout: bool },
     #[error("cannot connect to {attempts}")]
     Connect { attempts: String, is_timeout: bool },
+    #[error("TLS failed: {0}")]
+    Tls(#[from] HandshakeError),
 }
 
 /// The use of one address. Unless it is confirmed, the next dial tries the other addresses first.
-#[derive(Debug)]
 pub(crate) struct Attempt<'a> {
     /// The end of the time for this dial.
     pub(crate) deadline: Instant,
+    /// Ends when a reload has made a better connection possible. A simulated one has none.
+    pub(crate) outdated: Option<Task>,
     address: Option<SocketAddr>,
     endpoint: &'a Endpoint,
     is_confirmed: bool,
 }
 
 impl Endpoint {
-    pub(crate) fn new(host: &str, port: u16) -> Self {
+    pub(crate) fn new(host: &str, port: u16, tls: Tls) -> Self {
         let Ok(address) = host.parse::<IpAddr>() else {
             let resolver = |host: &str, port| Ok((host, port).to_socket_addrs()?.collect());
-            return Self::with_resolver(host, port, Arc::new(resolver));
+            return Self::with_resolver(host, port, tls, Arc::new(resolver));
         };
         let state = State { addresses: vec![(address, port).into()], ..State::default() };
-        Self { host: host.into(), port, resolver: None, state: watch::Sender::new(state) }
+        Self { host: host.into(), port, resolver: None, state: watch::Sender::new(state), tls }
     }
 
-    fn with_resolver(host: &str, port: u16, resolver: Arc<Resolver>) -> Self {
-        Self { host: host.into(), port, resolver: Some(resolver), state: watch::Sender::default() }
+    fn with_resolver(host: &str, port: u16, tls: Tls, resolver: Arc<Resolver>) -> Self {
+        Self {
+            host: host.into(),
+            port,
+            resolver: Some(resolver),
+            state: watch::Sender::default(),
+            tls,
+        }
     }
 
     /// Returns true if it was made from this host and port.
@@ -86,22 +106,45 @@ impl Endpoint {
         *self.host == **host && self.port == *port
     }
 
-    /// Opens a connection. The first look-up may take `wait`, and the connection as long again.
+    /// Opens a connection to `peer`. The first look-up may take `wait`, and the connection as long again.
     pub(crate) async fn connect(
         &self,
+        peer: RegionId,
+        encryption: Encryption,
         wait: Duration,
     ) -> Result<(Connection, Attempt<'_>), DialError> {
         self.resolve(wait).await?;
         let deadline = Instant::now() + wait;
-        let (address, connection) = if let Some(host) = host::with_simulated(Rc::clone) {
-            (None, race(&[&*self.host], deadline, |name| host.connect(name, self.port)).await?.1)
-        } else {
-            let addresses = self.state.borrow().addresses.clone();
-            let connected = race(&addresses, deadline, host::connect).await;
-            let (address, connection) = connected.map_err(|error| self.explain(error))?;
-            (Some(address), connection)
+        let mut attempt = Attempt {
+            deadline,
+            address: None,
+            endpoint: self,
+            is_confirmed: false,
+            outdated: None,
         };
-        Ok((connection, Attempt { deadline, address, endpoint: self, is_confirmed: false }))
+        if let Some(host) = host::with_simulated(Rc::clone) {
+            let connected =
+                race(&[&*self.host], deadline, |name| host.connect(name, self.port)).await;
+            return Ok((connected?.1, attempt));
+        }
+        let (addresses, tls) = (self.state.borrow().addresses.clone(), &self.tls);
+        let reloads = tls.reloads();
+        let connected = race(&addresses, deadline, transport::connect).await;
+        let (address, stream) = connected.map_err(|error| self.explain(error))?;
+        attempt.address = Some(address);
+        let since = (encryption == Encryption::Tls).then(|| reloads.clone());
+        attempt.outdated = Some(Box::pin(tls.clone().outdated((peer, address), since)));
+        if encryption == Encryption::None {
+            return Ok((transport::plain(stream, tls, reloads), attempt));
+        }
+        let secured = timeout_at(deadline, tls.connect(stream, peer)).await;
+        let secured = secured.unwrap_or(Err(HandshakeError::Timeout))?;
+        Ok((transport::encrypted(secured, Side::Listener, tls, reloads), attempt))
+    }
+
+    /// Returns this region's use of TLS with other regions.
+    pub(crate) fn tls_mode(&self) -> TlsMode {
+        self.tls.mode(Listener::Replication)
     }
 
     /// Starts a look-up. Waits for it only if no address is known, and for `wait` at most.
@@ -206,7 +249,9 @@ impl DialError {
     pub(crate) fn is_timeout(&self) -> bool {
         matches!(
             self,
-            Self::Resolve { is_timeout: true, .. } | Self::Connect { is_timeout: true, .. }
+            Self::Resolve { is_timeout: true, .. }
+                | Self::Connect { is_timeout: true, .. }
+                | Self::Tls(HandshakeError::Timeout)
         )
     }
 }

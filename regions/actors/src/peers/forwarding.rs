@@ -12,7 +12,7 @@ use core::pin::Pin;
 use std::sync::{Arc, OnceLock, Weak};
 
 use tombolo_causality::RegionId;
-use tombolo_protocol::Probe;
+use tombolo_protocol::{Probe, TokenRequest};
 use tombolo_topology::Settings;
 
 pub(crate) use self::client::ForwardClient;
@@ -54,11 +54,12 @@ pub trait ForwardHandler: Debug + Send + Sync {
     fn answer(self: Arc<Self>, from: RegionId, request: ForwardRequest) -> ForwardAnswer;
 }
 
-/// Weak references to the handlers of client requests and of probes.
+/// Weak references to the handlers of client requests, of probes and of tokens.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct ForwardHandlers {
     requests: Arc<OnceLock<Weak<dyn ForwardHandler>>>,
     probes: Arc<OnceLock<Weak<dyn ForwardHandler>>>,
+    tokens: Arc<OnceLock<Weak<dyn ForwardHandler>>>,
     /// Each client's request holds a weak reference until it is answered.
     running: Arc<()>,
 }
@@ -74,13 +75,22 @@ impl ForwardHandlers {
         self.probes.get_or_init(|| handler);
     }
 
+    /// Sets the handler of the exchange of tokens. Only the first call has an effect.
+    pub(crate) fn set_token_handler(&self, handler: Weak<dyn ForwardHandler>) {
+        self.tokens.get_or_init(|| handler);
+    }
+
     /// Returns true if no forwarded request of a client is running.
     pub(crate) fn is_idle(&self) -> bool {
         Arc::weak_count(&self.running) == 0
     }
 
     fn get(&self, method: &str) -> Option<Arc<dyn ForwardHandler>> {
-        let handler = if method == Probe::METHOD { &self.probes } else { &self.requests };
+        let handler = match method {
+            Probe::METHOD => &self.probes,
+            TokenRequest::METHOD => &self.tokens,
+            _ => &self.requests,
+        };
         handler.get()?.upgrade()
     }
 }

@@ -5,10 +5,11 @@ use core::time::Duration;
 use tokio::time::timeout_at;
 use tombolo_causality::{RegionId, ReplicaId, VersionVector};
 use tombolo_protocol::{Frame, Hello, Protocols, Purpose, Welcome};
+use tombolo_topology::settings::TlsMode;
 
 use crate::host::Connection;
 use crate::peers::connection::{ConnectionError, FrameReader, FrameWriter, HELLO_BYTES_MAX};
-use crate::peers::endpoint::Endpoint;
+use crate::peers::endpoint::{DialError, Encryption, Endpoint};
 
 /// Builds the hello of `own`, which has applied `vector`.
 pub(crate) fn hello(
@@ -29,14 +30,36 @@ pub(crate) fn hello(
 }
 
 /// Dials `endpoint`, sends `hello`, and returns the connection with the peer's welcome. The connection and the
-/// handshake together may take `wait`.
+/// handshake together may take `wait`. If TLS is optional and fails, plain text may take as long again.
 pub(crate) async fn dial(
     endpoint: &Endpoint,
     hello: Hello,
     expected: RegionId,
     wait: Duration,
 ) -> Result<(FrameReader, FrameWriter, Welcome), ConnectionError> {
-    let (Connection { reader, writer, peer }, attempt) = endpoint.connect(wait).await?;
+    let dial = |encryption| dial_with(endpoint, encryption, hello.clone(), expected, wait);
+    match endpoint.tls_mode() {
+        TlsMode::Off => dial(Encryption::None).await,
+        TlsMode::Required => dial(Encryption::Tls).await,
+        TlsMode::Optional => match dial(Encryption::Tls).await {
+            // A peer's refusal of the certificate arrives in place of its welcome.
+            Err(
+                error @ (ConnectionError::Dial(DialError::Tls(_)) | ConnectionError::Handshake(_)),
+            ) if !error.is_silence() => dial(Encryption::None).await,
+            dialled => dialled,
+        },
+    }
+}
+
+async fn dial_with(
+    endpoint: &Endpoint,
+    encryption: Encryption,
+    hello: Hello,
+    expected: RegionId,
+    wait: Duration,
+) -> Result<(FrameReader, FrameWriter, Welcome), ConnectionError> {
+    let connected = endpoint.connect(expected, encryption, wait).await;
+    let (Connection { reader, writer, peer }, mut attempt) = connected?;
     if let Some(peer) = peer {
         Protocols::check_region(peer, expected)?;
     }
@@ -50,6 +73,7 @@ pub(crate) async fn dial(
     match answer.map_err(|error| ConnectionError::Handshake(Box::new(error)))? {
         Frame::Welcome(welcome) => {
             Protocols::SUPPORTED.check(&welcome, expected)?;
+            writer.outdated = attempt.outdated.take();
             attempt.confirm();
             if purpose.listener_sends_items() {
                 reader.accept_parts(welcome.protocol);

@@ -22,6 +22,7 @@ use arc_swap::ArcSwap;
 use tokio::sync::Semaphore;
 use tombolo_causality::{Dot, RegionId, ReplicaId, VersionVector};
 use tombolo_protocol::Standing;
+use tombolo_tls::Tls;
 
 pub use self::breakers::BreakerStatus;
 pub(crate) use self::breakers::{Breakers, RequestPath};
@@ -44,6 +45,7 @@ pub(crate) const CALLS_MAX: usize = 64;
 #[derive(Debug)]
 pub(crate) struct Links {
     own: RegionId,
+    pub(crate) tls: Tls,
     peers: ArcSwap<BTreeMap<RegionId, Arc<Link>>>,
     /// Signals when a peer's vector grows, a heartbeat is answered, or a peer is added or removed.
     acknowledged: watch::Sender<u64>,
@@ -96,13 +98,21 @@ pub(crate) struct Traffic {
 }
 
 impl Links {
-    pub(crate) fn new(own: RegionId) -> Self {
+    pub(crate) fn new(own: RegionId, tls: Tls) -> Self {
         Self {
             own,
+            tls,
             peers: ArcSwap::default(),
             acknowledged: watch::Sender::new(0),
             pause_file: Mutex::default(),
         }
+    }
+
+    /// Returns the links of a region without TLS.
+    #[cfg(test)]
+    pub(crate) fn plain(own: RegionId) -> Self {
+        let settings = tombolo_topology::Settings::for_region(own, "/unused");
+        Self::new(own, Tls::load(&settings).unwrap())
     }
 
     /// Adds a link to `peer`, replacing any earlier one.
@@ -116,7 +126,7 @@ impl Links {
         let link = Arc::new(Link {
             own: self.own,
             peer,
-            endpoint: Endpoint::new(&host, port),
+            endpoint: Endpoint::new(&host, port, self.tls.clone()),
             since,
             health: Mutex::new(LinkHealth::new()),
             progress: Mutex::new(LinkProgress::new()),

@@ -11,8 +11,11 @@ use std::thread;
 
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, oneshot};
 use tombolo_causality::ReplicaId;
-use tombolo_storage::backup::{self, BackupManifest, BackupTarget, BackupTargetError};
-use tombolo_storage::{Exhausted, View, lower_thread_priority, with_causes};
+use tombolo_protocol::TokenFile;
+use tombolo_storage::backup::{
+    self, BackupManifest, BackupTarget, BackupTargetError, BackupWriteError,
+};
+use tombolo_storage::{Exhausted, View, lower_thread_priority, token_file, with_causes};
 
 use crate::host::clock::{instant, wall_ms};
 
@@ -127,6 +130,7 @@ impl Backups {
         &self,
         path: PathBuf,
         view: Arc<View>,
+        tokens: TokenFile,
     ) -> Result<CompletedBackup, RegionBackupError> {
         let permit = self.try_acquire()?;
         if self.0.root.is_none() {
@@ -134,7 +138,7 @@ impl Backups {
         }
         let (reply, written) = oneshot::channel();
         let shared = Arc::clone(&self.0);
-        let work = move || shared.run(path, &view, permit, reply);
+        let work = move || shared.run(path, (&view, &tokens), permit, reply);
         let started = thread::Builder::new().name("backup".to_owned()).spawn(work);
         started.map_err(|error| failed(&error))?;
         written.await.unwrap_or(Err(RegionBackupError::Stopping))
@@ -156,12 +160,12 @@ impl Shared {
     fn run(
         &self,
         path: PathBuf,
-        view: &View,
+        (view, tokens): (&View, &TokenFile),
         permit: OwnedSemaphorePermit,
         reply: oneshot::Sender<Result<CompletedBackup, RegionBackupError>>,
     ) {
         lower_thread_priority("backup writer");
-        let written = self.write(path, view);
+        let written = self.write(path, view, tokens);
         match &written {
             Ok(CompletedBackup { path, manifest, duration }) => {
                 self.succeeded_at_ms.store(wall_ms(), Ordering::Relaxed);
@@ -180,7 +184,12 @@ impl Shared {
         reply.send(written).ok();
     }
 
-    fn write(&self, path: PathBuf, view: &View) -> Result<CompletedBackup, RegionBackupError> {
+    fn write(
+        &self,
+        path: PathBuf,
+        view: &View,
+        tokens: &TokenFile,
+    ) -> Result<CompletedBackup, RegionBackupError> {
         let Some(root) = &self.root else { return Err(RegionBackupError::NotConfigured) };
         let (taken_at_ms, began) = (wall_ms(), instant());
         let full = || RegionBackupError::Full { path: path.clone() };
@@ -194,13 +203,14 @@ impl Shared {
         })?;
         let should_continue = || !self.is_stopping.load(Ordering::Relaxed);
         let source = (&*self.cluster, self.author, taken_at_ms);
-        match backup::back_up(view, &disk, source, &should_continue) {
+        let tokens = token_file::write(&disk, tokens).map_err(BackupWriteError::from_storage);
+        match tokens.and_then(|()| backup::back_up(view, &disk, source, &should_continue)) {
             Ok(manifest) => Ok(CompletedBackup { path, manifest, duration: began.elapsed() }),
             Err(error) => {
                 target.remove();
                 Err(match error {
-                    backup::BackupWriteError::Full => full(),
-                    backup::BackupWriteError::Cancelled => RegionBackupError::Stopping,
+                    BackupWriteError::Full => full(),
+                    BackupWriteError::Cancelled => RegionBackupError::Stopping,
                     error => failed(&error),
                 })
             }
@@ -241,11 +251,11 @@ mod tests {
         let path = root.join("daily");
         let held = RealDisk::open(&path).unwrap();
         let backups = Backups::new("tombolo", author(), Some(root));
-        let refused = backups.0.write(path.clone(), &view);
+        let refused = backups.0.write(path.clone(), &view, &TokenFile::default());
         assert!(matches!(refused, Err(RegionBackupError::Failed { .. })), "{refused:?}");
         assert!(matches!(RealDisk::open(&path), Err(DiskOpenError::Locked { .. })));
         drop(held);
-        backups.0.write(path, &view).unwrap();
+        backups.0.write(path, &view, &TokenFile::default()).unwrap();
     }
 
     #[test]

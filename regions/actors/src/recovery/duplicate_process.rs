@@ -57,7 +57,7 @@ mod tests {
     #[test]
     fn queued_frames_do_not_prove_that_a_peer_runs() {
         let [own, peer] = ["a", "b"].map(|name| RegionId::new(name).unwrap());
-        let link = Links::new(own).add(peer, ("b".to_owned(), 1), None, false);
+        let link = Links::plain(own).add(peer, ("b".to_owned(), 1), None, false);
         let _connection = link.open_outbox();
         let started_ms = monotonic_ms();
         link.health().last_heard_ms = Some(started_ms + 1);

@@ -109,7 +109,7 @@ impl Region {
         let settings = self.settings();
         let vector = (**self.view().vector()).clone();
         let hello = hello(settings.cluster.id.as_str(), self.replica(), vector, Purpose::History);
-        let endpoint = Endpoint::new(address.host(), address.port());
+        let endpoint = Endpoint::new(address.host(), address.port(), self.tls().clone());
         let retry_until = Instant::now() + START_WAIT;
         loop {
             match dial(&endpoint, hello.clone(), region, settings.replication.dial_timeout).await {

@@ -10,7 +10,7 @@ use actix::prelude::*;
 use tokio::sync::mpsc;
 use tombolo_protocol::RefusalCode;
 use tombolo_replication::circuit_breaker::{BreakerFault, BreakerState, Cause, CircuitBreaker};
-use tombolo_replication::shipper::{Limits, Shipper};
+use tombolo_replication::shipper::Limits;
 use tombolo_storage::journal::JournalReader;
 
 use crate::host::clock::{monotonic_ms, random};
@@ -95,15 +95,12 @@ impl ReplicationActor {
         self.publish_breaker();
         let (calls, receiver) = mpsc::channel(QUEUED_CALLS_MAX);
         let outbound = self.outbound.clone();
-        let tail = (**outbound.views.load().vector()).clone();
-        let shipper = Shipper::new(outbound.own.region, tail, self.limits)
-            .with_peer_added_by(outbound.link.since);
         let (address, round) = (ctx.address(), self.round);
         let connected = move || {
             // Shipping does not depend on the delivery of this notice.
             address.try_send(Connected { round }).ok();
         };
-        let run = outbound.run(shipper, self.journal.log(), receiver, connected);
+        let run = outbound.run(self.limits, self.journal.clone(), receiver, connected);
         let ended = run.into_actor(self).map(move |ended, actor, ctx| {
             if actor.round == round {
                 actor.handle_disconnect(&ended, ctx);
@@ -196,8 +193,12 @@ impl Handler<Connected> for ReplicationActor {
             // The connection's queue has capacity for all of them.
             self.queued_calls.drain(..).for_each(|call| drop(calls.try_send(call)));
         }
-        self.is_up = true;
-        tracing::info!(peer = %self.outbound.link.peer, "the link is up");
+        let peer = self.outbound.link.peer;
+        if core::mem::replace(&mut self.is_up, true) {
+            tracing::info!(%peer, "replaced the link's connection");
+        } else {
+            tracing::info!(%peer, "the link is up");
+        }
     }
 }
 

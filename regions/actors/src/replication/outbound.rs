@@ -6,6 +6,7 @@
 mod fork_check;
 mod pending_calls;
 
+use core::pin::pin;
 use core::time::Duration;
 use std::sync::Arc;
 
@@ -15,7 +16,8 @@ use tokio::time::{Instant, MissedTickBehavior, interval};
 use tombolo_causality::{ReplicaId, VersionVector};
 use tombolo_protocol::{BatchFrame, Frame, Protocols, Purpose, RefusalCode, Welcome};
 use tombolo_replication::clock_skew::RoundTrip;
-use tombolo_replication::shipper::{BatchExtent, Input, Output, Shipper};
+use tombolo_replication::shipper::{BatchExtent, Input, Limits, Output, Shipper};
+use tombolo_storage::journal::JournalReader;
 use tombolo_storage::{LogRead, LogReader, View};
 
 use self::pending_calls::PendingCalls;
@@ -51,22 +53,61 @@ pub(crate) struct OutboundConnection {
 }
 
 impl OutboundConnection {
-    /// Dials the peer and ships until the connection ends. Calls `connected` after the handshake and its
-    /// checks.
+    /// Dials the peer and ships until the connection ends. Calls `connected` after each handshake and its checks.
+    ///
+    /// An outdated connection goes on until its successor is open, so the link stays up.
     pub(crate) async fn run(
-        mut self,
-        mut shipper: Shipper,
-        log: LogReader,
-        calls: mpsc::Receiver<CatalogCall>,
-        connected: impl FnOnce(),
+        self,
+        limits: Limits,
+        journal: JournalReader,
+        mut calls: mpsc::Receiver<CatalogCall>,
+        connected: impl Fn(),
     ) -> ConnectionError {
+        let mut dialled = self.dial().await;
+        loop {
+            let (reader, mut writer, welcome) = match dialled {
+                Ok(dialled) => dialled,
+                Err(error) => return error,
+            };
+            let outdated = writer.outdated();
+            let tail = (**self.views.load().vector()).clone();
+            let shipper =
+                Shipper::new(self.own.region, tail, limits).with_peer_added_by(self.link.since);
+            let connection = (reader, writer, welcome);
+            let mut shipping =
+                pin!(self.clone().ship(connection, shipper, journal.log(), &mut calls, &connected));
+            tokio::select! {
+                biased;
+                ended = &mut shipping => return ended,
+                () = outdated => {}
+            }
+            // The peer ends the old connection when it welcomes the new one.
+            let old = async {
+                shipping.await;
+                core::future::pending().await
+            };
+            dialled = tokio::select! {
+                biased;
+                next = self.dial() => next,
+                never = old => never,
+            };
+        }
+    }
+
+    async fn dial(&self) -> Result<(FrameReader, FrameWriter, Welcome), ConnectionError> {
         let vector = (**self.views.load().vector()).clone();
         let hello = hello(&self.cluster, self.own, vector, Purpose::Replicate);
-        let dialled = dial(&self.link.endpoint, hello, self.link.peer, self.dial_timeout);
-        let (reader, mut writer, welcome) = match dialled.await {
-            Ok(dialled) => dialled,
-            Err(error) => return error,
-        };
+        dial(&self.link.endpoint, hello, self.link.peer, self.dial_timeout).await
+    }
+
+    async fn ship(
+        mut self,
+        (reader, mut writer, welcome): (FrameReader, FrameWriter, Welcome),
+        mut shipper: Shipper,
+        log: LogReader,
+        calls: &mut mpsc::Receiver<CatalogCall>,
+        connected: impl FnOnce(),
+    ) -> ConnectionError {
         self.link.health().protocol = Some(welcome.protocol);
         let gate = self.membership.gate();
         if let Err(refusal) = Protocols::require(self.link.peer, welcome.protocol, gate) {
@@ -196,17 +237,17 @@ impl ReceiveHalf {
     }
 }
 
-struct SendHalf {
+struct SendHalf<'a> {
     shipper: Shipper,
     log: LogReader,
     writer: FrameWriter,
     acknowledged: watch::Receiver<VersionVector>,
     incoming: mpsc::Receiver<Frame>,
-    calls: mpsc::Receiver<CatalogCall>,
+    calls: &'a mut mpsc::Receiver<CatalogCall>,
     pending_calls: PendingCalls,
 }
 
-impl SendHalf {
+impl SendHalf<'_> {
     async fn run(
         mut self,
         outbound: &mut OutboundConnection,

@@ -18,13 +18,13 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use tombolo_causality::{Incarnation, RegionId, ReplicaId};
-use tombolo_protocol::encode_position;
+use tombolo_protocol::{TokenFile, encode_position};
 
 use super::manifest::{self, BackupManifest, ManifestError};
 use crate::disk::{AtPath as _, Disk, DiskFile, DiskOpenError, LOCK_NAME, RealDisk};
 use crate::journal::{Journal, OpenError};
 use crate::state::{FILE, OpenMode, StateDatabase};
-use crate::{Identity, StorageError, Store, StoreOptions, small_file};
+use crate::{Identity, StorageError, Store, StoreOptions, small_file, token_file};
 
 const MARKER: &str = "restoring";
 
@@ -66,6 +66,9 @@ pub enum RestoreError {
     /// The state file does not match the manifest.
     #[error("the backup's state file is corrupt: it does not match the manifest")]
     Damaged,
+    /// The file of tokens cannot be read.
+    #[error("cannot read the backup's tokens: {0}")]
+    Tokens(#[source] StorageError),
     /// The backup belongs to another region or cluster.
     #[error("the backup belongs to {found}, not to {expected}")]
     Foreign {
@@ -121,7 +124,9 @@ pub fn restore(
     let path = from.join(FILE);
     let state = File::open(&path).at(&path).map_err(RestoreError::Unreadable)?;
     copy(&state, &manifest, |_, _| Ok(()))?;
+    let tokens = token_file::read_backup(from).map_err(RestoreError::Tokens)?;
     let disk: Arc<dyn Disk> = Arc::new(RealDisk::open(to)?);
+    install_tokens(tokens, &manifest, &identity, &*disk)?;
     install(&state, &manifest, &identity, &disk, &options.store)?;
     Ok((manifest, identity))
 }
@@ -141,8 +146,24 @@ pub fn restore_disk(
     }
     let state = from.open(FILE).map_err(RestoreError::Unreadable)?;
     copy(&state, &manifest, |_, _| Ok(()))?;
+    let tokens = token_file::read(from).map_err(RestoreError::Tokens)?;
+    install_tokens(tokens, &manifest, &identity, &**to)?;
     install(&state, &manifest, &identity, to, &options.store)?;
     Ok((manifest, identity))
+}
+
+/// Marks the tokens as outdated, since some may have been revoked since. They grant nothing in another cluster.
+/// An empty set is marked too, or another restored region would take it for current.
+fn install_tokens(
+    file: TokenFile,
+    manifest: &BackupManifest,
+    identity: &Identity,
+    disk: &dyn Disk,
+) -> Result<(), StorageError> {
+    if identity.cluster != manifest.cluster {
+        return Ok(());
+    }
+    token_file::write(disk, &TokenFile { is_outdated: true, ..file })
 }
 
 pub(super) trait StateSource {

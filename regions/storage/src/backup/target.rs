@@ -14,6 +14,7 @@ use super::manifest;
 use crate::disk::{DiskOpenError, LOCK_NAME, RealDisk, create_directory, sync_parent};
 use crate::exhausted::is_full;
 use crate::state;
+use crate::token_file;
 
 /// A new or empty directory for one backup.
 #[derive(Debug)]
@@ -135,8 +136,11 @@ impl BackupTarget {
 
     /// Removes the backup's files and the directories created for it, as far as possible.
     pub fn remove(&self) {
-        let next = format!("{}.next", manifest::FILE);
-        for name in [manifest::FILE, &next, state::FILE, LOCK_NAME] {
+        let [manifest_next, tokens_next] =
+            [manifest::FILE, token_file::FILE].map(|it| format!("{it}.next"));
+        for name in
+            [manifest::FILE, &manifest_next, state::FILE, token_file::FILE, &tokens_next, LOCK_NAME]
+        {
             if let Err(error) = fs::remove_file(self.directory.join(name))
                 && error.kind() != io::ErrorKind::NotFound
             {

@@ -169,6 +169,15 @@ fn an_empty_region_can_be_backed_up() {
 }
 
 #[test]
+fn a_restored_set_of_tokens_is_outdated_even_if_it_is_empty() {
+    let (backup, _, _) = backup();
+    let to = tempfile::tempdir().unwrap();
+    restore(backup.path(), to.path(), &same_region()).unwrap();
+    let file = crate::token_file::read_backup(to.path()).unwrap();
+    assert!(file.is_outdated && file.tokens.is_empty());
+}
+
+#[test]
 fn damage_is_detected_before_the_first_write() {
     let (backup, _, _) = backup();
     let to = backup.path().join("to");

@@ -5,17 +5,23 @@ use std::collections::BTreeMap;
 use super::cluster::{REGIONS, SESSION_SECRET};
 use super::field::Field;
 use super::layers::Layers;
-use super::{Origin, Settings, Unit, facts};
+use super::{Origin, Settings, SettingsError, Unit, facts};
 
-const HIDDEN: &str = "(hidden)";
+pub(super) const HIDDEN: &str = "(hidden)";
 
 /// Prefixes of the keys whose values normally differ between regions.
-const PER_REGION: [&str; 8] = [
+const PER_REGION: [&str; 14] = [
     "region.",
     "listen.",
     "cluster.joins",
     // Each region may dial a peer by another address.
     "cluster.regions",
+    "tls.ca_file",
+    "tls.cert_file",
+    "tls.key_file",
+    "tls.https_",
+    "jwt.ca_file",
+    "telemetry.otlp_ca_file",
     "admin.hosts_allowed",
     "admin.coordinates",
     "backup.directory",
@@ -57,6 +63,18 @@ impl PartialEq for Origins {
 impl Eq for Origins {}
 
 impl Settings {
+    /// Returns these settings with the section `[tls]` of `newer`, if that is valid here.
+    pub fn with_tls_of(&self, newer: &Self) -> Result<Self, SettingsError> {
+        let mut settings = Self { tls: newer.tls.clone(), ..self.clone() };
+        let is_tls = |key: &str| key.starts_with("tls.");
+        settings.origins.0.retain(|key, _| !is_tls(key));
+        settings
+            .origins
+            .0
+            .extend(newer.origins.0.clone().into_iter().filter(|(key, _)| is_tls(key)));
+        settings.check_security().map(|()| settings)
+    }
+
     /// Returns every setting, in the order of the example file.
     pub fn effective(&self) -> Vec<EffectiveSetting> {
         let entries = self.sections().into_iter().flat_map(|section| section.entries);

@@ -5,7 +5,10 @@
 
 use std::fmt;
 use std::io;
+use std::net::SocketAddr;
 use std::path::PathBuf;
+
+use super::Listener;
 
 /// The source of a value.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -141,6 +144,26 @@ pub enum SettingsError {
         second: &'static str,
         /// The port.
         port: u16,
+    },
+    /// One setting cannot work without another.
+    #[error("{key} is not set, but {by} needs it")]
+    NeededBy {
+        /// The missing setting.
+        key: &'static str,
+        /// The setting or the feature that needs it.
+        by: &'static str,
+    },
+    /// A listener is open to other machines, although security is required.
+    #[error(
+        "security.required is true, but listen.{} ({address}) is unprotected beyond loopback; set {}",
+        listener.name(),
+        listener.protection()
+    )]
+    Unprotected {
+        /// The listener.
+        listener: Listener,
+        /// Its address.
+        address: SocketAddr,
     },
     /// The cluster has no members, or too many.
     #[error("cluster.regions lists {count} regions; allowed: 1 to {max}")]

@@ -70,6 +70,17 @@ impl Field for PathBuf {
     }
 }
 
+/// A path that may be left out as an empty string.
+impl Field for Option<PathBuf> {
+    fn parse(raw: &RawSetting<'_>, unit: Unit) -> Option<Self> {
+        if raw.text()?.is_empty() { Some(None) } else { PathBuf::parse(raw, unit).map(Some) }
+    }
+
+    fn value(&self, unit: Unit) -> toml::Value {
+        self.clone().unwrap_or_default().value(unit)
+    }
+}
+
 const ELEMENTS_MAX: usize = 64;
 
 /// A list: an array of texts, or one text with commas between them.
@@ -106,4 +117,36 @@ macro_rules! written_as_text {
 }
 pub(super) use written_as_text;
 
-written_as_text!(RegionId, SocketAddr);
+/// Converts between enum variants and words. Parsing ignores letter case.
+macro_rules! words {
+    ($name:ident: $($variant:ident = $word:literal),+) => {
+        impl $name {
+            const WORDS: &'static [&'static str] = &[$($word),+];
+
+            /// Returns the word used in the settings.
+            pub fn as_str(self) -> &'static str {
+                match self { $(Self::$variant => $word),+ }
+            }
+        }
+
+        impl ::core::str::FromStr for $name {
+            type Err = $crate::settings::UnknownWord;
+
+            fn from_str(word: &str) -> Result<Self, Self::Err> {
+                match word.trim() {
+                    $(word if word.eq_ignore_ascii_case($word) => Ok(Self::$variant),)+
+                    _ => Err($crate::settings::UnknownWord),
+                }
+            }
+        }
+
+        impl ::core::fmt::Display for $name {
+            fn fmt(&self, f: &mut ::core::fmt::Formatter<'_>) -> ::core::fmt::Result {
+                f.pad(self.as_str())
+            }
+        }
+    };
+}
+pub(super) use words;
+
+written_as_text!(RegionId, SocketAddr, String);

@@ -10,6 +10,7 @@ use std::path::{Path, PathBuf};
 
 use config::{Config, ConfigError, Environment, FileFormat, Value, ValueKind};
 
+use super::cluster::SESSION_SECRET;
 use super::error::{Origin, SettingsError, readable};
 use super::field::Field;
 use super::names;
@@ -45,7 +46,7 @@ impl Layers {
             cause: readable(&cause.to_string(), 1_000),
         };
         let text = text.strip_prefix('\u{feff}').unwrap_or(text);
-        let table: toml::Table = text.parse().map_err(|e: toml::de::Error| not_toml(&e))?;
+        let table: toml::Table = text.parse().map_err(|error| not_toml(&describe(&error, text)))?;
         names::check_file(&table, path)?;
         let variables = Environment::with_prefix(PREFIX)
             .separator(SEPARATOR)
@@ -91,6 +92,16 @@ impl Layers {
         };
         self.find(fact.key).ok_or_else(missing)?.parse(fact, fact.key)
     }
+}
+
+/// Describes a syntax error. It quotes the line, unless that holds the secret.
+fn describe(error: &toml::de::Error, text: &str) -> String {
+    let quoting = error.to_string();
+    if !quoting.contains(SESSION_SECRET.name()) {
+        return quoting;
+    }
+    let before = error.span().and_then(|span| text.get(..span.start)).unwrap_or_default();
+    format!("line {}: {}", before.split('\n').count(), error.message())
 }
 
 fn read(path: &Path) -> Result<String, SettingsError> {

@@ -16,8 +16,8 @@ const fn loopback(port: u16) -> SocketAddr {
 }
 
 section! {
-    /// The addresses on which this region listens. Regions do not yet authenticate each other, so use a
-    /// network that only they can reach.
+    /// The addresses on which this region listens. Protect each one that other machines can reach: see
+    /// security.required.
     "listen" Listen {
         /// The address of the REST API for applications.
         "api" api: SocketAddr [None] = loopback(7_401), ADDRESS;

@@ -1,9 +1,6 @@
 //! `[log]` sets the level and format of the region's log.
 
-use std::fmt;
-use std::str::FromStr;
-
-use super::field::written_as_text;
+use super::field::{words, written_as_text};
 use super::reference::Allowed;
 use super::section::section;
 
@@ -35,37 +32,6 @@ pub enum LogFormat {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error("unknown value")]
 pub struct UnknownWord;
-
-/// Converts between enum variants and words. Parsing ignores letter case.
-macro_rules! words {
-    ($name:ident: $($variant:ident = $word:literal),+) => {
-        impl $name {
-            const WORDS: &'static [&'static str] = &[$($word),+];
-
-            /// Returns the word used in the settings.
-            pub fn as_str(self) -> &'static str {
-                match self { $(Self::$variant => $word),+ }
-            }
-        }
-
-        impl FromStr for $name {
-            type Err = UnknownWord;
-
-            fn from_str(word: &str) -> Result<Self, Self::Err> {
-                match word.trim().to_ascii_lowercase().as_str() {
-                    $($word => Ok(Self::$variant),)+
-                    _ => Err(UnknownWord),
-                }
-            }
-        }
-
-        impl fmt::Display for $name {
-            fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-                f.pad(self.as_str())
-            }
-        }
-    };
-}
 
 words!(LogLevel: Error = "error", Warn = "warn", Info = "info", Debug = "debug", Trace = "trace");
 words!(LogFormat: Text = "text", Json = "json");

@@ -18,7 +18,7 @@ pub(super) fn toml(settings: &Settings, comments: Comments) -> String {
     let mut out = Output { text: String::new(), comments };
     if comments == Comments::Reference {
         out.comment(
-            "Every setting of a region with its default. Only [region] is required. An environment \
+            "Every setting of a region with its default, but for security.required. Only [region] is required. An environment \
              variable overrides the file: TOMBOLO__HTTP__WORKERS sets workers in [http]. One \
              variable lists all regions: \
              TOMBOLO__CLUSTER__REGIONS=us-east=host:port,eu-west=host:port.",

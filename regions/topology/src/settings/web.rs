@@ -2,12 +2,14 @@
 
 use std::fmt;
 use std::net::{Ipv4Addr, Ipv6Addr};
+use std::path::PathBuf;
 use std::str::FromStr;
 
 use super::coordinates::Coordinates;
 use super::field::written_as_text;
 use super::reference::Allowed;
 use super::section::{range, section};
+use super::security::FILE;
 
 /// A browser's `Origin`: scheme, host and any non-default port. `*` matches every page. Equivalent spellings
 /// compare equal.
@@ -25,6 +27,8 @@ pub enum OtlpEndpoint {
     Off,
     /// Traces go to this collector.
     Collector {
+        /// `http` or `https`.
+        scheme: &'static str,
         /// Its host name or IP address, without brackets.
         host: String,
         /// Its port.
@@ -52,7 +56,7 @@ const HOSTS: Allowed = Allowed::Form(
 );
 const ENDPOINT: Allowed = Allowed::Form(
     "http://host, http://host:port or http://host:port/path (defaults: port 4318, path \
-     /v1/traces), or an empty string for none",
+     /v1/traces), the same with https (default: port 443), or an empty string for none",
 );
 
 impl WebOrigin {
@@ -84,7 +88,7 @@ fn is_host_name(text: &str) -> bool {
 }
 
 /// Splits `authority` into host and port, and strips the brackets of an IPv6 host.
-fn host_and_port(authority: &str) -> Option<(&str, Option<u16>)> {
+pub(super) fn host_and_port(authority: &str) -> Option<(&str, Option<u16>)> {
     let (host, port) = if let Some(rest) = authority.strip_prefix('[') {
         let (host, port) = rest.split_once(']')?;
         host.parse::<Ipv6Addr>().ok()?;
@@ -141,7 +145,11 @@ impl FromStr for OtlpEndpoint {
         if text.is_empty() {
             return Ok(Self::Off);
         }
-        let rest = text.strip_prefix("http://").ok_or(WebTextError)?;
+        let (scheme, default_port, rest) = match text.split_once("://") {
+            Some(("http", rest)) => ("http", OTLP_PORT, rest),
+            Some(("https", rest)) => ("https", 443, rest),
+            _ => return Err(WebTextError),
+        };
         let (authority, path) = rest.split_at(rest.find('/').unwrap_or(rest.len()));
         let (host, port) = host_and_port(authority).ok_or(WebTextError)?;
         if !path.bytes().all(|b| b.is_ascii_graphic() && b != b'#') {
@@ -149,7 +157,7 @@ impl FromStr for OtlpEndpoint {
         }
         let path = if path.len() > 1 { path } else { OTLP_PATH };
         let (host, path) = (host.to_owned(), path.to_owned());
-        Ok(Self::Collector { host, port: port.unwrap_or(OTLP_PORT), path })
+        Ok(Self::Collector { scheme, host, port: port.unwrap_or(default_port), path })
     }
 }
 
@@ -169,10 +177,12 @@ impl fmt::Display for OtlpEndpoint {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Off => Ok(()),
-            Self::Collector { host, port, path } if host.contains(':') => {
-                write!(f, "http://[{host}]:{port}{path}")
+            Self::Collector { scheme, host, port, path } if host.contains(':') => {
+                write!(f, "{scheme}://[{host}]:{port}{path}")
             }
-            Self::Collector { host, port, path } => write!(f, "http://{host}:{port}{path}"),
+            Self::Collector { scheme, host, port, path } => {
+                write!(f, "{scheme}://{host}:{port}{path}")
+            }
         }
     }
 }
@@ -183,7 +193,8 @@ section! {
     /// The admin listener and the console.
     "admin" Admin {
         /// Further host names of the admin listener, such as a proxy's. Its own address and loopback are
-        /// always allowed. Under any other name, calls that change anything get 403.
+        /// always allowed. Under any other name, calls that change anything get 403. With security.tokens,
+        /// reads get it too.
         "hosts_allowed" hosts_allowed: Vec<HostName> [None] = Vec::new(), HOSTS;
         /// If true, the console refuses every change. The REST calls of the admin listener stay open.
         "console_read_only" console_read_only: bool [None] = false, Allowed::Form("true or false");
@@ -196,8 +207,10 @@ section! {
 section! {
     /// The export of traces.
     "telemetry" Telemetry {
-        /// The OpenTelemetry collector that receives a trace of each write over HTTP.
+        /// The OpenTelemetry collector that receives a trace of each write over HTTP or HTTPS.
         "otlp_endpoint" otlp_endpoint: OtlpEndpoint [None] = OtlpEndpoint::Off, ENDPOINT;
+        /// The PEM file of the authorities for an https collector. Without it, the system's are trusted.
+        "otlp_ca_file" otlp_ca_file: Option<PathBuf> [None] = None, FILE;
         /// The maximum number of traces that wait to be sent. Further ones are dropped and counted.
         "otlp_queue_traces_max" otlp_queue_traces_max: usize [Count] = 4_096, range(1, 1 << 20);
     }
@@ -257,11 +270,12 @@ mod tests {
             ("", ""),
             ("http://collector", "http://collector:4318/v1/traces"),
             ("http://10.0.0.1:9/", "http://10.0.0.1:9/v1/traces"),
+            ("https://collector", "https://collector:443/v1/traces"),
             ("http://[::1]/x", "http://[::1]:4318/x"),
         ] {
             assert_eq!(given.parse::<OtlpEndpoint>().unwrap().to_string(), whole);
         }
-        for bad in ["collector", "https://collector", "http://", "http://a:0", "http://a/b c"] {
+        for bad in ["collector", "ftp://collector", "http://", "http://a:0", "http://a/b c"] {
             assert_eq!(bad.parse::<OtlpEndpoint>(), Err(WebTextError), "{bad}");
         }
     }

@@ -63,8 +63,9 @@ fn numbers_say_their_unit_in_their_name() {
 }
 
 #[test]
-fn the_example_shows_every_setting_at_its_default() {
-    let settings = Settings::for_region(us_east(), "/var/lib/tombolo");
+fn the_example_requires_security_and_shows_the_defaults_otherwise() {
+    let mut settings = Settings::for_region(us_east(), "/var/lib/tombolo");
+    settings.security.required = true;
     assert_eq!(
         include_str!("../../tombolo.example.toml"),
         settings.to_explained_toml(),

@@ -157,3 +157,15 @@ fn ranges_apply_to_values_set_in_code() {
     settings.replication.compression_level = -1;
     assert!(settings.check().is_err());
 }
+
+#[test]
+fn no_error_quotes_the_session_secret() {
+    let long = format!("'{}'", "sesame".repeat(50));
+    for value in [&long, "'sesame", "sesame", "'sesame' x"] {
+        let text =
+            format!("region = {{ name = 'a', data_dir = '/a' }}\ncluster.session_secret = {value}");
+        let error = Settings::parse(&text, "a.toml".as_ref(), []).unwrap_err().to_string();
+        assert!(!error.contains("sesame"), "{error}");
+        assert!(error.contains("line 2") || error.contains("(hidden)"), "{error}");
+    }
+}

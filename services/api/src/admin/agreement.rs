@@ -1,22 +1,16 @@
 //! These handlers report the agreement, promote a region and serve a witness's health checks.
 
-use std::io;
-use std::net::TcpListener;
-
-use actix_web::dev::Server;
-use actix_web::http::StatusCode;
-use actix_web::{App, HttpResponse, HttpServer, web};
+use actix_web::HttpResponse;
+use actix_web::http::{Method, StatusCode};
 use serde::Serialize;
 use tombolo_actors::{AgreementReport, Witness};
 use tombolo_causality::RegionId;
 use utoipa::ToSchema;
 
+use crate::http::route::{Route, Verb};
 use crate::problem::Problem;
 use crate::request::context::ApiContext;
 use crate::telemetry::metrics;
-
-/// The most concurrent connections to a witness's health checks. Further ones wait.
-const WITNESS_CONNECTIONS_MAX: usize = 64;
 
 /// The Raft group that decides tables and members, as far as this region knows.
 #[derive(Serialize, ToSchema)]
@@ -70,22 +64,20 @@ pub(crate) async fn promote(cx: &ApiContext) -> Result<HttpResponse, Problem> {
     Ok(cx.responses.serialize(StatusCode::OK, &promotion))
 }
 
-/// Serves a witness's `/livez`, and its `/readyz`, which is 200 while it knows a leader.
-pub fn serve_witness(witness: Witness, listener: TcpListener) -> io::Result<Server> {
-    let ready = async |witness: web::Data<Witness>| match witness.agreement().leader {
-        Some(_) => HttpResponse::Ok().finish(),
-        None => HttpResponse::ServiceUnavailable().finish(),
-    };
-    let witness = web::Data::new(witness);
-    let app = move || {
-        App::new()
-            .app_data(witness.clone())
-            .route("/livez", web::get().to(HttpResponse::Ok))
-            .route("/readyz", web::get().to(ready))
-            .route("/metrics", web::get().to(async || metrics::get_for_witness()))
-    };
-    let server = HttpServer::new(app).workers(1).max_connections(WITNESS_CONNECTIONS_MAX);
-    Ok(server.disable_signals().listen(listener)?.run())
+/// Answers a request to a witness. Its `/readyz` is 200 while it knows a leader.
+pub(crate) fn answer_for_witness(
+    witness: &Witness,
+    route: Option<Route<'_>>,
+    method: &Method,
+) -> HttpResponse {
+    match route.filter(|_| Verb::from_method(method) == Some(Verb::Get)) {
+        Some(Route::Ready) if witness.agreement().leader.is_none() => {
+            HttpResponse::ServiceUnavailable().finish()
+        }
+        Some(Route::Live | Route::Ready) => HttpResponse::Ok().finish(),
+        Some(Route::Metrics) => metrics::get_for_witness(witness.tls()),
+        _ => HttpResponse::NotFound().finish(),
+    }
 }
 
 pub(crate) fn names(regions: &[RegionId]) -> Vec<String> {

@@ -65,6 +65,7 @@ pub(crate) async fn write(
     request: &mut ApiRequest<'_>,
 ) -> Result<HttpResponse, Problem> {
     let path = parse(&request.json(cx).await?)?;
+    request.note("path", &path.to_string_lossy());
     let body = BackupBody::from(cx.region.back_up(path).await?);
     Ok(cx.responses.serialize(StatusCode::CREATED, &body))
 }

@@ -1,6 +1,8 @@
-//! This module mounts the console on the admin listener, and bounds its forms and event streams.
+//! This module mounts the console on the admin listener, guards it with a login, and bounds its forms and streams.
 //!
-//! Dispatch has checked a form's `Host` and `Origin`, as for every admin write.
+//! Dispatch has checked `Host` and `Origin`: of every form, and with `security.tokens` of every request.
+
+mod login;
 
 use core::convert::Infallible;
 use std::sync::Arc;
@@ -13,10 +15,12 @@ use actix_web::web::Bytes;
 use futures_util::stream::{LocalBoxStream, StreamExt as _};
 use tokio::sync::{Semaphore, watch};
 use tombolo_actors::SubmitError;
-use tombolo_console::{Access, Backend, Console, Request, ResponseBody};
+use tombolo_console::{Access as Permission, Backend, Console, Request, Response, ResponseBody};
 use tombolo_topology::Settings;
 
-use crate::problem::Problem;
+use crate::access::Access;
+use crate::http::route::Rule;
+use crate::problem::{BadCredential, Limit, Problem, Subject};
 use crate::request::ApiRequest;
 use crate::request::body::{self, BodyLimits};
 use crate::request::context::ApiContext;
@@ -36,8 +40,11 @@ pub(crate) struct ConsoleMount {
 impl ConsoleMount {
     /// Streams get at most half of `connections_max`, so that open tabs cannot block health checks.
     pub(crate) fn new(settings: &Settings, connections_max: usize) -> Self {
-        let access =
-            if settings.admin.console_read_only { Access::ReadOnly } else { Access::ReadWrite };
+        let access = if settings.admin.console_read_only {
+            Permission::ReadOnly
+        } else {
+            Permission::ReadWrite
+        };
         Self {
             console: Console::new(settings.region.name.to_string(), access),
             streams: Arc::new(Semaphore::new(connections_max / 2)),
@@ -53,22 +60,70 @@ impl ConsoleMount {
     /// Answers `/console`, `/console.js` and every path below `/console/`.
     pub(crate) async fn answer(
         &self,
-        cx: &ApiContext,
+        (cx, access): (&ApiContext, &Access),
         request: &mut ApiRequest<'_>,
         backend: Arc<dyn Backend>,
     ) -> Result<HttpResponse, Problem> {
-        let ApiRequest { method, uri, headers, .. } = *request;
-        let form = match *method {
-            Method::POST => Some(read_form(cx, request).await?),
-            _ => None,
+        let (method, mut page) = (request.method, describe(request));
+        match (method, request.uri.path()) {
+            (&Method::POST, "/console/login") if access.is_on => {
+                return login::log_in(cx, access, request).await;
+            }
+            (&Method::POST, "/console/logout") if access.is_on => {
+                return login::log_out(cx, access, request).await;
+            }
+            (&Method::POST, _) | (_, "/console.js") => {}
+            // The login needs the style sheet.
+            _ => {
+                if let Some(asset) = self.console.asset(&page) {
+                    return self.convert(cx, method, asset);
+                }
+            }
+        }
+        access.admit(&cx.region, request, Rule::Page).await?;
+        page.principal.clone_from(&request.context.principal);
+        if method == Method::POST {
+            // Percent-encoding turns one byte into three at most.
+            page.form = Some(
+                read_form(cx, request, 3 * cx.body_limits.bytes_max + FIELDS_BYTES_MAX).await?,
+            );
+        }
+        self.convert(cx, method, self.console.respond(backend, page).await)
+    }
+
+    /// Turns the `refusal` of a browser into the login page, if a login can help.
+    pub(crate) fn login_page(
+        &self,
+        cx: &ApiContext,
+        request: &ApiRequest<'_>,
+        problem: &Problem,
+        refusal: HttpResponse,
+    ) -> HttpResponse {
+        let message = match problem {
+            Problem::Unauthenticated(BadCredential::Missing) => None,
+            Problem::Unauthenticated(_)
+            | Problem::Limited { limit: Limit::Logins, .. }
+            | Problem::TokensOutdated
+            | Problem::KeysUnavailable => Some(problem.detail(Subject::Other)),
+            _ => return refusal,
         };
-        let request = Request {
-            path: uri.path().to_owned(),
-            query: uri.query().unwrap_or_default().to_owned(),
-            host: text(headers, &header::HOST).unwrap_or_default().to_owned(),
-            form,
-        };
-        let response = self.console.respond(backend, request).await;
+        let page =
+            self.console.login(&describe(request), refusal.status().as_u16(), message.as_deref());
+        let Ok(mut page) = self.convert(cx, request.method, page) else { return refusal };
+        for name in [header::WWW_AUTHENTICATE, header::RETRY_AFTER] {
+            if let Some(value) = refusal.headers().get(&name) {
+                page.headers_mut().insert(name, value.clone());
+            }
+        }
+        page
+    }
+
+    fn convert(
+        &self,
+        cx: &ApiContext,
+        method: &Method,
+        response: Response,
+    ) -> Result<HttpResponse, Problem> {
         let body = match response.body {
             ResponseBody::Full(bytes) => BoxBody::new(bytes),
             ResponseBody::Events(_) if method == Method::HEAD => BoxBody::new(()),
@@ -103,14 +158,28 @@ impl ConsoleMount {
     }
 }
 
-async fn read_form(cx: &ApiContext, request: &mut ApiRequest<'_>) -> Result<Vec<u8>, Problem> {
+/// Describes a request to the console, without its form and its principal.
+fn describe(request: &ApiRequest<'_>) -> Request {
+    Request {
+        path: request.uri.path().to_owned(),
+        query: request.uri.query().unwrap_or_default().to_owned(),
+        host: text(request.headers, &header::HOST).unwrap_or_default().to_owned(),
+        is_tls: request.connection().is_some_and(|connection| connection.is_tls),
+        principal: None,
+        form: None,
+    }
+}
+
+async fn read_form(
+    cx: &ApiContext,
+    request: &mut ApiRequest<'_>,
+    bytes_max: usize,
+) -> Result<Vec<u8>, Problem> {
     let (headers, limits) = (request.headers, cx.body_limits);
     let media = text(headers, &header::CONTENT_TYPE).and_then(|media| media.split(';').next());
     if media.is_some_and(|media| !media.trim().eq_ignore_ascii_case(FORM)) {
         return Err(Problem::MediaType { expected: FORM });
     }
-    // Percent-encoding turns one byte into three at most.
-    let bytes_max = 3 * limits.bytes_max + FIELDS_BYTES_MAX;
     Ok(body::read(headers, &mut request.payload, BodyLimits { bytes_max, ..limits }).await?.into())
 }
 

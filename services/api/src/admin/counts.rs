@@ -13,6 +13,7 @@ use actix_web::http::StatusCode;
 use serde::Serialize;
 use tokio::time::timeout;
 use tombolo_actors::Region;
+use tombolo_replication::access::Grant;
 use utoipa::ToSchema;
 
 use self::counter::TableCounter;
@@ -69,7 +70,7 @@ impl Counts {
     }
 
     /// Answers `GET /v1/counts`.
-    pub(crate) async fn get(&self, cx: &ApiContext) -> HttpResponse {
+    pub(crate) async fn get(&self, cx: &ApiContext, grant: &Grant) -> HttpResponse {
         let view = cx.region.view();
         let is_consistent = !cx.region.is_catching_up();
         let refresh =
@@ -77,7 +78,8 @@ impl Counts {
         let is_fresh = is_consistent && timeout(GRACE, refresh).await.is_ok();
         let [items, conflicts] = [&self.items, &self.conflicts]
             .map(|counter| counter.latest().filter(|_| is_consistent));
-        let tables = view.catalog().iter().map(|table| TableCount {
+        let tables = view.catalog().iter().filter(|table| grant.covers_table(table.name.as_str()));
+        let tables = tables.map(|table| TableCount {
             table: table.name.as_str().to_owned(),
             items: items.as_ref().and_then(|count| count.for_table(&table.id)),
             open_conflicts: conflicts.as_ref().and_then(|count| count.for_table(&table.id)),

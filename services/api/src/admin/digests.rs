@@ -36,6 +36,8 @@ pub(crate) async fn get(
     request: &mut ApiRequest<'_>,
 ) -> Result<HttpResponse, Problem> {
     let name = request.query().non_empty("table")?;
+    // The digest of all tables would tell of changes in any.
+    request.context.grant().check_table(name.as_deref().unwrap_or_default())?;
     let permit =
         Arc::clone(&cx.digest_permits).acquire_owned().await.map_err(|_| Problem::Stopping)?;
     let view = cx.region.view();

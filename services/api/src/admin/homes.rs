@@ -9,6 +9,7 @@ use tombolo_actors::{HomeReport, MovePreview, StrandedWrite, find_table};
 use tombolo_causality::RegionId;
 use tombolo_datatypes::{Element, Operation};
 use tombolo_replication::Takeover;
+use tombolo_replication::access::Grant;
 use utoipa::ToSchema;
 
 use crate::http::rfc3339;
@@ -145,7 +146,7 @@ pub(crate) async fn get(
 ) -> Result<HttpResponse, Problem> {
     let table = find_table(&cx.region.view(), &request.name()?)?.clone();
     let report = cx.region.homes().report(table).await?;
-    Ok(cx.responses.serialize(StatusCode::OK, &HomeBody::new(cx, report)))
+    Ok(cx.responses.serialize(StatusCode::OK, &HomeBody::new(cx, request.context.grant(), report)))
 }
 
 /// Answers `POST /v1/tables/{table}/home`.
@@ -159,13 +160,14 @@ pub(crate) async fn fail_over(
     let requested: HomeRequestBody = object(text.as_str()).map_err(bad)?;
     let to = strategy::member(&requested.region, &cx.regions())?;
     let takeover = requested.kind.takeover(requested.force).map_err(bad)?;
+    note_move(request, to, takeover, requested.dry_run);
     let homes = cx.region.homes();
     let report = if requested.dry_run {
         homes.preview(&[table], to, takeover).await?.swap_remove(0)
     } else {
         homes.move_home(&table, to, takeover).await?
     };
-    Ok(cx.responses.serialize(StatusCode::OK, &HomeBody::new(cx, report)))
+    Ok(cx.responses.serialize(StatusCode::OK, &HomeBody::new(cx, request.context.grant(), report)))
 }
 
 /// Answers `POST /v1/failover`.
@@ -189,18 +191,32 @@ pub(crate) async fn fail_over_all(
     };
     let (to, takeover) =
         (strategy::member(&to, &cx.regions())?, kind.takeover(force).map_err(bad)?);
+    request.note("from", from.as_str());
+    note_move(request, to, takeover, dry_run);
     let homes = cx.region.homes();
     let reports = if dry_run {
         homes.preview(&tables, to, takeover).await?
     } else {
         homes.move_all(from, to, takeover).await?
     };
-    let tables = reports.into_iter().map(|report| HomeBody::new(cx, report)).collect();
+    let tables = reports
+        .into_iter()
+        .map(|report| HomeBody::new(cx, request.context.grant(), report))
+        .collect();
     Ok(cx.responses.serialize(StatusCode::OK, &FailoverBody { dry_run, tables }))
 }
 
+/// Describes a move for the audit log. A dry run is no action.
+fn note_move(request: &mut ApiRequest<'_>, to: RegionId, takeover: Takeover, is_dry_run: bool) {
+    request.note("to", to.as_str());
+    request.note("kind", &format!("{takeover:?}").to_lowercase());
+    if let (Some(audit), true) = (&mut request.audit, is_dry_run) {
+        audit.dismiss();
+    }
+}
+
 /// Parses a JSON object. Serde alone would also accept an array of the fields.
-fn object<T: DeserializeOwned>(text: &str) -> Result<T, String> {
+pub(super) fn object<T: DeserializeOwned>(text: &str) -> Result<T, String> {
     if !text.trim_start().starts_with('{') {
         return Err("expected a JSON object".to_owned());
     }
@@ -212,8 +228,16 @@ fn names(regions: impl IntoIterator<Item = RegionId>) -> Vec<String> {
 }
 
 impl HomeBody {
-    fn new(cx: &ApiContext, report: HomeReport) -> Self {
-        let HomeReport { table, home, stranded, incomplete, preview } = report;
+    fn new(cx: &ApiContext, grant: &Grant, report: HomeReport) -> Self {
+        let HomeReport { table, home, mut stranded, mut incomplete, preview } = report;
+        let count = stranded.len();
+        stranded.retain(|write| grant.may_read(table.name.as_str(), write.key.as_str()));
+        if stranded.len() < count {
+            let hidden =
+                format!("the token may not read {} of the stranded writes", count - stranded.len());
+            incomplete =
+                Some(incomplete.map_or(hidden.clone(), |cause| format!("{cause}; {hidden}")));
+        }
         let reason = cx.region.homes().outage(&table);
         Self {
             table: table.name.to_string(),

@@ -105,6 +105,8 @@ pub(crate) async fn add(
 ) -> Result<HttpResponse, Problem> {
     let (region, address) = parse(request.json(cx).await?.as_str())?;
     let replication = address.as_str().to_owned();
+    request.note("region", region.as_str());
+    request.note("replication", &replication);
     let was_joining = cx.region.members().is_joining(region);
     let status = match cx.region.call_members(MemberCommand::Add { region, address }).await? {
         MemberAnswer::Changed if !was_joining => StatusCode::CREATED,

@@ -8,6 +8,7 @@ use serde::Serialize;
 use tombolo_actors::Impairment;
 use tombolo_causality::VersionVector;
 use tombolo_storage::View;
+use tombolo_topology::settings::Listener;
 use utoipa::ToSchema;
 
 use crate::http::reply::ResponseHeaders;
@@ -55,6 +56,21 @@ pub(crate) struct RegionBody<'a> {
     /// Why it cannot be a home region: `disk_full`, `disk_stalled`, `out_of_descriptors` or `stopping`.
     #[schema(required)]
     impairment: Option<&'static str>,
+    security: Security,
+}
+
+/// The protection of a region's listeners.
+#[derive(Serialize, ToSchema)]
+struct Security {
+    /// True if requests need a token.
+    tokens: bool,
+    /// The listeners beyond loopback that accept plain text, or clients without a token.
+    unprotected: Vec<&'static str>,
+    /// The days until the first certificate in use expires. They are negative afterwards.
+    #[schema(required)]
+    certificate_days_left: Option<f64>,
+    /// The open connections with other regions that use no TLS.
+    plain_peer_connections: usize,
 }
 
 /// A passed health check.
@@ -91,7 +107,7 @@ pub(crate) fn vector_object(vector: &VersionVector) -> BTreeMap<String, u64> {
 pub(crate) fn get(cx: &ApiContext) -> HttpResponse {
     let region = &cx.region;
     let (name, view) = (region.name(), region.view());
-    let members = region.members();
+    let (members, tls) = (region.members(), region.tls());
     let (latitude, longitude) = region.settings().coordinates().unzip();
     let body = RegionBody {
         region: name.as_str(),
@@ -110,6 +126,12 @@ pub(crate) fn get(cx: &ApiContext) -> HttpResponse {
         storage_full: region.is_storage_full(),
         catching_up: region.is_catching_up(),
         impairment: region.impairment().map(Impairment::name),
+        security: Security {
+            tokens: region.settings().security.tokens,
+            unprotected: tls.unprotected().into_iter().map(Listener::name).collect(),
+            certificate_days_left: tls.expiries().iter().map(|it| it.days_left()).reduce(f64::min),
+            plain_peer_connections: tls.plain_peer_connections(),
+        },
     };
     cx.responses.serialize(StatusCode::OK, &body)
 }

@@ -43,6 +43,6 @@ impl From<EffectiveSetting> for Setting {
 
 /// Answers `GET /v1/settings`.
 pub(crate) fn list(cx: &ApiContext) -> HttpResponse {
-    let settings = cx.region.settings().effective().into_iter().map(Setting::from).collect();
+    let settings = cx.region.tls().settings().effective().into_iter().map(Setting::from).collect();
     cx.responses.serialize(StatusCode::OK, &SettingsBody { settings })
 }

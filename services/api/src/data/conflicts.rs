@@ -14,6 +14,7 @@ use tombolo_actors::{RequestError, find_table};
 use tombolo_datatypes::Outcome;
 use tombolo_protocol::{decode_conflict_cursor, encode_conflict_cursor};
 use tombolo_replication::Key;
+use tombolo_replication::access::Grant;
 use tombolo_storage::View;
 
 use self::page::{ConflictQuery, FoundConflict};
@@ -47,21 +48,24 @@ pub(crate) async fn list(
     let view = request.client(cx, &[]).view(name.as_deref(), None, guarantees).await?;
     let permit = cx.conflict_page_permits.acquire().await?;
     request.context.session.record_read(view.vector());
-    let selection = page_query(&view, query)?;
+    let selection = page_query(&view, query, request.context.grant())?;
     let page = run_blocking(permit, move || page::page(&view, &selection)).await??;
     let next = page.next.as_ref().map(encode_conflict_cursor).transpose()?;
     let conflicts = page.found.iter().map(FoundConflict::record).collect();
     Ok(cx.responses.serialize(StatusCode::OK, &List { conflicts, next }))
 }
 
-fn page_query(view: &View, query: Query<'_>) -> Result<ConflictQuery, Problem> {
+fn page_query(view: &View, query: Query<'_>, grant: &Grant) -> Result<ConflictQuery, Problem> {
     let limit = query.number(LIMIT)?.unwrap_or(LIMIT_DEFAULT);
     if !(1..=LIMIT_MAX).contains(&limit) {
         let detail = format!("expected a number from 1 to {LIMIT_MAX}");
         return Err(Problem::BadParameter { name: LIMIT, detail });
     }
     let table = match query.non_empty("table")? {
-        Some(name) => Some(find_table(view, &name)?.clone()),
+        Some(name) => {
+            grant.check_table(&name)?;
+            Some(find_table(view, &name)?.clone())
+        }
         None => None,
     };
     let key = query.key()?.filter(|key| !key.is_empty());
@@ -77,7 +81,7 @@ fn page_query(view: &View, query: Query<'_>) -> Result<ConflictQuery, Problem> {
         return Err(RequestError::ForeignCursor.into());
     }
     let limit = usize::try_from(limit).unwrap_or(1);
-    Ok(ConflictQuery { table, key, outcome, start, limit })
+    Ok(ConflictQuery { grant: grant.clone(), table, key, outcome, start, limit })
 }
 
 fn parse_outcome(name: &str) -> Result<Outcome, Problem> {

@@ -51,7 +51,7 @@ fn cursor(query: Query<'_>) -> Result<Option<ScanCursor>, Problem> {
     encoded.map(|text| decode_cursor(&text)).transpose().map_err(Problem::BadCursor)
 }
 
-fn limit(query: Query<'_>) -> Result<usize, Problem> {
+pub(crate) fn limit(query: Query<'_>) -> Result<usize, Problem> {
     let Some(limit) = query.number("limit")? else { return Ok(LIMIT_DEFAULT) };
     let limit = usize::try_from(limit).ok().filter(|_| (1..=LIMIT_MAX).contains(&limit));
     limit.ok_or_else(|| Problem::BadParameter {

@@ -95,7 +95,9 @@ pub(crate) async fn list(
 
     let regions = cx.regions();
     let regions = names(&regions);
-    let tables = view.catalog().iter().map(|table| Definition::new(table, &regions)).collect();
+    let grant = request.context.grant();
+    let tables = view.catalog().iter().filter(|table| grant.covers_table(table.name.as_str()));
+    let tables = tables.map(|table| Definition::new(table, &regions)).collect();
     Ok(cx.responses.serialize(StatusCode::OK, &TablesBody { tables }))
 }
 
@@ -196,7 +198,7 @@ async fn read_command(
     let name = TableName::new(&request.name()?)?;
     let sent = if method == Method::DELETE { None } else { Some(request.json(cx).await?) };
     let body = sent.as_ref().map_or(&[][..], |sent| sent.as_str().as_bytes());
-    let identity = request.identity(body)?;
+    let identity = request.identity(body)?.map(|identity| request.context.own(identity));
     let (operation, kind) = match (method, sent) {
         (&Method::PUT, Some(text)) if repeats_original(cx, &name, &text) => {
             (TableOperation::Alter(None), CallKind::Repetition)

@@ -1,11 +1,15 @@
-//! Each listener counts its open connections.
+//! Each listener counts its open connections, and each request knows the one on which it came.
 
+use core::cell::RefCell;
+use core::net::{IpAddr, SocketAddr};
 use core::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::Arc;
 
+use super::route::ListenerKind;
+
 #[derive(Debug)]
 pub(crate) struct Connections {
-    /// The most concurrent connections. Further ones wait to be accepted.
+    /// The most concurrent connections. At a listener, further ones wait to be accepted.
     pub(crate) limit: usize,
     open: AtomicUsize,
 }
@@ -13,6 +17,32 @@ pub(crate) struct Connections {
 /// A guard that counts one connection until it is dropped.
 #[derive(Debug)]
 pub(crate) struct OpenConnection(Arc<Connections>);
+
+/// A client's connection.
+#[derive(Debug)]
+pub(crate) struct ClientConnection {
+    pub(crate) listener: ListenerKind,
+    /// The address to which the listener is bound.
+    pub(crate) own_host: IpAddr,
+    /// The client's address, unless the connection broke at once.
+    pub(crate) from: Option<SocketAddr>,
+    pub(crate) is_tls: bool,
+    /// Counts the connection for the last principal that used it, if that has a limit.
+    pub(crate) counted: RefCell<Option<OpenConnection>>,
+    pub(crate) _open: OpenConnection,
+}
+
+impl ClientConnection {
+    pub(crate) fn scheme(&self) -> &'static str {
+        if self.is_tls { "https" } else { "http" }
+    }
+}
+
+impl OpenConnection {
+    pub(crate) fn belongs_to(&self, connections: &Arc<Connections>) -> bool {
+        Arc::ptr_eq(&self.0, connections)
+    }
+}
 
 impl Connections {
     pub(crate) fn new(limit: usize) -> Arc<Self> {
@@ -22,6 +52,13 @@ impl Connections {
     pub(crate) fn open(self: &Arc<Self>) -> OpenConnection {
         self.open.fetch_add(1, Ordering::Relaxed);
         OpenConnection(Arc::clone(self))
+    }
+
+    /// Counts a connection, unless the limit is reached.
+    pub(crate) fn try_open(self: &Arc<Self>) -> Option<OpenConnection> {
+        let add = |open| (open < self.limit).then_some(open + 1);
+        let added = self.open.fetch_update(Ordering::Relaxed, Ordering::Relaxed, add);
+        added.ok().map(|_| OpenConnection(Arc::clone(self)))
     }
 
     pub(crate) fn count(&self) -> usize {

@@ -3,11 +3,14 @@
 //! It matches the raw path, because after decoding a slash in a key would look like a separator.
 
 mod class;
+mod rule;
 mod slashes;
 
 use actix_web::http::Method;
+use tombolo_topology::settings::Listener;
 
 pub(crate) use self::class::RouteClass;
+pub(crate) use self::rule::Rule;
 pub(crate) use self::slashes::escaped;
 
 /// The longest path. An item's path with the longest, fully escaped key needs a quarter of it.
@@ -69,6 +72,11 @@ pub(crate) enum Route<'a> {
     Counts,
     Series,
     Verifications,
+    Tokens,
+    Token {
+        id: &'a str,
+    },
+    Audit,
     Console,
     ConsoleScript,
     /// Every path below `/console/`
@@ -119,6 +127,15 @@ pub(crate) enum Verb {
     Patch,
     Delete,
     Post,
+}
+
+impl From<ListenerKind> for Listener {
+    fn from(kind: ListenerKind) -> Self {
+        match kind {
+            ListenerKind::Api => Self::Api,
+            ListenerKind::Admin => Self::Admin,
+        }
+    }
 }
 
 impl Verb {
@@ -207,6 +224,9 @@ impl<'a> Route<'a> {
             ("counts", None, None, None) => Self::Counts,
             ("series", None, None, None) => Self::Series,
             ("verifications", None, None, None) => Self::Verifications,
+            ("tokens", None, None, None) => Self::Tokens,
+            ("tokens", Some(id), None, None) => Self::Token { id },
+            ("audit", None, None, None) => Self::Audit,
             ("members", None, None, None) => Self::Members,
             ("members", Some(region), None, None) => Self::Member { region },
             _ => return None,
@@ -257,6 +277,9 @@ impl<'a> Route<'a> {
             | Self::Counts
             | Self::Series
             | Self::Verifications
+            | Self::Tokens
+            | Self::Token { .. }
+            | Self::Audit
             | Self::Links
             | Self::Link { .. }
             | Self::Members
@@ -275,10 +298,10 @@ impl<'a> Route<'a> {
             | Self::Backups
             | Self::Failover
             | Self::Promotion => verb == Verb::Post,
-            Self::Members | Self::Home { .. } | Self::ConsolePage => {
+            Self::Members | Self::Tokens | Self::Home { .. } | Self::ConsolePage => {
                 matches!(verb, Verb::Get | Verb::Post)
             }
-            Self::Member { .. } => verb == Verb::Delete,
+            Self::Member { .. } | Self::Token { .. } => verb == Verb::Delete,
             _ => verb == Verb::Get,
         }
     }
@@ -293,8 +316,10 @@ impl<'a> Route<'a> {
             | Self::Backups
             | Self::Failover
             | Self::Promotion => "POST",
-            Self::Members | Self::Home { .. } | Self::ConsolePage => "GET, HEAD, POST",
-            Self::Member { .. } => "DELETE",
+            Self::Members | Self::Tokens | Self::Home { .. } | Self::ConsolePage => {
+                "GET, HEAD, POST"
+            }
+            Self::Member { .. } | Self::Token { .. } => "DELETE",
             _ => "GET, HEAD",
         }
     }
@@ -323,98 +348,4 @@ impl LinkAction {
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_key_keeps_its_escapes_and_ends_at_a_bare_slash() {
-        let key = |path| match Route::parse(path, ListenerKind::Api) {
-            Some(Route::Item { table: "t", key }) => Some(key),
-            _ => None,
-        };
-        assert_eq!(key("/v1/tables/t/items/a%2Fb"), Some(KeyLocation::Path("a%2Fb")));
-        assert_eq!(key("/v1/tables/t/items/.."), Some(KeyLocation::Path("..")));
-        assert_eq!(key("/v1/tables/t/items/"), Some(KeyLocation::Path("")));
-        assert_eq!(key("/v1/tables/t/item"), Some(KeyLocation::Query));
-        assert_eq!(key("/v1/tables/t/items/a/b"), None);
-        assert_eq!(key("/v1/tables/t/item/a"), None);
-    }
-
-    #[test]
-    fn items_without_a_key_is_the_scan_route() {
-        let items = Some(Route::Items { table: "t" });
-        assert_eq!(Route::parse("/v1/tables/t/items", ListenerKind::Api), items);
-        assert_ne!(Route::parse("/v1/tables/t/items/", ListenerKind::Api), items);
-    }
-
-    #[test]
-    fn a_history_is_below_its_item_and_a_key_may_be_called_history() {
-        let parse = |path| Route::parse(path, ListenerKind::Api);
-        let history = |key| Some(Route::History { table: "t", key });
-        assert_eq!(parse("/v1/tables/t/items/k/history"), history(KeyLocation::Path("k")));
-        assert_eq!(parse("/v1/tables/t/item/history"), history(KeyLocation::Query));
-        let item = Route::Item { table: "t", key: KeyLocation::Path("history") };
-        assert_eq!(parse("/v1/tables/t/items/history"), Some(item));
-        assert_eq!(parse("/v1/tables/t/items/k/history/x"), None);
-        assert_eq!(parse("/v1/conflicts/1/forget"), None);
-    }
-
-    #[test]
-    fn nothing_but_the_exact_path_matches() {
-        for path in
-            ["", "//", "*", "/v1", "/v1/", "/v1//tables", "/v2/tables", "/livez/", "//livez"]
-        {
-            assert_eq!(Route::parse(path, ListenerKind::Admin), None, "{path}");
-        }
-        for path in ["/v1/links/eu-west", "/v1/links/eu-west/stop", "/v1/links/a/pause/b"] {
-            assert_eq!(Route::parse(path, ListenerKind::Admin), None, "{path}");
-        }
-    }
-
-    #[test]
-    fn the_api_listener_has_no_admin_routes() {
-        let link = Route::Link { peer: "eu-west", action: LinkAction::Pause };
-        assert_eq!(Route::parse("/v1/links/eu-west/pause", ListenerKind::Admin), Some(link));
-        for path in [
-            "/v1/links/eu-west/pause",
-            "/v1/links",
-            "/v1/digests",
-            "/v1/verify",
-            "/v1/backups",
-            "/v1/members",
-        ] {
-            assert_eq!(Route::parse(path, ListenerKind::Api), None, "{path}");
-        }
-    }
-
-    #[test]
-    fn allow_lists_exactly_the_accepted_methods() {
-        let verbs = [
-            (Verb::Get, "GET, HEAD"),
-            (Verb::Put, "PUT"),
-            (Verb::Patch, "PATCH"),
-            (Verb::Delete, "DELETE"),
-            (Verb::Post, "POST"),
-        ];
-        let paths = [
-            "/v1/tables",
-            "/v1/tables/t",
-            "/v1/tables/t/item",
-            "/v1/tables/t/items",
-            "/v1/tables/t/item/history",
-            "/v1/conflicts",
-            "/v1/conflicts/1/undo",
-            "/v1/links/a/pause",
-            "/v1/verify",
-            "/v1/backups",
-            "/v1/members",
-            "/v1/members/a",
-        ];
-        for path in paths {
-            let route = Route::parse(path, ListenerKind::Admin).unwrap();
-            let taken =
-                verbs.iter().filter(|(verb, _)| route.accepts(*verb)).map(|(_, name)| *name);
-            assert_eq!(taken.collect::<Vec<_>>().join(", "), route.allow(), "{path}");
-        }
-    }
-}
+mod tests;

@@ -70,7 +70,7 @@ pub(crate) const CONSISTENCIES: [&str; 7] =
     ["eventual", "read_your_writes", "monotonic_reads", "session", "bounded", "quorum", "strong"];
 
 /// The query parameters of all calls.
-pub(crate) const PARAMETERS: [&str; 18] = [
+pub(crate) const PARAMETERS: [&str; 19] = [
     "session",
     "consistency",
     "wait_ms",
@@ -89,6 +89,7 @@ pub(crate) const PARAMETERS: [&str; 18] = [
     "since",
     "lost",
     "scope",
+    "region",
 ];
 
 /// The parameters that select a call's data.

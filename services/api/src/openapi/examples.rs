@@ -18,7 +18,7 @@ pub(super) fn curl(operation: &OperationSpec, listener: ListenerKind) -> String 
     let mut url = format!("{base}{}", operation.class.template());
     let required = operation.parameters.iter().copied().flatten().filter(|it| it.is_required);
     for Param { name, location, .. } in required {
-        let value = if *name == "table" { table } else { value(name, operation.verb) };
+        let value = if *name == "table" { table } else { value(name, operation) };
         match location {
             ParamLocation::Path => url = url.replace(&format!("{{{name}}}"), value),
             ParamLocation::Query => {
@@ -47,13 +47,14 @@ fn table(operation: &OperationSpec) -> (&'static str, Option<&'static str>) {
     }
 }
 
-fn value(parameter: &str, verb: Verb) -> &'static str {
+fn value(parameter: &str, operation: &OperationSpec) -> &'static str {
     match parameter {
         "key" => "alice",
+        "id" if operation.class == RouteClass::Token => "TOKEN_ID",
         "id" => "CONFLICT_ID",
         "peer" => "eu-west",
         "region" => "sa-east",
-        "page" if verb == Verb::Post => "links/resume",
+        "page" if operation.verb == Verb::Post => "links/resume",
         "page" => "members",
         _ => "",
     }
@@ -68,6 +69,7 @@ fn body(schema: &str) -> &'static str {
         "HomeRequest" => r#"{"region":"eu-west"}"#,
         "FailoverRequest" => r#"{"from":"us-east","to":"eu-west"}"#,
         "BackupRequest" => r#"{"path":"/var/backups/tombolo/monday"}"#,
+        "TokenRequest" => r#"{"name":"shop","scopes":["read","write"],"tables":["users"]}"#,
         "NewMember" => r#"{"region":"sa-east","replication":"127.0.0.1:7433"}"#,
         _ => "",
     }

@@ -1,7 +1,7 @@
 //! An operation describes one method of one route. The sibling modules list them by resource.
 
 use super::parameters::Param;
-use super::{conflicts, console, items, operators, tables};
+use super::{access, conflicts, console, items, operators, tables};
 use crate::http::route::{RouteClass, Verb};
 
 #[derive(Debug)]
@@ -61,6 +61,9 @@ pub(super) const fn read(
 pub(super) fn for_class(class: RouteClass) -> impl Iterator<Item = &'static OperationSpec> {
     let items = items::BY_PATH.iter().chain(&items::BY_QUERY).chain(&items::SCAN);
     let applications = tables::OPERATIONS.iter().chain(items).chain(&conflicts::OPERATIONS);
-    let all = applications.chain(&operators::OPERATIONS).chain(&console::OPERATIONS);
+    let all = applications
+        .chain(&operators::OPERATIONS)
+        .chain(&access::OPERATIONS)
+        .chain(&console::OPERATIONS);
     all.filter(move |operation| operation.class == class)
 }

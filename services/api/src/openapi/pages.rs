@@ -6,6 +6,7 @@ use std::net::SocketAddr;
 use actix_web::HttpResponse;
 use actix_web::http::StatusCode;
 use actix_web::http::header::{self, HeaderName, HeaderValue};
+use tombolo_topology::settings::{Listener, TlsMode};
 
 use crate::http::route::ListenerKind;
 use crate::request::context::ApiContext;
@@ -20,7 +21,9 @@ const POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'unsafe-i
 
 /// Answers `GET /` with links to the reference and the console. The page is short enough to read with curl.
 pub(crate) fn root(cx: &ApiContext, listener: ListenerKind, admin: SocketAddr) -> HttpResponse {
-    let (region, console) = (cx.region.name(), console_link(listener, admin));
+    let scheme =
+        if cx.region.tls().mode(Listener::Admin) == TlsMode::Off { "http" } else { "https" };
+    let (region, console) = (cx.region.name(), console_link(listener, admin, scheme));
     let page = format!(
         r#"<!doctype html>
 <html lang="en">
@@ -34,7 +37,7 @@ pub(crate) fn root(cx: &ApiContext, listener: ListenerKind, admin: SocketAddr) -
     respond(cx, "text/html; charset=utf-8", &page)
 }
 
-fn console_link(listener: ListenerKind, admin: SocketAddr) -> String {
+fn console_link(listener: ListenerKind, admin: SocketAddr, scheme: &str) -> String {
     match listener {
         ListenerKind::Admin => r#"<a href="console">/console</a>"#.to_owned(),
         // A wildcard address names no host to link to.
@@ -42,7 +45,7 @@ fn console_link(listener: ListenerKind, admin: SocketAddr) -> String {
             format!("/console on the admin listener, port {} of this host", admin.port())
         }
         ListenerKind::Api => {
-            let url = format!("http://{admin}/console");
+            let url = format!("{scheme}://{admin}/console");
             format!(r#"<a href="{url}">{url}</a>, on the admin listener"#)
         }
     }
@@ -79,7 +82,7 @@ mod tests {
 
     #[test]
     fn a_wildcard_admin_listener_is_named_by_its_port() {
-        let link = console_link(ListenerKind::Api, "0.0.0.0:7402".parse().unwrap());
+        let link = console_link(ListenerKind::Api, "0.0.0.0:7402".parse().unwrap(), "http");
         assert_eq!(link, "/console on the admin listener, port 7402 of this host");
     }
 

@@ -76,6 +76,14 @@ pub(super) static CONFLICT_HINTS: [&Param; 2] = [
         text,
     ),
 ];
+pub(super) static TOKEN: Param = in_path("id", "The token's id.", text);
+pub(super) static CHALLENGE: Param = required_header("WWW-Authenticate", "The scheme `Bearer`.");
+/// The parameters of the audit log.
+pub(super) static AUDIT: [&Param; 3] = [
+    &CURSOR,
+    &LIMIT,
+    &in_query("region", "Selects one region. Omitted or empty, it selects all.", text),
+];
 pub(super) static PAGE: Param = in_path("page", "The page's name.", text);
 pub(super) static LOCATION: Param =
     required_header("Location", "The next page, as a relative URL.");

@@ -5,23 +5,33 @@ use std::collections::BTreeMap;
 use actix_web::http::Method;
 use tombolo_actors::{
     MemberError, RegionBackupError, RequestError, RouteError, Shortfall, SubmitError, TableError,
-    VerifyError,
+    TokenError, VerifyError,
 };
 use tombolo_causality::RegionId;
 use tombolo_datatypes::{DataType, JsonText, OperationError, Outcome};
 use tombolo_protocol::{EncodeError, SessionTokenError};
 use tombolo_replication::TableName;
+use tombolo_replication::access::Denial;
 use tombolo_replication::leader::WriteRefusal;
 use tombolo_storage::backup::BackupTargetError;
 
 use crate::http::percent::{Plus, decode};
-use crate::problem::{Problem, ProblemEntry};
+use crate::problem::{BadCredential, Limit, Problem, ProblemEntry};
 
 type Codes = &'static [&'static str];
 
-pub(super) const ADMIN_WRITE: Codes = &["foreign_host", "foreign_origin"];
+pub(super) const ADMIN_CALL: Codes = &["foreign_host", "foreign_origin"];
+/// The errors of any call that may need a token.
+pub(super) const GUARDED_CALL: Codes = &[
+    "unauthenticated",
+    "forbidden",
+    "rate_limited",
+    "too_many_connections",
+    "catching_up",
+    "jwks_unavailable",
+];
 /// The errors of any call, since each may carry a session token.
-pub(super) const EVERY_CALL: Codes = &["bad_session_token", "bad_parameter"];
+pub(super) const EVERY_CALL: Codes = &["bad_session_token", "bad_parameter", "tls_required"];
 /// The errors of any call that needs the region's data.
 pub(super) const DATA_CALL: Codes = &["catching_up", "overloaded"];
 pub(super) const V1_CALL: Codes = &["unknown_parameter"];
@@ -149,7 +159,7 @@ pub(super) fn by_status(codes: impl Iterator<Item = &'static str>) -> BTreeMap<u
 }
 
 pub(super) fn entries() -> Vec<ProblemEntry> {
-    let samples = [request_samples(), submit_samples(), strategy_samples()];
+    let samples = [request_samples(), submit_samples(), strategy_samples(), access_samples()];
     samples.iter().flatten().map(Problem::entry).collect()
 }
 
@@ -220,6 +230,21 @@ fn request_samples() -> Vec<Problem> {
     ];
     samples.extend(malformed.into_iter().flatten());
     samples
+}
+
+fn access_samples() -> Vec<Problem> {
+    let limited = |limit| Problem::Limited { limit, retry_after: core::time::Duration::ZERO };
+    vec![
+        Problem::TlsRequired,
+        BadCredential::Missing.into(),
+        Denial::Table.into(),
+        limited(Limit::Logins),
+        limited(Limit::Connections(0)),
+        Problem::KeysUnavailable,
+        Problem::BadTokenRequest { detail: String::new() },
+        Problem::NoSuchToken,
+        TokenError::TooMany.into(),
+    ]
 }
 
 fn strategy_samples() -> Vec<Problem> {

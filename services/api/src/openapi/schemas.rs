@@ -12,6 +12,7 @@ use utoipa::openapi::schema::Schema;
 use utoipa::{PartialSchema, ToSchema};
 
 use super::parameters;
+use crate::admin::audit;
 use crate::admin::backups;
 use crate::admin::counts;
 use crate::admin::digests;
@@ -20,6 +21,7 @@ use crate::admin::links;
 use crate::admin::members;
 use crate::admin::region;
 use crate::admin::settings;
+use crate::admin::tokens;
 use crate::admin::verify;
 use crate::data::tables;
 use crate::http::vocabulary;
@@ -157,6 +159,10 @@ pub(super) fn all() -> Vec<(String, RefOr<Schema>)> {
     add::<members::MembersBody>(&mut all);
     add::<members::Member>(&mut all);
     add::<crate::admin::agreement::Promotion>(&mut all);
+    add::<tokens::TokenRequestBody>(&mut all);
+    add::<tokens::NewTokenBody>(&mut all);
+    add::<tokens::TokensBody<'_>>(&mut all);
+    add::<audit::AuditBody>(&mut all);
     add::<NewMember>(&mut all);
     add::<problem::ProblemBody<'_>>(&mut all);
     all

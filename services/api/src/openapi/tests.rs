@@ -63,7 +63,8 @@ fn every_code_is_documented_and_refuses_something() {
         problems::entries().iter().map(|entry| entry.code.to_owned()).collect();
     assert_eq!(sampled, table);
 
-    let common = problems::ADMIN_WRITE.iter().chain(problems::EVERY_CALL);
+    let common =
+        problems::ADMIN_CALL.iter().chain(problems::GUARDED_CALL).chain(problems::EVERY_CALL);
     let common = common.chain(problems::V1_CALL).chain(problems::DATA_CALL);
     let refusing: BTreeSet<_> = RouteClass::ALL
         .into_iter()

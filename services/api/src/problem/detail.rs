@@ -26,7 +26,7 @@ pub(crate) enum Expected {
 
 impl Problem {
     /// Explains the problem to a person.
-    pub(super) fn detail(&self, subject: Subject<'_>) -> String {
+    pub(crate) fn detail(&self, subject: Subject<'_>) -> String {
         self.naming(subject).unwrap_or_else(|| capitalized(self.to_string()))
     }
 

@@ -3,16 +3,20 @@
 use std::collections::BTreeMap;
 
 use actix_web::HttpResponse;
+use actix_web::http::ConnectionType;
 use actix_web::http::header::{self, HeaderName, HeaderValue};
 use serde::Serialize;
-use tombolo_actors::MemberError;
+use tombolo_actors::{MemberError, TokenError};
 use tombolo_causality::RegionId;
 use tombolo_replication::request::{ErrorCode, Failure};
 use utoipa::ToSchema;
 
 use super::table::{ProblemEntry, Retry};
-use super::{Problem, Subject};
+use super::{BadCredential, Limit, Problem, Subject};
 use crate::http::reply::{ResponseHeaders, set_acks, with_global_scope, with_region_scope};
+
+/// The value of `WWW-Authenticate` for a request without a token (RFC 6750).
+const CHALLENGE: &str = r#"Bearer realm="tombolo""#;
 
 /// The reason why a request failed (RFC 9457).
 #[derive(Serialize, ToSchema)]
@@ -85,7 +89,12 @@ impl Problem {
         let content_type = HeaderValue::from_static("application/problem+json");
         let mut reply = responses.reply(status, content_type, body);
         if retry == Retry::Later {
-            let after_ms = failure.as_ref().map_or(0, |failure| failure.retry_after_ms);
+            let after_ms = match self {
+                Self::Limited { retry_after, .. } => {
+                    retry_after.as_millis().try_into().unwrap_or(u64::MAX)
+                }
+                _ => failure.as_ref().map_or(0, |failure| failure.retry_after_ms),
+            };
             let seconds = HeaderValue::from(after_ms.div_ceil(1_000).max(1));
             reply.headers_mut().insert(header::RETRY_AFTER, seconds);
         }
@@ -95,6 +104,9 @@ impl Problem {
         }
         if let Some((name, value)) = self.header() {
             reply.headers_mut().insert(name, HeaderValue::from_static(value));
+        }
+        if matches!(self, Self::TlsRequired | Self::Limited { limit: Limit::Connections(_), .. }) {
+            reply.head_mut().set_connection_type(ConnectionType::Close);
         }
         match (kind, self) {
             (Some(ErrorCode::VersionMismatch), Self::Table(_)) => with_global_scope(reply),
@@ -118,12 +130,18 @@ impl Problem {
         match self {
             Self::MethodNotAllowed { allow, .. } => Some((header::ALLOW, allow)),
             Self::MediaType { expected } => Some((header::ACCEPT, expected)),
+            Self::Unauthenticated(BadCredential::Missing) => {
+                Some((header::WWW_AUTHENTICATE, CHALLENGE))
+            }
+            Self::Unauthenticated(_) => {
+                Some((header::WWW_AUTHENTICATE, r#"Bearer realm="tombolo", error="invalid_token""#))
+            }
             Self::ContentEncoding => Some((header::ACCEPT_ENCODING, "identity")),
             _ => None,
         }
     }
 
-    /// Returns the regions that a membership call waits for.
+    /// Returns the regions that a call on members or tokens waits for.
     fn members(&self) -> Option<&[RegionId]> {
         match self {
             Self::Member(
@@ -133,7 +151,8 @@ impl Problem {
                 | MemberError::Undecided { regions }
                 | MemberError::StillConnected { regions }
                 | MemberError::Unsettled { regions },
-            ) => Some(regions),
+            )
+            | Self::Token(TokenError::UpgradeNeeded { regions }) => Some(regions),
             Self::Member(MemberError::SequencerUnreachable { region }) => {
                 Some(core::slice::from_ref(region))
             }

@@ -3,12 +3,14 @@
 mod request;
 
 use actix_web::http::StatusCode;
-use tombolo_actors::{MemberError, PauseError, RegionBackupError, ResyncError, VerifyError};
+use tombolo_actors::{
+    MemberError, PauseError, RegionBackupError, ResyncError, TokenError, VerifyError,
+};
 use tombolo_replication::request::{ErrorCode, RequestOutcome};
 use tombolo_storage::backup::BackupTargetError;
 
 use self::request::{entry, usual};
-use super::Problem;
+use super::{Limit, Problem};
 
 /// One row of the error table.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -109,6 +111,16 @@ impl Problem {
             Self::ForeignOrigin { .. } => {
                 refused(S::FORBIDDEN, "foreign_origin", "Origin not allowed")
             }
+            Self::TlsRequired => malformed("tls_required", "The port needs TLS"),
+            Self::Unauthenticated(_) => usual(ErrorCode::Unauthenticated),
+            Self::Limited { limit, .. } => limited(*limit),
+            Self::TokensOutdated => usual(ErrorCode::CatchingUp),
+            Self::KeysUnavailable => {
+                unavailable("jwks_unavailable", "The identity provider's keys are unavailable")
+            }
+            Self::BadTokenRequest { .. } => malformed("bad_token_request", "Invalid token request"),
+            Self::NoSuchToken => refused(S::NOT_FOUND, "no_such_token", "Token not found"),
+            Self::Token(error) => token(error),
             Self::BadSession(_) => malformed("bad_session_token", "Invalid session token"),
             Self::WriteConcernTooLarge { .. } => {
                 unfit("write_concern_too_large", "More regions requested than the cluster has")
@@ -136,6 +148,25 @@ impl Problem {
             Self::BadMember { .. } => malformed("bad_member", "Invalid member"),
             Self::Member(error) => member(error),
         }
+    }
+}
+
+fn limited(limit: Limit) -> ProblemEntry {
+    let (code, title) = match limit {
+        Limit::Requests(_) | Limit::Logins => ("rate_limited", "Too many requests"),
+        Limit::Connections(_) => ("too_many_connections", "Too many connections"),
+    };
+    ProblemEntry { status: StatusCode::TOO_MANY_REQUESTS, ..unavailable(code, title) }
+}
+
+fn token(error: &TokenError) -> ProblemEntry {
+    match error {
+        TokenError::UpgradeNeeded { .. } => usual(ErrorCode::UpgradeNeeded),
+        TokenError::TooMany => {
+            refused(StatusCode::UNPROCESSABLE_ENTITY, "too_many_tokens", "Too many tokens")
+        }
+        TokenError::NotIssued(error) => entry(&error.failure()),
+        TokenError::NotStored | TokenError::Random(_) => usual(ErrorCode::StorageFailed),
     }
 }
 

@@ -93,10 +93,10 @@ pub(crate) async fn read(
 
 /// Collects the chunks. Memory grows with the bytes received, never with the declared length.
 async fn collect_chunks(payload: &mut Payload, bytes_max: usize) -> Result<Bytes, Problem> {
+    // In HTTP/1, the first poll precedes the bytes that arrived with the head, and actix-http polls again at
+    // once. A real waker would make it process the whole connection once more.
+    let mut is_first = matches!(payload, Payload::H1 { .. });
     let mut chunks = pin!(BodyStream::new(payload));
-    // The first poll precedes the bytes that arrived with the head, and actix-http polls again at once. A
-    // real waker would make it process the whole connection once more.
-    let mut is_first = true;
     let mut next = async || {
         let poll = |task: &mut Context<'_>| {
             let mut noop = Context::from_waker(Waker::noop());

@@ -26,6 +26,7 @@ pub(crate) struct ApiContext {
     pub(crate) conflict_page_permits: ReadPermits,
     /// Unlike a page, a search may read all conflicts.
     pub(crate) conflict_search_permits: ReadPermits,
+    pub(crate) audit_permits: ReadPermits,
     pub(crate) digest_permits: Arc<Semaphore>,
 }
 
@@ -40,6 +41,7 @@ impl ApiContext {
             tracer: Tracer::start(&region),
             conflict_page_permits: ReadPermits::new(CONCURRENT_PAGES),
             conflict_search_permits: ReadPermits::new(1),
+            audit_permits: ReadPermits::new(1),
             digest_permits: Arc::new(Semaphore::new(1)),
             region,
         }

@@ -3,22 +3,27 @@
 //! It is the default service and does its own routing ([`crate::http::route`]). A request passes no lock, log line
 //! or middleware.
 
+mod admission;
 mod console_backend;
 mod forwarded;
 
 use std::borrow::Cow;
-use std::net::{IpAddr, SocketAddr};
+use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Instant;
 
+use actix_web::HttpResponse;
 use actix_web::dev::Payload;
-use actix_web::http::{Method, StatusCode};
-use actix_web::{HttpRequest, HttpResponse};
+use actix_web::http::header::HeaderMap;
+use actix_web::http::{Method, StatusCode, Uri};
 use tombolo_actors::{ClientContext, Region, RequestError, SubmitError};
 use tombolo_causality::Session;
 use tombolo_replication::read_router::Hop;
 
+use self::console_backend::ConsoleBackend;
+use crate::access::Access;
 use crate::admin::agreement;
+use crate::admin::audit;
 use crate::admin::backups;
 use crate::admin::console::ConsoleMount;
 use crate::admin::counts::Counts;
@@ -28,32 +33,41 @@ use crate::admin::links;
 use crate::admin::members;
 use crate::admin::region;
 use crate::admin::settings;
+use crate::admin::tokens;
 use crate::admin::verify;
 use crate::data::conflicts;
 use crate::data::history;
 use crate::data::items;
 use crate::data::scan;
 use crate::data::tables;
-use crate::http::connections::Connections;
+use crate::http::connections::{ClientConnection, Connections};
 use crate::http::reply::{add_accept_patch, set_served_by};
 use crate::http::route::{self, ListenerKind, PATH_BYTES_MAX, Route, RouteClass, Verb};
 use crate::http::unread;
 use crate::openapi;
 use crate::openapi::pages;
 use crate::problem::{Problem, excerpt};
-use crate::request::ApiRequest;
 use crate::request::context::ApiContext;
 use crate::request::forwarding::from_forward_reply;
 use crate::request::guarantees;
 use crate::request::query::Query;
 use crate::request::sessions::Sessions;
+use crate::request::{ApiRequest, Source};
 use crate::server::cors::Cors;
-use crate::server::host_check;
 use crate::server::send_budget::SendBudget;
 use crate::telemetry::metrics;
 use crate::telemetry::metrics::RequestMetrics;
 use crate::telemetry::series::Series;
 use crate::telemetry::traces::RequestSpan;
+
+/// The head of a client's request, in either version of HTTP.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct RequestHead<'a> {
+    pub(crate) connection: &'a ClientConnection,
+    pub(crate) method: &'a Method,
+    pub(crate) uri: &'a Uri,
+    pub(crate) headers: &'a HeaderMap,
+}
 
 /// The REST API of one region. Cloning shares it.
 #[derive(Clone, Debug)]
@@ -62,6 +76,7 @@ pub(crate) struct Api(Arc<Shared>);
 #[derive(Debug)]
 struct Shared {
     cx: ApiContext,
+    access: Access,
     console: ConsoleMount,
     counts: Counts,
     series: Series,
@@ -76,6 +91,7 @@ struct Shared {
 impl Api {
     pub(crate) fn new(
         region: Region,
+        access: Access,
         connections: [Arc<Connections>; 2],
         admin_address: SocketAddr,
     ) -> Self {
@@ -83,6 +99,7 @@ impl Api {
         let [_, admin_connections] = &connections;
         Self(Arc::new(Shared {
             console: ConsoleMount::new(settings, admin_connections.limit),
+            access,
             counts: Counts::new(),
             series: Series::default(),
             send_budget: SendBudget::new(settings.http.unsent_bytes_max),
@@ -95,19 +112,16 @@ impl Api {
     }
 
     /// Answers an HTTP request, and records its metrics and its span.
-    pub(crate) async fn answer(
-        &self,
-        listener: ListenerKind,
-        own_host: IpAddr,
-        http: &HttpRequest,
-        payload: Payload,
-    ) -> HttpResponse {
+    pub(crate) async fn answer(&self, head: RequestHead<'_>, payload: Payload) -> HttpResponse {
         let began = Instant::now();
-        let (cx, method, uri, headers) = (self.cx(), http.method(), http.uri(), http.headers());
+        let RequestHead { connection, method, uri, headers } = head;
+        let (cx, listener) = (self.cx(), connection.listener);
         let route = Route::parse(uri.path(), listener);
         let (class, verb) = (route.map(Route::class), Verb::from_method(method));
-        let span = cx.tracer.begin(class, verb, uri, headers, Hop::First, began);
+        let span =
+            cx.tracer.begin(class.zip(verb), connection.scheme(), uri, headers, Hop::First, began);
         let mut request = ApiRequest {
+            source: Source::Client(connection),
             listener,
             method,
             uri,
@@ -117,6 +131,7 @@ impl Api {
             context: ClientContext::new(Hop::First, Session::new()),
             span: span.as_ref().and_then(RequestSpan::context),
             trace: span.as_ref(),
+            audit: None,
         };
         let cors = (listener == ListenerKind::Api).then_some(&self.0.cors);
         let preflight = cors.and_then(|cors| cors.preflight(route, method, headers, &cx.responses));
@@ -125,7 +140,7 @@ impl Api {
             self.0.sessions.sign(&mut reply, &request.context, &cx.region);
             reply
         } else {
-            self.reply(&mut request, own_host).await
+            self.reply(&mut request).await
         };
         if let Some(cors) = cors {
             cors.add_headers(headers, &mut reply);
@@ -143,9 +158,12 @@ impl Api {
     }
 
     /// Answers the request and adds the updated session token.
-    async fn reply(&self, request: &mut ApiRequest<'_>, own_host: IpAddr) -> HttpResponse {
-        let result = self.handle(request, own_host).await;
-        let mut reply = result.unwrap_or_else(|problem| request.refuse(&problem, self.cx()));
+    async fn reply(&self, request: &mut ApiRequest<'_>) -> HttpResponse {
+        let result = self.handle(request).await;
+        if let Some(audit) = &mut request.audit {
+            Box::pin(audit.finish(result.as_ref().err())).await;
+        }
+        let mut reply = result.unwrap_or_else(|problem| self.refuse(request, &problem));
         if let Some(peer) = request.context.served_by {
             set_served_by(&mut reply, peer);
         }
@@ -158,12 +176,8 @@ impl Api {
     }
 
     /// Makes the checks that all routes share, and dispatches the request.
-    async fn handle(
-        &self,
-        request: &mut ApiRequest<'_>,
-        own_host: IpAddr,
-    ) -> Result<HttpResponse, Problem> {
-        let ApiRequest { listener, method, headers, .. } = *request;
+    async fn handle(&self, request: &mut ApiRequest<'_>) -> Result<HttpResponse, Problem> {
+        let ApiRequest { method, headers, .. } = *request;
         let token = self.0.sessions.read(headers, request.query());
         let token = token.map(|session| request.context.session = session.unwrap_or_default());
         let path = request.uri.path();
@@ -178,11 +192,8 @@ impl Api {
             allow: route.allow(),
             escaped: escaped(),
         })?;
-        if listener == ListenerKind::Admin && !verb.is_safe() {
-            let names = &self.cx().region.settings().admin.hosts_allowed;
-            host_check::check(headers, own_host, names)?;
-        }
-        // Check the token last, so that unknown routes stay 404.
+        self.admit(request, route, verb).await?;
+        // Check the session token last, so that unknown routes stay 404.
         token?;
         let needs_data = route.needs_data();
         self.check_caught_up(needs_data)?;
@@ -213,7 +224,7 @@ impl Api {
         route: Route<'_>,
         verb: Verb,
     ) -> Result<HttpResponse, Problem> {
-        let Shared { cx, console, counts, series, requests, .. } = &*self.0;
+        let Shared { cx, access, console, counts, series, requests, .. } = &*self.0;
         let is_read = verb.is_safe();
         match route {
             Route::Item { .. } if is_read => items::get(cx, request).await,
@@ -237,10 +248,11 @@ impl Api {
             Route::Docs => Ok(pages::docs(cx)),
             Route::DocsScript => Ok(pages::docs_script(cx)),
             Route::Console | Route::ConsoleScript | Route::ConsolePage => {
-                Box::pin(console.answer(cx, request, Arc::new(self.clone()))).await
+                let backend = Arc::new(ConsoleBackend::new(self.clone(), request.headers));
+                Box::pin(console.answer((cx, access), request, backend)).await
             }
             Route::Settings => Ok(settings::list(cx)),
-            Route::Counts => Ok(Box::pin(counts.get(cx)).await),
+            Route::Counts => Ok(Box::pin(counts.get(cx, request.context.grant())).await),
             Route::Series => Ok(cx.responses.serialize(StatusCode::OK, &series.body())),
             Route::Metrics => {
                 let tally = cx.tracer.tally();
@@ -255,6 +267,10 @@ impl Api {
             Route::Members if is_read => Ok(members::list(cx)),
             Route::Members => Box::pin(members::add(cx, request)).await,
             Route::Member { .. } => Box::pin(members::remove(cx, request)).await,
+            Route::Tokens if is_read => Ok(tokens::list(cx)),
+            Route::Tokens => Box::pin(tokens::create(cx, request)).await,
+            Route::Token { id } => Box::pin(tokens::revoke(cx, request, id)).await,
+            Route::Audit => Box::pin(audit::list(cx, request)).await,
             Route::Failover => Box::pin(homes::fail_over_all(cx, request)).await,
             Route::Promotion => Box::pin(agreement::promote(cx)).await,
         }
@@ -279,7 +295,9 @@ impl Api {
 fn check_parameters(query: Query<'_>, class: RouteClass, verb: Verb) -> Result<(), Problem> {
     let changes_table = class == RouteClass::Table && !verb.is_safe();
     let selector = || query.selector().filter(|_| changes_table).map(Cow::Borrowed);
-    let unknown = query.unknown().filter(|_| class.refuses_unknown_parameters()).or_else(selector);
+    let own: &[&str] = if class == RouteClass::Audit { &["region"] } else { &[] };
+    let unknown =
+        query.unknown(own).filter(|_| class.refuses_unknown_parameters()).or_else(selector);
     if let Some(name) = unknown {
         let read = openapi::parameters_read(class, verb);
         return Err(Problem::UnknownParameter { name: excerpt(&name), read });

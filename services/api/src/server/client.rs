@@ -15,7 +15,6 @@ use actix_web::rt::time::{Sleep, sleep};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
 use super::framing::Framing;
-use crate::http::connections::OpenConnection;
 
 /// The longest waits for a client.
 #[derive(Clone, Copy, Debug)]
@@ -27,18 +26,19 @@ pub(super) struct Timeouts {
 }
 
 #[derive(Debug)]
-pub(super) struct ClientStream<S> {
+pub(super) struct ClientStream<S, D> {
+    /// The facts about the connection that its requests need.
+    pub(super) data: D,
     stream: S,
     framing: Framing,
     timeouts: Timeouts,
     /// The deadline for the next head to begin or the current one to end. It is set once a read must wait.
     deadline: Option<Pin<Box<Sleep>>>,
-    _open: OpenConnection,
 }
 
-impl<S> ClientStream<S> {
-    pub(super) fn new(stream: S, timeouts: Timeouts, open: OpenConnection) -> Self {
-        Self { stream, framing: Framing::default(), timeouts, deadline: None, _open: open }
+impl<S, D> ClientStream<S, D> {
+    pub(super) fn new(stream: S, timeouts: Timeouts, data: D) -> Self {
+        Self { data, stream, framing: Framing::default(), timeouts, deadline: None }
     }
 
     /// Returns the timeout that this stream enforces at its current position.
@@ -50,7 +50,7 @@ impl<S> ClientStream<S> {
     }
 }
 
-impl<S: AsyncRead + Unpin> AsyncRead for ClientStream<S> {
+impl<S: AsyncRead + Unpin, D: Unpin> AsyncRead for ClientStream<S, D> {
     /// Reports the end of the stream once a head is late. Pending responses are still sent.
     fn poll_read(
         mut self: Pin<&mut Self>,
@@ -78,7 +78,7 @@ impl<S: AsyncRead + Unpin> AsyncRead for ClientStream<S> {
     }
 }
 
-impl<S: AsyncWrite + Unpin> AsyncWrite for ClientStream<S> {
+impl<S: AsyncWrite + Unpin, D: Unpin> AsyncWrite for ClientStream<S, D> {
     fn poll_write(
         mut self: Pin<&mut Self>,
         task: &mut Context<'_>,
@@ -102,16 +102,15 @@ mod tests {
     use tokio::time::{Instant, timeout};
 
     use super::*;
-    use crate::http::connections::Connections;
 
     const HEAD_TIMEOUT: Duration = Duration::from_millis(50);
     const TIMEOUTS: Timeouts = Timeouts { head: HEAD_TIMEOUT, idle: Duration::from_mins(1) };
     const REQUEST: &[u8] = b"PUT / HTTP/1.1\r\nContent-Length: 1\r\n\r\n1";
 
     /// Returns both ends of a connection, the client's first.
-    fn connect() -> (DuplexStream, ClientStream<DuplexStream>) {
+    fn connect() -> (DuplexStream, ClientStream<DuplexStream, ()>) {
         let (client, stream) = duplex(1 << 10);
-        (client, ClientStream::new(stream, TIMEOUTS, Connections::new(1).open()))
+        (client, ClientStream::new(stream, TIMEOUTS, ()))
     }
 
     #[tokio::test]

@@ -1,7 +1,7 @@
 //! CORS lets pages of the configured origins call the API listener. It is off by default.
 //!
-//! Browsers enforce it: the server answers a request from any origin. There are no cookies, so no credentials
-//! are allowed. The admin listener is never opened to other sites ([`crate::server::host_check`]).
+//! Browsers enforce it: the server answers a request from any origin. That listener reads no cookies, so a
+//! page sends its token in a header. The admin listener is never opened to other sites ([`crate::server::host_check`]).
 
 use actix_web::HttpResponse;
 use actix_web::http::Method;
@@ -14,14 +14,14 @@ use crate::http::route::Route;
 /// The extra headers that a page may send. Tracing libraries add the last three by themselves, and a browser
 /// sends no request if one of its headers is missing here.
 const REQUEST_HEADERS: HeaderValue = HeaderValue::from_static(
-    "content-type, if-match, if-none-match, idempotency-key, last-event-id, prefer, \
+    "authorization, content-type, if-match, if-none-match, idempotency-key, last-event-id, prefer, \
      tombolo-session, traceparent, tracestate, baggage",
 );
 /// The extra headers that a page may read.
 const EXPOSED_HEADERS: HeaderValue = HeaderValue::from_static(
     "accept-patch, allow, etag, location, preference-applied, retry-after, tombolo-acks, \
      tombolo-condition-scope, tombolo-region, tombolo-served-by, tombolo-session, tombolo-session-lost, \
-     tombolo-value, tombolo-warning",
+     tombolo-value, tombolo-warning, www-authenticate",
 );
 /// The request headers on which answers depend if only some sites are allowed.
 const VARY: HeaderValue = HeaderValue::from_static("origin, tombolo-session");

@@ -1,4 +1,4 @@
-//! The host check protects admin writes from requests that a browser was tricked into sending.
+//! The host check protects the admin listener from requests that a browser was tricked into sending.
 //!
 //! A cross-site request has a foreign `Origin`, and DNS rebinding gives a foreign `Host`. Programs send no
 //! `Origin` and call the listener by its address. Names other than `localhost`, such as a proxy's, must be in
@@ -9,6 +9,7 @@ use core::net::{IpAddr, Ipv6Addr};
 use actix_web::http::header::{self, HeaderMap};
 use tombolo_topology::settings::HostName;
 
+use crate::http::connections::ClientConnection;
 use crate::problem::{Problem, excerpt};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -20,7 +21,15 @@ struct Authority<'a> {
 /// Refuses a request whose `Host` or `Origin` is not this listener's.
 pub(crate) fn check(
     headers: &HeaderMap,
-    listener: IpAddr,
+    connection: &ClientConnection,
+    names: &[HostName],
+) -> Result<(), Problem> {
+    check_at(headers, (connection.own_host, if connection.is_tls { 443 } else { 80 }), names)
+}
+
+fn check_at(
+    headers: &HeaderMap,
+    (listener, default_port): (IpAddr, u16),
     names: &[HostName],
 ) -> Result<(), Problem> {
     let text = |name| headers.get(name).map(|value| value.to_str().unwrap_or_default());
@@ -40,7 +49,7 @@ pub(crate) fn check(
         _ => None,
     };
     let is_own = |(page, port): (Authority<'_>, u16)| {
-        let called_port = called.with_port_or(80).port;
+        let called_port = called.with_port_or(default_port).port;
         if page.is_among(names) {
             page.port == Some(port) || page.port == called_port
         } else {
@@ -117,7 +126,7 @@ mod tests {
             }
         }
         let names = ["db.example".parse().unwrap()];
-        let checked = check(&headers, listener.parse().unwrap(), &names);
+        let checked = check_at(&headers, (listener.parse().unwrap(), 80), &names);
         checked.err().map_or("ok", |problem| problem.entry().code)
     }
 

@@ -1,28 +1,26 @@
 //! The startup gate answers `starting` until the region runs, and then passes requests to the API.
 //!
 //! Replaying the journal and confirming the incarnation with peers takes seconds. The gate lets a supervisor
-//! tell that from a hang, and lets clients retry.
+//! tell that from a hang, and lets clients retry. It also refuses plain text where TLS is required.
 
-use std::net::IpAddr;
-use std::rc::Rc;
 use std::sync::{Arc, OnceLock};
 
+use actix_web::HttpResponse;
 use actix_web::dev::Payload;
-use actix_web::http::ConnectionType;
-use actix_web::web::{self, ServiceConfig};
-use actix_web::{HttpRequest, HttpResponse};
-use tombolo_actors::SubmitError;
+use tombolo_actors::{SubmitError, Witness};
 use tombolo_causality::RegionId;
+use tombolo_tls::Tls;
 use tombolo_topology::Settings;
+use tombolo_topology::settings::TlsMode;
 
-use crate::admin::region;
+use crate::admin::{agreement, region};
 use crate::http::reply::ResponseHeaders;
 use crate::http::route::{ListenerKind, Route};
 use crate::http::unread;
 use crate::problem::Problem;
 use crate::request::query::Query;
 use crate::request::sessions::Sessions;
-use crate::server::api::Api;
+use crate::server::api::{Api, RequestHead};
 use crate::server::cors::Cors;
 
 /// The entry point of every HTTP request. Cloning shares it.
@@ -35,66 +33,65 @@ struct StartupGateState {
     responses: ResponseHeaders,
     sessions: Sessions,
     cors: Cors,
-    /// The API, once the region runs.
-    api: OnceLock<Api>,
+    tls: Tls,
+    /// Set once the region runs.
+    service: OnceLock<Service>,
+}
+
+/// The part that answers requests.
+#[derive(Debug)]
+pub(crate) enum Service {
+    Region(Api),
+    Witness(Witness),
 }
 
 impl StartupGate {
-    pub(crate) fn new(settings: &Settings) -> Self {
+    pub(crate) fn new(settings: &Settings, tls: &Tls) -> Self {
         let region = settings.region.name;
         Self(Arc::new(StartupGateState {
             region,
             responses: ResponseHeaders::new(region),
             sessions: Sessions::new(&settings.cluster),
             cors: Cors::new(settings.http.cors_allow_origins.clone()),
-            api: OnceLock::new(),
+            tls: tls.clone(),
+            service: OnceLock::new(),
         }))
     }
 
-    /// Passes all further requests to `api`.
-    pub(crate) fn open(&self, api: Api) {
-        self.0.api.get_or_init(|| api);
+    /// Passes all further requests to `service`.
+    pub(crate) fn open(&self, service: Service) {
+        self.0.service.get_or_init(|| service);
     }
 
-    /// Installs the gate as the default service. `own_host` is the listener's address.
-    pub(crate) fn configure(
-        &self,
-        listener: ListenerKind,
-        own_host: IpAddr,
-        config: &mut ServiceConfig,
-    ) {
-        // Each worker keeps its own reference count.
-        let gate = Rc::new(self.clone());
-        config.default_service(web::to(move |request: HttpRequest, payload: web::Payload| {
-            let gate = Rc::clone(&gate);
-            async move { gate.answer(listener, own_host, &request, payload.into_inner()).await }
-        }));
+    pub(crate) fn tls(&self) -> &Tls {
+        &self.0.tls
     }
 
-    async fn answer(
-        &self,
-        listener: ListenerKind,
-        own_host: IpAddr,
-        request: &HttpRequest,
-        payload: Payload,
-    ) -> HttpResponse {
-        let mut reply = match self.0.api.get() {
-            Some(api) => api.answer(listener, own_host, request, payload).await,
-            None => unread::close_if_unread(self.answer_starting(listener, request), payload),
+    pub(crate) async fn answer(&self, head: RequestHead<'_>, payload: Payload) -> HttpResponse {
+        let listener = head.connection.listener;
+        // The mode may have changed since the connection began.
+        let is_refused =
+            !head.connection.is_tls && self.0.tls.mode(listener.into()) == TlsMode::Required;
+        let reply = match self.0.service.get() {
+            _ if is_refused => Problem::TlsRequired.reply(&self.0.responses),
+            Some(Service::Region(api)) => return api.answer(head, payload).await,
+            Some(Service::Witness(witness)) => agreement::answer_for_witness(
+                witness,
+                Route::parse(head.uri.path(), listener),
+                head.method,
+            ),
+            None => self.answer_starting(head),
         };
-        if request.head().upgrade() {
-            // Upgrades are not supported. The library closes such a connection without announcing it.
-            reply.head_mut().set_connection_type(ConnectionType::Close);
-        }
-        reply
+        unread::close_if_unread(reply, payload)
     }
 
-    fn answer_starting(&self, listener: ListenerKind, request: &HttpRequest) -> HttpResponse {
+    fn answer_starting(&self, head: RequestHead<'_>) -> HttpResponse {
         let StartupGateState { region, responses, sessions, cors, .. } = &*self.0;
-        let (headers, route) = (request.headers(), Route::parse(request.uri().path(), listener));
+        let RequestHead { connection, method, uri, headers } = head;
+        let listener = connection.listener;
+        let route = Route::parse(uri.path(), listener);
         let cors = (listener == ListenerKind::Api).then_some(cors);
-        let preflight =
-            cors.and_then(|cors| cors.preflight(route, request.method(), headers, responses));
+        let preflight = cors.and_then(|cors| cors.preflight(route, method, headers, responses));
         let mut reply = preflight.unwrap_or_else(|| match route {
             Some(Route::Live) => region::live(responses),
             Some(Route::Ready) => {
@@ -102,7 +99,7 @@ impl StartupGate {
             }
             _ => Problem::Submit(SubmitError::Starting).reply(responses),
         });
-        sessions.echo(headers, Query(request.query_string()), &mut reply);
+        sessions.echo(headers, Query(uri.query().unwrap_or_default()), &mut reply);
         if let Some(cors) = cors {
             cors.add_headers(headers, &mut reply);
         }

@@ -17,6 +17,7 @@ use actix_web::http::StatusCode;
 use actix_web::http::header::HeaderValue;
 use prometheus::proto::MetricType;
 use tombolo_actors::{LinkStatus, Region};
+use tombolo_tls::Tls;
 
 pub(crate) use self::requests::RequestMetrics;
 use self::samples::Samples;
@@ -31,12 +32,14 @@ const CONTENT_TYPE: HeaderValue =
 /// The lines that this process could not write to standard error or standard output. Its log counts them.
 pub static DROPPED_LOG_LINES: AtomicU64 = AtomicU64::new(0);
 
-struct Metric {
+struct Metric<Collect = fn(&Scrape<'_>, &mut Samples)> {
     name: &'static str,
     kind: MetricType,
     help: &'static str,
-    collect: fn(&Scrape<'_>, &mut Samples),
+    collect: Collect,
 }
+
+type ProcessMetric = Metric<fn(&Tls, &mut Samples)>;
 
 /// The sources that one scrape reads.
 struct Scrape<'a> {
@@ -59,20 +62,25 @@ pub(crate) fn get(
     let [applications, operators] = connections;
     let connections = [("api", &**applications), ("admin", &**operators)];
     let scrape = Scrape { region, links: region.links(), requests, connections, tally };
-    let mut page = String::with_capacity(16 << 10);
-    for metric in catalog::all() {
-        let mut samples = Samples::default();
-        (metric.collect)(&scrape, &mut samples);
-        page += &samples.encode(metric);
-    }
+    let own =
+        catalog::of_region().map(|metric| encode(metric, |out| (metric.collect)(&scrape, out)));
+    let page = own.collect::<String>() + &process_page(region.tls());
     responses.reply(StatusCode::OK, CONTENT_TYPE, page.into_bytes())
 }
 
-/// Answers `GET /metrics` of a witness, which has only the metric of its log.
-pub(crate) fn get_for_witness() -> HttpResponse {
+/// Answers `GET /metrics` of a witness, which has only the metrics of its process.
+pub(crate) fn get_for_witness(tls: &Tls) -> HttpResponse {
+    HttpResponse::Ok().content_type(CONTENT_TYPE).body(process_page(tls))
+}
+
+fn process_page(tls: &Tls) -> String {
+    catalog::PROCESS.iter().map(|metric| encode(metric, |out| (metric.collect)(tls, out))).collect()
+}
+
+fn encode<C>(metric: &Metric<C>, collect: impl FnOnce(&mut Samples)) -> String {
     let mut samples = Samples::default();
-    catalog::dropped_log_lines(&mut samples);
-    HttpResponse::Ok().content_type(CONTENT_TYPE).body(samples.encode(&catalog::LOG))
+    collect(&mut samples);
+    samples.encode(metric)
 }
 
 #[cfg(test)]
@@ -82,7 +90,7 @@ mod tests {
     #[test]
     fn the_manual_lists_every_metric() {
         let rows = catalog::all().map(|Metric { name, kind, help, .. }| {
-            format!("| `{name}` | {} | {help} |", samples::type_name(*kind))
+            format!("| `{name}` | {} | {help} |", samples::type_name(kind))
         });
         let manual = include_str!("../../../../docs/metrics.md");
         let listed: Vec<_> = manual.lines().filter(|line| line.starts_with("| `")).collect();
@@ -107,10 +115,11 @@ mod tests {
             let measured = name.trim_end_matches("_total");
             let endings = match help.split(' ').next().unwrap() {
                 "Time" | "Unix" | "Lead" => vec!["_seconds"],
+                "Days" => vec!["_days"],
                 "Bytes" | "Size" => vec!["_bytes"],
                 // Flags and counters of events have no unit.
                 "1" | "Always" => continue,
-                _ if *kind == MetricType::COUNTER => continue,
+                _ if kind == MetricType::COUNTER => continue,
                 _ => [&UNITS[..], &COUNTS].concat(),
             };
             assert!(endings.iter().any(|ending| measured.ends_with(ending)), "{name}: {help}");
@@ -120,7 +129,7 @@ mod tests {
     #[test]
     fn only_counters_end_in_total_and_help_needs_no_escapes() {
         for Metric { name, kind, help, .. } in catalog::all() {
-            assert_eq!(name.ends_with("_total"), *kind == MetricType::COUNTER, "{name}");
+            assert_eq!(name.ends_with("_total"), kind == MetricType::COUNTER, "{name}");
             assert!(help.ends_with('.') && !help.contains(['\n', '\\', '|']), "{name}");
         }
     }

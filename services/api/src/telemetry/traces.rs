@@ -72,7 +72,13 @@ impl Tracer {
         }
         let Some(config) = config else { return Self::default() };
         let tally = Arc::new(TraceTally::default());
-        let (exporter, running) = Exporter::new(&config, Arc::clone(&tally));
+        let (exporter, running) = match Exporter::new(&config, Arc::clone(&tally)) {
+            Ok(started) => started,
+            Err(error) => {
+                tracing::error!(%error, "cannot verify the collector; tracing is off");
+                return Self::default();
+            }
+        };
         let queue = SpanQueue::start(&config, exporter, Arc::clone(&tally));
         let tracer = |sampler: Sampler| {
             let scope = InstrumentationScope::builder("tombolo");
@@ -100,15 +106,16 @@ impl Tracer {
     /// Begins the span of a request, if there is a collector and the request is a write to a known route.
     pub(crate) fn begin(
         &self,
-        class: Option<RouteClass>,
-        verb: Option<Verb>,
+        call: Option<(RouteClass, Verb)>,
+        scheme: &'static str,
         uri: &Uri,
         headers: &HeaderMap,
         hop: Hop,
         began: Instant,
     ) -> Option<RequestSpan<'_>> {
         self.pipeline.as_ref()?;
-        let span = request::describe(class?, verb.filter(|verb| !verb.is_safe())?, uri.query());
+        let (class, verb) = call.filter(|(_, verb)| !verb.is_safe())?;
+        let span = request::describe(class, verb, scheme, uri.query());
         self.begin_span(span, headers, hop, began)
     }
 

@@ -109,7 +109,8 @@ async fn the_startup_gate_answers_until_the_region_runs() {
     let listeners = Listeners { api: bind(), admin: bind() };
     let addresses =
         [&listeners.api, &listeners.admin].map(|listener| listener.local_addr().unwrap());
-    let waiting = open(&settings, listeners).unwrap();
+    let tls = tombolo_tls::Tls::load(&settings).unwrap();
+    let waiting = open(&settings, &tls, listeners).unwrap();
     for listener in addresses {
         assert_eq!(call(listener, "GET", "/livez", "", "").await.json()["status"], "live");
         let ready = call(listener, "GET", "/readyz", "", "").await;
@@ -124,7 +125,7 @@ async fn the_startup_gate_answers_until_the_region_runs() {
             assert_eq!(starting.header("tombolo-session"), Some("abc"));
         }
     }
-    let region = Region::start(settings).await.unwrap();
+    let region = Region::start(settings, tls).await.unwrap();
     let serving = waiting.serve(region.clone()).unwrap();
     for listener in addresses {
         assert_eq!(call(listener, "GET", "/readyz", "", "").await.json()["status"], "ready");

@@ -73,6 +73,11 @@ async fn every_call_has_a_curl_example_that_works() {
         if example.contains("CONFLICT_ID") {
             example = example.replace("CONFLICT_ID", &conflict_for(&alone, id).await);
         }
+        if example.contains("TOKEN_ID") {
+            let body = r#"{"name":"a","scopes":["read"]}"#;
+            let token = call(alone.admin, "POST", "/v1/tokens", "", body).await.json();
+            example = example.replace("TOKEN_ID", token["id"].as_str().unwrap());
+        }
         if example.contains("/users") {
             alone.delete("/v1/tables/users").await;
             alone.define("users", r#"{"type":"register"}"#).await;

@@ -1,6 +1,7 @@
 //! These tests check the REST contract over real sockets, against a region in a temporary directory.
 #![expect(clippy::unwrap_used, reason = "what a test sets up either works or fails the test")]
 
+mod access;
 mod backups;
 mod bodies;
 mod caching;
@@ -15,6 +16,7 @@ mod details;
 mod examples;
 mod full_disk;
 mod hostile;
+mod http2;
 mod items;
 mod keys;
 mod large_answers;

@@ -18,6 +18,7 @@ use tombolo_causality::{Incarnation, RegionId, ReplicaId, VersionVector};
 use tombolo_protocol::{Frame, Welcome, encode_frame};
 use tombolo_replication::StreamPosition;
 use tombolo_storage::disk::Disk;
+use tombolo_tls::Tls;
 use tombolo_topology::Settings;
 use tombolo_topology::settings::MemberSettings;
 
@@ -108,7 +109,7 @@ impl Running {
         set(&mut settings);
         let region = match disk {
             Some(disk) => Region::start_on(disk, settings).await.unwrap(),
-            None => Region::start(settings).await.unwrap(),
+            None => Region::start(settings.clone(), Tls::load(&settings).unwrap()).await.unwrap(),
         };
         let bind = || TcpListener::bind("127.0.0.1:0").unwrap();
         let listeners = Listeners { api: bind(), admin: bind() };

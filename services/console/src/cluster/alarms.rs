@@ -3,6 +3,7 @@
 //! Alarms are derived from the present status on every rendering. Nothing is stored.
 
 mod link;
+mod security;
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -43,7 +44,7 @@ pub(super) enum Control {
     /// A button that resumes the link to a peer.
     Resume(String),
     /// A link to a page that asks for confirmation.
-    Review { label: String, href: String },
+    Review { label: String, href: String, is_allowed: bool },
     /// No control: the command must be sent to the region named.
     Elsewhere(String),
 }
@@ -58,6 +59,9 @@ pub(super) fn all(
     let mut alarms = link::alarms(cx, status, agreement, tables);
     for report in &status.reports {
         alarms.extend(report.current().map(|it| of_region(&report.name, it)).unwrap_or_default());
+        alarms.extend(
+            report.region.iter().flat_map(|it| security::alarms(&report.name, &it.security)),
+        );
     }
     alarms.extend(of_agreement(cx, agreement));
     alarms.extend(of_copies(tables, status.reports.len()));
@@ -162,6 +166,7 @@ fn of_agreement(cx: &Context, agreement: &Agreement) -> Vec<Alarm> {
                 control: Control::Review {
                     label: format!("Promote {}…", cx.region()),
                     href: "members/promote".into(),
+                    is_allowed: cx.may_operate(),
                 },
                 command: cx.command(&["members", "promote"]),
             });

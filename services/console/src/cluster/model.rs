@@ -17,6 +17,17 @@ pub(crate) struct Region {
     pub(crate) storage_full: bool,
     pub(crate) catching_up: bool,
     pub(crate) impairment: Option<String>,
+    /// Earlier releases lack it.
+    #[serde(default)]
+    pub(super) security: Security,
+}
+
+#[derive(Debug, Default, Deserialize)]
+pub(super) struct Security {
+    /// The listeners beyond loopback that lack protection.
+    pub(super) unprotected: Vec<String>,
+    /// Negative once the certificate has expired.
+    pub(super) certificate_days_left: Option<f64>,
 }
 
 /// `GET /v1/links`.

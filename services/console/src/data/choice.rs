@@ -1,11 +1,11 @@
 //! The options of a `<select>`.
 
-pub(super) struct Choice {
-    pub(super) value: String,
-    pub(super) is_selected: bool,
+pub(crate) struct Choice {
+    pub(crate) value: String,
+    pub(crate) is_selected: bool,
 }
 
-pub(super) fn choices<T: AsRef<str>>(
+pub(crate) fn choices<T: AsRef<str>>(
     values: impl IntoIterator<Item = T>,
     selected: &str,
 ) -> Vec<Choice> {

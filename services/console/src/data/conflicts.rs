@@ -80,7 +80,7 @@ pub(super) async fn list(cx: &Context) -> PageResult {
     let counts = Counts::read(cx).await?.tables.into_iter();
     let counts = counts.filter(|count| filter.table.is_empty() || count.table == filter.table);
     let open = counts.map(|count| count.open_conflicts).sum::<Option<u64>>();
-    let open = open.filter(|_| filter.key.is_empty()).map(format::count);
+    let open = open.filter(|_| cx.may_monitor() && filter.key.is_empty()).map(format::count);
     let view = Rendered::page(
         NavSection::Conflicts,
         "Conflicts",

@@ -75,7 +75,8 @@ struct Link {
 
 #[derive(Template)]
 #[template(path = "data/homes.html")]
-struct Homes {
+struct Homes<'a> {
+    cx: &'a Context,
     page: Paged<Table>,
     links: Links,
 }
@@ -83,6 +84,7 @@ struct Homes {
 #[derive(Template)]
 #[template(path = "data/failover.html")]
 struct Planner<'a> {
+    cx: &'a Context,
     table: &'a Table,
     links: Links,
     regions: Vec<Choice>,
@@ -161,10 +163,11 @@ pub(super) async fn show(cx: &Context) -> PageResult {
         let mut tables = Table::all(cx).await?;
         tables.retain(|table| table.home().is_some());
         let page = paging::slice(tables, cx.filled("cursor"), "failover")?;
-        return Rendered::page(NavSection::Failover, "Failover", &Homes { page, links })
+        return Rendered::page(NavSection::Failover, "Failover", &Homes { cx, page, links })
             .map(Rendered::live);
     }
     let (table, plan) = (&Table::requested(cx).await?, Move::requested(cx)?);
+    let plan = plan.filter(|_| cx.may_move_home(&table.name));
     let no_home =
         || Error::Input(format!("Table {} has no home, so it needs no failover.", table.name));
     let home = table.home().ok_or_else(no_home)?;
@@ -176,7 +179,7 @@ pub(super) async fn show(cx: &Context) -> PageResult {
     let cursor = cx.param("cursor").unwrap_or_default();
     let report = with_filled(&link("failover/stranded", &table.name, plan), &[("cursor", cursor)]);
     let title = format!("Failover of {}", table.name);
-    let planner = Planner { table, links, regions, kind, is_preview: plan.is_some(), report };
+    let planner = Planner { cx, table, links, regions, kind, is_preview: plan.is_some(), report };
     Rendered::page(NavSection::Failover, title, &planner).map(Rendered::live)
 }
 

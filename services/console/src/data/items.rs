@@ -32,7 +32,7 @@ pub(super) async fn list(cx: &Context) -> PageResult {
     let table = cx.filled("table").or(names.first().map(String::as_str)).unwrap_or_default();
     let text = cx.param("prefix").unwrap_or_default();
     let prefix = key::typed(text);
-    let (items, pager) = if table.is_empty() {
+    let (items, pager) = if table.is_empty() || !cx.may_read_items() {
         (Vec::new(), Pager::default())
     } else {
         let target = Table::target(table) + "/items?consistency=eventual";

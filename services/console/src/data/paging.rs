@@ -11,7 +11,7 @@ use crate::error::Error;
 use crate::url::with_query;
 
 /// The rows of a page.
-pub(super) const ROWS_MAX: usize = 50;
+pub(crate) const ROWS_MAX: usize = 50;
 /// The calls that one page spends on skipping empty REST pages.
 const CALLS: usize = 3;
 /// A list with a longer answer is refreshed less often.
@@ -19,29 +19,29 @@ const CHEAP_BYTES: usize = 256 << 10;
 
 /// The links to the first and the next page.
 #[derive(Debug, Default, PartialEq, Eq)]
-pub(super) struct Pager {
-    pub(super) first: Option<String>,
-    pub(super) next: Option<String>,
+pub(crate) struct Pager {
+    pub(crate) first: Option<String>,
+    pub(crate) next: Option<String>,
 }
 
 /// One page. It may be empty and still have a next one.
-pub(super) struct Paged<T> {
-    pub(super) rows: Vec<T>,
-    pub(super) pager: Pager,
+pub(crate) struct Paged<T> {
+    pub(crate) rows: Vec<T>,
+    pub(crate) pager: Pager,
     /// The time between live updates.
-    pub(super) refresh: Duration,
+    pub(crate) refresh: Duration,
 }
 
 /// A REST page of items or conflicts.
 #[derive(Deserialize)]
-pub(super) struct PagedList<T> {
+pub(crate) struct PagedList<T> {
     #[serde(rename = "items", alias = "conflicts")]
-    pub(super) rows: Vec<T>,
-    pub(super) next: Option<String>,
+    pub(crate) rows: Vec<T>,
+    pub(crate) next: Option<String>,
 }
 
 impl Pager {
-    fn new(link: &str, cursor: Option<&str>, next: Option<String>) -> Self {
+    pub(crate) fn new(link: &str, cursor: Option<&str>, next: Option<String>) -> Self {
         Self {
             first: cursor.map(|_| link.to_owned()),
             next: next.map(|next| with_query(link, &[("cursor", &next)])),
@@ -50,7 +50,7 @@ impl Pager {
 }
 
 /// Reads `target` from the request's cursor on. `link` leads to the first page.
-pub(super) async fn fetch<T: DeserializeOwned>(
+pub(crate) async fn fetch<T: DeserializeOwned>(
     cx: &Context,
     target: &str,
     link: &str,
@@ -73,7 +73,7 @@ pub(super) async fn fetch<T: DeserializeOwned>(
 }
 
 /// The page of `all` that begins at the position `cursor`.
-pub(super) fn slice<T>(all: Vec<T>, cursor: Option<&str>, link: &str) -> Result<Paged<T>, Error> {
+pub(crate) fn slice<T>(all: Vec<T>, cursor: Option<&str>, link: &str) -> Result<Paged<T>, Error> {
     let start = cursor.map_or(Ok(0), str::parse::<usize>);
     let start = start.map_err(|_| {
         Error::Input("The page cursor is invalid. Go back to the first page.".to_owned())
@@ -89,7 +89,7 @@ fn refresh(is_cheap: bool) -> Duration {
 }
 
 /// Appends the pairs whose value is not empty to the query of `target`.
-pub(super) fn with_filled(target: &str, pairs: &[(&str, &str)]) -> String {
+pub(crate) fn with_filled(target: &str, pairs: &[(&str, &str)]) -> String {
     let filled: Vec<_> = pairs.iter().copied().filter(|(_, value)| !value.is_empty()).collect();
     with_query(target, &filled)
 }

@@ -64,8 +64,14 @@ impl Backend for Region {
 fn request(target: &str, fields: &[(&str, &str)]) -> (u16, String, Vec<AdminCall>) {
     let (path, query) = target.split_once('?').unwrap();
     let form = with_query("", fields).strip_prefix('?').map(|form| form.as_bytes().to_vec());
-    let request =
-        Request { path: format!("/console/{path}"), query: query.into(), host: "h".into(), form };
+    let request = Request {
+        path: format!("/console/{path}"),
+        query: query.into(),
+        host: "h".into(),
+        form,
+        is_tls: false,
+        principal: None,
+    };
     let (region, console) =
         (Arc::new(Region::default()), Console::new("a".into(), Access::ReadWrite));
     let response = console.respond(region.clone(), request).now_or_never().unwrap();

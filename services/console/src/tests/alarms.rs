@@ -155,3 +155,23 @@ fn promotion_is_offered_only_without_a_majority() {
         }
     });
 }
+
+#[test]
+fn unprotected_listeners_and_expiring_certificates_raise_alarms() {
+    run(async {
+        for (days, expected, words) in [
+            (14, &["unprotected-us-east"][..], "without protection: api and admin."),
+            (13, &["unprotected-us-east", "certificate-eu-west"], "expires in 13 days"),
+            (-1, &["certificate-eu-west", "unprotected-us-east"], "eu-west has expired"),
+        ] {
+            let mock = Mock::healthy();
+            let open = json!({"unprotected": ["api", "admin"], "certificate_days_left": null});
+            mock.edit(OWN, "region", |it| it["security"] = open);
+            let expiring = json!({"unprotected": [], "certificate_days_left": days});
+            mock.edit("eu-west", "region", |it| it["security"] = expiring);
+            let page = mock.page("/console").await;
+            assert_eq!(alarms(&page), expected);
+            assert_has(&page, &[words]);
+        }
+    });
+}

@@ -6,13 +6,9 @@ use futures_util::StreamExt;
 use futures_util::stream::LocalBoxStream;
 use serde_json::json;
 
-use super::{Mock, OWN, assert_has, run, text};
+use super::{Mock, OWN, assert_has, header, run, text};
 use crate::events::EVENT_STREAMS_MAX;
-use crate::{Access, Response, ResponseBody};
-
-fn header<'a>(response: &'a Response, name: &str) -> &'a str {
-    &response.headers.iter().find(|(other, _)| *other == name).unwrap().1
-}
+use crate::{Access, ResponseBody};
 
 async fn events(mock: &Arc<Mock>) -> LocalBoxStream<'static, String> {
     match mock.request("/console/events?live=links", None).await.body {

@@ -1,16 +1,21 @@
 //! Defines the options that client commands share: addresses, consistency and output format.
 
+use std::ffi::OsString;
+use std::os::unix::process::CommandExt as _;
+use std::path::PathBuf;
+use std::{env, process};
+
 use clap::{Arg, Args, Command, ValueEnum};
 
-use crate::client::{Address, SessionSource};
+use crate::client::{Address, SessionSource, TokenSource};
 
 /// The API of the first region of a demo.
-pub(crate) const DEFAULT_URL: &str = "http://127.0.0.1:7401";
+pub(crate) const DEFAULT_URL: &str = "127.0.0.1:7401";
 
 /// The addresses, the session and the output format.
 #[derive(Debug, Args)]
 pub(crate) struct ClientArgs {
-    /// The address of the region's API listener.
+    /// The address of the region's API listener. Without a scheme it uses http, or https if --ca is given.
     #[arg(
         long,
         global = true,
@@ -23,6 +28,12 @@ pub(crate) struct ClientArgs {
     /// The address of the region's admin listener. Defaults to the port of --url plus 1.
     #[arg(long, global = true, env = "TOMBOLO_ADMIN_URL", value_name = "URL", help_heading = HEADING)]
     admin_url: Option<Address>,
+    /// The PEM file of the authority that an https address must be signed by. The default is the system's.
+    #[arg(long, global = true, env = "TOMBOLO_CA", value_name = "FILE", help_heading = HEADING)]
+    pub(crate) ca: Option<PathBuf>,
+    /// The token or the JWT with which to authenticate. @FILE reads it from a file.
+    #[arg(long, global = true, env = TOKEN, hide_env_values = true, value_name = "TOKEN|@FILE", help_heading = HEADING)]
+    pub(crate) token: Option<TokenSource>,
     /// A session token, to see your earlier writes in any region. @FILE keeps the token in a file.
     #[arg(long, global = true, value_name = "TOKEN|@FILE", help_heading = HEADING)]
     pub(crate) session: Option<SessionSource>,
@@ -40,6 +51,7 @@ pub(crate) struct ClientArgs {
 }
 
 const HEADING: &str = "Client options";
+const TOKEN: &str = "TOMBOLO_TOKEN";
 
 impl ClientArgs {
     /// Returns these options for a command that calls no region. It accepts them all, as scripts may pass
@@ -52,8 +64,36 @@ impl ClientArgs {
         all.get_arguments().map(hide).collect()
     }
 
+    /// Restarts the program with a token moved from its arguments to its environment, which other users cannot
+    /// list. Returns if there is none to move, or if that fails.
+    pub(crate) fn hide_token(&self) {
+        let Some(TokenSource::Text(token)) = &self.token else { return };
+        let given: Vec<_> = env::args_os().collect();
+        let kept = without_token(&given, token);
+        if let (true, Some((name, kept)), Ok(program)) =
+            (kept.len() < given.len(), kept.split_first(), env::current_exe())
+        {
+            drop(process::Command::new(program).arg0(name).args(kept).env(TOKEN, token).exec());
+        }
+    }
+
     pub(crate) fn admin(&self) -> Address {
         self.admin_url.clone().unwrap_or_else(|| self.url.next_port())
+    }
+}
+
+fn without_token<'a>(mut arguments: &'a [OsString], token: &str) -> Vec<&'a OsString> {
+    let mut kept = Vec::new();
+    loop {
+        arguments = match arguments {
+            [flag, value, rest @ ..] if flag == "--token" && value == token => rest,
+            [flag, rest @ ..] if *flag == *format!("--token={token}") => rest,
+            [other, rest @ ..] if other != "--" => {
+                kept.push(other);
+                rest
+            }
+            operands => return kept.into_iter().chain(operands).collect(),
+        };
     }
 }
 

@@ -1,5 +1,7 @@
 //! Reads a paginated list to its end or to a limit.
 
+use std::collections::BTreeSet;
+
 use serde::Deserialize;
 use serde_json::value::RawValue;
 
@@ -12,6 +14,8 @@ pub(super) struct Paginator {
     page_items: u64,
     remaining: u64,
     next: Next,
+    /// The regions whose entries were missing from a page.
+    pub(super) unreachable: BTreeSet<String>,
 }
 
 #[derive(Debug)]
@@ -23,16 +27,24 @@ enum Next {
 
 #[derive(Deserialize)]
 struct Page {
-    #[serde(alias = "conflicts")]
+    #[serde(alias = "conflicts", alias = "entries")]
     items: Vec<Box<RawValue>>,
     next: Option<String>,
+    #[serde(default)]
+    unreachable: Vec<String>,
 }
 
 impl Paginator {
     /// Reads at most `limit` items of `resource`, `page_items` per request. The region refuses a limit of
     /// zero.
     pub(super) fn new(resource: Resource, page_items: u64, limit: Option<u64>) -> Self {
-        Self { resource, page_items, remaining: limit.unwrap_or(u64::MAX), next: Next::First }
+        Self {
+            resource,
+            page_items,
+            remaining: limit.unwrap_or(u64::MAX),
+            next: Next::First,
+            unreachable: BTreeSet::new(),
+        }
     }
 
     /// Fetches the next page, which may be empty. Returns `None` after the last.
@@ -49,6 +61,7 @@ impl Paginator {
             Next::End => return Ok(None),
         };
         let page: Page = client.send(RestCall::new("GET", url, resource))?.read()?;
+        self.unreachable.extend(page.unreachable);
         let items = u64::try_from(page.items.len()).unwrap_or(u64::MAX);
         self.remaining = self.remaining.saturating_sub(items);
         self.next = match page.next {

@@ -6,11 +6,12 @@ use std::path::{Path, PathBuf};
 use anyhow::Context as _;
 use tombolo_causality::RegionId;
 use tombolo_topology::places::{self, Place};
-use tombolo_topology::settings::{LogLevel, MemberSettings};
+use tombolo_topology::settings::{LogLevel, MemberSettings, TlsMode};
 use tombolo_topology::{LatencyMatrix, Settings};
 use tombolo_wan::{LinkShape, Wan, WanPlan};
 
 use crate::cli::{Demo, DemoLatency};
+use crate::serve;
 
 const CLUSTER: &str = "demo";
 
@@ -25,6 +26,7 @@ const SEED: u64 = 1;
 pub(super) struct DemoPlan {
     pub(super) regions: Vec<DemoRegion>,
     pub(super) restart: bool,
+    pub(super) is_secure: bool,
     data_dir: PathBuf,
     latency: DemoLatency,
 }
@@ -62,6 +64,7 @@ impl DemoPlan {
         Ok(Self {
             regions: regions.collect::<anyhow::Result<_>>()?,
             restart: arguments.restart,
+            is_secure: arguments.secure,
             data_dir: std::path::absolute(&arguments.data_dir)?,
             latency: arguments.wan,
         })
@@ -112,9 +115,15 @@ impl DemoPlan {
         settings.listen.admin = region.admin;
         settings.listen.replication = region.replication;
         settings.backup.directory = self.backups().display().to_string().parse()?;
+        settings.security.required = true;
         settings.log.level = LogLevel::Warn;
         settings.check()?;
         Ok(settings)
+    }
+
+    /// Returns the URL of a region's listener at `address`.
+    pub(super) fn url(&self, address: SocketAddr) -> String {
+        serve::url(if self.is_secure { TlsMode::Required } else { TlsMode::Off }, address)
     }
 
     pub(super) fn settings_file(&self, region: RegionId) -> PathBuf {

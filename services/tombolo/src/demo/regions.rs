@@ -12,6 +12,7 @@ use tokio::task::JoinSet;
 use tokio::time::timeout;
 
 use super::plan::{DemoPlan, DemoRegion};
+use super::security::DemoCredentials;
 use super::walkthrough;
 use crate::logging::{print_note, print_status};
 use crate::serve::READY;
@@ -26,9 +27,9 @@ enum Event {
     Ended { nth: usize, exit: String },
 }
 
-#[derive(Debug)]
 pub(super) struct DemoProcesses<'a> {
     plan: &'a DemoPlan,
+    credentials: Option<DemoCredentials>,
     pids: Vec<Option<u32>>,
     running: JoinSet<()>,
     events: mpsc::Receiver<Event>,
@@ -36,10 +37,13 @@ pub(super) struct DemoProcesses<'a> {
 }
 
 impl<'a> DemoProcesses<'a> {
-    pub(super) fn start(plan: &'a DemoPlan) -> anyhow::Result<Self> {
+    pub(super) fn start(
+        plan: &'a DemoPlan,
+        credentials: Option<DemoCredentials>,
+    ) -> anyhow::Result<Self> {
         let (sender, events) = mpsc::channel(64);
         let pids = vec![None; plan.regions.len()];
-        let mut regions = Self { plan, pids, running: JoinSet::new(), events, sender };
+        let mut regions = Self { plan, credentials, pids, running: JoinSet::new(), events, sender };
         for nth in 0..plan.regions.len() {
             regions.spawn(nth)?;
         }
@@ -84,7 +88,7 @@ impl<'a> DemoProcesses<'a> {
                     }
                 }
                 Event::Ready { nth, pid } => {
-                    print_status(&line(&self.plan.regions[nth], pid));
+                    print_status(&line(self.plan, &self.plan.regions[nth], pid));
                 }
                 Event::Ended { nth, exit } => {
                     let name = self.plan.regions[nth].name;
@@ -110,9 +114,14 @@ impl<'a> DemoProcesses<'a> {
 
     fn announce(&self) {
         for (region, pid) in self.plan.regions.iter().zip(&self.pids) {
-            print_status(&line(region, pid.unwrap_or_default()));
+            print_status(&line(self.plan, region, pid.unwrap_or_default()));
         }
-        // Hints go to standard error: programs read one line per region, and then `ready`.
+        if let Some(DemoCredentials { ca_file, token }) = &self.credentials {
+            print_status(&format!("ca={}", ca_file.display()));
+            print_status(&format!("token={token}"));
+            print_note("put these two into TOMBOLO_CA and TOMBOLO_TOKEN for the command line");
+        }
+        // Hints go to standard error: programs read the lines above, and then `ready`.
         print_note(&format!("data in {}", self.plan.data_dir().display()));
         let files = self.plan.data_dir().join("*.toml");
         print_note(&format!(
@@ -163,9 +172,12 @@ async fn supervise(
     sender.send(Event::Ended { nth, exit }).await.ok();
 }
 
-fn line(region: &DemoRegion, pid: u32) -> String {
+fn line(plan: &DemoPlan, region: &DemoRegion, pid: u32) -> String {
     format!(
-        "{} api=http://{} admin=http://{} replication={} pid={pid}",
-        region.name, region.api, region.admin, region.replication
+        "{} api={} admin={} replication={} pid={pid}",
+        region.name,
+        plan.url(region.api),
+        plan.url(region.admin),
+        region.replication
     )
 }

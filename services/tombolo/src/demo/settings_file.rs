@@ -10,10 +10,13 @@ use anyhow::Context as _;
 use tempfile::NamedTempFile;
 use tombolo_topology::Settings;
 
+use super::security;
+
 const HEADER: &str = "\
 # You can edit this file. Your values apply from the region's next start.
 # Each start of the demo rewrites the file. It keeps your values, but not your comments, and it
-# resets [region], [listen], cluster.id and cluster.regions. Delete the file to get the defaults.
+# resets [region], [listen], cluster.id and cluster.regions. --secure decides [tls] and
+# security.tokens. Delete the file to get the defaults.
 
 ";
 
@@ -32,12 +35,17 @@ pub(super) fn update(file: &Path, planned: Settings) -> anyhow::Result<()> {
     replace(file, &text).with_context(|| format!("cannot write {}", file.display()))
 }
 
-/// Returns `edited` with the names, directories and addresses that the demo's options decide.
+/// Returns `edited` with the names, directories, addresses and protection that the demo's options decide.
 fn merge(mut edited: Settings, planned: Settings) -> anyhow::Result<Settings> {
     // The demo's own backup directory follows its data directory, which may have been moved.
     let own_backups = edited.region.data_dir.with_file_name(super::plan::BACKUPS);
     if edited.backup.directory.path() == Some(&own_backups) {
         edited.backup.directory = planned.backup.directory;
+    }
+    // --secure decides the protection, unless the user has set up their own.
+    let own_ca = security::ca_file(&edited.region.data_dir.with_file_name(""));
+    if planned.security.tokens || edited.tls.ca_file == Some(own_ca) {
+        (edited.tls, edited.security.tokens) = (planned.tls, planned.security.tokens);
     }
     edited.region = planned.region;
     edited.listen = planned.listen;

@@ -7,7 +7,8 @@ use crate::cli::DEFAULT_URL;
 pub(super) fn text(regions: &[DemoRegion], pids: &[Option<u32>]) -> Option<String> {
     let ([survivor, home, _, ..], [_, Some(pid), ..]) = (regions, pids) else { return None };
     let program = quoted(std::env::args_os().next()?.to_str()?);
-    let url = format!("http://{}", survivor.api);
+    // Without a scheme, the commands also work in a secure demo.
+    let url = survivor.api.to_string();
     let url = if url == DEFAULT_URL { String::new() } else { format!(" --url {url}") };
     let (survivor, home) = (survivor.name, home.name);
     Some(format!(

@@ -92,7 +92,7 @@ fn the_exit_code_reports_the_outcome() {
     assert!(usage.contains("--string"), "{usage}");
     run(&["put", "notes", "k"], 2);
     run(&["put", "notes", "k", "1", "--idempotency-key", "a\nb"], 2);
-    run(&["get", "notes", "k", "--url", "https://localhost"], 2);
+    run(&["get", "notes", "k", "--url", "ftp://localhost"], 2);
     run(&["put", "notes", "k", "@no/such/file"], 1);
 
     // Programs get the refusal verbatim.

@@ -4,6 +4,8 @@
 use std::fs;
 
 use serde_json::{Value, json};
+use tombolo_protocol::TokenFile;
+use tombolo_replication::access::{Token, TokenId};
 
 use crate::identity::{copy_directory, refused, serve};
 use crate::members::{add, eventually_ready, joining_region};
@@ -214,6 +216,18 @@ fn fork_recovery_needs_every_peer_that_is_not_excluded() {
         cluster.all().iter().all(|region| region.value("notes", "copy") == "of one")
     });
     assert_both_histories(&cluster.all());
+}
+
+#[test]
+fn fork_recovery_keeps_the_tokens_of_the_forked_history() {
+    let cluster = forked();
+    let b = cluster.at("b");
+    let token = Token::revocation(TokenId(7));
+    let mut file = TokenFile { is_outdated: false, tokens: vec![token] };
+    fs::write(b.data_dir.join("tokens"), file.encode().unwrap()).unwrap();
+    recover(b, &[]).expect(0);
+    file.is_outdated = true;
+    assert_eq!(fs::read(b.data_dir.join("tokens")).unwrap(), file.encode().unwrap());
 }
 
 #[test]

@@ -44,6 +44,8 @@ mod strategies;
 mod support;
 mod surroundings;
 mod table_idempotency;
+mod tls;
+mod tokens;
 mod traces;
 mod values;
 mod verify;

@@ -64,7 +64,7 @@ fn a_region_replicates_whatever_the_reader_of_its_output_does() {
     let mut cluster = Cluster::start();
     cluster.at("a").define("notes", "register");
     cluster.at("a").process().signal(Signal::HUP);
-    eventually("it says so", || cluster.at("a").log().contains("ignoring SIGHUP"));
+    eventually("it says so", || cluster.at("a").log().contains("SIGHUP: reloading"));
     assert!(cluster.at("a").metric(DROPPED) < 1.0);
     cluster.at_mut("a").stop();
 

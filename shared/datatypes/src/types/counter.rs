@@ -66,7 +66,7 @@ impl CounterState {
     }
 
     fn increment(&self, author: ReplicaId, by: i64) -> Result<CounterDelta, OperationError> {
-        let overflow = || OperationError::CounterOverflow { value: self.clamped(), by };
+        let overflow = || OperationError::CounterOverflow { by };
         let (before, after) = (self.sum(), self.sum().saturating_add(i128::from(by)));
         // If merging has pushed the sum out of range, accept a step back towards it.
         let moves_towards_zero =

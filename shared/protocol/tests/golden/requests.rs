@@ -101,7 +101,11 @@ pub(crate) fn requests() -> Vec<(&'static str, ForwardedRequest)> {
     };
     let write = ItemRequest::Write { writes: operations.map(write).into(), options };
     [("item-request-get", get), ("item-request-scan", scan), ("item-request-write", write)]
-        .map(|(name, request)| (name, ForwardedRequest { session: session(), request }))
+        .map(|(name, request)| {
+            let is_write = matches!(request, ItemRequest::Write { .. });
+            let principal = is_write.then(|| Arc::new(crate::access::principal()));
+            (name, ForwardedRequest { session: session(), principal, request })
+        })
         .into()
 }
 

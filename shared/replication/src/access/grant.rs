@@ -7,7 +7,7 @@ use super::{Scope, Scopes};
 use crate::TableName;
 
 /// The permissions of a principal.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Grant {
     /// The kinds of request.
     pub scopes: Scopes,
@@ -18,7 +18,7 @@ pub struct Grant {
 }
 
 /// A table's name, or the start of names followed by `*`.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct TablePattern(String);
 
 /// A text that no table's name can match.

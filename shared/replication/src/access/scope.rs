@@ -24,7 +24,7 @@ pub enum Scope {
 pub struct UnknownScope;
 
 /// A set of scopes.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Scopes(u8);
 
 impl Scope {

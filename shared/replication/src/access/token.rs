@@ -65,12 +65,11 @@ pub enum TokenRefusal {
 
 impl TokenId {
     fn checksum(self) -> u16 {
-        let [a, b, c, d, e, f, g, h] = self.0.to_be_bytes();
+        let bytes = self.0.to_be_bytes();
         // Any one wrong digit changes this sum.
-        [[a, b], [c, d], [e, f], [g, h]]
-            .map(u16::from_be_bytes)
-            .into_iter()
-            .fold(0x746f, |sum, part| sum.wrapping_mul(31).wrapping_add(part))
+        let add =
+            |sum: u16, part: &[u8; 2]| sum.wrapping_mul(31).wrapping_add(u16::from_be_bytes(*part));
+        bytes.as_chunks().0.iter().fold(0x746f, add)
     }
 }
 
@@ -176,6 +175,7 @@ mod tests {
         let text = secret.reveal();
         assert_eq!(text, format!("tombolo_{}_{}", secret.id(), "ab".repeat(32)));
         assert_eq!(text.parse::<Secret>().unwrap().hash(), secret.hash());
+        assert_eq!(text.len(), 93);
         assert!(!format!("{secret:?}").contains("abab"));
         for end in 0..text.len() {
             assert_eq!(text[..end].parse::<Secret>().err(), Some(TokenRefusal::Malformed));

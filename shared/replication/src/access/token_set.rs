@@ -26,25 +26,6 @@ pub struct TokenPage {
     pub is_last: bool,
 }
 
-/// The progress of copying one peer's tokens.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum PeerTokens {
-    /// The last page has not arrived.
-    Missing,
-    /// All have arrived, but the peer may itself lack revocations.
-    Outdated,
-    /// All have arrived from a peer that honours them.
-    Current,
-}
-
-impl PeerTokens {
-    /// Returns true if a restored region may honour its tokens again: it knows as much as a peer that does, or
-    /// as much as all members together.
-    pub fn suffice(peers: &[Self]) -> bool {
-        peers.contains(&Self::Current) || !peers.contains(&Self::Missing)
-    }
-}
-
 impl TokenSet {
     /// The most tokens that are valid at once.
     pub const TOKENS_MAX: usize = 10_000;
@@ -206,13 +187,5 @@ mod tests {
         );
         let revoked = |count| of(count, &|id| Token::revocation(TokenId(id))).has_room(0);
         assert!(revoked(TokenSet::RECORDS_MAX - 1) && !revoked(TokenSet::RECORDS_MAX));
-    }
-
-    #[test]
-    fn a_restored_region_needs_one_current_peer_or_all_members() {
-        use PeerTokens::{Current, Missing, Outdated};
-        assert!(PeerTokens::suffice(&[]) && PeerTokens::suffice(&[Missing, Current]));
-        assert!(PeerTokens::suffice(&[Outdated, Outdated]));
-        assert!(!PeerTokens::suffice(&[Outdated, Missing]));
     }
 }

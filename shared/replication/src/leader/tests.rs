@@ -134,7 +134,7 @@ fn a_counter_refuses_only_steps_away_from_its_range() {
     let full = a.decide(1, command(table, "k", Operation::Increment(max)), &[None]).unwrap();
     let over =
         a.decide(1, command(table, "k", Operation::Increment(1)), &[Some(&full.items[0].state)]);
-    let overflow = OperationError::CounterOverflow { value: max, by: 1 };
+    let overflow = OperationError::CounterOverflow { by: 1 };
     assert_eq!(over, Err(WriteRefusal::Operation(overflow)));
     let less = command(table, "k", Operation::Increment(-1));
     assert!(a.decide(1, less, &[Some(&full.items[0].state)]).is_ok());

@@ -3,6 +3,7 @@
 //! Either end dials if it has no connection, and both directions share one. If both have dialled, they use
 //! the connection of the smaller name and leave the other idle. A witness only listens.
 
+use core::pin::pin;
 use core::time::Duration;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -58,7 +59,8 @@ impl Transport {
         inputs: mpsc::Sender<Input>,
     ) -> Self {
         let witnesses = settings.cluster.witnesses.iter().map(|witness| {
-            (witness.name, Endpoint::new(witness.replication.host(), witness.replication.port()))
+            let (host, port) = (witness.replication.host(), witness.replication.port());
+            (witness.name, Endpoint::new(host, port, links.tls.clone()))
         });
         Self {
             cluster: settings.cluster.id.as_str().to_owned(),
@@ -148,18 +150,26 @@ impl Transport {
 
     /// Dials `peer` and runs the connection. Returns the reason why it ended: `Err` before it ran.
     async fn connect(
-        &self,
+        self: &Arc<Self>,
         peer: RegionId,
         endpoint: &Endpoint,
     ) -> Result<ConnectionError, ConnectionError> {
         let hello = hello(&self.cluster, self.own, VersionVector::new(), Purpose::Agree);
-        let (reader, writer, welcome) = dial(endpoint, hello, peer, self.dial_timeout).await?;
+        let (reader, mut writer, welcome) = dial(endpoint, hello, peer, self.dial_timeout).await?;
         if let Some(link) = self.links.get(&peer) {
             link.health().protocol = Some(welcome.protocol);
         }
         self.record_witness(peer, welcome.protocol);
         Protocols::require(peer, welcome.protocol, self.connections().gate)?;
-        Ok(self.run_connection(peer, self.own.region, reader, writer).await)
+        let outdated = writer.outdated();
+        let mut running = pin!(self.run_connection(peer, self.own.region, reader, writer));
+        tokio::select! {
+            biased;
+            ended = &mut running => return Ok(ended),
+            // The new connection replaces this one at both ends.
+            () = outdated => drop(spawn(Arc::clone(self).dial(peer, endpoint.clone()))),
+        }
+        Ok(running.await)
     }
 
     /// Welcomes an admitted peer and serves its connection until it ends.

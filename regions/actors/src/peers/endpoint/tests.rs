@@ -8,6 +8,7 @@ use tombolo_protocol::Purpose;
 
 use super::*;
 use crate::peers::handshake::{dial, hello};
+use crate::peers::links::Links;
 
 const LONG: Duration = Duration::from_mins(1);
 const SHORT: Duration = Duration::from_millis(1);
@@ -19,7 +20,8 @@ fn endpoint() -> (Endpoint, mpsc::Sender<Answer>) {
     let (answers, receiver) = mpsc::channel();
     let receiver = Mutex::new(receiver);
     let resolver = move |_: &str, _| receiver.lock().unwrap().recv().map_err(io::Error::other)?;
-    (Endpoint::with_resolver("peer.test", 1, Arc::new(resolver)), answers)
+    let tls = Links::plain(region()).tls;
+    (Endpoint::with_resolver("peer.test", 1, tls, Arc::new(resolver)), answers)
 }
 
 async fn listener() -> (TcpListener, SocketAddr) {
@@ -29,7 +31,7 @@ async fn listener() -> (TcpListener, SocketAddr) {
 }
 
 async fn connected_to(endpoint: &Endpoint) -> SocketAddr {
-    let (_, attempt) = endpoint.connect(LONG).await.unwrap();
+    let (_, attempt) = endpoint.connect(region(), Encryption::None, LONG).await.unwrap();
     let address = attempt.address.unwrap();
     attempt.confirm();
     address
@@ -99,4 +101,8 @@ fn a_name_keeps_a_bounded_number_of_addresses() {
     state.update(&found);
     let distinct: Vec<_> = found.into_iter().step_by(2).collect();
     assert_eq!(state.addresses, distinct[..ADDRESSES_MAX]);
+}
+
+fn region() -> RegionId {
+    RegionId::new("a").unwrap()
 }

@@ -16,6 +16,7 @@ use tombolo_replication::circuit_breaker::{BreakerFault, Cause};
 use super::ForwardError;
 use super::in_flight::InFlight;
 use crate::host::clock::{monotonic_ms, ms};
+use crate::host::supervisor::spawn;
 use crate::peers::connection::{ConnectionError, FrameReader, FrameWriter};
 use crate::peers::handshake::{dial, hello};
 use crate::peers::links::{ForwardJob, Link};
@@ -25,6 +26,9 @@ pub(super) const IDLE_MAX: Duration = Duration::from_secs(30);
 
 /// The time between two health checks, and between two attempts to connect.
 const CHECK_INTERVAL: Duration = Duration::from_millis(250);
+
+/// The interval while new requests wait for a connection to be replaced.
+const HANDOVER_CHECK_INTERVAL: Duration = Duration::from_millis(5);
 
 #[derive(Debug)]
 pub(crate) struct ForwardClient {
@@ -41,8 +45,11 @@ pub(crate) struct ForwardClient {
 
 impl ForwardClient {
     /// Sends requests until the queue closes or the peer is removed.
-    pub(crate) async fn run(mut self) {
-        let mut was_used = false;
+    pub(crate) async fn run(self) {
+        self.run_from(false).await;
+    }
+
+    async fn run_from(mut self, mut was_used: bool) {
         loop {
             let first = tokio::select! {
                 biased;
@@ -117,7 +124,9 @@ impl ForwardClient {
         };
         tracing::debug!(peer = %link.peer, reason = %ended, "forwarding connection closed");
         // A working connection that breaks once is not yet a fault: the next attempt decides.
-        if matches!(ended, ConnectionError::Silent) || !in_flight.borrow().was_answered() {
+        let is_fault =
+            matches!(ended, ConnectionError::Silent) || !in_flight.borrow().was_answered();
+        if is_fault && !self.jobs.is_closed() {
             self.fail(None, &ended);
         }
     }
@@ -130,6 +139,7 @@ impl ForwardClient {
     ) -> ConnectionError {
         let mut checks = interval(CHECK_INTERVAL);
         checks.set_missed_tick_behavior(MissedTickBehavior::Delay);
+        let (mut outdated, mut is_outdated) = (writer.outdated(), false);
         let mut next = first.and_then(|job| in_flight.borrow_mut().send(monotonic_ms(), job));
         loop {
             if let Some(request) = next {
@@ -140,13 +150,35 @@ impl ForwardClient {
             }
             next = tokio::select! {
                 biased;
-                _ = checks.tick() => in_flight.borrow_mut().send_check(monotonic_ms()),
-                job = self.jobs.recv() => match job {
+                () = &mut outdated, if !is_outdated => {
+                    (is_outdated, checks) = (true, interval(HANDOVER_CHECK_INTERVAL));
+                    None
+                }
+                _ = checks.tick() => {
+                    // The peer stops reading this connection when the next one arrives.
+                    if is_outdated && in_flight.borrow().have_all_arrived() {
+                        break;
+                    }
+                    in_flight.borrow_mut().send_check(monotonic_ms())
+                }
+                job = self.jobs.recv(), if !is_outdated => match job {
                     Some(job) => in_flight.borrow_mut().send(monotonic_ms(), job),
                     None => return ConnectionError::Stopped,
                 },
             };
         }
+        self.start_successor();
+        while !in_flight.borrow().is_empty() {
+            sleep(CHECK_INTERVAL).await;
+        }
+        ConnectionError::Replaced
+    }
+
+    /// Passes the queue to a new client, which dials anew. This one keeps its requests in flight, and then ends.
+    fn start_successor(&mut self) {
+        let jobs = core::mem::replace(&mut self.jobs, mpsc::channel(1).1);
+        let (cluster, link) = (self.cluster.clone(), Arc::clone(&self.link));
+        spawn(Self { cluster, link, jobs, ..*self }.run_from(true));
     }
 }
 

@@ -34,6 +34,8 @@ pub(super) struct InFlight<'a> {
     slow_ms: u64,
     forwards_max: usize,
     last_request: u64,
+    /// The highest number that the peer has answered. It has read all requests up to that one.
+    last_answered: u64,
     /// The number of the latest health check.
     last_check: Option<u64>,
     requests: BTreeMap<u64, Sent>,
@@ -53,6 +55,7 @@ impl<'a> InFlight<'a> {
             slow_ms,
             forwards_max,
             last_request: 0,
+            last_answered: 0,
             last_check: None,
             requests,
             check: None,
@@ -105,6 +108,7 @@ impl<'a> InFlight<'a> {
         self.note_download(now_ms, read_bytes);
         self.read_bytes = read_bytes;
         let Forwarded { request, status, headers, body } = answer;
+        self.last_answered = self.last_answered.max(request);
         if let Some((_, at_ms)) = self.check.take_if(|(check, _)| *check == request) {
             if self.waited_ms(now_ms, at_ms) > self.slow_ms {
                 self.record_late_check(now_ms);
@@ -159,6 +163,16 @@ impl<'a> InFlight<'a> {
     /// Returns true if this connection has stalled, regardless of the replication link.
     pub(super) fn is_stalled(&self, now_ms: u64) -> bool {
         self.check_waited_ms(now_ms) > STALLED_FACTOR * self.slow_ms
+    }
+
+    /// Returns true if no request awaits its answer.
+    pub(super) fn is_empty(&self) -> bool {
+        self.requests.is_empty()
+    }
+
+    /// Returns true if the peer is known to have read every request that awaits its answer.
+    pub(super) fn have_all_arrived(&self) -> bool {
+        self.requests.last_key_value().is_none_or(|(last, _)| *last <= self.last_answered)
     }
 
     /// Returns true if the peer has ever answered on this connection.

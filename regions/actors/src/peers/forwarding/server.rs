@@ -4,6 +4,7 @@
 //! refused, so that probes behind them are still read. At the limit of probes, reading pauses. A request
 //! holds its permit until its answer is sent, which also bounds the buffered answers.
 
+use core::pin::pin;
 use core::time::Duration;
 use std::sync::Arc;
 
@@ -42,13 +43,25 @@ impl ForwardServer {
     pub(crate) async fn run(self, reader: FrameReader, mut writer: FrameWriter) -> ConnectionError {
         let mut replaced = self.link.replace_forward_connection();
         let (to_writer, mut answered) = mpsc::channel(self.in_flight_max + PROBES_IN_FLIGHT_MAX);
-        let ended = tokio::select! {
-            biased;
-            ended = self.receive(reader, to_writer) => ended,
-            ended = self.send(&mut writer, &mut answered) => ended,
-            // The sender lives as long as the link.
-            _ = replaced.changed() => ConnectionError::Replaced,
-            closed = self.link.closed() => closed,
+        let ended = {
+            let mut sending = pin!(self.send(&mut writer, &mut answered));
+            let ended = tokio::select! {
+                biased;
+                ended = self.receive(reader, to_writer) => ended,
+                ended = &mut sending => ended,
+                // The sender lives as long as the link.
+                _ = replaced.changed() => ConnectionError::Replaced,
+                closed = self.link.closed() => closed,
+            };
+            if matches!(ended, ConnectionError::Replaced) {
+                // The peer may still read the answers to requests that are running.
+                tokio::select! {
+                    biased;
+                    _ = self.link.closed() => {}
+                    _ = timeout(self.timeout_max, sending) => {}
+                }
+            }
+            ended
         };
         writer.end(ended, self.silence_max).await
     }

@@ -96,7 +96,7 @@ async fn with_peer<T>(bytes: usize, test: impl AsyncFnOnce(&Forwarder, &Breakers
     let (own, peer) = (replica("a"), replica("b"));
     let socket = TcpListener::bind(("127.0.0.1", 0)).await.unwrap();
     let address = ("127.0.0.1".to_owned(), socket.local_addr().unwrap().port());
-    let link = Links::new(own.region).add(peer.region, address.clone(), None, false);
+    let link = Links::plain(own.region).add(peer.region, address.clone(), None, false);
     let breakers = Arc::clone(&link.breakers);
     let (forwarder, jobs) = Forwarder::new(2, Arc::clone(&breakers));
     let client = ForwardClient {
@@ -110,7 +110,7 @@ async fn with_peer<T>(bytes: usize, test: impl AsyncFnOnce(&Forwarder, &Breakers
         frame_bytes_max: BODY_BYTES_MAX + HELLO_BYTES_MAX,
     };
     let handler: Arc<dyn ForwardHandler> = Arc::new(FixedSizeHandler(bytes));
-    let link = Links::new(peer.region).add(own.region, address, None, false);
+    let link = Links::plain(peer.region).add(own.region, address, None, false);
     let answering = server(link, &handler);
     let serving = async {
         let (stream, _) = socket.accept().await.unwrap();
@@ -151,7 +151,7 @@ async fn an_oversized_answer_makes_a_write_unknown_and_a_read_retryable() {
 #[actix_rt::test]
 async fn a_request_that_comes_twice_is_not_done_twice() {
     let region = |name| RegionId::new(name).unwrap();
-    let link = Links::new(region("b")).add(region("a"), ("a".to_owned(), 1), None, false);
+    let link = Links::plain(region("b")).add(region("a"), ("a".to_owned(), 1), None, false);
     let handler: Arc<dyn ForwardHandler> = Arc::new(FixedSizeHandler(1));
     let answering = server(link, &handler);
     let (near, far) = tokio::io::duplex(1 << 10);
@@ -172,7 +172,7 @@ async fn a_request_that_comes_twice_is_not_done_twice() {
 async fn a_silent_link_ends_a_connection_on_which_nothing_arrives() {
     tokio::time::pause();
     let region = |name| RegionId::new(name).unwrap();
-    let link = Links::new(region("b")).add(region("a"), ("a".to_owned(), 1), None, false);
+    let link = Links::plain(region("b")).add(region("a"), ("a".to_owned(), 1), None, false);
     let handler: Arc<dyn ForwardHandler> = Arc::new(FixedSizeHandler(1));
     let silence_max = Duration::from_secs(1);
     let answering = ForwardServer { silence_max, ..server(Arc::clone(&link), &handler) };

@@ -6,7 +6,7 @@
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use tombolo_causality::RegionId;
-use tombolo_protocol::RefusalCode;
+use tombolo_protocol::{Probe, RefusalCode, TokenRequest};
 use tombolo_replication::circuit_breaker::{
     BreakerFault, BreakerHistory, BreakerState, Cause, RequestBreaker,
 };
@@ -20,7 +20,7 @@ use crate::peers::connection::ConnectionError;
 pub(crate) enum RequestPath {
     /// Clients' requests, which may wait at the peer.
     Forwarding,
-    /// Probes, which the peer answers at once.
+    /// Probes and the exchange of tokens, which the peer answers at once.
     Quorum,
 }
 
@@ -28,7 +28,11 @@ impl RequestPath {
     pub(crate) const ALL: [Self; 2] = [Self::Forwarding, Self::Quorum];
 
     pub(crate) fn of(method: &str) -> Self {
-        if method == "PROBE" { Self::Quorum } else { Self::Forwarding }
+        if matches!(method, Probe::METHOD | TokenRequest::METHOD) {
+            Self::Quorum
+        } else {
+            Self::Forwarding
+        }
     }
 
     fn name(self) -> &'static str {

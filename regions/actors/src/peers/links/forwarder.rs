@@ -19,7 +19,7 @@ const INSPECTIONS_MAX: usize = 8;
 enum Traffic {
     /// It serves a client.
     Service,
-    /// An operator inspects the peer. Such a read may be slow on a healthy peer.
+    /// An operator inspects the peer, or tokens are exchanged. That may be slow on a healthy peer.
     Inspection,
 }
 
@@ -121,6 +121,14 @@ impl Forwarder {
             self.send(request, Traffic::Inspection).await
         });
         answered.await.unwrap_or(Err(ForwardError::Unanswered))
+    }
+
+    /// Forwards a request of the exchange of tokens. It waits for nothing, and its outcome affects no breaker.
+    pub(crate) async fn exchange(
+        &self,
+        request: ForwardRequest,
+    ) -> Result<ForwardReply, ForwardError> {
+        self.send(request, Traffic::Inspection).await
     }
 
     async fn send(

@@ -2,7 +2,7 @@
 
 use tokio::sync::mpsc;
 use tombolo_causality::RegionId;
-use tombolo_protocol::{Frame, Protocols};
+use tombolo_protocol::{Frame, Protocols, TokenRequest};
 use tombolo_replication::acknowledgements::PeerContact;
 use tombolo_replication::circuit_breaker::BreakerState;
 use tombolo_replication::clock_skew::ClockSkew;
@@ -80,6 +80,11 @@ impl Link {
     /// Returns true if the peer is known to run a release without agreement.
     pub(crate) fn lacks_agreement(&self) -> bool {
         self.health().protocol.is_some_and(|protocol| protocol < Protocols::WITH_AGREEMENT)
+    }
+
+    /// Returns true if the peer is known to run a release without tokens. It would ignore a principal.
+    pub(crate) fn lacks_tokens(&self) -> bool {
+        self.health().protocol.is_some_and(|protocol| protocol < TokenRequest::PROTOCOL_MIN)
     }
 
     /// Returns true if the link is connected and not paused, and the peer is not silent.

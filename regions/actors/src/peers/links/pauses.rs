@@ -36,7 +36,7 @@ mod tests {
         let directory = tempfile::tempdir().unwrap();
         let disk = RealDisk::open(directory.path()).unwrap();
         let [own, peers @ ..] = ["a", "b", "c", "d", "e"].map(|name| RegionId::new(name).unwrap());
-        let links = Links::new(own);
+        let links = Links::plain(own);
         let added = peers.map(|peer| links.add(peer, (peer.to_string(), 1), None, false));
         std::thread::scope(|scope| {
             for link in &added {

@@ -4,12 +4,13 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use tombolo_causality::{Dot, RegionId, ReplicaId};
-use tombolo_protocol::seal;
+use tombolo_protocol::{TokenFile, seal};
 use tombolo_replication::Streams;
 use tombolo_replication::fork::{ForkedReplica, LeftOver, Reauthorer};
 use tombolo_storage::disk::Disk;
 use tombolo_storage::{
     Identity, OpenMode, PausedLinks, ReauthoredWriter, RetainedChange, StorageError, Store, View,
+    token_file,
 };
 use tombolo_topology::Settings;
 
@@ -138,6 +139,8 @@ fn prepare(
     })?;
     writer.end(disk)?;
     PausedLinks::read(old)?.write(disk)?;
+    // Some revocations may exist only here, and others only in the other history.
+    token_file::write(disk, &TokenFile { is_outdated: true, ..token_file::read(old)? })?;
     Ok((reauthored, carried, left_over))
 }
 

@@ -9,10 +9,12 @@ use tombolo_protocol::Purpose;
 use tombolo_replication::fork::{CommonPoint, SearchStep};
 use tombolo_replication::{Member, RunningHash, StreamPosition};
 use tombolo_storage::{LogReader, Store, View};
+use tombolo_tls::Tls;
 use tombolo_topology::Settings;
 
 use super::ForkRecoveryError;
 use super::history_client::{HistoryClient, incarnations, local_hash};
+use crate::error::StartError;
 use crate::peers::connection::ConnectionError;
 use crate::peers::endpoint::Endpoint;
 use crate::peers::handshake::hello;
@@ -86,7 +88,8 @@ pub(super) async fn find(
         return Err(ForkRecoveryError::NoPeers { own });
     }
     let (mut reports, mut known) = (BTreeMap::<_, Reports>::new(), VersionVector::new());
-    let wait = settings.replication.identity_check;
+    let (wait, tls) =
+        (settings.replication.identity_check, Tls::load(settings).map_err(StartError::from)?);
     let call = async |member: &Member| {
         let peer = member.region;
         let unanswered = |because| ForkRecoveryError::Unanswered { peer, because };
@@ -94,7 +97,7 @@ pub(super) async fn find(
         let (host, port) = address.ok_or_else(|| unanswered("no address found".to_owned()))?;
         let vector = (**view.vector()).clone();
         let hello = hello(settings.cluster.id.as_str(), own, vector, Purpose::Identify);
-        let endpoint = Endpoint::new(&host, port);
+        let endpoint = Endpoint::new(&host, port, tls.clone());
         // No later dial can use a slow look-up, so this one waits for it.
         endpoint.resolve(LOOKUP_TIMEOUT).await.map_err(|error| unanswered(error.to_string()))?;
         let called = HistoryClient::connect(&endpoint, hello, peer, wait).await;

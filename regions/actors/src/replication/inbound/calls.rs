@@ -49,7 +49,7 @@ mod tests {
     #[actix_rt::test]
     async fn a_call_over_the_peers_limit_is_refused() {
         let [own, peer] = ["a", "b"].map(|name| RegionId::new(name).unwrap());
-        let link = Links::new(own).add(peer, ("b".to_owned(), 1), None, false);
+        let link = Links::plain(own).add(peer, ("b".to_owned(), 1), None, false);
         let (_, mut sent) = link.open_outbox();
         answer(&link, reply(calls::UNAVAILABLE), ready(reply(calls::MALFORMED)));
         assert_eq!(sent.recv().await, Some(reply(calls::MALFORMED)));

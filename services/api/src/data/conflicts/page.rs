@@ -1,9 +1,12 @@
 //! This module pages through and searches the conflicts of a view.
+//!
+//! It visits only items that the client may read, so not even a cursor tells of others.
 
 use std::sync::Arc;
 
 use tombolo_datatypes::Outcome;
 use tombolo_protocol::ConflictCursor;
+use tombolo_replication::access::{Grant, Scope};
 use tombolo_replication::{
     ConflictId, ConflictRecord, ItemKey, Key, RecordedWrite, TableDefinition, conflicts,
 };
@@ -18,6 +21,7 @@ const BYTES_MAX: usize = 4 << 20;
 /// The filters and the position of a listing.
 #[derive(Debug)]
 pub(super) struct ConflictQuery {
+    pub(super) grant: Grant,
     pub(super) table: Option<Arc<TableDefinition>>,
     /// Without `table`, the key is looked up in every table.
     pub(super) key: Option<Key>,
@@ -44,10 +48,7 @@ pub(super) struct ConflictPage {
 pub(super) fn page(view: &View, query: &ConflictQuery) -> Result<ConflictPage, StorageError> {
     let mut page = ConflictPage::default();
     let from = query.start.as_ref().map(|cursor| &cursor.item);
-    let items: Items<'_> = match &query.key {
-        Some(key) => Box::new(with_key(view, query.table.as_ref(), key, from)),
-        None => Box::new(view.contested(query.table.as_ref(), from)?),
-    };
+    let items = items(view, &query.grant, query.table.as_ref(), query.key.as_ref(), from)?;
     for (at, item) in items.enumerate() {
         let item = item?;
         if at == ITEMS_MAX {
@@ -64,38 +65,67 @@ pub(super) fn page(view: &View, query: &ConflictQuery) -> Result<ConflictPage, S
 
 type Items<'a> = Box<dyn Iterator<Item = Result<ContestedItem, StorageError>> + 'a>;
 
-/// Returns the items with `key`, starting at `from`, in one table or in all tables in order.
-fn with_key<'a>(
+/// Returns the readable items that may have conflicts, starting at `from`, in one table or in all tables in order.
+fn items<'a>(
     view: &'a View,
+    grant: &'a Grant,
     table: Option<&'a Arc<TableDefinition>>,
-    key: &'a Key,
+    key: Option<&'a Key>,
     from: Option<&'a ItemKey>,
-) -> impl Iterator<Item = Result<ContestedItem, StorageError>> + 'a {
+) -> Result<Items<'a>, StorageError> {
+    if key.is_none() && grant.check_unconfined(Scope::Read).is_ok() {
+        return Ok(Box::new(view.contested(table, from)?));
+    }
     let is_selected = |candidate: &&Arc<TableDefinition>| {
         table.is_none_or(|table| table.id == candidate.id)
             && from.is_none_or(|from| from.table <= candidate.id)
+            && grant.may_read(candidate.name.as_str(), key.map_or(&grant.key_prefix, Key::as_str))
     };
     let mut tables: Vec<_> = view.catalog().iter().filter(is_selected).collect();
     tables.sort_unstable_by_key(|table| table.id);
-    tables.into_iter().map(move |table| {
+    let tables = tables.into_iter();
+    let Some(key) = key else {
+        let items = tables.flat_map(move |table| with_prefix(view, table, &grant.key_prefix, from));
+        return Ok(Box::new(items));
+    };
+    Ok(Box::new(tables.map(move |table| {
         let item = ItemKey { table: table.id, key: key.clone() };
         let state = view.get(&item)?;
         Ok(ContestedItem { table: Arc::clone(table), item, state })
-    })
+    })))
+}
+
+/// Returns the contested items of `table` whose keys begin with `prefix`, starting at `from`.
+fn with_prefix<'a>(
+    view: &'a View,
+    table: &'a Arc<TableDefinition>,
+    prefix: &'a str,
+    from: Option<&ItemKey>,
+) -> Items<'a> {
+    let first = Key::new(prefix).ok().map(|key| ItemKey { table: table.id, key });
+    let start = from.filter(|from| from.table == table.id).cloned().max(first);
+    let has_key = |found: &Result<ContestedItem, _>, test: &dyn Fn(&str) -> bool| {
+        found.as_ref().is_ok_and(|found| test(found.item.key.as_str()))
+    };
+    match view.contested(Some(table), start.as_ref()) {
+        Ok(items) => Box::new(
+            items
+                .skip_while(move |found| has_key(found, &|key| key < prefix))
+                .take_while(move |found| !has_key(found, &|key| !key.starts_with(prefix))),
+        ),
+        Err(error) => Box::new(core::iter::once(Err(error))),
+    }
 }
 
 /// Finds a conflict by id. `table` and `key` narrow the search.
 pub(super) fn find(
     view: &View,
+    grant: &Grant,
     id: ConflictId,
     table: Option<&Arc<TableDefinition>>,
     key: Option<&Key>,
 ) -> Result<Option<FoundConflict>, StorageError> {
-    let items: Items<'_> = match key {
-        Some(key) => Box::new(with_key(view, table, key, None)),
-        None => Box::new(view.contested(table, None)?),
-    };
-    for item in items {
+    for item in items(view, grant, table, key, None)? {
         let item = item?;
         if let Some(record) = records(&item).into_iter().find(|record| record.id == id) {
             return Ok(Some(FoundConflict { table: item.table, key: item.item.key, record }));

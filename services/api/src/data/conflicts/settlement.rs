@@ -8,6 +8,7 @@ use actix_web::http::StatusCode;
 use tombolo_actors::host::permits::run_blocking;
 use tombolo_datatypes::{Operation, SettleAction, Settlement};
 use tombolo_protocol::encode_version;
+use tombolo_replication::access::Grant;
 use tombolo_replication::leader::Condition;
 use tombolo_replication::request::{ItemWrite, WriteOptions, Written, WrittenItem};
 use tombolo_replication::{ConflictId, Key};
@@ -34,7 +35,7 @@ pub(crate) async fn settle(
     let condition = conditions::for_write(request.headers)?;
     let identity = request.identity(&[])?;
     let id: ConflictId = id.parse().map_err(|_| Problem::NoSuchConflict)?;
-    let (query, span) = (request.query(), request.span);
+    let (query, span, grant) = (request.query(), request.span, request.context.grant().clone());
     let mut client = request.client(cx, &[]);
     client
         .catch_up(None, condition.as_ref().and_then(Condition::named).as_ref(), guarantees)
@@ -47,7 +48,7 @@ pub(crate) async fn settle(
     let written = if let Some(written) = recalled {
         written
     } else {
-        let found = find(cx, id, query).await?;
+        let found = find(cx, grant, id, query).await?;
         let operation = Operation::Settle(Settlement {
             element: found.record.element,
             dot: found.record.lost.written.dot,
@@ -67,18 +68,25 @@ pub(crate) async fn settle(
     Ok(if is_conditional { with_region_scope(reply) } else { reply })
 }
 
-async fn find(cx: &ApiContext, id: ConflictId, query: Query<'_>) -> Result<FoundConflict, Problem> {
+async fn find(
+    cx: &ApiContext,
+    grant: Grant,
+    id: ConflictId,
+    query: Query<'_>,
+) -> Result<FoundConflict, Problem> {
     // Earlier releases ignored `table` and `key` here, so a wrong hint is no error.
     let key = query.key().ok().flatten().and_then(|key| Key::new(&key).ok());
     if let (Ok(Some(table)), Some(key)) = (query.non_empty("table"), key) {
         let view = cx.region.view();
-        if let Some(found) = page::find(&view, id, view.catalog().by_name(&table), Some(&key))? {
+        if let Some(found) =
+            page::find(&view, &grant, id, view.catalog().by_name(&table), Some(&key))?
+        {
             return Ok(found);
         }
     }
     let permit = cx.conflict_search_permits.acquire().await?;
     let view = cx.region.view();
-    let found = run_blocking(permit, move || page::find(&view, id, None, None)).await??;
+    let found = run_blocking(permit, move || page::find(&view, &grant, id, None, None)).await??;
     found.ok_or(Problem::NoSuchConflict)
 }
 

@@ -34,6 +34,9 @@ pub(crate) enum RouteClass {
     Counts,
     Series,
     Verifications,
+    Tokens,
+    Token,
+    Audit,
     Metrics,
     Root,
     OpenApi,
@@ -46,7 +49,7 @@ pub(crate) enum RouteClass {
 
 impl RouteClass {
     /// All classes, in the order of the documentation and of their discriminants.
-    pub(crate) const ALL: [Self; 38] = [
+    pub(crate) const ALL: [Self; 41] = [
         Self::Tables,
         Self::Table,
         Self::Item,
@@ -77,6 +80,9 @@ impl RouteClass {
         Self::Counts,
         Self::Series,
         Self::Verifications,
+        Self::Tokens,
+        Self::Token,
+        Self::Audit,
         Self::Metrics,
         Self::Root,
         Self::OpenApi,
@@ -120,6 +126,9 @@ impl RouteClass {
             Self::Counts => "/v1/counts",
             Self::Series => "/v1/series",
             Self::Verifications => "/v1/verifications",
+            Self::Tokens => "/v1/tokens",
+            Self::Token => "/v1/tokens/{id}",
+            Self::Audit => "/v1/audit",
             Self::Metrics => "/metrics",
             Self::Root => "/",
             Self::OpenApi => "/openapi.json",
@@ -155,6 +164,7 @@ impl RouteClass {
                 | Self::Counts
                 | Self::Series
                 | Self::Verifications
+                | Self::Audit
         );
         !self.is_admin_only() || is_report && verb == Some(Verb::Get)
     }
@@ -177,6 +187,9 @@ impl RouteClass {
             | Self::Counts
             | Self::Series
             | Self::Verifications
+            | Self::Tokens
+            | Self::Token
+            | Self::Audit
             | Self::Metrics
             | Self::ConsolePage
             | Self::Console
@@ -251,6 +264,9 @@ impl Route<'_> {
             Self::Counts => RouteClass::Counts,
             Self::Series => RouteClass::Series,
             Self::Verifications => RouteClass::Verifications,
+            Self::Tokens => RouteClass::Tokens,
+            Self::Token { .. } => RouteClass::Token,
+            Self::Audit => RouteClass::Audit,
         }
     }
 }

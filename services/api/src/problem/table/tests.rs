@@ -96,7 +96,7 @@ fn a_write_of_unknown_outcome_is_not_retryable() {
 fn leader_refusals_have_the_codes_of_the_contract() {
     let refused = |status, code| (status, code, Retry::No, RequestOutcome::NotApplied);
     let submitted = |refusal| row(SubmitError::Refused(refusal));
-    let overflow = OperationError::CounterOverflow { value: 1, by: 1 };
+    let overflow = OperationError::CounterOverflow { by: 1 };
     assert_eq!(submitted(WriteRefusal::NoSuchTable), refused(404, "no_such_table"));
     assert_eq!(submitted(WriteRefusal::TableExists), refused(409, "table_exists"));
     assert_eq!(submitted(OperationError::NoSuchItem.into()), refused(404, "no_such_item"));

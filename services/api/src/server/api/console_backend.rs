@@ -1,15 +1,19 @@
 //! The backend makes the console's REST calls, in this region and in its peers.
+//!
+//! Each call checks the viewer's credential again, so an open page shows nothing after a revocation.
 
-use actix_web::http::header;
+use actix_web::http::header::{self, HeaderMap, HeaderName};
 use futures_util::future::LocalBoxFuture;
 use serde_json::Value;
 use tokio::time::timeout;
-use tombolo_actors::{ForwardError, ForwardReply, ForwardRequest, Region};
+use tombolo_actors::{ForwardError, ForwardReply, ForwardRequest};
 use tombolo_causality::RegionId;
 use tombolo_console::{AdminCall, AdminReply, Backend};
 
 use super::Api;
+use super::forwarded::header_map;
 use crate::http::route::{ListenerKind, Route};
+use crate::request::forwarding::to_forward_reply;
 
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
 enum CallError {
@@ -31,25 +35,55 @@ enum CallError {
     EarlierRelease,
 }
 
-impl Backend for Api {
-    fn call(&self, call: AdminCall) -> LocalBoxFuture<'static, Result<AdminReply, String>> {
-        let api = self.clone();
-        Box::pin(async move { perform(api, call).await.map_err(|error| error.to_string()) })
+/// The backend of one viewer. It has no `Debug`, because it holds a credential.
+#[derive(Clone)]
+pub(super) struct ConsoleBackend {
+    api: Api,
+    /// The viewer's `Authorization` and `Cookie` headers.
+    credentials: Vec<(String, String)>,
+}
+
+impl ConsoleBackend {
+    pub(super) fn new(api: Api, headers: &HeaderMap) -> Self {
+        let joined = |name: HeaderName| {
+            let lines: Vec<_> =
+                headers.get_all(&name).map(|it| String::from_utf8_lossy(it.as_bytes())).collect();
+            (!lines.is_empty()).then(|| (name.to_string(), lines.join("; ")))
+        };
+        Self {
+            api,
+            credentials: [header::AUTHORIZATION, header::COOKIE]
+                .into_iter()
+                .filter_map(joined)
+                .collect(),
+        }
     }
 }
 
-async fn perform(api: Api, call: AdminCall) -> Result<AdminReply, CallError> {
+impl Backend for ConsoleBackend {
+    fn call(&self, call: AdminCall) -> LocalBoxFuture<'static, Result<AdminReply, String>> {
+        let backend = self.clone();
+        Box::pin(async move { perform(backend, call).await.map_err(|error| error.to_string()) })
+    }
+}
+
+async fn perform(
+    ConsoleBackend { api, credentials }: ConsoleBackend,
+    call: AdminCall,
+) -> Result<AdminReply, CallError> {
     let AdminCall { peer, method, target, headers, body, timeout } = call;
     // Dropping an invalid `If-Match` would make a write unconditional.
     if headers.iter().any(|(_, value)| header::HeaderValue::from_str(value).is_err()) {
         return Err(CallError::BadHeader);
     }
     let headers = headers.into_iter().map(|(name, value)| (name.to_owned(), value)).collect();
-    let request = ForwardRequest { method: method.to_owned(), target, headers, body, timeout };
+    let mut request = ForwardRequest { method: method.to_owned(), target, headers, body, timeout };
     let peer = peer.filter(|peer| peer != api.cx().region.name().as_str());
-    let ForwardReply { status, headers, body } = match peer {
-        Some(peer) => call_peer(&api.cx().region, &peer, request).await?,
-        None => call_local(api, request).await?,
+    let ForwardReply { status, headers, body } = if let Some(peer) = peer {
+        call_peer(&api, &peer, request, &header_map(credentials)).await?
+    } else {
+        request.headers.extend(credentials);
+        call_local(api, request).await?
     };
     let etag = headers.into_iter().find(|(name, _)| name == header::ETAG.as_str());
     Ok(AdminReply { status, etag: etag.map(|(_, value)| value), body })
@@ -75,14 +109,26 @@ fn is_dry_run(request: &ForwardRequest) -> bool {
 }
 
 async fn call_peer(
-    region: &Region,
+    api: &Api,
     peer: &str,
     request: ForwardRequest,
+    credentials: &HeaderMap,
 ) -> Result<ForwardReply, CallError> {
     if request.method != "GET" {
         return Err(CallError::WriteToPeer);
     }
     let peer = RegionId::new(peer).map_err(|_| CallError::Unreachable)?;
+    let (region, access) = (&api.cx().region, &api.0.access);
+    let principal = if access.is_on {
+        match access.viewer(region, credentials).await {
+            Ok(principal) => Some(principal),
+            Err(problem) => return Ok(to_forward_reply(problem.reply(&api.cx().responses)).await),
+        }
+    } else {
+        None
+    };
+    let request = region.with_principal(peer, request, principal.as_deref());
+    let request = request.map_err(|_| CallError::EarlierRelease)?.ok_or(CallError::Unreachable)?;
     match region.inspect(peer, request).await {
         Ok(reply) => interpret(reply),
         Err(ForwardError::NotSent) => Err(CallError::Unreachable),

@@ -2,7 +2,6 @@
 //!
 //! They are answered like a client's, but not counted. A peer's request is not forwarded again.
 
-use std::net::{IpAddr, Ipv4Addr};
 use std::sync::Arc;
 use std::time::Instant;
 
@@ -22,8 +21,8 @@ use tombolo_replication::read_router::Hop;
 use super::Api;
 use crate::http::route::{ListenerKind, Route, Verb};
 use crate::problem::Problem;
-use crate::request::ApiRequest;
 use crate::request::forwarding::to_forward_reply;
+use crate::request::{ApiRequest, Source};
 use crate::telemetry::traces::RequestSpan;
 
 impl ForwardHandler for Api {
@@ -34,7 +33,7 @@ impl ForwardHandler for Api {
                     Client::answer(&self.cx().region, &request.body, None).await.reply
                 }
                 ForwardedRequest::WRITE => self.answer_write(request).await,
-                _ => self.answer_message(request, ListenerKind::Api, Hop::Forwarded).await,
+                _ => self.answer_message(request, Source::Peer).await,
             }
         })
     }
@@ -42,10 +41,8 @@ impl ForwardHandler for Api {
 
 impl Api {
     /// Answers a call of the console as the admin listener would.
-    pub(crate) async fn answer_console(&self, mut request: ForwardRequest) -> ForwardReply {
-        // The browser's `Host` and `Origin` were checked when its form arrived.
-        request.headers.push(("host".to_owned(), "localhost".to_owned()));
-        self.answer_message(request, ListenerKind::Admin, Hop::First).await
+    pub(crate) async fn answer_console(&self, request: ForwardRequest) -> ForwardReply {
+        self.answer_message(request, Source::Console).await
     }
 
     /// Executes a write in typed form, and records its steps and its span.
@@ -85,10 +82,13 @@ impl Api {
     async fn answer_message(
         &self,
         request: ForwardRequest,
-        listener: ListenerKind,
-        hop: Hop,
+        source: Source<'static>,
     ) -> ForwardReply {
         let began = Instant::now();
+        let (listener, hop) = match source {
+            Source::Peer => (ListenerKind::Api, Hop::Forwarded),
+            Source::Console | Source::Client(_) => (ListenerKind::Admin, Hop::First),
+        };
         let ForwardRequest { method, target, headers: sent, body, .. } = request;
         let method = Method::from_bytes(method.as_bytes());
         let (Ok(method), Ok(uri)) = (method, target.parse::<Uri>()) else {
@@ -101,15 +101,10 @@ impl Api {
         };
         let headers = header_map(sent);
         let route = Route::parse(uri.path(), ListenerKind::Admin).filter(is_open);
-        let span = self.cx().tracer.begin(
-            route.map(Route::class),
-            Verb::from_method(&method),
-            &uri,
-            &headers,
-            hop,
-            began,
-        );
+        let call = route.map(Route::class).zip(Verb::from_method(&method));
+        let span = self.cx().tracer.begin(call, "http", &uri, &headers, hop, began);
         let mut request = ApiRequest {
+            source,
             listener,
             method: &method,
             uri: &uri,
@@ -119,14 +114,15 @@ impl Api {
             route,
             span: span.as_ref().and_then(RequestSpan::context),
             trace: span.as_ref(),
+            audit: None,
         };
-        let reply = self.reply(&mut request, IpAddr::V4(Ipv4Addr::LOCALHOST)).await;
+        let reply = self.reply(&mut request).await;
         self.record_forwarded(span.as_ref(), reply.status(), request.context.times, began);
         to_forward_reply(reply).await
     }
 }
 
-fn header_map(sent: Vec<(String, String)>) -> HeaderMap {
+pub(super) fn header_map(sent: Vec<(String, String)>) -> HeaderMap {
     let mut headers = HeaderMap::with_capacity(sent.len());
     for (name, value) in sent {
         if let (Ok(name), Ok(value)) = (HeaderName::try_from(name), HeaderValue::try_from(value)) {

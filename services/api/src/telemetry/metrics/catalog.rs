@@ -4,12 +4,13 @@ mod data;
 mod links;
 mod region;
 mod requests;
+mod security;
 
 use core::sync::atomic::Ordering;
 
 use prometheus::proto::MetricType;
 
-use super::{DROPPED_LOG_LINES, Metric, Samples, Scrape};
+use super::{DROPPED_LOG_LINES, Metric, ProcessMetric, Samples, Scrape};
 
 const fn metric(
     name: &'static str,
@@ -20,20 +21,32 @@ const fn metric(
     Metric { name, kind, help, collect }
 }
 
-/// The metric of the process's log, which a witness has too.
-pub(super) static LOG: Metric = metric(
-    "tombolo_log_lines_dropped_total",
-    MetricType::COUNTER,
-    "Lines for standard error or standard output that were dropped, because the reader had ended, stalled or run out of space.",
-    |_, out| dropped_log_lines(out),
-);
+/// The metrics of a process, which a witness has too. They read only its TLS state.
+pub(super) static PROCESS: [ProcessMetric; 6] = [
+    Metric {
+        name: "tombolo_log_lines_dropped_total",
+        kind: MetricType::COUNTER,
+        help: "Lines for standard error or standard output that were dropped, because the reader had ended, stalled or run out of space.",
+        collect: |_, out| out.value(&[], DROPPED_LOG_LINES.load(Ordering::Relaxed)),
+    },
+    security::UNPROTECTED,
+    security::EXPIRY,
+    security::RELOAD,
+    security::PLAIN,
+    security::HANDSHAKES,
+];
 
-pub(super) fn dropped_log_lines(out: &mut Samples) {
-    out.value(&[], DROPPED_LOG_LINES.load(Ordering::Relaxed));
+/// The metrics of a region with data, in the order of the page.
+pub(super) fn of_region() -> impl Iterator<Item = &'static Metric> {
+    let own = region::METRICS.iter().chain(&requests::METRICS).chain(&data::METRICS);
+    own.chain(&links::METRICS).chain(&security::METRICS)
 }
 
-/// Every metric, in the order of the page.
-pub(super) fn all() -> impl Iterator<Item = &'static Metric> {
-    let process = region::METRICS.iter().chain([&LOG]);
-    process.chain(&requests::METRICS).chain(&data::METRICS).chain(&links::METRICS)
+/// The name, type and help text of every metric, in the order of the page.
+#[cfg(test)]
+pub(super) fn all() -> impl Iterator<Item = Metric<()>> {
+    fn described<C>(&Metric { name, kind, help, .. }: &Metric<C>) -> Metric<()> {
+        Metric { name, kind, help, collect: () }
+    }
+    of_region().map(described).chain(PROCESS.iter().map(described))
 }

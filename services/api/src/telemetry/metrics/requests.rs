@@ -5,8 +5,10 @@ use std::time::{Duration, Instant};
 use actix_web::http::StatusCode;
 use prometheus::{Histogram, IntCounter};
 use tombolo_actors::metrics::{WriteTimes, counter, durations};
+use tombolo_tls::Throttle;
 
 use crate::http::route::{RouteClass, Verb};
+use crate::problem::AccessRefusal;
 
 pub(super) const STATUS_CLASSES: [&str; 5] = ["1xx", "2xx", "3xx", "4xx", "5xx"];
 
@@ -16,6 +18,8 @@ pub(crate) struct RequestMetrics {
     pub(super) parse: Histogram,
     /// The time from a durable write to its response.
     pub(super) reply: Histogram,
+    /// The refused requests, by kind.
+    pub(crate) refusals: [Throttle; AccessRefusal::ALL.len()],
     /// Indexed by route, then by method. Unknown ones come last.
     endpoints: Vec<Vec<EndpointMetrics>>,
 }
@@ -39,7 +43,12 @@ impl RequestMetrics {
             };
             Verb::ALL.map(Verb::name).into_iter().chain(["other"]).map(endpoint).collect()
         });
-        Self { parse: durations(), reply: durations(), endpoints: endpoints.collect() }
+        Self {
+            parse: durations(),
+            reply: durations(),
+            refusals: Default::default(),
+            endpoints: endpoints.collect(),
+        }
     }
 
     /// Records an answered request. An unknown route or method is `None`.

@@ -57,7 +57,7 @@ impl Samples {
 
     /// Encodes the samples in text format 0.0.4.
     #[expect(clippy::expect_used, reason = "only a missing name or missing samples fail")]
-    pub(super) fn encode(self, &Metric { name, kind, help, .. }: &Metric) -> String {
+    pub(super) fn encode<C>(self, &Metric { name, kind, help, .. }: &Metric<C>) -> String {
         // The encoder refuses a metric without samples, but the page lists every metric.
         if self.0.is_empty() {
             return format!("# HELP {name} {help}\n# TYPE {name} {}\n", type_name(kind));

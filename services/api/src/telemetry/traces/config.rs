@@ -4,6 +4,7 @@
 //! silently, so all that it reads is overridden from here.
 
 use std::collections::BTreeMap;
+use std::path::PathBuf;
 use std::time::Duration;
 
 use opentelemetry::KeyValue;
@@ -35,6 +36,8 @@ const QUEUE_SIZE: &str = "OTEL_BSP_MAX_QUEUE_SIZE";
 #[derive(Debug)]
 pub(super) struct Config {
     pub(super) url: String,
+    /// The authorities of an https collector, if they are not the system's.
+    pub(super) ca_file: Option<PathBuf>,
     pub(super) headers: Vec<(HeaderName, HeaderValue)>,
     pub(super) timeout: Duration,
     pub(super) export_timeout: Duration,
@@ -88,8 +91,11 @@ impl Config {
         let batch_spans_max = env.number("OTEL_BSP_MAX_EXPORT_BATCH_SIZE", 1..=queue_spans_max);
         let delay_ms = env.number("OTEL_BSP_SCHEDULE_DELAY", 1..=DURATION_MS_MAX);
         let export_timeout = timeout(env, "OTEL_BSP_EXPORT_TIMEOUT");
+        let named =
+            env.otlp("CERTIFICATE", |env, name| env.take(name, "a path", |path| Some(path.into())));
         Self {
             url,
+            ca_file: settings.otlp_ca_file.clone().or(named),
             headers: env.otlp("HEADERS", |env, name| env.pairs(name, header)).unwrap_or_default(),
             timeout: env.otlp("TIMEOUT", timeout).unwrap_or(TIMEOUT_DEFAULT),
             export_timeout: export_timeout.unwrap_or(EXPORT_TIMEOUT_DEFAULT),
@@ -116,11 +122,12 @@ fn url(setting: &OtlpEndpoint, env: &mut Environment) -> Option<String> {
     // An unusable endpoint for traces must not send them to the general one.
     let is_specific = env.peek(TRACES_ENDPOINT).is_some();
     let name = if is_specific { TRACES_ENDPOINT } else { ENDPOINT };
-    let url = env.take(name, "an http:// URL, with a protocol other than grpc", |text| {
-        let base = text.trim_end_matches('/');
-        let url = if is_specific { text.to_owned() } else { format!("{base}/v1/traces") };
-        (is_http(&url.parse().ok()?) && !is_grpc).then_some(url)
-    })?;
+    let url =
+        env.take(name, "an http:// or https:// URL, with a protocol other than grpc", |text| {
+            let base = text.trim_end_matches('/');
+            let url = if is_specific { text.to_owned() } else { format!("{base}/v1/traces") };
+            (is_http(&url.parse().ok()?) && !is_grpc).then_some(url)
+        })?;
     env.take(ENDPOINT, "", |_overridden| Some(()));
     Some(url)
 }
@@ -130,7 +137,7 @@ fn is_http(url: &Uri) -> bool {
     let has_address = url.authority().is_some_and(|it| {
         !it.host().is_empty() && (it.port().is_some() || it.as_str().ends_with(it.host()))
     });
-    url.scheme_str() == Some("http") && has_address
+    matches!(url.scheme_str(), Some("http" | "https")) && has_address
 }
 
 fn header(name: &str, value: Vec<u8>) -> Option<(HeaderName, HeaderValue)> {

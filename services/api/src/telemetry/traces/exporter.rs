@@ -17,6 +17,7 @@ use opentelemetry_proto::transform::trace::tonic::group_spans_by_resource_and_sc
 use opentelemetry_sdk::error::{OTelSdkError, OTelSdkResult};
 use opentelemetry_sdk::trace::{SpanData, SpanExporter};
 use prost::Message as _;
+use tombolo_tls::TlsError;
 use ureq::Agent;
 use ureq::http::header::RETRY_AFTER;
 use ureq::http::{HeaderName, HeaderValue, StatusCode};
@@ -75,13 +76,19 @@ impl ExportError {
 
 impl Exporter {
     /// Returns the exporter and a guard. It gives up all messages once the guard is dropped.
-    pub(super) fn new(config: &Config, tally: Arc<TraceTally>) -> (Self, Sender<Infallible>) {
+    pub(super) fn new(
+        config: &Config,
+        tally: Arc<TraceTally>,
+    ) -> Result<(Self, Sender<Infallible>), TlsError> {
         let (running, stopped) = channel();
-        let agent = Agent::config_builder()
+        let mut agent = Agent::config_builder()
             .http_status_as_error(false)
             .proxy(None)
             .max_redirects(0)
             .user_agent(concat!("tombolo/", env!("CARGO_PKG_VERSION")));
+        if config.url.to_ascii_lowercase().starts_with("https:") {
+            agent = agent.tls_config(tombolo_tls::client_config(config.ca_file.as_deref())?);
+        }
         let exporter = Self {
             agent: agent.build().into(),
             url: config.url.clone(),
@@ -93,7 +100,7 @@ impl Exporter {
             tally,
             is_failing: AtomicBool::new(false),
         };
-        (exporter, running)
+        Ok((exporter, running))
     }
 
     /// Posts `message` until the collector takes it or refuses it for good, or the time is up.
@@ -210,7 +217,7 @@ mod tests {
         ];
         let env = Environment::new(variables.into_iter().map(|(name, it)| (name.to_owned(), it)));
         let (config, _) = Config::read(&Telemetry::default(), RegionId::new("a").unwrap(), env);
-        let (exporter, running) = Exporter::new(&config.unwrap(), Arc::default());
+        let (exporter, running) = Exporter::new(&config.unwrap(), Arc::default()).unwrap();
         let began = Instant::now();
         for _ in 0..2 {
             let given_up = exporter.deliver(&[]);

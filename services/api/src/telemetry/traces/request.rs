@@ -27,12 +27,17 @@ pub(crate) struct RequestSpan<'a> {
 }
 
 /// Describes a request by the conventions for HTTP servers.
-pub(super) fn describe(class: RouteClass, verb: Verb, query: Option<&str>) -> SpanBuilder {
+pub(super) fn describe(
+    class: RouteClass,
+    verb: Verb,
+    scheme: &'static str,
+    query: Option<&str>,
+) -> SpanBuilder {
     let (method, route) = (verb.name(), class.template());
     let attributes = [
         KeyValue::new("http.request.method", method),
         KeyValue::new("http.route", route),
-        KeyValue::new("url.scheme", "http"),
+        KeyValue::new("url.scheme", scheme),
         KeyValue::new("url.path", redaction::path(route)),
     ];
     let query = query.filter(|query| !query.is_empty());

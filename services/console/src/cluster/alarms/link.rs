@@ -188,6 +188,7 @@ fn offer_failovers(alarm: &mut Alarm, cx: &Context, peer: &str, tables: &[Table]
                 "failover",
                 &[("table", name), ("to", cx.region()), ("kind", "unplanned")],
             ),
+            is_allowed: cx.may_move_home(name),
         },
         command:
             cx.command(&["failover"]).arg(name).option("--to", cx.region()).flag("--unplanned"),
@@ -218,6 +219,7 @@ fn offer_semi_sync(
         control: Control::Review {
             label: format!("Change {name}…"),
             href: url::with_query("tables/edit", &[("table", name)]),
+            is_allowed: cx.may_alter(name),
         },
         command: cx.command(&["tables", "alter"]).arg(name).option("--acks", "semi_sync"),
     }));

@@ -111,7 +111,10 @@ impl<'a> ItemForm<'a> {
             "max" | "min" => format!("The item was written. {}", self.table.rule()),
             _ => "The item was written.".to_owned(),
         };
-        Rendered::done(self.link("items/item"), notice)
+        if cx.may_read_items() {
+            return Rendered::done(self.link("items/item"), notice);
+        }
+        Rendered::done(with_query("items", &[("table", &self.table.name)]), notice)
     }
 }
 

@@ -51,7 +51,7 @@ struct Tables {
     tables: Vec<Table>,
 }
 
-#[derive(Deserialize)]
+#[derive(Default, Deserialize)]
 pub(in crate::data) struct Counts {
     pub(crate) counted_at: Option<String>,
     pub(crate) tables: Vec<Count>,
@@ -139,8 +139,9 @@ impl Strategy {
 }
 
 impl Counts {
+    /// The counts, or none if the viewer may not see them.
     pub(crate) async fn read(cx: &Context) -> Result<Self, Error> {
-        cx.get("/v1/counts").await
+        if cx.may_monitor() { cx.get("/v1/counts").await } else { Ok(Self::default()) }
     }
 
     pub(crate) fn of(&self, table: &str) -> Count {

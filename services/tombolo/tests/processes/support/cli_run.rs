@@ -5,7 +5,7 @@ use std::process::{Command, Stdio};
 
 use serde_json::Value;
 
-use super::{Region, tombolo};
+use super::{Credentials, Region, tombolo};
 
 #[derive(Debug)]
 pub(crate) struct CliRun {
@@ -23,8 +23,12 @@ impl CliRun {
     /// Runs `tombolo` against `region`, with `input` on standard input.
     pub(crate) fn with_input(region: &Region, arguments: &[&str], input: &str) -> Self {
         let mut command = tombolo();
-        command.env("TOMBOLO_URL", format!("http://{}", region.api));
-        command.env("TOMBOLO_ADMIN_URL", format!("http://{}", region.admin));
+        let Credentials { ca, token } = &region.credentials;
+        let scheme = if ca.is_some() { "https" } else { "http" };
+        command.env("TOMBOLO_URL", format!("{scheme}://{}", region.api));
+        command.env("TOMBOLO_ADMIN_URL", format!("{scheme}://{}", region.admin));
+        command.envs(ca.iter().map(|ca| ("TOMBOLO_CA", ca)));
+        command.envs(token.iter().map(|token| ("TOMBOLO_TOKEN", token)));
         Self::run(command.args(arguments), input)
     }
 

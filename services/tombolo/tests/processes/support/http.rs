@@ -1,18 +1,30 @@
 //! A blocking HTTP/1.1 client with one persistent connection.
 
-use std::io::{self, BufRead as _, BufReader, Read as _, Write as _};
+use std::fmt::Debug;
+use std::io::{self, BufRead as _, BufReader, Read, Write};
 use std::net::{SocketAddr, TcpStream};
 use std::time::Duration;
 
 use serde_json::Value;
 
+use super::Credentials;
+use super::credentials::handshake;
+
 /// The default response timeout. A killed or suspended region never responds.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// A connection with or without TLS.
+trait Stream: Read + Write + Debug + Send + Sync {}
+
+impl<T: Read + Write + Debug + Send + Sync> Stream for T {}
+
+type Connection = BufReader<Box<dyn Stream>>;
 
 #[derive(Debug)]
 pub(crate) struct Client {
     address: SocketAddr,
-    connection: Option<BufReader<TcpStream>>,
+    credentials: Credentials,
+    connection: Option<Connection>,
     pub(crate) answer_timeout: Duration,
 }
 
@@ -39,7 +51,12 @@ pub(crate) enum CallError {
 impl Client {
     /// Creates a client that connects on first use.
     pub(crate) fn new(address: SocketAddr) -> Self {
-        Self { address, connection: None, answer_timeout: ANSWER_TIMEOUT }
+        Self::with(address, Credentials::default())
+    }
+
+    /// Creates a client that uses TLS or a token, as `credentials` say.
+    pub(crate) fn with(address: SocketAddr, credentials: Credentials) -> Self {
+        Self { address, credentials, connection: None, answer_timeout: ANSWER_TIMEOUT }
     }
 
     /// Sends a request and returns the response, whatever its status.
@@ -79,18 +96,24 @@ impl Client {
         if length > 0 {
             head.push_str("Content-Type: application/json\r\n");
         }
+        if let Some(token) = &self.credentials.token {
+            head.extend(["Authorization: Bearer ", token, "\r\n"]);
+        }
         for (name, value) in headers {
             head.extend([name, ": ", value, "\r\n"]);
         }
         head + &format!("Content-Length: {length}\r\n\r\n")
     }
 
-    fn connect(&self) -> io::Result<BufReader<TcpStream>> {
+    fn connect(&self) -> io::Result<Connection> {
         let stream = TcpStream::connect(self.address)?;
         stream.set_nodelay(true)?;
         stream.set_read_timeout(Some(self.answer_timeout))?;
         stream.set_write_timeout(Some(self.answer_timeout))?;
-        Ok(BufReader::new(stream))
+        Ok(BufReader::new(match &self.credentials.ca {
+            Some(ca) => Box::new(handshake(stream, ca)?),
+            None => Box::new(stream),
+        }))
     }
 }
 
@@ -112,11 +135,7 @@ impl Reply {
     }
 }
 
-fn exchange(
-    connection: &mut BufReader<TcpStream>,
-    head: &str,
-    body: &[u8],
-) -> io::Result<(Reply, bool)> {
+fn exchange(connection: &mut Connection, head: &str, body: &[u8]) -> io::Result<(Reply, bool)> {
     // Write once, so that a short request is one packet.
     connection.get_mut().write_all(&[head.as_bytes(), body].concat())?;
 

@@ -30,6 +30,7 @@ pub(crate) fn tombolo() -> Command {
             command.env_remove(name);
         }
     }
+    command.env_remove("TOMBOLO_CA").env_remove("TOMBOLO_TOKEN");
     command
 }
 

@@ -11,8 +11,9 @@ use std::path::PathBuf;
 use rustix::process::Signal;
 use serde_json::{Value, json};
 use tombolo_topology::Settings;
+use tombolo_topology::settings::TlsMode;
 
-use super::{Client, Process, Reply, eventually, tombolo};
+use super::{Client, Credentials, Process, Reply, eventually, tombolo};
 
 /// A region's addresses, files and process, if it runs.
 #[derive(Debug)]
@@ -23,6 +24,8 @@ pub(crate) struct Region {
     pub(crate) replication: SocketAddr,
     pub(crate) data_dir: PathBuf,
     pub(crate) settings_file: PathBuf,
+    /// The credentials of all requests that the test sends through this value.
+    pub(crate) credentials: Credentials,
     log: PathBuf,
     process: Option<Process>,
 }
@@ -48,6 +51,7 @@ impl Region {
             log: data_dir.with_extension("log"),
             data_dir,
             settings_file,
+            credentials: Credentials::default(),
             process: None,
         }
     }
@@ -83,10 +87,19 @@ impl Region {
     /// Waits for the ready line, and checks its addresses.
     pub(crate) fn wait_ready(&mut self) {
         let Self { name, api, admin, replication, .. } = self;
-        let expected = format!("{name} ready api=http://{api} admin=http://{admin}");
         let process = self.process.as_mut().unwrap();
-        let pid = process.pid();
-        assert_eq!(process.line(), format!("{expected} replication={replication} pid={pid}"));
+        let (line, pid) = (process.line(), process.pid());
+        let tls = Settings::load(&self.settings_file, []).unwrap().tls;
+        let scheme = |mode| if mode == TlsMode::Off { "http" } else { "https" };
+        let urls = format!("api={}://{api} admin={}://{admin}", scheme(tls.api), scheme(tls.admin));
+        assert_eq!(line, format!("{name} ready {urls} replication={replication} pid={pid}"));
+    }
+
+    /// Changes the settings file. A running process does not notice.
+    pub(crate) fn change_settings(&self, change: Change<'_>) {
+        let mut settings = Settings::load(&self.settings_file, []).unwrap();
+        change(&mut settings);
+        fs::write(&self.settings_file, settings.to_toml()).unwrap();
     }
 
     pub(crate) fn process(&self) -> &Process {
@@ -112,7 +125,7 @@ impl Region {
     }
 
     pub(crate) fn client(&self) -> Client {
-        Client::new(self.api)
+        Client::with(self.api, self.credentials.clone())
     }
 
     /// Sends an API request over a new connection.
@@ -130,7 +143,7 @@ impl Region {
 
     #[track_caller]
     pub(crate) fn send_admin(&self, method: &str, path: &str, body: Option<&Value>) -> Reply {
-        let reply = Client::new(self.admin).call(method, path, body);
+        let reply = Client::with(self.admin, self.credentials.clone()).call(method, path, body);
         reply.unwrap_or_else(|error| panic!("{}: {method} {path}: {error}", self.name))
     }
 

@@ -32,7 +32,7 @@ fn the_environment_names_a_collector_or_turns_tracing_off() {
     }
     for unusable in [
         ("OTEL_EXPORTER_OTLP_PROTOCOL", "grpc"),
-        (TRACES_ENDPOINT, "https://b"),
+        (TRACES_ENDPOINT, "ftp://b"),
         (TRACES_ENDPOINT, "http://b:99999"),
         (TRACES_ENDPOINT, "no url"),
     ] {
@@ -54,7 +54,7 @@ fn without_a_collector_all_variables_are_named() {
 fn settings_win_over_variables_and_the_queue_is_bounded() {
     assert_eq!(accepted(&[(QUEUE_SIZE, "7")]).queue_spans_max, 7);
     let otlp_endpoint = "http://c".parse().unwrap();
-    let settings = Telemetry { otlp_endpoint, otlp_queue_traces_max: 1 << 20 };
+    let settings = Telemetry { otlp_ca_file: None, otlp_endpoint, otlp_queue_traces_max: 1 << 20 };
     let (config, warnings) = read_with(&settings, &[COLLECTOR, (QUEUE_SIZE, "7")]);
     let config = config.unwrap();
     assert_eq!(config.url, "http://c:4318/v1/traces");
@@ -110,7 +110,7 @@ fn unusable_variables_leave_the_defaults() {
         ("OTEL_EXPORTER_OTLP_HEADERS", "a=b%0D%0Ac"),
         ("OTEL_EXPORTER_OTLP_PROTOCOL", "http/json"),
         ("OTEL_EXPORTER_OTLP_TRACES_COMPRESSION", "gzip"),
-        ("OTEL_EXPORTER_OTLP_CERTIFICATE", "ca.pem"),
+        ("OTEL_EXPORTER_OTLP_CLIENT_KEY", "client.key"),
         ("OTEL_RESOURCE_ATTRIBUTES", "a=1,b"),
         ("OTEL_SDK_DISABLED", "1"),
         ("OTEL_TRACES_EXPORTER", "zipkin"),

@@ -1,0 +1,4 @@
+//! A region keeps the cluster's tokens, and its own audit log.
+
+pub(crate) mod audit;
+pub(crate) mod tokens;

@@ -1,0 +1,55 @@
+//! These functions start a region's tokens.
+
+use std::sync::Arc;
+
+use tombolo_protocol::TokenFile;
+use tombolo_storage::disk::Disk;
+use tombolo_storage::{token_file, with_causes};
+
+use super::region_parts::RegionParts;
+use super::retry_while_exhausted;
+use crate::access::tokens::Tokens;
+use crate::error::StartError;
+use crate::host::Thread;
+use crate::peers::forwarding::ForwardHandlers;
+
+/// Stores the finding that `tokens` are outdated. The next start could not tell that the directory is an old copy.
+pub(super) async fn keep_outdated(
+    tokens: &Tokens,
+    stored: &TokenFile,
+    disk: &dyn Disk,
+) -> Result<(), StartError> {
+    if tokens.is_outdated() && !stored.is_outdated {
+        retry_while_exhausted(async || Ok(token_file::write(disk, &tokens.file())?)).await?;
+    }
+    Ok(())
+}
+
+/// Starts the tasks of `tokens`.
+pub(super) fn start(
+    tokens: Tokens,
+    disk: &Arc<dyn Disk>,
+    handlers: &ForwardHandlers,
+    thread: &Thread,
+) -> Arc<Tokens> {
+    let tokens = Arc::new(tokens);
+    handlers.set_token_handler(Arc::<Tokens>::downgrade(&tokens));
+    let (stored, store_disk) = (Arc::clone(&tokens), Arc::clone(disk));
+    thread.run_essential("token store", move || stored.store(store_disk));
+    let exchanged = Arc::clone(&tokens);
+    thread.run_essential("token exchange", move || exchanged.exchange());
+    tokens
+}
+
+/// Learns the tokens of the operator and of the peers before the region serves.
+pub(super) async fn catch_up(region: &RegionParts, thread: &Thread) {
+    let RegionParts { tokens, audit, disk, settings, .. } = region;
+    if settings.security.tokens {
+        if let Err(error) = tokens.take_pending(disk, audit).await {
+            tracing::warn!(error = with_causes(&error), "cannot read the pending tokens; retrying");
+        }
+        let (tokens, disk, audit) = (Arc::clone(tokens), Arc::clone(disk), Arc::clone(audit));
+        thread.run_essential("pending token watcher", move || tokens.watch_pending(disk, audit));
+        region.tokens.await_first_pulls(settings.replication.identity_check).await;
+    }
+}

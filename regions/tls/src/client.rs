@@ -1,0 +1,26 @@
+//! HTTP clients trust the authorities of one file, or else those of the system.
+
+use std::path::Path;
+
+use ureq::tls::{Certificate, RootCerts, TlsConfig};
+
+use crate::TlsError;
+use crate::certificate::PemFile;
+use crate::credentials::provider;
+
+/// Returns the TLS configuration of a client that calls `https` URLs.
+pub fn client_config(ca_file: Option<&Path>) -> Result<TlsConfig, TlsError> {
+    let authorities = match ca_file {
+        Some(path) => PemFile::read(path)?.certificates()?,
+        // A system's store often has a few entries that cannot be read.
+        None => rustls_native_certs::load_native_certs().certs,
+    };
+    if authorities.is_empty() {
+        return Err(TlsError::NoSystemRoots);
+    }
+    let roots = RootCerts::from(authorities.iter().map(|it| Certificate::from_der(it).to_owned()));
+    Ok(TlsConfig::builder()
+        .root_certs(roots)
+        .unversioned_rustls_crypto_provider(provider())
+        .build())
+}

@@ -1,0 +1,245 @@
+//! These methods perform handshakes, and tell when a connection between regions must be replaced or ended.
+//!
+//! After a reload, the dialler replaces each connection as soon as a trial handshake succeeds. A connection
+//! that the new credentials would refuse ends a little later, so a removed authority loses its connections too.
+
+use core::pin::pin;
+use core::sync::atomic::Ordering;
+use core::time::Duration;
+use std::net::SocketAddr;
+use std::sync::Arc;
+
+use rustls::pki_types::ServerName;
+use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
+use tokio::net::TcpStream;
+use tokio::sync::watch;
+use tokio::time::{Instant, sleep, timeout, timeout_at};
+use tokio_rustls::{TlsAcceptor, TlsConnector};
+use tombolo_causality::RegionId;
+use tombolo_topology::settings::{Listener, TlsMode};
+
+use crate::certificate::{self, Certificate};
+use crate::credentials::Credentials;
+use crate::{HandshakeError, Tls};
+
+/// The start of a TLS handshake. No request begins so, and no hello has the length that it would spell.
+const CLIENT_HELLO: [u8; 3] = [0x16, 0x03, 0x01];
+
+/// The pause between two trial handshakes with a peer.
+const TRIAL_INTERVAL: Duration = Duration::from_secs(1);
+
+/// The time in which a refused connection can still be replaced, and can finish its requests.
+const GRACE: Duration = Duration::from_secs(10);
+
+/// A connection with TLS.
+pub type TlsStream = tokio_rustls::TlsStream<TcpStream>;
+
+/// A connection that a listener has accepted.
+#[derive(Debug)]
+pub enum Accepted<T> {
+    /// The client speaks plain text. The caller must refuse it if the listener requires TLS.
+    Plain(TcpStream),
+    /// The handshake is complete.
+    Tls(T),
+}
+
+/// An end of a connection between regions.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Side {
+    /// The region that opened it.
+    Dialler,
+    /// The region that accepted it.
+    Listener,
+}
+
+/// A connection to an authenticated region.
+#[derive(Debug)]
+pub struct PeerStream {
+    /// The connection.
+    pub stream: Box<TlsStream>,
+    /// The region that the other side's certificate names.
+    pub region: RegionId,
+}
+
+/// A guard that counts one plain connection between regions until it is dropped.
+#[derive(Debug)]
+pub struct PlainConnection(Tls);
+
+impl Drop for PlainConnection {
+    fn drop(&mut self) {
+        (self.0).0.plain_peers.fetch_sub(1, Ordering::Relaxed);
+    }
+}
+
+impl Tls {
+    /// Accepts a client of the API or the admin listener within `wait`.
+    pub async fn accept_https(
+        &self,
+        listener: Listener,
+        stream: TcpStream,
+        wait: Duration,
+    ) -> Result<Accepted<Box<TlsStream>>, HandshakeError> {
+        let (credentials, address) = (self.0.credentials.load_full(), stream.peer_addr().ok());
+        let is_on = credentials.settings.tls.mode(listener) != TlsMode::Off;
+        let config = credentials.https.clone().filter(|_| is_on);
+        let accepted = timeout(wait, accept(config.map(TlsAcceptor::from), stream)).await;
+        let accepted = accepted.unwrap_or(Err(HandshakeError::Timeout));
+        accepted.inspect_err(|error| self.record(listener, address, error))
+    }
+
+    /// Accepts another region until `deadline`.
+    pub async fn accept_peer(
+        &self,
+        stream: TcpStream,
+        deadline: Instant,
+    ) -> Result<Accepted<PeerStream>, HandshakeError> {
+        let (credentials, address) = (self.0.credentials.load_full(), stream.peer_addr().ok());
+        let acceptor = credentials.peers.as_ref().map(|peers| Arc::clone(&peers.listener).into());
+        let accepted = timeout_at(deadline, async {
+            Ok(match accept(acceptor, stream).await? {
+                Accepted::Plain(stream) => Accepted::Plain(stream),
+                Accepted::Tls(stream) => Accepted::Tls(identify(&credentials, stream, None)?),
+            })
+        });
+        let accepted = accepted.await.unwrap_or(Err(HandshakeError::Timeout));
+        accepted.inspect_err(|error| self.record(Listener::Replication, address, error))
+    }
+
+    /// Proves this region to `peer` on `stream`, and checks the peer's certificate.
+    ///
+    /// The peer checks this region's afterwards, so its refusal shows only in the first read.
+    pub async fn connect(
+        &self,
+        stream: TcpStream,
+        peer: RegionId,
+    ) -> Result<PeerStream, HandshakeError> {
+        let (credentials, address) = (self.0.credentials.load_full(), stream.peer_addr()?);
+        let peers = credentials.peers.as_ref().ok_or(HandshakeError::Closed)?;
+        let connector = TlsConnector::from(Arc::clone(&peers.dialler));
+        let connected = connector.connect(ServerName::from(address.ip()), stream).await;
+        let connected = connected.map_err(HandshakeError::from);
+        let identified =
+            connected.and_then(|it| identify(&credentials, Box::new(it.into()), Some(peer)));
+        identified.inspect_err(|error| self.record(Listener::Replication, Some(address), error))
+    }
+
+    /// Counts a plain connection with another region.
+    pub fn count_plain(&self) -> PlainConnection {
+        self.0.plain_peers.fetch_add(1, Ordering::Relaxed);
+        PlainConnection(self.clone())
+    }
+
+    /// Returns a signal of the reloads from now on. Take it before a handshake, so that none is missed.
+    pub fn reloads(&self) -> watch::Receiver<()> {
+        self.0.reloaded.subscribe()
+    }
+
+    /// Waits until a connection that this region dialled should be replaced: a new one would use TLS, or newer
+    /// credentials, and `peer` would accept it. `reloads` is `None` for a plain connection.
+    pub async fn outdated(
+        self,
+        (peer, address): (RegionId, SocketAddr),
+        reloads: Option<watch::Receiver<()>>,
+    ) {
+        // This state holds the sender, so the signal never closes.
+        match reloads {
+            Some(mut reloads) => drop(reloads.changed().await),
+            // A plain connection that follows a failed handshake must not be replaced at once.
+            None if self.mode(Listener::Replication) != TlsMode::Off => sleep(TRIAL_INTERVAL).await,
+            None => {}
+        }
+        let mut reloads = self.reloads();
+        loop {
+            if self.mode(Listener::Replication) == TlsMode::Off {
+                reloads.changed().await.ok();
+                continue;
+            }
+            let pause = pin!(sleep(TRIAL_INTERVAL));
+            if let Ok(Ok(())) = timeout(GRACE, self.try_handshake(peer, address)).await {
+                return;
+            }
+            pause.await;
+        }
+    }
+
+    async fn try_handshake(
+        &self,
+        peer: RegionId,
+        address: SocketAddr,
+    ) -> Result<(), HandshakeError> {
+        let mut stream = self.connect(TcpStream::connect(address).await?, peer).await?.stream;
+        stream.shutdown().await.ok();
+        // A peer that refuses this region's certificate sends an alert. Otherwise it just closes.
+        match stream.read(&mut [0]).await.map_err(HandshakeError::from) {
+            Ok(_) | Err(HandshakeError::Closed) => Ok(()),
+            Err(error) => {
+                self.record(Listener::Replication, Some(address), &error);
+                Err(error)
+            }
+        }
+    }
+
+    /// Returns a future that ends with the reason why a connection must end after a reload. `peer` is the other
+    /// side of a connection with TLS.
+    pub fn distrusted(
+        &self,
+        peer: Option<(Side, &TlsStream)>,
+        mut reloads: watch::Receiver<()>,
+    ) -> impl Future<Output = HandshakeError> + use<> {
+        let (tls, peer) = (self.clone(), peer.map(|(side, stream)| (side, chain(stream).to_vec())));
+        let check = move |credentials: &Credentials| match (&credentials.peers, &peer) {
+            (Some(peers), Some((side, chain))) => peers.verify(*side, chain),
+            _ if credentials.settings.tls.replication == TlsMode::Required => {
+                Err(HandshakeError::PlainText)
+            }
+            _ => Ok(()),
+        };
+        async move {
+            loop {
+                reloads.changed().await.ok();
+                if check(&tls.0.credentials.load_full()).is_err() {
+                    sleep(GRACE).await;
+                    if let Err(error) = check(&tls.0.credentials.load_full()) {
+                        return error;
+                    }
+                }
+            }
+        }
+    }
+}
+
+/// Performs the handshake if there is an `acceptor` and the client begins one.
+async fn accept(
+    acceptor: Option<TlsAcceptor>,
+    stream: TcpStream,
+) -> Result<Accepted<Box<TlsStream>>, HandshakeError> {
+    let Some(acceptor) = acceptor else { return Ok(Accepted::Plain(stream)) };
+    let mut first = [0; CLIENT_HELLO.len()];
+    loop {
+        match stream.peek(&mut first).await? {
+            0 => return Err(HandshakeError::Closed),
+            // The record's minor version is 1 or 3.
+            _ if matches!(first, CLIENT_HELLO | [0x16, 0x03, 0x03]) => break,
+            length if first[..length] != CLIENT_HELLO[..length] => {
+                return Ok(Accepted::Plain(stream));
+            }
+            // Peeking does not wait for further bytes.
+            _ => sleep(Duration::from_millis(10)).await,
+        }
+    }
+    Ok(Accepted::Tls(Box::new(acceptor.accept(stream).await?.into())))
+}
+
+fn chain(stream: &TlsStream) -> &[Certificate] {
+    stream.get_ref().1.peer_certificates().unwrap_or_default()
+}
+
+fn identify(
+    credentials: &Credentials,
+    stream: Box<TlsStream>,
+    expected: Option<RegionId>,
+) -> Result<PeerStream, HandshakeError> {
+    let own = chain(&stream).first().ok_or(rustls::Error::NoCertificatesPresented)?;
+    let region = certificate::region(own, credentials.settings.cluster.id.as_str(), expected)?;
+    Ok(PeerStream { stream, region })
+}

@@ -1,0 +1,27 @@
+//! This crate holds a region's certificates, and wraps its sockets in TLS.
+//!
+//! ```text
+//!  [tls] + files ─▶ Credentials ─▶ Tls ─┬─ accept_https ─▶ HTTP/1.1 or HTTP/2
+//!        ▲                              ├─ accept_peer, connect ─▶ a stream and its region
+//!   SIGHUP, changed files               └─ outdated, distrusted ─▶ when a connection must end
+//! ```
+//!
+//! A region's certificate has the name `tombolo://CLUSTER/REGION`. Regions speak TLS 1.3, and both sides show
+//! one. A reload is all or nothing. This crate knows no frames and no HTTP, and reads no revocation lists.
+
+mod authority;
+mod certificate;
+mod client;
+mod credentials;
+mod error;
+mod handshake;
+mod refusals;
+mod state;
+mod verifier;
+
+pub use authority::{Authority, IssuedFiles, Validity};
+pub use client::client_config;
+pub use error::{HandshakeError, TlsError};
+pub use handshake::{Accepted, PeerStream, PlainConnection, Side, TlsStream};
+pub use refusals::{Refusal, Throttle};
+pub use state::{CertificateExpiry, Tls};

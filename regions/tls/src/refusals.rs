@@ -1,0 +1,70 @@
+//! Every refused handshake is counted. The log gets at most one line a second for each kind.
+
+use core::time::Duration;
+use std::sync::{Mutex, PoisonError};
+use std::time::Instant;
+
+/// The shortest time between two log lines of one kind.
+const LOG_INTERVAL_MIN: Duration = Duration::from_secs(1);
+
+/// The kind of a refused handshake.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Refusal {
+    /// Plain text reached a port that requires TLS.
+    PlainText,
+    /// The handshake stalled.
+    Timeout,
+    /// The certificate is outside its time.
+    Expired,
+    /// The certificate is missing, or from another authority.
+    Untrusted,
+    /// The certificate names another region or cluster.
+    WrongName,
+    /// The two sides share no version, or the other side refused this one.
+    Protocol,
+}
+
+impl Refusal {
+    /// All kinds, in the order of their discriminants.
+    pub const ALL: [Self; 6] = [
+        Self::PlainText,
+        Self::Timeout,
+        Self::Expired,
+        Self::Untrusted,
+        Self::WrongName,
+        Self::Protocol,
+    ];
+
+    /// Returns the word in metrics and logs.
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::PlainText => "plain_text",
+            Self::Timeout => "timeout",
+            Self::Expired => "expired",
+            Self::Untrusted => "untrusted",
+            Self::WrongName => "wrong_name",
+            Self::Protocol => "protocol",
+        }
+    }
+}
+
+/// A counter of events that a stranger can cause, and so must not flood the log.
+#[derive(Debug, Default)]
+pub struct Throttle(Mutex<(u64, Option<Instant>)>);
+
+impl Throttle {
+    /// Counts an event. Returns the total if this one should be logged.
+    pub fn count(&self) -> Option<u64> {
+        let (total, logged_at) = &mut *self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        *total += 1;
+        logged_at.is_none_or(|at| at.elapsed() >= LOG_INTERVAL_MIN).then(|| {
+            *logged_at = Some(Instant::now());
+            *total
+        })
+    }
+
+    /// Returns the number of events.
+    pub fn total(&self) -> u64 {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner).0
+    }
+}

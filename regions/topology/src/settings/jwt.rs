@@ -1,0 +1,191 @@
+//! `[jwt]` accepts the JWTs of an identity provider, and maps their claims to permissions.
+
+use std::fmt;
+use std::net::IpAddr;
+use std::path::PathBuf;
+use std::str::FromStr;
+
+use tombolo_replication::access::{Scope, TablePattern};
+
+use super::field::{words, written_as_text};
+use super::reference::Allowed;
+use super::section::{range, section};
+use super::security::FILE;
+use super::web::host_and_port;
+use super::{SettingsError, WebTextError};
+
+const TEXT: Allowed = Allowed::Form("a string");
+const CLAIM: Allowed = Allowed::Form("the name of a claim, or an empty string for none");
+
+/// The place of the provider's public keys.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum KeySource {
+    /// No JWT is accepted.
+    Off,
+    /// A JWKS file.
+    File(PathBuf),
+    /// The URL of a JWKS. It uses HTTPS unless it is on this machine.
+    Url(String),
+}
+
+/// A signature algorithm with a public key. Shared secrets and `none` are deliberately absent.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[expect(missing_docs, reason = "the names are those of RFC 7518 and RFC 8037")]
+pub enum JwtAlgorithm {
+    Rs256,
+    Rs384,
+    Rs512,
+    Ps256,
+    Ps384,
+    Ps512,
+    Es256,
+    Es384,
+    EdDsa,
+}
+
+/// A key prefix with at most one claim in braces, such as `users/{sub}/`.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct PrefixTemplate {
+    /// The text before the claim.
+    pub start: String,
+    /// The claim's name, and the text after it.
+    pub claim: Option<(String, String)>,
+}
+
+words!(JwtAlgorithm: Rs256 = "RS256", Rs384 = "RS384", Rs512 = "RS512", Ps256 = "PS256",
+    Ps384 = "PS384", Ps512 = "PS512", Es256 = "ES256", Es384 = "ES384", EdDsa = "EdDSA");
+written_as_text!(KeySource, PrefixTemplate);
+
+section! {
+    /// The JWTs of an identity provider, for browsers and devices. They need security.tokens.
+    "jwt" Jwt {
+        /// The provider's public keys, as a JSON Web Key Set.
+        "jwks" jwks: KeySource [None] = KeySource::Off,
+            Allowed::Form("a path, an https URL, an http URL on loopback, or an empty string for none");
+        /// The PEM file of the authorities for that URL. Without it, the system's are trusted.
+        "ca_file" ca_file: Option<PathBuf> [None] = None, FILE;
+        /// The required value of the claim `iss`.
+        "issuer" issuer: String [None] = String::new(), TEXT;
+        /// The required value of the claim `aud`.
+        "audience" audience: String [None] = String::new(), TEXT;
+        /// The accepted signature algorithms.
+        "algorithms" algorithms: Vec<JwtAlgorithm> [None] =
+            vec![JwtAlgorithm::Rs256, JwtAlgorithm::Es256], Allowed::OneOf(JwtAlgorithm::WORDS);
+        /// The scopes that a JWT can have.
+        "scopes" scopes: Vec<Scope> [None] = vec![Scope::Read, Scope::Write],
+            Allowed::Form("a list of read, write, monitor, operate and administer");
+        /// The claim that picks among jwt.scopes. Without one, every JWT has them all.
+        "scopes_claim" scopes_claim: String [None] = "scope".to_owned(), CLAIM;
+        /// The tables that a JWT can use.
+        "tables" tables: Vec<TablePattern> [None] = "*".parse().into_iter().collect(),
+            Allowed::Form("up to 64 table names, or starts of names followed by *");
+        /// The claim that picks among jwt.tables. Without one, every JWT has them all.
+        "tables_claim" tables_claim: String [None] = String::new(), CLAIM;
+        /// The start of every key that a JWT can use.
+        "key_prefix" key_prefix: PrefixTemplate [None] = PrefixTemplate::default(),
+            Allowed::Form("a string with at most one claim in braces, such as users/{sub}/");
+        /// The most requests a second that one subject may send to this region. 0 leaves it to [security].
+        "requests_per_s_max" requests_per_s_max: u32 [Count] = 1_000, range(0, 10_000_000);
+        /// The most connections that one subject may hold to this region. 0 leaves it to [security].
+        "connections_max" connections_max: u32 [Count] = 100, range(0, 1_000_000);
+    }
+}
+
+impl Jwt {
+    pub(super) fn check(&self, has_tokens: bool) -> Result<(), SettingsError> {
+        let needed = [
+            ("security.tokens", has_tokens),
+            ("jwt.issuer", !self.issuer.is_empty()),
+            ("jwt.audience", !self.audience.is_empty()),
+            ("jwt.algorithms", !self.algorithms.is_empty()),
+        ];
+        match needed.into_iter().find(|(_, is_set)| !is_set && self.jwks != KeySource::Off) {
+            Some((key, _)) => Err(SettingsError::NeededBy { key, by: "jwt.jwks" }),
+            None => Ok(()),
+        }
+    }
+}
+
+impl FromStr for KeySource {
+    type Err = WebTextError;
+
+    fn from_str(text: &str) -> Result<Self, WebTextError> {
+        let Some((scheme, rest)) = text.split_once("://") else {
+            return Ok(if text.is_empty() { Self::Off } else { Self::File(text.into()) });
+        };
+        let authority = rest.split(['/', '?']).next().unwrap_or(rest);
+        let (host, _) = host_and_port(authority).ok_or(WebTextError)?;
+        let is_local = host == "localhost" || host.parse().is_ok_and(|ip: IpAddr| ip.is_loopback());
+        let is_safe = scheme == "https" || scheme == "http" && is_local;
+        let is_valid = is_safe && text.bytes().all(|byte| byte.is_ascii_graphic());
+        is_valid.then(|| Self::Url(text.to_owned())).ok_or(WebTextError)
+    }
+}
+
+impl fmt::Display for KeySource {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Off => Ok(()),
+            Self::File(path) => path.display().fmt(f),
+            Self::Url(url) => f.pad(url),
+        }
+    }
+}
+
+impl FromStr for PrefixTemplate {
+    type Err = WebTextError;
+
+    fn from_str(text: &str) -> Result<Self, WebTextError> {
+        let template = match text.split(['{', '}']).collect::<Vec<_>>()[..] {
+            [start] => Self { start: start.into(), claim: None },
+            [start, claim, end] if !claim.is_empty() => {
+                Self { start: start.into(), claim: Some((claim.into(), end.into())) }
+            }
+            _ => return Err(WebTextError),
+        };
+        // This refuses braces in the wrong order.
+        (template.to_string() == text).then_some(template).ok_or(WebTextError)
+    }
+}
+
+impl fmt::Display for PrefixTemplate {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.start)?;
+        self.claim.iter().try_for_each(|(claim, end)| write!(f, "{{{claim}}}{end}"))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn keys_come_from_a_file_or_a_connection_that_nobody_can_forge() {
+        for good in ["", "keys.json", "https://id.example/keys?a=1", "http://127.0.0.1:9/keys"] {
+            assert_eq!(good.parse::<KeySource>().unwrap().to_string(), good);
+        }
+        for bad in
+            ["http://id.example/", "http://localhost@id.example/", "ftp://a/", "https://a/ b"]
+        {
+            assert_eq!(bad.parse::<KeySource>(), Err(WebTextError), "{bad}");
+        }
+    }
+
+    #[test]
+    fn a_template_has_at_most_one_claim() {
+        for good in ["", "all/", "{prefix}", "users/{sub}/"] {
+            assert_eq!(good.parse::<PrefixTemplate>().unwrap().to_string(), good);
+        }
+        for bad in ["{", "{}", "}a{", "{a{", "{a}{b}"] {
+            assert_eq!(bad.parse::<PrefixTemplate>(), Err(WebTextError), "{bad}");
+        }
+    }
+
+    #[test]
+    fn no_algorithm_without_a_public_key_can_be_allowed() {
+        assert_eq!("eddsa".parse(), Ok(JwtAlgorithm::EdDsa));
+        assert!(
+            "none".parse::<JwtAlgorithm>().is_err() && "HS256".parse::<JwtAlgorithm>().is_err()
+        );
+    }
+}

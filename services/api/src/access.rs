@@ -1,0 +1,171 @@
+//! Access control finds a request's principal, and checks it against the route's rule and its limits.
+//!
+//! ```text
+//!  Authorization: Bearer ─┬─ token ─▶ the region's tokens ─┬─▶ Principal ─▶ limits ─▶ rule ─▶ handler
+//!  login cookie ─▶ session┴─ JWT ───▶ the provider's keys ─┘
+//!  a peer's header ────────────────────────────────────────────▶ Principal ───────────▶ rule ─▶ handler
+//! ```
+//!
+//! Without `security.tokens`, clients have no principal and their credentials are not read.
+
+mod jwks;
+mod jwt;
+mod limits;
+pub(crate) mod logins;
+mod penalties;
+mod signatures;
+
+use core::time::Duration;
+use std::io;
+use std::sync::Arc;
+
+use actix_web::http::header::{self, HeaderMap};
+use tombolo_actors::{Region, Unverified};
+use tombolo_protocol::{PRINCIPAL_HEADER, decode_principal};
+use tombolo_replication::access::{Principal, Secret, TokenRefusal};
+use tombolo_topology::Settings;
+
+use self::jwt::JwtVerifier;
+use self::limits::Limits;
+use self::logins::Logins;
+use self::penalties::Penalties;
+use crate::http::route::{ListenerKind, Route, Rule};
+use crate::problem::{AccessRefusal, BadCredential, Problem};
+use crate::request::{ApiRequest, Source};
+
+/// The longest delay of the answer to an invalid token, after many from one address.
+const GUESS_DELAY_MAX: Duration = Duration::from_millis(250);
+
+#[derive(Debug)]
+pub(crate) struct Access {
+    /// True if requests need a token.
+    pub(crate) is_on: bool,
+    pub(crate) logins: Logins,
+    jwt: Option<JwtVerifier>,
+    limits: Limits,
+    guesses: Penalties,
+}
+
+impl Access {
+    /// Fails if the identity provider's keys are in a file that cannot be used.
+    pub(crate) fn new(settings: &Settings) -> io::Result<Self> {
+        Ok(Self {
+            is_on: settings.security.tokens,
+            logins: Logins::new(settings.region.name),
+            jwt: JwtVerifier::start(&settings.jwt)?,
+            limits: Limits::new(&settings.security),
+            guesses: Penalties::default(),
+        })
+    }
+
+    /// Gives the request its principal, and refuses it unless `rule` and the limits allow it.
+    pub(crate) async fn admit(
+        &self,
+        region: &Region,
+        request: &mut ApiRequest<'_>,
+        rule: Rule,
+    ) -> Result<(), Problem> {
+        let principal = match request.source {
+            Source::Peer => forwarded_principal(request.headers)?,
+            _ if !self.is_on || rule == Rule::Open => None,
+            // Only the admin listener checks `Origin`, and only pages need no script to send a token.
+            Source::Client(connection)
+                if rule != Rule::Page || connection.listener == ListenerKind::Api =>
+            {
+                Some(self.verify_bearer(region, request).await?)
+            }
+            Source::Client(_) | Source::Console => match self.logins.credential(request.headers) {
+                Some(credential) => Some(self.verify(region, &credential).await?),
+                None => Some(self.verify_bearer(region, request).await?),
+            },
+        };
+        let Some(principal) = principal else { return Ok(()) };
+        if let Some(audit) = &mut request.audit {
+            audit.identify(&principal);
+        }
+        let (connection, table) = (request.connection(), request.route.filter(|it| it.has_table()));
+        // A name that cannot be decoded is no table's, and the handler says so.
+        let table = table.and_then(|_| request.name().ok());
+        let principal = request.context.principal.insert(principal);
+        if let Some(connection) = connection {
+            self.limits.admit(principal, connection)?;
+        }
+        Ok(rule.check(&principal.grant, table.as_deref())?)
+    }
+
+    /// Returns the principal of the console's viewer, who has sent `headers`.
+    pub(crate) async fn viewer(
+        &self,
+        region: &Region,
+        headers: &HeaderMap,
+    ) -> Result<Arc<Principal>, Problem> {
+        match self.logins.credential(headers) {
+            Some(credential) => self.verify(region, &credential).await,
+            None => self.verify(region, bearer(headers)?).await,
+        }
+    }
+
+    async fn verify_bearer(
+        &self,
+        region: &Region,
+        request: &ApiRequest<'_>,
+    ) -> Result<Arc<Principal>, Problem> {
+        let verified = self.verify(region, bearer(request.headers)?).await;
+        let is_guess =
+            verified.as_ref().is_err_and(|it| it.refusal() == Some(AccessRefusal::Invalid));
+        if let (true, Some(connection)) = (is_guess, request.connection()) {
+            // A valid token from the same address is not delayed.
+            Box::pin(tokio::time::sleep(self.guesses.record(connection.from).min(GUESS_DELAY_MAX)))
+                .await;
+        }
+        verified
+    }
+
+    /// Returns the principal that a token or a JWT proves.
+    pub(crate) async fn verify(
+        &self,
+        region: &Region,
+        credential: &str,
+    ) -> Result<Arc<Principal>, Problem> {
+        if let Some(jwt) = self.jwt.as_ref().filter(|_| !credential.starts_with(Secret::PREFIX)) {
+            return Box::pin(jwt.verify(credential)).await;
+        }
+        let secret = credential.parse().map_err(BadCredential::Token)?;
+        region.tokens().check(&secret).map_err(|error| match error {
+            Unverified::Refused(refusal) => BadCredential::Token(refusal).into(),
+            Unverified::Outdated => Problem::TokensOutdated,
+        })
+    }
+}
+
+/// Returns the credential of the one `Authorization` header (RFC 6750, section 2.1).
+fn bearer(headers: &HeaderMap) -> Result<&str, BadCredential> {
+    let mut values = headers.get_all(header::AUTHORIZATION);
+    let value = values.next().ok_or(BadCredential::Missing)?;
+    let text = value.to_str().ok().filter(|_| values.next().is_none());
+    match text.ok_or(TokenRefusal::Malformed)?.split_once(' ') {
+        Some((scheme, credential)) if scheme.eq_ignore_ascii_case("bearer") => {
+            Ok(credential.trim())
+        }
+        _ => Err(BadCredential::Missing),
+    }
+}
+
+fn forwarded_principal(headers: &HeaderMap) -> Result<Option<Arc<Principal>>, BadCredential> {
+    let Some(value) = headers.get(PRINCIPAL_HEADER) else { return Ok(None) };
+    let principal = value.to_str().ok().and_then(|text| decode_principal(text).ok());
+    Ok(Some(Arc::new(principal.ok_or(TokenRefusal::Malformed)?)))
+}
+
+impl Route<'_> {
+    fn has_table(self) -> bool {
+        matches!(
+            self,
+            Self::Table { .. }
+                | Self::Item { .. }
+                | Self::Items { .. }
+                | Self::History { .. }
+                | Self::Home { .. }
+        )
+    }
+}

@@ -1,0 +1,148 @@
+//! A login trades a token for a cookie, so that the browser never stores the token.
+//!
+//! Sessions live in memory. Each request checks the token again, so its revocation ends them too.
+
+use core::net::SocketAddr;
+use core::num::NonZeroUsize;
+use core::time::Duration;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+use actix_web::http::header::{self, HeaderMap};
+use lru::LruCache;
+use tokio::time::Instant;
+use tombolo_actors::TokenError;
+use tombolo_causality::RegionId;
+
+use super::penalties::Penalties;
+use crate::problem::{Limit, Problem};
+
+/// The longest time from a login to the next.
+const LOGIN_AGE_MAX: Duration = Duration::from_hours(12);
+/// The most sessions. The one that was idle for longest ends first.
+const LOGINS_MAX: NonZeroUsize = NonZeroUsize::new(1_024).unwrap();
+/// The most sessions of one principal, so that none can end those of all others.
+const PRINCIPAL_LOGINS_MAX: usize = 32;
+
+/// The type of a session's id compares in constant time.
+type Sessions = LruCache<blake3::Hash, Session>;
+
+struct Session {
+    principal_id: String,
+    credential: Arc<str>,
+    began: Instant,
+}
+
+pub(crate) struct Logins {
+    /// The cookie's name. Browsers share cookies between the ports of a host, so it names the region.
+    name: String,
+    sessions: Mutex<Sessions>,
+    failures: Penalties,
+}
+
+impl Logins {
+    pub(super) fn new(region: RegionId) -> Self {
+        let sessions = Mutex::new(LruCache::sparse(LOGINS_MAX));
+        Self { name: format!("tombolo-login-{region}"), sessions, failures: Penalties::default() }
+    }
+
+    /// Refuses a login while its address must wait.
+    pub(crate) fn check(&self, from: Option<SocketAddr>) -> Result<(), Problem> {
+        match self.failures.remaining(from) {
+            Duration::ZERO => Ok(()),
+            retry_after => Err(Problem::Limited { limit: Limit::Logins, retry_after }),
+        }
+    }
+
+    pub(crate) fn record_failure(&self, from: Option<SocketAddr>) {
+        self.failures.record(from);
+    }
+
+    /// Begins a session for a verified `credential`. Returns the value of `Set-Cookie`.
+    pub(crate) fn begin(
+        &self,
+        principal_id: &str,
+        credential: &str,
+        is_https: bool,
+    ) -> Result<String, Problem> {
+        let mut id = [0; 32];
+        getrandom::fill(&mut id).map_err(|error| TokenError::Random(error.into()))?;
+        let id = blake3::Hash::from(id);
+        let mut sessions = self.sessions();
+        let mut own = sessions.iter().filter(|(_, it)| it.principal_id == principal_id);
+        if let Some((&idlest, _)) = own.nth(PRINCIPAL_LOGINS_MAX - 1) {
+            sessions.pop(&idlest);
+        }
+        let (principal_id, credential) = (principal_id.to_owned(), credential.into());
+        sessions.put(id, Session { principal_id, credential, began: Instant::now() });
+        Ok(self.cookie(&id.to_hex(), LOGIN_AGE_MAX, is_https))
+    }
+
+    /// Ends the request's session. Returns the value of `Set-Cookie`.
+    pub(crate) fn end(&self, headers: &HeaderMap, is_https: bool) -> String {
+        self.id(headers).and_then(|id| self.sessions().pop(&id));
+        self.cookie("", Duration::ZERO, is_https)
+    }
+
+    /// Returns the credential of the request's session. An `Authorization: Bearer` header takes precedence.
+    pub(super) fn credential(&self, headers: &HeaderMap) -> Option<Arc<str>> {
+        let id = self.id(headers).filter(|_| super::bearer(headers).is_err())?;
+        let mut sessions = self.sessions();
+        let session = sessions.get(&id).filter(|it| it.began.elapsed() < LOGIN_AGE_MAX)?;
+        Some(Arc::clone(&session.credential))
+    }
+
+    fn id(&self, headers: &HeaderMap) -> Option<blake3::Hash> {
+        // Other applications on the host may set cookies that are not ASCII.
+        let cookies =
+            headers.get_all(header::COOKIE).flat_map(|it| it.as_bytes().split(|b| *b == b';'));
+        let mut values = cookies.filter_map(|it| {
+            it.trim_ascii().strip_prefix(self.name.as_bytes())?.strip_prefix(b"=")
+        });
+        values.find_map(|value| blake3::Hash::from_hex(value).ok())
+    }
+
+    fn cookie(&self, value: &str, age: Duration, is_https: bool) -> String {
+        let (name, age_s, secure) =
+            (&self.name, age.as_secs(), if is_https { "; Secure" } else { "" });
+        format!("{name}={value}; Max-Age={age_s}; Path=/; HttpOnly; SameSite=Strict{secure}")
+    }
+
+    fn sessions(&self) -> MutexGuard<'_, Sessions> {
+        self.sessions.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl core::fmt::Debug for Logins {
+    fn fmt(&self, f: &mut core::fmt::Formatter<'_>) -> core::fmt::Result {
+        f.debug_struct("Logins").field("name", &self.name).finish_non_exhaustive()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn a_session_ends_with_age_or_when_too_many_follow() {
+        let logins = Logins::new(RegionId::new("a").unwrap());
+        let begin = |principal: usize| {
+            let cookie = format!(
+                "other=é; {}",
+                logins.begin(&principal.to_string(), "secret", true).unwrap()
+            );
+            HeaderMap::from_iter([(header::COOKIE, cookie.try_into().unwrap())])
+        };
+        let (first, own) =
+            (begin(0), (0..=PRINCIPAL_LOGINS_MAX).map(|_| begin(1)).collect::<Vec<_>>());
+        assert_eq!(
+            [&first, &own[0], &own[1]].map(|it| logins.credential(it).is_some()),
+            [true, false, true]
+        );
+        let others: Vec<_> = (2..).take(LOGINS_MAX.get()).map(begin).collect();
+        assert_eq!(logins.credential(&first), None);
+        assert_eq!(logins.credential(&others[0]).as_deref(), Some("secret"));
+        assert!(!format!("{logins:?}").contains("secret"));
+        tokio::time::advance(LOGIN_AGE_MAX).await;
+        assert_eq!(logins.credential(&others[0]), None);
+    }
+}

@@ -1,0 +1,229 @@
+//! These handlers issue, list and revoke tokens. Only the response that issues a token holds its secret.
+
+use core::num::{NonZeroU32, NonZeroU64};
+use core::time::Duration;
+
+use actix_web::HttpResponse;
+use actix_web::http::StatusCode;
+use actix_web::http::header::{CACHE_CONTROL, HeaderValue};
+use serde::{Deserialize, Serialize};
+use tombolo_actors::NewToken;
+use tombolo_replication::Key;
+use tombolo_replication::access::{
+    Grant, Principal, RequestLimits, Scope, TablePattern, Token, TokenId,
+};
+use utoipa::ToSchema;
+
+use super::homes::object;
+use crate::http::rfc3339;
+use crate::problem::{Problem, excerpt};
+use crate::request::ApiRequest;
+use crate::request::context::ApiContext;
+
+/// The longest time until a token expires: a hundred years.
+const LIFETIME_S_MAX: u64 = 100 * 365 * 86_400;
+
+/// A request for a token.
+#[derive(Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+#[schema(as = TokenRequest)]
+pub(crate) struct TokenRequestBody {
+    /// The holder's name in the audit log.
+    #[schema(min_length = 1, max_length = 256)]
+    name: String,
+    /// Any of `read`, `write`, `monitor`, `operate` and `administer`.
+    #[schema(min_items = 1)]
+    scopes: Vec<String>,
+    /// Names of tables, and starts of names followed by `*`. The default is all tables.
+    #[schema(min_items = 1, max_items = 64)]
+    tables: Option<Vec<String>>,
+    /// The start of every key that the token may use.
+    key_prefix: Option<String>,
+    /// The time until the token expires. By default it never does.
+    #[schema(value_type = Option<u64>, minimum = 1)]
+    expires_in_s: Option<NonZeroU64>,
+    /// The most requests a second in each region. The default is the region's setting.
+    #[schema(value_type = Option<u32>, minimum = 1)]
+    requests_per_s_max: Option<NonZeroU32>,
+    /// The most connections to each region. The default is the region's setting.
+    #[schema(value_type = Option<u32>, minimum = 1)]
+    connections_max: Option<NonZeroU32>,
+}
+
+/// A new token.
+#[derive(Serialize, ToSchema)]
+#[schema(as = NewToken)]
+pub(crate) struct NewTokenBody {
+    id: String,
+    /// The secret for `Authorization: Bearer`. It is never shown again.
+    token: String,
+}
+
+/// The tokens that are not revoked, the oldest first.
+#[derive(Serialize, ToSchema)]
+#[schema(as = Tokens)]
+pub(crate) struct TokensBody<'a> {
+    tokens: Vec<TokenBody<'a>>,
+}
+
+/// A token without its secret.
+#[derive(Serialize, ToSchema)]
+#[schema(as = Token)]
+struct TokenBody<'a> {
+    id: String,
+    name: &'a str,
+    scopes: Vec<&'static str>,
+    /// Null for all tables.
+    #[schema(required)]
+    tables: Option<Vec<&'a str>>,
+    /// Null for all keys.
+    #[schema(required)]
+    key_prefix: Option<&'a str>,
+    #[schema(format = DateTime)]
+    created_at: String,
+    /// The region that issued it.
+    created_in: &'a str,
+    #[schema(required, format = DateTime)]
+    expires_at: Option<String>,
+    expired: bool,
+    #[schema(required)]
+    requests_per_s_max: Option<u32>,
+    #[schema(required)]
+    connections_max: Option<u32>,
+}
+
+/// Answers `GET /v1/tokens`.
+pub(crate) fn list(cx: &ApiContext) -> HttpResponse {
+    let (all, now_ms) = (cx.region.tokens().all(), cx.region.now_ms());
+    let mut tokens: Vec<_> = all.iter().filter_map(|token| TokenBody::new(token, now_ms)).collect();
+    tokens.sort_by(|one, other| one.created_at.cmp(&other.created_at));
+    cx.responses.serialize(StatusCode::OK, &TokensBody { tokens })
+}
+
+/// Answers `POST /v1/tokens`.
+pub(crate) async fn create(
+    cx: &ApiContext,
+    request: &mut ApiRequest<'_>,
+) -> Result<HttpResponse, Problem> {
+    let new = parse(request.json(cx).await?.as_str())
+        .map_err(|detail| Problem::BadTokenRequest { detail })?;
+    request.note("name", &new.name);
+    request.note("scopes", &new.grant.scopes.iter().map(Scope::name).collect::<Vec<_>>().join(","));
+    let secret = cx.region.tokens().create(new).await?;
+    let body = NewTokenBody { id: secret.id().to_string(), token: secret.reveal() };
+    request.note("id", &body.id);
+    let mut reply = cx.responses.serialize(StatusCode::CREATED, &body);
+    reply.headers_mut().insert(CACHE_CONTROL, HeaderValue::from_static("no-store"));
+    Ok(reply)
+}
+
+/// Answers `DELETE /v1/tokens/{id}`. Repeating it is safe.
+pub(crate) async fn revoke(
+    cx: &ApiContext,
+    request: &mut ApiRequest<'_>,
+    id: &str,
+) -> Result<HttpResponse, Problem> {
+    let id: TokenId = id.parse().map_err(|_| Problem::NoSuchToken)?;
+    if let Some(issued) = cx.region.tokens().get(id).and_then(|token| token.issued) {
+        request.note("name", &issued.principal.name);
+    }
+    cx.region.tokens().revoke(id).await?;
+    Ok(cx.responses.no_content())
+}
+
+fn parse(text: &str) -> Result<NewToken, String> {
+    let body: TokenRequestBody = object(text).map_err(|error| excerpt(&error))?;
+    let require = |holds: bool, rule: &str| if holds { Ok(()) } else { Err(rule.to_owned()) };
+    let name_rule =
+        format!("`name` needs 1 to {} bytes without control characters", Principal::NAME_BYTES_MAX);
+    require(Principal::is_name(&body.name), &name_rule)?;
+    require(!body.scopes.is_empty(), "`scopes` is empty")?;
+    let scopes: Vec<Scope> = parse_all(&body.scopes)?;
+    let tables: Option<Vec<TablePattern>> = body.tables.as_deref().map(parse_all).transpose()?;
+    let tables_rule =
+        format!("`tables` needs 1 to {} entries; leave it out for all tables", Grant::TABLES_MAX);
+    require(
+        tables.as_ref().is_none_or(|all| (1..=Grant::TABLES_MAX).contains(&all.len())),
+        &tables_rule,
+    )?;
+    let key_prefix = body.key_prefix.unwrap_or_default();
+    require(key_prefix.len() <= Key::BYTES_MAX, "`key_prefix` is longer than any key")?;
+    let lifetime_s = body.expires_in_s.map(NonZeroU64::get);
+    require(lifetime_s <= Some(LIFETIME_S_MAX), "`expires_in_s` exceeds 100 years; leave it out")?;
+    Ok(NewToken {
+        name: body.name,
+        grant: Grant { scopes: scopes.into_iter().collect(), tables, key_prefix },
+        limits: RequestLimits {
+            requests_per_s: body.requests_per_s_max,
+            connections: body.connections_max,
+        },
+        lifetime: lifetime_s.map(Duration::from_secs),
+    })
+}
+
+fn parse_all<T: core::str::FromStr<Err: core::fmt::Display>>(
+    texts: &[String],
+) -> Result<Vec<T>, String> {
+    texts
+        .iter()
+        .map(|text| text.parse().map_err(|error| format!("{:?}: {error}", excerpt(text))))
+        .collect()
+}
+
+impl<'a> TokenBody<'a> {
+    fn new(token: &'a Token, now_ms: u64) -> Option<Self> {
+        let issued = token.issued.as_ref()?;
+        let Principal { name, grant, limits, .. } = &*issued.principal;
+        Some(Self {
+            id: token.id.to_string(),
+            name,
+            scopes: grant.scopes.iter().map(Scope::name).collect(),
+            tables: grant.tables.as_ref().map(|all| all.iter().map(TablePattern::as_str).collect()),
+            key_prefix: Some(&*grant.key_prefix).filter(|prefix| !prefix.is_empty()),
+            created_at: rfc3339::text(issued.at_ms),
+            created_in: issued.region.as_str(),
+            expires_at: token.expires_at_ms.map(rfc3339::text),
+            expired: token.has_expired(now_ms),
+            requests_per_s_max: limits.requests_per_s.map(NonZeroU32::get),
+            connections_max: limits.connections.map(NonZeroU32::get),
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::{Value, json};
+
+    use super::*;
+
+    #[test]
+    fn a_request_is_refused_with_the_field_at_fault() {
+        let with = |field: &str, value: Value| {
+            let mut body =
+                json!({"name": "a", "scopes": ["read"], "tables": null, "expires_in_s": null});
+            body[field] = value;
+            parse(&body.to_string()).err()
+        };
+        for (field, good, bad, cause) in [
+            (
+                "name",
+                json!("n".repeat(Principal::NAME_BYTES_MAX)),
+                json!("n".repeat(257)),
+                "`name`",
+            ),
+            ("name", json!("é <b>"), json!("a\nb"), "`name`"),
+            ("scopes", json!(["read", "read"]), json!([]), "`scopes`"),
+            ("scopes", json!(["administer"]), json!(["admin"]), "unknown scope"),
+            ("tables", json!(vec!["a*"; Grant::TABLES_MAX]), json!(vec!["a"; 65]), "`tables`"),
+            ("tables", json!(["*"]), json!([]), "`tables`"),
+            ("tables", json!(["a"]), json!(["*a"]), "followed by *"),
+            ("key_prefix", json!("k".repeat(512)), json!("k".repeat(513)), "`key_prefix`"),
+            ("expires_in_s", json!(LIFETIME_S_MAX), json!(LIFETIME_S_MAX + 1), "`expires_in_s`"),
+            ("expires_in_s", json!(1), json!(0), "nonzero"),
+        ] {
+            assert_eq!(with(field, good), None, "{field}");
+            assert!(with(field, bad).is_some_and(|detail| detail.contains(cause)), "{field}");
+        }
+        assert!(with("table", json!("a")).is_some_and(|detail| detail.contains("unknown field")));
+    }
+}

@@ -1,0 +1,70 @@
+//! This module describes the calls on tokens and the audit log.
+
+use super::operations::{OperationSpec, ResponseSpec, json, json_body, read};
+use super::parameters::{AUDIT, TOKEN};
+use super::problems::JSON_BODY;
+use crate::http::route::{RouteClass, Verb};
+
+pub(super) static OPERATIONS: [OperationSpec; 4] = [
+    read(
+        RouteClass::Tokens,
+        "list_tokens",
+        "access",
+        "List the cluster's tokens, without their secrets",
+        &[json(200, "The tokens.", "Tokens")],
+        &[],
+    ),
+    OperationSpec {
+        verb: Verb::Post,
+        body: Some(json_body("The token's name, grant and limits.", "TokenRequest")),
+        ..read(
+            RouteClass::Tokens,
+            "create_token",
+            "access",
+            "Issue a token that holds in every region",
+            &[json(
+                201,
+                "The token is durable here, and known to every region that answers.",
+                "NewToken",
+            )],
+            &[
+                JSON_BODY,
+                &[
+                    "bad_token_request",
+                    "too_many_tokens",
+                    "upgrade_needed",
+                    "storage_full",
+                    "storage_failed",
+                ],
+            ],
+        )
+    },
+    OperationSpec {
+        verb: Verb::Delete,
+        parameters: &[&[&TOKEN]],
+        ..read(
+            RouteClass::Token,
+            "revoke_token",
+            "access",
+            "Revoke a token; a region that is cut off honours it until it hears of that",
+            &[ResponseSpec {
+                status: 204,
+                meaning: "The token is revoked.",
+                body: None,
+                headers: &[],
+            }],
+            &[&["no_such_token", "too_many_tokens", "storage_failed"]],
+        )
+    },
+    OperationSpec {
+        parameters: &[&AUDIT],
+        ..read(
+            RouteClass::Audit,
+            "list_audit",
+            "access",
+            "List the operators' actions in all regions, and their refusals, newest first",
+            &[json(200, "A page of entries.", "Audit")],
+            &[&["bad_cursor", "no_such_member", "overloaded", "stopping", "storage_unreadable"]],
+        )
+    },
+];

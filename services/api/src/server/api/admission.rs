@@ -1,0 +1,72 @@
+//! Every request with a route is admitted here before its handler runs, and every refusal is reported here.
+
+use actix_web::HttpResponse;
+
+use super::Api;
+use crate::http::route::{ListenerKind, Route, RouteClass, Rule, Verb};
+use crate::problem::Problem;
+use crate::request::audit::AuditTrail;
+use crate::request::{ApiRequest, Source};
+use crate::server::host_check;
+
+impl Api {
+    /// Checks the request's host, credential, limits and grant. Begins the audit trail of an operator's action.
+    pub(super) async fn admit(
+        &self,
+        request: &mut ApiRequest<'_>,
+        route: Route<'_>,
+        verb: Verb,
+    ) -> Result<(), Problem> {
+        let (region, access, class) = (&self.cx().region, &self.0.access, route.class());
+        let (rule, is_action) = (class.rule(verb), class.is_audited(verb));
+        // Reading tokens or the audit log is no action, but an attempt without the right is recorded.
+        if (is_action || matches!(rule, Rule::Cluster(_)))
+            && !matches!(request.source, Source::Peer)
+        {
+            let action = format!("{} {}", verb.name(), class.template());
+            request.audit =
+                Some(Box::new(AuditTrail::begin(region.audit(), action, request.uri.path())));
+        }
+        let is_checked = !verb.is_safe() || access.is_on && rule != Rule::Open;
+        if let Some(connection) = request.connection()
+            && connection.listener == ListenerKind::Admin
+            && is_checked
+        {
+            host_check::check(request.headers, connection, &region.settings().admin.hosts_allowed)?;
+        }
+        // The console admits its requests itself, because its login and its files need no token.
+        if !is_console(class) {
+            access.admit(region, request, rule).await?;
+        }
+        match &mut request.audit {
+            // Any writer can settle conflicts, so these entries must not push out the operators' actions.
+            Some(_) if rule == Rule::Settle => {}
+            Some(audit) if is_action => audit.allow(),
+            Some(audit) => audit.dismiss(),
+            None => {}
+        }
+        Ok(())
+    }
+
+    /// Answers with `problem`. Counts and logs it if it refuses access.
+    pub(super) fn refuse(&self, request: &ApiRequest<'_>, problem: &Problem) -> HttpResponse {
+        let class = request.route.map(Route::class);
+        if let Some(refusal) = problem.refusal()
+            && let Some(total) = self.0.requests.refusals[refusal as usize].count()
+        {
+            let address = request.connection().and_then(|it| it.from).map(tracing::field::display);
+            let who = request.context.principal.as_ref().map(|principal| &*principal.name);
+            let (reason, route) = (refusal.name(), class.map(RouteClass::template));
+            tracing::warn!(address, who, route, reason, error = %problem, total, "refused a request");
+        }
+        let reply = request.refuse(problem, self.cx());
+        if class.is_some_and(is_console) {
+            return self.0.console.login_page(self.cx(), request, problem, reply);
+        }
+        reply
+    }
+}
+
+fn is_console(class: RouteClass) -> bool {
+    matches!(class, RouteClass::Console | RouteClass::ConsoleScript | RouteClass::ConsolePage)
+}

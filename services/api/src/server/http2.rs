@@ -1,0 +1,175 @@
+//! This module serves one HTTP/2 connection.
+//!
+//! actix-http has such a loop, but it limits neither streams nor idle time, runs a request on after its reset,
+//! and does not announce a stop.
+
+use core::future::poll_fn;
+use core::pin::pin;
+use core::time::Duration;
+use std::time::SystemTime;
+
+use actix_http::error::PayloadError;
+use actix_web::HttpResponse;
+use actix_web::body::{BodySize, MessageBody as _};
+use actix_web::dev::Payload;
+use actix_web::http::Method;
+use actix_web::http::header::{self, HeaderMap, HeaderValue, HttpDate, TryIntoHeaderValue as _};
+use actix_web::web::Bytes;
+use futures_util::stream::{self, FuturesUnordered, StreamExt as _};
+use h2::server::{Builder, SendResponse};
+use h2::{Reason, RecvStream};
+use tokio::time::{Instant, sleep, timeout};
+use tombolo_tls::TlsStream;
+
+use super::api::RequestHead;
+use super::listener::HEAD_TIMEOUT;
+use super::startup_gate::StartupGate;
+use crate::http::connections::ClientConnection;
+
+/// The most concurrent requests of one connection.
+const STREAMS_MAX: u32 = 128;
+/// The largest head of a request, as in HTTP/1.
+const HEAD_BYTES_MAX: u32 = 128 << 10;
+/// The bytes of bodies that one connection may send ahead.
+const WINDOW_BYTES: u32 = 1 << 20;
+/// The time in which an idle client must confirm that its connection ends.
+const CLOSE_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// The longest waits for a client.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Timeouts {
+    /// For the next request.
+    pub(super) idle: Duration,
+    /// For the client to take more of a response.
+    pub(super) stall: Duration,
+}
+
+/// Serves requests until the client leaves, or idles, or the server is `stopping`. Running requests then finish.
+pub(super) async fn serve(
+    stream: Box<TlsStream>,
+    gate: &StartupGate,
+    connection: &ClientConnection,
+    timeouts: Timeouts,
+    stopping: impl Future<Output = ()>,
+) {
+    let mut builder = Builder::new();
+    builder.max_concurrent_streams(STREAMS_MAX).max_header_list_size(HEAD_BYTES_MAX);
+    builder.initial_window_size(WINDOW_BYTES).initial_connection_window_size(WINDOW_BYTES);
+    let Ok(Ok(mut server)) = timeout(HEAD_TIMEOUT, builder.handshake(stream)).await else {
+        return tracing::debug!("a client did not begin HTTP/2");
+    };
+    let (mut running, mut is_closing) = (FuturesUnordered::new(), false);
+    let (mut stopping, mut idle) = (pin!(stopping), pin!(sleep(timeouts.idle)));
+    loop {
+        let must_close = tokio::select! {
+            // Finished requests come first, so that one write to the socket takes all their responses.
+            biased;
+            Some(()) = running.next() => false,
+            accepted = server.accept() => {
+                let Some(Ok((request, respond))) = accepted else { return };
+                running.push(answer(gate, connection, request, respond, timeouts.stall));
+                false
+            }
+            () = &mut idle, if running.is_empty() => {
+                if is_closing {
+                    return;
+                }
+                true
+            }
+            () = &mut stopping, if !is_closing => true,
+        };
+        if must_close {
+            is_closing = true;
+            server.graceful_shutdown();
+        }
+        if running.is_empty() {
+            idle.as_mut()
+                .reset(Instant::now() + if is_closing { CLOSE_TIMEOUT } else { timeouts.idle });
+        }
+    }
+}
+
+async fn answer(
+    gate: &StartupGate,
+    connection: &ClientConnection,
+    request: http::Request<RecvStream>,
+    mut respond: SendResponse<Bytes>,
+    stall: Duration,
+) {
+    let (http::request::Parts { method, uri, headers, .. }, body) = request.into_parts();
+    let mut headers = HeaderMap::from(headers);
+    if let Some(host) = uri.authority().and_then(|it| HeaderValue::from_str(it.as_str()).ok()) {
+        headers.insert(header::HOST, host);
+    }
+    let head = RequestHead { connection, method: &method, uri: &uri, headers: &headers };
+    let reply = tokio::select! {
+        biased;
+        reply = gate.answer(head, payload(body)) => reply,
+        _ = poll_fn(|task| respond.poll_reset(task)) => return,
+    };
+    if let Err(error) = send(reply, &method, &mut respond, stall).await {
+        tracing::debug!(%error, "cannot send an HTTP/2 response");
+    }
+}
+
+fn payload(mut body: RecvStream) -> Payload {
+    if body.is_end_stream() {
+        return Payload::None;
+    }
+    let chunks = stream::poll_fn(move |task| {
+        body.poll_data(task).map(|chunk| {
+            let released =
+                chunk?.and_then(|it| body.flow_control().release_capacity(it.len()).map(|()| it));
+            Some(released.map_err(|_| PayloadError::Incomplete(None)))
+        })
+    });
+    Payload::Stream { payload: Box::pin(chunks) }
+}
+
+async fn send(
+    reply: HttpResponse,
+    method: &Method,
+    respond: &mut SendResponse<Bytes>,
+    stall: Duration,
+) -> Result<(), h2::Error> {
+    let (head, body) = reply.into_parts();
+    let mut body = pin!(body);
+    let mut response = http::Response::new(());
+    *response.status_mut() = head.status();
+    let headers = response.headers_mut();
+    headers.extend(head.headers().iter().map(|(name, value)| (name.clone(), value.clone())));
+    headers.extend(
+        HttpDate::from(SystemTime::now()).try_into_value().ok().map(|date| (header::DATE, date)),
+    );
+    let mut left = match body.size() {
+        _ if matches!(head.status().as_u16(), 204 | 304) => Some(0),
+        BodySize::Sized(bytes) => {
+            headers.insert(header::CONTENT_LENGTH, bytes.into());
+            Some(bytes)
+        }
+        BodySize::None => Some(0),
+        BodySize::Stream => None,
+    };
+    let is_empty = left == Some(0) || method == Method::HEAD;
+    let mut stream = respond.send_response(response, is_empty)?;
+    while !is_empty && left != Some(0) {
+        let next = tokio::select! {
+            biased;
+            next = poll_fn(|task| body.as_mut().poll_next(task)) => next,
+            reset = poll_fn(|task| stream.poll_reset(task)) => return reset.map(drop),
+        };
+        let Some(chunk) = next else { return stream.send_data(Bytes::new(), true) };
+        let mut chunk = chunk.map_err(|_| Reason::INTERNAL_ERROR)?;
+        while !chunk.is_empty() {
+            stream.reserve_capacity(chunk.len());
+            while stream.capacity() == 0 {
+                let granted = timeout(stall, poll_fn(|task| stream.poll_capacity(task))).await;
+                granted.ok().flatten().ok_or(Reason::CANCEL)??;
+            }
+            let part = chunk.split_to(stream.capacity().min(chunk.len()));
+            left = left.map(|left| left.saturating_sub(part.len() as u64));
+            stream.send_data(part, left == Some(0))?;
+        }
+    }
+    Ok(())
+}

@@ -1,0 +1,177 @@
+//! A listener accepts connections, performs their TLS handshakes, and passes each to its version of HTTP.
+//!
+//! It is assembled from parts, because actix-web's `HttpServer` accepts no custom stream ([`ClientStream`]).
+
+use core::cell::RefCell;
+use core::time::Duration;
+use std::io;
+use std::net::TcpListener;
+use std::rc::Rc;
+use std::sync::Arc;
+
+use actix_http::HttpService;
+use actix_http::error::DispatchError;
+use actix_server::Server;
+use actix_service::{
+    IntoServiceFactory as _, Service as _, ServiceFactory, apply_fn_factory, fn_factory, map_config,
+};
+use actix_web::dev::AppConfig;
+use actix_web::http::ConnectionType;
+use actix_web::rt::net::TcpStream;
+use actix_web::{App, HttpRequest, HttpResponse, web};
+use rustix::net::listen;
+use rustix::net::sockopt::set_tcp_user_timeout;
+use tokio_util::either::Either;
+use tombolo_tls::{Accepted, HandshakeError, TlsStream};
+use tombolo_topology::settings::{Http, TlsMode};
+
+use super::api::RequestHead;
+use super::client::{ClientStream, Timeouts};
+use super::http2;
+use super::startup_gate::StartupGate;
+use crate::http::connections::{ClientConnection, Connections};
+use crate::http::route::ListenerKind;
+
+/// The longest time for a TLS handshake, and for a request's head to arrive.
+pub(super) const HEAD_TIMEOUT: Duration = Duration::from_secs(5);
+/// The most connections that wait to be accepted, if `net.core.somaxconn` allows it.
+const BACKLOG_MAX: i32 = 4_096;
+/// The time for draining a connection after an early response, so that the client sees no reset.
+const LINGER: Duration = Duration::from_secs(5);
+/// The time for running requests at shutdown.
+const STOP_TIMEOUT_S: u64 = 10;
+
+type Http1Stream = ClientStream<Either<TcpStream, Box<TlsStream>>, Rc<ClientConnection>>;
+
+/// Returns the server of one listener.
+pub(super) fn server(
+    listener: TcpListener,
+    gate: &StartupGate,
+    kind: ListenerKind,
+    http: &Http,
+    workers: usize,
+    connections: &Arc<Connections>,
+) -> io::Result<Server> {
+    // The standard library listens with a backlog of 128. Listening again replaces that.
+    listen(&listener, BACKLOG_MAX)?;
+    let address = listener.local_addr()?;
+    let builder = Server::build()
+        .workers(workers)
+        .max_concurrent_connections(connections.limit.div_ceil(workers))
+        .shutdown_timeout(STOP_TIMEOUT_S)
+        .disable_signals();
+    let signal = builder.graceful_shutdown_signal();
+    let (gate, connections) = (gate.clone(), Arc::clone(connections));
+    let (keep_alive, stall_timeout) = (http.keep_alive, http.stall_timeout);
+    let service = move || {
+        // Each worker keeps its own reference count.
+        let (gate, connections, signal) =
+            (Rc::new(gate.clone()), Arc::clone(&connections), signal.clone());
+        let stopping = move || {
+            let signal = signal.clone();
+            async move { signal.notified().await }
+        };
+        let http1_gate = Rc::clone(&gate);
+        let app = App::new().default_service(web::to(move |request, payload| {
+            answer_http1(Rc::clone(&http1_gate), request, payload)
+        }));
+        let http1 = HttpService::build()
+            .keep_alive(keep_alive)
+            .client_request_timeout(HEAD_TIMEOUT)
+            .client_disconnect_timeout(LINGER)
+            // Idle connections end at once when the server is stopped.
+            .graceful_shutdown_signal(stopping.clone())
+            .on_connect_ext(|stream: &Http1Stream, data| drop(data.insert(Rc::clone(&stream.data))))
+            .h1(map_config(app.into_factory(), |()| AppConfig::default()));
+        apply_fn_factory(shared(http1), move |stream: TcpStream, http1| {
+            set_options(&stream, stall_timeout);
+            let (gate, http1, stopping) = (Rc::clone(&gate), Rc::clone(http1), stopping());
+            let (from, open) = (stream.peer_addr().ok(), connections.open());
+            async move {
+                // The handshake has counted and logged its failure.
+                let Ok(accepted) = gate.tls().accept_https(kind.into(), stream, HEAD_TIMEOUT).await
+                else {
+                    return Ok::<_, DispatchError>(());
+                };
+                let connection = Rc::new(ClientConnection {
+                    listener: kind,
+                    own_host: address.ip(),
+                    from,
+                    is_tls: matches!(accepted, Accepted::Tls(_)),
+                    counted: RefCell::default(),
+                    _open: open,
+                });
+                let stream = match accepted {
+                    Accepted::Tls(stream) if stream.get_ref().1.alpn_protocol() == Some(b"h2") => {
+                        let timeouts = http2::Timeouts { idle: keep_alive, stall: stall_timeout };
+                        Box::pin(http2::serve(stream, &gate, &connection, timeouts, stopping))
+                            .await;
+                        return Ok(());
+                    }
+                    Accepted::Tls(stream) => Either::Right(stream),
+                    Accepted::Plain(stream) => Either::Left(stream),
+                };
+                if !connection.is_tls && gate.tls().mode(kind.into()) == TlsMode::Required {
+                    // The gate tells the client.
+                    gate.tls().record(kind.into(), from, &HandshakeError::PlainText);
+                }
+                let timeouts = Timeouts { head: HEAD_TIMEOUT, idle: keep_alive };
+                http1.call((ClientStream::new(stream, timeouts, connection), from)).await
+            }
+        })
+    };
+    Ok(builder.listen(address.to_string(), listener, service)?.run())
+}
+
+/// Makes a factory's services shareable, so that a connection can call one after its handshake.
+fn shared<F, Request>(
+    factory: F,
+) -> impl ServiceFactory<
+    Request,
+    Config = (),
+    Service = Rc<F::Service>,
+    Response = F::Response,
+    Error = F::Error,
+    InitError = F::InitError,
+>
+where
+    F: ServiceFactory<Request, Config = ()>,
+{
+    let factory = Rc::new(factory);
+    fn_factory(move || {
+        let service = factory.new_service(());
+        async move { service.await.map(Rc::new) }
+    })
+}
+
+async fn answer_http1(
+    gate: Rc<StartupGate>,
+    request: HttpRequest,
+    payload: web::Payload,
+) -> HttpResponse {
+    let Some(connection) = request.conn_data::<Rc<ClientConnection>>() else {
+        return HttpResponse::InternalServerError().finish();
+    };
+    let head = RequestHead {
+        connection,
+        method: request.method(),
+        uri: request.uri(),
+        headers: request.headers(),
+    };
+    let mut reply = gate.answer(head, payload.into_inner()).await;
+    if request.head().upgrade() {
+        // Upgrades are not supported. The library closes such a connection without announcing it.
+        reply.head_mut().set_connection_type(ConnectionType::Close);
+    }
+    reply
+}
+
+/// Disables send delays, and lets the kernel close a stalled connection, which actix-http never does.
+fn set_options(stream: &TcpStream, stall_timeout: Duration) {
+    let stall_ms = u32::try_from(stall_timeout.as_millis()).unwrap_or(u32::MAX);
+    let set =
+        stream.set_nodelay(true).and(set_tcp_user_timeout(stream, stall_ms).map_err(Into::into));
+    if let Err(error) = set {
+        tracing::debug!(%error, "cannot set socket options; stalled clients may linger");
+    }
+}

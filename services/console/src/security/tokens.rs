@@ -1,0 +1,195 @@
+//! The Tokens page, and the forms that create and revoke a token.
+//!
+//! A secret appears only in the answer to the form that created it.
+
+use askama::Template;
+use serde::Deserialize;
+use serde_json::{Value, json};
+use tombolo_replication::access::Scope;
+
+use crate::backend::AdminCall;
+use crate::command::Command;
+use crate::context::Context;
+use crate::data::paging::{self, Paged};
+use crate::error::Error;
+use crate::view::{NavSection, PageResult, Rendered};
+use crate::{format, url};
+
+const TOKENS: &str = "/v1/tokens";
+/// The optional fields that hold a number.
+const NUMBERS: [&str; 3] = ["expires_in_s", "requests_per_s_max", "connections_max"];
+
+/// `GET /v1/tokens`.
+#[derive(Deserialize)]
+struct Tokens {
+    tokens: Vec<Token>,
+}
+
+#[derive(Deserialize)]
+struct Token {
+    id: String,
+    name: String,
+    scopes: Vec<String>,
+    tables: Option<Vec<String>>,
+    key_prefix: Option<String>,
+    created_at: String,
+    created_in: String,
+    expires_at: Option<String>,
+    expired: bool,
+    requests_per_s_max: Option<u64>,
+    connections_max: Option<u64>,
+}
+
+#[derive(Template)]
+#[template(path = "security/tokens.html")]
+struct List<'a> {
+    cx: &'a Context,
+    page: Paged<Token>,
+    command: Command,
+}
+
+#[derive(Template)]
+#[template(path = "security/token_new.html")]
+struct Creation<'a> {
+    cx: &'a Context,
+    command: Command,
+}
+
+/// The answer to `POST /v1/tokens`.
+#[derive(Deserialize, Template)]
+#[template(path = "security/token_created.html")]
+struct Created {
+    id: String,
+    token: String,
+}
+
+#[derive(Template)]
+#[template(path = "security/token_revoke.html")]
+struct Revocation<'a> {
+    cx: &'a Context,
+    token: Token,
+    command: Command,
+}
+
+impl Token {
+    /// The token that the request's `id` names.
+    async fn requested(cx: &Context) -> Result<Self, Error> {
+        let id = cx.required("id")?;
+        let Tokens { tokens } = cx.get(TOKENS).await?;
+        let token = tokens.into_iter().find(|token| token.id == id);
+        token.ok_or_else(|| Error::Input(format!("Token “{id}” not found. It may be revoked.")))
+    }
+
+    fn revoke_link(&self) -> String {
+        url::with_query("tokens/revoke", &[("id", &self.id)])
+    }
+
+    fn limits(&self) -> Vec<String> {
+        let requests = self.requests_per_s_max.map(|max| format::counted(max, "request") + "/s");
+        let connections = self.connections_max.map(|max| format::counted(max, "connection"));
+        requests.into_iter().chain(connections).collect()
+    }
+}
+
+impl Creation<'_> {
+    /// Each scope's name and meaning, and whether it is chosen.
+    fn scopes(&self) -> [(&'static str, &'static str, bool); Scope::ALL.len()] {
+        Scope::ALL.map(|scope| {
+            let meaning = match scope {
+                Scope::Read => "Reads items, their histories and their conflicts.",
+                Scope::Write => "Writes and deletes items.",
+                Scope::Monitor => "Reads metrics and state, but no items.",
+                Scope::Operate => "Acts on links, homes and backups.",
+                Scope::Administer => "Does everything, also with tables, members and tokens.",
+            };
+            (scope.name(), meaning, self.cx.params("scopes").contains(&scope.name()))
+        })
+    }
+
+    fn typed(&self, name: &str) -> &str {
+        self.cx.param(name).unwrap_or_default()
+    }
+}
+
+pub(super) async fn list(cx: &Context) -> PageResult {
+    let Tokens { tokens } = cx.get(TOKENS).await?;
+    let page = paging::slice(tokens, cx.filled("cursor"), "tokens")?;
+    Rendered::page(
+        NavSection::Tokens,
+        "Tokens",
+        &List { cx, page, command: cx.command(&["tokens"]) },
+    )
+}
+
+pub(super) fn create_form(cx: &Context) -> PageResult {
+    Rendered::page(NavSection::Tokens, "New token", &Creation { cx, command: create_command(cx) })
+}
+
+pub(super) async fn create(cx: &Context) -> PageResult {
+    match async { cx.send(AdminCall::new("POST", TOKENS).json(&body(cx)?)).await }.await {
+        Ok(reply) => Rendered::page(NavSection::Tokens, "New token", &reply.json::<Created>()?),
+        Err(error) => Rendered::refused(create_form(cx), error),
+    }
+}
+
+/// The table patterns. A field with only separators gives an empty list, which the region refuses.
+fn tables(cx: &Context) -> Option<Vec<&str>> {
+    Some(cx.filled("tables")?.split([',', ' ']).filter(|name| !name.is_empty()).collect())
+}
+
+fn body(cx: &Context) -> Result<Value, Error> {
+    let scopes = cx.params("scopes");
+    if scopes.is_empty() {
+        return Err(Error::Input("Choose at least one scope.".to_owned()));
+    }
+    let mut body = json!({"name": cx.required("name")?.trim(), "scopes": scopes});
+    if let Some(tables) = tables(cx) {
+        body["tables"] = tables.into();
+    }
+    if let Some(prefix) = cx.filled("key_prefix") {
+        body["key_prefix"] = prefix.into();
+    }
+    for name in NUMBERS {
+        let Some(text) = cx.filled(name) else { continue };
+        let refused = |_| Error::Input(format!("“{name}” must be a whole number."));
+        body[name] = text.trim().parse::<u64>().map_err(refused)?.into();
+    }
+    Ok(body)
+}
+
+pub(super) fn create_command(cx: &Context) -> Command {
+    let scopes = cx.params("scopes").join(",");
+    let mut command = cx
+        .command(&["tokens", "create"])
+        .arg(cx.filled("name").map_or("NAME", str::trim))
+        .option("--scopes", if scopes.is_empty() { "SCOPES" } else { &scopes });
+    if let Some(tables) = tables(cx) {
+        command = command.option("--tables", tables.join(","));
+    }
+    if let Some(prefix) = cx.filled("key_prefix") {
+        command = command.option("--key-prefix", prefix);
+    }
+    NUMBERS.into_iter().fold(command, |command, name| match cx.filled(name) {
+        Some(text) => command.option(&format!("--{}", name.replace('_', "-")), text.trim()),
+        None => command,
+    })
+}
+
+pub(super) async fn revoke_form(cx: &Context) -> PageResult {
+    let token = Token::requested(cx).await?;
+    let command = cx.command(&["tokens", "revoke"]).arg(&token.id);
+    let title = format!("Revoke {}", token.name);
+    Rendered::page(NavSection::Tokens, title, &Revocation { cx, token, command })
+}
+
+pub(super) async fn revoke(cx: &Context) -> PageResult {
+    let Token { id, name, .. } = Token::requested(cx).await?;
+    let revoked = async {
+        cx.confirmed(name.trim())?;
+        cx.send(AdminCall::new("DELETE", format!("{TOKENS}/{}", url::encode(&id)))).await
+    };
+    match revoked.await {
+        Ok(_) => Rendered::done("tokens", format!("Token {name} was revoked.")),
+        Err(error) => Rendered::refused(revoke_form(cx).await, error),
+    }
+}

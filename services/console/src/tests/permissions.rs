@@ -1,0 +1,152 @@
+//! A walk over all that the console offers to a grant, checked against the contract's rules.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use serde_json::json;
+use tombolo_replication::access::Scope::{Administer, Monitor, Operate, Read, Write};
+use tombolo_replication::access::{Grant, Scope};
+
+use super::{Mock, OWN, REGIONS, SINCE, assert_has, grant, header, run, text};
+
+/// A cluster with an item, a conflict and alarms, so that pages have all their links.
+fn cluster(grant: &Grant) -> Arc<Mock> {
+    let mock = Mock::healthy();
+    let item =
+        json!({"key": "k", "value": 1, "version": "v", "written_at": SINCE, "written_in": OWN});
+    let side = json!({"value": 1, "region": OWN, "written_at": SINCE});
+    let conflict = json!({
+        "id": "1", "table": "users", "key": "k", "path": "", "state": "open",
+        "resolver": "last_write_wins", "reason": "concurrent", "kept": side, "lost": side,
+    });
+    let home = json!({"home": OWN, "epoch": 1, "state": "", "deposed": [], "stranded": []});
+    let mut resources = json!({
+        "conflicts": {"conflicts": [conflict]},
+        "verifications": {"running": false, "verifications": []},
+        "digests": {"version_vector": {}, "digest": "", "items": 0, "exceptions": []},
+        "audit": {"entries": [], "unreachable": []},
+        "tables/accounts/home": home,
+    });
+    for table in ["accounts", "users"] {
+        resources[format!("tables/{table}/items")] = json!({"items": [item]});
+        resources[format!("tables/{table}/item")] = item.clone();
+        resources[format!("tables/{table}/item/history")] =
+            json!({"version": "v", "writes": [], "conflicts": [conflict]});
+    }
+    for (name, body) in resources.as_object().unwrap() {
+        for region in REGIONS {
+            mock.edit(region, name, |it| *it = body.clone());
+        }
+    }
+    mock.set_link(OWN, "eu-west", "paused", "paused here");
+    mock.set_link(OWN, "ap-southeast", "down", "silence");
+    mock.edit(OWN, "members", |it| it["agreement"]["silent"] = json!(["ap-southeast"]));
+    mock.sign_in("ada", grant.clone());
+    mock
+}
+
+fn allows_call(grant: &Grant, method: &str, target: &str) -> bool {
+    let has = |scope| grant.scopes.allows(scope);
+    let path: Vec<_> = target.split('?').next().unwrap().split('/').skip(2).collect();
+    match (method, &path[..]) {
+        ("GET", ["tables"] | ["tables", _]) => true,
+        ("GET", ["region" | "links" | "members" | "verifications"] | ["tables", _, "home"]) => {
+            has(Monitor) || has(Operate)
+        }
+        ("GET", ["conflicts"] | ["tables", ..]) => has(Read),
+        ("GET", ["settings" | "counts" | "series" | "digests"]) => has(Monitor),
+        ("POST", ["tables", _, "home"]) => has(Operate),
+        _ => grant.check_unconfined(Administer).is_ok(),
+    }
+}
+
+/// Returns true if `grant` covers the action behind a form, or behind a link to a form.
+fn allows_action(grant: &Grant, link: &str) -> bool {
+    let has = |scope| grant.scopes.allows(scope);
+    match link.split_once('/') {
+        Some(("links", _) | ("convergence", "verify")) => has(Operate),
+        Some(("members", "promote")) => grant.check_unconfined(Operate).is_ok(),
+        Some(("members" | "tokens", _)) => grant.check_unconfined(Administer).is_ok(),
+        Some(("tables", _)) => has(Administer) && grant.key_prefix.is_empty(),
+        Some(("items", rest)) if rest.starts_with("new") || rest.starts_with("delete") => {
+            has(Write)
+        }
+        Some(("conflicts", _)) => has(Read) && has(Write),
+        _ => true,
+    }
+}
+
+fn values(html: &str, attribute: &str) -> Vec<String> {
+    let values = html.split(attribute).skip(1).map(|rest| rest.split('"').next().unwrap());
+    values.map(|value| value.replace("&#38;", "&").replace("&amp;", "&")).collect()
+}
+
+/// Follows every link and fragment, checks each offer and call, and returns the navigation.
+async fn walk(grant: &Grant) -> String {
+    let mock = cluster(grant);
+    let (mut seen, mut queue) = (BTreeSet::new(), vec!["tables".to_owned()]);
+    while let Some(link) = queue.pop() {
+        if link.starts_with(['.', '#']) || link.starts_with("assets/") || !seen.insert(link.clone())
+        {
+            continue;
+        }
+        assert!(allows_action(grant, &link), "{grant:?} is offered {link}");
+        let response = mock.request(&format!("/console/{link}"), None).await;
+        assert_eq!(response.status, 200, "{link}");
+        let html = text(response);
+        for form in html.split("<form").skip(1).map(|it| it.split("</form>").next().unwrap()) {
+            let has_button = form.split("<button").skip(1).any(|it| !it.starts_with(" type"));
+            let action = &values(form, " action=\"")[0];
+            assert!(!has_button || allows_action(grant, action), "{grant:?} is offered {action}");
+        }
+        assert!(!html.contains("id=\"edit\"") || grant.scopes.allows(Write), "{link}");
+        assert!(!html.contains("data-chart") || grant.scopes.allows(Monitor), "{link}");
+        queue.extend([values(&html, " href=\""), values(&html, " hx-get=\"")].concat());
+        // This fragment needs the fields of its form.
+        queue.retain(|link| link != "members/command?form=remove");
+    }
+    for call in mock.calls.lock().unwrap().iter() {
+        assert!(allows_call(grant, call.method, &call.target), "{grant:?} calls {}", call.target);
+    }
+    let page = mock.page("/console/tables").await;
+    let navigation = page.split("<nav").nth(1).unwrap().split("</nav>").next().unwrap();
+    values(navigation, "<a href=\"").join(" ")
+}
+
+#[test]
+fn each_scope_is_offered_only_what_it_may_do() {
+    const CLUSTER: &str = "overview map links latency tables items conflicts failover \
+                           convergence members settings";
+    run(async {
+        for scope in Scope::ALL {
+            let expected = match scope {
+                Read => "tables items conflicts",
+                Write => "tables items",
+                Monitor => &CLUSTER.replace(" items conflicts", ""),
+                Operate => "map links tables failover convergence members",
+                Administer => &format!("{CLUSTER} tokens audit"),
+            };
+            assert_eq!(walk(&grant(&[scope])).await, expected);
+        }
+        assert_eq!(walk(&Grant { key_prefix: "k".into(), ..Grant::ALL }).await, CLUSTER);
+    });
+}
+
+#[test]
+fn a_write_without_the_read_scope_returns_to_the_table() {
+    run(async {
+        let mock = cluster(&grant(&[Write]));
+        let response = mock.request("/console/items/new?table=users", Some("key=k&value=1")).await;
+        assert_eq!(header(&response, "location"), "./../items?table=users&notice=1");
+    });
+}
+
+#[test]
+fn a_preview_without_the_read_scope_claims_no_count_of_stranded_writes() {
+    run(async {
+        let target = "/console/failover/stranded?table=accounts&to=eu-west&kind=unplanned";
+        let page = cluster(&grant(&[Operate])).page(target).await;
+        assert_has(&page, &["Writes may be stranded", "your token may not read"]);
+        assert!(!page.contains("0 writes"));
+    });
+}

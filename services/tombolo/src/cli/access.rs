@@ -1,0 +1,113 @@
+//! The arguments of `tombolo tokens`, `tombolo audit` and `tombolo certs`.
+
+use core::num::{NonZeroU32, NonZeroU64};
+use std::path::PathBuf;
+
+use clap::{Args, Subcommand, value_parser};
+use tombolo_causality::RegionId;
+use tombolo_topology::settings::ClusterId;
+
+/// The arguments of `tombolo tokens`.
+#[derive(Debug, Args)]
+pub(crate) struct TokensArgs {
+    #[command(subcommand)]
+    pub(crate) action: Option<TokensSubcommand>,
+}
+
+#[derive(Debug, Subcommand)]
+pub(crate) enum TokensSubcommand {
+    /// List the tokens, without their secrets. This is the default.
+    List,
+    /// Create a token that holds in every region, and print it. It is never shown again.
+    Create(CreateToken),
+    /// Revoke a token. A region that is cut off honours it until it hears of that.
+    Revoke {
+        /// The token's id.
+        id: String,
+    },
+    /// Create an `administer` token without having one, and print it.
+    ///
+    /// Run this on a region's machine, as a user who can write its data directory. The region may be running
+    /// or stopped.
+    Recover {
+        /// The region's settings file.
+        #[arg(long, value_name = "FILE")]
+        config: PathBuf,
+        /// The holder's name in the audit log.
+        #[arg(long, default_value = "recovered")]
+        name: String,
+        /// The time until the token expires. By default it never does.
+        #[arg(long, value_name = "S")]
+        expires_in_s: Option<NonZeroU32>,
+    },
+}
+
+/// The arguments of `tombolo tokens create`.
+#[derive(Debug, Args)]
+pub(crate) struct CreateToken {
+    /// The holder's name in the audit log.
+    pub(crate) name: String,
+    /// Any of read, write, monitor, operate and administer.
+    #[arg(long, alias = "scope", required = true, value_delimiter = ',', value_name = "A,B")]
+    pub(crate) scopes: Vec<String>,
+    /// Names of tables, and starts of names followed by *. The default is all tables.
+    #[arg(long, alias = "table", value_delimiter = ',', value_name = "A,B*")]
+    pub(crate) tables: Option<Vec<String>>,
+    /// The start of every key that the token may use.
+    #[arg(long, value_name = "PREFIX")]
+    pub(crate) key_prefix: Option<String>,
+    /// The time until the token expires. By default it never does.
+    #[arg(long, value_name = "S")]
+    pub(crate) expires_in_s: Option<NonZeroU64>,
+    /// The most requests a second in each region.
+    #[arg(long, value_name = "N")]
+    pub(crate) requests_per_s_max: Option<NonZeroU32>,
+    /// The most connections to each region.
+    #[arg(long, value_name = "N")]
+    pub(crate) connections_max: Option<NonZeroU32>,
+}
+
+/// The arguments of `tombolo audit`.
+#[derive(Debug, Args)]
+pub(crate) struct AuditArgs {
+    /// List only the entries of this region.
+    #[arg(long)]
+    pub(crate) region: Option<RegionId>,
+    /// The most entries to list.
+    #[arg(long, default_value_t = 100, value_parser = value_parser!(u64).range(1..), value_name = "N")]
+    pub(crate) limit: u64,
+}
+
+/// The arguments of `tombolo certs`.
+#[derive(Debug, Args)]
+pub(crate) struct CertsArgs {
+    #[command(subcommand)]
+    pub(crate) action: CertsSubcommand,
+    /// The directory of the authority and its certificates.
+    #[arg(long, global = true, default_value = "certs", value_name = "DIR")]
+    pub(crate) dir: PathBuf,
+}
+
+#[derive(Debug, Subcommand)]
+pub(crate) enum CertsSubcommand {
+    /// Create a cluster's authority: ca.pem, and its private key ca.key.
+    Init {
+        /// The cluster's id, as in the setting cluster.id.
+        #[arg(long, default_value = "tombolo", value_name = "ID")]
+        cluster: ClusterId,
+        /// The time for which the authority is valid.
+        #[arg(long, default_value_t = 3_650, value_parser = value_parser!(u16).range(1..))]
+        days: u16,
+    },
+    /// Issue or renew a region's certificate: REGION.pem, and its private key REGION.key.
+    Issue {
+        /// The region or the witness, as in the setting region.name.
+        region: RegionId,
+        /// The names and IP addresses by which clients call the region. Loopback is always included.
+        #[arg(long = "host", value_delimiter = ',', value_name = "A,B")]
+        hosts: Vec<String>,
+        /// The time for which the certificate is valid.
+        #[arg(long, default_value_t = 365, value_parser = value_parser!(u16).range(1..))]
+        days: u16,
+    },
+}

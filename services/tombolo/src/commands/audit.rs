@@ -1,0 +1,58 @@
+//! `tombolo audit` lists the audit log.
+
+use serde::Deserialize;
+
+use super::CommandContext;
+use super::pages::Paginator;
+use crate::cli::{AuditArgs, Format};
+use crate::client::Resource;
+use crate::failure::CliError;
+use crate::logging::print_note;
+use crate::output::{Grid, plain};
+
+/// The number of entries per request.
+const PAGE_ITEMS: u64 = 1_000;
+
+#[derive(Deserialize)]
+struct Entry {
+    at: String,
+    region: String,
+    who: String,
+    action: String,
+    target: String,
+    outcome: String,
+}
+
+/// Prints entries as they arrive; with `-o json`, one per line.
+pub(super) fn run(cx: &mut CommandContext<'_>, arguments: &AuditArgs) -> Result<(), CliError> {
+    let all = Resource::at("/v1/audit");
+    let all = arguments.region.iter().fold(all, |all, region| all.with("region", region.as_str()));
+    let mut grid = Grid::new(["AT", "REGION", "WHO", "OUTCOME", "ACTION", "TARGET"]);
+    let mut pages = Paginator::new(all, PAGE_ITEMS, Some(arguments.limit));
+    while let Some(page) = pages.next_page(&cx.client, &cx.options.admin())? {
+        for entry in page {
+            if cx.printer.format == Format::Json {
+                cx.printer.line(entry.get())?;
+                continue;
+            }
+            let invalid = |error: serde_json::Error| CliError::BadResponse {
+                url: "/v1/audit".to_owned(),
+                detail: error.to_string(),
+            };
+            let Entry { at, region, who, action, target, outcome } =
+                serde_json::from_str(entry.get()).map_err(invalid)?;
+            grid.row([at, region, who, outcome, action, target].map(|cell| plain(&cell)));
+        }
+        if cx.printer.format == Format::Table {
+            cx.printer.grid(&mut grid)?;
+        }
+    }
+    cx.printer.flush()?;
+    for region in &pages.unreachable {
+        print_note(&format!(
+            "warning: {} is unreachable, so its entries are missing",
+            plain(region)
+        ));
+    }
+    Ok(())
+}

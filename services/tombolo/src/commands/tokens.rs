@@ -1,0 +1,160 @@
+//! `tombolo tokens` lists, creates and revokes tokens.
+//!
+//! A new token stands alone on standard output, so that a script can keep it. Remarks go to standard error.
+
+use std::path::Path;
+use std::sync::mpsc::sync_channel;
+use std::thread;
+use std::time::Duration;
+
+use rustix::fs::inotify::{self, CreateFlags, WatchFlags};
+use serde::Deserialize;
+use serde_json::json;
+use tombolo_actors::NewToken;
+use tombolo_replication::access::{Grant, Principal, RequestLimits, TokenId};
+use tombolo_storage::{token_file, with_causes};
+use tombolo_topology::Settings;
+
+use super::{CommandContext, reports};
+use crate::cli::{CreateToken, Format, TokensArgs, TokensSubcommand};
+use crate::client::{Resource, RestCall};
+use crate::failure::CliError;
+use crate::logging::print_note;
+use crate::output::{Grid, plain};
+
+const PATH: &str = "/v1/tokens";
+
+/// The time in which a running region takes over a pending token.
+const TAKE_OVER_TIMEOUT: Duration = Duration::from_secs(4);
+
+#[derive(Deserialize)]
+struct Tokens {
+    tokens: Vec<Token>,
+}
+
+#[derive(Deserialize)]
+struct Token {
+    id: String,
+    name: String,
+    scopes: Vec<String>,
+    tables: Option<Vec<String>>,
+    key_prefix: Option<String>,
+    expires_at: Option<String>,
+    expired: bool,
+}
+
+#[derive(Deserialize)]
+struct Created {
+    id: String,
+    token: String,
+}
+
+pub(super) fn run(cx: &mut CommandContext<'_>, arguments: &TokensArgs) -> Result<(), CliError> {
+    match &arguments.action {
+        None | Some(TokensSubcommand::List) => reports::print(cx, PATH, tabulate),
+        Some(TokensSubcommand::Create(arguments)) => create(cx, arguments),
+        Some(TokensSubcommand::Revoke { id }) => {
+            // Of a pasted token, even a damaged one, only the id goes into the path, which is logged.
+            let id = id.split('_').find(|part| part.parse::<TokenId>().is_ok()).unwrap_or(id);
+            cx.client.send(RestCall::new(
+                "DELETE",
+                &cx.options.admin(),
+                Resource::at(PATH).segment(id),
+            ))?;
+            Ok(())
+        }
+        Some(TokensSubcommand::Recover { config, name, expires_in_s }) => {
+            recover(cx, config, name, expires_in_s.map(|it| Duration::from_secs(it.get().into())))
+        }
+    }
+}
+
+fn tabulate(Tokens { tokens }: Tokens) -> Grid<6> {
+    let mut grid = Grid::new(["ID", "NAME", "SCOPES", "TABLES", "KEY PREFIX", "EXPIRES"]);
+    for Token { id, name, scopes, tables, key_prefix, expires_at, expired } in tokens {
+        let tables = tables.map_or("*".to_owned(), |tables| tables.join(","));
+        let expires =
+            expires_at.unwrap_or("never".to_owned()) + if expired { " (expired)" } else { "" };
+        let cells =
+            [id, name, scopes.join(","), tables, key_prefix.unwrap_or("-".to_owned()), expires];
+        grid.row(cells.map(|cell| plain(&cell)));
+    }
+    grid
+}
+
+fn create(cx: &mut CommandContext<'_>, arguments: &CreateToken) -> Result<(), CliError> {
+    let body = json!({
+        "name": arguments.name,
+        "scopes": arguments.scopes,
+        "tables": arguments.tables,
+        "key_prefix": arguments.key_prefix,
+        "expires_in_s": arguments.expires_in_s,
+        "requests_per_s_max": arguments.requests_per_s_max,
+        "connections_max": arguments.connections_max,
+    });
+    let admin = cx.options.admin();
+    let reply =
+        cx.client.send(RestCall::new("POST", &admin, Resource::at(PATH)).json(body.to_string()))?;
+    print(cx, &reply.read()?)
+}
+
+fn print(cx: &mut CommandContext<'_>, Created { id, token }: &Created) -> Result<(), CliError> {
+    if cx.printer.format == Format::Json {
+        return Ok(cx.printer.line(&json!({"id": id, "token": token}).to_string())?);
+    }
+    print_note(&format!("created token {}; it is not shown again", plain(id)));
+    Ok(cx.printer.line(&plain(token))?)
+}
+
+fn recover(
+    cx: &mut CommandContext<'_>,
+    config: &Path,
+    name: &str,
+    lifetime: Option<Duration>,
+) -> Result<(), CliError> {
+    if !Principal::is_name(name) {
+        let detail = format!(
+            "--name needs 1 to {} bytes without control characters",
+            Principal::NAME_BYTES_MAX
+        );
+        return Err(CliError::Usage { detail });
+    }
+    let settings = Settings::load(config, std::env::vars_os()).map_err(CliError::Settings)?;
+    let directory = &settings.region.data_dir;
+    let failed = |cause: String| CliError::PendingToken { directory: directory.clone(), cause };
+    if settings.is_witness() {
+        return Err(failed("a witness holds no tokens; use a region with data".to_owned()));
+    }
+    if !directory.is_dir() {
+        return Err(failed("the directory does not exist; start the region first".to_owned()));
+    }
+    let new = NewToken {
+        name: name.to_owned(),
+        grant: Grant::ALL,
+        limits: RequestLimits::default(),
+        lifetime,
+    };
+    let (secret, token) =
+        new.issue(settings.region.name).map_err(|error| failed(error.to_string()))?;
+    let file =
+        token_file::add_pending(directory, token).map_err(|error| failed(with_causes(&error)))?;
+    await_removal(&file);
+    if file.exists() {
+        print_note(&format!(
+            "the token holds once {} runs with security.tokens = true",
+            settings.region.name
+        ));
+    }
+    print(cx, &Created { id: secret.id().to_string(), token: secret.reveal() })
+}
+
+/// Waits until `file` is removed, for up to [`TAKE_OVER_TIMEOUT`].
+fn await_removal(file: &Path) {
+    let Ok(events) = inotify::init(CreateFlags::CLOEXEC) else { return };
+    // A file that is already gone cannot be watched.
+    if inotify::add_watch(&events, file, WatchFlags::DELETE_SELF).is_ok() {
+        let (removed, removal) = sync_channel(1);
+        thread::spawn(move || removed.send(rustix::io::read(&events, &mut [0_u8; 64])));
+        removal.recv_timeout(TAKE_OVER_TIMEOUT).ok();
+    }
+}

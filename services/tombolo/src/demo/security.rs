@@ -1,0 +1,62 @@
+//! A secure demo has an authority of its own, a certificate for each region, and one token for everything.
+
+use std::path::{Path, PathBuf};
+
+use tombolo_actors::NewToken;
+use tombolo_replication::access::{Grant, RequestLimits};
+use tombolo_storage::token_file;
+use tombolo_tls::{Authority, Validity};
+use tombolo_topology::Settings;
+use tombolo_topology::settings::{TlsMode, TlsSettings};
+
+/// The directory of the certificates, beside the regions' data directories.
+const CERTS: &str = "certs";
+
+/// The credentials that a client of the demo needs. It has no `Debug`, because it holds a secret.
+pub(super) struct DemoCredentials {
+    pub(super) ca_file: PathBuf,
+    pub(super) token: String,
+}
+
+/// Returns the certificate of the authority of the demo in `folder`.
+pub(super) fn ca_file(folder: &Path) -> PathBuf {
+    Authority::files(&folder.join(CERTS)).certificate
+}
+
+/// Turns TLS and tokens on in `regions`, whose data directories must exist in `folder`.
+///
+/// The authority stays from one start to the next, and so do earlier tokens. Certificates are issued anew.
+pub(super) fn secure(
+    folder: &Path,
+    regions: &mut [Settings],
+) -> anyhow::Result<Option<DemoCredentials>> {
+    let Some(first) = regions.first() else { return Ok(None) };
+    let (directory, ca_file) = (folder.join(CERTS), ca_file(folder));
+    let authority = if ca_file.exists() {
+        Authority::open(&directory)?
+    } else {
+        Authority::create(&directory, &first.cluster.id, Validity::days(3_650))?
+    };
+    let new = NewToken {
+        name: "demo".to_owned(),
+        grant: Grant::ALL,
+        limits: RequestLimits::default(),
+        lifetime: None,
+    };
+    let (secret, token) = new.issue(first.region.name)?;
+    for settings in regions {
+        let files = authority.issue(settings.region.name, &[], Validity::days(365))?;
+        settings.security.tokens = true;
+        settings.tls = TlsSettings {
+            replication: TlsMode::Required,
+            api: TlsMode::Required,
+            admin: TlsMode::Required,
+            ca_file: Some(ca_file.clone()),
+            cert_file: Some(files.certificate),
+            key_file: Some(files.key),
+            ..TlsSettings::default()
+        };
+        token_file::add_pending(&settings.region.data_dir, token.clone())?;
+    }
+    Ok(Some(DemoCredentials { ca_file, token: secret.reveal() }))
+}

@@ -1,0 +1,57 @@
+//! One thread reloads `[tls]`: its files when they change, and the settings file at SIGHUP.
+//!
+//! SIGHUP never ends the process, because a closed terminal and log rotation send it too.
+
+use std::path::{Path, PathBuf};
+use std::sync::mpsc::{RecvTimeoutError, sync_channel};
+use std::thread;
+use std::time::Duration;
+
+use tokio::signal::unix::{SignalKind, signal};
+use tombolo_storage::with_causes;
+use tombolo_tls::Tls;
+use tombolo_topology::Settings;
+
+/// The time between two readings of the certificates.
+const INTERVAL: Duration = Duration::from_secs(1);
+
+/// Starts reloading, and warns of unprotected listeners. It must be called within a tokio runtime.
+pub(crate) fn start(tls: Tls, config: PathBuf) -> std::io::Result<()> {
+    warn_of_unprotected(&tls);
+    let (mut hangups, (hung_up, received)) = (signal(SignalKind::hangup())?, sync_channel(1));
+    tokio::spawn(async move {
+        while hangups.recv().await.is_some() {
+            // A full channel means that a reload is due anyway.
+            hung_up.try_send(()).ok();
+        }
+    });
+    let reload = move || {
+        loop {
+            match received.recv_timeout(INTERVAL) {
+                Ok(()) => reload_settings(&tls, &config),
+                // It logs its own failure.
+                Err(RecvTimeoutError::Timeout) => drop(tls.reload(None)),
+                Err(RecvTimeoutError::Disconnected) => return,
+            }
+        }
+    };
+    thread::Builder::new().name("reload".to_owned()).spawn(reload).map(drop)
+}
+
+fn reload_settings(tls: &Tls, config: &Path) {
+    tracing::info!("SIGHUP: reloading [tls]; other settings apply after a restart");
+    let reloaded = Settings::load(config, std::env::vars_os()).map_err(Into::into);
+    match reloaded.and_then(|settings| tls.reload(Some(&settings))) {
+        Ok(true) => warn_of_unprotected(tls),
+        Ok(false) => {}
+        Err(error) => tracing::error!(error = with_causes(&error), "SIGHUP changed nothing"),
+    }
+}
+
+fn warn_of_unprotected(tls: &Tls) {
+    let settings = tls.settings();
+    for listener in settings.unprotected() {
+        let (address, remedy) = (settings.address(listener), listener.protection());
+        tracing::warn!(listener = listener.name(), %address, "a listener beyond loopback is unprotected; set {remedy}");
+    }
+}

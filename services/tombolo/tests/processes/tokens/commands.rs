@@ -1,0 +1,112 @@
+//! The command line manages tokens over HTTPS, and shows its own token to nobody.
+
+use std::fs;
+use std::io::{BufRead as _, BufReader};
+use std::net::{Ipv4Addr, TcpListener};
+use std::path::Path;
+
+use rustix::process::Signal;
+
+use super::{assert_not_in_files, id, secret};
+use crate::support::{
+    CliRun, Client, Credentials, Process, TestPermit, WAIT_TIMEOUT, base_port, eventually, tombolo,
+    until,
+};
+
+/// Starts a secure demo of two regions. Returns it with the authority and the token that it prints.
+fn secure_demo(folder: &Path, port: u16) -> (Process, String, String) {
+    let mut command = tombolo();
+    command.args(["demo", "--secure", "--regions", "us-east,eu-west", "--base-port"]);
+    command.arg(port.to_string()).arg("--data-dir").arg(folder.join("data"));
+    let mut demo = Process::start(&mut command, &folder.join("demo.log"));
+    for api in [port + 1, port + 11] {
+        let urls = format!(" api=https://127.0.0.1:{api} admin=https://127.0.0.1:{} ", api + 1);
+        assert!(demo.line().contains(&urls));
+    }
+    let [ca, token] = ["ca=", "token="].map(|it| demo.line().strip_prefix(it).unwrap().to_owned());
+    assert_eq!(demo.line(), "ready");
+    (demo, ca, token)
+}
+
+fn stop(mut demo: Process) {
+    demo.signal(Signal::TERM);
+    assert!(demo.wait_exit().success(), "{}", demo.log());
+}
+
+#[test]
+fn a_secure_demo_serves_https_and_its_token_manages_others() {
+    let _permit = TestPermit::acquire();
+    let (folder, port) = (tempfile::tempdir().unwrap(), base_port(2));
+    let (demo, ca, token) = secure_demo(folder.path(), port);
+    let status = |token: Option<&str>| {
+        let credentials = Credentials { ca: Some((&ca).into()), token: token.map(str::to_owned) };
+        let mut client = Client::with((Ipv4Addr::LOCALHOST, port + 11).into(), credentials);
+        client.call("GET", "/v1/tables", None).unwrap().status
+    };
+    assert_eq!((status(Some(&token)), status(None)), (200, 401));
+
+    let url = format!("localhost:{}", port + 1);
+    let run = |token: &str, arguments: &str| {
+        let options = ["--url", &url, "--ca", &ca, "--token", token];
+        CliRun::standalone(&arguments.split(' ').chain(options).collect::<Vec<_>>())
+    };
+    let created = run(&token, "tokens create app --scopes read,write --tables a,b* --key-prefix k");
+    let app = created.out.trim_end();
+    assert!(created.code == 0 && !created.errors.contains(secret(app)), "{created:?}");
+    eventually("the other region knows it", || status(Some(app)) == 200);
+
+    let variables = [("TOMBOLO_URL", &url), ("TOMBOLO_CA", &ca), ("TOMBOLO_TOKEN", &token)];
+    let listed = tombolo().env_remove("TOMBOLO_ADMIN_URL").envs(variables).arg("tokens").output();
+    let listed = String::from_utf8(listed.unwrap().stdout).unwrap();
+    let rows: Vec<Vec<_>> = listed.lines().map(|row| row.split_whitespace().collect()).collect();
+    let of_demo = [id(&token), "demo", "administer", "*", "-", "never"];
+    assert_eq!(rows[1..], [of_demo, [id(app), "app", "read,write", "a,b*", "k", "never"]]);
+    let help = tombolo().envs(variables).args(["tokens", "--help"]).output().unwrap().stdout;
+    let help = String::from_utf8(help).unwrap();
+    assert!(help.contains("TOMBOLO_TOKEN") && !help.contains(secret(&token)), "{help}");
+
+    assert!(run(app, "tokens list").expect(4).errors.contains("forbidden"));
+    run(&token, "tokens revoke nobody").expect(3);
+    // A pasted token may lack its first letter.
+    run(&token, &format!("tokens revoke {}", &app[1..])).expect(0);
+    eventually("the other region refuses it", || status(Some(app)) == 401);
+    let refused = run(app, "tables").expect(4).errors;
+    assert!(refused.contains("was revoked") && !refused.contains(secret(app)), "{refused}");
+
+    let file = tempfile::NamedTempFile::new().unwrap();
+    fs::write(&file, format!("{token}\n")).unwrap();
+    let audit = run(&format!("@{}", file.path().display()), "audit --limit 1").expect(0);
+    let row = audit.lines()[1].split_whitespace().skip(1).collect::<Vec<_>>().join(" ");
+    assert_eq!(
+        row,
+        format!("us-east demo ok DELETE /v1/tokens/{{id}} /v1/tokens/{} name=app", id(app))
+    );
+    stop(demo);
+
+    let (demo, same_ca, next) = secure_demo(folder.path(), port);
+    assert_eq!(same_ca, ca);
+    assert_eq!([&next, &token, app].map(|it| status(Some(it))), [200, 200, 401]);
+    stop(demo);
+    assert_not_in_files(folder.path(), &[&token, &next, app]);
+}
+
+#[test]
+fn a_token_among_the_arguments_leaves_the_process_list() {
+    let token = "5e".repeat(32);
+    let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).unwrap();
+    listener.set_nonblocking(true).unwrap();
+    let url = listener.local_addr().unwrap().to_string();
+    for option in [vec!["--token", &token], vec![&format!("--token={token}")]] {
+        let command =
+            Process::start_unobserved(tombolo().args(option).args(["tables", "--url", &url]));
+        let (stream, _) = until(WAIT_TIMEOUT, "the command connects", || {
+            listener.accept().map_err(|error| error.to_string())
+        });
+        let arguments = fs::read_to_string(format!("/proc/{}/cmdline", command.pid())).unwrap();
+        assert!(arguments.contains("tables") && !arguments.contains(&token), "{arguments}");
+        let mut head =
+            BufReader::new(&stream).lines().map(Result::unwrap).take_while(|it| !it.is_empty());
+        assert!(head.any(|line| line.ends_with(&format!(": Bearer {token}"))));
+        drop(command);
+    }
+}
