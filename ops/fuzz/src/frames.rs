@@ -1,12 +1,12 @@
-//! Fuzzes input from peers: frames, their parts, batches, changes, probes and forwarded requests.
+//! Fuzzes input from peers: frames, their parts, batches, changes, probes, forwarded requests and tokens.
 
 use core::num::NonZeroUsize;
 
 use tombolo_causality::{Incarnation, RegionId, ReplicaId};
 use tombolo_protocol::{
     BatchFrame, DecodeError, FRAME_HEADER_BYTES, ForwardedRequest, ForwardedResponse, Frame,
-    FrameAssembler, FrameError, FrameHeader, Probe, ProbeReply, change_dot, decode_change,
-    decode_frame, encode_frame, seal, split_frame,
+    FrameAssembler, FrameError, FrameHeader, Probe, ProbeReply, TokenReply, TokenRequest,
+    change_dot, decode_change, decode_frame, encode_frame, seal, split_frame,
 };
 use tombolo_replication::RunningHash;
 
@@ -50,6 +50,14 @@ fn forwarded(bytes: &[u8]) {
         Ok(reply) => {
             check_round_trip(&reply, ProbeReply::encode, |bytes| ProbeReply::decode(bytes));
         }
+        Err(error) => check_error(&error),
+    }
+    match TokenRequest::decode(bytes) {
+        Ok(it) => check_round_trip(&it, TokenRequest::encode, |it| TokenRequest::decode(it)),
+        Err(error) => check_error(&error),
+    }
+    match TokenReply::decode(bytes) {
+        Ok(it) => check_round_trip(&it, TokenReply::encode, |it| TokenReply::decode(it)),
         Err(error) => check_error(&error),
     }
 }

@@ -1,4 +1,4 @@
-//! Fuzzes stored data: journal segments, their records and the state file's values.
+//! Fuzzes stored data: journal segments, their records, the state file's values and the file of tokens.
 //!
 //! The threats are bad disks, other programs and other versions. Each file is opened as it is and with
 //! repaired checksums, to reach the code behind them.
@@ -6,7 +6,7 @@
 use std::sync::Arc;
 
 use tombolo_protocol::{
-    JoinedItem, JournalFrame, JournalRecord, change_dot, decode_catalog, decode_change,
+    JoinedItem, JournalFrame, JournalRecord, TokenFile, change_dot, decode_catalog, decode_change,
     decode_exceptions, decode_joined_item, decode_ledger_record, decode_position, decode_row,
     decode_void_write, decode_voter_record, encode_catalog, encode_exceptions, encode_joined_item,
     encode_ledger_record, encode_position, encode_row, encode_void_write, encode_voter_record,
@@ -31,10 +31,12 @@ const CRC_AT: usize = 12;
 /// Decodes `bytes` in every stored format.
 pub fn journal(bytes: &[u8]) {
     stored(bytes);
-    voter_record(bytes);
     // A mutated record has lost its checksum, so it gets a new one.
     let content = &bytes[..bytes.len().saturating_sub(size_of::<u32>())];
-    voter_record(&[content, &crc32c::crc32c(content).to_le_bytes()].concat());
+    for bytes in [bytes, &[content, &crc32c::crc32c(content).to_le_bytes()].concat()] {
+        voter_record(bytes);
+        token_file(bytes);
+    }
     payload(bytes);
     file(bytes);
     file(&with_valid_checksums(bytes));
@@ -45,6 +47,13 @@ fn voter_record(bytes: &[u8]) {
         Ok(record) => {
             check_round_trip(&record, encode_voter_record, |bytes| decode_voter_record(bytes));
         }
+        Err(error) => check_error(&error),
+    }
+}
+
+fn token_file(bytes: &[u8]) {
+    match TokenFile::decode(bytes) {
+        Ok(file) => check_round_trip(&file, TokenFile::encode, |bytes| TokenFile::decode(bytes)),
         Err(error) => check_error(&error),
     }
 }

@@ -25,7 +25,15 @@ impl Target {
         Self {
             name: "frames",
             run: frames,
-            golden: &["frame-", "change-", "probe", "item-"],
+            golden: &[
+                "frame-",
+                "change-",
+                "probe",
+                "item-",
+                "token-pull",
+                "token-push",
+                "token-reply",
+            ],
             files: &[],
             // This covers a batch's declared size and the compression window.
             memory_base_bytes_max: 3 << 20,
@@ -44,6 +52,7 @@ impl Target {
                 "exceptions",
                 "joined-item",
                 "void-write",
+                "token-file",
             ],
             files: &[],
             // A journal writes zeros ahead, 256 KiB at a time, into two images of a disk.
@@ -53,7 +62,7 @@ impl Target {
         Self {
             name: "tokens",
             run: tokens,
-            golden: &["session", "cursor", "version"],
+            golden: &["session", "cursor", "version", "principal"],
             files: &[],
             memory_base_bytes_max: 64 << 10,
             memory_bytes_per_byte_max: 512,

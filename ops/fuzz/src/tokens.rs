@@ -1,4 +1,5 @@
-//! Fuzzes the tokens that clients return: session tokens, cursors and versions.
+//! Fuzzes the tokens that clients return: session tokens, cursors, versions and access tokens. It also
+//! fuzzes the principal in the header of a forwarded request.
 //!
 //! Each input is decoded as it is and as the content of a forged token. Anybody can compute a checksum, and
 //! anybody with the cluster's secret can compute a session's tag.
@@ -8,9 +9,10 @@ use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use tombolo_causality::{Session, VersionVector};
 use tombolo_protocol::{
     ConflictCursor, SessionKey, TOKEN_BYTES_MAX, decode_conflict_cursor, decode_cursor,
-    decode_session, decode_version, encode_conflict_cursor, encode_cursor, encode_session,
-    encode_version,
+    decode_principal, decode_session, decode_version, encode_conflict_cursor, encode_cursor,
+    encode_principal, encode_session, encode_version,
 };
+use tombolo_replication::access::{Secret, TokenId};
 
 use crate::property::{check_error, check_round_trip};
 
@@ -24,6 +26,7 @@ pub fn tokens(bytes: &[u8]) {
     session(&key, forged_session(bytes).as_bytes());
     if let Ok(text) = core::str::from_utf8(bytes) {
         texts(text);
+        access_token(text);
     }
     for text in forged_texts(bytes) {
         texts(&text);
@@ -62,6 +65,22 @@ fn texts(text: &str) {
         Ok(cursor) => check_conflict_cursor(&cursor),
         Err(error) => check_error(&error),
     }
+    match decode_principal(text) {
+        Ok(it) => check_round_trip(&it, encode_principal, |text| decode_principal(text)),
+        Err(error) => check_error(&error),
+    }
+}
+
+/// A secret and an id each have one text, but for the case of its digits.
+fn access_token(text: &str) {
+    match text.parse::<Secret>() {
+        Ok(secret) => assert_eq!(secret.reveal(), text.to_lowercase(), "two texts for one secret"),
+        Err(error) => check_error(&error),
+    }
+    match text.parse::<TokenId>() {
+        Ok(id) => assert_eq!(id.to_string(), text.to_lowercase(), "two texts for one id"),
+        Err(error) => check_error(&error),
+    }
 }
 
 fn check_conflict_cursor(cursor: &ConflictCursor) {
@@ -76,7 +95,7 @@ fn forged_session(plain: &[u8]) -> String {
     URL_SAFE_NO_PAD.encode([plain, &tag.as_bytes()[..16]].concat())
 }
 
-/// Wraps `content` as a version, a scan cursor and a conflict cursor.
+/// Wraps `content` as a version or a principal, a scan cursor and a conflict cursor.
 fn forged_texts(content: &[u8]) -> [String; 3] {
     let (version, rest) = content.split_at(content.len().min(1));
     let checksum = |bytes: &[u8]| crc32c::crc32c(bytes).to_le_bytes();
