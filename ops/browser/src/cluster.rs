@@ -2,6 +2,7 @@
 
 use std::ffi::OsStr;
 use std::path::Path;
+use std::process::Command;
 
 use serde_json::Value;
 
@@ -16,6 +17,13 @@ pub struct Cluster {
     demo: Option<ProcessGroup>,
 }
 
+/// Timeouts that outlast a stalled machine.
+const TIMEOUTS: [(&str, &str); 3] = [
+    ("TOMBOLO__REPLICATION__SILENCE_MS_MAX", "60000"),
+    ("TOMBOLO__REPLICATION__DEFINITION_TIMEOUT_MS", "60000"),
+    ("TOMBOLO__REPLICATION__FORWARD_TIMEOUT_MS", "60000"),
+];
+
 pub(crate) fn binary() -> String {
     std::env::var("TOMBOLO_BIN").expect("TOMBOLO_BIN names no binary: use ops/browser/run")
 }
@@ -23,16 +31,32 @@ pub(crate) fn binary() -> String {
 impl Cluster {
     /// Starts empty regions on loopback, with timeouts that outlast a stalled machine.
     pub fn start() -> Self {
-        let timeouts = [
-            "TOMBOLO__REPLICATION__SILENCE_MS_MAX",
-            "TOMBOLO__REPLICATION__DEFINITION_TIMEOUT_MS",
-            "TOMBOLO__REPLICATION__FORWARD_TIMEOUT_MS",
-        ];
-        Self::start_with("none", None, &timeouts.map(|name| (name, "60000")))
+        Self::start_with("none", None, &TIMEOUTS)
+    }
+
+    /// Starts empty regions that ask for tokens. Returns them with the `administer` token `root`.
+    pub fn start_with_tokens() -> (Self, String) {
+        let settings = [&TIMEOUTS[..], &[("TOMBOLO__SECURITY__TOKENS", "true")]].concat();
+        let mut cluster = Self::launch("none", None, &settings);
+        let config = cluster.demo.as_ref().unwrap().folder().join("data/us-east.toml");
+        let mut command = Command::new(binary());
+        command.args(["tokens", "recover", "--name", "root", "--config"]).arg(config);
+        let output = command.envs(settings).output().unwrap();
+        assert!(output.status.success(), "{output:?}");
+        let token = String::from_utf8(output.stdout).unwrap().trim().to_owned();
+        for region in &mut cluster.regions {
+            region.token = Some(token.clone());
+            eventually("the token is known", || region.request("GET", "/v1/region", None).0 == 200);
+        }
+        (cluster.connected(), token)
     }
 
     /// Starts regions with the demo's `--wan`, on a folder that is kept, and with these variables.
     pub fn start_with(wan: &str, kept: Option<&Path>, settings: &[(&str, &str)]) -> Self {
+        Self::launch(wan, kept, settings).connected()
+    }
+
+    fn launch(wan: &str, kept: Option<&Path>, settings: &[(&str, &str)]) -> Self {
         let demo = ProcessGroup::start(&binary(), |command, folder| {
             command.args(["demo", "--wan", wan, "--base-port", &free_ports().to_string()]);
             command.arg("--data-dir").arg(kept.unwrap_or(folder).join("data"));
@@ -47,14 +71,17 @@ impl Cluster {
         });
         let mut announced = printed.lines().filter_map(Region::parse);
         let regions = std::array::from_fn(|_| announced.next().unwrap());
-        let cluster = Self { regions, demo: Some(demo) };
-        for region in &cluster.regions {
-            cluster.wait_links(region, "up");
+        Self { regions, demo: Some(demo) }
+    }
+
+    fn connected(self) -> Self {
+        for region in &self.regions {
+            self.wait_links(region, "up");
             eventually("the agreement has a leader", || {
                 region.get("/v1/members")["agreement"]["leader"].is_string()
             });
         }
-        cluster
+        self
     }
 
     /// Pauses all links of `region`.

@@ -31,6 +31,10 @@ impl ProcessGroup {
         Self { supervisor: command.spawn().unwrap(), folder }
     }
 
+    pub(crate) fn folder(&self) -> &Path {
+        self.folder.path()
+    }
+
     /// Reads `stdout` or `stderr` from its beginning.
     pub(crate) fn output(&self, name: &str) -> String {
         String::from_utf8_lossy(&fs::read(self.folder.path().join(name)).unwrap()).into_owned()

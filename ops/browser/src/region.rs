@@ -18,6 +18,8 @@ pub struct Region {
     api: String,
     /// The URL of its admin listener.
     pub admin: String,
+    /// The token that its requests carry.
+    pub(crate) token: Option<String>,
     pid: Pid,
     client: Client,
 }
@@ -30,6 +32,7 @@ impl Region {
             name: line.split(' ').next()?.to_owned(),
             api: field("api=")?.to_owned(),
             admin: field("admin=")?.to_owned(),
+            token: None,
             pid: Pid::from_raw(field("pid=")?.parse().ok()?)?,
             client: Client::default(),
         })
@@ -46,7 +49,10 @@ impl Region {
 
     /// Sends one request to the admin listener. Returns status and body.
     pub fn request(&self, method: &str, target: &str, body: Option<&Value>) -> (u16, String) {
-        let request = Request::builder().method(method).uri(format!("{}{target}", self.admin));
+        let mut request = Request::builder().method(method).uri(format!("{}{target}", self.admin));
+        if let Some(token) = &self.token {
+            request = request.header("authorization", format!("Bearer {token}"));
+        }
         let request = request.header("content-type", "application/json").body(body.into());
         let response = self.client.run(request.unwrap()).unwrap();
         (response.status().as_u16(), String::from_utf8(response.body().to_vec()).unwrap())
@@ -91,6 +97,7 @@ impl Region {
     pub fn load(&self, table: &str, items: impl Iterator<Item = (String, Value)>) {
         let mut command = Command::new(binary());
         command.args(["put", table, "--from", "-", "--url", &self.api]);
+        command.envs(self.token.iter().map(|token| ("TOMBOLO_TOKEN", token)));
         let mut child = command.stdin(Stdio::piped()).stdout(Stdio::null()).spawn().unwrap();
         let mut input = BufWriter::new(child.stdin.take().unwrap());
         for (key, value) in items {

@@ -8,3 +8,4 @@ mod items;
 mod links;
 mod pages;
 mod scale;
+mod tokens;
