@@ -6,6 +6,7 @@
 mod distance;
 mod process;
 mod region;
+mod secure;
 mod tree;
 
 use std::collections::BTreeMap;
@@ -87,7 +88,7 @@ impl BenchCluster {
     pub(crate) async fn define(&self, path: &str, data_type: &str) -> anyhow::Result<()> {
         let [first, ..] = self.regions.as_slice() else { bail!("the cluster has no regions") };
         let definition = serde_json::json!({ "type": data_type }).to_string();
-        http::call(first.api, "PUT", path, Some(&definition)).await.map(drop)
+        http::call_as(&first.credentials, first.api, "PUT", path, Some(&definition)).await.map(drop)
     }
 
     async fn run(
@@ -141,7 +142,9 @@ impl BenchCluster {
     pub(crate) async fn check_digests(&self) -> anyhow::Result<()> {
         let (mut digests, mut shown) = (Vec::new(), Vec::new());
         for region in &self.regions {
-            let digest = http::call(region.admin, "GET", "/v1/digests", None).await?;
+            let digest =
+                http::call_as(&region.credentials, region.admin, "GET", "/v1/digests", None)
+                    .await?;
             shown.push(format!("{}: {digest}", region.name()));
             if digest["digest"].as_str().is_none() {
                 bail!("the response has no digest: {digest}");

@@ -3,6 +3,7 @@
 //! A response must have `Content-Length` or no body. The servers here use no chunks, pipelining or redirects,
 //! so the client refuses them.
 
+mod credentials;
 mod frame;
 
 use std::net::SocketAddr;
@@ -10,10 +11,10 @@ use std::time::Duration;
 
 use anyhow::{Context as _, anyhow, bail};
 use serde_json::Value;
-use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
-use tokio::net::TcpStream;
+use tokio::io::AsyncReadExt as _;
 use tokio::time::timeout;
 
+pub(crate) use credentials::{ClientCredentials, ClientStream};
 use frame::ResponseOutline;
 
 /// The timeout of a single call. Loads have their own.
@@ -23,7 +24,7 @@ const RECEIVE_BYTES: usize = 4 << 10;
 
 #[derive(Debug)]
 pub(crate) struct KeepAliveConnection {
-    stream: TcpStream,
+    stream: Box<dyn ClientStream>,
     received: Vec<u8>,
 }
 
@@ -37,9 +38,11 @@ pub(crate) struct BorrowedResponse<'a> {
 impl KeepAliveConnection {
     /// Connects with `TCP_NODELAY`.
     pub(crate) async fn open(server: SocketAddr) -> anyhow::Result<Self> {
-        let stream = TcpStream::connect(server).await;
-        let stream = stream.with_context(|| format!("cannot connect to {server}"))?;
-        stream.set_nodelay(true)?;
+        Self::open_as(&ClientCredentials::default(), server).await
+    }
+
+    async fn open_as(credentials: &ClientCredentials, server: SocketAddr) -> anyhow::Result<Self> {
+        let stream = credentials.connect(server).await?;
         Ok(Self { stream, received: Vec::with_capacity(RECEIVE_BYTES) })
     }
 
@@ -51,7 +54,7 @@ impl KeepAliveConnection {
         request: &[u8],
     ) -> anyhow::Result<BorrowedResponse<'_>> {
         self.received.clear();
-        self.stream.write_all(request).await.context("cannot send a request")?;
+        self.stream.send(request).await.context("cannot send a request")?;
         loop {
             let bytes = self.stream.read_buf(&mut self.received).await;
             if bytes.context("cannot receive an answer")? == 0 {
@@ -113,9 +116,21 @@ pub(crate) async fn call(
     path: &str,
     body: Option<&str>,
 ) -> anyhow::Result<Value> {
+    call_as(&ClientCredentials::default(), server, method, path, body).await
+}
+
+/// Does what [`call`] does, with `credentials`.
+pub(crate) async fn call_as(
+    credentials: &ClientCredentials,
+    server: SocketAddr,
+    method: &str,
+    path: &str,
+    body: Option<&str>,
+) -> anyhow::Result<Value> {
     let called = async {
-        let mut connection = KeepAliveConnection::open(server).await?;
-        let answer = connection.exchange(request(server, method, path, body).as_bytes()).await?;
+        let mut connection = KeepAliveConnection::open_as(credentials, server).await?;
+        let request = credentials.authorize(request(server, method, path, body));
+        let answer = connection.exchange(request.as_bytes()).await?;
         answer.check()?;
         match answer.body() {
             [] => Ok(Value::Null),
@@ -125,7 +140,7 @@ pub(crate) async fn call(
     let called = timeout(CALL_TIMEOUT, called).await;
     called
         .unwrap_or_else(|_| Err(anyhow!("no answer within {CALL_TIMEOUT:?}")))
-        .with_context(|| format!("{method} http://{server}{path}"))
+        .with_context(|| format!("{method} {server}{path}"))
 }
 
 #[cfg(test)]

@@ -17,12 +17,14 @@ mod load;
 mod loopback;
 mod machine;
 mod noise;
+mod pair;
 mod peers;
 mod publish;
 mod ratios;
 mod reactions;
 mod report;
 mod run;
+mod security;
 mod sets;
 mod strategies;
 mod tether;
@@ -77,6 +79,8 @@ enum Measure {
     Heal(BenchCommand<heal::Options>),
     /// Replication bytes per write, and how much connected peers slow down writes.
     Wire(BenchCommand<wire::Options>),
+    /// Durable PUTs with TLS and tokens, compared with the same without.
+    Security(BenchCommand<security::Options>),
     /// Local write latency and replication delay, with realistic latency between regions.
     Latency(BenchCommand<latency::Options>),
     /// The same load on Redis, Postgres, etcd and a Couch-compatible server.
@@ -147,6 +151,7 @@ impl Measure {
             Self::Sets(command) => command.run().await,
             Self::Heal(command) => command.run().await,
             Self::Wire(command) => command.run().await,
+            Self::Security(command) => command.run().await,
             Self::Latency(command) => command.run().await,
             Self::Peers(command) => command.run().await,
             Self::Workloads(command) => command.run().await,

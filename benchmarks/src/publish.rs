@@ -17,13 +17,14 @@ use crate::report::{BenchReport, progress};
 use crate::run::{BenchRun, Benchmark};
 
 /// The command lines to run. `heal` has no rounds of its own, so it is repeated.
-const RUNS: [&str; 11] = [
+const RUNS: [&str; 12] = [
     "write --connections 1,64 --seconds 3 --rounds 6",
     "heal",
     "latency --no-cuts",
     "peers --rounds 4",
     "heal",
     "wire --rounds 6",
+    "security",
     "reactions",
     "sets",
     "workloads --items 20000 --seconds 2 --rounds 3",

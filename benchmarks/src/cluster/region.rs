@@ -15,7 +15,7 @@ use tombolo_topology::settings::LogLevel;
 
 use super::{POLL_INTERVAL, ReportedVector, ServerProcess};
 use crate::binary::Binary;
-use crate::http::{self, KeepAliveConnection};
+use crate::http::{self, ClientCredentials, KeepAliveConnection};
 use crate::tether::{ChildOptions, ProcessSession};
 
 const MATERIALIZE_TIMEOUT: Duration = Duration::from_mins(10);
@@ -28,6 +28,8 @@ pub(crate) struct BenchRegion {
     pub(crate) admin: SocketAddr,
     pub(crate) process: ServerProcess,
     pub(crate) data_dir: PathBuf,
+    /// The credentials for calls that set it up and observe it.
+    pub(super) credentials: ClientCredentials,
     name: String,
     binary: PathBuf,
     settings_file: PathBuf,
@@ -79,6 +81,7 @@ impl BenchRegion {
             admin: settings.listen.admin,
             process,
             data_dir: settings.region.data_dir,
+            credentials: ClientCredentials::default(),
             name,
             binary: binary.path.clone(),
             settings_file,
@@ -88,7 +91,9 @@ impl BenchRegion {
     }
 
     pub(crate) async fn wait_ready(&mut self) -> anyhow::Result<()> {
-        self.process.wait_ready(self.api, "/readyz").await
+        let probe =
+            async || http::call_as(&self.credentials, self.api, "GET", "/readyz", None).await;
+        self.process.wait_answer(async || probe().await.map(drop)).await
     }
 
     /// Kills the region and restarts it on the same data.
@@ -111,7 +116,7 @@ impl BenchRegion {
     }
 
     pub(crate) async fn vector(&self) -> anyhow::Result<ReportedVector> {
-        let body = http::call(self.api, "GET", "/v1/region", None).await?;
+        let body = http::call_as(&self.credentials, self.api, "GET", "/v1/region", None).await?;
         let body: VectorBody =
             serde_json::from_value(body).context("the response has no version vector")?;
         Ok(body.version_vector)
@@ -154,7 +159,7 @@ impl BenchRegion {
     }
 
     pub(crate) async fn links(&self) -> anyhow::Result<Vec<ReportedLink>> {
-        let body = http::call(self.admin, "GET", "/v1/links", None).await?;
+        let body = http::call_as(&self.credentials, self.admin, "GET", "/v1/links", None).await?;
         let body: Links = serde_json::from_value(body).context("the response lists no links")?;
         Ok(body.links)
     }

@@ -5,11 +5,11 @@ use std::net::SocketAddr;
 
 use anyhow::{Context as _, anyhow, bail};
 use serde_json::Value;
-use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
-use tokio::net::TcpStream;
+use tokio::io::AsyncReadExt as _;
 
 use super::dialect::{Dialect, StoreReply};
 use super::{KeyNumber, StoreProtocol, WriteNumber, parsed_value};
+use crate::http::ClientStream;
 
 /// The initial capacity of the receive buffer.
 const RECEIVE_BYTES: usize = 4 << 10;
@@ -17,7 +17,7 @@ const ANSWER_BYTES_MAX: usize = 16 << 20;
 
 /// One connection to a store. It is unusable after an error or a cancellation.
 pub(crate) struct StoreClient {
-    stream: TcpStream,
+    stream: Box<dyn ClientStream>,
     dialect: Box<dyn Dialect>,
     received: Vec<u8>,
     /// The length of the last response in `received`.
@@ -40,14 +40,12 @@ impl StoreClient {
         server: SocketAddr,
         mut dialect: Box<dyn Dialect>,
     ) -> anyhow::Result<Self> {
-        let stream = TcpStream::connect(server).await;
-        let stream = stream.with_context(|| format!("cannot connect to {server}"))?;
-        stream.set_nodelay(true)?;
+        let stream = dialect.credentials().connect(server).await?;
         let handshake = dialect.handshake();
         let received = Vec::with_capacity(RECEIVE_BYTES);
         let mut client = Self { stream, dialect, received, answer_bytes: 0 };
         for message in handshake {
-            client.stream.write_all(&message).await.context("cannot send the handshake")?;
+            client.stream.send(&message).await.context("cannot send the handshake")?;
             client.receive().await?;
         }
         Ok(client)
@@ -56,7 +54,7 @@ impl StoreClient {
     /// Writes an item. Returns once the store has acknowledged it.
     pub(crate) async fn put(&mut self, key: KeyNumber, stamp: WriteNumber) -> anyhow::Result<()> {
         let request = self.dialect.put(key, stamp);
-        self.stream.write_all(request).await.context(StoreDisconnected)?;
+        self.stream.send(request).await.context(StoreDisconnected)?;
         if !self.receive().await?.is_done {
             bail!("{key} was not written: {}", String::from_utf8_lossy(&self.received));
         }
@@ -98,7 +96,7 @@ impl StoreClient {
 
     async fn read(&mut self, key: KeyNumber) -> anyhow::Result<StoreReply> {
         let request = self.dialect.get(key);
-        self.stream.write_all(request).await.context(StoreDisconnected)?;
+        self.stream.send(request).await.context(StoreDisconnected)?;
         self.receive().await
     }
 

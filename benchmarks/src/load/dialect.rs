@@ -16,10 +16,16 @@ use std::net::SocketAddr;
 use serde_json::Value;
 
 use super::{KeyNumber, WriteNumber};
+use crate::http::ClientCredentials;
 pub(crate) use couch::{DATABASE_PATH, Revisions};
 
 /// The client side of a protocol on one connection, without pipelining.
 pub(super) trait Dialect: fmt::Debug {
+    /// Returns the credentials to connect with.
+    fn credentials(&self) -> ClientCredentials {
+        ClientCredentials::default()
+    }
+
     /// Returns the handshake messages. Each is answered before the next is sent.
     fn handshake(&mut self) -> Vec<Vec<u8>> {
         Vec::new()
@@ -52,6 +58,8 @@ pub(super) struct StoreReply {
 pub(crate) enum StoreProtocol {
     /// Tombolo's REST API.
     Tombolo,
+    /// The same over TLS, with a token on each request.
+    SecureTombolo(ClientCredentials),
     /// RESP 2: SET and GET.
     Redis,
     /// Postgres' extended protocol: prepared statements on a table with a `jsonb` column.
@@ -65,7 +73,10 @@ pub(crate) enum StoreProtocol {
 impl StoreProtocol {
     pub(super) fn dialect(&self, server: SocketAddr) -> anyhow::Result<Box<dyn Dialect>> {
         Ok(match self {
-            Self::Tombolo => Box::new(tombolo::Tombolo::new(server)),
+            Self::Tombolo => Box::new(tombolo::Tombolo::new(server, ClientCredentials::default())),
+            Self::SecureTombolo(credentials) => {
+                Box::new(tombolo::Tombolo::new(server, credentials.clone()))
+            }
             Self::Redis => Box::new(redis::Redis::new()),
             Self::Postgres => Box::new(postgres::Postgres::new()?),
             Self::Etcd => Box::new(etcd::Etcd::new(server)),

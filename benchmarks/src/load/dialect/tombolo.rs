@@ -6,7 +6,7 @@ use anyhow::Context as _;
 use serde_json::Value;
 
 use super::{Dialect, StoreReply};
-use crate::http;
+use crate::http::{self, ClientCredentials};
 use crate::load::request::Template;
 use crate::load::{ITEMS_PATH, KeyNumber, WriteNumber, value};
 
@@ -14,18 +14,29 @@ use crate::load::{ITEMS_PATH, KeyNumber, WriteNumber, value};
 pub(super) struct Tombolo {
     put: Template,
     get: Template,
+    credentials: ClientCredentials,
 }
 
 impl Tombolo {
-    pub(super) fn new(server: SocketAddr) -> Self {
+    pub(super) fn new(server: SocketAddr, credentials: ClientCredentials) -> Self {
         let path = format!("{ITEMS_PATH}{}", KeyNumber(0));
         let put = http::request(server, "PUT", &path, Some(&value(WriteNumber(0))));
         let get = http::request(server, "GET", &path, None);
-        Self { put: Template::new(put), get: Template::new(get) }
+        let [put, get] = [put, get].map(|request| Template::new(credentials.authorize(request)));
+        Self { put, get, credentials }
     }
 }
 
 impl Dialect for Tombolo {
+    fn credentials(&self) -> ClientCredentials {
+        self.credentials.clone()
+    }
+
+    /// A region closes a connection whose first request is late, and the other connections' TLS handshakes take time.
+    fn handshake(&mut self) -> Vec<Vec<u8>> {
+        Vec::from_iter(self.credentials.uses_tls().then(|| self.get(KeyNumber(0)).to_vec()))
+    }
+
     fn put(&mut self, key: KeyNumber, stamp: WriteNumber) -> &[u8] {
         self.put.patch(key, stamp)
     }
@@ -67,12 +78,22 @@ mod tests {
     fn a_request_is_the_one_written_out() {
         let server = "127.0.0.1:7401".parse().unwrap();
         let (key, stamp) = (KeyNumber(90_417), WriteNumber(12_000_300_000_045));
-        let mut tombolo = Tombolo::new(server);
+        let mut tombolo = Tombolo::new(server, ClientCredentials::default());
         let path = "/v1/tables/bench/items/k0090417";
         let put = http::request(server, "PUT", path, Some(&value(stamp)));
         assert_eq!(tombolo.put(key, stamp), put.as_bytes());
         let get = http::request(server, "GET", path, None);
         assert_eq!(tombolo.get(key), get.as_bytes());
+    }
+
+    #[test]
+    fn every_request_carries_the_token() {
+        let credentials = ClientCredentials::default().with_token("abc");
+        let mut tombolo = Tombolo::new("127.0.0.1:7401".parse().unwrap(), credentials);
+        let head = "/v1/tables/bench/items/k0000007 HTTP/1.1\r\nAuthorization: Bearer abc\r\nHost:";
+        let put = tombolo.put(KeyNumber(7), WriteNumber(1));
+        assert!(put.starts_with(format!("PUT {head}").as_bytes()));
+        assert!(tombolo.get(KeyNumber(7)).starts_with(format!("GET {head}").as_bytes()));
     }
 
     #[test]

@@ -1,0 +1,76 @@
+//! Connects to a server in plain text, or with TLS and a token.
+
+use std::fmt;
+use std::net::SocketAddr;
+use std::path::Path;
+use std::sync::Arc;
+
+use anyhow::Context as _;
+use rustls::crypto::ring;
+use rustls::pki_types::CertificateDer;
+use rustls::pki_types::pem::PemObject as _;
+use rustls::{ClientConfig, RootCertStore};
+use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt as _};
+use tokio::net::TcpStream;
+use tokio_rustls::TlsConnector;
+
+/// What a client needs to call a server. The default is plain text without a token.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct ClientCredentials {
+    tls: Option<Arc<ClientConfig>>,
+    token: Option<String>,
+}
+
+/// A connection with or without TLS.
+pub(crate) trait ClientStream: AsyncRead + AsyncWrite + Unpin + Send + fmt::Debug {}
+
+impl<S: AsyncRead + AsyncWrite + Unpin + Send + fmt::Debug> ClientStream for S {}
+
+impl dyn ClientStream {
+    /// Writes `bytes`, and leaves none in the buffer of TLS.
+    pub(crate) async fn send(&mut self, bytes: &[u8]) -> std::io::Result<()> {
+        self.write_all(bytes).await?;
+        self.flush().await
+    }
+}
+
+impl ClientCredentials {
+    /// Uses TLS, and trusts only the authority in `ca_file`.
+    #[expect(deprecated, reason = "regions use this provider")]
+    pub(crate) fn trusting(ca_file: &Path) -> anyhow::Result<Self> {
+        let mut roots = RootCertStore::empty();
+        roots.add(CertificateDer::from_pem_file(ca_file)?)?;
+        let config = ClientConfig::builder_with_provider(ring::default_provider().into())
+            .with_safe_default_protocol_versions()?
+            .with_root_certificates(roots)
+            .with_no_client_auth();
+        Ok(Self { tls: Some(Arc::new(config)), token: None })
+    }
+
+    pub(crate) fn with_token(&self, token: &str) -> Self {
+        Self { tls: self.tls.clone(), token: Some(token.to_owned()) }
+    }
+
+    pub(crate) fn uses_tls(&self) -> bool {
+        self.tls.is_some()
+    }
+
+    /// Connects with `TCP_NODELAY`, and completes any TLS handshake.
+    pub(crate) async fn connect(
+        &self,
+        server: SocketAddr,
+    ) -> anyhow::Result<Box<dyn ClientStream>> {
+        let stream = TcpStream::connect(server).await;
+        let stream = stream.with_context(|| format!("cannot connect to {server}"))?;
+        stream.set_nodelay(true)?;
+        let Some(config) = self.tls.clone() else { return Ok(Box::new(stream)) };
+        let stream = TlsConnector::from(config).connect(server.ip().into(), stream).await;
+        Ok(Box::new(stream.with_context(|| format!("the TLS handshake with {server} failed"))?))
+    }
+
+    /// Adds the token to a formatted request.
+    pub(crate) fn authorize(&self, request: String) -> String {
+        let Some(token) = &self.token else { return request };
+        request.replacen("\r\n", &format!("\r\nAuthorization: Bearer {token}\r\n"), 1)
+    }
+}
