@@ -84,9 +84,9 @@ section! {
         /// The start of every key that a JWT can use.
         "key_prefix" key_prefix: PrefixTemplate [None] = PrefixTemplate::default(),
             Allowed::Form("a string with at most one claim in braces, such as users/{sub}/");
-        /// The most requests a second that one subject may send to this region. 0 leaves it to [security].
+        /// The most requests a second that one subject may send to this region. 0 leaves it to the limit for tokens.
         "requests_per_s_max" requests_per_s_max: u32 [Count] = 1_000, range(0, 10_000_000);
-        /// The most connections that one subject may hold to this region. 0 leaves it to [security].
+        /// The most connections that one subject may hold to this region. 0 leaves it to the limit for tokens.
         "connections_max" connections_max: u32 [Count] = 100, range(0, 1_000_000);
     }
 }
