@@ -54,7 +54,7 @@ fn the_page_and_the_demo_walk_through_a_failover() {
     let mut demo = Demo::start(folder.path(), port, &REGIONS, &[]);
     for (command, _) in &steps[..3] {
         let line = match command.strip_prefix("tombolo") {
-            Some(arguments) => format!("{arguments} --url {}\n", url(&demo)),
+            Some(arguments) => format!("{arguments} --url {}\n", url(&demo).replace("http://", "")),
             None => format!("  kill -9 {}\n", demo.pids[1]),
         };
         eventually(&format!("it prints {line}"), || demo.process.log().contains(&line));
