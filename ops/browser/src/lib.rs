@@ -18,7 +18,7 @@ pub use tab::{ENTER, TAB, Tab};
 pub use wait::eventually;
 
 /// The pages of the navigation, as paths below `/console/`.
-pub const PAGES: [&str; 11] = [
+pub const PAGES: [&str; 13] = [
     "overview",
     "map",
     "links",
@@ -30,4 +30,6 @@ pub const PAGES: [&str; 11] = [
     "convergence",
     "members",
     "settings",
+    "tokens",
+    "audit",
 ];

@@ -21,6 +21,8 @@ fn content(page: &str) -> (&str, &str) {
         "convergence" => ("#digests", "eu-west"),
         "members" => ("#member-eu-west", "Confirmed"),
         "settings" => ("#expected", "ap-southeast"),
+        "tokens" => ("#tokens-off", "asks for no token"),
+        "audit" => ("#audit", "/v1/tables/"),
         _ => panic!("no content is expected of {page}"),
     }
 }
