@@ -14,7 +14,7 @@ use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
 
-/// What a client needs to call a server. The default is plain text without a token.
+/// A client's TLS settings and token. The default is plain text without a token.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct ClientCredentials {
     tls: Option<Arc<ClientConfig>>,

@@ -10,7 +10,7 @@ use rustls::pki_types::CertificateDer;
 use rustls::pki_types::pem::PemObject as _;
 use rustls::{ClientConfig, ClientConnection, RootCertStore, StreamOwned};
 
-/// What a client trusts and shows. The default is plain text without a token.
+/// A client's trusted authority and token. The default is plain text without a token.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Credentials {
     /// The file of the trusted authorities, which each new connection reads. It turns TLS on.
