@@ -112,9 +112,17 @@ impl<'a> Bench<'a> {
         baseline_items: u32,
     ) -> anyhow::Result<Self> {
         let mut regions = Vec::new();
+        // The goal for disk use leaves out the journal that is kept for the change feed.
+        let has_feed = binary.has_feed()?;
+        let without_feed = |settings: &mut tombolo_topology::Settings| {
+            if has_feed {
+                settings.changes.bytes_max = 0;
+            }
+        };
         // The regions are separate clusters.
         for name in ["us-east", "eu-west"] {
-            regions.extend(BenchCluster::start(binary, folder, &[name], |_| {}).await?.regions);
+            regions
+                .extend(BenchCluster::start(binary, folder, &[name], without_feed).await?.regions);
         }
         let (small, growing) = regions.pop().zip(regions.pop()).context("expected two regions")?;
         let trials = Cell::default();

@@ -5,13 +5,14 @@ use serde_json::json;
 use crate::Cluster;
 
 /// The pages below those of the navigation, each with a name for its screenshot.
-pub const DETAIL_PAGES: [(&str, &str); 10] = [
+pub const DETAIL_PAGES: [(&str, &str); 11] = [
     ("table-new", "tables/new"),
     ("table-edit", "tables/edit?table=orders"),
     ("table-drop", "tables/drop?table=orders"),
     ("item", "items/item?table=customers&key=alice"),
     ("item-new", "items/new?table=customers"),
     ("item-delete", "items/delete?table=customers&key=alice"),
+    ("transaction", "items/transaction?table=customers"),
     ("failover-plan", "failover?table=orders"),
     ("failover-preview", "failover?table=orders&to=eu-west&kind=unplanned"),
     ("member-remove", "members/remove?region=eu-west"),

@@ -5,6 +5,7 @@
 use core::convert::Infallible;
 
 use tombolo_causality::{Dot, HybridTimestamp};
+use tombolo_datatypes::JsonText;
 use tombolo_protocol::{decode_row, encode_catalog, encode_exceptions, encode_row};
 use tombolo_replication::leader::Applier;
 use tombolo_replication::{
@@ -47,6 +48,11 @@ fn check_under(change: &Change, resolver: usize) {
     assert!(joined.quarantined.is_none() || joined.states.is_empty(), "set aside, and it shows");
     for (_, state) in &joined.states {
         check_round_trip(state, encode_row, |row| decode_row(row));
+        let resolver = ResolverKind::for_type(state.data_type())[0].resolver();
+        let lost = resolver.all_conflicts(state).into_iter().map(|it| it.kept.value);
+        for value in lost.chain([resolver.visible(state).value()]).flatten() {
+            assert!(JsonText::parse(value.to_json().as_str().as_bytes()).is_ok(), "invalid JSON");
+        }
     }
     assert!(encode_catalog(region.catalog()).is_ok(), "a catalog that cannot be written");
     let exceptions: Exceptions =
@@ -63,7 +69,7 @@ fn tables(change: &Change, resolver: usize) -> Catalog {
         _ => &[],
     };
     for table in redefined {
-        let shape = TableShape { strategy: Strategy::MultiLeader, ..table.shape };
+        let shape = TableShape { strategy: Strategy::MultiLeader, ..table.shape.clone() };
         catalog.define(TableDefinition::new(table.id, table.name.clone(), shape));
     }
     let Body::Items(items) = &change.body else { return catalog };
@@ -76,7 +82,13 @@ fn tables(change: &Change, resolver: usize) -> Catalog {
         let Some(resolver) = fitting.get(resolver % fitting.len()).copied() else { continue };
         let Ok(name) = TableName::new(&format!("t{nth}")) else { continue };
         let (strategy, consistency) = (Strategy::MultiLeader, Consistency::Eventual);
-        let shape = TableShape { data_type, resolver, strategy, consistency };
+        let shape = TableShape {
+            data_type,
+            resolver,
+            strategy,
+            consistency,
+            schema: std::sync::Arc::default(),
+        };
         catalog.define(TableDefinition::new(item.table, name, shape));
     }
     catalog

@@ -1,19 +1,25 @@
-//! Fuzzes request bodies: JSON values, patches and table definitions.
+//! Fuzzes request bodies: JSON values, patches, lists of entries and table definitions.
 
 use core::cmp::Ordering;
 
 use serde_json::Value;
-use tombolo_api::bodies::{BodyRefusal, parse_alteration, parse_definition, parse_patch};
+use tombolo_api::bodies::{
+    BodyRefusal, parse_alteration, parse_definition, parse_merge_patch, parse_patch, parse_reads,
+    parse_writes,
+};
 use tombolo_causality::RegionId;
 use tombolo_datatypes::{DataType, JsonFault, JsonText, Operation};
+use tombolo_replication::request::ItemWrite;
 use tombolo_resolvers::ResolverKind;
 
+use crate::documents::check_document;
 use crate::property::check_error;
 
 /// The width of a counter's range.
 const MOVE_MAX: i64 = 2 * ((1 << 53) - 1);
 
-/// Parses `bytes` as a value, a patch of every data type and a table definition.
+/// Parses `bytes` as a value, a patch and a transaction of every data type, a read of several items and a
+/// table definition.
 ///
 /// # Panics
 ///
@@ -25,6 +31,17 @@ pub fn bodies(bytes: &[u8]) {
             Ok(operation) => check_operation(&operation),
             Err(refusal) => check_refusal(&refusal),
         }
+        match parse_merge_patch(bytes, data_type) {
+            Ok(operation) => check_operation(&operation),
+            Err(refusal) => check_refusal(&refusal),
+        }
+        match parse_writes(bytes, data_type) {
+            Ok(writes) => check_writes(bytes, &writes),
+            Err(refusal) => check_refusal(&refusal),
+        }
+    }
+    if let Err(refusal) = parse_reads(bytes) {
+        check_refusal(&refusal);
     }
     let regions: Vec<_> = ["us-east", "eu-west"].iter().flat_map(|n| RegionId::new(n)).collect();
     match parse_definition(bytes, &regions) {
@@ -58,6 +75,7 @@ fn value(bytes: &[u8]) {
                 }
             }
             check_value(&text);
+            check_document(&text);
         }
         (Err(error), oracle) => {
             check_error(&error);
@@ -84,6 +102,23 @@ fn check_value(text: &JsonText) {
     }
 }
 
+/// Checks the entries against `serde_json`, if it can hold the body's numbers.
+fn check_writes(bytes: &[u8], writes: &[ItemWrite]) {
+    let Ok(oracle) = serde_json::from_slice::<Value>(bytes) else { return };
+    assert_eq!(oracle["writes"].as_array().map(Vec::len), Some(writes.len()), "entries are lost");
+    for (index, write) in writes.iter().enumerate() {
+        let entry = &oracle["writes"][index];
+        assert!(
+            entry["table"] == *write.table && entry["key"] == *write.key.as_str(),
+            "another item"
+        );
+        if let Operation::Put(value) = &write.operation {
+            let ours = serde_json::from_str::<Value>(value.as_str()).ok();
+            assert_eq!(ours.as_ref(), entry.get("put"), "another value");
+        }
+    }
+}
+
 fn check_operation(operation: &Operation) {
     match operation {
         Operation::Increment(by) => {
@@ -96,7 +131,7 @@ fn check_operation(operation: &Operation) {
             let both = added.iter().find(|element| removed.contains(element));
             assert_eq!(both, None, "added and removed");
         }
-        Operation::Switch(_) => {}
+        Operation::Switch(_) | Operation::Patch(_) => {}
         other => unreachable!("a patch is no {}", other.name()),
     }
 }

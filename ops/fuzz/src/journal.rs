@@ -127,6 +127,7 @@ fn payload(bytes: &[u8]) {
                 | JournalRecord::Request(bytes)
                 | JournalRecord::Position(bytes)
                 | JournalRecord::Exceptions(bytes)
+                | JournalRecord::Dropped(bytes)
                 | JournalRecord::Unknown { bytes, .. },
             ) => bytes,
             Err(error) => return check_error(&error),

@@ -12,6 +12,7 @@
 mod applied;
 mod bodies;
 mod corpus;
+mod documents;
 mod frames;
 mod journal;
 mod mutator;

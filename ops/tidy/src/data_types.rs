@@ -16,7 +16,7 @@ const ALLOWED: [&str; 8] = [
     // These build samples and placeholders.
     "shared/protocol/src/calls.rs",
     "shared/replication/src/fixtures.rs",
-    "regions/storage/src/test_store.rs",
+    "regions/storage/src/test_store",
     "services/api/src/openapi/",
     // It plants bugs in registers for the simulation.
     "regions/actors/src/planted.rs",

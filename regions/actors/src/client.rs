@@ -11,18 +11,24 @@
 
 mod access;
 mod answer;
+mod batch;
 mod call;
+mod changes;
 mod claim;
 mod forwarding;
 mod home;
 mod read;
+mod reads;
+mod response;
 mod scan;
 mod session;
+mod transaction;
 mod write;
 
 use core::fmt::Debug;
 use core::time::Duration;
 use std::collections::BTreeMap;
+use std::rc::Rc;
 use std::sync::Arc;
 
 use tombolo_causality::{RegionId, ReplicaId, Session, VersionVector};
@@ -32,15 +38,15 @@ use tombolo_replication::idempotency::RequestIdentity;
 use tombolo_replication::leader::{Condition, WriteRefusal};
 use tombolo_replication::read_router::Hop;
 use tombolo_replication::request::{
-    Found, Guarantees, Item, ItemWrite, Returns, WriteOptions, Written, WrittenItem,
+    ENTRIES_MAX, Found, Guarantees, Item, ItemWrite, Returns, WriteOptions, Written,
 };
 use tombolo_replication::{ItemKey, Key, Quorum, TableDefinition, TableName};
 use tombolo_storage::View;
 
 pub use self::answer::Answered;
 use self::call::{Call, ConfirmedWrite, Served};
+pub use self::changes::Subscription;
 use crate::error::{RequestError, SubmitError};
-use crate::leader::AnsweredItems;
 use crate::peers::forwarding::ForwardRequest;
 use crate::region::Region;
 use crate::status::metrics::WriteTimes;
@@ -88,6 +94,9 @@ pub trait HttpForm: Debug {
     /// Packs the whole request for a peer.
     fn to_forward(&self, timeout: Duration) -> ForwardRequest;
 
+    /// Returns true if the request must not travel in this form: earlier releases lack its route or a parameter.
+    fn is_typed_only(&self) -> bool;
+
     /// Returns the headers that continue the request's trace in a peer.
     fn trace_headers(&self) -> Vec<(String, String)>;
 }
@@ -97,7 +106,7 @@ pub trait HttpForm: Debug {
 pub struct Client<'a> {
     region: &'a Region,
     context: &'a mut ClientContext,
-    http: Option<Box<dyn HttpForm + 'a>>,
+    http: Option<Rc<dyn HttpForm + 'a>>,
 }
 
 impl<'a> Client<'a> {
@@ -109,7 +118,7 @@ impl<'a> Client<'a> {
     /// Lets the client forward `form`. A call may then end in [`RequestError::Relayed`].
     #[must_use]
     pub fn with_http_form(self, form: impl HttpForm + 'a) -> Self {
-        Self { http: Some(Box::new(form)), ..self }
+        Self { http: Some(Rc::new(form)), ..self }
     }
 
     /// Reads one item. If it has a value, it must have a version that `condition` names.
@@ -147,7 +156,7 @@ impl<'a> Client<'a> {
         };
         // The session records deletions too, so that the item cannot reappear.
         self.context.session.record_read(state.context());
-        let item = Item::new(id, &state, table.shape.resolver);
+        let item = Item::at(id, &state, table.shape.resolver, self.region.expiry_ms_for(&state));
         if let (Some(Condition::Versions(versions)), Some(_)) = (condition, &item.value) {
             let horizon = view.catalog().horizon_in(&table.id);
             if !versions.iter().any(|version| state.has_version(version, horizon)) {
@@ -166,8 +175,17 @@ impl<'a> Client<'a> {
         options: &WriteOptions,
     ) -> Result<Written, RequestError> {
         let typed = || ItemRequest::Write { writes: writes.to_vec(), options: *options };
+        self.write_change(writes, options, &typed).await
+    }
+
+    async fn write_change(
+        &mut self,
+        writes: &[ItemWrite],
+        options: &WriteOptions,
+        typed: &dyn Fn() -> ItemRequest,
+    ) -> Result<Written, RequestError> {
         let options = &self.authorize_write(writes, options)?;
-        let mut call = self.call(options.guarantees, Some(&typed))?;
+        let mut call = self.call(options.guarantees, Some(typed))?;
         match call.write_items(writes, options).await? {
             Served::Here(confirmed) => self.respond(confirmed, options.returns),
             Served::Elsewhere(reply) => self.receive(reply, |it| match it {
@@ -257,39 +275,13 @@ impl<'a> Client<'a> {
         let ConfirmedWrite { answer, holders } = confirmed;
         self.context.times = answer.times;
         let is_repeated = answer.repetition().is_some();
-        let mut items: Vec<_> = match answer.items {
-            AnsweredItems::Decided(items) => {
-                items.into_iter().map(|item| item.into_response(returns)).collect()
-            }
-            AnsweredItems::Repeated(items, record) => {
-                let mut items = record.repeat(items, returns);
-                for item in items.iter_mut().filter(|item| item.has_current_values) {
-                    self.add_current_values(item, returns)?;
-                }
-                items
-            }
-        };
-        if !self.context.grant().scopes.allows(Scope::Read) {
-            for written in &mut items {
-                written.item.value = None;
-            }
-        }
-        Ok(Written { dot: answer.dot, items, holders, is_repeated })
+        let items = response::respond(self.region, self.context, answer.items, returns)?;
+        Ok(Written { dot: Some(answer.dot), items, holders, is_repeated })
     }
+}
 
-    fn add_current_values(
-        &mut self,
-        written: &mut WrittenItem,
-        returns: Returns,
-    ) -> Result<(), RequestError> {
-        let (view, id) = (self.region.view(), &written.item.id);
-        if let (Some(table), Some(state)) = (view.catalog().by_id(&id.table), view.get(id)?) {
-            self.context.session.record_read(state.context());
-            written.add_current_values(&state, table.shape.resolver, returns);
-        }
-        written.has_current_values = returns == Returns::Value || written.item.value.is_some();
-        Ok(())
-    }
+fn check_entry_count(count: usize) -> Result<(), RequestError> {
+    if count > ENTRIES_MAX { Err(RequestError::TooManyEntries { count }) } else { Ok(()) }
 }
 
 /// Finds a table in `view`. The name is validated only if it is not found.

@@ -1,6 +1,7 @@
 //! A region reports its failures with these errors.
 
 mod failure;
+mod index;
 mod relayed;
 mod request;
 
@@ -15,6 +16,7 @@ use tombolo_tls::TlsError;
 
 pub use tombolo_replication::request::Shortfall;
 
+pub use self::index::IndexError;
 pub use self::relayed::ForwardReply;
 pub(crate) use self::request::LINK_PAUSED;
 pub use self::request::{Obstacle, RequestError};

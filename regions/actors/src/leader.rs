@@ -4,7 +4,9 @@
 //! group is full, it makes them durable together: group commit without a timer. During the sync the mailbox
 //! fills, so a stalled disk leads to 503 answers.
 
+mod announcements;
 mod answer;
+mod batches;
 mod commands;
 mod continuation;
 mod drafts;
@@ -35,6 +37,7 @@ use tombolo_storage::{DiskSpace, Overlay, SPACE_RETRY_INTERVAL, SealedLayer, Sto
 
 pub(crate) use self::answer::AnsweredItems;
 pub use self::answer::WriteAnswer;
+pub(crate) use self::batches::{AnsweredRun, SubmitBatch};
 pub(crate) use self::drafts::{CheckWritable, DraftChange, Drafted};
 use self::group_commit::PendingGroup;
 pub(crate) use self::group_commit::ReleaseSegments;
@@ -170,6 +173,7 @@ impl LeaderActor {
         if let Some(sealed) = parts.sealed {
             leader.materialize(sealed, ctx);
         }
+        leader.continue_slices(ctx);
         leader
     }
 
@@ -209,7 +213,7 @@ impl LeaderActor {
         refusal: WriteRefusal,
         reply: oneshot::Sender<Result<T, SubmitError>>,
     ) {
-        if matches!(refusal, WriteRefusal::VersionMismatch) {
+        if matches!(refusal.cause(), WriteRefusal::VersionMismatch) {
             self.metrics.conditions_unmet.inc();
         }
         self.when_durable(move |result| {

@@ -3,6 +3,8 @@
 mod access;
 mod agreement;
 mod definitions;
+mod expiry;
+mod feed;
 mod members;
 mod staleness;
 mod waits;
@@ -10,7 +12,9 @@ mod waits;
 use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::sync::Arc;
+use std::time::Instant;
 
+use actix::{Handler, Message};
 use tokio::sync::oneshot;
 use tombolo_causality::{RegionId, ReplicaId};
 use tombolo_replication::clock_skew::WrongClock;
@@ -29,7 +33,7 @@ use crate::cluster::homes::Homes;
 use crate::cluster::tables::TableAnswer;
 use crate::error::{StartError, SubmitError, TableError, UnknownPeer};
 use crate::host::clock;
-use crate::leader::{Recall, Stop, Submit, WriteAnswer};
+use crate::leader::{AnsweredRun, LeaderActor, Recall, Stop, Submit, SubmitBatch, WriteAnswer};
 use crate::peers::links::{Link, LinkStatus};
 use crate::recovery::backups::{CompletedBackup, LastBackups, RegionBackupError};
 use crate::recovery::verification::{PeerVerification, Verification, VerifyError};
@@ -37,6 +41,7 @@ use crate::status::health::Impairment;
 use crate::status::metrics::RegionMetrics;
 use crate::status::observer::Observer;
 
+pub use self::feed::ConsumerPermit;
 pub use self::members::MembershipReport;
 pub use self::waits::{Routed, WaitPermit};
 
@@ -158,21 +163,38 @@ impl Region {
         &self,
         command: WriteCommand,
     ) -> impl Future<Output = Result<WriteAnswer, SubmitError>> + use<> {
-        let enqueued = self.enqueue(command);
+        let command = WriteCommand { clock_ms: self.clock_ms(), ..command };
+        let enqueued = self.enqueue(|enqueued, reply| Submit { command, enqueued, reply });
         async move { enqueued?.await.unwrap_or(Err(SubmitError::Unknown)) }
     }
 
-    fn enqueue(
+    /// Submits a batch's entries for each table in one message. Returns once they are durable here.
+    pub(crate) async fn submit_batch(
         &self,
-        command: WriteCommand,
-    ) -> Result<oneshot::Receiver<Result<WriteAnswer, SubmitError>>, SubmitError> {
+        mut commands: Vec<WriteCommand>,
+    ) -> Result<Vec<Vec<AnsweredRun>>, SubmitError> {
+        let clock_ms = self.clock_ms();
+        for command in &mut commands {
+            command.clock_ms = clock_ms;
+        }
+        let enqueued = self.enqueue(|enqueued, reply| SubmitBatch { commands, enqueued, reply });
+        enqueued?.await.unwrap_or(Err(SubmitError::Unknown))
+    }
+
+    fn enqueue<T, M: Message<Result = ()> + Send + 'static>(
+        &self,
+        message: impl FnOnce(Instant, oneshot::Sender<T>) -> M,
+    ) -> Result<oneshot::Receiver<T>, SubmitError>
+    where
+        LeaderActor: Handler<M>,
+    {
         if let Some(exhausted) = self.0.disk_space.exhausted() {
             // Check here too, because a leader that waits for the disk may not read its mailbox.
             return Err(exhausted.into());
         }
         let (reply, answer) = oneshot::channel();
-        let submit = Submit { command, enqueued: clock::instant(), reply };
-        self.0.leader.try_send(submit).map_err(|error| self.mailbox_error(&error))?;
+        let message = message(clock::instant(), reply);
+        self.0.leader.try_send(message).map_err(|error| self.mailbox_error(&error))?;
         Ok(answer)
     }
 

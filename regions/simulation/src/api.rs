@@ -148,6 +148,10 @@ impl SimulatedApi {
                 ClusterCommand::Table(_) | ClusterCommand::Home { .. },
             ) if self.region.is_catching_up() => Ok(SimulatedReply::CatchingUp),
             ClientOperation::ClusterCommand(order) => Ok(self.run_command(order).await),
+            ClientOperation::Task(task) => {
+                task.0(self.region.clone()).await;
+                Ok(SimulatedReply::Ran)
+            }
             ClientOperation::Read { table, key } => {
                 let found =
                     Client::new(&self.region, context).get(table, &key, None, guarantees).await?;
@@ -178,7 +182,13 @@ impl SimulatedApi {
                     return Ok(SimulatedReply::NothingToSettle);
                 };
                 let operation = Operation::Settle(settlement);
-                let write = ItemWrite { table: table.to_owned(), key, operation, condition: None };
+                let write = ItemWrite {
+                    table: table.to_owned(),
+                    key,
+                    operation,
+                    condition: None,
+                    ttl: tombolo_replication::request::Ttl::Unnamed,
+                };
                 let options = WriteOptions { guarantees, ..WriteOptions::default() };
                 let reply = self.write(context, by, vec![write], options).await?;
                 self.record_path(match verdict {
@@ -247,6 +257,7 @@ impl SimulatedApi {
         }
         options.span = Some(span(by.0, by.1));
         let written = Client::new(&self.region, context).write(&writes, &options).await?;
+        let Some(dot) = written.dot else { return Ok(SimulatedReply::Unknown) };
         if writes.len() > 1 {
             self.record_path(PathKind::SeveralWritten);
         }
@@ -255,7 +266,7 @@ impl SimulatedApi {
             value.map(|value| value_texts(Some(value)))
         };
         Ok(SimulatedReply::Wrote {
-            dot: written.dot,
+            dot,
             context: written.items.iter().flat_map(|it| it.item.version.iter()).collect(),
             shown: written.items.iter().map(shown).collect(),
             repeated: written.is_repeated,

@@ -45,8 +45,13 @@ pub(crate) fn multi_leader_table(
     resolver: ResolverKind,
 ) -> Option<ClusterCommand> {
     let (strategy, consistency) = (Strategy::MultiLeader, Consistency::Eventual);
-    let operation =
-        TableOperation::Define(TableShape { data_type, resolver, strategy, consistency });
+    let operation = TableOperation::Define(TableShape {
+        data_type,
+        resolver,
+        strategy,
+        consistency,
+        schema: std::sync::Arc::default(),
+    });
     let name = TableName::new(name).ok()?;
     Some(ClusterCommand::Table(TableCommand { name, operation, condition: None, request: None }))
 }
@@ -145,7 +150,7 @@ impl SessionClient {
         let may_retry = match &pending.kind {
             ClientOperation::Read { .. } | ClientOperation::ClusterCommand(_) => true,
             ClientOperation::Write { named, .. } => named.is_some(),
-            ClientOperation::Settle { .. } => false,
+            ClientOperation::Settle { .. } | ClientOperation::Task(_) => false,
         };
         if !may_retry || pending.retries >= 3 {
             return None;
@@ -215,7 +220,13 @@ impl SessionClient {
             }),
             _ => None,
         };
-        ItemWrite { table: table.to_owned(), key, operation, condition }
+        ItemWrite {
+            table: table.to_owned(),
+            key,
+            operation,
+            condition,
+            ttl: tombolo_replication::request::Ttl::Unnamed,
+        }
     }
 
     fn idempotency_key(&self) -> IdempotentRequest {
@@ -263,6 +274,7 @@ impl SessionClient {
                     random.below(1_000) * 1_000_000 + self.values * 100 + self.index as u64;
                 Operation::Put(json(&number.to_string()))
             }
+            DataType::Document => unreachable!("only the application writes documents"),
             DataType::Register => {
                 Operation::Put(json(&format!("\"c{}-{}\"", self.index, self.values)))
             }
@@ -276,7 +288,8 @@ mod tests {
 
     #[test]
     fn the_tables_have_every_type_under_every_resolver() {
-        for data_type in DataType::ALL {
+        // The oracle has no model of documents. The application's worlds check them.
+        for data_type in DataType::ALL.into_iter().filter(|it| *it != DataType::Document) {
             for resolver in ResolverKind::for_type(data_type) {
                 let is_it = |table: &(_, _, _)| (table.1, table.2) == (data_type, *resolver);
                 assert!(TABLES.iter().any(is_it), "{data_type} under {resolver}");

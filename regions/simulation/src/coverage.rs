@@ -147,6 +147,10 @@ counted! {
         ForkRewritten => "forked writes rewritten under new ids",
         ForkGivenUp => "forked history given up: no log reaches the fork",
         ForkRecovered => "forked history recovered",
+        Transferred => "transfer committed at a home",
+        IndexCompared => "index compared with a scan",
+        ChangeConsumed => "entry of the change feed consumed",
+        PositionExpired => "consumer scanned again",
         HomeMoved => "home moved by an operator",
         FailoverSeen => "unplanned failover seen by a region",
         Promoted => "survivor promoted",
@@ -171,6 +175,11 @@ impl PathKind {
     /// Returns true if only the worlds of [`crate::WorldPlan::strategies`] take this path.
     pub fn is_strategies_only(self) -> bool {
         self >= Self::HomeMoved
+    }
+
+    /// Returns true if only the worlds of [`crate::WorldPlan::application`] take this path.
+    pub fn is_application_only(self) -> bool {
+        (Self::Transferred..Self::HomeMoved).contains(&self)
     }
 }
 

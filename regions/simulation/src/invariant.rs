@@ -35,6 +35,12 @@ pub enum Invariant {
     Overlap,
     /// At most one global claim is granted, and it wins.
     ClaimedOnce,
+    /// No reader sees part of a transaction, and transfers keep their sum.
+    Atomic,
+    /// An index equals a filtered scan.
+    Indexed,
+    /// A consumer of the change feed misses nothing.
+    Fed,
     /// After healing every table serves in every region.
     Available,
     /// A majority agrees, and so does a promoted survivor. The others follow when they return.
@@ -62,6 +68,9 @@ impl Invariant {
             Self::Linearizable => "writes and strong reads are linearizable",
             Self::Overlap => "no acknowledged write is missed",
             Self::ClaimedOnce => "at most one global claim is granted, and it is kept",
+            Self::Atomic => "no reader sees part of a transaction",
+            Self::Indexed => "an index equals a filtered scan",
+            Self::Fed => "a consumer of the change feed misses nothing",
             Self::Available => "every table serves after the faults end",
             Self::Majority => "a majority can decide, and so can a promoted survivor",
             Self::Alive => "a region keeps running as long as its disk works",

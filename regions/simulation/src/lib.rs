@@ -15,6 +15,7 @@
 //! region depends on it.
 
 mod api;
+mod application;
 mod campaign;
 mod clients;
 mod clock;

@@ -74,6 +74,8 @@ pub(crate) struct Oracle {
     /// True if a region kept parts of streams that no region has in full. The oracle does not track those
     /// parts, so it stops checking values.
     pub(crate) has_partial_streams: bool,
+    /// False if the workload checks its items itself.
+    pub(crate) models_items: bool,
     /// Changes that cannot be applied.
     forged: BTreeSet<Dot>,
     /// The changes rewritten after a fork, by their new dots.
@@ -111,6 +113,7 @@ impl Oracle {
             once_lost: BTreeSet::new(),
             reused: BTreeSet::new(),
             has_partial_streams: false,
+            models_items: true,
             lost_changes: BTreeMap::new(),
         }
     }
@@ -264,7 +267,7 @@ impl Oracle {
                 let shape = &definition.shape;
                 self.tables.insert(definition.id, (shape.data_type, shape.resolver));
             }
-            Body::Items(_) if self.forged.contains(&change.dot) => {}
+            Body::Items(_) if !self.models_items || self.forged.contains(&change.dot) => {}
             Body::Items(_) => {
                 let Some(submission) = self.submission_by_dot.get(&change.dot) else {
                     let dot = change.dot;
@@ -280,7 +283,7 @@ impl Oracle {
                     self.learn_cuts(table, change.dot);
                 }
             }
-            Body::Collect(horizon) => drop(self.horizons.insert(change.dot, horizon.clone())),
+            Body::Collect(horizon, _) => drop(self.horizons.insert(change.dot, horizon.clone())),
             _ => {}
         }
         Ok(())

@@ -42,6 +42,7 @@ pub(crate) struct Outage {
 
 /// The parameters of one world.
 #[derive(Clone, Debug)]
+#[expect(clippy::struct_excessive_bools, reason = "each is a choice of its own")]
 pub struct WorldPlan {
     /// The seed of all randomness.
     pub seed: u64,
@@ -63,6 +64,8 @@ pub struct WorldPlan {
     pub weakening: Option<Weakening>,
     /// True if the strategies workload replaces the multi-leader clients.
     pub(crate) has_strategies: bool,
+    /// True if the application runs in the place of the strategies workload.
+    pub(crate) has_application: bool,
     /// The one lasting fault of a world that has no others.
     pub(crate) outage: Option<Outage>,
     /// True if a witness votes beside the regions. Such a world changes no members.
@@ -155,6 +158,7 @@ impl WorldPlan {
             mutant: None,
             weakening: None,
             has_strategies: false,
+            has_application: false,
             outage: None,
             has_witness: false,
             scenario: None,

@@ -1,5 +1,10 @@
 //! Simulated clients and regions exchange these requests and replies.
 
+use core::fmt;
+use std::sync::Arc;
+
+use futures_util::future::LocalBoxFuture;
+use tombolo_actors::Region;
 use tombolo_causality::{Dot, RegionId, Session, VersionVector};
 use tombolo_datatypes::SettleAction;
 use tombolo_replication::idempotency::IdempotentRequest;
@@ -45,6 +50,20 @@ pub(crate) enum ClientOperation {
     Settle { table: &'static str, key: Key, verdict: SettleAction },
     /// Runs a cluster command.
     ClusterCommand(ClusterCommand),
+    /// Runs calls that report their own results.
+    Task(RegionTask),
+}
+
+/// Work in a region's process, which ends with that process.
+#[derive(Clone)]
+pub(crate) struct RegionTask(
+    pub(crate) Arc<dyn Fn(Region) -> LocalBoxFuture<'static, ()> + Send + Sync>,
+);
+
+impl fmt::Debug for RegionTask {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("calls of the application")
+    }
 }
 
 #[derive(Clone, Debug)]
@@ -79,6 +98,8 @@ pub(crate) enum SimulatedReply {
     Pending,
     /// The request was refused and never takes effect.
     Refused(ErrorCode),
+    /// The task has ended.
+    Ran,
     /// There is nothing to settle.
     NothingToSettle,
     /// This region and all reachable peers are behind the session.

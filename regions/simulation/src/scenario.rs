@@ -96,7 +96,9 @@ mod tests {
             [&FaultKind::PowerCut; 0]
         );
         let is_taken = |path: &&PathKind| Scenario::all().any(|it| it.paths().any(|p| p == **path));
-        let paths = PathKind::ALL.iter().filter(|path| !path.is_strategies_only());
+        let paths = PathKind::ALL
+            .iter()
+            .filter(|path| !path.is_strategies_only() && !path.is_application_only());
         assert_eq!(
             paths.filter(|path| !is_taken(path)).collect::<Vec<_>>(),
             [&PathKind::LinkUp; 0]

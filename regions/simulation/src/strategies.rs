@@ -26,6 +26,7 @@ use self::client::TimelineClient;
 use self::operator::Operator;
 use self::table::WorkloadTable;
 use crate::Random;
+use crate::application::Application;
 use crate::coverage::PathKind;
 use crate::events::{Events, ObservedEvent};
 use crate::invariant::{Invariant, Violation};
@@ -46,8 +47,8 @@ const RECOVERY_MS_MAX: u64 = 90_000;
 
 /// The state that the workload's clients and operator share.
 pub(crate) struct StrategiesWorkload {
-    plan: WorldPlan,
-    names: Vec<RegionId>,
+    pub(crate) plan: WorldPlan,
+    pub(crate) names: Vec<RegionId>,
     wire: Rc<Wire>,
     events: Events,
     /// The source of request numbers and of values.
@@ -77,7 +78,12 @@ impl StrategiesWorkload {
 
     /// Runs to the end and reports the verdict to the world.
     pub(crate) async fn run(self) {
-        self.events.push(ObservedEvent::WorkloadEnded(self.run_and_check().await));
+        let verdict = if self.plan.has_application {
+            Application(&self).run_and_check().await
+        } else {
+            self.run_and_check().await
+        };
+        self.events.push(ObservedEvent::WorkloadEnded(verdict));
     }
 
     async fn run_and_check(&self) -> Result<(), Violation> {
@@ -111,19 +117,19 @@ impl StrategiesWorkload {
         operator.set_absent_region(false).await
     }
 
-    fn is_healed(&self) -> bool {
+    pub(crate) fn is_healed(&self) -> bool {
         self.wire.now_us() >= self.plan.run_ms * 1_000
     }
 
-    fn next_number(&self) -> u64 {
+    pub(crate) fn next_number(&self) -> u64 {
         self.numbers.replace(self.numbers.get() + 1)
     }
 
-    fn record_path(&self, path: PathKind) {
+    pub(crate) fn record_path(&self, path: PathKind) {
         self.events.push(ObservedEvent::PathTaken(0, path));
     }
 
-    async fn send(
+    pub(crate) async fn send(
         &self,
         region: RegionIndex,
         session: Session,
@@ -143,13 +149,13 @@ impl StrategiesWorkload {
     }
 
     /// Pauses before another attempt, unless `table` should have served long ago.
-    async fn wait_to_retry(
+    pub(crate) async fn wait_to_retry(
         &self,
-        table: WorkloadTable,
+        table: &str,
         region: RegionIndex,
     ) -> Result<(), Violation> {
         if self.wire.now_us() > (self.plan.run_ms + RECOVERY_MS_MAX) * 1_000 {
-            let detail = format!("table {} is unavailable in {}", table.name(), self.names[region]);
+            let detail = format!("table {table} is unavailable in {}", self.names[region]);
             return Err(Invariant::Available.violated(detail));
         }
         sleep(RETRY).await;

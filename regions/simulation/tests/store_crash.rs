@@ -27,6 +27,8 @@ mod check;
 mod failure;
 #[path = "store_crash/identity.rs"]
 mod identity;
+#[path = "store_crash/indexes.rs"]
+mod indexes;
 #[path = "store_crash/life.rs"]
 mod life;
 #[path = "store_crash/model.rs"]
@@ -89,6 +91,7 @@ impl History {
         let world = (&mut self.model, &mut self.peer, &mut self.random);
         let mut process = StoreProcess::new(store, identity.replica, world);
         process.recover()?;
+        process.finish_builds()?;
         let view = process.view();
         rebuilt::digests_agree(&view, &self.model)
     }
@@ -182,7 +185,8 @@ fn options(random: &mut Random) -> StoreOptions {
             replay_bytes: [2_000, 1 << 20][usize::try_from(random.below(2)).unwrap()],
             recent_bytes_max: [0, 2_000, 1 << 20][usize::try_from(random.below(3)).unwrap()],
         },
-        cache_bytes: 1 << 16,
+        // The cache also bounds a slice of an index build.
+        cache_bytes: [1 << 10, 1 << 16][usize::try_from(random.below(2)).unwrap()],
         has_state_thread: false,
         requests: tombolo_replication::idempotency::LedgerLimits::default(),
     }

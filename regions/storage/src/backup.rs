@@ -19,8 +19,8 @@ mod target;
 use std::io;
 
 use tombolo_causality::{ReplicaId, VersionVector};
+use tombolo_replication::Digester;
 use tombolo_replication::state_transfer::RecordPosition;
-use tombolo_replication::{Digester, ItemKey};
 
 pub use self::manifest::{BackupManifest, ManifestError};
 pub use self::permissions::make_backups_private;
@@ -28,11 +28,10 @@ pub(crate) use self::restoring::is_half_restored;
 pub use self::restoring::{RestoreError, RestoreOptions, restore, restore_disk};
 pub use self::target::{BackupTarget, BackupTargetError};
 use crate::disk::Disk;
-use crate::item_bytes::item_bytes;
 use crate::layer::weight;
 use crate::state::{BulkRow, Checkpoint, FILE, OpenMode, StateDatabase};
 use crate::view::ListingLimits;
-use crate::{KeyRange, StorageError, View};
+use crate::{StorageError, View};
 
 /// The approximate size of one write transaction. Items are never split.
 const CHUNK_BYTES: usize = 4 << 20;
@@ -136,9 +135,8 @@ fn copy_items(
     let (mut rows, mut bytes) = (Vec::<BulkRow>::new(), 0);
     for definition in tables {
         let (table, collects) = (definition.id, definition.collects_tombstones());
-        for entry in view.scan(&table, &KeyRange::all())? {
+        for entry in view.uncollected(&table)? {
             let (key, item) = entry?;
-            let key = item_bytes(&ItemKey { table, key });
             digester.add(&key, &item);
             bytes += key.len() + weight(&item);
             let has_tombstones = collects && item.may_have_tombstones();

@@ -74,7 +74,7 @@ pub struct StateImporter<'a> {
 
 impl StateImporter<'_> {
     /// Joins a peer's states of divergent items, whose keys must be distinct. Stages nothing if any state is
-    /// refused.
+    /// refused. The changed items then wait for their announcement.
     pub fn repair(
         &mut self,
         table: TableId,
@@ -94,7 +94,10 @@ impl StateImporter<'_> {
         }
         for (item, state) in states {
             match self.overlay.stage_joined(&item, state) {
-                Ok(()) => repaired.changed += 1,
+                Ok(()) => {
+                    repaired.changed += 1;
+                    self.overlay.add_unannounced(item);
+                }
                 Err(error) => repaired.skipped.push(error.into()),
             }
         }

@@ -21,7 +21,12 @@ pub(crate) fn item_bytes(item: &ItemKey) -> ItemBytes {
 
 /// Returns the item's key within a stored key.
 pub(crate) fn key_of(bytes: &[u8]) -> Result<Key, StorageError> {
-    let text = bytes.get(TABLE_BYTES..).and_then(|bytes| core::str::from_utf8(bytes).ok());
+    parse_key(bytes.get(TABLE_BYTES..))
+}
+
+/// Validates the part of a stored key or entry that must hold an item's key.
+pub(crate) fn parse_key(bytes: Option<&[u8]>) -> Result<Key, StorageError> {
+    let text = bytes.and_then(|bytes| core::str::from_utf8(bytes).ok());
     let key = text.and_then(|text| Key::new(text).ok());
     key.ok_or_else(|| StorageError::Mismatched {
         detail: "corrupt key in the state file".to_owned(),

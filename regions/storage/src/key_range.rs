@@ -2,9 +2,10 @@
 //!
 //! Keys sort by their UTF-8 bytes, which is code point order. Bounds are strings and need not be valid keys.
 
-use core::ops::Bound;
-
 use tombolo_replication::Key;
+use tombolo_replication::index::Direction;
+
+use crate::byte_range::ByteRange;
 
 /// A range of keys. The default covers all keys, and each bound narrows it.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -13,6 +14,7 @@ pub struct KeyRange {
     from: String,
     to: Option<String>,
     after: Option<Key>,
+    direction: Direction,
 }
 
 impl KeyRange {
@@ -39,26 +41,35 @@ impl KeyRange {
         Self { to: Some(to.into()), ..self }
     }
 
-    /// Keeps the keys after `key`.
+    /// Keeps the keys that the scan visits after `key`.
     #[must_use]
     pub fn after(self, key: Key) -> Self {
         Self { after: Some(key), ..self }
     }
 
-    /// Returns the tightest lower bound.
-    pub(crate) fn start(&self) -> Bound<&str> {
-        let first = self.prefix.as_str().max(&self.from);
-        match &self.after {
-            Some(key) if key.as_str() >= first => Bound::Excluded(key.as_str()),
-            _ => Bound::Included(first),
-        }
+    /// Sets the order in which the scan visits the keys.
+    #[must_use]
+    pub fn in_order(self, direction: Direction) -> Self {
+        Self { direction, ..self }
     }
 
-    /// Returns true if `key`, which must not precede the start, is in the range. A scan can stop at the first
-    /// false.
-    pub(crate) fn reaches(&self, key: &[u8]) -> bool {
-        key.starts_with(self.prefix.as_bytes())
-            && self.to.as_ref().is_none_or(|to| key < to.as_bytes())
+    /// Returns true if `key` is within the range.
+    pub fn contains(&self, key: &Key) -> bool {
+        self.bytes().contains(key.as_str().as_bytes())
+    }
+
+    /// Returns the keys' bytes, without a table's prefix.
+    pub(crate) fn bytes(&self) -> ByteRange {
+        let start = self.prefix.as_str().max(&self.from).as_bytes().to_vec();
+        // UTF-8 has no byte 255.
+        let beyond_prefix = [self.prefix.as_bytes(), &[u8::MAX]].concat();
+        let end =
+            self.to.as_ref().map_or(&beyond_prefix[..], |to| to.as_bytes().min(&beyond_prefix));
+        let mut range = ByteRange::new(start..end.to_vec(), self.direction);
+        if let Some(after) = &self.after {
+            range.pass(after.as_str().as_bytes());
+        }
+        range
     }
 }
 
@@ -66,30 +77,32 @@ impl KeyRange {
 mod tests {
     use super::*;
 
-    fn key(text: &str) -> Key {
-        Key::new(text).unwrap()
+    fn selected(range: &KeyRange) -> Vec<&'static str> {
+        let (all, range) = (["a", "b", "b\0", "ba", "bc", "b\u{10ffff}", "c"], range.bytes());
+        range.order(all.into_iter()).filter(|key| range.contains(key.as_bytes())).collect()
     }
 
     #[test]
-    fn the_highest_lower_bound_applies() {
-        let start = |range: &KeyRange| range.start().map(str::to_owned);
-        let included = |text: &str| Bound::Included(text.to_owned());
-        assert_eq!(start(&KeyRange::all()), included(""));
-        assert_eq!(start(&KeyRange::all().with_prefix("b").starting_at("a")), included("b"));
-        assert_eq!(start(&KeyRange::all().with_prefix("b").starting_at("ba")), included("ba"));
-        assert_eq!(start(&KeyRange::all().starting_at("b").after(key("a"))), included("b"));
-        let excluded = Bound::Excluded("b".to_owned());
-        assert_eq!(start(&KeyRange::all().starting_at("b").after(key("b"))), excluded);
-        assert_eq!(start(&KeyRange::all().starting_at("a").after(key("b"))), excluded);
+    fn the_tightest_bounds_apply() {
+        let b = || KeyRange::all().with_prefix("b");
+        assert_eq!(selected(&b().starting_at("a")), ["b", "b\0", "ba", "bc", "b\u{10ffff}"]);
+        assert_eq!(selected(&b().starting_at("bb").before("d")), ["bc", "b\u{10ffff}"]);
+        assert_eq!(selected(&b().before("bc")), ["b", "b\0", "ba"]);
+        assert!(selected(&b().before("")).is_empty() && selected(&b().starting_at("c")).is_empty());
     }
 
     #[test]
-    fn the_lowest_upper_bound_applies() {
-        let range = KeyRange::all().with_prefix("b").before("bc");
-        for (key, reached) in [("b", true), ("bbz", true), ("bc", false), ("c", false)] {
-            assert_eq!(range.reaches(key.as_bytes()), reached, "{key}");
+    fn a_range_resumes_after_a_key_in_either_direction() {
+        for (after, ascending, descending) in [
+            ("a", &["b", "b\0", "ba"][..], &[][..]),
+            ("b", &["b\0", "ba"], &[]),
+            ("b\0", &["ba"], &["b"]),
+            ("c", &[], &["ba", "b\0", "b"]),
+        ] {
+            let range =
+                KeyRange::all().starting_at("b").before("bc").after(Key::new(after).unwrap());
+            assert_eq!(selected(&range), ascending);
+            assert_eq!(selected(&range.in_order(Direction::Descending)), descending);
         }
-        assert!(KeyRange::all().reaches(&[0xff; 600]));
-        assert!(!KeyRange::all().before("").reaches(b"a"));
     }
 }

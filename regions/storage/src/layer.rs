@@ -7,8 +7,10 @@
 //! The versions of a large item share most of their memory. The layer counts the rest of each version, and the
 //! overlay adds the shared part once.
 
+mod hints;
+
 use core::ops::Bound;
-use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 
 use crossbeam_skiplist::map::Entry;
@@ -16,9 +18,11 @@ use crossbeam_skiplist::{SkipMap, SkipSet};
 use tombolo_datatypes::{Footprint, ItemState};
 
 use tombolo_replication::idempotency::LedgerRecord;
+use tombolo_replication::index::IndexId;
 use tombolo_replication::state_transfer::RecordPosition;
 use tombolo_replication::tentative::VoidWrite;
 
+use crate::byte_range::ByteRange;
 use crate::item_bytes::ItemBytes;
 use crate::versions::Versions;
 
@@ -28,6 +32,12 @@ pub(crate) struct Layer {
     items: SkipMap<ItemBytes, Arc<Versions>>,
     /// The keys of items that were contested in any version, even if they no longer are.
     contested: SkipSet<Box<[u8]>>,
+    /// The index entries of the items, each after its index's id.
+    hints: SkipSet<Box<[u8]>>,
+    /// The indexes that lack entries until this layer is materialized.
+    unbuilt: SkipSet<IndexId>,
+    /// The inverted earliest deadline of any version, so that the default stands for none.
+    inverted_deadline: AtomicU64,
     /// The idempotency records and their commits, in change order.
     requests: Mutex<Vec<(u64, LedgerRecord)>>,
     /// The expired idempotency records, in this layer or below it.
@@ -52,7 +62,7 @@ impl Layer {
         state: Arc<ItemState>,
         oldest_read: u64,
     ) -> Arc<Versions> {
-        self.note_contested(key, &state);
+        self.note(key, &state);
         let mut is_new = false;
         let entry = self.items.get_or_insert_with(key.into(), || {
             is_new = true;
@@ -76,7 +86,7 @@ impl Layer {
         state: Arc<ItemState>,
         oldest_read: u64,
     ) {
-        self.note_contested(key, &state);
+        self.note(key, &state);
         self.replace(versions, commit, state, oldest_read);
     }
 
@@ -86,7 +96,7 @@ impl Layer {
         for item in items {
             item.prune(oldest_read, |state| dropped += version_weight(state));
         }
-        self.bytes.fetch_sub(dropped, Ordering::Relaxed);
+        self.remove_weight(dropped);
     }
 
     fn replace(&self, versions: &Versions, commit: u64, state: Arc<ItemState>, oldest_read: u64) {
@@ -94,10 +104,14 @@ impl Layer {
         let mut dropped = 0;
         versions.push(commit, state, oldest_read, |state| dropped += version_weight(state));
         self.add_weight(added);
-        self.bytes.fetch_sub(dropped, Ordering::Relaxed);
+        self.remove_weight(dropped);
     }
 
-    fn note_contested(&self, key: &[u8], state: &ItemState) {
+    /// Records the deadline of `state`, and whether it is contested.
+    fn note(&self, key: &[u8], state: &ItemState) {
+        if let Some(deadline_ms) = state.collectable_at() {
+            self.inverted_deadline.fetch_max(!deadline_ms, Ordering::Relaxed);
+        }
         if state.is_contested() && !self.contested.contains(key) {
             self.add_weight(KEY_BYTES + key.len());
             self.contested.insert(key.into());
@@ -158,13 +172,11 @@ impl Layer {
         self.items.get(key)?.value().at(commit)
     }
 
-    /// Iterates over the newest item states in key order, starting at `from`.
+    /// Iterates over the newest item states in key order.
     pub(crate) fn newest(
         &self,
-        from: Bound<&[u8]>,
     ) -> impl Iterator<Item = (Entry<'_, ItemBytes, Arc<Versions>>, Arc<ItemState>)> {
-        let entries = self.items.range::<[u8], _>((from, Bound::Unbounded));
-        entries.filter_map(|entry| {
+        self.items.iter().filter_map(|entry| {
             let state = entry.value().at(u64::MAX)?;
             Some((entry, state))
         })
@@ -174,28 +186,33 @@ impl Layer {
         self.bytes.fetch_add(bytes, Ordering::Relaxed);
     }
 
+    fn remove_weight(&self, bytes: usize) {
+        self.bytes.fetch_sub(bytes, Ordering::Relaxed);
+    }
+
+    /// Returns the earliest deadline that any version has had.
+    pub(crate) fn earliest_deadline(&self) -> Option<u64> {
+        Some(!self.inverted_deadline.load(Ordering::Relaxed)).filter(|it| *it < u64::MAX)
+    }
+
     /// Returns the approximate memory use plus the size of changes without items. Zero means an empty layer.
     pub(crate) fn bytes(&self) -> usize {
         self.bytes.load(Ordering::Relaxed)
     }
 
-    /// Iterates in key order over the items as of `commit`, starting at `from`.
+    /// Iterates over the items within `range` as of `commit`.
     pub(crate) fn iter(
         self: Arc<Self>,
-        from: Bound<Box<[u8]>>,
+        mut range: ByteRange,
         commit: u64,
     ) -> impl Iterator<Item = (Box<[u8]>, Arc<ItemState>)> {
-        let mut last = from;
         core::iter::from_fn(move || {
-            let mut entry = self.items.lower_bound(last.as_ref().map(|key| &**key))?;
-            loop {
-                if let Some(state) = entry.value().at(commit) {
-                    let key: Box<[u8]> = entry.key()[..].into();
-                    last = Bound::Excluded(key.clone());
-                    return Some((key, state));
-                }
-                entry = entry.next()?;
-            }
+            let (key, state): (Box<[u8]>, _) =
+                range.order(self.items.range::<[u8], _>(range.bounds())).find_map(|entry| {
+                    entry.value().at(commit).map(|it| (entry.key()[..].into(), it))
+                })?;
+            range.pass(&key);
+            Some((key, state))
         })
     }
 }
@@ -222,8 +239,10 @@ fn undo_weight(state: &ItemState) -> usize {
 mod tests {
     use tombolo_causality::{Dot, HybridTimestamp, Incarnation, RegionId, ReplicaId};
     use tombolo_datatypes::{DataType, Delta, JsonText, RegisterDelta};
+    use tombolo_replication::index::Direction;
 
     use super::*;
+    use crate::KeyRange;
 
     fn state() -> Arc<ItemState> {
         Arc::new(ItemState::new(DataType::Register))
@@ -272,14 +291,14 @@ mod tests {
         for (key, commit) in [("b", 1), ("a", 2), ("b", 3), ("c", 9), ("ab", 4)] {
             layer.insert(key.as_bytes(), commit, state(), 0);
         }
-        let keys = |from, commit| -> Vec<String> {
-            let items = Arc::clone(&layer).iter(from, commit);
+        let keys = |range: KeyRange, commit| -> Vec<String> {
+            let items = Arc::clone(&layer).iter(range.bytes(), commit);
             items.map(|(key, _)| String::from_utf8_lossy(&key).into_owned()).collect()
         };
-        assert_eq!(keys(Bound::Unbounded, 4), ["a", "ab", "b"]);
-        assert_eq!(keys(Bound::Unbounded, 1), ["b"]);
-        assert_eq!(keys(Bound::Excluded(b"a"[..].into()), 9), ["ab", "b", "c"]);
-        assert_eq!(keys(Bound::Included(b"b"[..].into()), 9), ["b", "c"]);
+        assert_eq!(keys(KeyRange::all(), 4), ["a", "ab", "b"]);
+        assert_eq!(keys(KeyRange::all(), 1), ["b"]);
+        assert_eq!(keys(KeyRange::all().starting_at("b"), 9), ["b", "c"]);
+        assert_eq!(keys(KeyRange::all().in_order(Direction::Descending), 3), ["b", "a"]);
     }
 
     #[test]

@@ -13,6 +13,7 @@ mod amnesia;
 pub mod applied_at;
 pub mod audit;
 pub mod backup;
+mod byte_range;
 pub mod disk;
 mod disk_space;
 mod error;
@@ -21,6 +22,7 @@ mod exhausted;
 mod failing_disk;
 mod identity;
 mod importer;
+mod indexes;
 mod item_bytes;
 pub mod journal;
 mod key_range;
@@ -58,7 +60,7 @@ pub use identity::Identity;
 pub use importer::{Repaired, StateImportError, StateImporter};
 pub use key_range::KeyRange;
 pub use last_caught_up::LastCaughtUp;
-pub use log::{ChangeRun, LogRead, LogReader, RetainedChange};
+pub use log::{ChangeRun, FeedRead, FeedReader, LogRead, LogReader, RetainedChange};
 pub use materializer::{MaterializedLayer, Materializer, SealedLayer};
 pub use outage::mark_running;
 pub use overlay::{CommitGroup, Overlay, RetiredLayer};
@@ -71,4 +73,7 @@ pub use redb_backend::{RedbBackend, WriteBufferOptions};
 pub use removal::Removal;
 pub use state::OpenMode;
 pub use store::{OverlayOptions, Store, StoreOptions};
-pub use view::{ContestedItem, ListingLimits, OfferAnswered, RequestPage, StatePage, View};
+pub use view::{
+    ContestedItem, IndexProgress, IndexRow, ListingLimits, OfferAnswered, RequestPage, StatePage,
+    View,
+};

@@ -4,6 +4,8 @@
 //! stream then makes sequential reads cheap.
 
 mod extent;
+mod feed;
+mod marks;
 mod retained;
 
 use std::collections::BTreeMap;
@@ -12,6 +14,7 @@ use tombolo_causality::ReplicaId;
 use tombolo_protocol::{JournalFrame, JournalRecord, change_dot, decode_position};
 use tombolo_replication::{RunningHash, StreamPosition};
 
+pub use self::feed::{FeedRead, FeedReader};
 pub use self::retained::RetainedChange;
 use crate::StorageError;
 use crate::journal::{JournalPosition, JournalReader, ReadError, StoredFrame};

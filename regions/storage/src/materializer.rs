@@ -1,4 +1,7 @@
-//! The materializer writes sealed layers to the state database and collects tombstones, in the background.
+//! The materializer writes sealed layers to the state database, in the background.
+//!
+//! With each layer it also does one slice of the state's own work: index builds and garbage collection.
+//! Without a layer it does the slice alone.
 
 use std::sync::Arc;
 
@@ -7,7 +10,7 @@ use tombolo_replication::Catalog;
 use crate::StorageError;
 use crate::journal::JournalPosition;
 use crate::layer::Layer;
-use crate::state::{Checkpoint, StateDatabase, StateSnapshot, Sweep};
+use crate::state::{Checkpoint, StateDatabase, StateSnapshot, Sweeps};
 
 /// A layer that is durable in the journal and accepts no more entries.
 #[derive(Debug)]
@@ -20,9 +23,13 @@ pub struct SealedLayer {
 #[derive(Debug)]
 pub struct MaterializedLayer {
     pub(crate) snapshot: Arc<StateSnapshot>,
+    /// False if the commit held only a slice.
+    pub(crate) has_layer: bool,
+    /// True if another slice is due.
+    pub(crate) has_work: bool,
     /// Journal segments before this one are no longer needed for recovery.
     pub replay_from: Option<JournalPosition>,
-    /// The number of rows deleted because they held only collected tombstones.
+    /// The number of rows deleted because they had expired or held only collected tombstones.
     pub collected: u64,
 }
 
@@ -30,22 +37,41 @@ pub struct MaterializedLayer {
 #[derive(Debug)]
 pub struct Materializer {
     state: Arc<StateDatabase>,
-    catalog: Catalog,
-    sweep: Sweep,
+    checkpoint: Checkpoint,
+    sweeps: Sweeps,
 }
 
 impl Materializer {
-    pub(crate) fn new(state: Arc<StateDatabase>, catalog: Catalog) -> Self {
-        Self { state, catalog, sweep: Sweep::default() }
+    pub(crate) fn new(state: Arc<StateDatabase>, checkpoint: Checkpoint) -> Self {
+        Self { state, checkpoint, sweeps: Sweeps::default() }
     }
 
     /// Writes a layer in one durable commit. Layers must arrive in sealing order.
     pub fn materialize(&mut self, sealed: &SealedLayer) -> Result<MaterializedLayer, StorageError> {
-        let SealedLayer { layer, after } = sealed;
-        let collected = self.state.materialize(layer, &self.catalog, after, &mut self.sweep)?;
-        self.catalog = after.catalog.clone();
-        let snapshot = Arc::new(self.state.snapshot()?);
-        Ok(MaterializedLayer { snapshot, replay_from: after.replay_from, collected })
+        let before = core::mem::replace(&mut self.checkpoint, sealed.after.clone());
+        self.write(Some(&sealed.layer), &before.catalog)
+    }
+
+    /// Writes the slice that [`Overlay::begin_slice`](crate::Overlay::begin_slice) has allowed.
+    pub fn write_slice(&mut self) -> Result<MaterializedLayer, StorageError> {
+        self.write(None, &self.checkpoint.catalog.clone())
+    }
+
+    fn write(
+        &mut self,
+        layer: Option<&Layer>,
+        before: &Catalog,
+    ) -> Result<MaterializedLayer, StorageError> {
+        let (Self { state, checkpoint, sweeps }, empty) = (self, Layer::default());
+        let collected = state.materialize(layer.unwrap_or(&empty), before, checkpoint, sweeps)?;
+        let snapshot = Arc::new(state.snapshot()?);
+        Ok(MaterializedLayer {
+            has_layer: layer.is_some(),
+            has_work: sweeps.has_work(&snapshot, &checkpoint.catalog),
+            snapshot,
+            replay_from: checkpoint.replay_from,
+            collected,
+        })
     }
 
     #[cfg(test)]

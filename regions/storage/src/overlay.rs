@@ -6,11 +6,14 @@
 //!                                                                    install ◀─────────┘
 //! ```
 
+mod announcements;
+mod indexing;
+mod sealing;
 mod staging;
 mod tentative;
 mod transfer;
 
-use std::collections::VecDeque;
+use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
 
 use arc_swap::ArcSwap;
@@ -19,13 +22,17 @@ use tombolo_datatypes::ItemState;
 use tombolo_protocol::{JournalFrameBuilder, RegionPosition};
 use tombolo_replication::{Catalog, Exceptions, ItemKey};
 
+use self::indexing::StaleHints;
+use self::sealing::PendingLayer;
+pub use self::sealing::RetiredLayer;
 use self::tentative::TentativeItems;
+use crate::indexes::Indexes;
 use crate::item_bytes::item_bytes;
 use crate::journal::JournalPosition;
 use crate::layer::Layer;
-use crate::materializer::{MaterializedLayer, SealedLayer};
+use crate::materializer::SealedLayer;
 use crate::readers::Readers;
-use crate::state::{Checkpoint, StateSnapshot};
+use crate::state::{Checkpoint, StateSnapshot, Sweeps};
 use crate::versions::Versions;
 use crate::write_cache::WriteCache;
 use crate::{OverlayOptions, StorageError, View};
@@ -56,24 +63,6 @@ impl CommitGroup {
     }
 }
 
-/// A materialized layer and the last view that held it. Dropping them may free many items and take a while.
-#[derive(Debug)]
-pub struct RetiredLayer {
-    _layer: Option<Arc<Layer>>,
-    _view: Arc<View>,
-}
-
-#[derive(Debug)]
-struct PendingLayer {
-    layer: Arc<Layer>,
-    /// The commit of the layer's last group.
-    commit: u64,
-    /// The combined context of the states joined by then.
-    joined: VersionVector,
-    /// The checkpoint after this layer. Set once its last group is durable, then taken for the materializer.
-    after: Option<Checkpoint>,
-}
-
 /// The single writer of the in-memory layers above the state database.
 #[derive(Debug)]
 pub struct Overlay {
@@ -90,8 +79,12 @@ pub struct Overlay {
     active_journaled_bytes: usize,
     /// The sealed layers, oldest first.
     pending: VecDeque<PendingLayer>,
-    /// True while the oldest sealed layer is being materialized.
+    /// True while the materializer writes the oldest sealed layer or a slice.
     is_materializing: bool,
+    /// True if the state waits for the active layer's catalog to build, drop or collect something.
+    is_seal_requested: bool,
+    /// True if the state has a slice of work left.
+    has_work: bool,
     snapshot: Arc<StateSnapshot>,
     /// The commit of the open group.
     commit: u64,
@@ -108,9 +101,13 @@ pub struct Overlay {
     durable_end: JournalPosition,
     /// The catalog that the staged states agree with.
     catalog: Arc<Catalog>,
+    indexes: Indexes,
+    stale: StaleHints,
     tentative: TentativeItems,
     /// The number of writes that the open group voids.
     staged_void: u64,
+    /// The items that have changed without a change, and are not yet announced.
+    unannounced: BTreeSet<ItemKey>,
 }
 
 impl Overlay {
@@ -137,8 +134,13 @@ impl Overlay {
             exceptions: Arc::clone(&view.exceptions),
             joined: recovered.joined,
             catalog: Arc::clone(&view.catalog),
+            indexes: Indexes::of(&view.catalog),
+            stale: StaleHints::default(),
+            is_seal_requested: false,
+            has_work: Sweeps::default().has_work(&snapshot, &view.catalog),
             tentative: TentativeItems::default(),
             staged_void: 0,
+            unannounced: BTreeSet::new(),
             view: Arc::new(ArcSwap::from_pointee(view)),
             readers: Readers::default(),
             oldest_read: 1,
@@ -196,7 +198,7 @@ impl Overlay {
                 || self.active_journaled_bytes >= 2 * self.options.replay_bytes)
     }
 
-    /// Returns true while a layer is being materialized.
+    /// Returns true while a layer or a slice is being written.
     pub fn is_materializing(&self) -> bool {
         self.is_materializing
     }
@@ -233,7 +235,7 @@ impl Overlay {
         self.commit += 1;
         let payload = frame.finish()?;
         let (layer, replaced) = (Arc::clone(&self.active), core::mem::take(&mut self.replaced));
-        self.seal_if_large(commit);
+        self.seal_if_due();
         let (catalog, exceptions) = (Arc::clone(catalog), Arc::clone(&self.exceptions));
         Ok(Some(CommitGroup {
             commit,
@@ -264,6 +266,7 @@ impl Overlay {
         let replaced = self.view.swap(Arc::new(next));
         self.oldest_read = self.readers.supersede(&replaced, group.commit);
         group.layer.prune(&group.replaced, self.oldest_read);
+        self.prune_hints();
         self.durable_end = end;
         if let Some(sealed) = self.pending.iter_mut().find(|s| s.commit == group.commit) {
             sealed.after = Some(Checkpoint {
@@ -275,92 +278,6 @@ impl Overlay {
             });
         }
         self.next_layer()
-    }
-
-    /// Hands out the oldest sealed layer if it is durable and no other is being materialized.
-    ///
-    /// Until the previous layer is installed and retired, views pin the snapshot before it. Writing the next
-    /// layer would then add a third copy instead of reusing those pages.
-    pub fn next_layer(&mut self) -> Option<SealedLayer> {
-        if self.is_materializing {
-            return None;
-        }
-        let oldest = self.pending.front_mut()?;
-        let after = oldest.after.take()?;
-        self.is_materializing = true;
-        Some(SealedLayer { layer: Arc::clone(&oldest.layer), after })
-    }
-
-    /// Replaces the oldest sealed layer with the new snapshot. Drop the result off the critical path.
-    pub fn install(&mut self, materialized: MaterializedLayer) -> RetiredLayer {
-        self.snapshot = materialized.snapshot;
-        self.is_materializing = false;
-        let layer = self.pending.pop_front().map(|pending| pending.layer);
-        let view = self.view.load();
-        let next = View {
-            commit: view.commit,
-            layers: self.layers(),
-            snapshot: Arc::clone(&self.snapshot),
-            vector: Arc::clone(&view.vector),
-            position: Arc::clone(&view.position),
-            catalog: Arc::clone(&view.catalog),
-            exceptions: Arc::clone(&view.exceptions),
-        };
-        drop(view);
-        let commit = next.commit;
-        let view = self.view.swap(Arc::new(next));
-        self.oldest_read = self.readers.supersede(&view, commit);
-        RetiredLayer { _layer: layer, _view: view }
-    }
-
-    /// Seals the active layer for a graceful stop. Returns `None` if it is empty, a group is unpublished, or
-    /// an earlier layer is not installed.
-    pub fn seal_active(&mut self) -> Option<SealedLayer> {
-        let view = self.view.load_full();
-        let in_flight = self.frame.records() > 0 || view.commit + 1 < self.commit;
-        if in_flight || !self.pending.is_empty() || self.active.bytes() == 0 {
-            return None;
-        }
-        let after = Checkpoint {
-            position: (*view.position).clone(),
-            catalog: (*view.catalog).clone(),
-            exceptions: Arc::clone(&view.exceptions),
-            joined: self.joined_ahead(),
-            replay_from: Some(self.durable_end),
-        };
-        let (layer, joined) = (self.rotate_layer(), VersionVector::new());
-        self.pending.push_back(PendingLayer {
-            layer,
-            commit: view.commit,
-            joined,
-            after: Some(after),
-        });
-        self.next_layer()
-    }
-
-    /// Seals only between groups, so that each layer ends exactly at a journal position.
-    fn seal_if_large(&mut self, commit: u64) {
-        let large = self.active.bytes() >= self.options.seal_bytes
-            || self.active_journaled_bytes >= self.options.replay_bytes;
-        if large && self.pending.len() < self.options.sealed_layers_max {
-            let (layer, joined) = (self.rotate_layer(), self.joined_ahead());
-            self.pending.push_back(PendingLayer { layer, commit, joined, after: None });
-        }
-    }
-
-    /// Returns the combined context of joined states, cleared if the region's position covers it.
-    fn joined_ahead(&mut self) -> VersionVector {
-        if !self.is_ahead() {
-            self.joined = VersionVector::new();
-        }
-        self.joined.clone()
-    }
-
-    /// Starts a new active layer and returns the previous one.
-    fn rotate_layer(&mut self) -> Arc<Layer> {
-        self.active_number += 1;
-        self.active_journaled_bytes = 0;
-        core::mem::take(&mut self.active)
     }
 
     fn layers(&self) -> Vec<Arc<Layer>> {

@@ -3,36 +3,37 @@
 //! Each layer is written in key order and made durable by one two-phase commit. The commit also records the
 //! replay position and the free pages, so crash recovery need not walk the file. Readers use snapshots.
 
+mod builds;
 mod bulk_load;
+mod chunks;
+mod deadlines;
+mod edits;
 mod layer_writer;
 mod open_database;
 mod requests;
 mod rows;
+mod snapshot;
 mod tentative;
 mod tombstones;
 
-use core::ops::Bound;
 use std::io;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 
-use redb::{Database, ReadOnlyTable, ReadableDatabase, WriteTransaction};
+use redb::{Database, ReadOnlyTable, ReadTransaction, ReadableDatabase, WriteTransaction};
 use serde::{Deserialize, Serialize};
 use tombolo_causality::VersionVector;
-use tombolo_datatypes::ItemState;
 use tombolo_protocol::{
-    RegionPosition, RowReplicas, decode_catalog, decode_exceptions, decode_position,
-    decode_version, encode_catalog, encode_exceptions, encode_position, encode_version,
+    RegionPosition, decode_catalog, decode_exceptions, decode_position, decode_version,
+    encode_catalog, encode_exceptions, encode_position, encode_version,
 };
 use tombolo_replication::idempotency::LedgerRecord;
-use tombolo_replication::state_transfer::RecordPosition;
 use tombolo_replication::{Catalog, Exceptions};
 
 pub(crate) use self::bulk_load::BulkRow;
+pub(crate) use self::layer_writer::Sweeps;
 use self::open_database::OpenDatabase;
-use self::rows::{decode, read_replicas};
-use self::tentative::TentativeTables;
-pub(crate) use self::tombstones::Sweep;
+pub(crate) use self::snapshot::{ScanEntry, StateSnapshot};
 use crate::disk::{Disk, DiskFile};
 use crate::journal::JournalPosition;
 use crate::outage::RunMarker;
@@ -216,18 +217,18 @@ impl StateDatabase {
     }
 
     pub(crate) fn snapshot(&self) -> Result<StateSnapshot, StorageError> {
-        let transaction = self.database.begin_read()?;
-        match transaction.open_table(ITEMS) {
-            Ok(items) => {
-                let contested = transaction.open_table(CONTESTED)?;
-                let requests = requests::open(&transaction)?;
-                let replicas = Arc::new(read_replicas(&transaction.open_table(META)?)?);
-                let tentative = TentativeTables::open(&transaction)?;
-                Ok(StateSnapshot(Some(Tables { items, replicas, contested, requests, tentative })))
-            }
-            Err(redb::TableError::TableDoesNotExist(_)) => Ok(StateSnapshot(None)),
-            Err(error) => Err(error.into()),
-        }
+        StateSnapshot::new(self.database.begin_read()?)
+    }
+}
+
+/// Opens a table, or returns `None` if it was never created.
+fn open_if_present<K: redb::Key + 'static, V: redb::Value + 'static>(
+    transaction: &ReadTransaction,
+    table: redb::TableDefinition<'_, K, V>,
+) -> Result<Option<ReadOnlyTable<K, V>>, StorageError> {
+    match transaction.open_table(table) {
+        Err(redb::TableError::TableDoesNotExist(_)) => Ok(None),
+        table => Ok(Some(table?)),
     }
 }
 
@@ -261,73 +262,6 @@ fn write_meta(
         meta.insert(REPLAY_FROM, &*bytes)?;
     }
     Ok(())
-}
-
-pub(crate) type ScanEntry = Result<(Box<[u8]>, Arc<ItemState>), StorageError>;
-
-pub(crate) struct StateSnapshot(Option<Tables>);
-
-struct Tables {
-    items: ReadOnlyTable<&'static [u8], &'static [u8]>,
-    replicas: Arc<RowReplicas>,
-    contested: ReadOnlyTable<&'static [u8], ()>,
-    requests: Option<requests::RequestTable>,
-    tentative: TentativeTables,
-}
-
-impl core::fmt::Debug for StateSnapshot {
-    fn fmt(&self, f: &mut core::fmt::Formatter<'_>) -> core::fmt::Result {
-        f.debug_tuple("Snapshot").field(&self.0.is_some()).finish()
-    }
-}
-
-impl StateSnapshot {
-    pub(crate) fn get(&self, key: &[u8]) -> Result<Option<Arc<ItemState>>, StorageError> {
-        let Some(Tables { items, replicas, .. }) = &self.0 else { return Ok(None) };
-        catch_damage(|| {
-            let Some(row) = items.get(key)? else { return Ok(None) };
-            decode(replicas, row.value()).map(Some)
-        })
-    }
-
-    /// Iterates over the items in key order, starting at `from`.
-    pub(crate) fn scan(
-        &self,
-        from: Bound<&[u8]>,
-    ) -> Result<impl Iterator<Item = ScanEntry> + use<>, StorageError> {
-        let Some(Tables { items, replicas, .. }) = &self.0 else {
-            return Ok(guard_scan(None));
-        };
-        let replicas = Arc::clone(replicas);
-        let range = catch_damage(|| Ok(items.range::<&[u8]>((from, Bound::Unbounded))?))?;
-        let entries = range.map(move |entry| {
-            let (key, row) = entry?;
-            Ok((key.value().into(), decode(&replicas, row.value())?))
-        });
-        Ok(guard_scan(Some(entries)))
-    }
-
-    /// Iterates over the idempotency records after `after`, oldest first.
-    pub(crate) fn requests(
-        &self,
-        after: Option<RecordPosition>,
-    ) -> Result<impl Iterator<Item = Result<LedgerRecord, StorageError>> + use<>, StorageError>
-    {
-        let records = self.0.as_ref().and_then(|tables| tables.requests.as_ref());
-        let found =
-            catch_damage(|| records.map(|records| requests::scan(records, after)).transpose())?;
-        Ok(guard_scan(found))
-    }
-
-    /// Iterates in order over the keys of contested items, starting at `from`.
-    pub(crate) fn contested(
-        &self,
-        from: Bound<&[u8]>,
-    ) -> Result<impl Iterator<Item = Result<Box<[u8]>, StorageError>> + use<>, StorageError> {
-        let Some(Tables { contested, .. }) = &self.0 else { return Ok(guard_scan(None)) };
-        let range = catch_damage(|| Ok(contested.range::<&[u8]>((from, Bound::Unbounded))?))?;
-        Ok(guard_scan(Some(range.map(|entry| Ok(entry?.0.value().into())))))
-    }
 }
 
 #[cfg(test)]

@@ -8,7 +8,7 @@ use tombolo_protocol::{
 };
 use tombolo_replication::idempotency::{Ledger, LedgerLimits};
 use tombolo_replication::leader::{Applier, ApplyError};
-use tombolo_replication::{Catalog, Exceptions, SealedChange};
+use tombolo_replication::{Exceptions, SealedChange};
 
 use crate::backup::is_half_restored;
 use crate::disk::Disk;
@@ -279,15 +279,15 @@ impl Replay {
         let mut applier = applier.with_ledger(Ledger::new(options.requests));
         state.requests()?.into_iter().for_each(|record| applier.insert_record(record));
         let snapshot = Arc::new(state.snapshot()?);
-        let catalog: Catalog = materialized.catalog.clone();
-        let at = materialized.replay_from;
+        let (writer, at) =
+            (Materializer::new(state, materialized.clone()), materialized.replay_from);
         let layer = Arc::<Layer>::default();
         let mut overlay = Overlay::new(options.overlay, layer, snapshot, materialized, from);
         overlay.load_tentative()?;
         Ok(Self {
             applier,
             overlay,
-            materializer: Materializer::new(state, catalog),
+            materializer: writer,
             sealed: None,
             materialized: at,
             overflow,
@@ -320,7 +320,7 @@ impl Replay {
                     self.overlay.stage_exceptions(&exceptions)?;
                     self.applier.adopt_exceptions(&exceptions);
                 }
-                JournalRecord::Unknown { .. } => {}
+                JournalRecord::Dropped(_) | JournalRecord::Unknown { .. } => {}
             }
         }
         let Some(group) = self.overlay.close_group(self.applier.catalog())? else { return Ok(()) };
@@ -341,6 +341,7 @@ impl Replay {
             other => StorageError::Mismatched { detail: other.to_string() },
         })?;
         if applied.is_new {
+            self.overlay.replay_announcement(&change);
             let sealed = SealedChange { change, bytes: bytes.into() };
             self.overlay.stage_applied(&sealed, applied, self.applier.catalog())?;
         }

@@ -1,5 +1,7 @@
 //! This fixture lets unit tests step a store and a leader in a temporary directory.
 
+mod indexes;
+
 use std::os::unix::fs::MetadataExt;
 use std::sync::Arc;
 
@@ -141,7 +143,8 @@ impl TestStore {
     pub(crate) fn define(&mut self, name: &str, data_type: DataType) -> TableId {
         let resolver = ResolverKind::for_type(data_type)[0];
         let (strategy, consistency) = (Strategy::MultiLeader, Consistency::Eventual);
-        let shape = TableShape { data_type, resolver, strategy, consistency };
+        let shape =
+            TableShape { data_type, resolver, strategy, consistency, schema: Arc::default() };
         let change = self.leader.define(1, &TableName::new(name).unwrap(), &shape);
         let change = change.unwrap().unwrap();
         let id = TableId(change.dot);
@@ -168,7 +171,7 @@ impl TestStore {
     /// Stages a collection horizon that covers all visible changes.
     pub(crate) fn advance_horizon(&mut self) {
         let horizon = VersionVector::clone(self.view().vector());
-        let change = self.leader.decide_horizon(1, horizon).unwrap().unwrap();
+        let change = self.leader.decide_horizon(1, horizon, None).unwrap().unwrap();
         self.stage(change, None);
     }
 

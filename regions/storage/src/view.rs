@@ -4,10 +4,11 @@
 //! view atomically. A reader sees one consistent state for as long as it holds a view.
 
 mod contested;
+mod index;
 mod listing;
+mod merge;
 mod peer_requests;
 
-use core::ops::Bound;
 use std::sync::Arc;
 
 use tombolo_causality::{Dot, HybridTimestamp, VersionVector};
@@ -17,9 +18,12 @@ use tombolo_replication::tentative::VoidWrite;
 use tombolo_replication::{Catalog, Digest, Digester, Exceptions, ItemKey, Key, TableId};
 
 pub use self::contested::ContestedItem;
+pub use self::index::{IndexProgress, IndexRow};
 pub use self::listing::{ListingLimits, RequestPage, StatePage};
+use self::merge::{Source, merge};
 pub use self::peer_requests::OfferAnswered;
-use crate::item_bytes::{after_prefix, item_bytes, key_of, table_bytes};
+use crate::byte_range::ByteRange;
+use crate::item_bytes::{item_bytes, key_of, table_bytes};
 use crate::layer::Layer;
 use crate::state::{ScanEntry, StateSnapshot};
 use crate::{KeyRange, StorageError};
@@ -73,6 +77,16 @@ impl View {
         self.layers.len()
     }
 
+    /// Returns the earliest [deadline](ItemState::collectable_at) after the time of the collection horizon. It may
+    /// be that of an item which has changed since.
+    pub fn earliest_deadline(&self) -> Result<Option<u64>, StorageError> {
+        let expired_ms = self.catalog.expiry_times().expired_ms;
+        // A layer with an earlier deadline is being sealed, and the state will then list its later ones.
+        let recent = self.layers.iter().filter_map(|layer| layer.earliest_deadline());
+        let stored = self.snapshot.deadline_after(expired_ms)?;
+        Ok(recent.filter(|deadline_ms| *deadline_ms > expired_ms).chain(stored).min())
+    }
+
     /// Returns the highest stamp in this view.
     pub fn stamp_floor(&self) -> HybridTimestamp {
         self.position.stamp_floor
@@ -94,7 +108,7 @@ impl View {
         }
     }
 
-    /// Lazily iterates in key order over a table's items within `range`, including deleted ones.
+    /// Lazily iterates over a table's items within `range`, including deleted ones.
     pub fn scan(
         &self,
         table: &TableId,
@@ -103,15 +117,7 @@ impl View {
         impl Iterator<Item = Result<(Key, Arc<ItemState>), StorageError>> + use<>,
         StorageError,
     > {
-        let prefix = table_bytes(table);
-        let stored = |key: &str| [&prefix[..], key.as_bytes()].concat().into_boxed_slice();
-        let entries = self.entries(&range.start().map(stored))?;
-        let range = range.clone();
-        let is_within =
-            move |key: &[u8]| key.strip_prefix(&prefix[..]).is_some_and(|key| range.reaches(key));
-        let of_table =
-            entries.take_while(move |entry| entry.as_ref().map_or(true, |(key, _)| is_within(key)));
-        Ok(of_table.map(|entry| {
+        Ok(self.entries(&range.bytes().under(&table_bytes(table)))?.map(|entry| {
             let (bytes, state) = entry?;
             Ok((key_of(&bytes)?, state))
         }))
@@ -133,57 +139,39 @@ impl View {
         let mut tables: Vec<_> = self.catalog.iter().map(|definition| definition.id).collect();
         tables.sort_unstable();
         for id in tables.iter().filter(|id| table.is_none_or(|wanted| wanted == *id)) {
-            let prefix = table_bytes(id);
-            let end = after_prefix(prefix);
-            for entry in self.entries(&Bound::Included(prefix[..].into()))? {
+            for entry in self.uncollected(id)? {
                 let (key, state) = entry?;
-                if end.is_some_and(|end| *key >= end[..]) {
-                    break;
-                }
                 digester.add(&key, &state);
             }
         }
         Ok((digester.finish(), digester.items()))
     }
 
-    /// Iterates in key order over each item's newest visible state, starting at `from`.
+    /// Iterates in key order over the items of `table`, without the expired ones that the horizon drops. The
+    /// live data is the same whether or not this region has removed those.
+    pub(crate) fn uncollected(
+        &self,
+        table: &TableId,
+    ) -> Result<impl Iterator<Item = ScanEntry> + use<'_>, StorageError> {
+        let horizon = self.catalog.horizon_in(table);
+        let entries = self.entries(&KeyRange::all().bytes().under(&table_bytes(table)))?;
+        Ok(entries.filter(move |entry| {
+            !entry.as_ref().is_ok_and(|(_, state)| horizon.has_expired(state))
+        }))
+    }
+
+    /// Iterates over the newest visible state of each item within `range`.
     fn entries(
         &self,
-        from: &Bound<Box<[u8]>>,
+        range: &ByteRange,
     ) -> Result<impl Iterator<Item = ScanEntry> + use<>, StorageError> {
-        let mut sources: Vec<core::iter::Peekable<Box<dyn Iterator<Item = ScanEntry>>>> =
-            Vec::new();
+        let mut sources: Vec<Source<Arc<ItemState>>> = Vec::new();
         for layer in &self.layers {
-            let entries = Arc::clone(layer).iter(from.clone(), self.commit).map(Ok);
-            sources.push((Box::new(entries) as Box<dyn Iterator<Item = ScanEntry>>).peekable());
+            sources.push(Box::new(Arc::clone(layer).iter(range.clone(), self.commit).map(Ok)));
         }
-        let stored = self.snapshot.scan(from.as_ref().map(|key| &**key))?;
-        sources.push((Box::new(stored) as Box<dyn Iterator<Item = ScanEntry>>).peekable());
-        Ok(core::iter::from_fn(move || merge_next(&mut sources)))
+        sources.push(Box::new(self.snapshot.scan(range)?));
+        Ok(merge(sources, range.direction()))
     }
-}
-
-/// Pops the smallest key from all sources. On a tie, the first (newest) source wins.
-fn merge_next(
-    sources: &mut [core::iter::Peekable<Box<dyn Iterator<Item = ScanEntry>>>],
-) -> Option<ScanEntry> {
-    let mut smallest: Option<(usize, Box<[u8]>)> = None;
-    for (at, source) in sources.iter_mut().enumerate() {
-        match source.peek() {
-            Some(Err(_)) => return source.next(),
-            Some(Ok((key, _))) if smallest.as_ref().is_none_or(|(_, least)| key < least) => {
-                smallest = Some((at, key.clone()));
-            }
-            _ => {}
-        }
-    }
-    let (at, key) = smallest?;
-    for source in &mut sources[at + 1..] {
-        if source.peek().is_some_and(|entry| entry.as_ref().is_ok_and(|(k, _)| *k == key)) {
-            source.next();
-        }
-    }
-    sources[at].next()
 }
 
 #[cfg(test)]

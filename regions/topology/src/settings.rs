@@ -52,7 +52,7 @@ pub use reference::{Allowed, SettingDoc, Unit, reference};
 pub use region::RegionSettings;
 pub use replication::Replication;
 pub use security::{Listener, Security, TlsMode, TlsSettings};
-pub use storage::{Clock, Items, Journal, Leader, Overlay, Requests, State};
+pub use storage::{Changes, Clock, Items, Journal, Leader, Overlay, Requests, State};
 pub use web::{Admin, HostName, OtlpEndpoint, Telemetry, WebOrigin, WebTextError};
 
 use effective::Origins;
@@ -89,6 +89,8 @@ pub struct Settings {
     pub requests: Requests,
     /// The log of changes.
     pub journal: Journal,
+    /// The change feed.
+    pub changes: Changes,
     /// The changes that are in the journal but not yet in the state file.
     pub overlay: Overlay,
     /// The state file.
@@ -163,6 +165,7 @@ impl Settings {
             items: Items::default(),
             requests: Requests::default(),
             journal: Journal::default(),
+            changes: Changes::default(),
             overlay: Overlay::default(),
             state: State::default(),
             backup: Backup::default(),
@@ -212,6 +215,7 @@ impl Settings {
         self.items.overlay(layers)?;
         self.requests.overlay(layers)?;
         self.journal.overlay(layers)?;
+        self.changes.overlay(layers)?;
         self.overlay.overlay(layers)?;
         self.state.overlay(layers)?;
         self.backup.overlay(layers)?;
@@ -220,7 +224,7 @@ impl Settings {
         self.telemetry.overlay(layers)
     }
 
-    fn sections(&self) -> [SectionValues; 19] {
+    fn sections(&self) -> [SectionValues; 20] {
         [
             self.region.values(),
             self.cluster.values(),
@@ -235,6 +239,7 @@ impl Settings {
             self.items.values(),
             self.requests.values(),
             self.journal.values(),
+            self.changes.values(),
             self.overlay.values(),
             self.state.values(),
             self.backup.values(),
@@ -245,7 +250,7 @@ impl Settings {
     }
 }
 
-fn default_sections() -> [SectionValues; 19] {
+fn default_sections() -> [SectionValues; 20] {
     [
         RegionSettings::without_values(),
         ClusterSettings::default_values(),
@@ -260,6 +265,7 @@ fn default_sections() -> [SectionValues; 19] {
         Items::default().values(),
         Requests::default().values(),
         Journal::default().values(),
+        Changes::default().values(),
         Overlay::default().values(),
         State::default().values(),
         Backup::default().values(),
@@ -269,7 +275,7 @@ fn default_sections() -> [SectionValues; 19] {
     ]
 }
 
-const SECTIONS: [(&str, &[Fact]); 19] = [
+const SECTIONS: [(&str, &[Fact]); 20] = [
     (RegionSettings::NAME, RegionSettings::FACTS),
     (ClusterSettings::NAME, ClusterSettings::FACTS),
     (Listen::NAME, Listen::FACTS),
@@ -283,6 +289,7 @@ const SECTIONS: [(&str, &[Fact]); 19] = [
     (Items::NAME, Items::FACTS),
     (Requests::NAME, Requests::FACTS),
     (Journal::NAME, Journal::FACTS),
+    (Changes::NAME, Changes::FACTS),
     (Overlay::NAME, Overlay::FACTS),
     (State::NAME, State::FACTS),
     (Backup::NAME, Backup::FACTS),

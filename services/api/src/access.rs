@@ -139,7 +139,7 @@ impl Access {
 }
 
 /// Returns the credential of the one `Authorization` header (RFC 6750, section 2.1).
-fn bearer(headers: &HeaderMap) -> Result<&str, BadCredential> {
+pub(crate) fn bearer(headers: &HeaderMap) -> Result<&str, BadCredential> {
     let mut values = headers.get_all(header::AUTHORIZATION);
     let value = values.next().ok_or(BadCredential::Missing)?;
     let text = value.to_str().ok().filter(|_| values.next().is_none());
@@ -165,6 +165,8 @@ impl Route<'_> {
                 | Self::Item { .. }
                 | Self::Items { .. }
                 | Self::History { .. }
+                | Self::Indexes { .. }
+                | Self::Index { .. }
                 | Self::Home { .. }
         )
     }

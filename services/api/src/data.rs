@@ -1,7 +1,10 @@
-//! These handlers serve applications' data: items, scans, conflicts and tables.
+//! These handlers serve applications' data: items, scans, indexes, conflicts and tables.
 
+pub(crate) mod changes;
 pub(crate) mod conflicts;
+pub(crate) mod entries;
 pub(crate) mod history;
+pub(crate) mod indexes;
 pub(crate) mod item_json;
 pub(crate) mod items;
 pub(crate) mod scan;

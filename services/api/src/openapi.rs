@@ -4,8 +4,10 @@
 //! check that the document has exactly the routes, methods and codes that are served.
 
 mod access;
+mod changes;
 mod conflicts;
 mod console;
+mod entries;
 mod examples;
 mod items;
 mod operations;
@@ -30,8 +32,9 @@ use utoipa::openapi::{
     PathItem, PathsBuilder, Ref, RefOr, Required, Response, ResponseBuilder,
 };
 
-use self::operations::{BodySpec, OperationSpec, ResponseSpec};
+use self::operations::{BodySpec, MERGE_PATCH, OperationSpec, ResponseSpec};
 use self::parameters::{Param, ParamLocation};
+use crate::data::changes::EVENT_STREAM;
 use crate::http::route::{ListenerKind, RouteClass, Rule, Verb};
 use crate::request::ApiRequest;
 use crate::request::context::ApiContext;
@@ -136,7 +139,7 @@ fn describe(operation: &OperationSpec, listener: ListenerKind) -> Operation {
         described = described.securities(Some(either)).description(Some(needs));
     }
     let traced: &[&Param] =
-        if operation.verb.is_safe() { &[] } else { &[&parameters::TRACEPARENT] };
+        if operation.class.is_read(operation.verb) { &[] } else { &[&parameters::TRACEPARENT] };
     let common = parameters::ON_EVERY_CALL.iter().chain(traced);
     for parameter in operation.parameters.iter().copied().flatten().chain(common) {
         described = described.parameter(parameter.describe());
@@ -145,6 +148,7 @@ fn describe(operation: &OperationSpec, listener: ListenerKind) -> Operation {
         let mut body =
             RequestBodyBuilder::new().description(Some(meaning)).required(Some(Required::True));
         for media in media {
+            let schema = if *media == MERGE_PATCH { "MergePatch" } else { schema };
             body = body.content(*media, content(schema));
         }
         described = described.request_body(Some(body.build()));
@@ -185,6 +189,9 @@ fn success_response(reply: &ResponseSpec) -> Response {
         with_headers(ResponseBuilder::new().description(reply.meaning), reply.headers);
     if let Some((media, schema)) = reply.body {
         response = response.content(media, content(schema));
+        if schema == changes::PAGE {
+            response = response.content(EVENT_STREAM, content("Text"));
+        }
     }
     response.build()
 }

@@ -18,6 +18,7 @@ use tombolo_causality::RegionId;
 use tombolo_datatypes::{DataType, JsonError};
 use tombolo_protocol::{DecodeError, EncodeError, SessionTokenError};
 use tombolo_replication::access::Denial;
+use tombolo_replication::request::{ErrorCode, Failure};
 use tombolo_replication::{KeyError, TableNameError};
 use tombolo_storage::StorageError;
 
@@ -73,6 +74,9 @@ pub(crate) enum Problem {
     /// The cursor is malformed or damaged.
     #[error("invalid cursor: {0}")]
     BadCursor(#[source] DecodeError),
+    /// The position is not one that a scan or the feed returns.
+    #[error("invalid position: {0}; send `now`, or a position from a scan or the feed")]
+    BadPosition(#[source] DecodeError),
     /// A part of the contract that this version does not have.
     #[error("this release does not support {what}")]
     NotSupportedYet { what: String },
@@ -86,6 +90,23 @@ pub(crate) enum Problem {
     ContentEncoding,
     #[error("the body is longer than {bytes_max} bytes")]
     TooLarge { bytes_max: usize },
+    /// The value or the patch of an entry is too large.
+    #[error("the value is longer than {bytes_max} bytes")]
+    ValueTooLarge { bytes_max: usize },
+    /// The list of a call on several items, or one of its entries, is malformed.
+    #[error("{detail}")]
+    BadEntry { detail: String },
+    #[error("a request takes at most {max} entries")]
+    TooManyEntries { max: usize },
+    /// One entry of a call on several items has a problem.
+    #[error("entry {index}: {detail}")]
+    AtEntry {
+        /// The entry's position, from 0.
+        index: usize,
+        /// The detail of `problem`, which names the entry's item.
+        detail: String,
+        problem: Box<Self>,
+    },
     #[error("the body did not arrive within {timeout:?}")]
     BodyTimeout { timeout: Duration },
     /// The body ended before its declared length, or its chunks are malformed.
@@ -120,6 +141,9 @@ pub(crate) enum Problem {
     },
     #[error("a {data_type} table does not support `fields`")]
     FieldsMismatch { data_type: &'static str },
+    /// Indexes on a type that has none, or a schema beyond its limits.
+    #[error("{detail}")]
+    SchemaMismatch { detail: String },
     /// Regions that are not those of this cluster.
     #[error("{detail}")]
     RegionsMismatch { detail: String },
@@ -208,6 +232,19 @@ pub(crate) enum Problem {
     /// A change of a table failed, or its outcome is unknown.
     #[error(transparent)]
     Table(TableError),
+}
+
+impl Problem {
+    /// Creates a problem with one of the region's codes.
+    pub(crate) fn coded(code: ErrorCode, detail: String) -> Self {
+        Failure::new(code, detail).into()
+    }
+}
+
+impl From<Failure> for Problem {
+    fn from(failure: Failure) -> Self {
+        Self::Request(RequestError::Remote(Box::new(failure)))
+    }
 }
 
 impl From<TableError> for Problem {

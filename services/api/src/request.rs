@@ -6,6 +6,7 @@ pub(crate) mod body;
 pub(crate) mod conditions;
 pub(crate) mod context;
 pub(crate) mod definition;
+pub(crate) mod entries;
 pub(crate) mod forwarding;
 pub(crate) mod guarantees;
 pub(crate) mod idempotency;
@@ -13,6 +14,7 @@ pub(crate) mod patch;
 pub(crate) mod preferences;
 pub(crate) mod query;
 pub(crate) mod sessions;
+pub(crate) mod ttl;
 
 use std::borrow::Cow;
 
@@ -24,7 +26,6 @@ use actix_web::http::{Method, Uri};
 use tombolo_actors::{ClientContext, Guarantees};
 use tombolo_datatypes::JsonText;
 use tombolo_replication::idempotency::RequestIdentity;
-use tombolo_replication::leader::Condition;
 use tombolo_replication::{Key, SpanContext};
 
 use self::audit::AuditTrail;
@@ -58,6 +59,8 @@ pub(crate) struct ApiRequest<'a> {
     pub(crate) payload: Payload,
     /// The session, and the guarantees that the response reports.
     pub(crate) context: ClientContext,
+    /// The token that a forwarded request carries in place of several.
+    pub(crate) joined_token: Option<String>,
     /// The request's span, if it is traced.
     pub(crate) span: Option<SpanContext>,
     /// The sampling decision, which a forwarded request carries.
@@ -112,18 +115,20 @@ impl<'a> ApiRequest<'a> {
 
     /// Answers with `problem`, and names the request's key, table, conflict or member in its detail.
     pub(crate) fn refuse(&self, problem: &Problem, cx: &ApiContext) -> HttpResponse {
-        let expected = match conditions::for_write(self.headers) {
-            Ok(Some(Condition::Absent)) => Expected::Absent,
-            Ok(Some(Condition::Present)) => Expected::Present,
-            _ => Expected::Version,
-        };
+        let expected = Expected::by(conditions::for_write(self.headers).ok().flatten().as_ref());
         let (name, key) = (self.name().ok(), self.key().ok());
         let subject = match (self.route, name.as_deref(), &key) {
             (Some(Route::Item { .. } | Route::History { .. }), Some(table), Some(key)) => {
                 Subject::Item { table, key: key.as_str(), expected }
             }
             (
-                Some(Route::Table { .. } | Route::Items { .. } | Route::Home { .. }),
+                Some(
+                    Route::Table { .. }
+                    | Route::Items { .. }
+                    | Route::Indexes { .. }
+                    | Route::Index { .. }
+                    | Route::Home { .. },
+                ),
                 Some(table),
                 _,
             ) => Subject::Table { table, expected },

@@ -144,6 +144,7 @@ impl RunningServers {
     pub async fn stop(self) -> io::Result<()> {
         self.statistics.abort();
         self.api.console().stop();
+        self.api.streams().stop();
         for handle in &self.handles {
             handle.stop(true).await;
         }

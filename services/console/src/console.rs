@@ -97,7 +97,7 @@ impl Console {
 
     fn document(&self, cx: &Context, request: &Request, path: &str, page: &Page) -> Response {
         let events = if page.refresh.is_some() && request.form.is_none() {
-            format!("events?live={}&{}", url::encode(path), request.query)
+            format!("events?live={}&{}{}", url::encode(path), request.query, page.live_query)
         } else {
             "events".to_owned()
         };

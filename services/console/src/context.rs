@@ -1,5 +1,6 @@
 //! One request as a page sees it: its parameters and a typed REST client.
 
+use std::cell::Cell;
 use std::sync::Arc;
 
 use serde::de::DeserializeOwned;
@@ -9,6 +10,7 @@ use crate::backend::{AdminCall, AdminReply, Backend};
 use crate::cluster::model::Region;
 use crate::command::Command;
 use crate::console::{Access, Console};
+use crate::data::changes::Tail;
 use crate::error::Error;
 use crate::http::Request;
 use crate::peer_cache::Cached;
@@ -29,6 +31,8 @@ pub(crate) struct Context {
     principal: Option<Arc<Principal>>,
     /// The form's fields, then the query's.
     params: Vec<(String, String)>,
+    /// The changes that a live page has read so far.
+    pub(crate) tail: Cell<Option<Tail>>,
 }
 
 impl Context {
@@ -37,7 +41,14 @@ impl Context {
         let query = form_urlencoded::parse(request.query.as_bytes());
         let params = form.into_owned().chain(query.into_owned()).collect();
         let url = format!("{}://{}", if request.is_tls { "https" } else { "http" }, request.host);
-        Self { console, backend, url, principal: request.principal.clone(), params }
+        Self {
+            console,
+            backend,
+            url,
+            principal: request.principal.clone(),
+            params,
+            tail: Cell::default(),
+        }
     }
 
     /// The region that serves the console.

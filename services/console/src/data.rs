@@ -1,7 +1,8 @@
-//! The pages about stored data: tables, items, conflicts, failover and convergence.
+//! The pages about stored data: tables, items, conflicts, changes, failover and convergence.
 //!
 //! A page reads only this region's copy. Fragments that the page loads later ask peers and walk data.
 
+pub(crate) mod changes;
 pub(crate) mod choice;
 mod condition;
 mod conflicts;
@@ -16,6 +17,7 @@ pub(crate) mod paging;
 mod tables;
 #[cfg(test)]
 mod tests;
+mod ttl;
 
 use askama::Template;
 
@@ -36,6 +38,10 @@ pub(crate) async fn route(cx: &Context, method: Method, path: &str) -> Option<Pa
         (Get, "tables/drop") => tables::drop_form(cx).await,
         (Post, "tables/drop") => tables::drop_table(cx).await,
         (Get, "tables/command") => command(tables::command(cx)),
+        (Post, "tables/add-index") => tables::indexes::add(cx).await,
+        (Get, "tables/index-command") => command(tables::indexes::add_command(cx)),
+        (Get, "tables/drop-index") => tables::indexes::drop_form(cx).await,
+        (Post, "tables/drop-index") => tables::indexes::drop_index(cx).await,
         (Get, "items") => items::list(cx).await,
         (Get, "items/item") => items::detail::show(cx).await,
         (Post, "items/item") => items::write::update(cx).await,
@@ -45,6 +51,9 @@ pub(crate) async fn route(cx: &Context, method: Method, path: &str) -> Option<Pa
         (Get, "items/delete") => items::write::delete_form(cx).await,
         (Post, "items/delete") => items::write::delete(cx).await,
         (Post, "items/command") => fragment(items::write::command(cx).await.and_then(command)),
+        (Get, "items/transaction") => items::transaction::form(cx),
+        (Post, "items/transaction") => items::transaction::commit(cx).await,
+        (Get, "changes") => changes::list(cx).await,
         (Get, "conflicts") => conflicts::list(cx).await,
         (_, "conflicts/review") => conflicts::review::show(cx).await,
         (Post, "conflicts/settle") => conflicts::settle::run(cx).await,

@@ -15,6 +15,7 @@ pub(crate) enum NavSection {
     Tables,
     Items,
     Conflicts,
+    Changes,
     Failover,
     Convergence,
     Members,
@@ -25,7 +26,7 @@ pub(crate) enum NavSection {
 
 const NAVIGATION: [(&str, &[NavSection]); 4] = [
     ("Monitor", &[NavSection::Overview, NavSection::Map, NavSection::Links, NavSection::Latency]),
-    ("Data", &[NavSection::Tables, NavSection::Items, NavSection::Conflicts]),
+    ("Data", &[NavSection::Tables, NavSection::Items, NavSection::Conflicts, NavSection::Changes]),
     (
         "Cluster",
         &[NavSection::Failover, NavSection::Convergence, NavSection::Members, NavSection::Settings],
@@ -58,7 +59,7 @@ impl NavSection {
             }
             Self::Tables => true,
             Self::Items => cx.may_read_items() || cx.may_write_items(),
-            Self::Conflicts => cx.may_read_items(),
+            Self::Conflicts | Self::Changes => cx.may_read_items(),
             Self::Tokens | Self::Audit => cx.may_administer_cluster(),
         }
     }
@@ -72,6 +73,7 @@ impl NavSection {
             Self::Tables => "Tables",
             Self::Items => "Items",
             Self::Conflicts => "Conflicts",
+            Self::Changes => "Changes",
             Self::Failover => "Failover",
             Self::Convergence => "Convergence",
             Self::Members => "Members",

@@ -1,6 +1,8 @@
 //! Tests of whole pages, against a mock of a cluster with three regions.
 
 mod alarms;
+mod changes;
+mod documents;
 mod pages;
 mod permissions;
 mod routing;

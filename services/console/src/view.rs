@@ -6,6 +6,7 @@ use askama::Template;
 
 use crate::error::Error;
 pub(crate) use crate::layout::NavSection;
+use crate::url::encode;
 
 pub(crate) type PageResult = Result<Rendered, Error>;
 
@@ -32,6 +33,8 @@ pub(crate) struct Page {
     pub(crate) html: String,
     /// The shortest time between two updates, if the page is live.
     pub(crate) refresh: Option<Duration>,
+    /// Parameters that the updates get beside those of the request, each with a leading `&`.
+    pub(crate) live_query: String,
     pub(crate) failure: Option<Failure>,
 }
 
@@ -82,6 +85,14 @@ impl Rendered {
             page.refresh = Some(interval);
         }
         self
+    }
+
+    /// Like [`Self::live`], for a page whose updates continue from the position `since`.
+    pub(crate) fn live_since(mut self, since: &str) -> Self {
+        if let Self::Page(page) = &mut self {
+            page.live_query = format!("&since={}", encode(since));
+        }
+        self.live()
     }
 
     /// Shows `form` again below an action's `error`, or the error alone if the form cannot be built.

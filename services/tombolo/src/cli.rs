@@ -2,12 +2,15 @@
 
 mod access;
 mod backups;
+mod changes;
 mod client_args;
 mod forks;
 mod items;
 mod operators;
 mod simulate;
 mod strategy;
+mod tables;
+mod ttl;
 mod version;
 
 use std::io;
@@ -23,15 +26,20 @@ pub(crate) use self::access::{
     AuditArgs, CertsArgs, CertsSubcommand, CreateToken, TokensArgs, TokensSubcommand,
 };
 pub(crate) use self::backups::{Backup, Restore};
+pub(crate) use self::changes::Changes;
 pub(crate) use self::client_args::{ClientArgs, DEFAULT_URL, Format};
 pub(crate) use self::forks::RecoverFork;
-pub(crate) use self::items::{Delete, Export, FileFormat, Get, Patch, Put, Scan};
+pub(crate) use self::items::{
+    Delete, Export, FileFormat, Get, Patch, Put, Scan, Selection, Transact,
+};
 pub(crate) use self::operators::{
-    Alter, ConflictsArgs, ConflictsSubcommand, Define, LinksArgs, LinksSubcommand, MembersArgs,
-    MembersSubcommand, RegionsArgs, TablesArgs, TablesSubcommand, Watch,
+    ConflictsArgs, ConflictsSubcommand, LinksArgs, LinksSubcommand, MembersArgs, MembersSubcommand,
+    RegionsArgs, Watch,
 };
 pub(crate) use self::simulate::Simulate;
 pub(crate) use self::strategy::{Failover, StrategyArgs};
+pub(crate) use self::tables::{Alter, Define, SchemaArgs, TablesArgs, TablesSubcommand};
+pub(crate) use self::ttl::TimeToLive;
 
 /// A geo-replicated store in which every region accepts writes.
 ///
@@ -55,16 +63,20 @@ pub(crate) enum CliCommand {
     /// Run a cluster on this machine, with realistic latency between its regions.
     #[command(args = ClientArgs::hidden_except(&[]))]
     Demo(Demo),
-    /// Read an item.
+    /// Read an item, or several from one view.
     Get(Get),
     /// Write an item, or load items from a file.
     Put(Put),
-    /// Apply operations to an item, such as incrementing a counter.
+    /// Apply operations to an item, such as incrementing a counter or changing a document's fields.
     Patch(Patch),
     /// Delete an item.
     Delete(Delete),
-    /// List a table's items in key order.
+    /// Write several items together: all or none.
+    Transact(Transact),
+    /// List a table's items in key order, or look them up in an index.
     Scan(Scan),
+    /// Print the changes of items in causal order.
+    Changes(Changes),
     /// Write the items of a table to standard output, in a format that `put --from` loads.
     Export(Export),
     /// List, create, alter and drop tables.

@@ -14,6 +14,8 @@ use std::sync::OnceLock;
 use std::time::Duration;
 
 use serde::Deserialize;
+use serde_json::json;
+use serde_json::value::RawValue;
 use ureq::Agent;
 use ureq::http::header::AUTHORIZATION;
 use ureq::http::{HeaderValue, Request, Response};
@@ -53,12 +55,26 @@ pub(crate) struct RestCall<'a> {
     headers: Vec<(&'static str, String)>,
     body: Option<Vec<u8>>,
     timeout: Option<Duration>,
+    /// True if the request changes nothing.
+    is_read: bool,
 }
 
 impl<'a> RestCall<'a> {
     pub(crate) fn new(method: &'static str, address: &'a Address, resource: Resource) -> Self {
-        let timeout = Some(ANSWER_TIMEOUT);
-        Self { method, address, resource, headers: Vec::new(), body: None, timeout }
+        let (timeout, is_read) = (Some(ANSWER_TIMEOUT), method == "GET");
+        Self { method, address, resource, headers: Vec::new(), body: None, timeout, is_read }
+    }
+
+    /// Reads several items of `table` from one view. [`RestReply::items`] parses the response.
+    pub(crate) fn read_items<'k>(
+        address: &'a Address,
+        table: &str,
+        keys: impl Iterator<Item = &'k str>,
+        parameters: &[(&'static str, String)],
+    ) -> Self {
+        let reads: Vec<_> = keys.map(|key| json!({"table": table, "key": key})).collect();
+        let call = Self::new("POST", address, Resource::at("/v1/reads").with_all(parameters));
+        Self { is_read: true, ..call }.json(json!({"reads": reads}).to_string())
     }
 
     #[must_use]
@@ -94,13 +110,35 @@ pub(crate) struct RestReply {
     url: String,
 }
 
+/// The response to several reads or writes.
+#[derive(Deserialize)]
+struct Entries<T> {
+    #[serde(alias = "results")]
+    items: Vec<T>,
+}
+
 impl RestReply {
     pub(crate) fn read<'a, T: Deserialize<'a>>(&'a self) -> Result<T, CliError> {
-        let read = serde_json::from_str(&self.body);
-        read.map_err(|error| CliError::BadResponse {
-            url: self.url.clone(),
-            detail: error.to_string(),
-        })
+        self.parse(&self.body)
+    }
+
+    /// Parses a part of the body.
+    pub(crate) fn parse<'a, T: Deserialize<'a>>(&self, part: &'a str) -> Result<T, CliError> {
+        serde_json::from_str(part).map_err(|error| self.invalid(error.to_string()))
+    }
+
+    /// Returns the entries that answer `count` reads or writes, in their order.
+    pub(crate) fn items(&self, count: usize) -> Result<Vec<&RawValue>, CliError> {
+        let Entries { items } = self.read()?;
+        if items.len() == count {
+            Ok(items)
+        } else {
+            Err(self.invalid(format!("expected {count} entries, found {}", items.len())))
+        }
+    }
+
+    fn invalid(&self, detail: String) -> CliError {
+        CliError::BadResponse { url: self.url.clone(), detail }
     }
 }
 
@@ -144,7 +182,7 @@ impl CliClient {
         let address = call.address.or_https_if(self.ca.is_some());
         let (url, agent) =
             (format!("{address}{}", call.resource.target()), self.agent(address.is_https())?);
-        let is_read = call.method == "GET";
+        let is_read = call.is_read;
         let mut request = Request::builder().method(call.method).uri(&url);
         if let Some(authorization) = &self.authorization {
             request = request.header(AUTHORIZATION, authorization);

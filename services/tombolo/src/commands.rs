@@ -3,6 +3,7 @@
 mod audit;
 mod backups;
 mod certs;
+mod changes;
 mod conflicts;
 mod export;
 mod failover;
@@ -18,6 +19,7 @@ mod reports;
 mod scan;
 mod tables;
 mod tokens;
+mod transact;
 mod value;
 mod verify;
 mod watch;
@@ -60,6 +62,8 @@ fn execute(options: &ClientArgs, command: &CliCommand) -> Result<(), CliError> {
         CliCommand::Patch(arguments) => items::patch(&mut cx, arguments),
         CliCommand::Delete(arguments) => items::delete(&mut cx, arguments),
         CliCommand::Scan(arguments) => scan::run(&mut cx, arguments),
+        CliCommand::Transact(arguments) => transact::run(&mut cx, arguments),
+        CliCommand::Changes(arguments) => changes::run(&mut cx, arguments),
         CliCommand::Export(arguments) => export::run(&mut cx, arguments),
         CliCommand::Tables(arguments) => tables::run(&mut cx, arguments),
         CliCommand::Failover(arguments) => failover::run(&mut cx, arguments),

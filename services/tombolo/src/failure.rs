@@ -30,6 +30,9 @@ pub(crate) enum CliError {
         /// The next step, for people.
         advice: String,
     },
+    /// A read of several keys did not find these.
+    #[error("table {table:?} has no item for {keys:?} (no_such_item)")]
+    Missing { table: String, keys: Vec<String> },
     /// The connection failed, so the request had no effect.
     #[error("cannot connect to {url}: {cause}; check the address, and that the region is running")]
     Unreachable { url: String, cause: String },
@@ -163,7 +166,7 @@ impl CliError {
     pub(crate) fn code(&self) -> u8 {
         match self {
             Self::Usage { .. } | Self::Header { .. } => 2,
-            Self::Refused(ProblemReply { status: 404, .. }) => 3,
+            Self::Refused(ProblemReply { status: 404, .. }) | Self::Missing { .. } => 3,
             Self::Refused(ProblemReply { status: 400..=499, .. }) | Self::Different { .. } => 4,
             Self::Advised { failure, .. } => failure.code(),
             Self::Unreachable { .. } | Self::Handshake { .. } => 5,

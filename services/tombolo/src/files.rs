@@ -6,6 +6,7 @@
 mod cell;
 mod columns;
 mod document;
+mod expiry;
 mod fault;
 mod formula;
 mod header;
@@ -21,8 +22,10 @@ mod table;
 mod text;
 
 pub(crate) use self::columns::Columns;
+pub(crate) use self::expiry::ItemExpiry;
 pub(crate) use self::fault::{FileError, FileFault};
 pub(crate) use self::item::{FileItem, ItemContent};
+pub(crate) use self::members::push_quoted;
 pub(crate) use self::position::TextPosition;
 pub(crate) use self::seen_keys::SeenKeys;
 pub(crate) use self::source::{ItemFile, ReadOptions};

@@ -69,6 +69,12 @@ impl io::Write for Report {
     }
 }
 
+/// Prints a remark to standard error.
+pub(crate) fn print_note(note: &str) {
+    // A failed write to standard error cannot be reported.
+    writeln!(io::stderr(), "tombolo: {note}").ok();
+}
+
 /// Creates a progress bar on standard error, if that is a terminal. Without a total in `bytes` it is a
 /// spinner.
 pub(crate) fn progress(bytes: Option<u64>) -> ProgressBar {

@@ -65,6 +65,8 @@ pub(crate) fn run(arguments: &Simulate) -> ExitCode {
             scenario.plan(seed)
         } else if arguments.swarm {
             WorldPlan::swarm(seed)
+        } else if arguments.application {
+            WorldPlan::application(seed)
         } else if arguments.strategies {
             WorldPlan::occasional_outage(seed).unwrap_or_else(|| WorldPlan::strategies(seed))
         } else {
@@ -198,7 +200,9 @@ fn missing(arguments: &Simulate, summary: &CampaignSummary) -> Vec<&'static str>
     let faults = summary.coverage.faults().filter(|(_, count)| *count == 0).map(|(f, _)| f);
     let faults = faults.filter(|fault| fault.is_strategies_only() == arguments.strategies);
     let paths = summary.coverage.paths().filter(|(_, count)| *count == 0).map(|(path, _)| path);
-    let paths = paths.filter(|path| path.is_strategies_only() == arguments.strategies);
+    let paths = paths.filter(|path| {
+        !path.is_application_only() && path.is_strategies_only() == arguments.strategies
+    });
     faults.map(FaultKind::name).chain(paths.map(PathKind::name)).collect()
 }
 
@@ -249,6 +253,8 @@ fn explain(arguments: &Simulate, plan: &WorldPlan, failed: &FailedWorld) -> io::
         format!("--scenario {name:?}")
     } else if arguments.swarm {
         format!("--swarm --run-ms {}", smallest.run_ms)
+    } else if arguments.application {
+        format!("--application --run-ms {}", smallest.run_ms)
     } else if arguments.strategies {
         format!("--strategies --run-ms {}", smallest.run_ms)
     } else {

@@ -58,6 +58,12 @@ impl Session {
         }
     }
 
+    /// Adds the writes and reads of another session.
+    pub fn join(&mut self, other: &Self) {
+        self.written.join(&other.written);
+        self.read.join(&other.read);
+    }
+
     /// Folds the writes into the reads. The session demands the same of every read in half the space.
     pub fn merge(&mut self) {
         self.read.join(&self.written);

@@ -10,8 +10,8 @@ use tombolo_causality::{Dot, ReplicaId, VersionVector};
 
 use crate::{
     Basis, CellDeltas, CellMap, Content, Delta, DeltaHeader, Disputed, Entry, Footprint,
-    ItemLimits, Live, Operation, OperationError, Patch, PatchError, Presence, Renaming, Repair,
-    Tally, VisibleValue, WriteId,
+    ItemLimits, Live, Operation, OperationError, Patch, PatchError, Path, Presence, Renaming,
+    Repair, Tally, VisibleValue, WriteId,
 };
 
 /// Defines the three enums over data types, and `dispatch!`. `$d` is a dollar sign for the inner macro.
@@ -94,6 +94,8 @@ data_types! { $
     Set(SetState),
     /// A boolean that is switched.
     Flag(FlagState),
+    /// A JSON object, merged field by field.
+    Document(DocumentState),
 }
 
 /// The state of a data type. `clone` and [`Self::footprint`] must not grow with the item.
@@ -113,6 +115,10 @@ pub trait Crdt: Clone + Default + Eq + 'static {
     const VALUES: &'static str;
     /// The operations that a patch may name.
     const OPERATIONS: &'static [&'static str];
+    /// True if its paths name fields. Otherwise they are elements.
+    const HAS_FIELDS: bool = false;
+    /// False if the item exists only while it has leaves, whatever its root cell holds.
+    const ROOT_KEEPS_ALIVE: bool = true;
 
     /// Returns the root cell and the leaves.
     fn cells(&self) -> (&Live<Self::Root>, Option<&CellMap<Self::Leaf>>);
@@ -160,6 +166,23 @@ pub trait Crdt: Clone + Default + Eq + 'static {
     /// Returns a winning write that the state keeps beside its root cell.
     fn kept(&self) -> Option<&Entry<Self::Root>> {
         None
+    }
+
+    /// True if a write loses to one in another cell.
+    fn hides_writes(&self) -> bool {
+        false
+    }
+
+    /// Updates what the state derives from its leaves, after a change at `path` or anywhere through
+    /// [`Self::cells_mut`].
+    fn reindex(&mut self, _path: Option<&Path>) {}
+
+    /// Drops the leaves that hold only tombstones within `horizon`, unless `theirs` holds one of them.
+    fn collect(&mut self, horizon: &VersionVector, theirs: Option<&Self>) {
+        let theirs = theirs.and_then(|theirs| theirs.cells().1);
+        if let (_, Some(leaves)) = self.cells_mut() {
+            leaves.collect(horizon, |path, cell| theirs.is_some_and(|it| it.holds_any(path, cell)));
+        }
     }
 
     /// Returns the approximate memory of the state.

@@ -31,6 +31,11 @@ impl DataType {
         dispatch!(self, DataType::<T> => T::parse_patch(patch))
     }
 
+    /// True if its items have fields, which a table may declare.
+    pub fn has_fields(self) -> bool {
+        dispatch!(self, DataType::<T> => T::HAS_FIELDS)
+    }
+
     /// True if a write to `path`, or to the item itself, can lose a conflict.
     pub fn can_lose(self, path: Option<&Path>) -> bool {
         dispatch!(self, DataType::<T> => match path {

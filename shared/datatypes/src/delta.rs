@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use tombolo_causality::{Dot, HybridTimestamp, ReplicaId, VersionVector};
 
 use crate::{
-    CellDeltas, ConflictDecisions, Content, Crdt, DataType, DeltaBody, ItemState, Outcome, Path,
-    Presence, Tally, WriteId,
+    CellDeltas, ConflictDecisions, Content, Crdt, DataType, DeltaBody, Fields, ItemState, Outcome,
+    Path, Presence, Tally, WriteId,
 };
 
 /// The largest encoded size of a replaced dot.
@@ -21,6 +21,8 @@ pub struct Delta {
     pub body: DeltaBody,
     /// The decisions about lost writes, if the delta settles a conflict.
     pub decisions: Option<Box<ConflictDecisions>>,
+    /// The deadline of the write, if it expires.
+    pub deadline: Option<Box<crate::Deadline>>,
 }
 
 /// The new names of the changes after a fork.
@@ -30,6 +32,9 @@ pub trait Renaming {
 
     /// Returns the replica that takes over the later changes of `replica`, if that has forked.
     fn successor(&self, replica: ReplicaId) -> Option<ReplicaId>;
+
+    /// Returns the new names of all changes in `vector`.
+    fn vector(&self, vector: &VersionVector) -> VersionVector;
 
     /// Splits a running total of `replica` into its value at the fork and the successor's share. Returns
     /// `None` if the former is unknown.
@@ -48,7 +53,7 @@ impl Delta {
 
     /// Creates a delta that settles no conflict.
     pub fn new(ctx: Vec<Dot>, body: DeltaBody) -> Self {
-        Self { ctx, body, decisions: None }
+        Self { ctx, body, decisions: None, deadline: None }
     }
 
     /// Marks the write `dot` as replaced, in the item or at a path.
@@ -107,7 +112,9 @@ impl Delta {
     pub fn references_only(&self, has_seen: impl Fn(&Dot) -> bool) -> bool {
         let settled = self.decisions.iter().flat_map(|decisions| decisions.outcomes.keys());
         let replaced = self.superseded_in_leaves().into_iter().flatten().chain(&self.ctx);
+        let mut superseded = self.deadline.iter().flat_map(|deadline| deadline.seen.iter());
         replaced.chain(settled).all(&has_seen)
+            && superseded.all(|(replica, seq)| has_seen(&Dot::new(replica, seq)))
             && dispatch!(&self.body, DeltaBody::<T>(body) => T::references_only(body, &has_seen))
     }
 
@@ -128,6 +135,9 @@ impl Delta {
         });
         if let Some(ConflictDecisions { outcomes, .. }) = delta.decisions.as_deref_mut() {
             *outcomes = outcomes.iter().map(|(dot, outcome)| (to.dot(*dot), *outcome)).collect();
+        }
+        if let Some(deadline) = &mut delta.deadline {
+            deadline.seen = to.vector(&deadline.seen);
         }
         Ok(delta)
     }
@@ -164,7 +174,8 @@ impl Delta {
             let path = decisions.element.as_ref().map_or(0, Path::bytes);
             path + (DOT_BYTES + 1) * decisions.outcomes.len()
         });
-        body + decisions + DOT_BYTES * self.ctx.len()
+        let deadline = self.deadline.as_ref().map_or(0, |it| DOT_BYTES * (1 + it.seen.len()));
+        body + decisions + deadline + DOT_BYTES * self.ctx.len()
     }
 
     /// Returns the most bytes that [`Self::supersede`] adds.
@@ -196,6 +207,10 @@ pub struct Basis {
     pub wins: Presence,
     /// The client's version, if given. All its writes to a touched leaf are replaced, winning or not.
     pub version: Option<VersionVector>,
+    /// The declared fields, if the item is a document.
+    pub fields: Fields,
+    /// True if the write is a global claim, which must not merge with a rival.
+    pub is_claim: bool,
 }
 
 /// The change that carries a delta.
@@ -205,6 +220,13 @@ pub struct DeltaHeader<'a> {
     pub(crate) stamp: HybridTimestamp,
     /// The dots that the delta replaces in the root cell.
     pub(crate) ctx: &'a [Dot],
+}
+
+impl DeltaHeader<'_> {
+    /// Returns the header of the latest possible change of `author`, for a trial.
+    pub(crate) fn latest(author: ReplicaId) -> Self {
+        Self { dot: Dot::new(author, u64::MAX), stamp: HybridTimestamp::MAX, ctx: &[] }
+    }
 }
 
 #[cfg(test)]

@@ -24,17 +24,20 @@ use std::sync::Arc;
 
 use tombolo_causality::{Dot, ReplicaId, VersionVector};
 
-use crate::{Content, Crdt, ItemState};
+use crate::{Content, Crdt, Horizon, ItemState};
 
 impl ItemState {
-    /// Collects the tombstones within `horizon`. Returns true if the item survives.
-    pub fn collect_tombstones(&mut self, horizon: &VersionVector) -> bool {
-        if horizon.is_empty() || !self.may_have_tombstones() {
+    /// Collects the tombstones within `horizon`, or the item if it has expired. Returns true if the item survives.
+    pub fn collect_tombstones<'h>(&mut self, horizon: impl Into<Horizon<'h>>) -> bool {
+        let horizon = horizon.into();
+        let has_expired = horizon.has_expired(self);
+        if horizon.is_empty() || !has_expired && !self.may_have_tombstones() {
             return true;
         }
-        let is_removed = dispatch!(&mut self.value, TypeState(state) => collect(state, horizon));
         // Every change that touched the item must lie within the horizon.
-        let is_gone = is_removed && horizon.descends(&self.context);
+        let is_gone = has_expired
+            || dispatch!(&mut self.value, TypeState(state) => collect(state, &horizon))
+                && horizon.descends(&self.context);
         if is_gone {
             // The deletion may still be undone.
             *self = Self { undo: self.undo.take(), ..Self::new(self.data_type()) };
@@ -47,17 +50,25 @@ impl ItemState {
     /// An item drops single leaves but keeps its context. So a tombstone that `other` still holds is kept: it
     /// may conflict with a concurrent write unknown here. If the item was rolled back, the tombstone may
     /// already be collected, and is recovered from `other`.
-    pub fn collect_before_join(&mut self, other: &Self, horizon: &VersionVector) -> bool {
+    pub fn collect_before_join<'h>(
+        &mut self,
+        other: &Self,
+        horizon: impl Into<Horizon<'h>>,
+    ) -> bool {
+        let horizon = horizon.into();
+        if horizon.has_expired(self) {
+            return self.collect_tombstones(horizon);
+        }
         let contexts = (&self.context, &other.context);
         let keeps_tombstones = dispatch!(&mut self.value, TypeState(ours) => {
-            other.value.of().is_some_and(|theirs| collect_unshared(ours, theirs, contexts, horizon))
+            other.value.of().is_some_and(|theirs| collect_unshared(ours, theirs, contexts, &horizon))
         });
         keeps_tombstones || self.collect_tombstones(horizon)
     }
 
     /// Returns the state without the tombstones within `horizon`, or `None` if nothing survives.
-    pub fn without_tombstones(self: Arc<Self>, horizon: &VersionVector) -> Option<Arc<Self>> {
-        if !self.may_have_tombstones() {
+    pub fn without_tombstones(self: Arc<Self>, horizon: Horizon<'_>) -> Option<Arc<Self>> {
+        if !self.may_have_tombstones() && !horizon.has_expired(&self) {
             return Some(self);
         }
         let mut state = Arc::unwrap_or_clone(self);
@@ -77,18 +88,18 @@ impl ItemState {
             let theirs = theirs.and_then(|theirs| theirs.value.of());
             drop_removed_from_cells(ours, theirs, &stays, horizon);
             ours.drop_removed(theirs, &stays, &is_ahead);
+            ours.reindex(None);
         });
     }
 }
 
 /// Collects the leaves within `horizon`. Returns true if only tombstones in effect remain, all in the root.
 fn collect<T: Crdt>(state: &mut T, horizon: &VersionVector) -> bool {
-    if let (_, Some(leaves)) = state.cells_mut() {
-        leaves.collect(horizon, |_, _| false);
-    }
+    state.collect(horizon, None);
     let (root, leaves) = state.cells();
+    let mut root = root.all().chain(state.kept()).filter(|_| T::ROOT_KEEPS_ALIVE);
     leaves.is_none_or(crate::CellMap::is_empty)
-        && root.all().chain(state.kept()).all(|it| it.value.is_removal() && it.is_in_effect())
+        && root.all(|it| it.value.is_removal() && it.is_in_effect())
 }
 
 /// If both states hold a leaf's tombstone, collects only the other leaves and returns true.
@@ -98,14 +109,17 @@ fn collect_unshared<T: Crdt>(
     (seen, other_seen): (&VersionVector, &VersionVector),
     horizon: &VersionVector,
 ) -> bool {
-    let Some((ours, theirs)) = ours.cells_mut().1.zip(theirs.cells().1) else { return false };
+    let Some((leaves, their_leaves)) = ours.cells_mut().1.zip(theirs.cells().1) else {
+        return false;
+    };
     if other_seen.strictly_descends(seen) {
         // Nothing can have replaced these tombstones here, so they were collected.
-        ours.recover_tombstones(theirs, |dot| horizon.contains(dot) && seen.contains(dot));
+        leaves.recover_tombstones(their_leaves, |dot| horizon.contains(dot) && seen.contains(dot));
     }
-    let shares_tombstones = ours.shares_tombstones(theirs);
+    let shares_tombstones = leaves.shares_tombstones(their_leaves);
+    ours.reindex(None);
     if shares_tombstones {
-        ours.collect(horizon, |path, cell| theirs.holds_any(path, cell));
+        ours.collect(horizon, Some(theirs));
     }
     shares_tombstones
 }

@@ -14,6 +14,7 @@ use crate::{
 pub struct ItemState {
     pub(crate) context: VersionVector,
     pub(crate) value: TypeState,
+    pub(crate) deadlines: crate::Deadlines,
     pub(crate) undo: Option<Box<UndoLog>>,
 }
 
@@ -26,7 +27,7 @@ impl ItemState {
 
     /// Rebuilds an item from its stored parts.
     pub fn from_parts(context: VersionVector, value: TypeState) -> Self {
-        Self { context, value, undo: None }
+        Self { context, value, deadlines: Vec::new(), undo: None }
     }
 
     /// Returns the item's version: per replica, the highest sequence that touched it.
@@ -57,6 +58,9 @@ impl ItemState {
     /// Passes the live values and their writes to `part`. It omits all that regions collect.
     pub fn digest(&self, part: &mut dyn FnMut(&[u8])) {
         dispatch!(&self.value, TypeState(state) => state.digest(part));
+        if let Some(at_ms) = self.collectable_at() {
+            part(&at_ms.to_be_bytes());
+        }
     }
 
     /// Returns the latest write that makes the item exist, and an operation that leaves its value as it is.
@@ -102,6 +106,7 @@ impl ItemState {
             }
         }
         self.context.learn(dot);
+        self.apply_deadline(dot, delta.deadline.as_deref());
         true
     }
 
@@ -111,6 +116,7 @@ impl ItemState {
             let Some(theirs) = other.value.of() else { return };
             state.join(&self.context, theirs, &other.context);
         });
+        self.join_deadlines(other);
         self.context.join(&other.context);
     }
 }

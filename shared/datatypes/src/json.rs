@@ -5,14 +5,21 @@
 //! object, surrogates come in pairs (RFC 7493, I-JSON), and depth is bounded.
 
 mod escapes;
+mod lookup;
+mod members;
 mod number;
 mod order;
 mod scan;
+mod sort_key;
 mod tree;
 
 use core::cmp::Ordering;
 use core::fmt;
 use std::sync::Arc;
+
+pub(crate) use self::escapes::escaped;
+pub(crate) use self::members::{members, object, parts, string};
+pub(crate) use self::order::compare;
 
 /// A validated, compact JSON text. Clones share the text.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -94,7 +101,7 @@ impl JsonText {
     /// Equivalent texts such as 1 and 1.0 are ordered by their bytes, so only identical texts are equal.
     /// Takes n log n time in the text, however large its exponents.
     pub fn cmp_value(&self, other: &Self) -> Ordering {
-        order::compare(&self.0, &other.0)
+        compare(&self.0, &other.0)
     }
 
     /// True if both texts denote the same value. Numbers compare exactly, strings by their characters, and
@@ -121,9 +128,7 @@ impl JsonText {
     /// Returns a scalar's canonical text: a string with minimal escapes, or any other scalar unchanged.
     pub fn canonical_scalar(&self) -> Option<Self> {
         match self.0.strip_prefix('"').and_then(|rest| rest.strip_suffix('"')) {
-            Some(raw) if raw.contains('\\') => {
-                Some(Self(escapes::escaped(&escapes::unescaped(raw)).into()))
-            }
+            Some(raw) if raw.contains('\\') => Some(Self(escaped(&escapes::unescaped(raw)).into())),
             _ => self.is_scalar().then(|| self.clone()),
         }
     }

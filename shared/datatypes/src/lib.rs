@@ -15,12 +15,17 @@ mod crdt;
 
 mod cell;
 mod data_type;
+mod deadline;
 mod delta;
+mod fields;
 mod gc;
+mod horizon;
 mod item;
 mod json;
+mod loss;
 mod operation;
 mod patch;
+mod pointer;
 mod repair;
 mod summary;
 mod types;
@@ -37,13 +42,21 @@ pub use cell::settled::{
 };
 pub use cell::{Cell, CellWrite, Content, Effect, Presence};
 pub use crdt::{Crdt, DataType, DeltaBody, TypeState};
+pub use deadline::{Deadline, Deadlines};
 pub use delta::{Basis, Delta, DeltaHeader, Renaming};
+pub use fields::{Fields, FieldsError};
+pub use horizon::Horizon;
 pub use item::ItemState;
 pub use json::{JsonError, JsonFault, JsonText};
+pub use loss::LossReason;
 pub use operation::{ItemLimits, Operation, OperationError, SettleAction, Settlement};
 pub use patch::{Patch, PatchError};
+pub use pointer::{Pointer, PointerError};
 pub use summary::Footprint;
 pub use types::counter::{CounterDelta, CounterState, Tally};
+pub use types::document::{
+    DocumentDelta, DocumentState, FieldConflict, FieldKind, FieldWrite, Step, VisibleField,
+};
 pub use types::flag::{FlagDelta, FlagState};
 pub use types::register::{RegisterDelta, RegisterState, Write};
 pub use types::set::{Element, ElementDelta, SetDelta, SetState, VisibleSet};

@@ -2,7 +2,7 @@
 
 use tombolo_causality::Dot;
 
-use crate::{DataType, Element, JsonText, Outcome, Path};
+use crate::{DataType, Element, JsonText, Outcome, PatchError, Path};
 
 /// One operation on one item.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -24,6 +24,10 @@ pub enum Operation {
     Delete,
     /// Settle a conflict, or undo a settlement.
     Settle(Settlement),
+    /// Apply this object of operations to a document.
+    Patch(JsonText),
+    /// Change nothing, and only check the write's condition. No data type receives it.
+    Check,
 }
 
 /// A request to settle a lost write, or to undo its settlement.
@@ -53,7 +57,7 @@ pub enum SettleAction {
 pub struct ItemLimits {
     /// The longest value that one request sends.
     pub value_bytes_max: usize,
-    /// The largest item that grows by small writes. A set counts each element's text plus 24 bytes.
+    /// The largest item that grows by small writes. Each element or field counts its path and value plus 24 bytes.
     pub item_bytes_max: usize,
     /// The largest change to such an item. A change lists every element that it removes, and a set must stay
     /// deletable and replaceable after concurrent adds have oversized it.
@@ -107,6 +111,8 @@ impl Operation {
             Self::Switch(_) => "enable or disable",
             Self::Delete => "delete",
             Self::Settle(_) => "conflict resolution",
+            Self::Patch(_) => "operations on fields",
+            Self::Check => "check",
         }
     }
 
@@ -131,6 +137,31 @@ pub enum OperationError {
     WrongValue {
         /// The table's data type.
         data_type: DataType,
+    },
+    /// A document's patch is invalid.
+    #[error(transparent)]
+    Patch(#[from] PatchError),
+    /// A document's field has no such operation.
+    #[error("field {pointer:?} {cause}")]
+    WrongField {
+        /// The start of the field's pointer.
+        pointer: String,
+        /// The rest of the message.
+        cause: &'static str,
+    },
+    /// The value does not fit the declared type of a document's field.
+    #[error("field {pointer:?} must be {expected}")]
+    WrongFieldValue {
+        /// The start of the field's pointer.
+        pointer: String,
+        /// The accepted values, in words.
+        expected: &'static str,
+    },
+    /// A document's counter would leave ± (2⁵³ − 1).
+    #[error("field {pointer:?} would exceed a counter's range of ±(2^53 - 1)")]
+    FieldOverflow {
+        /// The start of the field's pointer.
+        pointer: String,
     },
     /// The item would exceed its size limit.
     #[error(

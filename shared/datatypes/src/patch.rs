@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use crate::{DataType, Element};
+use crate::{DataType, Element, JsonFault, Pointer, PointerError};
 
 /// The operands by operation. Each is validated, compact JSON.
 pub type Patch<'a> = BTreeMap<&'a str, &'a str>;
@@ -35,6 +35,23 @@ pub enum PatchError {
     /// A number exceeds every possible change of the value.
     #[error("the number is too large")]
     NumberTooLarge,
+    /// A name is no pointer to a field.
+    #[error(transparent)]
+    BadPointer(#[from] PointerError),
+    /// The operations together are no valid JSON.
+    #[error("the object of operations is invalid: {0}")]
+    Json(JsonFault),
+    /// Two operations name one field, or a field and another within it.
+    #[error("another operation names this field, or one above or beneath it")]
+    Overlap,
+    /// The operation on one field is invalid.
+    #[error("field {pointer:?}: {error}")]
+    AtField {
+        /// The start of the field's pointer.
+        pointer: String,
+        /// The reason.
+        error: Box<PatchError>,
+    },
     /// The data type has no operations.
     #[error("a {data_type} cannot be patched")]
     Unsupported {
@@ -44,6 +61,13 @@ pub enum PatchError {
 }
 
 impl PatchError {
+    pub(crate) fn at(self, pointer: &Pointer) -> Self {
+        Self::AtField {
+            pointer: pointer.as_str().chars().take(200).collect(),
+            error: Box::new(self),
+        }
+    }
+
     pub(crate) fn operand(operation: &'static str, expected: &'static str, given: &str) -> Self {
         Self::WrongOperand { operation, expected, given: given.to_owned() }
     }

@@ -36,6 +36,7 @@ impl ItemState {
         dispatch!(&self.value, TypeState(state) => {
             let (root, leaves) = state.cells();
             root.is_contested()
+                || state.hides_writes()
                 || leaves.is_some_and(CellMap::is_contested)
                 || state.kept().is_some() && !root.is_empty()
         })
@@ -43,10 +44,7 @@ impl ItemState {
 
     /// True if collection might drop something. This quick check allows false positives.
     pub fn may_have_tombstones(&self) -> bool {
-        dispatch!(&self.value, TypeState(state) => {
-            state.cells().1.is_some_and(CellMap::has_tombstones)
-                || root_writes(state).map(|entry| &entry.value).all(Content::is_removal)
-        })
+        dispatch!(&self.value, TypeState(state) => may_have_tombstones(state))
     }
 
     /// Returns the largest stamp of any write or decision. That of a collected tombstone may still count.
@@ -61,4 +59,14 @@ impl ItemState {
 /// Returns the writes of the root cell, and the one that the state keeps beside it.
 fn root_writes<T: Crdt>(state: &T) -> impl Iterator<Item = &Entry<T::Root>> {
     state.cells().0.all().chain(state.kept())
+}
+
+fn may_have_tombstones<T: Crdt>(state: &T) -> bool {
+    let leaves = state.cells().1;
+    leaves.is_some_and(CellMap::has_tombstones)
+        || if T::ROOT_KEEPS_ALIVE {
+            root_writes(state).map(|entry| &entry.value).all(Content::is_removal)
+        } else {
+            leaves.is_none_or(CellMap::is_empty)
+        }
 }

@@ -1,6 +1,7 @@
 //! Each module holds one data type: its state, its delta and its [`Crdt`](crate::Crdt) implementation.
 
 pub(crate) mod counter;
+pub(crate) mod document;
 pub(crate) mod flag;
 pub(crate) mod register;
 pub(crate) mod set;

@@ -1,6 +1,6 @@
 //! A visible value borrows from an item's state, so that only a reader who needs its text pays for it.
 
-use crate::{JsonText, VisibleSet};
+use crate::{CounterState, JsonText, Pointer, VisibleField, VisibleSet};
 
 /// A value as a reader sees it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -15,19 +15,38 @@ pub enum VisibleValue<'a> {
     Boolean(bool),
     /// A set's elements.
     Set(VisibleSet<'a>),
+    /// A document, or a container within it.
+    Field(VisibleField<'a>),
 }
 
 impl VisibleValue<'_> {
+    /// Returns a counter's `sum`, clamped to ± [`CounterState::VALUE_MAX`].
+    pub(crate) fn of_sum(sum: i128) -> Self {
+        let max = i128::from(CounterState::VALUE_MAX);
+        let value = i64::try_from(sum.clamp(-max, max)).unwrap_or_default();
+        if i128::from(value) == sum { Self::Integer(value) } else { Self::Clamped(value) }
+    }
+
     /// Returns true if its JSON text has at most `bytes_max` bytes. It reads no more of the value than that.
     pub fn fits(self, bytes_max: usize) -> bool {
         match self {
             Self::Json(_) | Self::Integer(_) | Self::Clamped(_) | Self::Boolean(_) => {
                 self.to_json().as_str().len() <= bytes_max
             }
+            Self::Field(field) => field.text(bytes_max).is_some(),
             Self::Set(set) => {
                 let mut bytes = set.elements().map(|element| element.text().as_str().len() + 1);
                 bytes.try_fold(bytes_max, usize::checked_sub).is_some_and(|left| left > 0)
             }
+        }
+    }
+
+    /// Returns the part of the value that `pointer` names.
+    pub fn at(self, pointer: &Pointer) -> Option<JsonText> {
+        if let Self::Field(field) = self {
+            field.at(pointer)
+        } else {
+            self.to_json().at(pointer.segments())
         }
     }
 
@@ -37,6 +56,9 @@ impl VisibleValue<'_> {
             Self::Json(text) => text.clone(),
             Self::Boolean(value) => JsonText::from(value),
             Self::Integer(number) | Self::Clamped(number) => JsonText::from(number),
+            Self::Field(field) => {
+                JsonText::from_checked(&field.text(usize::MAX).unwrap_or_default())
+            }
             Self::Set(set) => {
                 let texts: Vec<_> = set.elements().map(|element| element.text().as_str()).collect();
                 JsonText::from_checked(&format!("[{}]", texts.join(",")))

@@ -75,7 +75,13 @@ impl TableRequest {
                     return None;
                 }
                 let (strategy, consistency) = (Strategy::MultiLeader, consistency.parse().ok()?);
-                TableOperation::Define(TableShape { data_type, resolver, strategy, consistency })
+                TableOperation::Define(TableShape {
+                    data_type,
+                    resolver,
+                    strategy,
+                    consistency,
+                    schema: std::sync::Arc::default(),
+                })
             }
             TableAction::Alter { consistency: None } => TableOperation::Alter(None),
             TableAction::Alter { consistency: Some(word) } => {
@@ -135,6 +141,7 @@ mod tests {
             resolver: ResolverKind::Max,
             strategy: Strategy::MultiLeader,
             consistency: Consistency::Session,
+            schema: std::sync::Arc::default(),
         })
     }
 

@@ -32,9 +32,9 @@ pub fn seal(change: Change) -> Result<SealedChange, EncodeError> {
     let deps = replicas.vector(&change.deps)?;
     let horizon = replicas.vector(&change.horizon)?;
     let (mut body_kind, mut body) = body::encode(&change.body, &mut replicas)?;
-    if let Some(Tentative { committed, increment }) = change.tentative {
+    if let Some(Tentative { committed, increments }) = &change.tentative {
         body_kind = body_kind::TENTATIVE_ITEMS;
-        body.splice(..0, append(WHAT, Vec::new(), &(committed, increment))?);
+        body.splice(..0, append(WHAT, Vec::new(), &(committed, increments))?);
     }
     let idempotency = change.idempotency.as_ref();
     let idempotency = idempotency.map(|record| idempotency::encode(record, &mut replicas));
@@ -61,8 +61,8 @@ pub fn decode_change(bytes: &[u8]) -> Result<Change, DecodeError> {
     let replicas = ReplicaLookup::new(&wire.replicas)?;
     let dot = replicas.dot((0, wire.seq))?;
     let (tentative, kind, body) = if wire.body_kind == body_kind::TENTATIVE_ITEMS {
-        let ((committed, increment), items) = take(WHAT, wire.body)?;
-        (Some(Tentative { committed, increment }), body_kind::ITEMS, items)
+        let ((committed, increments), items) = take(WHAT, wire.body)?;
+        (Some(Tentative { committed, increments }), body_kind::ITEMS, items)
     } else {
         (None, wire.body_kind, wire.body)
     };
@@ -94,10 +94,10 @@ pub fn change_dot(bytes: &[u8]) -> Result<Dot, DecodeError> {
 
 /// Checks the invariants that the types do not enforce. The replica table checks dots and vectors.
 fn check(change: &Change) -> Result<(), FormatViolation> {
-    if let Some(Tentative { committed, .. }) = change.tentative {
+    if let Some(Tentative { committed, increments }) = &change.tentative {
         let has_epoch = change.stamp.epoch().reign > 0;
-        let has_items = matches!(change.body, Body::Items(_));
-        require("tentative change", has_items && has_epoch && committed < change.dot.seq)?;
+        let has_items = matches!(&change.body, Body::Items(it) if increments.len() <= it.len());
+        require("tentative change", has_items && has_epoch && *committed < change.dot.seq)?;
     }
     match &change.body {
         Body::Items(items) => {
@@ -116,9 +116,12 @@ fn check(change: &Change) -> Result<(), FormatViolation> {
             let are_altered = tables.iter().all(|table| table.altered == Some(change.dot));
             require("definitions", tables.len() > 1 && are_altered)
         }
-        Body::Collect(horizon) => require("cut", !horizon.is_empty()),
+        Body::Collect(horizon, times) => {
+            require("cut", !horizon.is_empty() && times.expired_ms <= times.announced_ms)
+        }
         Body::Upgrade(protocol) => require("protocol", *protocol >= Gate::FIRST_RECORDED),
         Body::Drop(_) | Body::Alter { .. } | Body::Members(_) => Ok(()),
+        Body::Announce(items) => at_most("items of a change", items.len(), ITEMS_MAX),
         Body::Stub(tables) => at_most("tables of a stub", tables.len(), ITEMS_MAX),
     }
 }

@@ -3,11 +3,14 @@
 //! A scan resumes after a *position*: any text from the last scanned key up to the next key. Version 1 holds
 //! only the position, and earlier releases read nothing else. So a tag after the last key identifies the
 //! table within the position. If no tag fits between the two keys, version 2 stores it separately.
+//! Version 3 serves reverse scans and indexes. Its position is the last key or entry, and its tag also
+//! identifies the index and the direction.
 //!
 //! A checksum detects damage. A cursor is not secret, and is not bound to a view or region.
 
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use tombolo_replication::index::{Direction, Index, IndexId};
 use tombolo_replication::{Key, TableId};
 
 use crate::DecodeError;
@@ -17,59 +20,92 @@ const WHAT: &str = "cursor";
 const PLAIN: u8 = 1;
 /// The version that holds a table tag and a position.
 const WITH_TAG: u8 = 2;
+/// The version that holds the tag of an order, and a key or an index entry.
+const WITH_ORDER: u8 = 3;
 /// The hex digits of a table tag. Two tables collide with probability 2^-48.
 const TAG_BYTES: usize = 12;
 /// The delimiters of an embedded tag. They sort before almost any key suffix, and real keys rarely end so.
-const TAG_DELIMITERS: [&str; 2] = ["\0\0\u{2}", "\u{3}"];
+const TAG_DELIMITERS: [&[u8]; 2] = [b"\0\0\x02", b"\x03"];
 
-/// The position at which a table's scan resumes.
+/// The sequence that a scan walks.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct ScanOrder {
+    /// The table.
+    pub table: TableId,
+    /// The index, or `None` for the order of keys.
+    pub index: Option<IndexId>,
+    /// The direction.
+    pub direction: Direction,
+}
+
+impl ScanOrder {
+    /// Returns the order of an ordinary scan of `table`.
+    pub fn by_key(table: TableId) -> Self {
+        Self { table, index: None, direction: Direction::Ascending }
+    }
+
+    /// Derives a tag from the ids, so that all regions agree on it.
+    fn tag(&self) -> [u8; TAG_BYTES] {
+        let index = self.index.map(|index| format!("/{index}")).unwrap_or_default();
+        let direction = if self.direction == Direction::Descending { "/reverse" } else { "" };
+        let hash = blake3::hash(format!("{}{index}{direction}", self.table).as_bytes()).to_hex();
+        let mut tag = [0; TAG_BYTES];
+        tag.copy_from_slice(&hash.as_bytes()[..TAG_BYTES]);
+        tag
+    }
+}
+
+/// The position at which a scan resumes.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ScanCursor {
-    position: Key,
-    /// The table tag, if the position does not embed it.
+    version: u8,
+    position: Box<[u8]>,
+    /// The tag, if the position does not embed it.
     separate_tag: Option<[u8; TAG_BYTES]>,
 }
 
 impl ScanCursor {
-    /// Creates a cursor in `table` between the `last` scanned key and the `next` one.
+    /// Creates a cursor in `table` between the `last` scanned key and the `next` one, which is greater.
     pub fn between(table: &TableId, last: &Key, next: &Key) -> Self {
-        let tag = table_tag(table);
-        let digits: String = tag.iter().copied().map(char::from).collect();
+        let (tag, last) = (ScanOrder::by_key(*table).tag(), last.as_str().as_bytes());
         let [begin, end] = TAG_DELIMITERS;
-        match Key::new(&[last.as_str(), begin, &digits, end].concat()) {
-            Ok(position) if position < *next => Self { position, separate_tag: None },
-            _ => Self { position: last.clone(), separate_tag: Some(tag) },
+        let position = [last, begin, &tag, end].concat();
+        if position.len() <= Key::BYTES_MAX && *position < *next.as_str().as_bytes() {
+            Self { version: PLAIN, position: position.into(), separate_tag: None }
+        } else {
+            Self { version: WITH_TAG, position: last.into(), separate_tag: Some(tag) }
         }
     }
 
-    /// True if the cursor is valid for `table`. Untagged cursors of earlier releases match any table.
-    pub fn belongs_to(&self, table: &TableId) -> bool {
-        let tag = self.separate_tag.as_ref().map(<[u8; TAG_BYTES]>::as_slice);
-        tag.or_else(|| embedded_tag(&self.position)).is_none_or(|tag| tag == table_tag(table))
+    /// Creates a cursor after the `last` key of a reverse scan, or the last entry of an index.
+    pub fn after(order: &ScanOrder, last: &[u8]) -> Self {
+        Self { version: WITH_ORDER, position: last.into(), separate_tag: Some(order.tag()) }
     }
 
-    /// Returns the position after which the scan resumes.
-    pub fn into_position(self) -> Key {
-        self.position
+    /// Returns the position after which the scan resumes, or `None` if the cursor is of another order.
+    /// Untagged cursors of earlier releases match the ordinary scan of any table.
+    pub fn position_in(&self, order: &ScanOrder) -> Option<&[u8]> {
+        let tag = self.separate_tag.as_ref().map(<[u8; TAG_BYTES]>::as_slice);
+        let fits = match tag.or_else(|| embedded_tag(&self.position)) {
+            Some(tag) => tag == order.tag(),
+            None => *order == ScanOrder::by_key(order.table),
+        };
+        fits.then_some(&self.position)
     }
 }
 
 /// Encodes a cursor as URL-safe text.
 pub fn encode_cursor(cursor: &ScanCursor) -> String {
-    let position = cursor.position.as_str().as_bytes();
-    let (version, separate_tag) = match &cursor.separate_tag {
-        None => (PLAIN, &[][..]),
-        Some(tag) => (WITH_TAG, &tag[..]),
-    };
-    let content = [separate_tag, position].concat();
+    let separate_tag = cursor.separate_tag.as_ref().map_or(&[][..], |tag| tag);
+    let content = [separate_tag, &cursor.position].concat();
     let checksum = crc32c::crc32c(&content).to_le_bytes();
-    URL_SAFE_NO_PAD.encode([&[version], &checksum[..], &content].concat())
+    URL_SAFE_NO_PAD.encode([&[cursor.version], &checksum[..], &content].concat())
 }
 
 /// Validates untrusted text: the inverse of [`encode_cursor`].
 pub fn decode_cursor(text: &str) -> Result<ScanCursor, DecodeError> {
     // Reject oversized text before decoding it. Four characters carry three bytes.
-    const CHARS_MAX: usize = (5 + TAG_BYTES + Key::BYTES_MAX).div_ceil(3) * 4;
+    const CHARS_MAX: usize = (5 + TAG_BYTES + Index::ENTRY_BYTES).div_ceil(3) * 4;
     if text.len() > CHARS_MAX {
         return Err(DecodeError::TooLarge { what: WHAT, actual: text.len(), max: CHARS_MAX });
     }
@@ -79,7 +115,7 @@ pub fn decode_cursor(text: &str) -> Result<ScanCursor, DecodeError> {
     let (checksum, content) = checked.split_first_chunk().ok_or(DecodeError::EndsEarly)?;
     let (separate_tag, position) = match *version {
         PLAIN => (None, content),
-        WITH_TAG => {
+        WITH_TAG | WITH_ORDER => {
             let (tag, position) = content.split_first_chunk().ok_or(DecodeError::EndsEarly)?;
             (Some(*tag), position)
         }
@@ -88,21 +124,16 @@ pub fn decode_cursor(text: &str) -> Result<ScanCursor, DecodeError> {
     if crc32c::crc32c(content) != u32::from_le_bytes(*checksum) {
         return Err(malformed);
     }
-    let position = core::str::from_utf8(position).ok().and_then(|position| Key::new(position).ok());
-    Ok(ScanCursor { position: position.ok_or(malformed)?, separate_tag })
+    let is_key = core::str::from_utf8(position).is_ok_and(|position| Key::new(position).is_ok());
+    if !is_key && (*version != WITH_ORDER || position.is_empty()) {
+        return Err(malformed);
+    }
+    Ok(ScanCursor { version: *version, position: position.into(), separate_tag })
 }
 
-/// Derives a table's tag from its id, so that all regions agree on it.
-fn table_tag(table: &TableId) -> [u8; TAG_BYTES] {
-    let hash = blake3::hash(table.to_string().as_bytes()).to_hex();
-    let mut tag = [0; TAG_BYTES];
-    tag.copy_from_slice(&hash.as_bytes()[..TAG_BYTES]);
-    tag
-}
-
-fn embedded_tag(position: &Key) -> Option<&[u8]> {
-    let [begin, end] = TAG_DELIMITERS.map(str::as_bytes);
-    let tagged = position.as_str().as_bytes().strip_suffix(end)?;
+fn embedded_tag(position: &[u8]) -> Option<&[u8]> {
+    let [begin, end] = TAG_DELIMITERS;
+    let tagged = position.strip_suffix(end)?;
     let (rest, tag) = tagged.split_at_checked(tagged.len().checked_sub(TAG_BYTES)?)?;
     rest.ends_with(begin).then_some(tag)
 }
@@ -137,19 +168,39 @@ mod tests {
             let bytes = URL_SAFE_NO_PAD.decode(&text).unwrap();
             assert_eq!(bytes[0], version, "{last:?}");
             assert_eq!(decode_cursor(&text), Ok(cursor.clone()));
-            assert!(cursor.belongs_to(&table(1)) && !cursor.belongs_to(&table(2)), "{last:?}");
-            let position = cursor.into_position();
-            assert!(key(last) <= position && position < key(next), "{last:?}");
+            assert_eq!(cursor.position_in(&ScanOrder::by_key(table(2))), None, "{last:?}");
+            let position = cursor.position_in(&ScanOrder::by_key(table(1))).unwrap();
+            assert!(last.as_bytes() <= position && position < next.as_bytes(), "{last:?}");
         }
     }
 
     #[test]
-    fn an_untagged_cursor_matches_any_table() {
-        for position in ["alice", "a\0\0\u{2}12345678901\u{3}", "\u{3}"] {
-            let plain = ScanCursor { position: key(position), separate_tag: None };
+    fn an_untagged_cursor_matches_the_ordinary_scan_of_any_table() {
+        for position in ["alice", "a\0\0\u{2}12345678901\u{3}", "\u{3}"].map(str::as_bytes) {
+            let plain =
+                ScanCursor { version: PLAIN, position: position.into(), separate_tag: None };
             let cursor = decode_cursor(&encode_cursor(&plain)).unwrap();
-            assert!(cursor.belongs_to(&table(1)) && cursor.belongs_to(&table(2)), "{position:?}");
-            assert_eq!(cursor.into_position(), key(position));
+            for order in [1, 2].map(table).map(ScanOrder::by_key) {
+                assert_eq!(cursor.position_in(&order), Some(position));
+                let reverse = ScanOrder { direction: Direction::Descending, ..order };
+                assert_eq!(cursor.position_in(&reverse), None);
+            }
+        }
+    }
+
+    #[test]
+    fn a_cursor_matches_only_its_table_index_and_direction() {
+        let (entry, mut orders) = ([0xfe; Index::ENTRY_BYTES], Vec::new());
+        for index in [None, Some(IndexId([1; 16])), Some(IndexId([2; 16]))] {
+            for direction in [Direction::Ascending, Direction::Descending] {
+                orders.extend([1, 2].map(|seq| ScanOrder { table: table(seq), index, direction }));
+            }
+        }
+        for order in &orders {
+            let cursor = decode_cursor(&encode_cursor(&ScanCursor::after(order, &entry))).unwrap();
+            for other in &orders {
+                assert_eq!(cursor.position_in(other), (other == order).then_some(&entry[..]));
+            }
         }
     }
 
@@ -175,7 +226,7 @@ mod tests {
         };
         let long = "A".repeat(1 << 16);
         for text in
-            ["", "A", "AQ", "null", &long, &sealed(3, b"a"), &sealed(WITH_TAG, b"123456789012")]
+            ["", "A", "AQ", "null", &long, &sealed(4, b"a"), &sealed(WITH_TAG, b"123456789012")]
         {
             assert!(decode_cursor(text).is_err(), "{text}");
         }

@@ -1,9 +1,10 @@
 //! This module encodes table definitions for changes and catalogs. Options are written by name.
 //!
 //! Version 2 appends the strategy and reign. A multi-leader table that never had a home stays in version 1.
-//! Version 3 appends an extension, and is written only if that is not empty.
+//! Version 3 and version 4 each append an extension, and are written only if that is not empty.
 
 mod extension;
+mod schema;
 mod strategy;
 
 use tombolo_causality::Dot;
@@ -13,6 +14,7 @@ use tombolo_replication::{
 use tombolo_resolvers::ResolverKind;
 
 use self::extension::ExtensionV3;
+use self::schema::ExtensionV4;
 use crate::envelope::{append, decode_exact, strip_version, take};
 use crate::replica_table::{ReplicaLookup, ReplicaTable, WireDot};
 use crate::rules::{FormatViolation, require};
@@ -22,10 +24,11 @@ use crate::{DecodeError, EncodeError};
 const WHAT: &str = "definition";
 const WITH_STRATEGY: u8 = 2;
 const WITH_EXTENSION: u8 = 3;
+const WITH_SCHEMA: u8 = 4;
 
 /// Encodes a definition without its id and its last change.
 pub fn encode_definition(definition: &TableDefinition) -> Result<Vec<u8>, EncodeError> {
-    check(&definition.shape)?;
+    check(definition)?;
     let wire = DefinitionV1 {
         name: definition.name.as_str(),
         data_type: definition.shape.data_type.name(),
@@ -34,17 +37,23 @@ pub fn encode_definition(definition: &TableDefinition) -> Result<Vec<u8>, Encode
         consistency: definition.shape.consistency.name(),
         regions: Vec::new(),
     };
-    let (out, extension) = (append(WHAT, Vec::new(), &wire)?, ExtensionV3::of(definition)?);
-    match version_of(definition, &extension) {
-        None => Ok(out),
-        Some(WITH_STRATEGY) => append(WHAT, out, &(WITH_STRATEGY, strategy::encode(definition)?)),
-        Some(version) => append(WHAT, out, &(version, strategy::encode(definition)?, extension)),
+    let out = append(WHAT, Vec::new(), &wire)?;
+    let (v3, v4) = (ExtensionV3::of(definition)?, ExtensionV4::of(definition));
+    let Some(version) = version_of(definition, &v3, &v4) else { return Ok(out) };
+    let v2 = strategy::encode(definition)?;
+    match version {
+        WITH_STRATEGY => append(WHAT, out, &(version, v2)),
+        WITH_EXTENSION => append(WHAT, out, &(version, v2, v3)),
+        _ => append(WHAT, out, &(version, v2, v3, v4)),
     }
 }
 
 /// Returns the lowest version that holds `table`, or `None` for version 1, which has no version byte.
-fn version_of(table: &TableDefinition, extension: &ExtensionV3) -> Option<u8> {
-    if *extension != ExtensionV3::default() {
+fn version_of(table: &TableDefinition, v3: &ExtensionV3, v4: &ExtensionV4) -> Option<u8> {
+    if *v4 != ExtensionV4::default() {
+        return Some(WITH_SCHEMA);
+    }
+    if *v3 != ExtensionV3::default() {
         return Some(WITH_EXTENSION);
     }
     let is_plain = table.shape.strategy == Strategy::MultiLeader && table.reign == Reign::default();
@@ -55,15 +64,19 @@ fn version_of(table: &TableDefinition, extension: &ExtensionV3) -> Option<u8> {
 pub(crate) fn decode_definition(bytes: &[u8], id: Dot) -> Result<TableDefinition, DecodeError> {
     let (wire, rest) = take::<DefinitionV1<'_>>(WHAT, bytes)?;
     let version = rest.first().copied();
-    let ((strategy, reign), extension) = match version {
+    let ((strategy, reign), v3, v4) = match version {
         None => Default::default(),
+        Some(WITH_SCHEMA) => {
+            let (v2, v3, v4) = decode_exact(WHAT, &rest[1..])?;
+            (strategy::decode(v2)?, v3, v4)
+        }
         Some(WITH_EXTENSION) => {
-            let (version_2, extension) = decode_exact(WHAT, &rest[1..])?;
-            (strategy::decode(version_2)?, extension)
+            let (v2, v3) = decode_exact(WHAT, &rest[1..])?;
+            (strategy::decode(v2)?, v3, ExtensionV4::default())
         }
         Some(_) => {
-            let version_2 = decode_exact(WHAT, strip_version(WHAT, WITH_STRATEGY, rest)?)?;
-            (strategy::decode(version_2)?, ExtensionV3::default())
+            let v2 = decode_exact(WHAT, strip_version(WHAT, WITH_STRATEGY, rest)?)?;
+            (strategy::decode(v2)?, ExtensionV3::default(), ExtensionV4::default())
         }
     };
     let name = TableName::new(wire.name).map_err(|_| DecodeError::Malformed { what: WHAT })?;
@@ -77,13 +90,20 @@ pub(crate) fn decode_definition(bytes: &[u8], id: Dot) -> Result<TableDefinition
         return Err(unknown("table placement"));
     }
     let consistency = decode_consistency(wire.consistency)?;
-    let shape = TableShape { data_type, resolver, strategy, consistency };
-    check(&shape)?;
+    let shape = TableShape {
+        data_type,
+        resolver,
+        strategy,
+        consistency,
+        schema: std::sync::Arc::default(),
+    };
     let mut table = TableDefinition { reign, ..TableDefinition::new(TableId(id), name, shape) };
-    extension.apply(&mut table)?;
-    // Equal tables have equal bytes, so the table must hold exactly this extension.
-    let held = ExtensionV3::of(&table)?;
-    require(WHAT, held == extension && version_of(&table, &held) == version)?;
+    v3.apply(&mut table)?;
+    v4.apply(&mut table)?;
+    check(&table)?;
+    // Equal tables have equal bytes, so the table must hold exactly these extensions.
+    require(WHAT, ExtensionV3::of(&table)? == v3 && ExtensionV4::of(&table) == v4)?;
+    require(WHAT, version_of(&table, &v3, &v4) == version)?;
     Ok(table)
 }
 
@@ -113,7 +133,11 @@ pub(crate) fn decode_consistency(name: &str) -> Result<Consistency, DecodeError>
     name.parse().map_err(unknown)
 }
 
-/// Rejects a resolver of another data type, which would hide every write.
-fn check(shape: &TableShape) -> Result<(), FormatViolation> {
-    require(WHAT, ResolverKind::for_type(shape.data_type).contains(&shape.resolver))
+/// Rejects a resolver of another data type, which would hide every write, and a schema that does not fit.
+fn check(
+    TableDefinition { shape, created_schema, .. }: &TableDefinition,
+) -> Result<(), FormatViolation> {
+    require(WHAT, ResolverKind::for_type(shape.data_type).contains(&shape.resolver))?;
+    let mut schemas = created_schema.iter().chain([&shape.schema]);
+    require(WHAT, schemas.all(|schema| schema.check(shape).is_ok()))
 }

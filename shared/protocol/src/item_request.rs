@@ -2,32 +2,34 @@
 //!
 //! It travels as the body of a forwarded request, as a probe does.
 
+mod writes;
+
 use core::time::Duration;
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
-use tombolo_causality::{Dot, Session};
-use tombolo_datatypes::{Element, Operation, SettleAction, Settlement};
+use tombolo_causality::Session;
+use tombolo_datatypes::JsonText;
 use tombolo_replication::access::Principal;
-use tombolo_replication::idempotency::{
-    IdempotencyKeyHash, IdempotentRequest, RequestHash, RequestIdentity,
-};
 use tombolo_replication::leader::Condition;
 use tombolo_replication::request::{Guarantees, ItemWrite, Returns, WriteOptions};
-use tombolo_replication::{Consistency, Key, Membership, SpanContext};
+use tombolo_replication::{Consistency, Key, Membership};
 
+use self::writes::{
+    ConditionV1, WritesV1, decode_condition, decode_writes, encode_condition, encode_writes,
+};
 use crate::access::{PrincipalV1, principal_from_wire, principal_to_wire};
 use crate::definition::decode_consistency;
 use crate::envelope::{append, collect_exact, decode_exact, strip_version};
 use crate::limits::ITEMS_MAX;
 use crate::rules::{at_most, require};
-use crate::types::{decode_element, decode_json};
+use crate::types::decode_json;
 use crate::vector::{VectorV1, decode_vector, encode_vector};
 use crate::{DecodeError, EncodeError, ScanCursor, decode_cursor, encode_cursor};
 
 const VERSION: u8 = 1;
 const WHAT: &str = "item request";
-const WRITES: &str = "writes of a request";
+const READS: &str = "reads of a request";
 
 /// A client's request, with its session and its principal.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -50,6 +52,12 @@ pub enum ItemRequest {
     Scan { table: String, range: ScanRange, guarantees: Guarantees },
     /// Writes items as one change.
     Write { writes: Vec<ItemWrite>, options: WriteOptions },
+    /// Writes and checks items as one change. A refusal names its entry.
+    Transact { writes: Vec<ItemWrite>, options: WriteOptions },
+    /// Writes entries that succeed or fail alone.
+    Batch { writes: Vec<ItemWrite>, options: WriteOptions },
+    /// Reads items from one view.
+    ReadMany { reads: Vec<(String, Key)>, guarantees: Guarantees },
 }
 
 /// The items that a scan asks for.
@@ -65,7 +73,29 @@ pub struct ScanRange {
     pub cursor: Option<ScanCursor>,
     /// The most items of the page.
     pub limit: usize,
+    /// True if the page runs from the last key to the first.
+    pub is_reverse: bool,
+    /// The content of the items. Without values, the page still lists only items that have one.
+    pub returns: Returns,
+    /// The index that selects and orders the items.
+    pub index: Option<IndexQuery>,
 }
+
+/// The entries of an index that a scan asks for.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct IndexQuery {
+    /// The index's name.
+    pub name: String,
+    /// The values of its leading fields.
+    pub equal: Vec<JsonText>,
+    /// The first value of the next field.
+    pub from: Option<JsonText>,
+    /// The first value of the next field beyond the range.
+    pub to: Option<JsonText>,
+}
+
+/// Name, equal values, and the bounds of the next field.
+type IndexQueryV1<'a> = (&'a str, Vec<&'a str>, Option<&'a str>, Option<&'a str>);
 
 /// The versions that a session has written, and those that it has read.
 pub(crate) type SessionV1 = (VectorV1, VectorV1);
@@ -73,9 +103,6 @@ pub(crate) type SessionV1 = (VectorV1, VectorV1);
 /// Read level, staleness in ms, R, W, whether it is global, and the wait and the timeout in ms.
 type GuaranteesV1<'a> =
     (Option<&'a str>, Option<u64>, Option<usize>, Option<usize>, bool, u64, u64);
-
-/// The hashes of key and request, and the key of earlier releases.
-type IdentityV1 = ([u8; 16], [u8; 16], Option<[u8; 16]>);
 
 #[derive(Serialize, Deserialize)]
 enum RequestV1<'a> {
@@ -87,37 +114,14 @@ enum RequestV1<'a> {
         to: Option<&'a str>,
         cursor: Option<String>,
         limit: usize,
-    },
-    Write {
-        writes: Vec<(&'a str, &'a str, OperationV1<'a>, Option<ConditionV1>)>,
-        identity: Option<IdentityV1>,
+        is_reverse: bool,
         returns_value: bool,
-        span: Option<([u8; 16], [u8; 8])>,
+        index: Option<IndexQueryV1<'a>>,
     },
-}
-
-#[derive(Serialize, Deserialize)]
-enum ConditionV1 {
-    Absent,
-    Present,
-    Versions(Vec<VectorV1>),
-}
-
-#[derive(Serialize, Deserialize)]
-enum OperationV1<'a> {
-    Put(&'a str),
-    Delete,
-    Settle(Option<&'a str>, Dot, ActionV1),
-    Increment(i64),
-    Elements(Vec<&'a str>, Vec<&'a str>),
-    Switch(bool),
-}
-
-#[derive(Serialize, Deserialize)]
-enum ActionV1 {
-    Restore,
-    Dismiss,
-    Undo,
+    Write(WritesV1<'a>),
+    Transact(WritesV1<'a>),
+    Batch(WritesV1<'a>),
+    ReadMany(Vec<(&'a str, &'a str)>),
 }
 
 impl ForwardedRequest {
@@ -130,7 +134,11 @@ impl ForwardedRequest {
 
     /// Returns the method of the forwarded request that carries this.
     pub fn method(&self) -> &'static str {
-        if matches!(self.request, ItemRequest::Write { .. }) { Self::WRITE } else { Self::READ }
+        use ItemRequest as R;
+        match self.request {
+            R::Get { .. } | R::Scan { .. } | R::ReadMany { .. } => Self::READ,
+            R::Write { .. } | R::Transact { .. } | R::Batch { .. } => Self::WRITE,
+        }
     }
 
     /// Encodes the request.
@@ -141,12 +149,21 @@ impl ForwardedRequest {
                 guarantees,
             ),
             ItemRequest::Scan { table, range, guarantees } => {
-                let ScanRange { prefix, from, to, cursor, limit } = range;
-                let (to, cursor) = (to.as_deref(), cursor.as_ref().map(encode_cursor));
-                (RequestV1::Scan { table, prefix, from, to, cursor, limit: *limit }, guarantees)
+                (encode_scan(table, range), guarantees)
             }
             ItemRequest::Write { writes, options } => {
-                (encode_write(writes, options)?, &options.guarantees)
+                (RequestV1::Write(encode_writes(writes, options)?), &options.guarantees)
+            }
+            ItemRequest::Transact { writes, options } => {
+                (RequestV1::Transact(encode_writes(writes, options)?), &options.guarantees)
+            }
+            ItemRequest::Batch { writes, options } => {
+                (RequestV1::Batch(encode_writes(writes, options)?), &options.guarantees)
+            }
+            ItemRequest::ReadMany { reads, guarantees } => {
+                at_most(READS, reads.len(), ITEMS_MAX)?;
+                let reads = reads.iter().map(|(table, key)| (table.as_str(), key.as_str()));
+                (RequestV1::ReadMany(reads.collect()), guarantees)
             }
         };
         let principal = self.principal.as_deref().map(principal_to_wire).transpose()?;
@@ -165,31 +182,42 @@ impl ForwardedRequest {
                 let (key, condition) = (decode_key(key)?, decode_condition(condition)?);
                 ItemRequest::Get { table: table.into(), key, condition, guarantees }
             }
-            RequestV1::Scan { table, prefix, from, to, cursor, limit } => {
+            RequestV1::Scan {
+                table,
+                prefix,
+                from,
+                to,
+                cursor,
+                limit,
+                is_reverse,
+                returns_value,
+                index,
+            } => {
                 let cursor = cursor.as_deref().map(decode_cursor).transpose()?;
                 let (prefix, from, to) = (prefix.into(), from.into(), to.map(String::from));
-                let range = ScanRange { prefix, from, to, cursor, limit };
+                let (returns, index) =
+                    (decode_returns(returns_value), index.map(decode_index).transpose()?);
+                let range =
+                    ScanRange { prefix, from, to, cursor, limit, is_reverse, returns, index };
                 ItemRequest::Scan { table: table.into(), range, guarantees }
             }
-            RequestV1::Write { writes, identity, returns_value, span } => {
-                at_most(WRITES, writes.len(), ITEMS_MAX)?;
-                let writes = writes.into_iter().map(|(table, key, operation, condition)| {
-                    let (key, condition) = (decode_key(key)?, decode_condition(condition)?);
-                    let operation = decode_operation(operation)?;
-                    Ok::<_, DecodeError>(ItemWrite {
-                        table: table.into(),
-                        key,
-                        operation,
-                        condition,
-                    })
-                });
-                let options = WriteOptions {
-                    guarantees,
-                    identity: identity.map(decode_identity),
-                    returns: if returns_value { Returns::Value } else { Returns::Version },
-                    span: span.map(|(trace, span)| SpanContext { trace, span }),
-                };
-                ItemRequest::Write { writes: collect_exact(writes)?, options }
+            RequestV1::Write(wire) => {
+                let (writes, options) = decode_writes(wire, guarantees)?;
+                ItemRequest::Write { writes, options }
+            }
+            RequestV1::Transact(wire) => {
+                let (writes, options) = decode_writes(wire, guarantees)?;
+                ItemRequest::Transact { writes, options }
+            }
+            RequestV1::Batch(wire) => {
+                let (writes, options) = decode_writes(wire, guarantees)?;
+                ItemRequest::Batch { writes, options }
+            }
+            RequestV1::ReadMany(reads) => {
+                at_most(READS, reads.len(), ITEMS_MAX)?;
+                let read = |(table, key): (&str, _)| decode_key(key).map(|key| (table.into(), key));
+                let reads = collect_exact(reads.into_iter().map(read))?;
+                ItemRequest::ReadMany { reads, guarantees }
             }
         };
         let principal = principal.map(principal_from_wire).transpose()?.map(Arc::new);
@@ -209,29 +237,36 @@ pub(crate) fn decode_key(text: &str) -> Result<Key, DecodeError> {
     Key::new(text).map_err(|_| DecodeError::Malformed { what: "key" })
 }
 
-fn encode_write<'a>(
-    writes: &'a [ItemWrite],
-    options: &WriteOptions,
-) -> Result<RequestV1<'a>, EncodeError> {
-    at_most(WRITES, writes.len(), ITEMS_MAX)?;
-    let writes = writes.iter().map(|ItemWrite { table, key, operation, condition }| {
-        let condition = encode_condition(condition.as_ref())?;
-        Ok::<_, EncodeError>((table.as_str(), key.as_str(), encode_operation(operation), condition))
+fn encode_scan<'a>(table: &'a str, range: &'a ScanRange) -> RequestV1<'a> {
+    let ScanRange { prefix, from, to, cursor, limit, is_reverse, returns, index } = range;
+    let bound = |bound: &'a Option<JsonText>| bound.as_ref().map(JsonText::as_str);
+    let index = index.as_ref().map(|IndexQuery { name, equal, from, to }| {
+        (name.as_str(), equal.iter().map(JsonText::as_str).collect(), bound(from), bound(to))
     });
-    let identity = |RequestIdentity { request, legacy_key }| {
-        (request.key.0, request.hash.0, legacy_key.map(|key| key.0))
-    };
-    Ok(RequestV1::Write {
-        writes: collect_exact(writes)?,
-        identity: options.identity.map(identity),
-        returns_value: options.returns == Returns::Value,
-        span: options.span.map(|span| (span.trace, span.span)),
+    RequestV1::Scan {
+        table,
+        prefix,
+        from,
+        to: to.as_deref(),
+        cursor: cursor.as_ref().map(encode_cursor),
+        limit: *limit,
+        is_reverse: *is_reverse,
+        returns_value: *returns == Returns::Value,
+        index,
+    }
+}
+
+fn decode_index((name, equal, from, to): IndexQueryV1<'_>) -> Result<IndexQuery, DecodeError> {
+    Ok(IndexQuery {
+        name: name.into(),
+        equal: collect_exact(equal.into_iter().map(decode_json))?,
+        from: from.map(decode_json).transpose()?,
+        to: to.map(decode_json).transpose()?,
     })
 }
 
-fn decode_identity((key, hash, legacy_key): IdentityV1) -> RequestIdentity {
-    let request = IdempotentRequest { key: IdempotencyKeyHash(key), hash: RequestHash(hash) };
-    RequestIdentity { request, legacy_key: legacy_key.map(IdempotencyKeyHash) }
+fn decode_returns(returns_value: bool) -> Returns {
+    if returns_value { Returns::Value } else { Returns::Version }
 }
 
 fn encode_guarantees(guarantees: &Guarantees) -> GuaranteesV1<'static> {
@@ -247,72 +282,4 @@ fn decode_guarantees(wire: GuaranteesV1<'_>) -> Result<Guarantees, DecodeError> 
     let consistency = level.map(decode_consistency).transpose()?;
     let (wait, timeout) = (Duration::from_millis(wait_ms), Duration::from_millis(timeout_ms));
     Ok(Guarantees { consistency, staleness_ms_max, r, w, is_global, wait, timeout })
-}
-
-fn encode_condition(condition: Option<&Condition>) -> Result<Option<ConditionV1>, EncodeError> {
-    let encode = |condition: &Condition| match condition {
-        Condition::Absent => Ok(ConditionV1::Absent),
-        Condition::Present => Ok(ConditionV1::Present),
-        Condition::Versions(versions) => {
-            collect_exact(versions.iter().map(encode_vector)).map(ConditionV1::Versions)
-        }
-    };
-    condition.map(encode).transpose()
-}
-
-fn decode_condition(wire: Option<ConditionV1>) -> Result<Option<Condition>, DecodeError> {
-    let decode = |wire| match wire {
-        ConditionV1::Absent => Ok(Condition::Absent),
-        ConditionV1::Present => Ok(Condition::Present),
-        ConditionV1::Versions(versions) => {
-            collect_exact(versions.into_iter().map(decode_vector)).map(Condition::Versions)
-        }
-    };
-    wire.map(decode).transpose()
-}
-
-fn encode_operation(operation: &Operation) -> OperationV1<'_> {
-    fn text(element: &Element) -> &str {
-        element.text().as_str()
-    }
-    match operation {
-        Operation::Put(value) => OperationV1::Put(value.as_str()),
-        Operation::Delete => OperationV1::Delete,
-        Operation::Settle(Settlement { element, dot, action }) => {
-            let action = match action {
-                SettleAction::Restore => ActionV1::Restore,
-                SettleAction::Dismiss => ActionV1::Dismiss,
-                SettleAction::Undo => ActionV1::Undo,
-            };
-            OperationV1::Settle(element.as_ref().map(text), *dot, action)
-        }
-        Operation::Increment(by) => OperationV1::Increment(*by),
-        Operation::Elements { added, removed } => OperationV1::Elements(
-            added.iter().map(text).collect(),
-            removed.iter().map(text).collect(),
-        ),
-        Operation::Switch(is_on) => OperationV1::Switch(*is_on),
-    }
-}
-
-fn decode_operation(wire: OperationV1<'_>) -> Result<Operation, DecodeError> {
-    let elements = |texts: Vec<&str>| collect_exact(texts.into_iter().map(decode_element));
-    Ok(match wire {
-        OperationV1::Put(value) => Operation::Put(decode_json(value)?),
-        OperationV1::Delete => Operation::Delete,
-        OperationV1::Settle(element, dot, action) => {
-            let action = match action {
-                ActionV1::Restore => SettleAction::Restore,
-                ActionV1::Dismiss => SettleAction::Dismiss,
-                ActionV1::Undo => SettleAction::Undo,
-            };
-            let element = element.map(decode_element).transpose()?;
-            Operation::Settle(Settlement { element, dot, action })
-        }
-        OperationV1::Increment(by) => Operation::Increment(by),
-        OperationV1::Elements(added, removed) => {
-            Operation::Elements { added: elements(added)?, removed: elements(removed)? }
-        }
-        OperationV1::Switch(is_on) => Operation::Switch(is_on),
-    })
 }

@@ -4,10 +4,11 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
-use tombolo_causality::{Dot, HybridTimestamp, RegionId, ReplicaId, Session};
+use tombolo_causality::{Dot, HybridTimestamp, RegionId, ReplicaId, Session, VersionVector};
 use tombolo_datatypes::{JsonText, WriteId};
 use tombolo_replication::request::{
-    ErrorCode, Failure, Found, Item, ItemValue, RequestOutcome, Shortfall, Written, WrittenItem,
+    EntryResult, ErrorCode, Failure, Found, Item, ItemValue, RequestOutcome, Shortfall, Written,
+    WrittenItem,
 };
 use tombolo_replication::{ItemKey, Quorum, TableId};
 
@@ -48,6 +49,10 @@ pub enum ItemResponse {
     Page(Page),
     /// Items were written.
     Written(Written),
+    /// A batch was decided.
+    Results(Vec<EntryResult>),
+    /// Items were read.
+    Items(Vec<Item>),
 }
 
 /// A part of a scan.
@@ -57,6 +62,8 @@ pub struct Page {
     pub items: Vec<Item>,
     /// The cursor of the next page, which may be empty. Only the last page has none.
     pub next: Option<ScanCursor>,
+    /// The changes that the page shows. The change feed continues from here.
+    pub position: VersionVector,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -75,13 +82,15 @@ enum ResultV1<'a> {
     #[serde(borrow)]
     Failed(FailureV1<'a>),
     Found(ItemV1<'a>, VectorV1),
-    Page(Vec<ItemV1<'a>>, Option<String>),
+    Page(Vec<ItemV1<'a>>, Option<String>, VectorV1),
     Written {
-        dot: Dot,
+        dot: Option<Dot>,
         items: Vec<WrittenV1<'a>>,
         holders: Option<Vec<RegionId>>,
         is_repeated: bool,
     },
+    Results(Vec<Result<WrittenV1<'a>, FailureV1<'a>>>),
+    Items(Vec<ItemV1<'a>>),
 }
 
 #[derive(Serialize, Deserialize)]
@@ -93,10 +102,11 @@ struct FailureV1<'a> {
     retry_after_ms: u64,
     regions: Option<Vec<RegionId>>,
     shortfall: Option<(usize, Vec<RegionId>, BTreeMap<RegionId, String>)>,
+    index: Option<usize>,
 }
 
-/// Table, key, version, the number of conflicts, and the value.
-type ItemV1<'a> = (Dot, &'a str, VectorV1, usize, Option<ValueV1<'a>>);
+/// Table, key, version, the number of conflicts, the value and the deadline.
+type ItemV1<'a> = (Dot, &'a str, VectorV1, usize, Option<ValueV1<'a>>, Option<u64>);
 
 #[derive(Serialize, Deserialize)]
 enum ValueV1<'a> {
@@ -124,9 +134,19 @@ impl ForwardedResponse {
             Ok(ItemResponse::Found(Found { item, applied })) => {
                 ResultV1::Found(encode_item(item)?, encode_vector(applied)?)
             }
-            Ok(ItemResponse::Page(Page { items, next })) => {
+            Ok(ItemResponse::Page(Page { items, next, position })) => {
                 let items = collect_exact(items.iter().map(encode_item))?;
-                ResultV1::Page(items, next.as_ref().map(encode_cursor))
+                ResultV1::Page(items, next.as_ref().map(encode_cursor), encode_vector(position)?)
+            }
+            Ok(ItemResponse::Results(results)) => {
+                let results = results.iter().map(|result| match result {
+                    Ok(written) => encode_written(written).map(Ok),
+                    Err(failure) => Ok(Err(encode_failure(failure))),
+                });
+                ResultV1::Results(collect_exact(results)?)
+            }
+            Ok(ItemResponse::Items(items)) => {
+                ResultV1::Items(collect_exact(items.iter().map(encode_item))?)
             }
             Ok(ItemResponse::Written(written)) => ResultV1::Written {
                 dot: written.dot,
@@ -154,10 +174,21 @@ impl ForwardedResponse {
                 let applied = Arc::new(decode_vector(applied)?);
                 Ok(ItemResponse::Found(Found { item: decode_item(item)?, applied }))
             }
-            ResultV1::Page(items, next) => {
+            ResultV1::Page(items, next, position) => {
+                let position = decode_vector(position)?;
                 let items = collect_exact(items.into_iter().map(decode_item))?;
                 let next = next.as_deref().map(decode_cursor).transpose()?;
-                Ok(ItemResponse::Page(Page { items, next }))
+                Ok(ItemResponse::Page(Page { items, next, position }))
+            }
+            ResultV1::Results(results) => {
+                let results = results.into_iter().map(|result| match result {
+                    Ok(written) => decode_written(written).map(Ok),
+                    Err(failure) => Ok(Err(decode_failure(failure))),
+                });
+                Ok(ItemResponse::Results(collect_exact(results)?))
+            }
+            ResultV1::Items(items) => {
+                Ok(ItemResponse::Items(collect_exact(items.into_iter().map(decode_item))?))
             }
             ResultV1::Written { dot, items, holders, is_repeated } => {
                 let items = collect_exact(items.into_iter().map(decode_written))?;
@@ -183,22 +214,23 @@ fn encode_failure(failure: &Failure) -> FailureV1<'_> {
         is_retryable: failure.is_retryable,
         retry_after_ms: failure.retry_after_ms,
         regions: failure.regions.clone(),
+        index: failure.index,
         shortfall: failure.shortfall.clone().map(|it| (it.needed, it.received, it.causes)),
     }
 }
 
 /// A later release may have more codes. Its detail and outcome still reach the client.
 fn decode_failure(wire: FailureV1<'_>) -> Failure {
-    let code = ErrorCode::ALL.iter().copied().find(|code| code.name() == wire.code);
     let known = [RequestOutcome::NotApplied, RequestOutcome::AppliedLocally];
     let outcome = known.into_iter().find(|outcome| outcome.name() == wire.outcome);
     Failure {
-        code: code.unwrap_or(ErrorCode::Refused),
+        code: ErrorCode::named(wire.code),
         detail: wire.detail.to_owned(),
         outcome: outcome.unwrap_or(RequestOutcome::Unknown),
         is_retryable: wire.is_retryable,
         retry_after_ms: wire.retry_after_ms,
         regions: wire.regions,
+        index: wire.index,
         shortfall: wire.shortfall.map(|(needed, received, causes)| Shortfall {
             needed,
             received,
@@ -207,7 +239,9 @@ fn decode_failure(wire: FailureV1<'_>) -> Failure {
     }
 }
 
-fn encode_item(Item { id, version, conflicts, value }: &Item) -> Result<ItemV1<'_>, EncodeError> {
+fn encode_item(
+    Item { id, version, conflicts, value, expires_at_ms }: &Item,
+) -> Result<ItemV1<'_>, EncodeError> {
     let write_id = |written: &WriteId| (written.dot, written.stamp.to_wide_bits());
     let value = value.as_ref().map(|value| match value {
         ItemValue::Json(text, written) => ValueV1::Json(text.as_str(), write_id(written)),
@@ -216,10 +250,12 @@ fn encode_item(Item { id, version, conflicts, value }: &Item) -> Result<ItemV1<'
             values.iter().map(|(text, written)| (text.as_str(), write_id(written))).collect(),
         ),
     });
-    Ok((id.table.0, id.key.as_str(), encode_vector(version)?, *conflicts, value))
+    Ok((id.table.0, id.key.as_str(), encode_vector(version)?, *conflicts, value, *expires_at_ms))
 }
 
-fn decode_item((table, key, version, conflicts, value): ItemV1<'_>) -> Result<Item, DecodeError> {
+fn decode_item(
+    (table, key, version, conflicts, value, expires_at_ms): ItemV1<'_>,
+) -> Result<Item, DecodeError> {
     let write_id = |(dot, stamp)| WriteId { dot, stamp: HybridTimestamp::from_wide_bits(stamp) };
     let json = |(text, written)| decode_json(text).map(|text: JsonText| (text, write_id(written)));
     let value = match value {
@@ -235,7 +271,7 @@ fn decode_item((table, key, version, conflicts, value): ItemV1<'_>) -> Result<It
         }
     };
     let id = ItemKey { table: TableId(table), key: decode_key(key)? };
-    Ok(Item { id, version: decode_vector(version)?, conflicts, value })
+    Ok(Item { id, version: decode_vector(version)?, conflicts, value, expires_at_ms })
 }
 
 fn encode_written(written: &WrittenItem) -> Result<WrittenV1<'_>, EncodeError> {

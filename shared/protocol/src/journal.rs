@@ -8,7 +8,7 @@
 //! hash from this frame alone and can skip others. Records of unknown kinds are kept and skipped.
 
 use tombolo_causality::ReplicaId;
-use tombolo_replication::StreamPosition;
+use tombolo_replication::{StreamPosition, TableName};
 
 use crate::envelope::{append, length, strip_version, take, take_prefixed};
 use crate::limits::{JOINED_BYTES_MAX, STREAMS_MAX};
@@ -26,6 +26,7 @@ mod record_kind {
     pub(super) const REQUEST: u8 = 4;
     pub(super) const POSITION: u8 = 5;
     pub(super) const EXCEPTIONS: u8 = 6;
+    pub(super) const DROPPED: u8 = 7;
 }
 
 /// A stream's position just before a frame.
@@ -53,6 +54,8 @@ pub enum JournalRecord<'a> {
     /// Encoded [`Exceptions`](tombolo_replication::Exceptions) that the donor of a position had quarantined.
     /// They add to the existing ones.
     Exceptions(&'a [u8]),
+    /// The name of the table that the next change drops, in UTF-8.
+    Dropped(&'a [u8]),
     /// A record written by a later release.
     Unknown {
         /// The record's kind.
@@ -125,6 +128,11 @@ impl JournalFrameBuilder {
     /// Adds encoded exceptions. On error, the frame is unchanged.
     pub fn add_exceptions(&mut self, bytes: &[u8]) -> Result<(), EncodeError> {
         self.record(record_kind::EXCEPTIONS, bytes)
+    }
+
+    /// Adds the name of the table that the next change drops. On error, the frame is unchanged.
+    pub fn add_dropped(&mut self, name: &TableName) -> Result<(), EncodeError> {
+        self.record(record_kind::DROPPED, name.as_str().as_bytes())
     }
 
     fn record(&mut self, kind: u8, bytes: &[u8]) -> Result<(), EncodeError> {
@@ -210,6 +218,7 @@ fn split_record(bytes: &[u8]) -> Result<(JournalRecord<'_>, &[u8]), DecodeError>
         record_kind::REQUEST => JournalRecord::Request(bytes),
         record_kind::POSITION => JournalRecord::Position(bytes),
         record_kind::EXCEPTIONS => JournalRecord::Exceptions(bytes),
+        record_kind::DROPPED => JournalRecord::Dropped(bytes),
         kind => JournalRecord::Unknown { kind, bytes },
     };
     Ok((record, rest))

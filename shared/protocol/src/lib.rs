@@ -15,6 +15,7 @@ mod catalog;
 mod change;
 mod conflict_cursor;
 mod cursor;
+mod deadline;
 mod definition;
 mod envelope;
 mod error;
@@ -52,7 +53,7 @@ pub use agreement::{decode_voter_record, encode_voter_record};
 pub use catalog::{decode_catalog, encode_catalog};
 pub use change::{change_dot, decode_change, seal};
 pub use conflict_cursor::{ConflictCursor, decode_conflict_cursor, encode_conflict_cursor};
-pub use cursor::{ScanCursor, decode_cursor, encode_cursor};
+pub use cursor::{ScanCursor, ScanOrder, decode_cursor, encode_cursor};
 pub use definition::encode_definition;
 pub use error::{DecodeError, EncodeError};
 pub use exceptions::{decode_exceptions, encode_exceptions};
@@ -64,14 +65,14 @@ pub use frame::{
 pub use handshake::{
     HandshakeRefusal, Protocols, evidence_from_refusal, initial_donor, peer_requiring_transfer,
 };
-pub use item_request::{ForwardedRequest, ItemRequest, ScanRange};
+pub use item_request::{ForwardedRequest, IndexQuery, ItemRequest, ScanRange};
 pub use item_response::{ForwardedResponse, ItemResponse, Page};
 pub use joined_item::{JoinedItem, decode_joined_item, encode_joined_item};
 pub use journal::{JournalFrame, JournalFrameBuilder, JournalRecord, StreamStart};
 pub use ledger_record::{decode_ledger_record, encode_ledger_record};
 pub use position::{RegionPosition, decode_position, encode_position};
 pub use probe::{Probe, ProbeReply};
-pub use row::{decode_row, encode_row, row_is_contested, row_is_tentative};
+pub use row::{decode_row, encode_row, row_has_deadline, row_is_contested, row_is_tentative};
 pub use session::{
     SessionKey, SessionToken, SessionTokenError, TOKEN_BYTES_MAX, decode_session, encode_session,
 };

@@ -1,11 +1,11 @@
 //! A row stores one item's state. Equal states have equal bytes.
 //!
-//! The second byte flags a contested item, so a writer can update the index of contested items without
-//! decoding the row that it replaces.
+//! The second byte flags an item that is contested or expires, so a writer can update the lists of such items
+//! without decoding the row that it replaces.
 
 use serde::{Deserialize, Serialize};
 use tombolo_causality::{ReplicaId, VersionVector};
-use tombolo_datatypes::{ItemState, StoredDecision, TypeState, UndoLog};
+use tombolo_datatypes::{Deadlines, ItemState, StoredDecision, TypeState, UndoLog};
 
 use crate::envelope::{INITIAL_CAPACITY, append, decode_exact, strip_version, take};
 use crate::replica_table::{ReplicaLookup, ReplicaTable, WireDot};
@@ -14,13 +14,16 @@ use crate::settled::{decode_row_decisions, encode_row_decisions, load_decisions}
 use crate::tentative::{decode_undo_log, encode_writes};
 use crate::types::{self, RowSource};
 use crate::wire::{RowV1, raw};
-use crate::{DecodeError, EncodeError};
+use crate::{DecodeError, EncodeError, deadline};
 
 const VERSION: u8 = 1;
 /// The version of a row that uses its file's shared replica table.
 pub(crate) const COMPACT: u8 = 2;
 /// The version of a row with an undo log.
 const TENTATIVE: u8 = 3;
+/// The flags of the second byte.
+const CONTESTED: u8 = 1;
+const EXPIRES: u8 = 2;
 const WHAT: &str = "row";
 
 /// Encodes the state of an item.
@@ -68,9 +71,14 @@ pub(crate) fn encode_compact_row(
     replicas.relative_to(state.context(), |replicas| encode_state(row, state, replicas))
 }
 
+fn flags(state: &ItemState) -> u8 {
+    CONTESTED * u8::from(state.is_contested())
+        + EXPIRES * u8::from(state.collectable_at().is_some())
+}
+
 fn header(version: u8, state: &ItemState) -> Vec<u8> {
     let mut header = Vec::with_capacity(INITIAL_CAPACITY);
-    header.extend([version, u8::from(state.is_contested())]);
+    header.extend([version, flags(state)]);
     header
 }
 
@@ -79,7 +87,7 @@ fn encode_state(
     state: &ItemState,
     replicas: &mut ReplicaTable,
 ) -> Result<Vec<u8>, EncodeError> {
-    let (kind, body) = types::encode_state(state.value(), replicas)?;
+    let (kind, body) = deadline::encode_state(state, replicas)?;
     let decisions = encode_row_decisions(state, replicas)?;
     append(WHAT, out, &RowV1 { kind, body: &body, decisions })
 }
@@ -114,7 +122,7 @@ fn decode(bytes: &[u8], source: RowSource) -> Result<ItemState, DecodeError> {
     let (flag, rest) = split_header(TENTATIVE, bytes)?;
     let (TentativeRowV3 { row, base }, writes) = take(WHAT, rest)?;
     let state = decode_without_undo_log(row, source)?;
-    require(WHAT, flag == u8::from(state.is_contested()))?;
+    require(WHAT, flag == flags(&state))?;
     decode_undo_log(state, decode_without_undo_log(base, source)?, writes)
 }
 
@@ -135,12 +143,13 @@ fn split_header(version: u8, bytes: &[u8]) -> Result<(u8, &[u8]), DecodeError> {
 fn with_context(
     flag: u8,
     context: VersionVector,
-    (value, decisions): (TypeState, Vec<StoredDecision>),
+    (value, deadlines, decisions): (TypeState, Deadlines, Vec<StoredDecision>),
 ) -> Result<ItemState, DecodeError> {
     let mut state = ItemState::from_parts(context, value);
+    state.load_deadlines(deadlines);
     load_decisions(&mut state, decisions)?;
     types::check_state(state.value())?;
-    require(WHAT, flag == u8::from(state.is_contested()))?;
+    require(WHAT, flag == flags(&state))?;
     Ok(state)
 }
 
@@ -148,15 +157,20 @@ fn decode_state(
     encoded: &[u8],
     replicas: ReplicaLookup<'_>,
     source: RowSource,
-) -> Result<(TypeState, Vec<StoredDecision>), DecodeError> {
+) -> Result<(TypeState, Deadlines, Vec<StoredDecision>), DecodeError> {
     let wire: RowV1<'_> = decode_exact(WHAT, encoded)?;
-    let value = types::decode_state(wire.kind, wire.body, replicas, source)?;
-    Ok((value, decode_row_decisions(&wire.decisions, replicas)?))
+    let (value, deadlines) = deadline::decode_state(wire.kind, wire.body, replicas, source)?;
+    Ok((value, deadlines, decode_row_decisions(&wire.decisions, replicas)?))
 }
 
 /// True if an encoded row holds a contested item (see [`ItemState::is_contested`]).
 pub fn row_is_contested(bytes: &[u8]) -> bool {
-    matches!(bytes, [VERSION | COMPACT | TENTATIVE, 1, ..])
+    matches!(bytes, [VERSION | COMPACT | TENTATIVE, flags, ..] if flags & CONTESTED > 0)
+}
+
+/// True if an encoded row holds an item that expires (see [`ItemState::collectable_at`]).
+pub fn row_has_deadline(bytes: &[u8]) -> bool {
+    matches!(bytes, [VERSION | COMPACT | TENTATIVE, flags, ..] if flags & EXPIRES > 0)
 }
 
 /// True if an encoded row has an undo log.

@@ -9,7 +9,7 @@ use crate::limits::REPLACED_MAX;
 use crate::live::{decode_write_id, encode_write_id};
 use crate::replica_table::{ReplicaLookup, ReplicaTable};
 use crate::rules::{FormatViolation, ascending, at_most, require};
-use crate::types::decode_element;
+use crate::types::decode_path;
 use crate::wire::{DeltaDecisionsV1, RowDecisionV1};
 use crate::{DecodeError, EncodeError};
 
@@ -37,7 +37,7 @@ pub(crate) fn decode_decisions(
     let outcomes: Vec<_> = outcomes.collect::<Result<_, DecodeError>>()?;
     ascending(DELTA_DECISIONS, outcomes.iter().map(|(dot, _)| dot))?;
     Ok(ConflictDecisions {
-        element: wire.element.map(decode_element).transpose()?,
+        element: wire.element.map(decode_path).transpose()?,
         outcomes: outcomes.into_iter().collect(),
     })
 }
@@ -46,7 +46,9 @@ pub(crate) fn decode_decisions(
 pub(crate) fn check_decisions(delta: &Delta) -> Result<(), FormatViolation> {
     let Some(decisions) = &delta.decisions else { return Ok(()) };
     at_most(DELTA_DECISIONS, decisions.outcomes.len(), REPLACED_MAX)?;
-    let fits = delta.body.data_type().can_lose(decisions.element.as_ref());
+    let (data_type, path) = (delta.body.data_type(), decisions.element.as_ref());
+    require("element", path.is_none_or(|path| path.is_field() == data_type.has_fields()))?;
+    let fits = data_type.can_lose(path);
     require(DELTA_DECISIONS, fits && !decisions.outcomes.is_empty())
 }
 

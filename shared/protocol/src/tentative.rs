@@ -9,12 +9,12 @@ use tombolo_replication::tentative::VoidWrite;
 use tombolo_replication::{ItemKey, Key, TableId};
 
 use crate::change::check_delta;
+use crate::deadline::{decode_delta, encode_delta};
 use crate::envelope::{append, collect_exact, decode_exact, strip_version, take};
 use crate::live::{decode_write_id, encode_write_id};
 use crate::replica_table::{ReplicaLookup, ReplicaTable, WireDot};
 use crate::rules::require;
 use crate::settled::{decode_decisions, encode_decisions};
-use crate::types::{decode_delta, encode_delta};
 use crate::wire::{DeltaDecisionsV1, WireStamp, raw};
 use crate::{DecodeError, EncodeError};
 
@@ -40,8 +40,7 @@ pub(crate) fn encode_writes(
     writes: &[Arc<TentativeWrite>],
 ) -> Result<Vec<u8>, EncodeError> {
     let mut replicas = ReplicaTable::default();
-    let bodies =
-        collect_exact(writes.iter().map(|it| encode_delta(&it.delta.body, &mut replicas)))?;
+    let bodies = collect_exact(writes.iter().map(|it| encode_delta(&it.delta, &mut replicas)))?;
     let wire = writes.iter().zip(&bodies).map(|(write, (kind, body))| {
         check_delta(&write.delta)?;
         let decisions = write.delta.decisions.as_deref();
@@ -63,9 +62,11 @@ fn decode_writes(bytes: &[u8]) -> Result<Vec<Arc<TentativeWrite>>, DecodeError> 
     let replicas = ReplicaLookup::new(&replicas)?;
     collect_exact(wire.iter().map(|wire| {
         let decisions = wire.decisions.as_ref().map(|it| decode_decisions(it, replicas));
+        let (body, deadline) = decode_delta(wire.kind, wire.body, replicas)?;
         let delta = Delta {
             ctx: replicas.dots(&wire.ctx)?,
-            body: decode_delta(wire.kind, wire.body, replicas)?,
+            body,
+            deadline,
             decisions: decisions.transpose()?.map(Box::new),
         };
         check_delta(&delta)?;

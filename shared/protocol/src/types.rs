@@ -5,6 +5,7 @@
 #![warn(clippy::wildcard_enum_match_arm)]
 
 mod counter;
+mod document;
 mod flag;
 mod register;
 mod set;
@@ -119,6 +120,11 @@ fn data_type(what: &'static str, kind: u8) -> Result<DataType, DecodeError> {
 /// Validates a peer's JSON like a client's.
 pub(crate) fn decode_json(text: &str) -> Result<JsonText, DecodeError> {
     JsonText::parse(text.as_bytes()).map_err(|_| DecodeError::Malformed { what: "JSON" })
+}
+
+/// Decodes the path of a conflict: an element, or a cell of a document.
+pub(crate) fn decode_path(text: &str) -> Result<Element, DecodeError> {
+    if text.starts_with('[') { document::decode_field(text) } else { decode_element(text) }
 }
 
 /// Decodes an element, which must be a scalar in canonical form.

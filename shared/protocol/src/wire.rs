@@ -31,6 +31,8 @@ pub(crate) mod body_kind {
     pub(crate) const COLLECT: u8 = 11;
     pub(crate) const UPGRADE: u8 = 12;
     pub(crate) const MEMBERS_V2: u8 = 13;
+    pub(crate) const COLLECT_EXPIRED: u8 = 14;
+    pub(crate) const ANNOUNCE: u8 = 15;
     pub(crate) const TENTATIVE_ITEMS: u8 = 20;
 }
 
@@ -61,8 +63,8 @@ pub(crate) struct IdempotencyV1<'a> {
     pub(crate) body: RecordedBodyV1<'a, Vec<RecordedItemV1<'a>>>,
 }
 
-/// The response for one of several items: whether it existed, its context, and the rest.
-pub(crate) type RecordedItemV1<'a> = (bool, Vec<WireDot>, RecordedBodyV1<'a, NoItems>);
+/// The response for one of several items: whether it existed, its context, its deadline, and the rest.
+pub(crate) type RecordedItemV1<'a> = (bool, Vec<WireDot>, Option<u64>, RecordedBodyV1<'a, NoItems>);
 
 /// Takes the place of a list within a list, so that no input can nest without bound.
 #[derive(Serialize, Deserialize)]
@@ -83,6 +85,8 @@ pub(crate) enum RecordedBodyV1<'a, Items> {
     Omitted(u64),
     SettledOmitted(RecordedConflictV1<'a>),
     Items(Items),
+    /// The code and the detail.
+    Refused(&'a str, &'a str),
 }
 
 #[derive(Serialize, Deserialize)]

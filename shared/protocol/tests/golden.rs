@@ -10,6 +10,10 @@ mod access;
 mod agreement;
 #[path = "golden/changes.rs"]
 mod changes;
+#[path = "golden/documents.rs"]
+mod documents;
+#[path = "golden/expiry.rs"]
+mod expiry;
 #[path = "golden/frames.rs"]
 mod frames;
 #[path = "golden/protocol_4.rs"]
@@ -31,14 +35,15 @@ use tombolo_causality::{Dot, Session};
 use tombolo_protocol::{
     FRAME_HEADER_BYTES, ForwardedRequest, ForwardedResponse, Frame, FrameAssembler, FrameHeader,
     JournalFrame, JournalFrameBuilder, JournalRecord, Probe, ProbeReply, RowReplicas, ScanCursor,
-    SessionKey, TokenFile, TokenReply, TokenRequest, change_dot, decode_catalog, decode_change,
-    decode_cursor, decode_exceptions, decode_frame, decode_joined_item, decode_ledger_record,
-    decode_position, decode_principal, decode_row, decode_session, decode_timeline,
-    decode_void_write, decode_voter_record, encode_catalog, encode_cursor, encode_exceptions,
-    encode_frame, encode_joined_item, encode_ledger_record, encode_position, encode_principal,
-    encode_row, encode_session, encode_timeline, encode_version, encode_void_write,
-    encode_voter_record, seal, split_frame,
+    ScanOrder, SessionKey, TokenFile, TokenReply, TokenRequest, change_dot, decode_catalog,
+    decode_change, decode_cursor, decode_exceptions, decode_frame, decode_joined_item,
+    decode_ledger_record, decode_position, decode_principal, decode_row, decode_session,
+    decode_timeline, decode_void_write, decode_voter_record, encode_catalog, encode_cursor,
+    encode_exceptions, encode_frame, encode_joined_item, encode_ledger_record, encode_position,
+    encode_principal, encode_row, encode_session, encode_timeline, encode_version,
+    encode_void_write, encode_voter_record, seal, split_frame,
 };
+use tombolo_replication::index::{Direction, IndexId};
 use tombolo_replication::{Key, TableId};
 
 fn folder() -> PathBuf {
@@ -85,7 +90,11 @@ fn changes() {
 
 #[test]
 fn rows() {
-    let later = [("row-in-epoch", strategies::row()), ("row-tentative", protocol_4::row())];
+    let later = [
+        ("row-in-epoch", strategies::row()),
+        ("row-tentative", protocol_4::row()),
+        ("row-expiring", expiry::row()),
+    ];
     for (name, state) in rows::all().into_iter().chain(later) {
         let bytes = golden(name, &encode_row(&state).unwrap());
         assert_eq!(decode_row(&bytes), Ok(state), "{name}");
@@ -171,6 +180,15 @@ fn joined_items() {
 }
 
 #[test]
+fn the_name_of_a_dropped_table() {
+    let mut builder = JournalFrameBuilder::default();
+    builder.add_dropped(&tombolo_replication::TableName::new("users").unwrap()).unwrap();
+    let frame = golden("journal-frame-dropped", &builder.finish().unwrap());
+    let frame = JournalFrame::decode(&frame).unwrap();
+    assert_eq!(frame.records().collect::<Vec<_>>(), [Ok(JournalRecord::Dropped(b"users"))]);
+}
+
+#[test]
 fn state_transfer_records() {
     let (frame, [catalog, request, position, exceptions]) = stored::state_transfer();
     let bytes = golden("journal-frame-taken", &frame);
@@ -201,6 +219,7 @@ fn catalogs() {
         ("catalog-with-cut", stored::catalog_with_horizon()),
         ("catalog-with-reign", strategies::catalog()),
         ("catalog-with-protocol", protocol_4::catalog()),
+        ("catalog-with-times", expiry::catalog()),
     ] {
         let bytes = golden(name, &encode_catalog(&catalog).unwrap());
         assert_eq!(decode_catalog(&bytes), Ok(catalog), "{name}");
@@ -302,7 +321,11 @@ fn cursors() {
     let text = unhex(&fs::read_to_string(folder().join("cursor.hex")).unwrap());
     let cursor = decode_cursor(core::str::from_utf8(&text).unwrap()).unwrap();
     assert_eq!(encode_cursor(&cursor).as_bytes(), text);
-    assert_eq!(cursor.into_position(), last);
+    assert_eq!(cursor.position_in(&ScanOrder::by_key(table)), Some(last.as_str().as_bytes()));
+    let (index, direction) = (Some(IndexId([7; 16])), Direction::Descending);
+    let cursor = ScanCursor::after(&ScanOrder { table, index, direction }, b"\x04\0a");
+    let bytes = golden("cursor-of-index", encode_cursor(&cursor).as_bytes());
+    assert_eq!(decode_cursor(core::str::from_utf8(&bytes).unwrap()), Ok(cursor));
 }
 
 #[test]
@@ -335,11 +358,13 @@ fn every_golden_file_is_checked() {
         "frame-offer-in-parts",
         "cursor-in-place",
         "cursor-beside",
+        "cursor-of-index",
         "request-record",
         "stored-row",
         "stored-row-replicas",
         "exceptions",
         "joined-item",
+        "journal-frame-dropped",
         "journal-frame-joined",
         "journal-frame-taken",
         "catalog-with-members",
@@ -348,6 +373,8 @@ fn every_golden_file_is_checked() {
         "voter-record",
         "row-in-epoch",
         "row-tentative",
+        "row-expiring",
+        "catalog-with-times",
         "request-record-tentative",
         "void-write",
         "catalog-with-reign",

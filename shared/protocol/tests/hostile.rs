@@ -2,6 +2,8 @@
 
 #![expect(clippy::unwrap_used, reason = "a failed unwrap fails the test, and says where")]
 
+#[path = "arbitrary/documents.rs"]
+mod documents;
 #[path = "arbitrary/frames.rs"]
 mod frames;
 #[path = "arbitrary/values.rs"]
@@ -74,6 +76,7 @@ fn record_bytes(record: &JournalRecord<'_>) -> usize {
         | JournalRecord::Request(bytes)
         | JournalRecord::Position(bytes)
         | JournalRecord::Exceptions(bytes)
+        | JournalRecord::Dropped(bytes)
         | JournalRecord::Unknown { bytes, .. } => bytes.len(),
     }
 }

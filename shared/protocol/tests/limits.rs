@@ -200,6 +200,7 @@ fn tables_of_a_catalog() {
         resolver: ResolverKind::Merge,
         strategy: Strategy::MultiLeader,
         consistency: Consistency::Eventual,
+        schema: Arc::default(),
     };
     let encoded = |n| {
         let mut catalog = Catalog::default();

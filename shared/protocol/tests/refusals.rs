@@ -83,8 +83,8 @@ fn an_unknown_version_or_kind_is_reported() {
     assert_eq!(change_dot(&[2]), Err(unknown("change")));
     assert_eq!(decode_row(&[2]), Err(unknown("row")));
     assert_eq!(decode_position(&[2]), Err(unknown("region position")));
-    let later = DecodeError::UnknownVersion { what: "catalog", version: 5 };
-    assert_eq!(decode_catalog(&[5]), Err(later));
+    let later = DecodeError::UnknownVersion { what: "catalog", version: 6 };
+    assert_eq!(decode_catalog(&[6]), Err(later));
     assert_eq!(JournalFrame::decode(&[2]).unwrap_err(), unknown("journal frame"));
 
     let unknown = |what, kind| DecodeError::UnknownKind { what, kind };
@@ -206,7 +206,8 @@ fn a_definition_needs_its_own_dot_and_known_names() {
 
     let define = |seq, data_type, resolver, altered| {
         let (strategy, consistency) = (Strategy::MultiLeader, Consistency::Eventual);
-        let shape = TableShape { data_type, resolver, strategy, consistency };
+        let shape =
+            TableShape { data_type, resolver, strategy, consistency, schema: Arc::default() };
         let id = TableId(Dot::new(replica(0), seq));
         let name = TableName::new("users").unwrap();
         seal(change(Body::Define(Box::new(TableDefinition {
@@ -423,6 +424,6 @@ fn a_definition_of_version_2_has_one_form_and_counts_that_fit() {
         assert_eq!(decode(own, "quorum", &[2, 2, n, w, r, 1]), malformed("definition"));
     }
     assert_eq!(decode(own, "multi_leader", &[2, 0]), malformed("definition"));
-    let later = DecodeError::UnknownVersion { what: "definition", version: 4 };
-    assert_eq!(decode(own, "quorum", &[4]), Err(later));
+    let later = DecodeError::UnknownVersion { what: "definition", version: 5 };
+    assert_eq!(decode(own, "quorum", &[5]), Err(later));
 }

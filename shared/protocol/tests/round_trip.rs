@@ -2,6 +2,8 @@
 
 #![expect(clippy::unwrap_used, reason = "a failed unwrap fails the test, and says where")]
 
+#[path = "arbitrary/documents.rs"]
+mod documents;
 #[path = "arbitrary/frames.rs"]
 mod frames;
 #[path = "arbitrary/values.rs"]
@@ -42,6 +44,11 @@ fn rebuilt(state: &ItemState) -> ItemState {
                 elements: Box::new(elements.collect()),
                 live: live(&set.live),
             })
+        }
+        TypeState::Document(document) => {
+            let (root, cells) = tombolo_datatypes::Crdt::cells(document);
+            let cells = cells.unwrap().iter().rev().map(|(path, cell)| (path.clone(), live(cell)));
+            tombolo_datatypes::DocumentState::from_parts(cells.collect(), live(root)).into()
         }
         TypeState::Flag(flag) => TypeState::Flag(FlagState { live: live(&flag.live) }),
         TypeState::Counter(counter) => TypeState::Counter(CounterState {
@@ -276,7 +283,7 @@ proptest! {
     fn records_of_unknown_kinds_are_kept_and_skipped(
         first in vec(any::<u8>(), 0..20),
         unknown in vec(any::<u8>(), 0..20),
-        kind in 7..=u8::MAX,
+        kind in 8..=u8::MAX,
         replica in values::replica(),
     ) {
         let mut bytes = journal_frame(&[(replica, StreamPosition::default(), first.clone())]);

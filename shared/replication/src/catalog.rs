@@ -6,7 +6,12 @@ use std::sync::Arc;
 
 use tombolo_causality::{Dot, ReplicaId, VersionVector};
 
-use crate::{AgreedHorizon, Consistency, Membership, Streams, TableDefinition, TableId, TableName};
+use tombolo_datatypes::Horizon;
+
+use crate::{
+    AgreedHorizon, Consistency, ExpiryTimes, Membership, Streams, TableDefinition, TableId,
+    TableName,
+};
 
 /// The tables, the members and the collection horizon. Clones share the definitions.
 #[derive(Clone, Debug, PartialEq, Eq, Default)]
@@ -95,9 +100,20 @@ impl Catalog {
     }
 
     /// Returns the horizon for `table`, which is empty if the table keeps its tombstones.
-    pub fn horizon_in(&self, table: &TableId) -> &VersionVector {
+    pub fn horizon_in(&self, table: &TableId) -> Horizon<'_> {
         let collects = self.by_id(table).is_none_or(|table| table.collects_tombstones());
-        if collects { self.horizon() } else { &EMPTY_HORIZON }
+        let vector = if collects { self.horizon() } else { &EMPTY_HORIZON };
+        Horizon { vector, expired_ms: self.expiry_times().expired_ms }
+    }
+
+    /// Returns the times of the collection horizon.
+    pub fn expiry_times(&self) -> ExpiryTimes {
+        self.collected.as_ref().map(|collected| collected.times).unwrap_or_default()
+    }
+
+    /// Returns the time by which deadlines are judged in a region whose clock reads `clock_ms`.
+    pub fn expiry_ms(&self, clock_ms: u64) -> u64 {
+        clock_ms.max(self.expiry_times().announced_ms)
     }
 
     /// Merges this catalog, as of `seen`, with a peer's, as of `other_seen`.
@@ -139,6 +155,9 @@ impl Catalog {
     /// Advances the collection horizon.
     pub fn collect(&mut self, mut collected: AgreedHorizon) {
         collected.horizon.join(self.horizon());
+        let (times, before) = (&mut collected.times, self.expiry_times());
+        times.announced_ms = times.announced_ms.max(before.announced_ms);
+        times.expired_ms = times.expired_ms.max(before.expired_ms);
         self.collected = Some(Arc::new(collected));
     }
 
@@ -178,8 +197,10 @@ impl Catalog {
             let definition = Arc::make_mut(definition);
             definition.shape.strategy = next.shape.strategy;
             definition.shape.consistency = next.shape.consistency;
+            definition.shape.schema = Arc::clone(&next.shape.schema);
             definition.reign = next.reign.clone();
             definition.created_with = next.created_with;
+            definition.created_schema.clone_from(&next.created_schema);
             definition.altered = next.altered;
         }
     }
@@ -213,6 +234,7 @@ mod tests {
             resolver: ResolverKind::Merge,
             strategy: Strategy::MultiLeader,
             consistency: Consistency::Eventual,
+            schema: Arc::default(),
         };
         let (id, name) = (TableId(Dot::new(replica, seq)), TableName::new(name).unwrap());
         TableDefinition::new(id, name, shape)

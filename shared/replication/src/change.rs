@@ -7,7 +7,7 @@ use tombolo_datatypes::Delta;
 
 use crate::tentative::Tentative;
 use crate::{
-    Consistency, IdempotencyRecord, Key, Membership, SpanContext, TableDefinition, TableId,
+    Consistency, IdempotencyRecord, ItemKey, Key, Membership, SpanContext, TableDefinition, TableId,
 };
 
 /// An atomic group of item deltas with one dot, one stamp and one set of dependencies.
@@ -61,9 +61,12 @@ pub enum Body {
     /// Changes the members: the list after it.
     Members(Box<Membership>),
     /// Advances the collection horizon to this vector, which every member has applied.
-    Collect(VersionVector),
+    Collect(VersionVector, crate::ExpiryTimes),
     /// Records that all members and witnesses read this protocol.
     Upgrade(u8),
+    /// Names items whose values a repair or a rollback has changed at the author. It has no effect on them, and
+    /// serves only the change feed.
+    Announce(Vec<ItemKey>),
     /// Wrote items of tables that the receiver does not hold: no keys, no values.
     Stub(Vec<TableId>),
 }

@@ -102,6 +102,21 @@ impl Clocks {
         if passed.len() < 2 && !self.is_alone { None } else { lower_median(passed) }
     }
 
+    /// Returns the reading of `own`, or the median if a majority of clocks disputes it by more than
+    /// `skew_ms_max`.
+    pub fn undisputed_ms(&self, own: RegionId, skew_ms_max: u64) -> u64 {
+        let readings = || self.readings.iter().map(|(_, reading_ms)| *reading_ms);
+        let has_majority = |clock_ms: &u64| {
+            2 * readings().filter(|it| it.abs_diff(*clock_ms) <= skew_ms_max).count()
+                > self.readings.len()
+        };
+        let own_ms = self.readings.iter().find(|(region, _)| *region == own).map_or(0, |it| it.1);
+        if has_majority(&own_ms) {
+            return own_ms;
+        }
+        self.reached_ms().filter(has_majority).unwrap_or(own_ms)
+    }
+
     /// Returns the time that a majority of clocks has reached, in ms since 1970. Returns `None` if the region
     /// has peers but knows only its own clock.
     pub fn reached_ms(&self) -> Option<u64> {

@@ -25,9 +25,28 @@ pub struct AgreedHorizon {
     pub horizon: VersionVector,
     /// The change that announced the horizon.
     pub by: Dot,
+    /// The horizon's times.
+    pub times: ExpiryTimes,
+}
+
+/// The times that let regions collect expired items, in ms since 1970. Neither ever decreases.
+///
+/// One horizon announces a time, and no region that has applied it judges deadlines by an earlier one. A later
+/// horizon that contains the announcement makes the time final. So collection trusts no region's clock.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct ExpiryTimes {
+    /// The announced time.
+    pub announced_ms: u64,
+    /// The final time, up to which items are collected.
+    pub expired_ms: u64,
 }
 
 impl AgreedHorizon {
+    /// Returns the final time of a later horizon with this `vector`.
+    pub(crate) fn expired_ms_within(&self, vector: &VersionVector) -> u64 {
+        if vector.contains(&self.by) { self.times.announced_ms } else { self.times.expired_ms }
+    }
+
     /// Returns true if `horizon` adds nothing to this horizon except the change that announced it.
     pub(crate) fn covers(&self, horizon: &VersionVector) -> bool {
         let mut covered = self.horizon.clone();
@@ -203,11 +222,16 @@ mod tests {
     #[test]
     fn a_horizon_covers_its_own_announcement() {
         let by = Dot::new(replica("a"), 10);
-        let collected = AgreedHorizon { horizon: vector(&[("a", 9), ("b", 3)]), by };
+        let collected = AgreedHorizon {
+            horizon: vector(&[("a", 9), ("b", 3)]),
+            by,
+            times: ExpiryTimes::default(),
+        };
         assert!(collected.covers(&vector(&[("a", 10), ("b", 3)])));
         assert!(!collected.covers(&vector(&[("a", 11)])));
         assert!(!collected.covers(&vector(&[("b", 4)])));
-        let behind = AgreedHorizon { horizon: vector(&[("a", 7)]), by };
+        let behind =
+            AgreedHorizon { horizon: vector(&[("a", 7)]), by, times: ExpiryTimes::default() };
         assert!(!behind.covers(&vector(&[("a", 10)])));
     }
 }

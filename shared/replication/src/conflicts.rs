@@ -29,10 +29,10 @@ pub struct RecordedWrite {
 pub struct ConflictRecord {
     /// A hash of the table, key, path and losing dot.
     pub id: ConflictId,
-    /// The location in the item: empty for the item itself, or a slash and a set element, escaped as in a
-    /// JSON pointer (RFC 6901).
+    /// The location in the item: a JSON pointer (RFC 6901). It is empty for the item itself, and names a
+    /// set's element by its JSON text.
     pub path: String,
-    /// The element of a set that the path names.
+    /// The cell that the path names: an element of a set, or a field of a document.
     pub element: Option<Element>,
     /// The losing write.
     pub lost: RecordedWrite,
@@ -103,10 +103,9 @@ pub(crate) fn settled(
     record.map(Box::new)
 }
 
-/// The path to an element of a set, or to the item itself.
+/// Returns the JSON pointer of a cell, which is empty for the item itself.
 pub(crate) fn path(element: Option<&Element>) -> String {
-    let escaped = |element: &Element| element.text().as_str().replace('~', "~0").replace('/', "~1");
-    element.map_or_else(String::new, |element| format!("/{}", escaped(element)))
+    element.map(Element::pointer).unwrap_or_default()
 }
 
 impl ConflictRecord {
@@ -119,7 +118,9 @@ impl ConflictRecord {
         (reason, outcome): (LossReason, Outcome),
     ) -> Self {
         let path = path(element.as_ref());
-        let id = ConflictId::of(table, key, &path, lost.written);
+        // A counter and its shares have one pointer.
+        let cell = element.as_ref().filter(|it| it.is_field()).map(|it| it.text().as_str());
+        let id = ConflictId::of(table, key, cell.unwrap_or(&path), lost.written);
         Self { id, path, element, lost, kept, resolver, reason, outcome }
     }
 

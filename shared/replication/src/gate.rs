@@ -8,10 +8,11 @@ use tombolo_causality::Epoch;
 
 use crate::idempotency::RecordedBody;
 use crate::leader::TableOperation;
+use crate::request::Ttl;
 use crate::tentative::Tentative;
 use crate::{
-    Body, Catalog, Change, Consistency, Cut, Membership, Reign, Strategy, TableDefinition,
-    TableShape,
+    Body, Catalog, Change, Consistency, Cut, ItemDelta, Membership, Reconfiguration, Reign, Schema,
+    Strategy, TableDefinition, TableShape,
 };
 
 /// The protocol that every member and witness reads. It never decreases.
@@ -78,10 +79,19 @@ impl Consistency {
     }
 }
 
+impl Strategy {
+    /// Returns the first protocol that reads this strategy without its preset.
+    fn protocol_min(self) -> u8 {
+        let has_group = self.leader_follower().is_some_and(|it| it.group.is_some());
+        needs(3, self != Self::MultiLeader).max(needs(4, has_group))
+    }
+}
+
 impl TableShape {
     /// Returns the first protocol that reads this shape. A quorum's preset does not count: it is optional.
     pub fn protocol_min(&self) -> u8 {
-        let strategy = needs(3, self.strategy != Strategy::MultiLeader);
+        let strategy =
+            self.strategy.protocol_min().max(needs(4, *self.schema != Schema::default()));
         strategy.max(self.data_type.protocol_min()).max(self.consistency.protocol_min())
     }
 }
@@ -93,13 +103,21 @@ impl TableOperation {
             Self::Define(shape) => shape.protocol_min(),
             Self::Alter(Some(consistency)) => consistency.protocol_min(),
             Self::Alter(None) | Self::Drop => 1,
-            Self::Reconfigure(_) => 3,
+            Self::Reconfigure(change) => {
+                let has_schema = matches!(**change, Reconfiguration::Schema { .. });
+                change.strategy().map_or(3, Strategy::protocol_min).max(3).max(needs(4, has_schema))
+            }
         }
     }
 }
 
 impl Cut {
     /// The first protocol that reads a cut.
+    pub const PROTOCOL_MIN: u8 = 4;
+}
+
+impl Ttl {
+    /// The first protocol that reads deadlines.
     pub const PROTOCOL_MIN: u8 = 4;
 }
 
@@ -111,12 +129,12 @@ impl Tentative {
 impl TableDefinition {
     /// Returns the first protocol that reads this definition.
     pub fn protocol_min(&self) -> u8 {
-        let Self { shape, reign, created_with, .. } = self;
+        let Self { shape, reign, created_with, created_schema, .. } = self;
         let has_preset = shape.strategy != shape.strategy.without_preset();
         let has_cuts = reign.forgotten > 0 || reign.ends.iter().any(|end| end.cut.is_some());
         (shape.protocol_min())
             .max(needs(3, *reign != Reign::default()))
-            .max(needs(4, has_preset || created_with.is_some()))
+            .max(needs(4, has_preset || created_with.is_some() || created_schema.is_some()))
             .max(needs(Cut::PROTOCOL_MIN, has_cuts))
     }
 }
@@ -136,9 +154,10 @@ impl Body {
     /// Returns the first protocol that reads this body.
     pub fn protocol_min(&self) -> u8 {
         match self {
-            Self::Items(items) => {
-                newest(items.iter().map(|item| item.delta.body.data_type().protocol_min()))
-            }
+            Self::Items(items) => newest(items.iter().map(|ItemDelta { delta, .. }| {
+                let expiry = needs(Ttl::PROTOCOL_MIN, delta.deadline.is_some());
+                expiry.max(delta.body.data_type().protocol_min())
+            })),
             Self::Define(table) => table.protocol_min(),
             Self::Alter { consistency, .. } => consistency.protocol_min(),
             Self::Redefine(table) => table.protocol_min().max(3),
@@ -146,7 +165,9 @@ impl Body {
                 .max(Self::REDEFINE_MANY_PROTOCOL_MIN),
             Self::Members(members) => members.protocol_min(),
             Self::Upgrade(_) => Gate::FIRST_RECORDED,
-            Self::Drop(_) | Self::Collect(_) | Self::Stub(_) => 1,
+            Self::Announce(_) => 4,
+            Self::Collect(_, times) => needs(Ttl::PROTOCOL_MIN, times.announced_ms > 0),
+            Self::Drop(_) | Self::Stub(_) => 1,
         }
     }
 }
@@ -165,7 +186,7 @@ impl RecordedBody {
             | Self::Siblings(_)
             | Self::Settled(_) => 1,
             Self::Table(table) => table.protocol_min(),
-            Self::Omitted { .. } | Self::SettledOmitted(_) | Self::Items(_) => {
+            Self::Omitted { .. } | Self::SettledOmitted(_) | Self::Items(_) | Self::Refused(_) => {
                 Self::EXTENDED_PROTOCOL_MIN
             }
         }

@@ -15,7 +15,7 @@ use tombolo_resolvers::{Siblings, VisibleItem, VisibleValue, WriteId};
 
 pub use self::identity::RequestIdentity;
 pub use self::ledger::{Ledger, LedgerLimits, LedgerLookup};
-use crate::request::{Item, ItemValue, Returns, WrittenItem};
+use crate::request::{Failure, Item, ItemValue, Returns, WrittenItem};
 use crate::tentative::Fate;
 use crate::{Body, Catalog, Change, ConflictRecord, ItemKey, TableDefinition, TableId};
 
@@ -52,6 +52,8 @@ pub struct RecordedResponse {
     pub existed: bool,
     /// The item's version after the request. It is empty for a request on a table.
     pub context: VersionVector,
+    /// The item's deadline after the request. Only a response in [`RecordedBody::Items`] has one.
+    pub expires_at_ms: Option<u64>,
     /// The rest of the response.
     pub body: RecordedBody,
 }
@@ -88,9 +90,16 @@ pub enum RecordedBody {
     SettledOmitted(Box<RecordedConflict>),
     /// The response for each of several items. None of them is a list again.
     Items(Vec<RecordedResponse>),
+    /// The refusal of one entry of a batch. Only its code and its detail are kept.
+    Refused(Box<Failure>),
 }
 
 impl RecordedBody {
+    /// Returns the refusal of a batch's entry.
+    pub fn refusal(&self) -> Option<&Failure> {
+        if let Self::Refused(failure) = self { Some(failure) } else { None }
+    }
+
     /// Returns the conflict that the request settled.
     pub fn settled(&self) -> Option<&RecordedConflict> {
         match self {
@@ -126,7 +135,7 @@ impl LedgerRecord {
     /// Returns the record of `change`, if its request had an idempotency key.
     pub fn of(change: &Change) -> Option<Self> {
         let record = change.idempotency.clone()?;
-        let tentative = match (&change.body, change.tentative) {
+        let tentative = match (&change.body, &change.tentative) {
             (Body::Items(items), Some(_)) => {
                 items.first().map(|item| (item.table, change.stamp.epoch().reign))
             }
@@ -180,7 +189,13 @@ impl RecordedResponse {
         let conflicts = usize::try_from(conflicts).unwrap_or(usize::MAX);
         let value = ItemValue::new(visible, returns);
         WrittenItem {
-            item: Item { id, version: self.context.clone(), conflicts, value },
+            item: Item {
+                id,
+                version: self.context.clone(),
+                conflicts,
+                value,
+                expires_at_ms: self.expires_at_ms,
+            },
             existed: self.existed,
             settled: self.body.settled().map(|conflict| Box::new(conflict.record.clone())),
             has_current_values: matches!(

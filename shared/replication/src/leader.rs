@@ -4,18 +4,23 @@
 //! item's current state (staged, then overlay, then redb) and stages the result. Nothing here is durable: the
 //! caller must journal a change before publishing or acknowledging it.
 
+mod announcement;
 mod applier;
+mod batch;
 mod claim;
 mod condition;
 mod decision;
 mod draft;
+mod expiry;
 mod horizon;
 mod members;
+mod prepare;
 mod prune;
 mod recording;
 mod reigns;
 mod state_join;
 mod tables;
+mod transaction;
 mod write;
 
 use std::sync::Arc;
@@ -25,9 +30,10 @@ use tombolo_datatypes::{ItemLimits, ItemState};
 use tombolo_resolvers::WriteId;
 
 pub use self::applier::Applier;
+pub use self::batch::{Batch, Run};
 pub use self::decision::{
-    AppliedChange, ApplyError, Condition, Decided, DecidedItem, ItemCommand, PerItem, WriteCommand,
-    WriteRefusal,
+    AppliedChange, ApplyError, Condition, Decided, DecidedItem, Effect, ItemCommand, PerItem,
+    WriteCommand, WriteRefusal,
 };
 pub use self::draft::{CatalogCommand, Draft};
 pub use self::members::MemberDecision;

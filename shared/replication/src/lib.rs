@@ -22,6 +22,7 @@ mod conflicts;
 mod consistency;
 mod digest;
 mod exceptions;
+pub mod feed;
 #[cfg(test)]
 mod fixtures;
 pub mod fork;
@@ -29,6 +30,7 @@ mod gate;
 mod history;
 pub mod idempotency;
 pub mod incarnation;
+pub mod index;
 pub mod intake;
 mod key;
 pub mod lag;
@@ -40,6 +42,7 @@ pub mod reconciler;
 mod reign;
 pub mod request;
 pub mod retention;
+mod schema;
 pub mod shipper;
 mod span_context;
 pub mod state_transfer;
@@ -51,7 +54,7 @@ mod timeline;
 pub use catalog::Catalog;
 pub use chain::{RunningHash, StreamPosition, Streams};
 pub use change::{Body, Change, ItemDelta, SealedChange};
-pub use collection::AgreedHorizon;
+pub use collection::{AgreedHorizon, ExpiryTimes};
 pub use conflicts::{ConflictId, ConflictIdError, ConflictRecord, RecordedWrite, conflicts};
 pub use consistency::{Consistency, UnknownConsistency};
 pub use digest::{Digest, Digester};
@@ -66,9 +69,13 @@ pub use membership::{
     RemovedIncarnation,
 };
 pub use reign::{
-    Cut, Holder, Opening, Reconfiguration, Redundancy, Reign, ReignEnd, Takeover, successor,
+    Cut, GroupRefusal, GroupRule, Holder, Opening, Reconfiguration, Redundancy, Reign, ReignEnd,
+    Takeover, successor,
 };
+pub use schema::{IndexDefinition, Schema, SchemaError};
 pub use span_context::SpanContext;
-pub use strategy::{AckPolicy, Acks, LeaderFollower, Preset, Quorum, SemiSync, Strategy, majority};
+pub use strategy::{
+    AckPolicy, Acks, GroupName, LeaderFollower, Preset, Quorum, SemiSync, Strategy, majority,
+};
 pub use table::{TableDefinition, TableShape};
 pub use timeline::{Timeline, TimelineMark};

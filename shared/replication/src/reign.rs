@@ -10,6 +10,7 @@
 mod cut;
 mod failure_detector;
 mod followers;
+mod group;
 mod reconfiguration;
 
 use std::collections::BTreeSet;
@@ -18,6 +19,7 @@ use tombolo_causality::{Dot, RegionId, ReplicaId};
 
 pub use self::cut::Cut;
 pub use self::failure_detector::successor;
+pub use self::group::{GroupRefusal, GroupRule};
 pub use self::reconfiguration::{Opening, Reconfiguration};
 use crate::{Acks, Membership};
 

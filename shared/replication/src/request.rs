@@ -19,6 +19,12 @@ use crate::idempotency::RequestIdentity;
 use crate::leader::Condition;
 use crate::{Consistency, Key, SpanContext};
 
+/// The most entries of a transaction, a batch or a read.
+pub const ENTRIES_MAX: usize = 1_000;
+
+/// The result of one entry of a batch.
+pub type EntryResult = Result<WrittenItem, Failure>;
+
 /// The guarantees that a request asks for. The table supplies the defaults.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Guarantees {
@@ -63,6 +69,25 @@ pub struct ItemWrite {
     pub operation: Operation,
     /// The precondition, if any.
     pub condition: Option<Condition>,
+    /// The item's lifetime.
+    pub ttl: Ttl,
+}
+
+/// The lifetime that a write gives its item.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Ttl {
+    /// A put, and a write that creates the item, take the table's default. Other writes keep the deadline.
+    #[default]
+    Unnamed,
+    /// The item expires after this many ms.
+    After(u64),
+    /// The item does not expire.
+    Never,
+}
+
+impl Ttl {
+    /// The longest lifetime: 100 years.
+    pub const MS_MAX: u64 = 36_525 * 86_400_000;
 }
 
 /// The options that apply to all items of a write.
@@ -90,8 +115,8 @@ pub struct Found {
 /// A write that has met its guarantees.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Written {
-    /// The change.
-    pub dot: Dot,
+    /// The change. A transaction of checks alone makes none.
+    pub dot: Option<Dot>,
     /// The items, in the order of the request.
     pub items: Vec<WrittenItem>,
     /// The regions that hold the change, if others than the answering region may.

@@ -3,6 +3,8 @@
 //! A segment is kept until its changes are in redb and every peer has acknowledged them. Beyond the journal's
 //! size limit, acknowledgements are no longer awaited, so an absent peer never blocks local writes. That peer
 //! then needs a state transfer.
+//!
+//! The change feed keeps segments longer, within an [allowance](FeedAllowance) that gives way to a full disk.
 
 use tombolo_causality::VersionVector;
 
@@ -15,6 +17,47 @@ pub struct Segment {
     pub bytes: u64,
     /// The changes applied at its end.
     pub end: VersionVector,
+    /// The time since its last change.
+    pub age_ms: u64,
+}
+
+/// The journal that a region keeps for the change feed.
+#[derive(Clone, Copy, Debug)]
+pub struct FeedAllowance {
+    age_ms_max: u64,
+    bytes_max: u64,
+    /// A lower limit after a full disk, and its end in monotonic ms.
+    reduced: Option<(u64, u64)>,
+}
+
+impl FeedAllowance {
+    /// The time for which a full disk lowers the allowance, so that the feed does not fill it again at once.
+    const REDUCED_MS: u64 = 3_600_000;
+
+    /// Creates the allowance. It takes at most half of the journal's limit, so that a journal near that limit
+    /// always means a peer that is behind.
+    pub fn new(age_ms_max: u64, bytes_max: u64, journal_bytes_max: u64) -> Self {
+        Self { age_ms_max, bytes_max: bytes_max.min(journal_bytes_max / 2), reduced: None }
+    }
+
+    /// Halves what the feed keeps, because the disk is full while the journal takes `kept_bytes`.
+    pub fn give_way(&mut self, now_ms: u64, kept_bytes: u64) {
+        self.reduced = Some((self.bytes(now_ms).min(kept_bytes) / 2, now_ms + Self::REDUCED_MS));
+    }
+
+    /// Returns the number of the first of the closed `segments` that the feed keeps, if any.
+    pub fn first_kept(&self, now_ms: u64, segments: &[Segment], open_bytes: u64) -> Option<u64> {
+        let (mut kept_bytes, bytes_max) = (open_bytes, self.bytes(now_ms));
+        let fitting = segments.iter().rev().take_while(|segment| {
+            kept_bytes += segment.bytes;
+            kept_bytes <= bytes_max
+        });
+        fitting.filter(|segment| segment.age_ms < self.age_ms_max).map(|it| it.number).min()
+    }
+
+    fn bytes(&self, now_ms: u64) -> u64 {
+        self.reduced.filter(|(_, end_ms)| now_ms < *end_ms).map_or(self.bytes_max, |it| it.0)
+    }
 }
 
 /// Returns the number of the first segment to keep.
@@ -50,7 +93,31 @@ mod tests {
     use crate::fixtures::upto;
 
     fn segments() -> Vec<Segment> {
-        (1..=3).map(|n| Segment { number: n, bytes: 10, end: upto(n * 100) }).collect()
+        let segment = |n| Segment { number: n, bytes: 10, end: upto(n * 100), age_ms: 40 - n * 10 };
+        (1..=3).map(segment).collect()
+    }
+
+    #[test]
+    fn the_feed_keeps_young_segments_within_its_size_and_half_the_journal() {
+        let first = |age_ms, bytes, journal_bytes| {
+            FeedAllowance::new(age_ms, bytes, journal_bytes).first_kept(0, &segments(), 10)
+        };
+        assert_eq!(first(31, 40, 80), Some(1));
+        assert_eq!(first(30, 40, 80), Some(2));
+        assert_eq!(first(31, 39, 80), Some(2));
+        assert_eq!(first(31, 40, 79), Some(2));
+        assert_eq!(first(10, 40, 80), None);
+        assert_eq!(first(31, 0, 80), None);
+    }
+
+    #[test]
+    fn a_full_disk_halves_what_the_feed_keeps_for_an_hour() {
+        let mut allowance = FeedAllowance::new(100, 1_000, 10_000);
+        allowance.give_way(0, 40);
+        assert_eq!(allowance.first_kept(0, &segments(), 10), Some(3));
+        allowance.give_way(500, 20);
+        assert_eq!(allowance.first_kept(3_600_499, &segments(), 10), None);
+        assert_eq!(allowance.first_kept(3_600_500, &segments(), 10), Some(1));
     }
 
     #[test]

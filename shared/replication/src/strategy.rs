@@ -4,11 +4,13 @@
 //! waits for.
 
 mod acks;
+mod group_name;
 mod quorum;
 
 use tombolo_causality::RegionId;
 
 pub use self::acks::{AckPolicy, Acks, SemiSync};
+pub use self::group_name::GroupName;
 pub use self::quorum::{Preset, Quorum, majority};
 
 /// The replication strategy of a table.
@@ -32,6 +34,8 @@ pub struct LeaderFollower {
     pub acks: Acks,
     /// The silence of the home after which another region takes over. `None` leaves that to operators.
     pub failover_after_ms: Option<u64>,
+    /// The group whose tables share these settings and one reign.
+    pub group: Option<GroupName>,
 }
 
 impl LeaderFollower {
@@ -102,7 +106,7 @@ mod tests {
         assert_eq!(needing_all(balanced(5).without_preset()), [2, 3]);
         assert_eq!(needing_all(balanced(1).without_preset()), [2, 3, 4, 5]);
         let acks = Acks::SemiSync(SemiSync { followers: 2 });
-        let led = LeaderFollower { home: region("a"), acks, failover_after_ms: None };
+        let led = LeaderFollower { home: region("a"), acks, failover_after_ms: None, group: None };
         assert_eq!(needing_all(Strategy::LeaderFollower(led)), [2, 3]);
     }
 }

@@ -1,10 +1,12 @@
 //! A table definition fixes a table's identity, data type and replication settings.
 
+use std::sync::Arc;
+
 use tombolo_causality::{Dot, ReplicaId, VersionVector};
 use tombolo_datatypes::DataType;
 use tombolo_resolvers::ResolverKind;
 
-use crate::{Consistency, LeaderFollower, Reign, Strategy, TableId, TableName};
+use crate::{Consistency, LeaderFollower, Reign, Schema, Strategy, TableId, TableName};
 
 /// The settings that a client requests for a table. Repeating a definition with an equal shape changes
 /// nothing.
@@ -18,9 +20,16 @@ pub struct TableShape {
     pub strategy: Strategy,
     /// The level for reads that specify none.
     pub consistency: Consistency,
+    /// The declared fields, the default lifetime and the indexes.
+    pub schema: Arc<Schema>,
 }
 
 impl TableShape {
+    /// Returns true if its items may expire. A permanent winner could never be collected.
+    pub fn allows_expiry(&self) -> bool {
+        self.resolver != ResolverKind::FirstWriteWins && !self.resolver.ranks_values()
+    }
+
     /// Returns true if both are equal, whether a preset or the client gave the numbers of a quorum.
     pub fn is_like(&self, other: &Self) -> bool {
         let plain = |it: &Self| Self { strategy: it.strategy.without_preset(), ..it.clone() };
@@ -43,13 +52,15 @@ pub struct TableDefinition {
     pub reign: Reign,
     /// The strategy and consistency that it was created with, once either has changed.
     pub created_with: Option<(Strategy, Consistency)>,
+    /// The schema that it was created with, once that has changed.
+    pub created_schema: Option<Arc<Schema>>,
 }
 
 impl TableDefinition {
     /// A table as the change `id` defines it.
     pub fn new(id: TableId, name: TableName, shape: TableShape) -> Self {
         let reign = if shape.strategy.home().is_some() { Reign::first() } else { Reign::default() };
-        Self { id, name, shape, altered: None, reign, created_with: None }
+        Self { id, name, shape, altered: None, reign, created_with: None, created_schema: None }
     }
 
     /// Returns the shape that the table was created with.
@@ -59,14 +70,31 @@ impl TableDefinition {
         let oldest = self.reign.ends.first().map(|end| end.replica);
         let oldest = oldest.or(self.reign.holder.map(|holder| holder.replica));
         let strategy = match (self.shape.strategy, oldest) {
-            (Strategy::LeaderFollower(settings), Some(oldest)) => {
+            (Strategy::LeaderFollower(settings), Some(oldest)) if settings.group.is_none() => {
                 Strategy::LeaderFollower(LeaderFollower { home: oldest.region, ..settings })
             }
             (strategy, _) => strategy.without_preset(),
         };
         let (strategy, consistency) =
             self.created_with.unwrap_or((strategy, self.shape.consistency));
-        TableShape { strategy, consistency, ..self.shape.clone() }
+        let schema = Arc::clone(self.created_schema.as_ref().unwrap_or(&self.shape.schema));
+        TableShape { strategy, consistency, schema, ..self.shape.clone() }
+    }
+
+    /// Returns the shapes that repeat the first definition. An application that has altered the schema or
+    /// the group may name the new ones, and still the first home.
+    pub fn originals(&self) -> [TableShape; 4] {
+        let first = self.original();
+        let grouped = first.strategy.leader_follower().map_or(first.strategy, |settings| {
+            Strategy::LeaderFollower(LeaderFollower { group: self.group(), ..settings })
+        });
+        let with = |strategy, of: &TableShape| TableShape {
+            strategy,
+            schema: Arc::clone(&of.schema),
+            ..first.clone()
+        };
+        let (before, now) = (&first, &self.shape);
+        [first.clone(), with(first.strategy, now), with(grouped, before), with(grouped, now)]
     }
 
     /// Returns true if a definition with `shape` is a repetition: of the table as it is, or as it was created.
@@ -77,7 +105,7 @@ impl TableDefinition {
         {
             present.strategy = Strategy::Quorum(ours.among(theirs.n));
         }
-        present.is_like(shape) || self.original().is_like(shape)
+        present.is_like(shape) || self.originals().iter().any(|it| it.is_like(shape))
     }
 
     /// Returns true if `replica` may write its items. With a home, only the holder of the open reign may.

@@ -15,18 +15,48 @@
 use std::sync::Arc;
 
 use tombolo_causality::{Dot, VersionVector};
-use tombolo_datatypes::{Delta, ItemState, TentativeWrite, UndoLog, WriteId};
+use tombolo_datatypes::{Crdt, Delta, Horizon, ItemState, TentativeWrite, UndoLog, WriteId};
 use tombolo_resolvers::Resolver;
 
 use crate::{Catalog, ItemKey, TableDefinition};
 
 /// The mark of a tentative change.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Tentative {
     /// The author's writes of this epoch are committed up to this sequence.
     pub committed: u64,
+    /// The [`TentativeWrite::increment`] of each item, up to the last one that is not 0.
+    pub increments: Vec<i64>,
+}
+
+/// The part of a [`Tentative`] mark that concerns one item.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct TentativeItem {
+    /// See [`Tentative::committed`].
+    pub committed: u64,
     /// See [`TentativeWrite::increment`].
     pub increment: i64,
+}
+
+impl Tentative {
+    pub(crate) fn new(committed: u64) -> Self {
+        Self { committed, increments: Vec::new() }
+    }
+
+    /// Adds the item at `index`, which follows all added before.
+    pub(crate) fn add(&mut self, index: usize, increment: i64) -> TentativeItem {
+        if increment != 0 {
+            self.increments.resize(index, 0);
+            self.increments.push(increment);
+        }
+        self.item(index)
+    }
+
+    /// Returns the mark of the change's item at `index`.
+    pub fn item(&self, index: usize) -> TentativeItem {
+        let increment = self.increments.get(index).copied().unwrap_or(0);
+        TentativeItem { committed: self.committed, increment }
+    }
 }
 
 /// The point up to which enough followers hold a home's writes.
@@ -111,8 +141,8 @@ pub(crate) fn join(
     resolver: &dyn Resolver,
     state: &mut ItemState,
     (written, delta): (WriteId, &Delta),
-    tentative: Option<Tentative>,
-    horizon: &VersionVector,
+    tentative: Option<TentativeItem>,
+    horizon: Horizon<'_>,
 ) -> bool {
     if tentative.is_none() && state.undo_log().is_none() || state.context().contains(&written.dot) {
         return resolver.join(state, written, delta);
@@ -126,10 +156,11 @@ pub(crate) fn join(
         None => (state.clone(), Vec::new()),
     };
     for write in writes.extract_if(.., |write| is_committed(write)) {
-        resolver.join(&mut base, write.written, &write.delta);
+        rejoin(resolver, &mut base, &write, &horizon);
     }
-    base.collect_tombstones(horizon);
-    if let Some(Tentative { increment, .. }) = tentative {
+    // A tentative write may have extended the deadline of the base.
+    base.collect_tombstones(if writes.is_empty() { horizon } else { horizon.vector.into() });
+    if let Some(TentativeItem { increment, .. }) = tentative {
         writes.push(Arc::new(TentativeWrite { written, delta: delta.clone(), increment }));
         // A state transfer can bring a later epoch's write before the log brings this one.
         sort(&mut writes);
@@ -146,18 +177,19 @@ pub fn resolve(
     resolver: &dyn Resolver,
     state: &ItemState,
     fate: impl Fn(WriteId) -> Fate,
+    horizon: &VersionVector,
 ) -> (ItemState, Vec<Arc<TentativeWrite>>) {
     let mut base = state.committed().clone();
     let (mut tentative, mut void) = (Vec::new(), Vec::new());
     for write in state.undo_log().into_iter().flat_map(|undo| &undo.writes) {
         match fate(write.written) {
-            Fate::Committed => drop(resolver.join(&mut base, write.written, &write.delta)),
+            Fate::Committed => drop(rejoin(resolver, &mut base, write, horizon)),
             Fate::Tentative => tentative.push(Arc::clone(write)),
             Fate::Void => void.push(Arc::clone(write)),
             Fate::Forgotten => {}
         }
     }
-    (replay(resolver, base, tentative), void)
+    (replay(resolver, base, tentative, horizon), void)
 }
 
 /// Applies tentative `writes` to a committed state. Skips those that it has seen, and repetitions.
@@ -165,15 +197,34 @@ pub(crate) fn replay(
     resolver: &dyn Resolver,
     base: ItemState,
     mut writes: Vec<Arc<TentativeWrite>>,
+    horizon: &VersionVector,
 ) -> ItemState {
     if writes.is_empty() {
         return base;
     }
     let mut state = base.clone();
     sort(&mut writes);
-    writes.retain(|write| resolver.join(&mut state, write.written, &write.delta));
+    writes.retain(|write| rejoin(resolver, &mut state, write, horizon));
     state.set_undo_log(UndoLog { base: Arc::new(base), writes });
     state
+}
+
+/// Joins a write of an undo log. Returns true if it was new.
+///
+/// It may remove the last write that a document's deletion hides. The next write's author has then collected the
+/// deletion, and does not list it.
+fn rejoin(
+    resolver: &dyn Resolver,
+    state: &mut ItemState,
+    write: &TentativeWrite,
+    horizon: &VersionVector,
+) -> bool {
+    let hid_writes = state.document().is_some_and(Crdt::hides_writes);
+    let is_new = resolver.join(state, write.written, &write.delta);
+    if hid_writes {
+        state.collect_tombstones(horizon);
+    }
+    is_new
 }
 
 /// Sorts writes in the order in which their fates are decided.

@@ -32,6 +32,7 @@ fn register(resolver: ResolverKind) -> TableShape {
         resolver,
         strategy: Strategy::MultiLeader,
         consistency: Consistency::Eventual,
+        schema: Arc::default(),
     }
 }
 

@@ -7,7 +7,9 @@
 use core::cmp::Ordering;
 
 use tombolo_causality::Dot;
-use tombolo_datatypes::{Basis, Delta, Entry, ItemState, JsonText, Presence, Write, WriteId};
+use tombolo_datatypes::{
+    Basis, Delta, Entry, Fields, ItemState, JsonText, Presence, Write, WriteId,
+};
 
 use crate::visible::has_lost;
 use crate::{LossReason, LostWrite, Resolver, VisibleItem, WriteView, permanent_winner};
@@ -108,6 +110,8 @@ impl Resolver for Extreme {
             generation: self.winner(state).and_then(Entry::generation),
             wins: Presence::Added,
             version: None,
+            fields: Fields::default(),
+            is_claim: false,
         }
     }
 }

@@ -59,6 +59,8 @@ impl Resolver for FirstWriteWins {
             | Operation::Increment(_)
             | Operation::Elements { .. }
             | Operation::Switch(_)
+            | Operation::Patch(_)
+            | Operation::Check
             | Operation::Settle(_) => Ok(()),
         }
     }

@@ -105,7 +105,7 @@ impl ResolverKind {
             DataType::Register => {
                 &[Self::LastWriteWins, Self::FirstWriteWins, Self::Siblings, Self::Max, Self::Min]
             }
-            DataType::Counter => &[Self::Merge],
+            DataType::Counter | DataType::Document => &[Self::Merge],
             DataType::Set => &[Self::AddWins, Self::RemoveWins],
             DataType::Flag => &[Self::EnableWins, Self::DisableWins],
         }

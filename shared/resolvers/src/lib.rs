@@ -17,6 +17,6 @@ mod siblings;
 mod visible;
 
 pub use kind::{ResolverKind, ResolverKindError};
-pub use resolver::Resolver;
-pub use tombolo_datatypes::{VisibleSet, VisibleValue, WriteId};
-pub use visible::{LossReason, LostWrite, Siblings, VisibleItem, WriteView};
+pub use resolver::{Resolver, Terms};
+pub use tombolo_datatypes::{LossReason, VisibleSet, VisibleValue, WriteId};
+pub use visible::{LostWrite, Siblings, VisibleItem, WriteView};

@@ -3,6 +3,8 @@
 //! If `Added` wins, a cell is present exactly if it has an add that no removal observed. If `Removed` wins, it
 //! is present exactly if it was added and some add observed each removal. The other side's live writes are the
 //! cell's open conflicts. In a data type whose writes all take one side, no write ever loses.
+//!
+//! A document picks the winners of its fields itself, because each write carries its own rule.
 
 use tombolo_causality::Dot;
 use tombolo_datatypes::{ItemState, Presence};
@@ -26,6 +28,9 @@ impl Resolver for Merge {
     }
 
     fn all_conflicts<'a>(&self, state: &'a ItemState) -> Vec<LostWrite<'a>> {
+        if let Some(document) = state.document() {
+            return document.conflicts().into_iter().map(LostWrite::from).collect();
+        }
         let mut conflicts = Vec::new();
         for (element, cell) in state.marked_cells() {
             let Some(winner) = cell.winning_write(element, self.wins) else { continue };

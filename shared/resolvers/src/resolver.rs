@@ -4,7 +4,8 @@ use core::fmt::Debug;
 
 use tombolo_causality::{Dot, ReplicaId, VersionVector};
 use tombolo_datatypes::{
-    Basis, Delta, ItemLimits, ItemState, Operation, OperationError, Outcome, Presence, WriteId,
+    Basis, Delta, Fields, ItemLimits, ItemState, Operation, OperationError, Outcome, Presence,
+    WriteId,
 };
 
 use crate::{LostWrite, VisibleItem, settlement};
@@ -47,6 +48,23 @@ pub trait Resolver: Debug + Sync {
         if state.is_contested() { self.open_conflicts(state).len() } else { 0 }
     }
 
+    /// Returns the time at which readers cease to see the item. A register's winner has its own deadline, and a
+    /// merged value the latest.
+    fn deadline(&self, state: &ItemState) -> Option<u64> {
+        if state.deadlines().is_empty() {
+            return None;
+        }
+        match state.register().map(|_| self.visible(state)) {
+            Some(VisibleItem::Value(_, written)) => state.deadline_of(written.dot),
+            _ => state.merged_deadline(),
+        }
+    }
+
+    /// Returns true if readers must not see the item at `now_ms`.
+    fn is_expired(&self, state: &ItemState, now_ms: u64) -> bool {
+        self.deadline(state).is_some_and(|at_ms| at_ms <= now_ms)
+    }
+
     /// Returns the side that wins in a leaf.
     fn winning_side(&self) -> Presence {
         Presence::Added
@@ -60,6 +78,8 @@ pub trait Resolver: Debug + Sync {
             generation: None,
             wins: self.winning_side(),
             version: None,
+            fields: Fields::default(),
+            is_claim: false,
         }
     }
 
@@ -76,11 +96,20 @@ pub trait Resolver: Debug + Sync {
     }
 }
 
+/// What an operation depends on, besides its item.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Terms<'a> {
+    /// The client's version. The write replaces only the writes within it, winning or not. It also replaces all
+    /// deletions, because other regions may have collected them and would see no conflict.
+    pub version: Option<&'a VersionVector>,
+    /// The declared fields, if the item is a document.
+    pub fields: Option<&'a Fields>,
+    /// True if the write is a global claim.
+    pub is_claim: bool,
+}
+
 impl dyn Resolver + '_ {
-    /// Computes the delta for `operation`. The resolver supplies the basis, and the data type the content.
-    ///
-    /// If the client gives a `version`, the write replaces only the writes within it, winning or not. It also
-    /// replaces all deletions, because other regions may have collected them and would see no conflict.
+    /// Computes the delta for `operation` with no other [`Terms`] than a `version`.
     pub fn operate(
         &self,
         state: &ItemState,
@@ -89,12 +118,28 @@ impl dyn Resolver + '_ {
         version: Option<&VersionVector>,
         limits: &ItemLimits,
     ) -> Result<Delta, OperationError> {
-        if let Operation::Settle(settlement) = operation {
-            return settlement::settle(self, state, author, &settlement, limits);
+        self.operate_on(state, author, operation, Terms { version, ..Terms::default() }, limits)
+    }
+
+    /// Computes the delta for `operation`. The resolver supplies the basis, and the data type the content.
+    pub fn operate_on(
+        &self,
+        state: &ItemState,
+        author: ReplicaId,
+        operation: Operation,
+        terms: Terms<'_>,
+        limits: &ItemLimits,
+    ) -> Result<Delta, OperationError> {
+        let mut delta = if let Operation::Settle(settlement) = operation {
+            settlement::settle(self, state, author, &settlement, limits)?
+        } else {
+            let mut delta = self.write(state, author, state.respell(operation), terms, limits)?;
+            settlement::supersede_covered(state, &mut delta);
+            delta
+        };
+        if let Some(document) = state.document() {
+            document.clean_up(&mut delta);
         }
-        let operation = state.respell(operation);
-        let mut delta = self.write(state, author, operation, version, limits)?;
-        settlement::supersede_covered(state, &mut delta);
         Ok(delta)
     }
 
@@ -104,10 +149,11 @@ impl dyn Resolver + '_ {
         state: &ItemState,
         author: ReplicaId,
         operation: Operation,
-        version: Option<&VersionVector>,
+        Terms { version, fields, is_claim }: Terms<'_>,
         limits: &ItemLimits,
     ) -> Result<Delta, OperationError> {
-        let mut basis = self.basis(state);
+        let fields = fields.cloned().unwrap_or_default();
+        let mut basis = Basis { fields, is_claim, ..self.basis(state) };
         if let Some(version) = version {
             basis.ctx = state.root().replaced_by(version);
             basis.version = Some(version.clone());

@@ -7,11 +7,11 @@ use core::cmp::Reverse;
 
 use tombolo_causality::{Dot, HybridTimestamp, ReplicaId};
 use tombolo_datatypes::{
-    DecidedWrite, Delta, ItemLimits, ItemState, OperationError, Outcome, SettleAction, Settlement,
-    WriteId,
+    DecidedWrite, Delta, ItemLimits, ItemState, Operation, OperationError, Outcome, SettleAction,
+    Settlement, WriteId,
 };
 
-use crate::{LostWrite, Resolver};
+use crate::{LostWrite, Resolver, Terms};
 
 pub(crate) fn settle(
     resolver: &dyn Resolver,
@@ -63,8 +63,12 @@ fn restore(
 ) -> Result<Delta, OperationError> {
     let cell = state.cell(lost.element);
     let operation = cell.and_then(|cell| cell.operation(lost.element, &lost.lost.written.dot));
-    let operation = operation.ok_or(OperationError::NoSuchConflict)?;
-    let mut delta = match resolver.write(state, author, operation, None, limits) {
+    // A document finds the write by its dot.
+    let operation = operation.unwrap_or_else(|| {
+        let (element, dot) = (lost.element.cloned(), lost.lost.written.dot);
+        Operation::Settle(Settlement { element, dot, action: SettleAction::Restore })
+    });
+    let mut delta = match resolver.write(state, author, operation, Terms::default(), limits) {
         // The lost write was a deletion, and the item is already gone.
         Err(OperationError::NoSuchItem) => return empty_delta(state),
         delta => delta?,

@@ -1,8 +1,8 @@
 //! These types describe an item's visible value and its conflicts.
 
 use tombolo_datatypes::{
-    CellWrite, Effect, Entry, JsonText, Live, Outcome, Path, RegisterState, VisibleValue, Write,
-    WriteId,
+    CellWrite, Effect, Entry, FieldConflict, JsonText, Live, LossReason, Outcome, Path,
+    RegisterState, VisibleValue, Write, WriteId,
 };
 
 /// A register's concurrent values.
@@ -74,19 +74,6 @@ pub(crate) fn has_lost(outcome: Outcome, loses: bool) -> bool {
     }
 }
 
-/// The reason why a write lost.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum LossReason {
-    /// The write was concurrent with the winner.
-    Concurrent,
-    /// The value is below the winner, and the table keeps the maximum.
-    LowerThanWinner,
-    /// The value is above the winner, and the table keeps the minimum.
-    HigherThanWinner,
-    /// The author had not seen the deletion that opened the current generation.
-    EarlierGeneration,
-}
-
 impl<'a> VisibleItem<'a> {
     /// Returns the value if there is exactly one.
     pub fn value(&self) -> Option<VisibleValue<'a>> {
@@ -121,19 +108,9 @@ impl<'a> Siblings<'a> {
     }
 }
 
-impl LossReason {
-    /// All reasons.
-    pub const ALL: [Self; 4] =
-        [Self::Concurrent, Self::LowerThanWinner, Self::HigherThanWinner, Self::EarlierGeneration];
-
-    /// Returns the name used in conflict records.
-    pub fn name(self) -> &'static str {
-        match self {
-            Self::Concurrent => "concurrent",
-            Self::LowerThanWinner => "lower_than_standing",
-            Self::HigherThanWinner => "higher_than_standing",
-            Self::EarlierGeneration => "earlier_generation",
-        }
+impl<'a> From<FieldConflict<'a>> for LostWrite<'a> {
+    fn from(FieldConflict { lost, kept, reason, outcome }: FieldConflict<'a>) -> Self {
+        Self { element: lost.path, lost: lost.into(), kept: kept.into(), reason, outcome }
     }
 }
 

@@ -8,6 +8,10 @@
 
 #[path = "laws/bugs.rs"]
 mod bugs;
+#[path = "laws/documents.rs"]
+mod documents;
+#[path = "laws/fields.rs"]
+mod fields;
 #[path = "laws/forgetting.rs"]
 mod forgetting;
 #[path = "laws/history.rs"]

@@ -3,6 +3,7 @@
 //! Every test with a browser also fails on a logged error or a request to another host.
 
 mod conflicts;
+mod documents;
 mod failover;
 mod items;
 mod links;

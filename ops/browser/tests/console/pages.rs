@@ -17,6 +17,7 @@ fn content(page: &str) -> (&str, &str) {
         "tables" => ("#table-customers .items", "3"),
         "items" => ("#items", "bruno@example.com"),
         "conflicts" => (".difference", "Taipei"),
+        "changes" => ("#changes", "Waiting for changes"),
         "failover" => ("#home-orders", "ap-southeast"),
         "convergence" => ("#digests", "eu-west"),
         "members" => ("#member-eu-west", "Confirmed"),

@@ -22,7 +22,8 @@ pub(super) fn quantity(name: &str, value: i128) -> String {
 
 /// Formats a time that is given in milliseconds.
 pub(super) fn duration(ms: i128) -> String {
-    in_largest_unit(ms, &MILLISECONDS)
+    let text = in_largest_unit(ms, &MILLISECONDS);
+    if text == "1 days" { "1 day".to_owned() } else { text }
 }
 
 /// Uses the largest unit that gives a whole number.
@@ -49,6 +50,7 @@ mod tests {
             ("BYTES_MAX", 1_500, "1,500 bytes"),
             ("WAIT_MS_MAX", 2_500, "2,500 ms"),
             ("http.keep_alive_s", 75, "75 s"),
+            ("changes.retention_s", 86_400, "1 day"),
             ("items.retention_s", 2_592_000, "30 days"),
             ("jwt.requests_per_s_max", 1_000, "1,000"),
             ("ITEMS_MAX", 1_000_005, "1,000,005"),

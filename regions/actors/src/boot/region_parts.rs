@@ -8,7 +8,7 @@ use arc_swap::ArcSwap;
 use tokio::sync::Semaphore;
 use tombolo_storage::disk::Disk;
 use tombolo_storage::journal::JournalReader;
-use tombolo_storage::{DiskSpace, Identity, View};
+use tombolo_storage::{DiskSpace, FeedReader, Identity, View};
 use tombolo_topology::Settings;
 
 use crate::access::audit::Audit;
@@ -18,7 +18,7 @@ use crate::cluster::members::MemberCalls;
 use crate::cluster::replicas::Replicas;
 use crate::cluster::tables::TableCalls;
 use crate::host::Thread;
-use crate::host::permits::ReadPermits;
+use crate::host::permits::{CONCURRENT_PAGES, ReadPermits};
 use crate::host::supervisor::Supervisor;
 use crate::host::watch;
 use crate::leader::LeaderActor;
@@ -62,6 +62,26 @@ pub(crate) struct RegionParts {
     /// The permits for requests that wait for other regions.
     pub(crate) wait_permits: Arc<Semaphore>,
     pub(crate) scan_permits: ReadPermits,
+    pub(crate) feed: FeedParts,
     pub(crate) supervisor: Supervisor,
     pub(crate) threads: Vec<Thread>,
+}
+
+/// The reader of the change feed, and the permits of its consumers.
+#[derive(Debug)]
+pub(crate) struct FeedParts {
+    pub(crate) reader: Arc<FeedReader>,
+    pub(crate) read_permits: ReadPermits,
+    /// The permits for streams and waiting requests.
+    pub(crate) consumer_permits: Arc<Semaphore>,
+}
+
+impl FeedParts {
+    pub(super) fn new(journal: JournalReader, settings: &Settings) -> Self {
+        Self {
+            reader: Arc::new(FeedReader::new(journal)),
+            read_permits: ReadPermits::new(CONCURRENT_PAGES),
+            consumer_permits: Arc::new(Semaphore::new(settings.changes.streams_max)),
+        }
+    }
 }

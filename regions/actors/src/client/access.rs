@@ -42,15 +42,26 @@ impl Client<'_> {
         writes: &[ItemWrite],
         options: &WriteOptions,
     ) -> Result<WriteOptions, RequestError> {
-        let grant = self.grant()?;
-        for ItemWrite { table, key, operation, .. } in writes {
-            grant.check(Scope::Write, table, key.as_str())?;
-            if matches!(operation, Operation::Settle(_)) {
-                // The response holds both values of the conflict.
-                grant.check_scope(Scope::Read)?;
-            }
+        self.grant()?;
+        for (index, write) in writes.iter().enumerate() {
+            self.authorize_entry(write).map_err(|error| error.among(index, writes.len()))?;
         }
-        Ok(WriteOptions { identity: options.identity.map(|it| self.context.own(it)), ..*options })
+        Ok(self.own_options(options))
+    }
+
+    pub(super) fn authorize_entry(&self, write: &ItemWrite) -> Result<(), RequestError> {
+        let grant = self.grant()?;
+        grant.check(Scope::Write, &write.table, write.key.as_str())?;
+        if matches!(write.operation, Operation::Settle(_)) {
+            // The response holds both values of the conflict.
+            grant.check_scope(Scope::Read)?;
+        }
+        Ok(())
+    }
+
+    /// Returns `options` with the identity that is recorded for this client.
+    pub(super) fn own_options(&self, options: &WriteOptions) -> WriteOptions {
+        WriteOptions { identity: options.identity.map(|it| self.context.own(it)), ..*options }
     }
 
     /// Checks a scan, and returns its range within the granted keys.

@@ -79,6 +79,11 @@ impl Client<'_> {
             timeout: asked.timeout.min(limits.timeout_max),
             ..asked
         };
+        let local = |options: WriteOptions| WriteOptions {
+            guarantees: bounded(options.guarantees),
+            span: span.or(options.span),
+            ..options
+        };
         match request {
             ItemRequest::Get { table, key, condition, guarantees } => {
                 let found = self.get(&table, &key, condition.as_ref(), bounded(guarantees)).await;
@@ -87,11 +92,17 @@ impl Client<'_> {
             ItemRequest::Scan { table, range, guarantees } => {
                 self.scan(&table, &range, bounded(guarantees)).await.map(ItemResponse::Page)
             }
+            ItemRequest::ReadMany { reads, guarantees } => {
+                self.read_many(&reads, bounded(guarantees)).await.map(ItemResponse::Items)
+            }
             ItemRequest::Write { writes, options } => {
-                let (guarantees, span) = (bounded(options.guarantees), span.or(options.span));
-                let written =
-                    self.write(&writes, &WriteOptions { guarantees, span, ..options }).await;
-                written.map(ItemResponse::Written)
+                self.write(&writes, &local(options)).await.map(ItemResponse::Written)
+            }
+            ItemRequest::Transact { writes, options } => {
+                Box::pin(self.transact(&writes, &local(options))).await.map(ItemResponse::Written)
+            }
+            ItemRequest::Batch { writes, options } => {
+                Box::pin(self.batch(&writes, &local(options))).await.map(ItemResponse::Results)
             }
         }
     }

@@ -21,6 +21,8 @@ use super::forwarding::{ForwardOutcome, misdirected};
 use crate::cluster::replicas::RETRY;
 use crate::error::{RequestError, Shortfall, SubmitError, TableError};
 
+pub(super) const ONLY_CREATION: &str =
+    "without a leader_follower table, `scope=global` supports only `If-None-Match: *`";
 const NO_MAJORITY: &str = "a majority of the regions is unreachable";
 
 impl Call<'_> {
@@ -30,9 +32,7 @@ impl Call<'_> {
     ) -> Result<Served<ConfirmedWrite>, RequestError> {
         let claimed = command.only_item().filter(|it| it.condition == Some(Condition::Absent));
         let Some(item) = claimed.map(|it| it.item.clone()) else {
-            return Err(RequestError::Unsupported(
-                "without a leader_follower table, `scope=global` supports only `If-None-Match: *`",
-            ));
+            return Err(RequestError::Unsupported(ONLY_CREATION));
         };
         let deadline = Instant::now() + self.guarantees.timeout;
         let _permit = self.wait_permit()?;

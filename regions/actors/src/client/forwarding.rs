@@ -59,9 +59,13 @@ impl Call<'_> {
         peer_wait: Duration,
     ) -> Result<ForwardOutcome, RequestError> {
         let timeout = self.region.settings().replication.forward_timeout + peer_wait;
+        if self.http.is_some_and(HttpForm::is_typed_only) {
+            let members = &self.region.0.tables.catalog_order;
+            Box::pin(members.require(ForwardedRequest::PROTOCOL_MIN)).await?;
+        }
         let typed = self.typed_form(timeout)?;
         let is_typed = typed.is_some();
-        let request = match (typed, self.http) {
+        let request = match (typed, self.http_form()) {
             (Some(typed), _) => Some(typed),
             (None, Some(http)) => {
                 let principal = self.client.principal.as_deref();
@@ -94,10 +98,15 @@ impl Call<'_> {
         }
     }
 
+    /// Returns the HTTP form, if it may travel.
+    fn http_form(&self) -> Option<&dyn HttpForm> {
+        self.http.filter(|http| !http.is_typed_only())
+    }
+
     /// Packs the typed form, unless there is an HTTP form and this one is too new for a member or too long.
     fn typed_form(&self, timeout: Duration) -> Result<Option<ForwardRequest>, RequestError> {
         let is_allowed = self.region.view().catalog().gate().allows(ForwardedRequest::PROTOCOL_MIN);
-        let Some(typed) = self.typed.filter(|_| is_allowed || self.http.is_none()) else {
+        let Some(typed) = self.typed.filter(|_| is_allowed || self.http_form().is_none()) else {
             return Ok(None);
         };
         let (session, principal) = (self.client.session.clone(), self.client.principal.clone());
@@ -105,7 +114,7 @@ impl Call<'_> {
         let body = match encode_within(&request, body_bytes_max(self.region.settings())) {
             Ok(body) => body,
             // The client's own text may be shorter: a comma is shorter than a long element's length prefix.
-            Err(EncodeError::TooLarge { .. }) if self.http.is_some() => return Ok(None),
+            Err(EncodeError::TooLarge { .. }) if self.http_form().is_some() => return Ok(None),
             Err(error) => return Err(RequestError::Unforwardable(error)),
         };
         Ok(Some(ForwardRequest {

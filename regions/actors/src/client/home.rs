@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use tokio::time::{Instant, sleep};
 use tombolo_causality::{Dot, RegionId, VersionVector};
-use tombolo_replication::leader::{WriteCommand, WriteRefusal};
+use tombolo_replication::leader::{PerItem, WriteCommand, WriteRefusal};
 use tombolo_replication::read_router::Hop;
 use tombolo_replication::tentative::{CommitPoint, Fate};
 use tombolo_replication::{ItemKey, TableDefinition, TableId};
@@ -21,61 +21,77 @@ use crate::cluster::replicas::{RETRY, Replicas};
 use crate::error::{RequestError, Shortfall, SubmitError};
 use crate::leader::WriteAnswer;
 
+pub(super) const MOVING: &str = "the table is moving to another home region";
+
+/// Tables that this region serves as their home. There is at least one.
+pub(super) type Tables = PerItem<Arc<TableDefinition>>;
+
 impl Call<'_> {
     pub(super) async fn write_at_home(
         &mut self,
-        id: TableId,
         command: WriteCommand,
     ) -> Result<Served<ConfirmedWrite>, RequestError> {
         let deadline = Instant::now() + self.guarantees.timeout;
         let version = named_by(command.items.iter().map(|it| it.condition.as_ref()));
         let demand = self.demand_of_write(None, version.as_ref());
-        let table = match self.reach_home(id, demand, deadline).await? {
-            Served::Here(table) => table,
+        let mut ids: PerItem<_> = command.tables().collect();
+        ids.sort_unstable();
+        ids.dedup();
+        let tables = match self.reach_home(&ids, demand, deadline).await? {
+            Served::Here(Some(tables)) => tables,
+            Served::Here(None) => return Err(SubmitError::NotHome(Box::new(command)).into()),
             Served::Elsewhere(reply) => return Ok(Served::Elsewhere(reply)),
         };
-        let Some(settings) = table.shape.strategy.leader_follower() else {
-            return Err(SubmitError::NotHome(Box::new(command)).into());
-        };
         let _permit = self.wait_permit()?;
-        let is_idempotent = command.request.is_some();
-        match self.submit_at_home(&table, &command, deadline).await {
-            Ok(answer) if self.region.homes().may_have_lost(&table, &answer).await? => {
-                let cause = "a failover left this write unreplicated, and the item has changed since; read it, \
-                     then retry with a new idempotency key";
-                let causes = [(answer.dot.replica.region, cause.to_owned())].into();
-                let shortfall =
-                    Shortfall { needed: self.copies(&table), received: Vec::new(), causes };
-                Err(RequestError::ConcernUnmet {
-                    shortfall,
-                    is_leaderless: true,
-                    is_idempotent: false,
-                })
+        // The tables share their reign.
+        match self.submit_at_home(&tables[0], &command, deadline).await {
+            Ok(answer) => {
+                let is_idempotent = command.request.is_some();
+                let holders = self.confirm_write(&tables, &answer, is_idempotent, deadline).await?;
+                Ok(Served::Here(ConfirmedWrite { answer, holders: Some(holders) }))
             }
-            Ok(answer) => match self.commit(&table, &answer, deadline).await {
-                Ok(holders) => Ok(Served::Here(ConfirmedWrite { answer, holders: Some(holders) })),
-                Err(shortfall) => {
-                    self.region.metrics().concerns_unmet.inc();
-                    Err(RequestError::ConcernUnmet {
-                        shortfall,
-                        is_leaderless: false,
-                        is_idempotent,
-                    })
-                }
-            },
-            // A refusal based on the item's state is a read, and must be as strong as the write would have
-            // been.
-            Err(RequestError::Submit(SubmitError::Refused(
-                refusal @ (WriteRefusal::VersionMismatch | WriteRefusal::Operation(_)),
-            ))) if settings.acks.policy().survives_failover() => {
+            Err(error) if rests_on_state(&error) => {
                 let item = command.only_item().map(|it| &it.item);
-                match self.confirmed_view(&table, item, deadline).await? {
-                    Some(_) => Err(SubmitError::Refused(refusal).into()),
-                    None => Err(SubmitError::NotHome(Box::new(command)).into()),
-                }
+                let is_current = self.confirm_reading(&tables, item, deadline).await?;
+                Err(if is_current { error } else { SubmitError::NotHome(Box::new(command)).into() })
             }
             Err(error) => Err(error),
         }
+    }
+
+    /// Waits until the next home of `tables`, which share a reign, will inherit a write. Returns its holders.
+    pub(super) async fn confirm_write(
+        &self,
+        tables: &[Arc<TableDefinition>],
+        answer: &WriteAnswer,
+        is_idempotent: bool,
+        deadline: Instant,
+    ) -> Result<Vec<RegionId>, RequestError> {
+        let table = &tables[0];
+        if self.region.homes().may_have_lost(table, answer).await? {
+            let cause = "a failover left this write unreplicated, and the item has changed since; read it, \
+                 then retry with a new idempotency key";
+            let causes = [(answer.dot.replica.region, cause.to_owned())].into();
+            let shortfall = Shortfall { needed: self.copies(table), received: Vec::new(), causes };
+            let (is_leaderless, is_idempotent) = (true, false);
+            return Err(RequestError::ConcernUnmet { shortfall, is_leaderless, is_idempotent });
+        }
+        self.commit(tables, answer, deadline).await.map_err(|shortfall| {
+            self.region.metrics().concerns_unmet.inc();
+            RequestError::ConcernUnmet { shortfall, is_leaderless: false, is_idempotent }
+        })
+    }
+
+    /// Makes a refusal or a check as strong as a write of `tables` would have been. Returns false if a reign has
+    /// ended.
+    pub(super) async fn confirm_reading(
+        &self,
+        tables: &[Arc<TableDefinition>],
+        item: Option<&ItemKey>,
+        deadline: Instant,
+    ) -> Result<bool, RequestError> {
+        let strict: Tables = tables.iter().filter(|it| survives_failover(it)).cloned().collect();
+        Ok(strict.is_empty() || self.confirmed_view(&strict, item, deadline).await?.is_some())
     }
 
     /// Submits `command` with the present commit point. Waits while too many writes are unconfirmed.
@@ -88,19 +104,26 @@ impl Call<'_> {
         loop {
             let commit_point = Some(self.commit_point(table));
             match self.submit(WriteCommand { commit_point, ..command.clone() }).await {
-                Err(RequestError::Submit(full @ SubmitError::TooManyUnconfirmed)) => {
-                    if Instant::now() >= deadline {
-                        return Err(self.unavailable(self.region.name(), full.to_string()));
-                    }
-                    sleep(RETRY).await;
+                Err(RequestError::Submit(SubmitError::TooManyUnconfirmed)) => {
+                    self.wait_for_room(deadline).await?;
                 }
                 submitted => return submitted,
             }
         }
     }
 
+    /// Gives followers a moment to confirm writes.
+    pub(super) async fn wait_for_room(&self, deadline: Instant) -> Result<(), RequestError> {
+        if Instant::now() >= deadline {
+            let cause = SubmitError::TooManyUnconfirmed.to_string();
+            return Err(self.unavailable(self.region.name(), cause));
+        }
+        sleep(RETRY).await;
+        Ok(())
+    }
+
     /// Returns the point up to which this home could acknowledge its writes in the epoch of `table`.
-    fn commit_point(&self, table: &TableDefinition) -> CommitPoint {
+    pub(super) fn commit_point(&self, table: &TableDefinition) -> CommitPoint {
         let (view, epoch) = (self.region.view(), table.reign.epoch);
         let now = view.catalog().by_id(&table.id).filter(|now| now.reign.epoch == epoch);
         let seq = now.and_then(|now| {
@@ -119,58 +142,61 @@ impl Call<'_> {
     ) -> Result<Served<Arc<View>>, RequestError> {
         let deadline = Instant::now() + self.guarantees.timeout;
         loop {
-            let table = match self.reach_home(id, demand, deadline).await? {
-                Served::Here(table) => table,
+            let tables = match self.reach_home(&[id], demand, deadline).await? {
+                Served::Here(tables) => tables.ok_or(SubmitError::Refused(WriteRefusal::NoHome))?,
                 Served::Elsewhere(reply) => return Ok(Served::Elsewhere(reply)),
             };
-            table.shape.strategy.home().ok_or(SubmitError::Refused(WriteRefusal::NoHome))?;
             let _permit = self.wait_permit()?;
-            if let Some(view) = self.confirmed_view(&table, item.as_ref(), deadline).await? {
+            if let Some(view) = self.confirmed_view(&tables, item.as_ref(), deadline).await? {
                 return Ok(Served::Here(view));
             }
         }
     }
 
-    /// Forwards to the home, or waits until this region serves as the home and has the session's changes.
-    async fn reach_home(
+    /// Does [`Self::find_home`], and then waits here for the session's changes.
+    pub(super) async fn reach_home(
         &mut self,
-        id: TableId,
+        ids: &[TableId],
         demand: Demand<'_>,
         deadline: Instant,
-    ) -> Result<Served<Arc<TableDefinition>>, RequestError> {
-        let found = self.find_home(id, deadline).await?;
-        if let Served::Here(table) = &found {
-            self.client.is_decided_globally = table.shape.strategy.home().is_some();
-            let demand = Demand::new(Some(table), demand.level, demand.version);
-            self.satisfy(Demand { is_pinned: true, ..demand }).await?;
+    ) -> Result<Served<Option<Tables>>, RequestError> {
+        let found = self.find_home(ids, deadline).await?;
+        self.client.is_decided_globally = matches!(found, Served::Here(Some(_)));
+        if let Served::Here(Some(tables)) = &found {
+            tables[1..].iter().for_each(|table| self.drop_stranded(table));
+            let needs_version = tables.iter().any(|table| Demand::needs_version(Some(table)));
+            let demand = Demand::new(Some(&tables[0]), demand.level, demand.version);
+            self.satisfy(Demand { is_pinned: true, needs_version, ..demand }).await?;
         }
         Ok(found)
     }
 
-    async fn find_home(
+    /// Forwards to the home of the tables `ids`, or waits until this region serves them all. Finds `None` unless
+    /// they have one home.
+    pub(super) async fn find_home(
         &self,
-        id: TableId,
+        ids: &[TableId],
         deadline: Instant,
-    ) -> Result<Served<Arc<TableDefinition>>, RequestError> {
+    ) -> Result<Served<Option<Tables>>, RequestError> {
         let retry_until = deadline.min(Instant::now() + self.guarantees.wait);
         let _permit = self.wait_permit()?;
         loop {
-            let table = self.table(id)?;
-            let Some(home) = table.shape.strategy.home() else { return Ok(Served::Here(table)) };
+            let tables = ids.iter().map(|id| self.table(*id)).collect::<Result<Tables, _>>()?;
+            let homes = tables.iter().map(|table| table.shape.strategy.home());
+            let shared = homes.reduce(|home, other| home.filter(|_| home == other));
+            let Some(home) = shared.flatten() else { return Ok(Served::Here(None)) };
             let (until, cause) = if home == self.region.name() {
-                if self.region.homes().serves(&table) {
-                    return Ok(Served::Here(table));
-                }
-                let outage = self.region.homes().outage(&table);
+                let Some(table) = tables.iter().find(|it| !self.region.homes().serves(it)) else {
+                    return Ok(Served::Here(Some(tables)));
+                };
+                let outage = self.region.homes().outage(table);
                 (deadline, outage.unwrap_or_else(|| "a takeover is in progress".to_owned()))
             } else if self.client.hop == Hop::Forwarded {
                 return Ok(Served::Elsewhere(misdirected(self.region.name())));
             } else {
                 match self.forward(home, self.guarantees.timeout + self.guarantees.wait).await? {
                     ForwardOutcome::Answered(reply) => return Ok(Served::Elsewhere(reply)),
-                    ForwardOutcome::Misdirected => {
-                        (deadline, "the table is moving to another home region".to_owned())
-                    }
+                    ForwardOutcome::Misdirected => (deadline, MOVING.to_owned()),
                     ForwardOutcome::Unreachable => {
                         (retry_until, self.region.0.replicas.cause(home))
                     }
@@ -183,10 +209,11 @@ impl Call<'_> {
         }
     }
 
-    /// Returns a current view of `item` that the next home will inherit, or `None` if the reign has ended.
-    async fn confirmed_view(
+    /// Returns a current view of `item` that the next home will inherit, or `None` if the reign of one of
+    /// `tables` has ended.
+    pub(super) async fn confirmed_view(
         &self,
-        table: &TableDefinition,
+        tables: &[Arc<TableDefinition>],
         item: Option<&ItemKey>,
         deadline: Instant,
     ) -> Result<Option<Arc<View>>, RequestError> {
@@ -198,33 +225,38 @@ impl Call<'_> {
         })?;
         let read = self.region.view();
         let changes = Replicas::changes(&read, item)?;
-        let is_committed = |view: &View| match view.catalog().by_id(&table.id) {
-            Some(now) if now.reign.epoch == table.reign.epoch => {
-                let followers = replicas.followers(view, &table.reign, &changes);
-                (followers.len() >= self.copies(now)).then_some(true)
+        for table in tables {
+            let is_committed = |view: &View| match view.catalog().by_id(&table.id) {
+                Some(now) if now.reign.epoch == table.reign.epoch => {
+                    let followers = replicas.followers(view, &table.reign, &changes);
+                    (followers.len() >= self.copies(now)).then_some(true)
+                }
+                _ => Some(false),
+            };
+            let Some(is_current) = replicas.until(deadline, is_committed).await else {
+                let lack = replicas.lack_of_followers(self.copies(table), &table.reign, &changes);
+                let cause = format!("its latest write is not replicated: {lack}");
+                return Err(self.unavailable(own, cause));
+            };
+            if !is_current {
+                return Ok(None);
             }
-            _ => Some(false),
-        };
-        let Some(is_current) = replicas.until(deadline, is_committed).await else {
-            let shortfall = replicas.lack_of_followers(self.copies(table), &table.reign, &changes);
-            return Err(
-                self.unavailable(own, format!("its latest write is not replicated: {shortfall}"))
-            );
-        };
-        Ok(is_current.then_some(read))
+        }
+        Ok(Some(read))
     }
 
     /// Waits until enough followers hold a write. If the reign ends first, the record of its end decides.
     async fn commit(
         &self,
-        table: &TableDefinition,
+        tables: &[Arc<TableDefinition>],
         answer: &WriteAnswer,
         deadline: Instant,
     ) -> Result<Vec<RegionId>, Shortfall> {
-        let (replicas, dot) = (&self.region.0.replicas, answer.dot);
+        let (replicas, dot, table) = (&self.region.0.replicas, answer.dot, &tables[0]);
         let changes = VersionVector::from_iter([(dot.replica, dot.seq)]);
         let is_committed = |view: &View| {
-            let now = view.catalog().by_id(&table.id).map_or(table, |now| now);
+            // A dropped table no longer shows the fate of the reign.
+            let now = tables.iter().find_map(|it| view.catalog().by_id(&it.id)).unwrap_or(table);
             // Within one epoch only an agreed deposal lowers the copies.
             let promised = if now.reign.epoch == table.reign.epoch { now } else { table };
             let copies = self.copies(now).max(self.copies(promised));
@@ -278,8 +310,25 @@ impl Call<'_> {
         })
     }
 
-    fn unavailable(&self, home: RegionId, cause: String) -> RequestError {
+    pub(super) fn unavailable(&self, home: RegionId, cause: String) -> RequestError {
         self.region.metrics().homes_unavailable.inc();
         RequestError::HomeUnavailable { home, cause }
+    }
+}
+
+/// Returns true if the table's home answers only with what outlives it.
+pub(super) fn survives_failover(table: &TableDefinition) -> bool {
+    let settings = table.shape.strategy.leader_follower();
+    settings.is_some_and(|settings| settings.acks.policy().survives_failover())
+}
+
+/// Returns true if `error` is a refusal that reveals an item's state, and so is a read.
+fn rests_on_state(error: &RequestError) -> bool {
+    match error {
+        RequestError::AtEntry { error, .. } => rests_on_state(error),
+        RequestError::Submit(SubmitError::Refused(refusal)) => {
+            matches!(refusal, WriteRefusal::VersionMismatch | WriteRefusal::Operation(_))
+        }
+        _ => false,
     }
 }

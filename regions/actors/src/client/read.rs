@@ -6,10 +6,11 @@ use tokio::time::Instant;
 use tombolo_causality::VersionVector;
 use tombolo_replication::leader::WriteRefusal;
 use tombolo_replication::read_level::ReadSource;
-use tombolo_replication::{Consistency, ItemKey, Key, Quorum, Strategy};
+use tombolo_replication::{Consistency, ItemKey, Key, Quorum, Strategy, TableDefinition};
 use tombolo_storage::View;
 
 use super::call::{Call, Served};
+use super::forwarding::PeerReply;
 use super::session::Demand;
 use crate::error::{RequestError, SubmitError};
 
@@ -31,13 +32,8 @@ impl Call<'_> {
         }
         let mut table = find(&view);
         drop(view);
-        // A session adds its guarantees to the table's default.
-        let level = self.guarantees.consistency.unwrap_or(Consistency::Session);
-        let staleness_ms_max = self.staleness_ms_max(level);
-        let demand = Demand { staleness_ms_max, ..Demand::new(None, level, version) };
         if name.is_some() && table.is_none() {
-            // The definition may be among the changes that are still on their way.
-            if let Some(reply) = self.satisfy(demand).await? {
+            if let Some(reply) = self.await_definitions(version).await? {
                 return Ok(Served::Elsewhere(reply));
             }
             let view = self.region.view();
@@ -46,8 +42,16 @@ impl Call<'_> {
                 return Ok(Served::Here(view));
             }
         }
-        let demand = Demand::new(table.as_deref(), level, version);
-        Box::pin(self.read_at_level(key, demand)).await
+        Box::pin(self.read_at_level(table.as_deref(), key, version)).await
+    }
+
+    /// Waits for the session's changes, which may define a table that this region lacks.
+    pub(super) async fn await_definitions(
+        &mut self,
+        version: Option<&VersionVector>,
+    ) -> Result<Option<PeerReply>, RequestError> {
+        let level = self.guarantees.consistency.unwrap_or_default();
+        self.satisfy(self.demand_of_read(None, level, version)).await
     }
 
     /// Returns true if neither the request, its session nor its table requires a guarantee.
@@ -60,42 +64,58 @@ impl Call<'_> {
                 == Consistency::Eventual
     }
 
-    fn staleness_ms_max(&self, level: Consistency) -> Option<u64> {
-        self.guarantees.staleness_ms_max.or(level.level().staleness_ms_max())
+    /// Returns what a read of `table` at `level` demands of the answering region.
+    pub(super) fn demand_of_read<'d>(
+        &self,
+        table: Option<&'d TableDefinition>,
+        level: Consistency,
+        version: Option<&'d VersionVector>,
+    ) -> Demand<'d> {
+        let staleness_ms_max =
+            self.guarantees.staleness_ms_max.or(level.level().staleness_ms_max());
+        // A session adds its guarantees to the table's default.
+        let level = self.guarantees.consistency.unwrap_or(Consistency::Session);
+        Demand { staleness_ms_max, ..Demand::new(table, level, version) }
+    }
+
+    /// Returns the level at which the request reads `table`, and the regions that must vouch for the answer.
+    pub(super) fn source(&mut self, table: Option<&TableDefinition>) -> (Consistency, ReadSource) {
+        let shape = table.map(|table| (table.shape.strategy, table.shape.consistency));
+        let (strategy, default) = shape.unwrap_or_default();
+        let level = self.guarantees.consistency.unwrap_or(default);
+        let r = match (level.level().source(strategy, self.members()), self.guarantees.r) {
+            (source @ ReadSource::Home, _) | (source @ ReadSource::Any, None) => {
+                return (level, source);
+            }
+            (_, Some(r)) | (ReadSource::Quorum(r), None) => r,
+        };
+        let mut is_quorum = r > 1;
+        if let Strategy::Quorum(quorum) = strategy {
+            let quorum = Quorum { r, ..quorum.among(self.members()) };
+            is_quorum |= quorum.overlaps();
+            self.note_quorum(quorum);
+        }
+        (level, if is_quorum { ReadSource::Quorum(r) } else { ReadSource::Any })
     }
 
     async fn read_at_level(
         &mut self,
+        table: Option<&TableDefinition>,
         key: Option<&Key>,
-        demand: Demand<'_>,
+        version: Option<&VersionVector>,
     ) -> Result<Served<Arc<View>>, RequestError> {
-        let shape = demand.table.map(|table| (table.shape.strategy, table.shape.consistency));
-        let (strategy, default) = shape.unwrap_or_default();
-        let level = self.guarantees.consistency.unwrap_or(default);
-        let demand = Demand { staleness_ms_max: self.staleness_ms_max(level), ..demand };
-        let item = || Some(ItemKey { table: demand.table?.id, key: key?.clone() });
-        let r = match level.level().source(strategy, self.members()) {
-            ReadSource::Any => self.guarantees.r,
-            ReadSource::Quorum(r) => self.guarantees.r.or(Some(r)),
-            ReadSource::Home => {
-                let table = demand.table.ok_or(SubmitError::Refused(WriteRefusal::NoHome))?;
-                return Box::pin(self.read_at_home(table.id, item(), demand)).await;
-            }
-        };
+        let (level, source) = self.source(table);
+        let demand = self.demand_of_read(table, level, version);
+        let item = || Some(ItemKey { table: table?.id, key: key?.clone() });
+        if source == ReadSource::Home {
+            let table = table.ok_or(SubmitError::Refused(WriteRefusal::NoHome))?;
+            return Box::pin(self.read_at_home(table.id, item(), demand)).await;
+        }
         if let Some(reply) = self.satisfy(demand).await? {
             return Ok(Served::Elsewhere(reply));
         }
-        if let Some(r) = r {
-            let mut is_quorum = r > 1;
-            if let Strategy::Quorum(quorum) = strategy {
-                let quorum = Quorum { r, ..quorum.among(self.members()) };
-                is_quorum |= quorum.overlaps();
-                self.note_quorum(quorum);
-            }
-            if is_quorum {
-                Box::pin(self.read_quorum(item(), r, Instant::now() + self.guarantees.timeout))
-                    .await?;
-            }
+        if let ReadSource::Quorum(r) = source {
+            Box::pin(self.read_quorum(item(), r, Instant::now() + self.guarantees.timeout)).await?;
         }
         Ok(Served::Here(self.region.view()))
     }
@@ -120,6 +140,8 @@ impl Call<'_> {
     }
 
     pub(super) fn note_quorum(&mut self, quorum: Quorum) {
-        self.client.weak_quorum = Some(quorum).filter(|quorum| !quorum.overlaps());
+        if !quorum.overlaps() {
+            self.client.weak_quorum = Some(quorum);
+        }
     }
 }

@@ -1,25 +1,31 @@
-//! A scan lists a table's items in key order, a page at a time.
+//! A scan lists a table's items in the order of their keys or of an index, a page at a time.
 //!
-//! A page is read from one view on a blocking thread. It ends at the requested limit, [`PAGE_BYTES_MAX`] or
-//! [`ROWS_MAX`], so only a missing cursor marks the last page. A cursor is just a position: the region keeps
-//! no state between pages, and each page reads the current view.
+//! A page is read from one view on a blocking thread. It ends at the requested limit, at [`PAGE_BYTES_MAX`],
+//! or when it has examined enough, so only a missing cursor marks the last page. A cursor is just a position:
+//! the region keeps no state between pages, and each page reads the current view.
 
 use std::sync::Arc;
 
-use tombolo_protocol::{ItemRequest, ItemResponse, Page, ScanCursor, ScanRange};
-use tombolo_replication::request::{Guarantees, Item};
-use tombolo_replication::{ItemKey, TableDefinition};
-use tombolo_storage::{KeyRange, StorageError, View};
+use tombolo_datatypes::ItemState;
+use tombolo_protocol::{
+    IndexQuery, ItemRequest, ItemResponse, Page, ScanCursor, ScanOrder, ScanRange,
+};
+use tombolo_replication::index::{Direction, Index, IndexSearch};
+use tombolo_replication::request::{Guarantees, Item, ItemValue, Returns};
+use tombolo_replication::{ItemKey, Key, TableDefinition, TableName};
+use tombolo_storage::{KeyRange, View};
 
 use super::call::Served;
 use super::{Client, find_table};
-use crate::error::RequestError;
+use crate::error::{IndexError, RequestError};
 use crate::host::permits::run_blocking;
 
 /// The largest page, unless its first item alone is larger.
 const PAGE_BYTES_MAX: usize = 4 << 20;
 /// The most rows that one call examines, including tombstones.
 const ROWS_MAX: usize = 4_096;
+/// The most data that one query of an index examines, including the items that it does not list.
+const SEARCH_BYTES_MAX: usize = 32 << 20;
 /// The size that an item adds to a page beside its key and value: its version, time and region.
 const ITEM_BYTES: usize = 256;
 
@@ -48,46 +54,144 @@ impl Client<'_> {
         let permit = self.region.0.scan_permits.acquire().await?;
         // The session records the whole view, so that deleted items cannot reappear.
         self.context.session.record_read(view.vector());
-        let (keys, limit) = (keys(range.clone(), &table)?, range.limit.max(1));
-        Ok(run_blocking(permit, move || page(&view, &table, &keys, limit)).await??)
+        let (range, now_ms) = (range.clone(), self.region.expiry_ms());
+        let granted = KeyRange::all().with_prefix(&self.context.grant().key_prefix);
+        run_blocking(permit, move || {
+            Scan {
+                view: &view,
+                table: &table,
+                range: &range,
+                granted: &granted,
+                now_ms,
+                items: Vec::new(),
+                bytes: 0,
+            }
+            .page()
+        })
+        .await?
     }
 }
 
-fn keys(range: ScanRange, table: &TableDefinition) -> Result<KeyRange, RequestError> {
-    let mut keys = KeyRange::all().with_prefix(range.prefix).starting_at(range.from);
-    if let Some(to) = range.to {
-        keys = keys.before(to);
+/// The reader of one page.
+struct Scan<'a> {
+    view: &'a View,
+    table: &'a TableDefinition,
+    range: &'a ScanRange,
+    /// The keys that the client may learn of.
+    granted: &'a KeyRange,
+    now_ms: u64,
+    items: Vec<Item>,
+    bytes: usize,
+}
+
+impl Scan<'_> {
+    fn page(mut self) -> Result<Page, RequestError> {
+        let ScanRange { prefix, from, to, is_reverse, index, .. } = self.range;
+        let direction = if *is_reverse { Direction::Descending } else { Direction::Ascending };
+        let mut keys = KeyRange::all().with_prefix(prefix).starting_at(from);
+        if let Some(to) = to {
+            keys = keys.before(to);
+        }
+        let next = match index {
+            None => self.read_keys(keys, direction)?,
+            Some(query) => self.read_index(&self.search(query, direction)?, &keys)?,
+        };
+        Ok(Page { items: self.items, next, position: (**self.view.vector()).clone() })
     }
-    match range.cursor {
-        Some(cursor) if !cursor.belongs_to(&table.id) => Err(RequestError::ForeignCursor),
-        Some(cursor) => Ok(keys.after(cursor.into_position())),
-        None => Ok(keys),
+
+    /// Fills the page in key order. Returns the cursor of the next page.
+    fn read_keys(
+        &mut self,
+        mut keys: KeyRange,
+        direction: Direction,
+    ) -> Result<Option<ScanCursor>, RequestError> {
+        let order = ScanOrder { direction, ..ScanOrder::by_key(self.table.id) };
+        if let Some(position) = position(self.range, &order)? {
+            let key = str::from_utf8(position).ok().and_then(|text| Key::new(text).ok());
+            keys = keys.after(key.ok_or(RequestError::ForeignCursor)?);
+        }
+        let mut last = None;
+        for (nth, row) in self.view.scan(&order.table, &keys.in_order(direction))?.enumerate() {
+            let (key, state) = row?;
+            if nth == ROWS_MAX || !self.try_add(key.clone(), &state) {
+                return Ok(last.map(|last| match direction {
+                    Direction::Ascending => ScanCursor::between(&order.table, &last, &key),
+                    Direction::Descending => ScanCursor::after(&order, last.as_str().as_bytes()),
+                }));
+            }
+            last = Some(key);
+        }
+        Ok(None)
+    }
+
+    fn search(&self, query: &IndexQuery, direction: Direction) -> Result<IndexSearch, IndexError> {
+        let IndexQuery { name, equal, from, to } = query;
+        let Some(index) = Index::named(self.table, name) else {
+            let name = name.chars().take(TableName::BYTES_MAX + 1).collect();
+            return Err(IndexError::NotFound { table: self.table.name.clone(), name });
+        };
+        let fields = index.field_count();
+        let search = IndexSearch::new(index, equal, [from.as_ref(), to.as_ref()], direction);
+        let search =
+            search.ok_or_else(|| IndexError::TooManyValues { name: name.clone(), fields })?;
+        let is_ready = self.view.index_progress(&self.table.id, name).is_some_and(|it| it.is_ready);
+        if is_ready { Ok(search) } else { Err(IndexError::Building { name: name.clone() }) }
+    }
+
+    /// Fills the page in the order of an index. Returns the cursor of the next page, which is always an
+    /// entry of a granted key. Entries outside `keys` count as examined, so that the page ends.
+    fn read_index(
+        &mut self,
+        search: &IndexSearch,
+        keys: &KeyRange,
+    ) -> Result<Option<ScanCursor>, RequestError> {
+        let (table, index) = (self.table.id, Some(search.index().id()));
+        let order = ScanOrder { table, index, direction: search.direction() };
+        let (mut last, mut examined_bytes) = (None::<Box<[u8]>>, 0);
+        for row in self.view.search(table, search, self.granted, position(self.range, &order)?)? {
+            let row = row?;
+            if examined_bytes >= SEARCH_BYTES_MAX
+                || row
+                    .item
+                    .is_some_and(|(key, state)| keys.contains(&key) && !self.try_add(key, &state))
+            {
+                return Ok(last.map(|last| ScanCursor::after(&order, &last)));
+            }
+            examined_bytes += row.cost_bytes;
+            last = Some(row.entry);
+        }
+        Ok(None)
+    }
+
+    /// Adds an item unless it is deleted or has expired. Returns false if the page has no room for it.
+    fn try_add(&mut self, key: Key, state: &ItemState) -> bool {
+        let kind = self.table.shape.resolver;
+        if kind.resolver().is_expired(state, self.now_ms)
+            || !kind.resolver().visible(state).exists()
+        {
+            return true;
+        }
+        if self.items.len() >= self.range.limit.max(1) {
+            return false;
+        }
+        let id = ItemKey { table: self.table.id, key };
+        let item = match self.range.returns {
+            Returns::Value => Item::at(id, state, kind, self.now_ms),
+            Returns::Version => Item::without_value(id, state, kind),
+        };
+        self.bytes += ITEM_BYTES
+            + item.id.key.as_str().len()
+            + item.value.as_ref().map_or(0, ItemValue::bytes);
+        let has_room = self.items.is_empty() || self.bytes <= PAGE_BYTES_MAX;
+        if has_room {
+            self.items.push(item);
+        }
+        has_room
     }
 }
 
-fn page(
-    view: &View,
-    table: &TableDefinition,
-    keys: &KeyRange,
-    limit: usize,
-) -> Result<Page, StorageError> {
-    let (mut items, mut bytes, mut last) = (Vec::new(), 0, None);
-    for (nth, row) in view.scan(&table.id, keys)?.enumerate() {
-        let (key, state) = row?;
-        let item =
-            Item::new(ItemKey { table: table.id, key: key.clone() }, &state, table.shape.resolver);
-        let is_full = item.value.as_ref().is_some_and(|value| {
-            bytes += ITEM_BYTES + key.as_str().len() + value.bytes();
-            items.len() == limit || !items.is_empty() && bytes > PAGE_BYTES_MAX
-        });
-        if is_full || nth == ROWS_MAX {
-            let next = last.map(|last| ScanCursor::between(&table.id, &last, &key));
-            return Ok(Page { items, next });
-        }
-        if item.value.is_some() {
-            items.push(item);
-        }
-        last = Some(key);
-    }
-    Ok(Page { items, next: None })
+/// Returns the position of the cursor of `range`, if it has one.
+fn position<'a>(range: &'a ScanRange, order: &ScanOrder) -> Result<Option<&'a [u8]>, RequestError> {
+    let cursor = range.cursor.as_ref();
+    cursor.map(|cursor| cursor.position_in(order).ok_or(RequestError::ForeignCursor)).transpose()
 }

@@ -41,10 +41,13 @@ impl<'a> Demand<'a> {
         level: Consistency,
         version: Option<&'a VersionVector>,
     ) -> Self {
-        // Among siblings a version names what a write replaces. An unknown table may have siblings.
-        let needs_version =
-            table.is_none_or(|table| table.shape.resolver == ResolverKind::Siblings);
+        let needs_version = Self::needs_version(table);
         Self { table, level, staleness_ms_max: None, version, is_pinned: false, needs_version }
+    }
+
+    /// Among siblings a version names what a write replaces. An unknown table may have siblings.
+    pub(super) fn needs_version(table: Option<&TableDefinition>) -> bool {
+        table.is_none_or(|table| table.shape.resolver == ResolverKind::Siblings)
     }
 }
 
@@ -110,7 +113,7 @@ impl Call<'_> {
     }
 
     /// Drops from the session the changes that only an unreachable, deposed home has.
-    fn drop_stranded(&mut self, table: &TableDefinition) {
+    pub(super) fn drop_stranded(&mut self, table: &TableDefinition) {
         let mut ends = BTreeMap::new();
         for end in &table.reign.ends {
             let region = end.replica.region;

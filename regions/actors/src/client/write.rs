@@ -6,7 +6,7 @@ use std::time::Duration;
 use tokio::time::Instant;
 use tombolo_causality::VersionVector;
 use tombolo_datatypes::Operation;
-use tombolo_replication::idempotency::RequestIdentity;
+use tombolo_replication::idempotency::{RecordedBody, RequestIdentity};
 use tombolo_replication::leader::{Condition, ItemCommand, PerItem, WriteCommand, WriteRefusal};
 use tombolo_replication::request::{ItemWrite, WriteOptions};
 use tombolo_replication::{
@@ -29,22 +29,20 @@ impl Call<'_> {
         options: &WriteOptions,
     ) -> Result<Served<ConfirmedWrite>, RequestError> {
         let count = writes.len();
-        let Some(first) = writes.first().filter(|_| count <= Change::ITEMS_MAX) else {
+        if count == 0 || count > Change::ITEMS_MAX {
             return Err(SubmitError::Refused(WriteRefusal::ItemCount { count }).into());
-        };
-        let version = named_by(writes.iter().map(|write| write.condition.as_ref()));
-        let replaces = !matches!(first.operation, Operation::Settle(_));
-        if let Some(reply) =
-            self.prepare_write(Some(&first.table), version.as_ref(), replaces).await?
-        {
+        }
+        if let Some(reply) = self.prepare_writes(writes).await? {
             return Ok(Served::Elsewhere(reply));
         }
+        if count > 1 && options.identity.is_some() {
+            Box::pin(self.require_records()).await?;
+        }
         let mut command = self.command(writes, options)?;
-        let table = command.table().map_err(SubmitError::Refused)?;
         loop {
             let (w, timeout) = (self.guarantees.w.unwrap_or(1), self.guarantees.timeout);
-            let written = match self.strategy(table)? {
-                Strategy::LeaderFollower(_) => Box::pin(self.write_at_home(table, command)).await,
+            let written = match self.strategy(&command)? {
+                Strategy::LeaderFollower(_) => Box::pin(self.write_at_home(command)).await,
                 _ if self.guarantees.is_global => Box::pin(self.claim(command)).await,
                 Strategy::Quorum(quorum) => {
                     Box::pin(self.write_quorum(command, quorum)).await.map(Served::Here)
@@ -67,30 +65,56 @@ impl Call<'_> {
         }
     }
 
+    /// Waits until every member reads the idempotency record of several items.
+    pub(super) async fn require_records(&self) -> Result<(), RequestError> {
+        let catalog_order = &self.region.0.tables.catalog_order;
+        Ok(catalog_order.require(RecordedBody::EXTENDED_PROTOCOL_MIN).await?)
+    }
+
     /// Looks up the tables of `writes`.
-    fn command(
+    pub(super) fn command(
         &self,
         writes: &[ItemWrite],
         &WriteOptions { identity: request, returns, span, .. }: &WriteOptions,
     ) -> Result<WriteCommand, RequestError> {
         let view = self.region.0.views.load();
         let mut command = WriteCommand { request, returns, span, ..WriteCommand::default() };
-        for ItemWrite { table, key, operation, condition } in writes {
-            let item = ItemKey { table: find_table(&view, table)?.id, key: key.clone() };
-            let (operation, condition) = (operation.clone(), condition.clone());
-            command.items.push(ItemCommand { item, operation, condition });
+        for (index, write) in writes.iter().enumerate() {
+            let table = find_table(&view, &write.table);
+            let table = table.map_err(|error| error.among(index, writes.len()))?;
+            command.items.push(item_command(table.id, write));
         }
         Ok(command)
     }
 
-    /// Returns the table's current strategy, if the request's level fits it.
-    fn strategy(&self, table: TableId) -> Result<Strategy, SubmitError> {
+    /// Returns the strategy that the command's tables share now, if the request's level fits it.
+    pub(super) fn strategy(&self, command: &WriteCommand) -> Result<Strategy, RequestError> {
         let view = self.region.0.views.load();
-        let strategy = view.catalog().by_id(&table).map(|it| it.shape.strategy).unwrap_or_default();
-        if self.guarantees.consistency.is_some_and(|level| !level.fits(strategy)) {
-            return Err(SubmitError::Refused(WriteRefusal::NoHome));
-        }
-        Ok(strategy)
+        let strategy = command.governing_table(view.catalog()).map_err(refused)?.shape.strategy;
+        self.check_level(strategy).map(|()| strategy)
+    }
+
+    pub(super) fn check_level(&self, strategy: Strategy) -> Result<(), RequestError> {
+        let fits = self.guarantees.consistency.is_none_or(|level| level.fits(strategy));
+        if fits { Ok(()) } else { Err(refused(WriteRefusal::NoHome)) }
+    }
+
+    /// Does [`Self::prepare_write`] for all `writes`.
+    pub(super) async fn prepare_writes(
+        &mut self,
+        writes: &[ItemWrite],
+    ) -> Result<Option<PeerReply>, RequestError> {
+        let version = named_by(writes.iter().map(|write| write.condition.as_ref()));
+        // An entry that needs its version decides for all.
+        let needs_version = |write: &&ItemWrite| {
+            let view = self.region.0.views.load();
+            let table = view.catalog().by_name(&write.table).map(|table| &**table);
+            matches!(write.condition, Some(Condition::Versions(_))) && Demand::needs_version(table)
+        };
+        let strictest = version.as_ref().and_then(|_| writes.iter().find(needs_version));
+        let Some(write) = strictest.or(writes.first()) else { return Ok(None) };
+        let replaces = !matches!(write.operation, Operation::Settle(_));
+        self.prepare_write(Some(&write.table), version.as_ref(), replaces).await
     }
 
     /// Waits for the session's changes and for `version`, which may name the values that the write `replaces`.
@@ -150,20 +174,8 @@ impl Call<'_> {
         quorum: Quorum,
     ) -> Result<ConfirmedWrite, RequestError> {
         let deadline = Instant::now() + self.guarantees.timeout;
-        let quorum = quorum.among(self.members());
-        let w = self.guarantees.w.unwrap_or(quorum.w);
-        self.note_quorum(Quorum { w, ..quorum });
-        // Increments commute, so they need no order.
-        let commutes = |it: &ItemCommand| {
-            it.condition.is_none() && matches!(it.operation, Operation::Increment(_))
-        };
-        if !command.items.iter().all(commutes)
-            && quorum.is_ordered
-            && self.client.weak_quorum.is_none()
-        {
-            let item = command.only_item().map(|it| it.item.clone());
-            self.read_quorum(item, quorum.read_before_write(w), deadline).await?;
-        }
+        let item = command.only_item().map(|it| it.item.clone());
+        let w = self.read_before_write(command.items.iter(), item, quorum, deadline).await?;
         let is_idempotent = command.request.is_some();
         let written =
             self.write_here(command, w, deadline - Instant::now()).await.map_err(leaderless)?;
@@ -181,6 +193,27 @@ impl Call<'_> {
                 Err(RequestError::ConcernUnmet { shortfall, is_leaderless: true, is_idempotent })
             }
         }
+    }
+
+    /// Reads what `items` must follow: the changes to `item`, or to everything. Returns the write's W.
+    pub(super) async fn read_before_write(
+        &mut self,
+        mut items: impl Iterator<Item = &ItemCommand>,
+        item: Option<ItemKey>,
+        quorum: Quorum,
+        deadline: Instant,
+    ) -> Result<usize, RequestError> {
+        let quorum = quorum.among(self.members());
+        let w = self.guarantees.w.unwrap_or(quorum.w);
+        self.note_quorum(Quorum { w, ..quorum });
+        // Increments commute, so they need no order.
+        let commutes = |it: &ItemCommand| {
+            it.condition.is_none() && matches!(it.operation, Operation::Increment(_))
+        };
+        if !items.all(commutes) && quorum.is_ordered && (Quorum { w, ..quorum }).overlaps() {
+            self.read_quorum(item, quorum.read_before_write(w), deadline).await?;
+        }
+        Ok(w)
     }
 
     /// Writes in this region and waits until `w` regions hold it.
@@ -232,19 +265,21 @@ impl Call<'_> {
                     answer.record_in(&mut self.client.session);
                     Ok(answer)
                 }
-                Err(SubmitError::Refused(WriteRefusal::UpgradeNeeded { .. })) => {
+                Err(SubmitError::Refused(refusal))
+                    if matches!(refusal.cause(), WriteRefusal::UpgradeNeeded { .. }) =>
+                {
                     let regions = self.region.0.tables.catalog_order.outdated();
                     Err(TableError::UpgradeNeeded { regions }.into())
                 }
                 // A refusal reveals the items' states, so it counts as a read.
-                Err(refusal @ SubmitError::Refused(_)) => {
+                Err(SubmitError::Refused(refusal)) => {
                     let view = self.region.view();
                     for item in &items {
                         if let Some(state) = view.get(item)? {
                             self.client.session.record_read(state.context());
                         }
                     }
-                    Err(refusal.into())
+                    Err(refused(refusal))
                 }
                 Err(error) => Err(error.into()),
             }
@@ -267,6 +302,20 @@ impl Call<'_> {
             Some(_) => Consistency::Eventual,
         };
         Demand::new(table, level, version)
+    }
+}
+
+pub(super) fn item_command(table: TableId, write: &ItemWrite) -> ItemCommand {
+    let ItemWrite { key, operation, condition, ttl, .. } = write;
+    let item = ItemKey { table, key: key.clone() };
+    ItemCommand { item, operation: operation.clone(), condition: condition.clone(), ttl: *ttl }
+}
+
+/// Converts a refusal, with the place of its entry.
+fn refused(refusal: WriteRefusal) -> RequestError {
+    match refusal {
+        WriteRefusal::AtEntry { index, refusal } => refused(*refusal).at_entry(index),
+        refusal => SubmitError::Refused(refusal).into(),
     }
 }
 

@@ -27,10 +27,22 @@ impl HorizonProposer {
         loop {
             due.tick().await;
             let Some(horizon) = self.horizon().await else { continue };
-            if self.catalog_order.leader.send(ProposeHorizon { horizon }).await.is_err() {
+            let proposal = ProposeHorizon { horizon, due_ms: self.due_ms() };
+            if self.catalog_order.leader.send(proposal).await.is_err() {
                 return;
             }
         }
+    }
+
+    /// Returns the time that a majority of clocks has reached, if an item has expired since the horizon's time.
+    fn due_ms(&self) -> Option<u64> {
+        let earliest =
+            self.catalog_order.views.load().earliest_deadline().unwrap_or_else(|error| {
+                let error = &error as &dyn std::error::Error;
+                tracing::warn!(error, "cannot read the deadlines; expired items keep their space");
+                None
+            })?;
+        self.catalog_order.links.clocks().reached_ms().filter(|now_ms| earliest <= *now_ms)
     }
 
     /// Returns the horizon to propose, if this region is the sequencer and is ready.

@@ -39,13 +39,19 @@ impl RequestError {
                 shortfall: Some(shortfall.clone()),
                 ..plain(ErrorCode::WriteConcernUnmet)
             },
-            Self::Unforwardable(_) => plain(ErrorCode::ValueTooLarge),
+            Self::TooManyEntries { .. } => plain(ErrorCode::Refused),
+            Self::Unforwardable(_) | Self::ChangeTooLarge { .. } | Self::ReadTooLarge { .. } => {
+                plain(ErrorCode::ValueTooLarge)
+            }
             Self::ForwardUnanswered { .. } | Self::Relayed(_) => {
                 plain(ErrorCode::ForwardUnanswered)
             }
             Self::NoSuchTable { .. } => plain(ErrorCode::NoSuchTable),
             Self::BadTableName(_) => plain(ErrorCode::BadTableName),
+            Self::PositionExpired(_) => plain(ErrorCode::PositionExpired),
+            Self::Index(error) => plain(error.code()),
             Self::ForeignCursor => plain(ErrorCode::BadCursor),
+            Self::AtEntry { index, error } => Failure { index: Some(*index), ..error.failure() },
             Self::Remote(failure) => (**failure).clone(),
         }
     }

@@ -4,10 +4,10 @@ use tombolo_causality::RegionId;
 use tombolo_protocol::EncodeError;
 use tombolo_replication::TableNameError;
 use tombolo_replication::access::Denial;
-use tombolo_replication::request::{Failure, Shortfall};
+use tombolo_replication::request::{ENTRIES_MAX, Failure, Shortfall};
 use tombolo_storage::StorageError;
 
-use super::{ForwardReply, RouteError, SubmitError, TableError};
+use super::{ForwardReply, IndexError, RouteError, SubmitError, TableError};
 
 /// The cause that errors give for a region behind a paused link.
 pub(crate) const LINK_PAUSED: &str = "the link is paused";
@@ -101,12 +101,59 @@ pub enum RequestError {
     /// The cursor comes from a scan of another table. Nothing was done.
     #[error("the cursor belongs to another listing; repeat the parameters of the first page")]
     ForeignCursor,
-    /// The request was forwarded, and failed in the other region.
+    /// The change feed cannot continue from the position. Nothing was done.
+    #[error("the position has expired: {0}; scan again")]
+    PositionExpired(&'static str),
+    /// The items of the feed's next change do not fit a page. Nothing was done.
+    #[error(
+        "the next change exceeds {bytes_max} bytes; read it as a stream, or with a longer prefix"
+    )]
+    ChangeTooLarge {
+        /// The largest change of a page.
+        bytes_max: usize,
+    },
+    /// An index cannot answer the query. Nothing was done.
+    #[error(transparent)]
+    Index(#[from] IndexError),
+    /// The request has more entries than one may have. Nothing was done.
+    #[error("a request may have {ENTRIES_MAX} entries, not {count}")]
+    TooManyEntries {
+        /// The number of its entries.
+        count: usize,
+    },
+    /// The values of a read do not fit into one response.
+    #[error("the values exceed {bytes_max} bytes; read fewer items at once")]
+    ReadTooLarge {
+        /// The limit.
+        bytes_max: usize,
+    },
+    /// One of several entries was refused.
+    #[error("entry {index}: {error}")]
+    AtEntry {
+        /// The entry's place, from 0.
+        index: usize,
+        /// The refusal.
+        error: Box<Self>,
+    },
+    /// The request was forwarded, and failed in the other region. Or it is an entry's failure.
     #[error(transparent)]
     Remote(Box<Failure>),
     /// Another region has answered the request's [HTTP form](crate::HttpForm). The caller passes the reply on.
     #[error("another region answered the request in HTTP")]
     Relayed(Box<ForwardReply>),
+}
+
+impl RequestError {
+    /// Names the entry that the error concerns.
+    #[must_use]
+    pub fn at_entry(self, index: usize) -> Self {
+        Self::AtEntry { index, error: Box::new(self) }
+    }
+
+    /// Names the entry at `index`, if there are several among `count`.
+    pub(crate) fn among(self, index: usize, count: usize) -> Self {
+        if count > 1 { self.at_entry(index) } else { self }
+    }
 }
 
 /// Tells a home behind a paused link from one that may be reachable and cannot serve.

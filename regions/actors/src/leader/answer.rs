@@ -6,6 +6,7 @@ use tombolo_causality::{Dot, Session};
 use tombolo_replication::ItemKey;
 use tombolo_replication::idempotency::LedgerRecord;
 use tombolo_replication::leader::{DecidedItem, PerItem};
+use tombolo_replication::request::Failure;
 
 use crate::status::metrics::WriteTimes;
 
@@ -50,13 +51,30 @@ impl WriteAnswer {
     /// Adds the write and the versions of its items to `session`.
     pub(crate) fn record_in(&self, session: &mut Session) {
         session.record_write(self.dot);
-        match &self.items {
-            AnsweredItems::Decided(items) => {
+        self.items.record_in(session);
+    }
+}
+
+impl AnsweredItems {
+    /// Returns the refusal of each item that a batch has refused.
+    pub(crate) fn refusals(&self) -> Vec<Option<Failure>> {
+        match self {
+            Self::Decided(items) => items.iter().map(|it| it.effect.refusal().cloned()).collect(),
+            Self::Repeated(_, record) => {
+                record.responses().iter().map(|it| it.body.refusal().cloned()).collect()
+            }
+        }
+    }
+
+    /// Adds the versions of the items to `session`.
+    pub(crate) fn record_in(&self, session: &mut Session) {
+        match self {
+            Self::Decided(items) => {
                 for item in items {
                     session.record_read(item.state.context());
                 }
             }
-            AnsweredItems::Repeated(_, record) => {
+            Self::Repeated(_, record) => {
                 record.responses().iter().for_each(|it| session.record_read(&it.context));
             }
         }

@@ -3,8 +3,9 @@
 use std::sync::Arc;
 
 use actix::prelude::*;
+use tokio::sync::oneshot;
 use tombolo_datatypes::ItemState;
-use tombolo_replication::leader::{PerItem, WriteCommand};
+use tombolo_replication::leader::{Decided, DecidedItem, PerItem, WriteCommand, WriteRefusal};
 use tombolo_storage::{StorageError, with_causes};
 
 use super::{AnsweredItems, LeaderActor, Submit, Waiter, WriteAnswer, send_reply};
@@ -12,27 +13,16 @@ use crate::error::SubmitError;
 use crate::host::clock::{instant, wall_ms};
 use crate::status::metrics::WriteTimes;
 
+/// The current state of each item of a command.
+type States = PerItem<Option<Arc<ItemState>>>;
+
 impl LeaderActor {
     pub(super) fn submit(&mut self, submit: Submit, ctx: &mut Context<Self>) {
         let Submit { command, enqueued, reply } = submit;
         let dequeued = instant();
-        if let Some(error) = self.admission_error() {
-            if matches!(error, SubmitError::Overloaded) {
-                self.metrics.refused_overlay.inc();
-            }
-            return send_reply(reply, Err(error));
-        }
-        if self.machine.is_fenced(&command) {
-            // Wait until the view shows the new home, so that the caller finds it there.
-            let fenced = SubmitError::NotHome(Box::new(command));
-            return self.when_durable(move |result| send_reply(reply, result.and(Err(fenced))));
-        }
-        let mut states = match self.states_for(&command) {
-            Ok(states) => states,
-            Err(error) => {
-                send_reply(reply, Err(SubmitError::Unreadable { detail: with_causes(&error) }));
-                return self.fail(&error);
-            }
+        let (command, mut states) = match self.admit(command) {
+            Ok(admitted) => admitted,
+            Err(error) => return self.decline(error, reply),
         };
         let claimed = command.only_item().filter(|_| command.claim > 0);
         if let (Some(claimed), [Some(state)]) = (claimed, states.as_mut_slice()) {
@@ -50,7 +40,6 @@ impl LeaderActor {
                 Err(refusal) => return self.refuse(refusal, reply),
             }
         }
-        let states: PerItem<_> = states.iter().map(Option::as_deref).collect();
         match command.request.map(|request| self.machine.repeated(&request)) {
             None | Some(Ok(None)) => {}
             Some(Ok(Some(record))) => {
@@ -67,12 +56,16 @@ impl LeaderActor {
             }
             Some(Err(refusal)) => return self.refuse(refusal, reply),
         }
-        if let (Some(point), Ok(table)) = (command.commit_point, command.table())
-            && (self.overlay.is_full_of_tentative(&table)
-                || states.iter().flatten().any(|state| point.is_full(state)))
-        {
-            return send_reply(reply, Err(SubmitError::TooManyUnconfirmed));
+        if let Err(error) = self.check_unconfirmed(&command, &states) {
+            return self.decline(error, reply);
         }
+        if let Err(refusal) = self.delete_expired(&command, &mut states, ctx) {
+            return self.refuse(refusal, reply);
+        }
+        if self.is_failed {
+            return send_reply(reply, Err(SubmitError::Unknown));
+        }
+        let states: PerItem<_> = states.iter().map(Option::as_deref).collect();
         match self.machine.decide(wall_ms(), command, &states) {
             Err(refusal) => self.refuse(refusal, reply),
             Ok(decided) => {
@@ -87,13 +80,88 @@ impl LeaderActor {
         }
     }
 
-    /// Commits the writes up to the command's commit point, and returns the states of its items.
-    fn states_for(
+    /// Stages the deletions of the expired items that `command` writes. The command's own answer waits for them.
+    fn delete_expired(
         &mut self,
         command: &WriteCommand,
-    ) -> Result<PerItem<Option<Arc<ItemState>>>, StorageError> {
-        if let (Some(point), Ok(table)) = (command.commit_point, command.table()) {
-            self.overlay.commit_tentative(&table, point)?;
+        states: &mut [Option<Arc<ItemState>>],
+        ctx: &mut Context<Self>,
+    ) -> Result<(), WriteRefusal> {
+        let mut deletions = Vec::new();
+        let result = self.machine.delete_expired(wall_ms(), command, states, &mut deletions);
+        for deletion in deletions {
+            self.stage_ahead(deletion, ctx);
+        }
+        result
+    }
+
+    /// Stages a change that a later answer waits for, and returns its items.
+    pub(super) fn stage_ahead(
+        &mut self,
+        decided: Decided,
+        ctx: &mut Context<Self>,
+    ) -> PerItem<DecidedItem> {
+        let states = decided.states();
+        self.stage(decided.change, states, ctx, Waiter::Other(Box::new(drop)));
+        decided.items
+    }
+
+    /// Returns the command with the states of its items, if this region may decide it now.
+    pub(super) fn admit(
+        &mut self,
+        command: WriteCommand,
+    ) -> Result<(WriteCommand, States), SubmitError> {
+        if let Some(error) = self.admission_error() {
+            if matches!(error, SubmitError::Overloaded) {
+                self.metrics.refused_overlay.inc();
+            }
+            return Err(error);
+        }
+        if self.machine.is_fenced(&command) {
+            return Err(SubmitError::NotHome(Box::new(command)));
+        }
+        match self.states_for(&command) {
+            Ok(states) => Ok((command, states)),
+            Err(error) => {
+                self.fail(&error);
+                Err(SubmitError::Unreadable { detail: with_causes(&error) })
+            }
+        }
+    }
+
+    /// Refuses a command while one of its items or tables is full of tentative writes.
+    pub(super) fn check_unconfirmed(
+        &self,
+        command: &WriteCommand,
+        states: &States,
+    ) -> Result<(), SubmitError> {
+        let is_full = command.commit_point.is_some_and(|point| {
+            command.tables().any(|table| self.overlay.is_full_of_tentative(&table))
+                || states.iter().flatten().any(|state| point.is_full(state))
+        });
+        if is_full { Err(SubmitError::TooManyUnconfirmed) } else { Ok(()) }
+    }
+
+    /// Answers a command that was not decided.
+    pub(super) fn decline<T: 'static>(
+        &mut self,
+        error: SubmitError,
+        reply: oneshot::Sender<Result<T, SubmitError>>,
+    ) {
+        match error {
+            SubmitError::Refused(refusal) => self.refuse(refusal, reply),
+            // Wait until the view shows the new home, so that the caller finds it there.
+            SubmitError::NotHome(_) => {
+                self.when_durable(move |result| send_reply(reply, result.and(Err(error))));
+            }
+            _ => send_reply(reply, Err(error)),
+        }
+    }
+
+    /// Commits the writes up to the command's commit point, and returns the states of its items.
+    fn states_for(&mut self, command: &WriteCommand) -> Result<States, StorageError> {
+        if let Some(point) = command.commit_point {
+            command.tables().try_for_each(|table| self.overlay.commit_tentative(&table, point))?;
         }
         command.items.iter().map(|it| self.overlay.latest(&it.item)).collect()
     }

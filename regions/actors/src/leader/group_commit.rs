@@ -30,7 +30,7 @@ impl LeaderActor {
         if self.pending_group.is_some() || self.is_failed {
             return;
         }
-        match self.overlay.close_group(self.machine.catalog()) {
+        match self.announce(ctx).and_then(|()| self.overlay.close_group(self.machine.catalog())) {
             Ok(None) => self.stop_if_done(ctx),
             Ok(Some(group)) => {
                 #[expect(clippy::cast_precision_loss, reason = "groups are small")]

@@ -1,13 +1,29 @@
-//! The leader sends sealed layers to the materializer, one at a time.
+//! The leader sends sealed layers to the materializer, one at a time. Between them it asks for slices of
+//! index builds and of the expiry sweep, until none is left.
 
 use actix::prelude::*;
-use tombolo_storage::{MaterializedLayer, SealedLayer};
+use tombolo_storage::{MaterializedLayer, SPACE_RETRY_INTERVAL, SealedLayer};
 
 use super::LeaderActor;
 use crate::leader::materializer::{Materialize, Retire};
 
 impl LeaderActor {
     pub(super) fn materialize(&mut self, sealed: SealedLayer, ctx: &mut Context<Self>) {
+        self.send_to_materializer(Some(sealed), ctx);
+    }
+
+    /// Starts the next slice, if one is due. It must not delay a stop, or wait for a full disk.
+    pub(super) fn continue_slices(&mut self, ctx: &mut Context<Self>) {
+        if self.stopping.is_some() || self.is_failed || self.overlay.is_materializing() {
+            // The next installation calls this again.
+        } else if self.disk_space.is_short() {
+            ctx.run_later(SPACE_RETRY_INTERVAL, Self::continue_slices);
+        } else if self.overlay.begin_slice() {
+            self.send_to_materializer(None, ctx);
+        }
+    }
+
+    fn send_to_materializer(&mut self, sealed: Option<SealedLayer>, ctx: &mut Context<Self>) {
         let work = self.materializer.send(Materialize(sealed));
         Self::spawn_then(ctx, work, |leader, result, ctx| match result {
             Ok(Ok(installed)) => leader.handle_installed(installed, ctx),
@@ -24,6 +40,7 @@ impl LeaderActor {
         if let Some(next) = self.overlay.next_layer() {
             self.materialize(next, ctx);
         }
+        self.continue_slices(ctx);
         self.wake_capacity_waiters(ctx);
         self.published.send_modify(|published| *published += 1);
         self.stop_if_done(ctx);

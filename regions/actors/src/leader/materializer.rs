@@ -20,9 +20,10 @@ pub(crate) struct MaterializerActor {
     closed: Option<oneshot::Sender<()>>,
 }
 
+/// Writes a layer, or without one a slice of the state's own work.
 #[derive(Debug, Message)]
 #[rtype(result = "Result<MaterializedLayer, StorageError>")]
-pub(crate) struct Materialize(pub(crate) SealedLayer);
+pub(crate) struct Materialize(pub(crate) Option<SealedLayer>);
 
 /// Frees a retired layer off the leader's thread.
 #[derive(Debug, Message)]
@@ -55,8 +56,12 @@ impl Handler<Materialize> for MaterializerActor {
 
     fn handle(&mut self, Materialize(sealed): Materialize, _: &mut Self::Context) -> Self::Result {
         let began = instant();
-        let installed = self.machine.materialize(&sealed)?;
-        self.metrics.materialize.observe((instant() - began).as_secs_f64());
+        let installed = match sealed {
+            Some(sealed) => self.machine.materialize(&sealed).inspect(|_| {
+                self.metrics.materialize.observe((instant() - began).as_secs_f64());
+            })?,
+            None => self.machine.write_slice()?,
+        };
         self.metrics.items_collected.inc_by(installed.collected);
         Ok(installed)
     }

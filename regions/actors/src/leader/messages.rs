@@ -98,6 +98,8 @@ pub(crate) struct DecideMembers {
 #[derive(Debug, Message)]
 #[rtype(result = "()")]
 pub(crate) struct ProposeHorizon {
+    /// The confirmed time, if items have expired that the horizon does not cover.
+    pub(crate) due_ms: Option<u64>,
     pub(crate) horizon: VersionVector,
 }
 
@@ -190,12 +192,16 @@ impl Handler<DecideMembers> for LeaderActor {
 impl Handler<ProposeHorizon> for LeaderActor {
     type Result = ();
 
-    fn handle(&mut self, ProposeHorizon { horizon }: ProposeHorizon, ctx: &mut Self::Context) {
+    fn handle(
+        &mut self,
+        ProposeHorizon { horizon, due_ms }: ProposeHorizon,
+        ctx: &mut Self::Context,
+    ) {
         if self.admission_error().is_some() {
             // The next round proposes it again.
             return;
         }
-        match self.machine.decide_horizon(wall_ms(), horizon) {
+        match self.machine.decide_horizon(wall_ms(), horizon, due_ms) {
             Ok(None) => {}
             Ok(Some(change)) => {
                 let dot = change.dot;

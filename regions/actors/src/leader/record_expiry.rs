@@ -16,9 +16,9 @@ use tombolo_replication::leader::ExpiredChanges;
 use tombolo_storage::disk::Disk;
 use tombolo_storage::{View, applied_at, with_causes};
 
-use crate::host::clock::{monotonic_us, ms, wall_ms};
+use crate::host::clock::ms;
 use crate::leader::{Expire, LeaderActor};
-use crate::peers::links::{Link, Links};
+use crate::peers::links::Links;
 
 /// The number of marks within the shortest retention period.
 const MARKS_PER_PERIOD: u32 = 16;
@@ -67,7 +67,7 @@ impl ExpiryTask {
         due.set_missed_tick_behavior(MissedTickBehavior::Delay);
         loop {
             due.tick().await;
-            let clocks = self.clocks();
+            let clocks = self.links.clocks();
             if clocks.reached_ms().is_some() {
                 self.mark(&mut timeline, &clocks);
             }
@@ -79,15 +79,6 @@ impl ExpiryTask {
                 return;
             }
         }
-    }
-
-    /// Reads this region's clock and the known clocks of its peers.
-    fn clocks(&self) -> Clocks {
-        let (links, now_us) = (self.links.all(), monotonic_us());
-        let peer_clock =
-            |link: &Arc<Link>| Some((link.peer, link.health().clock_skew.peer_ms(now_us)?));
-        let peers = links.iter().filter_map(peer_clock);
-        Clocks::new(peers.chain([(self.links.own(), wall_ms())]), links.is_empty())
     }
 
     fn mark(&self, timeline: &mut Timeline, now: &Clocks) {

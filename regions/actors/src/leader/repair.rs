@@ -45,6 +45,12 @@ impl Handler<RepairItems> for LeaderActor {
     type Result = ();
 
     fn handle(&mut self, repair: RepairItems, ctx: &mut Self::Context) {
+        if self.disk_space.is_short() {
+            // The region may not write now, and a repair must be durable together with its announcement.
+            let (wake, has_space) = oneshot::channel();
+            self.when_capacity_available(move || super::send_reply(wake, ()), ctx);
+            return Self::spawn_then(ctx, has_space, |leader, _, ctx| leader.handle(repair, ctx));
+        }
         let RepairItems { table, items, authority, reply, capacity } = repair;
         match self.repair(table, items, &authority) {
             Ok(joined) => {

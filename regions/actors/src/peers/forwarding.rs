@@ -35,9 +35,12 @@ const HEALTH_CHECK: &str = "PING";
 /// The allowance for a forwarded request's key, headers and tokens.
 const FORWARD_OVERHEAD_BYTES: usize = 64 << 10;
 
+/// The allowance for a request of many entries: 4 MiB of text, whose typed form can be slightly longer.
+const ENTRIES_BYTES: usize = (4 << 20) + (128 << 10);
+
 /// Returns the size limit of a frame with a forwarded request.
 pub(crate) fn request_bytes_max(settings: &Settings) -> usize {
-    settings.http.value_bytes_max + FORWARD_OVERHEAD_BYTES
+    settings.http.value_bytes_max.max(ENTRIES_BYTES) + FORWARD_OVERHEAD_BYTES
 }
 
 /// Returns the size limit of a typed body. The rest of the frame holds the headers of a trace.

@@ -4,6 +4,7 @@
 //! wait. When a member is removed, its link stays valid for its holders and reports that it has ended.
 
 mod breakers;
+mod clocks;
 mod forwarder;
 mod health;
 mod impairment;

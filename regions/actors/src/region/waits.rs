@@ -227,7 +227,7 @@ impl Region {
         everywhere
     }
 
-    fn peers(&self) -> impl Iterator<Item = ReadCandidate> {
+    pub(super) fn peers(&self) -> impl Iterator<Item = ReadCandidate> {
         let silence_ms_max = ms(self.0.settings.replication.silence_max);
         self.0.links.all().into_iter().map(move |link| {
             let is_usable = link.is_usable(silence_ms_max);

@@ -79,6 +79,12 @@ pub struct RegionMetrics {
     pub states_joined: IntCounter,
     /// Peers' states that were invalid or refused.
     pub states_refused: IntCounter,
+    /// Entries that the change feed has sent.
+    pub feed_entries: IntCounter,
+    /// Reads of the feed whose position had expired.
+    pub feed_expired: IntCounter,
+    /// Repaired or rolled back items that this region has announced.
+    pub feed_announced: IntCounter,
 }
 
 impl RegionMetrics {
@@ -113,6 +119,9 @@ impl RegionMetrics {
             spans_compared: counter(),
             states_joined: counter(),
             states_refused: counter(),
+            feed_entries: counter(),
+            feed_expired: counter(),
+            feed_announced: counter(),
         }
     }
 

@@ -47,7 +47,13 @@ impl TestRegion {
         let (region, disk, directory) = start("us-east", set).await;
         let resolver = ResolverKind::for_type(DataType::Register)[0];
         let (strategy, consistency) = (Strategy::MultiLeader, Consistency::Eventual);
-        let shape = TableShape { data_type: DataType::Register, resolver, strategy, consistency };
+        let shape = TableShape {
+            data_type: DataType::Register,
+            resolver,
+            strategy,
+            consistency,
+            schema: Arc::default(),
+        };
         let command = TableCommand {
             name: TableName::new("notes").unwrap(),
             operation: TableOperation::Define(shape),

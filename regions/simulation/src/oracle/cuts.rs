@@ -20,7 +20,7 @@ pub(super) struct Cuts {
 impl Cuts {
     /// Returns the change that voids `change`, if there is one.
     pub(super) fn voided_by(&self, change: &Change) -> Option<Dot> {
-        let (Body::Items(items), Some(_)) = (&change.body, change.tentative) else { return None };
+        let (Body::Items(items), Some(_)) = (&change.body, &change.tentative) else { return None };
         let (end, by) = self.ends.get(&(items.first()?.table, change.stamp.epoch().reign))?;
         (end.replica == change.dot.replica && change.dot.seq > end.accepted).then_some(*by)
     }

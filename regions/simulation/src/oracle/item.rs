@@ -92,7 +92,7 @@ impl Item {
                 winner.sort_by_key(|write| write.time);
                 winner.into_iter().filter_map(|write| text(&write.wrote)).collect()
             }
-            DataType::Counter | DataType::Set => Vec::new(),
+            DataType::Counter | DataType::Set | DataType::Document => Vec::new(),
         }
     }
 
@@ -131,7 +131,7 @@ impl Item {
             Operation::Put(value) => match self.data_type {
                 DataType::Set => self.put_elements(author, value),
                 DataType::Flag => self.switch(author, value.as_str() == "true"),
-                DataType::Register | DataType::Counter => {
+                DataType::Register | DataType::Counter | DataType::Document => {
                     write(&mut self.whole, author, Some(value.clone()));
                 }
             },
@@ -145,6 +145,9 @@ impl Item {
             }
             Operation::Delete => self.delete(author),
             Operation::Settle(settlement) => self.settle(author, settlement),
+            Operation::Patch(_) | Operation::Check => {
+                unreachable!("the oracle models no documents and no checks")
+            }
         }
     }
 
@@ -211,7 +214,7 @@ impl Item {
 
     fn delete(&mut self, author: &WriteContext) {
         match self.data_type {
-            DataType::Register => remove(&mut self.whole, author),
+            DataType::Register | DataType::Document => remove(&mut self.whole, author),
             // Deleting a flag also removes its open and settled conflicts.
             DataType::Flag => {
                 let left = self.whole.unreplaced(&author.seen);

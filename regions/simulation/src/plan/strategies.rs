@@ -69,6 +69,13 @@ impl WorldPlan {
         plan
     }
 
+    /// Plans three or five regions with documents, transactions, expiry, indexes and a consumer of the feed.
+    pub fn application(seed: u64) -> Self {
+        let mut plan = Self { has_application: true, run_ms: 30_000, ..Self::three_or_five(seed) };
+        plan.tuning.seal_bytes = Random::new(seed).pick([8_192, 65_536]);
+        plan
+    }
+
     /// Plans a world whose operator adds a region that never starts. The tables must serve as before.
     pub fn with_absent_region(seed: u64) -> Self {
         Self { absent_region: Some("absent"), ..Self::three_or_five(seed) }

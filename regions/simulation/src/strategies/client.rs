@@ -70,12 +70,12 @@ impl<'a> TimelineClient<'a> {
         let items: Vec<_> = workload.timelines.borrow().keys().copied().collect();
         for &table in tables {
             while !self.put((table, u64::MAX)).await {
-                workload.wait_to_retry(table, region).await?;
+                workload.wait_to_retry(table.name(), region).await?;
             }
         }
         for item in items.into_iter().skip(region).step_by(workload.plan.regions) {
             while self.read(item).await.is_none() {
-                workload.wait_to_retry(item.0, region).await?;
+                workload.wait_to_retry(item.0.name(), region).await?;
             }
         }
         Ok(())
@@ -179,7 +179,13 @@ impl<'a> TimelineClient<'a> {
                 _ => Operation::Delete,
             };
             let (table, condition) = (item.0.name().to_owned(), condition.clone());
-            ItemWrite { table, key: key_of(item), operation, condition }
+            ItemWrite {
+                table,
+                key: key_of(item),
+                operation,
+                condition,
+                ttl: tombolo_replication::request::Ttl::Unnamed,
+            }
         };
         let writes = calls.iter().map(write).collect();
         let name = u128::from(self.workload.next_number()).to_le_bytes();

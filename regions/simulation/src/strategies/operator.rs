@@ -32,13 +32,18 @@ impl<'a> Operator<'a> {
         let (data_type, resolver) = table.data_type();
         let home = plan.outage.map_or_else(|| self.random.pick(names), |it| names[it.region]);
         let strategy = table.any_strategy(plan, home, &mut self.random);
-        let shape =
-            TableShape { data_type, resolver, strategy, consistency: Consistency::Eventual };
+        let shape = TableShape {
+            data_type,
+            resolver,
+            strategy,
+            consistency: Consistency::Eventual,
+            schema: std::sync::Arc::default(),
+        };
         loop {
             let region = self.random.index(names.len());
             match self.send(region, call(table, TableOperation::Define(shape.clone()))).await {
                 SimulatedReply::Ordered => return Ok(()),
-                _ => self.workload.wait_to_retry(table, region).await?,
+                _ => self.workload.wait_to_retry(table.name(), region).await?,
             }
         }
     }
@@ -60,7 +65,7 @@ impl<'a> Operator<'a> {
             let asked = self.random.index(self.workload.names.len());
             match self.send(asked, ClusterCommand::Member(command.clone())).await {
                 SimulatedReply::Ordered => return Ok(()),
-                _ => self.workload.wait_to_retry(WorkloadTable::Changing, asked).await?,
+                _ => self.workload.wait_to_retry(WorkloadTable::Changing.name(), asked).await?,
             }
         }
     }

@@ -145,7 +145,7 @@ impl WorkloadTable {
         let after_ms = random.pick([None, Some(500), Some(1_500), Some(1_500)]);
         let after_ms = after_ms.or(plan.outage.map(|_| 1_500));
         let led = |acks, failover_after_ms| {
-            Strategy::LeaderFollower(LeaderFollower { home, acks, failover_after_ms })
+            Strategy::LeaderFollower(LeaderFollower { home, acks, failover_after_ms, group: None })
         };
         let quorum = Strategy::Quorum(any_quorum(plan, random));
         match self {

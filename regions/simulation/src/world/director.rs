@@ -203,7 +203,13 @@ fn operation(call: ItemCall, value: u64) -> ClientOperation {
 }
 
 fn write(table: &str, name: &str, operation: Operation) -> ItemWrite {
-    ItemWrite { table: table.to_owned(), key: short_key(name), operation, condition: None }
+    ItemWrite {
+        table: table.to_owned(),
+        key: short_key(name),
+        operation,
+        condition: None,
+        ttl: tombolo_replication::request::Ttl::Unnamed,
+    }
 }
 
 fn request(writes: Vec<ItemWrite>) -> ClientOperation {

@@ -76,14 +76,14 @@ impl HistoryRecorder {
             }
             ClientOperation::Write { writes, named, .. } => {
                 // Only the oracle checks writes of several items.
-                let [ItemWrite { table, key, operation, condition }] = writes.as_slice() else {
+                let [ItemWrite { table, key, operation, condition, .. }] = writes.as_slice() else {
                     return;
                 };
                 let name = named.map(|named| format!("{:032x}", u128::from_be_bytes(named.key.0)));
                 let condition = condition.as_ref().and_then(recorded_condition);
                 (table.as_str(), key, RecordedRequest::from(operation), condition, name)
             }
-            ClientOperation::ClusterCommand(_) => return,
+            ClientOperation::ClusterCommand(_) | ClientOperation::Task(_) => return,
         };
         let began = self.moment(at_us);
         let operation = Operation {

@@ -211,7 +211,7 @@ impl World {
             let horizon = view.catalog().horizon_in(&item.table);
             let before = before.filter(|(_, before)| {
                 let mut left = ItemState::clone(before);
-                left.drop_removed_writes(Some(&state), horizon);
+                left.drop_removed_writes(Some(&state), &horizon);
                 left == **before
             });
             let lost = || Arc::new(ItemState::new(state.data_type()));

@@ -26,6 +26,7 @@ impl World {
             self.handles.events.clone(),
         );
         self.handles.tasks.spawn_local(workload.run());
+        self.env.oracle.models_items = !self.env.plan.has_application;
         self.clients.clear();
         self.workload = Some(WorkloadReplies::new());
     }
@@ -53,7 +54,7 @@ impl World {
                 let checked = self.env.oracle.check_answer(*dot, shown);
                 self.env.check(checked);
             }
-            SimulatedReply::Unknown | SimulatedReply::Read { .. } => {}
+            SimulatedReply::Unknown | SimulatedReply::Read { .. } | SimulatedReply::Ran => {}
             _ => drop(self.refused.insert((CLIENT, number))),
         }
         if let Some(client) = self.workload.as_mut().and_then(|waiting| waiting.remove(&number)) {

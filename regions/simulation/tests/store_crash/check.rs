@@ -11,6 +11,7 @@ use tombolo_storage::{ChangeRun, KeyRange, LogRead, LogReader, View};
 
 use crate::{
     failure::Failure,
+    indexes,
     model::{Model, Written},
     reference::Reference,
     workload,
@@ -34,6 +35,7 @@ pub(crate) fn view(
     })?;
     for table in reference.catalog().iter() {
         items(view, &reference, &table.id, random)?;
+        indexes::check(view, &reference, table)?;
         for (item, state) in of_table(&reference, &table.id) {
             let found = view.get(item)?;
             let holds = found.as_ref().is_some_and(|found| are_same(found, state));

@@ -1,4 +1,4 @@
-//! The stored identity must be the last one written, or the one being written at the crash.
+//! The stored identity must be the last one written, or one being written at a crash.
 
 use tombolo_causality::{Incarnation, RegionId, ReplicaId};
 use tombolo_storage::{Identity, StorageError, disk::Disk};
@@ -10,8 +10,8 @@ use crate::failure::Failure;
 pub(crate) struct Expected {
     /// The last identity written successfully.
     durable: Option<Identity>,
-    /// The identity whose write was interrupted.
-    attempted: Option<Identity>,
+    /// The identities whose writes were interrupted since then. A kill leaves each of them visible.
+    attempted: Vec<Identity>,
     minted: u64,
 }
 
@@ -34,22 +34,24 @@ impl Expected {
             }
             read => read?,
         };
-        let holds = found == self.durable || found.is_some() && found == self.attempted;
+        let holds =
+            found == self.durable || found.as_ref().is_some_and(|it| self.attempted.contains(it));
         Failure::unless(holds, || format!("{found:?} is the identity instead of {self:?}"))?;
         Ok(found)
     }
 
     pub(crate) fn write(&mut self, identity: &Identity, disk: &dyn Disk) -> Result<(), Failure> {
-        self.attempted = Some(identity.clone());
+        self.attempted.push(identity.clone());
         identity.write(disk)?;
-        self.durable = self.attempted.take();
+        self.durable = self.attempted.pop();
+        self.attempted.clear();
         Ok(())
     }
 
     /// Accepts the identity that survived a power cut as the durable one.
     pub(crate) fn settle(&mut self, disk: &dyn Disk) -> Result<(), Failure> {
         self.durable = self.read(disk)?;
-        self.attempted = None;
+        self.attempted.clear();
         Ok(())
     }
 }

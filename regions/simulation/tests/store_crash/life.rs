@@ -15,6 +15,7 @@ use tombolo_storage::{
 use crate::{
     check::{self, LogQuery},
     failure::Failure,
+    indexes,
     model::{Model, Written},
     peer::Peer,
     workload::{Draft, SCRATCH, draft, missing_table, one_of},
@@ -93,7 +94,8 @@ impl<'a> StoreProcess<'a> {
     /// Takes a random step.
     pub(crate) fn step(&mut self) -> Result<(), Failure> {
         match self.random.below(100) {
-            0..40 => self.submit(),
+            0..38 => self.submit(),
+            38..40 => self.toggle_index(),
             40..43 => self.change_tables(),
             43..52 => self.receive(),
             52..64 => self.flush(),
@@ -124,6 +126,18 @@ impl<'a> StoreProcess<'a> {
         if let Some(rest) = self.overlay.seal_active() {
             self.overlay.install(self.materializer.materialize(&rest)?);
         }
+        self.check_readers()
+    }
+
+    /// Lets the materializer work until it is idle. Every index must then be ready.
+    pub(crate) fn finish_builds(&mut self) -> Result<(), Failure> {
+        self.materialize()?;
+        while !self.installing.is_empty() {
+            self.install()?;
+            self.materialize()?;
+        }
+        let building = self.view().index_builds().count();
+        Failure::unless(building == 0, || format!("{building} indexes are never built"))?;
         self.check_readers()
     }
 
@@ -184,6 +198,16 @@ impl<'a> StoreProcess<'a> {
             Ok(None) => Ok(()),
             refused => Err(Failure::Wrong(format!("{refused:?}"))),
         }
+    }
+
+    fn toggle_index(&mut self) -> Result<(), Failure> {
+        let table = self.leader.catalog().by_name(one_of(self.random, &["notes", SCRATCH]));
+        let (Some(command), false) = (table.map(|it| indexes::toggle(it)), self.is_full()?) else {
+            return Ok(());
+        };
+        let now_ms = self.now_ms();
+        let change = self.leader.decide_table(now_ms, command).unwrap().unwrap();
+        self.author(change, None, &[])
     }
 
     fn author(
@@ -249,18 +273,21 @@ impl<'a> StoreProcess<'a> {
 
     fn materialize(&mut self) -> Result<(), Failure> {
         if let Some(sealed) = self.sealed.pop_front() {
-            self.installing.push_back(self.materializer.materialize(&sealed)?);
+            let materialized = self.materializer.materialize(&sealed)?;
+            let from = materialized.replay_from;
+            Failure::unless(self.replay_from < from && from <= Some(self.reader.end()), || {
+                format!("replay would move from {:?} to {from:?}", self.replay_from)
+            })?;
+            self.installing.push_back(materialized);
+        } else if self.overlay.begin_slice() {
+            self.installing.push_back(self.materializer.write_slice()?);
         }
         Ok(())
     }
 
     fn install(&mut self) -> Result<(), Failure> {
         let Some(installed) = self.installing.pop_front() else { return Ok(()) };
-        let from = installed.replay_from;
-        Failure::unless(self.replay_from < from && from <= Some(self.reader.end()), || {
-            format!("replay would move from {:?} to {from:?}", self.replay_from)
-        })?;
-        self.replay_from = from;
+        self.replay_from = installed.replay_from;
         self.overlay.install(installed);
         self.sealed.extend(self.overlay.next_layer());
         Ok(())

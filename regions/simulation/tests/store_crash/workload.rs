@@ -43,6 +43,10 @@ pub(crate) fn draft(random: &mut Random, catalog: &Catalog) -> Option<Draft> {
         DataType::Register => Operation::Put(value(random)),
         DataType::Set => elements(random),
         DataType::Flag => Operation::Switch(random.one_in(2)),
+        DataType::Document => {
+            let patch = format!(r#"{{"merge":{{"{}":{{"a":{by}}}}}}}"#, random.below(3));
+            Operation::Patch(JsonText::from_checked(&patch))
+        }
     };
     let command = ItemCommand::new(ItemKey { table, key: key(random) }, operation);
     Some(Draft { command, added: (name == SUMS).then_some(by) })
@@ -53,7 +57,13 @@ pub(crate) fn missing_table(catalog: &Catalog) -> Option<(TableName, TableShape)
     let (name, data_type) = TABLES.iter().find(|(name, _)| catalog.by_name(name).is_none())?;
     let resolver = ResolverKind::for_type(*data_type)[0];
     let (strategy, consistency) = (Strategy::MultiLeader, Consistency::Eventual);
-    let shape = TableShape { data_type: *data_type, resolver, strategy, consistency };
+    let shape = TableShape {
+        data_type: *data_type,
+        resolver,
+        strategy,
+        consistency,
+        schema: std::sync::Arc::default(),
+    };
     Some((TableName::new(name).unwrap(), shape))
 }
 

@@ -10,6 +10,7 @@ use tombolo_datatypes::{DataType, JsonText, Operation};
 use tombolo_replication::idempotency::{IdempotencyKeyHash, IdempotentRequest, RequestHash};
 
 use super::*;
+use crate::KeyRange;
 use crate::disk::RealDisk;
 use crate::failing_disk::FailingDisk;
 use crate::journal::JournalOptions;

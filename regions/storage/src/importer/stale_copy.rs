@@ -71,7 +71,7 @@ impl StateImporter<'_> {
 
     /// Returns the local collection horizon if this region has reached it and `donor` has not.
     pub(super) fn horizon_ahead_of(&self, donor: &Donor, table: &TableId) -> Option<VersionVector> {
-        let horizon = self.leader.catalog().horizon_in(table);
+        let horizon = self.leader.catalog().horizon_in(table).vector;
         let is_ahead = !donor.visible.descends(horizon) && self.leader.applied().descends(horizon);
         is_ahead.then(|| horizon.clone())
     }

@@ -59,6 +59,7 @@ impl Overlay {
         sealed: &SealedChange,
         states: impl IntoIterator<Item = (ItemKey, Arc<ItemState>)>,
     ) -> Result<(), StorageError> {
+        self.stage_dropped_name(&sealed.change)?;
         let replica = sealed.change.dot.replica;
         self.frame.add(replica, self.position.streams.get(&replica), &sealed.bytes)?;
         self.position.streams.advance(replica, &sealed.bytes);
@@ -75,7 +76,7 @@ impl Overlay {
             self.active.add_weight(sealed.bytes.len());
         }
         if let (Some(tentative), Body::Items(items)) =
-            (sealed.change.tentative, &sealed.change.body)
+            (&sealed.change.tentative, &sealed.change.body)
         {
             let point =
                 CommitPoint { epoch: sealed.change.stamp.epoch().reign, seq: tentative.committed };
@@ -106,6 +107,7 @@ impl Overlay {
         self.tentative.update(item, &state);
         let key = item_bytes(item);
         self.count_shared(&key, &state);
+        self.stage_hints(&key, &state);
         let (active, number) = (&self.active, self.active_number);
         let (commit, oldest_read) = (self.commit, self.oldest_read);
         let Some(cached) = self.cache.get_mut(&key) else {

@@ -92,6 +92,8 @@ impl Overlay {
         if Arc::ptr_eq(&self.catalog, catalog) {
             return Ok(());
         }
+        self.follow_indexes(catalog)?;
+        self.follow_horizon(catalog);
         self.catalog = Arc::clone(catalog);
         self.tentative.0.retain(|id, index| index.bytes > 0 && catalog.by_id(id).is_some());
         let tables: Vec<_> = self.tentative.0.keys().filter_map(|id| catalog.by_id(id)).collect();
@@ -105,7 +107,8 @@ impl Overlay {
     ) -> Result<(), StorageError> {
         for item in self.tentative.decided(table.id, &fate) {
             let Some(state) = self.latest(&item)? else { continue };
-            let (state, void) = resolve(table.shape.resolver.resolver(), &state, &fate);
+            let (state, void) =
+                resolve(table.shape.resolver.resolver(), &state, &fate, self.catalog.horizon());
             self.stage_state(&item, Arc::new(state));
             for write in void {
                 self.stage_void(VoidWrite { item: item.clone(), write });
@@ -117,6 +120,7 @@ impl Overlay {
     /// Keeps a void write for the list of stranded writes.
     pub(super) fn stage_void(&mut self, void: VoidWrite) {
         self.staged_void += 1;
+        self.add_unannounced(void.item.clone());
         self.active.add_void(self.commit, void);
     }
 }

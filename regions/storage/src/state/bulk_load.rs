@@ -1,6 +1,7 @@
 //! These methods bulk-load a new state file in key order, to copy a region.
 //!
-//! The file is not a valid state until [`StateDatabase::finish_load`] records its checkpoint.
+//! The file is not a valid state until [`StateDatabase::finish_load`] records its checkpoint. It has no
+//! index entries: the region that opens it builds them.
 
 use std::sync::Arc;
 
@@ -9,20 +10,25 @@ use tombolo_replication::Catalog;
 use tombolo_replication::idempotency::LedgerRecord;
 use tombolo_replication::tentative::VoidWrite;
 
+use super::builds::Builds;
+use super::edits::{self, Edits};
 use super::rows::ItemTables;
 use super::tentative::write_void;
 use super::{CONTESTED, Checkpoint, ITEMS, StateDatabase, requests, write_meta};
 use crate::StorageError;
-use crate::item_bytes::ItemBytes;
+use crate::indexes::Indexes;
+use crate::layer::Layer;
 
 /// An item's key, its state, and a flag that is true if it may hold tombstones.
-pub(crate) type BulkRow = (ItemBytes, Arc<ItemState>, bool);
+pub(crate) type BulkRow = (Box<[u8]>, Arc<ItemState>, bool);
 
 impl StateDatabase {
     /// Adds items, durably.
     pub(crate) fn add_rows(&self, rows: &[BulkRow]) -> Result<(), StorageError> {
         let transaction = self.database.begin_write()?;
-        let mut written = ItemTables::open(&transaction)?;
+        let indexes = Indexes::default();
+        let mut edits = Edits::new(&indexes);
+        let mut written = ItemTables::open(&transaction, &mut edits)?;
         for (key, state, has_tombstones) in rows {
             written.put(key, state)?;
             if *has_tombstones {
@@ -30,6 +36,7 @@ impl StateDatabase {
             }
         }
         drop(written);
+        edits::apply(&transaction, &edits.take())?;
         Ok(transaction.commit()?)
     }
 
@@ -66,8 +73,11 @@ impl StateDatabase {
 
     /// Records the checkpoint of the loaded data in one durable two-phase commit.
     pub(crate) fn finish_load(&self, checkpoint: &Checkpoint) -> Result<(), StorageError> {
+        let builds =
+            Builds::of(&Indexes::of(&checkpoint.catalog), &self.snapshot()?, &Layer::default())?;
         let mut transaction = self.database.begin_write()?;
         transaction.set_quick_repair(true);
+        builds.write(&transaction, &Builds::default())?;
         // Readers expect these tables even if there are no items.
         transaction.open_table(ITEMS)?;
         transaction.open_table(CONTESTED)?;

@@ -1,40 +1,53 @@
-//! This module writes a layer to the state in several transactions that become durable atomically.
+//! This module writes a layer to the state, together with one slice of the background work.
 //!
-//! redb spills dirty pages once they exceed half its cache, then reads and rewrites them at commit. Each
-//! transaction therefore dirties at most a quarter. Only the last commit is durable: it covers the earlier
-//! ones, and a crash before it undoes them. Views keep the previous snapshot meanwhile.
+//! That work builds indexes, and removes expired items and tombstones. It all becomes durable in one commit.
 
-use core::ops::Bound;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use redb::Durability;
-use tombolo_causality::VersionVector;
 use tombolo_replication::{Catalog, TableDefinition};
 
+use super::builds::Builds;
+use super::chunks::ChunkWriter;
+use super::deadlines::{self, ExpirySweep};
 use super::rows::ItemTables;
 use super::tentative::write_void;
-use super::{Checkpoint, StateDatabase, Sweep, catch_damage, requests, write_meta};
+use super::tombstones::Sweep;
+use super::{Checkpoint, StateDatabase, StateSnapshot, catch_damage, edits, requests, write_meta};
 use crate::StorageError;
+use crate::indexes::Indexes;
 use crate::item_bytes::table_bytes;
 use crate::layer::Layer;
+
+/// The progress of garbage collection, which lasts from one commit to the next.
+#[derive(Debug, Default)]
+pub(crate) struct Sweeps {
+    tombstones: Sweep,
+    expiry: ExpirySweep,
+}
+
+impl Sweeps {
+    /// Returns true if `snapshot`, whose catalog is `catalog`, has work that must not wait for a layer.
+    pub(crate) fn has_work(&self, snapshot: &StateSnapshot, catalog: &Catalog) -> bool {
+        !snapshot.builds.are_finished() || self.expiry.is_due(catalog, snapshot.earliest_deadline)
+    }
+}
 
 impl StateDatabase {
     /// Durably writes the newest entries of `layer`. Returns the number of rows that garbage collection
     /// deleted.
     ///
     /// Empties the tables dropped between `before` and `after`, and skips their entries. Collects tombstones
-    /// within the horizon from the written rows and from those that `sweep` visits.
+    /// and expired items within the horizon from the written rows and from those that `sweeps` visit.
     pub(crate) fn materialize(
         &self,
-        layer: &Arc<Layer>,
+        layer: &Layer,
         before: &Catalog,
         after: &Checkpoint,
-        sweep: &mut Sweep,
+        sweeps: &mut Sweeps,
     ) -> Result<u64, StorageError> {
-        let writer = LayerWriter::new(layer, before, after, self.cache_bytes / 4);
         // A clean shutdown skips the integrity check, so damage may first appear here.
-        let result = catch_damage(|| self.write_layer(writer, sweep));
+        let result = catch_damage(|| self.write_layer(layer, before, after, sweeps));
         result.inspect_err(|error| {
             // Closing would make the partial layer durable. After an I/O error, redb writes nothing anyway.
             if !error.is_state_io_error() {
@@ -45,35 +58,44 @@ impl StateDatabase {
 
     fn write_layer(
         &self,
-        mut writer: LayerWriter<'_>,
-        sweep: &mut Sweep,
+        layer: &Layer,
+        before: &Catalog,
+        after: &Checkpoint,
+        sweeps: &mut Sweeps,
     ) -> Result<u64, StorageError> {
-        let LayerWriter { layer, before, after, .. } = writer;
         self.reclaim_pages()?;
-        let mut from = Bound::Unbounded;
-        loop {
-            let mut transaction = self.database.begin_write()?;
-            let mut rows = ItemTables::open(&transaction)?;
-            if let Some(last) = writer.write_chunk(&mut rows, &from)? {
-                drop(rows);
-                transaction.set_durability(Durability::None)?;
-                transaction.commit()?;
-                from = Bound::Excluded(last);
-                continue;
-            }
-            for dropped in before.iter().filter(|table| after.catalog.by_id(&table.id).is_none()) {
-                rows.remove_all(table_bytes(&dropped.id))?;
-            }
-            let swept = sweep.advance(&mut rows, after.catalog.horizon(), writer.written)?;
-            drop(rows);
-            let (added, expired) = (layer.requests_after(None, u64::MAX), layer.expired_requests());
-            requests::write(&transaction, &added, &expired)?;
-            write_void(&transaction, &layer.void_writes(u64::MAX), (before, &after.catalog))?;
-            write_meta(&transaction, before, after)?;
-            transaction.set_quick_repair(true);
-            transaction.commit()?;
-            return Ok(writer.collected + swept);
+        let indexes = Indexes::of(&after.catalog);
+        let snapshot = self.snapshot()?;
+        let mut builds = Builds::of(&indexes, &snapshot, layer)?;
+        let mut writer = ChunkWriter::new(self, &indexes);
+        let (written, mut collected) = write_items(&mut writer, layer, &after.catalog)?;
+        // A slice grows with its layer, so that it keeps pace with writes.
+        let slice_bytes = self.cache_bytes.max(1) + layer.bytes();
+        if sweeps.expiry.is_due(&after.catalog, snapshot.earliest_deadline) {
+            collected += sweeps.expiry.advance(&mut writer, &after.catalog, slice_bytes)?;
         }
+        builds.advance(&indexes, &mut writer, slice_bytes)?;
+
+        let mut transaction = self.database.begin_write()?;
+        let mut rows = ItemTables::open(&transaction, &mut writer.edits)?;
+        let dropped = before.iter().filter(|table| after.catalog.by_id(&table.id).is_none());
+        let dropped: BTreeSet<_> = dropped.map(|table| table_bytes(&table.id)).collect();
+        dropped.iter().try_for_each(|table| rows.remove_all(*table))?;
+        collected += sweeps.tombstones.advance(&mut rows, after.catalog.horizon(), written)?;
+        drop(rows);
+        edits::apply(&transaction, &writer.edits.take())?;
+        if !dropped.is_empty() {
+            deadlines::remove_tables(&transaction, &dropped)?;
+        }
+        builds.write(&transaction, &snapshot.builds)?;
+        drop(snapshot);
+        let (added, expired) = (layer.requests_after(None, u64::MAX), layer.expired_requests());
+        requests::write(&transaction, &added, &expired)?;
+        write_void(&transaction, &layer.void_writes(u64::MAX), (before, &after.catalog))?;
+        write_meta(&transaction, before, after)?;
+        transaction.set_quick_repair(true);
+        transaction.commit()?;
+        Ok(collected)
     }
 
     /// Commits an empty transaction to free the pages of the second-to-last state. redb frees them only in a
@@ -85,59 +107,34 @@ impl StateDatabase {
     }
 }
 
-struct LayerWriter<'a> {
-    layer: &'a Layer,
-    before: &'a Catalog,
-    after: &'a Checkpoint,
-    /// For each table prefix, the collection horizon and whether the table collects tombstones at all.
-    tables: BTreeMap<[u8; 8], (&'a VersionVector, bool)>,
-    chunk_bytes: usize,
-    /// The number of items processed.
-    written: usize,
-    /// The number of items collected entirely.
-    collected: u64,
-}
-
-impl<'a> LayerWriter<'a> {
-    fn new(
-        layer: &'a Layer,
-        before: &'a Catalog,
-        after: &'a Checkpoint,
-        chunk_bytes: usize,
-    ) -> Self {
-        let horizon_of = |table: &Arc<TableDefinition>| {
-            let horizon = after.catalog.horizon_in(&table.id);
-            (table_bytes(&table.id), (horizon, table.collects_tombstones()))
-        };
-        let tables = after.catalog.iter().map(horizon_of).collect();
-        Self { layer, before, after, tables, chunk_bytes, written: 0, collected: 0 }
-    }
-
-    /// Writes items starting at `from`. Returns the last key if the transaction fills up.
-    fn write_chunk(
-        &mut self,
-        rows: &mut ItemTables<'_>,
-        from: &Bound<Box<[u8]>>,
-    ) -> Result<Option<Box<[u8]>>, StorageError> {
-        for (entry, state) in self.layer.newest(from.as_ref().map(|key| &**key)) {
-            let key = entry.key();
-            // The table may have been created and dropped within this layer.
-            let table = key.first_chunk().and_then(|table| self.tables.get(table));
-            let Some((horizon, collects)) = table else { continue };
-            self.written += 1;
-            if let Some(state) = state.without_tombstones(horizon) {
-                rows.put(key, &state)?;
-                if *collects && state.may_have_tombstones() {
-                    rows.tombstones.insert(&**key, ())?;
-                }
-            } else {
-                self.collected += 1;
-                rows.remove(key)?;
+/// Writes the items of `layer`. Returns their number, and the number of those that were collected entirely.
+fn write_items(
+    writer: &mut ChunkWriter<'_>,
+    layer: &Layer,
+    catalog: &Catalog,
+) -> Result<(usize, u64), StorageError> {
+    let collection_of = |table: &Arc<TableDefinition>| {
+        (table_bytes(&table.id), (catalog.horizon_in(&table.id), table.collects_tombstones()))
+    };
+    let tables: BTreeMap<_, _> = catalog.iter().map(collection_of).collect();
+    let (mut items, mut written, mut collected) = (layer.newest(), 0, 0);
+    writer.write_rows(|rows| {
+        let Some((entry, state)) = items.next() else { return Ok(false) };
+        let key = entry.key();
+        // The table may have been created and dropped within this layer.
+        let table = key.first_chunk().and_then(|table| tables.get(table));
+        let Some((horizon, collects)) = table else { return Ok(true) };
+        written += 1;
+        if let Some(state) = state.without_tombstones(*horizon) {
+            rows.put(key, &state)?;
+            if *collects && state.may_have_tombstones() {
+                rows.tombstones.insert(&**key, ())?;
             }
-            if rows.changed_bytes() >= self.chunk_bytes {
-                return Ok(Some(key[..].into()));
-            }
+        } else {
+            collected += 1;
+            rows.remove(key)?;
         }
-        Ok(None)
-    }
+        Ok(true)
+    })?;
+    Ok((written, collected))
 }

@@ -42,10 +42,7 @@ pub(super) type RequestTable = ReadOnlyTable<&'static [u8; KEY_BYTES], &'static 
 
 /// Opens the table, or returns `None` if it was never created.
 pub(super) fn open(transaction: &ReadTransaction) -> Result<Option<RequestTable>, StorageError> {
-    match transaction.open_table(REQUESTS) {
-        Err(redb::TableError::TableDoesNotExist(_)) => Ok(None),
-        records => Ok(Some(records?)),
-    }
+    super::open_if_present(transaction, REQUESTS)
 }
 
 /// Iterates over the records after `after`, oldest first.

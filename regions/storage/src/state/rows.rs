@@ -5,8 +5,9 @@ use std::sync::Arc;
 
 use redb::{AccessGuard, ReadableTable, Table, WriteTransaction};
 use tombolo_datatypes::ItemState;
-use tombolo_protocol::{RowReplicas, row_is_contested, row_is_tentative};
+use tombolo_protocol::{RowReplicas, row_has_deadline, row_is_contested, row_is_tentative};
 
+use super::edits::Edits;
 use super::tentative::TENTATIVE;
 use super::tombstones::TOMBSTONES;
 use super::{CONTESTED, ITEMS, META};
@@ -15,7 +16,7 @@ use crate::item_bytes::after_prefix;
 
 const REPLICAS: &str = "replicas";
 
-pub(super) struct ItemTables<'a> {
+pub(super) struct ItemTables<'a, 'b> {
     items: Table<'a, &'static [u8], &'static [u8]>,
     contested: Table<'a, &'static [u8], ()>,
     tentative: Table<'a, &'static [u8], ()>,
@@ -23,14 +24,19 @@ pub(super) struct ItemTables<'a> {
     pub(super) tombstones: Table<'a, &'static [u8], ()>,
     meta: Table<'a, &'static str, &'static [u8]>,
     replicas: RowReplicas,
+    edits: &'a mut Edits<'b>,
     changed_bytes: usize,
 }
 
 /// Changing a row dirties at least one page.
-const PAGE_BYTES: usize = 4096;
+pub(super) const PAGE_BYTES: usize = 4096;
 
-impl<'a> ItemTables<'a> {
-    pub(super) fn open(transaction: &'a WriteTransaction) -> Result<Self, StorageError> {
+impl<'a, 'b> ItemTables<'a, 'b> {
+    /// Opens the tables. The caller must write the `edits` that its rows add.
+    pub(super) fn open(
+        transaction: &'a WriteTransaction,
+        edits: &'a mut Edits<'b>,
+    ) -> Result<Self, StorageError> {
         let meta = transaction.open_table(META)?;
         let replicas = read_replicas(&meta)?;
         Ok(Self {
@@ -40,13 +46,14 @@ impl<'a> ItemTables<'a> {
             tombstones: transaction.open_table(TOMBSTONES)?,
             meta,
             replicas,
+            edits,
             changed_bytes: 0,
         })
     }
 
-    /// Returns an upper estimate of the item bytes dirtied so far.
-    pub(super) fn changed_bytes(&self) -> usize {
-        self.changed_bytes
+    /// Returns true if the dirtied pages or the waiting edits may have reached `bytes`.
+    pub(super) fn has_changed(&self, bytes: usize) -> bool {
+        self.changed_bytes.max(self.edits.bytes()) >= bytes
     }
 
     pub(super) fn get(&self, key: &[u8]) -> Result<Option<Arc<ItemState>>, StorageError> {
@@ -63,6 +70,7 @@ impl<'a> ItemTables<'a> {
         self.changed_bytes += PAGE_BYTES + row.len();
         let before = self.items.insert(key, &*row)?;
         let before = before.as_ref().map_or(&[][..], AccessGuard::value);
+        add_edits(self.edits, &self.replicas, key, (before, Some(state)))?;
         update_indexes([&mut self.contested, &mut self.tentative], key, (before, &row))
     }
 
@@ -70,6 +78,7 @@ impl<'a> ItemTables<'a> {
         self.changed_bytes += PAGE_BYTES;
         let before = self.items.remove(key)?;
         let before = before.as_ref().map_or(&[][..], AccessGuard::value);
+        add_edits(self.edits, &self.replicas, key, (before, None))?;
         update_indexes([&mut self.contested, &mut self.tentative], key, (before, &[]))
     }
 
@@ -83,6 +92,19 @@ impl<'a> ItemTables<'a> {
         self.tombstones.retain_in::<&[u8], _>((start, end), |_, ()| false)?;
         Ok(())
     }
+}
+
+/// Adds the edits of a write. Decodes the row `before` only if an index or the deadlines may list it.
+fn add_edits(
+    edits: &mut Edits<'_>,
+    replicas: &RowReplicas,
+    key: &[u8],
+    (before, after): (&[u8], Option<&ItemState>),
+) -> Result<(), StorageError> {
+    let is_listed = !before.is_empty() && (edits.is_indexed(key) || row_has_deadline(before));
+    let before = is_listed.then(|| decode(replicas, before)).transpose()?;
+    edits.add_row(key, [before.as_deref(), after]);
+    Ok(())
 }
 
 /// Updates the indexes of contested and of tentative rows. An absent row is empty.

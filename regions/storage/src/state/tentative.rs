@@ -9,7 +9,7 @@ use tombolo_protocol::{decode_void_write, encode_void_write};
 use tombolo_replication::tentative::VoidWrite;
 use tombolo_replication::{Catalog, Key, TableId};
 
-use super::{StateSnapshot, catch_damage, guard_scan};
+use super::{StateSnapshot, catch_damage, guard_scan, open_if_present};
 use crate::StorageError;
 use crate::item_bytes::{key_of, table_bytes};
 
@@ -26,17 +26,10 @@ pub(super) struct TentativeTables {
 
 impl TentativeTables {
     pub(super) fn open(transaction: &ReadTransaction) -> Result<Self, StorageError> {
-        Ok(Self { keys: open(transaction, TENTATIVE)?, void: open(transaction, VOID)? })
-    }
-}
-
-fn open<V: Value + 'static>(
-    transaction: &ReadTransaction,
-    table: TableDefinition<'_, &'static [u8], V>,
-) -> Result<Option<ReadOnlyTable<&'static [u8], V>>, StorageError> {
-    match transaction.open_table(table) {
-        Err(redb::TableError::TableDoesNotExist(_)) => Ok(None),
-        table => Ok(Some(table?)),
+        Ok(Self {
+            keys: open_if_present(transaction, TENTATIVE)?,
+            void: open_if_present(transaction, VOID)?,
+        })
     }
 }
 
@@ -74,7 +67,7 @@ pub(super) fn write_void(
 impl StateSnapshot {
     /// Returns the keys of the items of `table` that have tentative writes.
     pub(crate) fn tentative_keys(&self, table: &TableId) -> Result<Vec<Key>, StorageError> {
-        let keys = self.0.as_ref().and_then(|tables| tables.tentative.keys.as_ref());
+        let keys = self.tables.as_ref().and_then(|tables| tables.tentative.keys.as_ref());
         scan(keys, table, |key, ()| key_of(key))?.collect()
     }
 
@@ -83,7 +76,7 @@ impl StateSnapshot {
         &self,
         table: &TableId,
     ) -> Result<impl Iterator<Item = Result<VoidWrite, StorageError>>, StorageError> {
-        let void = self.0.as_ref().and_then(|tables| tables.tentative.void.as_ref());
+        let void = self.tables.as_ref().and_then(|tables| tables.tentative.void.as_ref());
         scan(void, table, |_, bytes| {
             decode_void_write(bytes).map_err(|source| StorageError::Decode {
                 what: "write that a failover discarded",

@@ -6,6 +6,7 @@ use tombolo_datatypes::DataType;
 
 use super::*;
 use crate::KeyRange;
+use crate::byte_range::ByteRange;
 use crate::test_store::{NEVER_SEALS, TestStore, item};
 
 fn materialize(region: &mut TestStore) {
@@ -14,7 +15,7 @@ fn materialize(region: &mut TestStore) {
 }
 
 fn rows(region: &TestStore) -> usize {
-    region.view().snapshot.scan(Bound::Unbounded).unwrap().map(Result::unwrap).count()
+    region.view().snapshot.scan(&ByteRange::all()).unwrap().map(Result::unwrap).count()
 }
 
 #[test]
@@ -102,13 +103,13 @@ fn a_scan_reports_damaged_pages_and_ends() {
     let (disk, _directory) = region.close();
     let uncached = StateDatabase::open(&*disk, OpenMode::Existing, (0, false)).unwrap();
     let snapshot = uncached.snapshot().unwrap();
-    let begun = snapshot.scan(Bound::Unbounded).unwrap();
+    let begun = snapshot.scan(&ByteRange::all()).unwrap();
 
     let file = disk.open(FILE).unwrap();
     for page in 1..file.len_bytes().unwrap() / 4096 {
         file.write_all_at(&[0xAB; 4096], page * 4096).unwrap();
     }
     assert!(matches!(begun.last(), Some(Err(StorageError::StateDamaged))));
-    let later = snapshot.scan(Bound::Unbounded).and_then(Iterator::collect::<Result<Vec<_>, _>>);
+    let later = snapshot.scan(&ByteRange::all()).and_then(Iterator::collect::<Result<Vec<_>, _>>);
     assert!(matches!(later, Err(StorageError::StateDamaged)));
 }

@@ -24,7 +24,7 @@ pub(super) const TOMBSTONES: TableDefinition<'static, &[u8], ()> = TableDefiniti
 const ROWS_PER_LAYER_MIN: usize = 4_096;
 
 #[derive(Debug, Default)]
-pub(crate) struct Sweep {
+pub(super) struct Sweep {
     horizon: VersionVector,
     /// The last key visited, or `None` between passes.
     after: Option<Box<[u8]>>,
@@ -36,7 +36,7 @@ impl Sweep {
     /// Collects tombstones within `horizon` from the next rows. Returns the number of rows deleted.
     pub(super) fn advance(
         &mut self,
-        rows: &mut ItemTables<'_>,
+        rows: &mut ItemTables<'_, '_>,
         horizon: &VersionVector,
         written: usize,
     ) -> Result<u64, StorageError> {
@@ -79,7 +79,7 @@ enum SweptRow {
 }
 
 fn collect_row(
-    rows: &mut ItemTables<'_>,
+    rows: &mut ItemTables<'_, '_>,
     key: &[u8],
     horizon: &VersionVector,
 ) -> Result<SweptRow, StorageError> {
@@ -87,7 +87,7 @@ fn collect_row(
         // The row was dropped with its table, or collected when its layer was written.
         return Ok(SweptRow::Clean);
     };
-    let Some(state) = Arc::clone(&before).without_tombstones(horizon) else {
+    let Some(state) = Arc::clone(&before).without_tombstones(horizon.into()) else {
         rows.remove(key)?;
         return Ok(SweptRow::Deleted);
     };

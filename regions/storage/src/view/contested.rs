@@ -3,14 +3,15 @@
 //! Each layer and the state list the keys of items that had several live writes. Entries may be stale, so the
 //! view checks each item.
 
-use core::iter::Peekable;
 use core::ops::Bound;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use tombolo_datatypes::ItemState;
+use tombolo_replication::index::Direction;
 use tombolo_replication::{ItemKey, TableDefinition};
 
+use super::merge::{keys, merge};
 use super::{View, key_of};
 use crate::StorageError;
 use crate::item_bytes::{TABLE_BYTES, item_bytes, table_bytes};
@@ -25,8 +26,6 @@ pub struct ContestedItem {
     /// The item's state, or `None` if it is no longer contested.
     pub state: Option<Arc<ItemState>>,
 }
-
-type Keys = Peekable<Box<dyn Iterator<Item = Result<Box<[u8]>, StorageError>>>>;
 
 impl View {
     /// Iterates in storage order over the indexed items of `table`, or of all tables, starting at `from`
@@ -79,34 +78,12 @@ impl View {
         &self,
         from: &Bound<Box<[u8]>>,
     ) -> Result<impl Iterator<Item = Result<Box<[u8]>, StorageError>> + use<>, StorageError> {
-        let mut sources: Vec<Keys> = Vec::new();
-        for layer in &self.layers {
-            let keys = Arc::clone(layer).contested(from.clone()).map(Ok);
-            sources.push((Box::new(keys) as Box<dyn Iterator<Item = _>>).peekable());
-        }
-        let stored = self.snapshot.contested(from.as_ref().map(|key| &**key))?;
-        sources.push((Box::new(stored) as Box<dyn Iterator<Item = _>>).peekable());
-        Ok(core::iter::from_fn(move || merge_next(&mut sources)))
+        let layers =
+            self.layers.iter().map(|it| keys(Arc::clone(it).contested(from.clone()).map(Ok)));
+        let stored = keys(self.snapshot.contested(from.as_ref().map(|key| &**key))?);
+        let merged = merge(layers.chain([stored]).collect(), Direction::Ascending);
+        Ok(merged.map(|entry| Ok(entry?.0)))
     }
-}
-
-/// Pops the smallest key from every source that has it.
-fn merge_next(sources: &mut [Keys]) -> Option<Result<Box<[u8]>, StorageError>> {
-    let mut smallest: Option<Box<[u8]>> = None;
-    for source in &mut *sources {
-        match source.peek() {
-            Some(Err(_)) => return source.next(),
-            Some(Ok(key)) if smallest.as_ref().is_none_or(|least| key < least) => {
-                smallest = Some(key.clone());
-            }
-            _ => {}
-        }
-    }
-    let smallest = smallest?;
-    for source in sources {
-        source.next_if(|key| key.as_ref().is_ok_and(|key| *key == smallest));
-    }
-    Some(Ok(smallest))
 }
 
 #[cfg(test)]

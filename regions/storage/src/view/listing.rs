@@ -71,7 +71,8 @@ impl View {
         let (mut held, mut bytes) = (Vec::new(), 0);
         for key in keys {
             let item = ItemKey { table, key };
-            let state = self.get(&item)?;
+            let state =
+                self.get(&item)?.filter(|it| !self.catalog.horizon_in(&table).has_expired(it));
             let row_bytes = state.as_deref().map_or(Ok(0), row_bytes)?;
             let fits = row_bytes <= limits.row_bytes_max;
             bytes += if fits { row_bytes } else { 0 };

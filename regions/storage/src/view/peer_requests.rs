@@ -36,7 +36,7 @@ impl View {
             PartSelector::Items(span) => match self.states(&span, limits)? {
                 None => (PartContent::NoSuchTable, true),
                 Some((items, is_last)) => {
-                    let horizon = self.catalog().horizon_in(&span.table).clone();
+                    let horizon = self.catalog().horizon_in(&span.table).vector.clone();
                     (PartContent::Items { table: span.table, horizon, items }, is_last)
                 }
             },
@@ -77,7 +77,7 @@ impl View {
         let keys = offer.items.iter().map(|(key, _)| key.clone());
         let items = self.item_copies(offer.table, keys, limits)?;
         let vector = VersionVector::clone(self.vector());
-        let horizon = self.catalog().horizon_in(&offer.table).clone();
+        let horizon = self.catalog().horizon_in(&offer.table).vector.clone();
         let differing = to_join(offer, &items, (&vector, &horizon));
         let states = differing.filter_map(|(key, theirs)| Some((key.clone(), theirs.state()?)));
         let states = states.map(|(key, state)| (key, Arc::clone(state))).collect();

@@ -1,5 +1,5 @@
-//! `[clock]`, `[leader]`, `[items]`, `[requests]`, `[journal]`, `[overlay]` and `[state]` control the write
-//! path and storage.
+//! `[clock]`, `[leader]`, `[items]`, `[requests]`, `[journal]`, `[changes]`, `[overlay]` and `[state]`
+//! control the write path and storage.
 
 use std::time::Duration;
 
@@ -85,6 +85,20 @@ section! {
         /// The maximum total size of the journal files. A peer that falls further behind must copy a
         /// snapshot when it returns.
         "journal_bytes_max" journal_bytes_max: u64 [Bytes] = 8 << 30, range(512 << 10, 16 << 40);
+    }
+}
+
+section! {
+    /// The change feed.
+    "changes" Changes {
+        /// How long the journal keeps changes for the feed.
+        "retention_s" retention: Duration [Seconds] = Duration::from_hours(24),
+            range(1, 366 * 86_400);
+        /// The most journal that is kept for the feed. Half of `journal.journal_bytes_max` applies if it is
+        /// smaller. A full disk lowers it for an hour.
+        "bytes_max" bytes_max: u64 [Bytes] = 256 << 20, range(0, 16 << 40);
+        /// The maximum number of open streams and of requests that wait for an entry. Further ones get 503.
+        "streams_max" streams_max: usize [Count] = 5_000, range(1, 1_000_000);
     }
 }
 

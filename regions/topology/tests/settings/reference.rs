@@ -57,7 +57,7 @@ fn numbers_say_their_unit_in_their_name() {
             "" => continue,
             unit => format!("_{unit}"),
         };
-        let name = key.trim_end_matches("_max").trim_end_matches("_min");
+        let name = key.trim_end_matches("_max").trim_end_matches("_min").replace('.', "_");
         assert!(name.ends_with(&suffix), "{key} is in {unit}");
     }
 }

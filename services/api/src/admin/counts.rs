@@ -71,10 +71,14 @@ impl Counts {
 
     /// Answers `GET /v1/counts`.
     pub(crate) async fn get(&self, cx: &ApiContext, grant: &Grant) -> HttpResponse {
-        let view = cx.region.view();
+        let (view, expiry_ms) = (cx.region.view(), cx.region.expiry_ms());
         let is_consistent = !cx.region.is_catching_up();
-        let refresh =
-            async { tokio::join!(self.items.refresh(&view), self.conflicts.refresh(&view)) };
+        let refresh = async {
+            tokio::join!(
+                self.items.refresh(&view, expiry_ms),
+                self.conflicts.refresh(&view, expiry_ms)
+            )
+        };
         let is_fresh = is_consistent && timeout(GRACE, refresh).await.is_ok();
         let [items, conflicts] = [&self.items, &self.conflicts]
             .map(|counter| counter.latest().filter(|_| is_consistent));

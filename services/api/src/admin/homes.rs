@@ -8,8 +8,8 @@ use serde_json::value::RawValue;
 use tombolo_actors::{HomeReport, MovePreview, StrandedWrite, find_table};
 use tombolo_causality::RegionId;
 use tombolo_datatypes::{Element, Operation};
-use tombolo_replication::Takeover;
 use tombolo_replication::access::Grant;
+use tombolo_replication::{TableDefinition, Takeover};
 use utoipa::ToSchema;
 
 use crate::http::rfc3339;
@@ -89,6 +89,12 @@ impl Kind {
 #[schema(as = Home)]
 pub(crate) struct HomeBody {
     table: String,
+    /// The group that it moves with.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    group: Option<String>,
+    /// The tables of that group, as far as the token covers them.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    group_tables: Vec<String>,
     home: String,
     epoch: u32,
     /// `serving`, `taking_over`, or `unavailable` if writes through this region cannot be confirmed.
@@ -137,6 +143,10 @@ struct Stranded {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Option<Value>)]
     value: Option<Box<RawValue>>,
+    /// The `ttl_ms` of that request, if it needs one: a number or `none`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Option<Value>)]
+    ttl_ms: Option<serde_json::Value>,
 }
 
 /// Answers `GET /v1/tables/{table}/home`.
@@ -161,6 +171,7 @@ pub(crate) async fn fail_over(
     let to = strategy::member(&requested.region, &cx.regions())?;
     let takeover = requested.kind.takeover(requested.force).map_err(bad)?;
     note_move(request, to, takeover, requested.dry_run);
+    strategy::check_group(cx, request.context.grant(), table.shape.strategy)?;
     let homes = cx.region.homes();
     let report = if requested.dry_run {
         homes.preview(&[table], to, takeover).await?.swap_remove(0)
@@ -239,8 +250,13 @@ impl HomeBody {
                 Some(incomplete.map_or(hidden.clone(), |cause| format!("{cause}; {hidden}")));
         }
         let reason = cx.region.homes().outage(&table);
+        let view = cx.region.view();
+        let members = table.group().into_iter().flat_map(|group| view.catalog().tables_of(group));
+        let members = members.map(|member| member.name.to_string());
         Self {
             table: table.name.to_string(),
+            group: table.group().map(|group| group.to_string()),
+            group_tables: members.filter(|name| grant.covers_table(name)).collect(),
             home: home.to_string(),
             epoch: table.reign.epoch,
             state: match (table.reign.takeover, &reason) {
@@ -252,7 +268,7 @@ impl HomeBody {
             deposed: names(table.reign.deposed.iter().copied()),
             dry_run: preview.is_some(),
             result: preview.map(MoveResult::from),
-            stranded: stranded.into_iter().map(Stranded::from).collect(),
+            stranded: stranded.into_iter().map(|write| Stranded::new(write, &table)).collect(),
             stranded_complete: incomplete.is_none(),
             note: incomplete,
         }
@@ -266,9 +282,14 @@ impl From<MovePreview> for MoveResult {
     }
 }
 
-impl From<StrandedWrite> for Stranded {
-    fn from(write: StrandedWrite) -> Self {
+impl Stranded {
+    fn new(write: StrandedWrite, table: &TableDefinition) -> Self {
         let (method, body) = write.operation.and_then(request_for).unzip();
+        let ttl_ms = match write.expires_at_ms {
+            _ if !matches!(body, Some(Some(_))) => None,
+            Some(at_ms) => Some(at_ms.saturating_sub(write.written_at_ms).max(1).into()),
+            None => table.shape.schema.ttl_ms.map(|_| "none".into()),
+        };
         Self {
             key: write.key.as_str().to_owned(),
             change: write.change.to_string(),
@@ -277,6 +298,7 @@ impl From<StrandedWrite> for Stranded {
             void: write.is_void,
             method,
             value: body.flatten().and_then(|body| RawValue::from_string(body).ok()),
+            ttl_ms,
         }
     }
 }
@@ -295,6 +317,7 @@ fn request_for(operation: Operation) -> Option<(&'static str, Option<String>)> {
             ("PATCH", Some(body))
         }
         Operation::Delete => ("DELETE", None),
-        Operation::Settle(_) => return None,
+        Operation::Patch(patch) => ("PATCH", Some(patch.as_str().to_owned())),
+        Operation::Settle(_) | Operation::Check => return None,
     })
 }

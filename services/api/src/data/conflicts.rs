@@ -17,6 +17,7 @@ use tombolo_replication::Key;
 use tombolo_replication::access::Grant;
 use tombolo_storage::View;
 
+pub(crate) use self::page::records;
 use self::page::{ConflictQuery, FoundConflict};
 pub(crate) use self::record::{ConflictBody, ConflictSideBody, raw};
 pub(crate) use self::settlement::settle;
@@ -48,14 +49,19 @@ pub(crate) async fn list(
     let view = request.client(cx, &[]).view(name.as_deref(), None, guarantees).await?;
     let permit = cx.conflict_page_permits.acquire().await?;
     request.context.session.record_read(view.vector());
-    let selection = page_query(&view, query, request.context.grant())?;
+    let selection = page_query(&view, query, request.context.grant(), cx.region.expiry_ms())?;
     let page = run_blocking(permit, move || page::page(&view, &selection)).await??;
     let next = page.next.as_ref().map(encode_conflict_cursor).transpose()?;
     let conflicts = page.found.iter().map(FoundConflict::record).collect();
     Ok(cx.responses.serialize(StatusCode::OK, &List { conflicts, next }))
 }
 
-fn page_query(view: &View, query: Query<'_>, grant: &Grant) -> Result<ConflictQuery, Problem> {
+fn page_query(
+    view: &View,
+    query: Query<'_>,
+    grant: &Grant,
+    expiry_ms: u64,
+) -> Result<ConflictQuery, Problem> {
     let limit = query.number(LIMIT)?.unwrap_or(LIMIT_DEFAULT);
     if !(1..=LIMIT_MAX).contains(&limit) {
         let detail = format!("expected a number from 1 to {LIMIT_MAX}");
@@ -81,7 +87,7 @@ fn page_query(view: &View, query: Query<'_>, grant: &Grant) -> Result<ConflictQu
         return Err(RequestError::ForeignCursor.into());
     }
     let limit = usize::try_from(limit).unwrap_or(1);
-    Ok(ConflictQuery { grant: grant.clone(), table, key, outcome, start, limit })
+    Ok(ConflictQuery { grant: grant.clone(), table, key, outcome, start, limit, expiry_ms })
 }
 
 fn parse_outcome(name: &str) -> Result<Outcome, Problem> {

@@ -57,7 +57,8 @@ struct Write<'a> {
     stands: bool,
 }
 
-/// Answers `GET /v1/tables/{table}/items/{key}/history`. A deleted item has one until it is collected.
+/// Answers `GET /v1/tables/{table}/items/{key}/history`. A deleted item has one until it is collected,
+/// and an expired item has none.
 pub(crate) async fn get(
     cx: &ApiContext,
     request: &mut ApiRequest<'_>,
@@ -73,6 +74,9 @@ pub(crate) async fn get(
     let state = state.ok_or(Problem::NoSuchItem)?;
     request.context.session.record_read(state.context());
     let resolver = table.shape.resolver;
+    if resolver.resolver().is_expired(&state, cx.region.expiry_ms_for(&state)) {
+        return Err(Problem::NoSuchItem);
+    }
     let writes = history(&state, resolver, WRITES_MAX);
     let mut records = conflicts(&table.id, &item.key, &state, resolver);
     records.truncate(WRITES_MAX);

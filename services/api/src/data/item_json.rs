@@ -1,9 +1,11 @@
 //! This module writes items as JSON. It copies values as they were sent, without parsing them.
 
+use actix_web::http::StatusCode;
 use tombolo_replication::request::{Item, ItemValue};
 use tombolo_resolvers::WriteId;
 
 use crate::http::rfc3339;
+use crate::problem::Problem;
 
 /// The capacity for everything except the key and the value.
 const OVERHEAD_BYTES: usize = 256;
@@ -32,6 +34,42 @@ pub(crate) fn written(item: &Item, version: &str) -> Vec<u8> {
     out
 }
 
+/// Appends the result of an entry: what [`written`] returns, with a status in a batch.
+pub(crate) fn add_result(
+    out: &mut Vec<u8>,
+    item: &Item,
+    version: Option<&str>,
+    status: Option<StatusCode>,
+) {
+    add_key(out, item);
+    if let Some(status) = status {
+        out.extend_from_slice(b",\"status\":");
+        out.extend_from_slice(status.as_str().as_bytes());
+    }
+    match version {
+        Some(version) => drop(add_content(out, item, version)),
+        None => out.extend_from_slice(b",\"version\":null"),
+    }
+    end(out, item);
+}
+
+/// Appends an array, and lets `add` write each element.
+pub(crate) fn add_list<T>(
+    out: &mut Vec<u8>,
+    elements: impl IntoIterator<Item = T>,
+    mut add: impl FnMut(&mut Vec<u8>, T) -> Result<(), Problem>,
+) -> Result<(), Problem> {
+    out.push(b'[');
+    for (nth, element) in elements.into_iter().enumerate() {
+        if nth > 0 {
+            out.push(b',');
+        }
+        add(out, element)?;
+    }
+    out.push(b']');
+    Ok(())
+}
+
 fn buffer(item: &Item) -> Vec<u8> {
     let value_bytes = item.value.as_ref().map_or(0, ItemValue::bytes);
     Vec::with_capacity(item.id.key.as_str().len() + value_bytes + OVERHEAD_BYTES)
@@ -39,16 +77,27 @@ fn buffer(item: &Item) -> Vec<u8> {
 
 /// Opens the object with key, value and version. Returns the latest write that the value shows.
 fn begin(out: &mut Vec<u8>, item: &Item, version: &str) -> Option<WriteId> {
+    add_key(out, item);
+    add_content(out, item, version)
+}
+
+fn add_key(out: &mut Vec<u8>, item: &Item) {
     out.extend_from_slice(b"{\"key\":");
     // Writing to memory cannot fail.
     drop(serde_json::to_writer(&mut *out, item.id.key.as_str()));
+}
+
+fn add_content(out: &mut Vec<u8>, item: &Item, version: &str) -> Option<WriteId> {
     let latest = item.value.as_ref().and_then(|value| add_value(out, value));
     add_text(out, "version", version.as_bytes());
     latest
 }
 
-/// Closes the object, adding `"conflicts":…` if there are any.
+/// Closes the object, adding `expires_at` and `conflicts` if the item has them.
 fn end(out: &mut Vec<u8>, item: &Item) {
+    if let Some(deadline_ms) = item.expires_at_ms {
+        add_text(out, "expires_at", &rfc3339::format(deadline_ms));
+    }
     if item.conflicts > 0 {
         out.extend_from_slice(format!(",\"conflicts\":{}", item.conflicts).as_bytes());
     }

@@ -7,14 +7,14 @@ use tombolo_actors::Client;
 use tombolo_datatypes::{JsonText, Operation};
 use tombolo_protocol::encode_version;
 use tombolo_replication::leader::Condition;
-use tombolo_replication::request::{ItemWrite, Returns, WriteOptions, Written, WrittenItem};
+use tombolo_replication::request::{ItemWrite, Returns, Ttl, WriteOptions, Written, WrittenItem};
 
 use crate::data::item_json;
 use crate::http::reply::{set_acks, set_current_value, set_minimal, with_etag, with_region_scope};
 use crate::problem::Problem;
 use crate::request::body::{Media, read_json};
 use crate::request::context::ApiContext;
-use crate::request::{ApiRequest, conditions, patch, preferences};
+use crate::request::{ApiRequest, conditions, patch, preferences, ttl};
 
 /// Answers `GET` of an item.
 pub(crate) async fn get(
@@ -49,6 +49,7 @@ pub(crate) async fn write(
     let (key, table) = (request.key()?, request.name()?.into_owned());
     let guarantees = request.write_guarantees(cx)?;
     let condition = conditions::for_write(headers)?;
+    let ttl = if method == Method::DELETE { Ttl::Unnamed } else { ttl::read(request.query())? };
     let sent = read_body(cx, request).await?;
     let body = sent.as_ref().map_or(&[][..], |sent| sent.as_str().as_bytes());
     let (identity, returns) = (request.identity(body)?, preferences::returns(headers));
@@ -69,7 +70,7 @@ pub(crate) async fn write(
         _ => Operation::Delete,
     };
     let is_conditional = condition.is_some();
-    let writes = [ItemWrite { table, key, operation, condition }];
+    let writes = [ItemWrite { table, key, operation, condition, ttl }];
     let written =
         client.write(&writes, &WriteOptions { guarantees, identity, returns, span }).await?;
     drop(client);
@@ -103,12 +104,10 @@ fn parse_patch(
 ) -> Result<Operation, Problem> {
     let data_type = client.table(table)?.shape.data_type;
     if Media::declared(headers) == Media::MergePatch {
-        return Err(Problem::WrongOperation {
-            data_type,
-            operation: "JSON merge patch".to_owned(),
-        });
+        patch::parse_merge(text, data_type)
+    } else {
+        patch::parse(text, data_type)
     }
-    patch::parse(text, data_type)
 }
 
 fn reply(

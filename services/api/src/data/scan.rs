@@ -1,10 +1,16 @@
-//! This handler lists a table's items, a page at a time: `{"items":[…],"next":"…"|null}`.
+//! These handlers list a table's items by key or by an index, a page at a time:
+//! `{"items":[…],"next":"…"|null,"position":"…"}`.
 
 use actix_web::HttpResponse;
 use actix_web::http::StatusCode;
-use tombolo_protocol::{Page, ScanCursor, ScanRange, decode_cursor, encode_cursor, encode_version};
+use tombolo_datatypes::JsonText;
+use tombolo_protocol::{
+    IndexQuery, Page, ScanCursor, ScanRange, decode_cursor, encode_cursor, encode_version,
+};
+use tombolo_replication::request::Returns;
 
 use crate::data::item_json;
+use crate::http::percent::{Plus, decode};
 use crate::problem::Problem;
 use crate::request::ApiRequest;
 use crate::request::context::ApiContext;
@@ -13,37 +19,78 @@ use crate::request::query::Query;
 const LIMIT_DEFAULT: usize = 100;
 const LIMIT_MAX: u64 = 1_000;
 
-/// Answers `GET /v1/tables/{table}/items?prefix=&from=&to=&cursor=&limit=`.
+/// Answers `GET /v1/tables/{table}/items?prefix=&from=&to=&reverse=&keys_only=&cursor=&limit=`.
 pub(crate) async fn list(
     cx: &ApiContext,
     request: &mut ApiRequest<'_>,
 ) -> Result<HttpResponse, Problem> {
-    let range = range(request.query())?;
+    answer(cx, request, &key_range(request.query())?).await
+}
+
+/// Answers `GET /v1/tables/{table}/indexes/{name}?equal=`, where `from` and `to` bound a field.
+pub(crate) async fn query(
+    cx: &ApiContext,
+    request: &mut ApiRequest<'_>,
+    index: &str,
+) -> Result<HttpResponse, Problem> {
+    let index = decode(index, Plus::Literal)
+        .map_err(|source| Problem::BadEncoding { what: "index name", source })?;
+    answer(cx, request, &index_range(index.into_owned(), request.query())?).await
+}
+
+async fn answer(
+    cx: &ApiContext,
+    request: &mut ApiRequest<'_>,
+    range: &ScanRange,
+) -> Result<HttpResponse, Problem> {
     let guarantees = request.read_guarantees(cx)?;
     let name = request.name()?;
-    let Page { items, next } = request.client(cx, &[]).scan(&name, &range, guarantees).await?;
+    let Page { items, next, position } =
+        request.client(cx, &[]).scan(&name, range, guarantees).await?;
 
-    let mut body = b"{\"items\":[".to_vec();
-    for (nth, item) in items.iter().enumerate() {
-        if nth > 0 {
-            body.push(b',');
-        }
-        item_json::add_read(&mut body, item, &encode_version(&item.version)?);
-    }
+    let mut body = b"{\"items\":".to_vec();
+    item_json::add_list(&mut body, &items, |out, item| {
+        item_json::add_read(out, item, &encode_version(&item.version)?);
+        Ok(())
+    })?;
     let next =
         next.map_or_else(|| "null".to_owned(), |next| format!("\"{}\"", encode_cursor(&next)));
-    body.extend_from_slice(format!("],\"next\":{next}}}").as_bytes());
+    let position = encode_version(&position)?;
+    body.extend_from_slice(format!(",\"next\":{next},\"position\":\"{position}\"}}").as_bytes());
     Ok(cx.responses.json(StatusCode::OK, body))
 }
 
-fn range(query: Query<'_>) -> Result<ScanRange, Problem> {
+fn key_range(query: Query<'_>) -> Result<ScanRange, Problem> {
     Ok(ScanRange {
-        prefix: query.get("prefix")?.unwrap_or_default().into_owned(),
         from: query.get("from")?.unwrap_or_default().into_owned(),
         to: query.non_empty("to")?.map(String::from),
+        ..unbounded(query)?
+    })
+}
+
+fn index_range(name: String, query: Query<'_>) -> Result<ScanRange, Problem> {
+    let equal = query.all("equal")?.iter().map(|text| operand(text)).collect();
+    let bound = |name| query.non_empty(name).map(|text| text.as_deref().map(operand));
+    let index = IndexQuery { name, equal, from: bound("from")?, to: bound("to")? };
+    Ok(ScanRange { index: Some(index), ..unbounded(query)? })
+}
+
+/// Reads the parameters that both kinds of range have.
+fn unbounded(query: Query<'_>) -> Result<ScanRange, Problem> {
+    Ok(ScanRange {
+        prefix: query.get("prefix")?.unwrap_or_default().into_owned(),
         cursor: cursor(query)?,
         limit: limit(query)?,
+        is_reverse: query.flag("reverse")?,
+        returns: if query.flag("keys_only")? { Returns::Version } else { Returns::Value },
+        ..ScanRange::default()
     })
+}
+
+/// Reads a parameter as JSON, or as a string if it is no valid JSON.
+fn operand(text: &str) -> JsonText {
+    JsonText::parse(text.as_bytes())
+        .unwrap_or_else(|_| JsonText::from_checked(&serde_json::Value::from(text).to_string()))
 }
 
 fn cursor(query: Query<'_>) -> Result<Option<ScanCursor>, Problem> {
@@ -79,9 +126,19 @@ mod tests {
     }
 
     #[test]
+    fn an_operand_is_json_or_else_a_string() {
+        let query =
+            Query("equal=c7&equal=7&equal=%227%22&equal=&equal=07&equal=a%22b&from=1.50&to=");
+        let index = index_range(String::new(), query).unwrap().index.unwrap();
+        let equal: Vec<_> = index.equal.iter().map(JsonText::as_str).collect();
+        assert_eq!(equal, [r#""c7""#, "7", r#""7""#, r#""""#, r#""07""#, r#""a\"b""#]);
+        assert_eq!((index.from.unwrap().as_str(), index.to), ("1.50", None));
+    }
+
+    #[test]
     fn empty_parameters_bound_nothing() {
         assert_eq!(
-            range(Query("prefix=&from=&to=&cursor=")).unwrap(),
+            key_range(Query("prefix=&from=&to=&cursor=")).unwrap(),
             ScanRange { limit: LIMIT_DEFAULT, ..ScanRange::default() }
         );
         assert_eq!(cursor(Query("cursor=")).unwrap(), None);

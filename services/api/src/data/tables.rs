@@ -3,9 +3,12 @@
 mod tag;
 mod update;
 
+use std::collections::BTreeMap;
+
 use actix_web::HttpResponse;
 use actix_web::http::{Method, StatusCode};
 use serde::Serialize;
+use serde_json::value::RawValue;
 use tombolo_actors::{
     ConfirmationScope, Guarantees, RequestError, SubmitError, TableError, find_table,
 };
@@ -37,7 +40,12 @@ struct Definition<'a> {
     resolver: &'a str,
     strategy: StrategyBody,
     regions: &'a [&'a str],
-    fields: Fields,
+    fields: FieldsBody,
+    /// The lifetime of an item whose write names none.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    ttl_ms: Option<u64>,
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    indexes: BTreeMap<String, IndexBody>,
     consistency: &'a str,
     /// The term of its home region. It rises with each takeover.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -50,10 +58,18 @@ struct Definition<'a> {
     warning: Option<String>,
 }
 
-/// A table's fields. No data type of this version has any.
+/// The declared fields of a document, by JSON pointer.
 #[derive(Serialize, ToSchema)]
-#[schema(as = TableFields)]
-struct Fields {}
+#[schema(as = TableFields, value_type = Object)]
+struct FieldsBody(Option<Box<RawValue>>);
+
+/// An index orders a table's items by some of their fields.
+#[derive(Serialize, ToSchema)]
+#[schema(as = IndexDefinition)]
+pub(crate) struct IndexBody {
+    /// JSON pointers, the most significant first.
+    fields: Vec<String>,
+}
 
 /// All tables.
 #[derive(Serialize, ToSchema)]
@@ -64,6 +80,13 @@ pub(crate) struct TablesBody<'a> {
 
 impl<'a> Definition<'a> {
     fn new(table: &'a TableDefinition, regions: &'a [&'a str]) -> Self {
+        let schema = &table.shape.schema;
+        let indexes = schema.indexes.iter().map(|(name, index)| {
+            (
+                name.clone(),
+                IndexBody { fields: index.fields.iter().map(ToString::to_string).collect() },
+            )
+        });
         Self {
             name: table.name.as_str(),
             id: table.id.to_string(),
@@ -79,7 +102,11 @@ impl<'a> Definition<'a> {
                 _ => None,
             },
             regions,
-            fields: Fields {},
+            fields: FieldsBody(
+                RawValue::from_string(schema.fields.to_json().as_str().to_owned()).ok(),
+            ),
+            ttl_ms: schema.ttl_ms,
+            indexes: indexes.collect(),
             consistency: table.shape.consistency.name(),
         }
     }
@@ -143,7 +170,9 @@ pub(crate) async fn write(
     } else {
         // Every region confirms the change, so any write concern is met.
         let done = match &kind {
-            CallKind::Alteration(body) => update::alter(cx, command, body).await?,
+            CallKind::Alteration(body) => {
+                update::alter(cx, request.context.grant(), command, body).await?
+            }
             CallKind::Repetition => cx.region.repeat_definition(command).await?,
             CallKind::Complete => {
                 cx.region.call_table(command, ConfirmationScope::Everywhere).await?
@@ -179,7 +208,10 @@ fn repeats_original(cx: &ApiContext, name: &TableName, text: &JsonText) -> bool 
     view.catalog().by_name(name.as_str()).is_some_and(|table| {
         table.reign.takeover != Some(Takeover::First)
             && (table.altered.is_some() || members.epoch() > 0)
-            && definition::original::is_given_by(text, &table.original(), &members)
+            && table
+                .originals()
+                .iter()
+                .any(|it| definition::original::is_given_by(text, it, &members))
     })
 }
 

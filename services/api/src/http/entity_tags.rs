@@ -37,7 +37,7 @@ pub(crate) fn joined(headers: &HeaderMap, name: &HeaderName) -> Option<String> {
 }
 
 impl<'a> EntityTag<'a> {
-    fn parse(element: &'a str) -> Self {
+    pub(crate) fn parse(element: &'a str) -> Self {
         if element == "*" {
             return Self::Any;
         }

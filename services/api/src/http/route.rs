@@ -39,6 +39,17 @@ pub(crate) enum Route<'a> {
     Home {
         table: &'a str,
     },
+    Indexes {
+        table: &'a str,
+    },
+    Index {
+        table: &'a str,
+        name: &'a str,
+    },
+    Transactions,
+    Batch,
+    Reads,
+    Changes,
     Conflicts,
     /// `/v1/conflicts/{id}/{restore|dismiss|undo}`
     Conflict {
@@ -206,6 +217,12 @@ impl<'a> Route<'a> {
                 Some(_) => return None,
             },
             ("tables", Some(table), Some("home"), None) => Self::Home { table },
+            ("tables", Some(table), Some("indexes"), None) => Self::Indexes { table },
+            ("tables", Some(table), Some("indexes"), Some(name)) => Self::Index { table, name },
+            ("transactions", None, None, None) => Self::Transactions,
+            ("batch", None, None, None) => Self::Batch,
+            ("reads", None, None, None) => Self::Reads,
+            ("changes", None, None, None) => Self::Changes,
             ("conflicts", None, None, None) => Self::Conflicts,
             ("conflicts", Some(id), Some(action), None) => {
                 Self::Conflict { id, action: ConflictAction::parse(action)? }
@@ -241,6 +258,8 @@ impl<'a> Route<'a> {
             | Self::Item { table, .. }
             | Self::Items { table }
             | Self::History { table, .. }
+            | Self::Indexes { table }
+            | Self::Index { table, .. }
             | Self::Home { table } => Some((table, "table name")),
             Self::Link { peer, .. } => Some((peer, "peer name")),
             Self::Member { region } => Some((region, "member name")),
@@ -257,6 +276,12 @@ impl<'a> Route<'a> {
             | Self::Items { .. }
             | Self::History { .. }
             | Self::Home { .. }
+            | Self::Indexes { .. }
+            | Self::Index { .. }
+            | Self::Transactions
+            | Self::Batch
+            | Self::Reads
+            | Self::Changes
             | Self::Conflicts
             | Self::Conflict { .. }
             | Self::Digests
@@ -294,6 +319,9 @@ impl<'a> Route<'a> {
             Self::Table { .. } | Self::Item { .. } => verb != Verb::Post,
             Self::Link { .. }
             | Self::Conflict { .. }
+            | Self::Transactions
+            | Self::Batch
+            | Self::Reads
             | Self::Verify
             | Self::Backups
             | Self::Failover
@@ -312,6 +340,9 @@ impl<'a> Route<'a> {
             Self::Table { .. } | Self::Item { .. } => "GET, HEAD, PUT, PATCH, DELETE",
             Self::Link { .. }
             | Self::Conflict { .. }
+            | Self::Transactions
+            | Self::Batch
+            | Self::Reads
             | Self::Verify
             | Self::Backups
             | Self::Failover

@@ -16,12 +16,8 @@ pub(crate) struct DataTypeWords {
 }
 
 /// The data types and resolvers that the contract has and this release lacks.
-const PLANNED_RESOLVERS: [(&str, &str); 4] = [
-    ("register", "custom"),
-    ("bounded_counter", "merge"),
-    ("document", "merge"),
-    ("text", "merge"),
-];
+const PLANNED_RESOLVERS: [(&str, &str); 3] =
+    [("register", "custom"), ("bounded_counter", "merge"), ("text", "merge")];
 
 pub(crate) static DATA_TYPES: LazyLock<Vec<DataTypeWords>> = LazyLock::new(|| {
     let built = DataType::ALL.into_iter().flat_map(|data_type| {
@@ -52,6 +48,7 @@ pub(crate) const STRATEGY_MEMBERS: [(&str, &[StrategyMember]); 3] = [
             ("acks", &["async", "semi_sync", "sync"]),
             ("followers", &[]),
             ("failover_after_ms", &[]),
+            ("group", &[]),
         ],
     ),
     (
@@ -70,7 +67,7 @@ pub(crate) const CONSISTENCIES: [&str; 7] =
     ["eventual", "read_your_writes", "monotonic_reads", "session", "bounded", "quorum", "strong"];
 
 /// The query parameters of all calls.
-pub(crate) const PARAMETERS: [&str; 19] = [
+pub(crate) const PARAMETERS: [&str; 23] = [
     "session",
     "consistency",
     "wait_ms",
@@ -90,22 +87,30 @@ pub(crate) const PARAMETERS: [&str; 19] = [
     "lost",
     "scope",
     "region",
+    "ttl_ms",
+    "reverse",
+    "keys_only",
+    "equal",
 ];
+
+/// The parameters that releases before protocol 4 lack.
+pub(crate) const PROTOCOL_4_PARAMETERS: [&str; 4] = ["ttl_ms", "reverse", "keys_only", "equal"];
 
 /// The parameters that select a call's data.
 pub(crate) const SELECTORS: [&str; 6] = ["key", "table", "state", "prefix", "from", "to"];
 
-pub(crate) const DEFINITION_MEMBERS: [&str; 6] =
-    ["type", "resolver", "strategy", "regions", "fields", "consistency"];
+pub(crate) const DEFINITION_MEMBERS: [&str; 8] =
+    ["type", "resolver", "strategy", "regions", "fields", "consistency", "ttl_ms", "indexes"];
 
 /// The immutable members of a table's definition.
 pub(crate) const FIXED_MEMBERS: [&str; 4] = ["type", "resolver", "regions", "fields"];
 
 /// The members of a table's PATCH.
-pub(crate) const ALTERATION_MEMBERS: [&str; 3] = ["strategy", "resolver_version", "consistency"];
+pub(crate) const ALTERATION_MEMBERS: [&str; 5] =
+    ["strategy", "resolver_version", "consistency", "ttl_ms", "indexes"];
 
 /// The operations that the contract has and no data type of this release.
-const PLANNED_OPERATIONS: [&str; 4] = ["merge", "unset", "insert", "delete"];
+const PLANNED_OPERATIONS: [&str; 2] = ["insert", "delete"];
 
 /// The operations that a PATCH can name, of all data types.
 pub(crate) static OPERATIONS: LazyLock<Vec<&str>> = LazyLock::new(|| {

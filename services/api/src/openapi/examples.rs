@@ -2,11 +2,9 @@
 //!
 //! The commands use the ports of the demo's first region. The reference page puts its own address there.
 
-use super::operations::OperationSpec;
+use super::operations::{JSON, OperationSpec};
 use super::parameters::{Param, ParamLocation};
 use crate::http::route::{ListenerKind, RouteClass, Verb};
-
-const JSON: &str = "application/json";
 
 /// Returns the shell commands that show `operation`, one a line.
 pub(super) fn curl(operation: &OperationSpec, listener: ListenerKind) -> String {
@@ -27,6 +25,9 @@ pub(super) fn curl(operation: &OperationSpec, listener: ListenerKind) -> String 
             ParamLocation::Header => {}
         }
     }
+    if operation.class == RouteClass::Index {
+        url.push_str("?equal=Oslo");
+    }
     let body = operation.body.and_then(|it| Some((*it.media.first()?, body(it.schema))));
     let call = command(operation.verb, &url, body);
     let Some(definition) = definition else { return call };
@@ -38,7 +39,9 @@ pub(super) fn curl(operation: &OperationSpec, listener: ListenerKind) -> String 
 fn table(operation: &OperationSpec) -> (&'static str, Option<&'static str>) {
     const LED: &str =
         r#"{"type":"register","strategy":{"mode":"leader_follower","home":"us-east"}}"#;
+    const INDEXED: &str = r#"{"type":"register","indexes":{"by_city":{"fields":["/city"]}}}"#;
     match (operation.class, operation.verb) {
+        (RouteClass::Index | RouteClass::Indexes, _) => ("customers", Some(INDEXED)),
         (RouteClass::Item | RouteClass::ItemByQuery, Verb::Patch) => {
             ("visits", Some(r#"{"type":"counter"}"#))
         }
@@ -52,6 +55,7 @@ fn value(parameter: &str, operation: &OperationSpec) -> &'static str {
         "key" => "alice",
         "id" if operation.class == RouteClass::Token => "TOKEN_ID",
         "id" => "CONFLICT_ID",
+        "name" => "by_city",
         "peer" => "eu-west",
         "region" => "sa-east",
         "page" if operation.verb == Verb::Post => "links/resume",
@@ -64,6 +68,10 @@ fn body(schema: &str) -> &'static str {
     match schema {
         "Value" => r#"{"name":"Alice"}"#,
         "Operations" => r#"{"increment":1}"#,
+        "Writes" => {
+            r#"{"writes":[{"table":"users","key":"bob","put":{"name":"Bob"}},{"table":"users","key":"eve","put":{"name":"Eve"}}]}"#
+        }
+        "Reads" => r#"{"reads":[{"table":"users","key":"alice"},{"table":"users","key":"bob"}]}"#,
         "TableDefinition" => r#"{"type":"register"}"#,
         "TableAlteration" => r#"{"consistency":"session"}"#,
         "HomeRequest" => r#"{"region":"eu-west"}"#,

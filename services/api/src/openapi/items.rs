@@ -1,13 +1,16 @@
 //! This module describes the calls on items.
 
-use super::operations::{OperationSpec, ResponseSpec, json, json_body, read};
+use super::operations::{
+    BodySpec, JSON, MERGE_PATCH, OperationSpec, ResponseSpec, json, json_body, read,
+};
 use super::parameters::{
-    ACKS, CURRENT_VALUE, ETAG, KEY, KEY_IN_QUERY, ORDERED, PREFER, PREFERENCE_APPLIED, Param,
-    RANGE, READ, READ_CONDITIONS, SCOPE, TABLE, WRITE, WRITE_CONDITIONS,
+    ACKS, CURRENT_VALUE, ETAG, INDEX, INDEX_RANGE, KEY, KEY_IN_QUERY, ORDERED, PAGING, PREFER,
+    PREFERENCE_APPLIED, Param, RANGE, READ, READ_CONDITIONS, SCOPE, TABLE, TTL, WRITE,
+    WRITE_CONDITIONS,
 };
 use super::problems::{
-    BEHIND, CONCERN, CONDITIONS, GUARANTEES, ITEM_KEY, JSON_BODY, READ_ITEM, READ_ROWS, TABLE_PATH,
-    UNANSWERED, UNMET, WRITE_ITEM,
+    BEHIND, CONCERN, CONDITIONS, GUARANTEES, ITEM_KEY, JSON_BODY, PATCH_ITEM, PUT_ITEM, READ_ITEM,
+    READ_ROWS, TABLE_PATH, UNANSWERED, UNMET, WRITE_ITEM,
 };
 use crate::http::route::{RouteClass, Verb};
 
@@ -61,7 +64,7 @@ macro_rules! items {
                 id: $put,
                 tag: "items",
                 summary: "Set an item's value",
-                parameters: &[&[&TABLE, &$key, &PREFER], &WRITE, &ORDERED, &WRITE_CONDITIONS],
+                parameters: &[&[&TABLE, &$key, &PREFER, &TTL], &WRITE, &ORDERED, &WRITE_CONDITIONS],
                 body: Some(json_body("Any JSON value that the table's type accepts.", "Value")),
                 replies: &[
                     written(
@@ -82,8 +85,7 @@ macro_rules! items {
                     BEHIND,
                     UNANSWERED,
                     WRITE_ITEM,
-                    &["wrong_type_operation", "wrong_value"],
-                    &["already_written", "too_many_siblings"],
+                    PUT_ITEM,
                 ],
             },
             OperationSpec {
@@ -91,9 +93,13 @@ macro_rules! items {
                 verb: Verb::Patch,
                 id: $patch,
                 tag: "items",
-                summary: "Update a counter, set or flag atomically, creating it if it is absent",
-                parameters: &[&[&TABLE, &$key, &PREFER], &WRITE, &ORDERED, &WRITE_CONDITIONS],
-                body: Some(json_body("The operations.", "Operations")),
+                summary: "Update a counter, set, flag or document atomically, creating it if it is absent",
+                parameters: &[&[&TABLE, &$key, &PREFER, &TTL], &WRITE, &ORDERED, &WRITE_CONDITIONS],
+                body: Some(BodySpec {
+                    meaning: "The operations. A document also takes a JSON merge patch.",
+                    media: &[JSON, MERGE_PATCH],
+                    schema: "Operations",
+                }),
                 replies: &[written(200, "The operations are durable in this region. `Prefer: return=minimal` omits the value.", "Operated or Written")],
                 problems: &[
                     GUARANTEES,
@@ -106,7 +112,7 @@ macro_rules! items {
                     BEHIND,
                     UNANSWERED,
                     WRITE_ITEM,
-                    &["bad_patch", "wrong_type_operation", "counter_overflow", "no_such_item"],
+                    PATCH_ITEM,
                 ],
             },
             OperationSpec {
@@ -176,14 +182,50 @@ pub(super) static BY_QUERY: [OperationSpec; 5] = items!(
     "get_history_by_query"
 );
 
-pub(super) static SCAN: [OperationSpec; 1] = [OperationSpec {
-    parameters: &[&[&TABLE], &RANGE, &READ],
-    ..read(
-        RouteClass::Items,
-        "scan_items",
-        "items",
-        "List a table's items in key order, a page at a time",
-        &[json(200, "One page, which may be short. `next` is null on the last page.", "Items")],
-        &[GUARANTEES, TABLE_PATH, BEHIND, READ_ROWS, &["bad_cursor"]],
-    )
-}];
+const PAGE: &[ResponseSpec] = &[json(
+    200,
+    "One page, which may be short. `next` is null on the last page. `keys_only` omits the values.",
+    "Items or Keys",
+)];
+
+pub(super) static SCANS: [OperationSpec; 3] = [
+    OperationSpec {
+        parameters: &[&[&TABLE], &RANGE, &PAGING, &READ],
+        ..read(
+            RouteClass::Items,
+            "scan_items",
+            "items",
+            "List a table's items in key order, a page at a time",
+            PAGE,
+            &[GUARANTEES, TABLE_PATH, BEHIND, READ_ROWS, &["bad_cursor", "upgrade_needed"]],
+        )
+    },
+    OperationSpec {
+        parameters: &[&[&TABLE, &INDEX], &INDEX_RANGE, &PAGING, &READ],
+        ..read(
+            RouteClass::Index,
+            "query_index",
+            "items",
+            "List a table's items in the order of an index, a page at a time",
+            PAGE,
+            &[
+                GUARANTEES,
+                TABLE_PATH,
+                BEHIND,
+                READ_ROWS,
+                &["bad_cursor", "no_such_index", "index_building", "upgrade_needed"],
+            ],
+        )
+    },
+    OperationSpec {
+        parameters: &[&[&TABLE]],
+        ..read(
+            RouteClass::Indexes,
+            "list_indexes",
+            "tables",
+            "List a table's indexes, and how far this region has built them",
+            &[json(200, "The indexes, by name.", "Indexes")],
+            &[TABLE_PATH],
+        )
+    },
+];

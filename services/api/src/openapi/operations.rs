@@ -1,7 +1,7 @@
 //! An operation describes one method of one route. The sibling modules list them by resource.
 
 use super::parameters::Param;
-use super::{access, conflicts, console, items, operators, tables};
+use super::{access, changes, conflicts, console, entries, items, operators, tables};
 use crate::http::route::{RouteClass, Verb};
 
 #[derive(Debug)]
@@ -35,7 +35,8 @@ pub(super) struct ResponseSpec {
     pub(super) headers: &'static [&'static Param],
 }
 
-const JSON: &str = "application/json";
+pub(super) const JSON: &str = "application/json";
+pub(super) const MERGE_PATCH: &str = "application/merge-patch+json";
 
 pub(super) const fn json_body(meaning: &'static str, schema: &'static str) -> BodySpec {
     BodySpec { meaning, media: &[JSON], schema }
@@ -59,7 +60,8 @@ pub(super) const fn read(
 }
 
 pub(super) fn for_class(class: RouteClass) -> impl Iterator<Item = &'static OperationSpec> {
-    let items = items::BY_PATH.iter().chain(&items::BY_QUERY).chain(&items::SCAN);
+    let items = items::BY_PATH.iter().chain(&items::BY_QUERY).chain(&items::SCANS);
+    let items = items.chain(&entries::OPERATIONS).chain(&changes::OPERATIONS);
     let applications = tables::OPERATIONS.iter().chain(items).chain(&conflicts::OPERATIONS);
     let all = applications
         .chain(&operators::OPERATIONS)

@@ -3,12 +3,14 @@
 use serde_json::json;
 use tombolo_datatypes::Outcome;
 use tombolo_replication::Consistency;
-use utoipa::openapi::Required;
+use tombolo_replication::request::Ttl;
 use utoipa::openapi::header::Header;
 use utoipa::openapi::path::{Parameter, ParameterBuilder, ParameterIn};
-use utoipa::openapi::schema::{ObjectBuilder, Schema, Type};
+use utoipa::openapi::schema::{AnyOfBuilder, ArrayBuilder, ObjectBuilder, Schema, Type};
+use utoipa::openapi::{RefOr, Required};
 
 use crate::data::conflicts;
+use crate::request::ttl;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum ParamLocation {
@@ -31,11 +33,15 @@ const fn in_path(name: &'static str, meaning: &'static str, schema: fn() -> Sche
     Param { name, location: ParamLocation::Path, is_required: true, meaning, schema }
 }
 
-const fn in_query(name: &'static str, meaning: &'static str, schema: fn() -> Schema) -> Param {
+pub(super) const fn in_query(
+    name: &'static str,
+    meaning: &'static str,
+    schema: fn() -> Schema,
+) -> Param {
     Param { name, location: ParamLocation::Query, is_required: false, meaning, schema }
 }
 
-const fn header(name: &'static str, meaning: &'static str) -> Param {
+pub(super) const fn header(name: &'static str, meaning: &'static str) -> Param {
     Param { name, location: ParamLocation::Header, is_required: false, meaning, schema: text }
 }
 
@@ -90,14 +96,42 @@ pub(super) static LOCATION: Param =
 pub(super) static TABLE_IN_QUERY: Param =
     in_query("table", "Selects one table. Omitted or empty, it selects all.", table_or_all);
 
-/// The parameters of a scan.
-pub(super) static RANGE: [&Param; 5] = [
-    &in_query("prefix", "Selects keys with this prefix.", text),
+/// The bounds of a scan.
+pub(super) static RANGE: [&Param; 3] = [
+    &PREFIX,
     &in_query("from", "The inclusive lower bound of the keys.", text),
     &in_query("to", "The exclusive upper bound of the keys.", text),
+];
+pub(super) static INDEX: Param = in_path("name", "The index's name.", text);
+/// The bounds of a query on an index.
+pub(super) static INDEX_RANGE: [&Param; 4] = [
+    &in_query(
+        "equal",
+        "The values of the leading fields, one parameter each. A value that is no valid JSON is a string.",
+        texts,
+    ),
+    &in_query("from", "The inclusive lower bound of the next field, read like `equal`.", text),
+    &in_query("to", "The exclusive upper bound of the next field, read like `equal`.", text),
+    &PREFIX,
+];
+/// The parameters of a page of items.
+pub(super) static PAGING: [&Param; 4] = [
     &CURSOR,
     &LIMIT,
+    &in_query(
+        "reverse",
+        "Set `true` for descending order. The bounds keep their meaning.",
+        boolean,
+    ),
+    &in_query("keys_only", "Set `true` to leave the values out.", boolean),
 ];
+static PREFIX: Param = in_query("prefix", "Selects keys with this prefix.", text);
+pub(super) static TTL: Param = in_query(
+    "ttl_ms",
+    "The time after which the item expires, in ms. `none` clears the deadline. Without it a PUT takes the \
+     table's default, and a PATCH keeps the deadline. An entry's own `ttl_ms` overrides it.",
+    ttl,
+);
 /// The parameters of a listing of conflicts.
 pub(super) static CONFLICTS: [&Param; 5] = [
     &TABLE_IN_QUERY,
@@ -108,7 +142,8 @@ pub(super) static CONFLICTS: [&Param; 5] = [
 ];
 static CURSOR: Param =
     in_query("cursor", "The `next` value of this listing's previous page.", text);
-static LIMIT: Param = in_query("limit", "The maximum number of entries on the page.", limit);
+pub(super) static LIMIT: Param =
+    in_query("limit", "The maximum number of entries on the page.", limit);
 
 /// The guarantees of a read.
 pub(super) static READ: [&Param; 5] = [
@@ -148,15 +183,16 @@ pub(super) static WRITE_CONDITIONS: [&Param; 3] = [
          of a `siblings` table, the version selects the values to replace.",
     ),
     &header("If-None-Match", "With `*`, the item or table must not exist."),
-    &Param {
-        schema: idempotency_key,
-        ..header(
-            "Idempotency-Key",
-            "A request repeated with the same key takes effect once and gets the first response. \
-             Different query parameters do not make it a new request.",
-        )
-    },
+    &IDEMPOTENCY_KEY,
 ];
+pub(super) static IDEMPOTENCY_KEY: Param = Param {
+    schema: idempotency_key,
+    ..header(
+        "Idempotency-Key",
+        "A request repeated with the same key takes effect once and gets the first response. \
+         Query parameters other than `ttl_ms` do not make it a different request.",
+    )
+};
 pub(super) static PREFER: Param = header(
     "Prefer",
     "`return=minimal` leaves the value out of the response, so the write costs only what it changes. \
@@ -188,7 +224,10 @@ static WAIT: Param = in_query(
 );
 
 pub(super) static ON_EVERY_CALL: [&Param; 2] = [
-    &header("Tombolo-Session", "The latest session token, from any region."),
+    &header(
+        "Tombolo-Session",
+        "The latest session token, from any region. After concurrent calls, list their tokens with commas.",
+    ),
     &in_query("session", "The session token, for clients that cannot set headers.", text),
 ];
 pub(super) static TRACEPARENT: Param = header(
@@ -254,15 +293,24 @@ pub(super) static ON_EVERY_REPLY: [&Param; 7] = [
     },
 ];
 
-fn text() -> Schema {
+pub(super) fn text() -> Schema {
     ObjectBuilder::new().schema_type(Type::String).build().into()
+}
+
+fn texts() -> Schema {
+    ArrayBuilder::new().items(RefOr::T(text())).build().into()
+}
+
+pub(super) fn ttl() -> Schema {
+    let ms = ObjectBuilder::new().schema_type(Type::Integer).minimum(Some(1));
+    AnyOfBuilder::new().item(ms.maximum(Some(Ttl::MS_MAX))).item(words([ttl::NONE])).build().into()
 }
 
 fn boolean() -> Schema {
     ObjectBuilder::new().schema_type(Type::Boolean).build().into()
 }
 
-fn table_name() -> Schema {
+pub(super) fn table_name() -> Schema {
     let pattern = Some("^[a-z][a-z0-9_-]{0,62}$");
     ObjectBuilder::new().schema_type(Type::String).pattern(pattern).build().into()
 }
@@ -276,7 +324,7 @@ fn key_or_all() -> Schema {
     ObjectBuilder::new().schema_type(Type::String).max_length(Some(512)).build().into()
 }
 
-fn key() -> Schema {
+pub(super) fn key() -> Schema {
     let builder = ObjectBuilder::new().schema_type(Type::String);
     builder.min_length(Some(1)).max_length(Some(512)).build().into()
 }

@@ -13,6 +13,7 @@ use tombolo_protocol::{EncodeError, SessionTokenError};
 use tombolo_replication::TableName;
 use tombolo_replication::access::Denial;
 use tombolo_replication::leader::WriteRefusal;
+use tombolo_replication::request::ErrorCode;
 use tombolo_storage::backup::BackupTargetError;
 
 use crate::http::percent::{Plus, decode};
@@ -78,6 +79,32 @@ pub(super) const WRITE_ITEM: Codes = &[
     "storage_failed",
     "version_unwritable",
 ];
+pub(super) const PUT_ITEM: Codes = &[
+    "wrong_type_operation",
+    "wrong_value",
+    "already_written",
+    "too_many_siblings",
+    "counter_overflow",
+    "expiry_unsupported",
+];
+pub(super) const PATCH_ITEM: Codes = &[
+    "bad_patch",
+    "bad_pointer",
+    "wrong_type_operation",
+    "wrong_value",
+    "counter_overflow",
+    "no_such_item",
+    "expiry_unsupported",
+];
+/// The errors of a body with entries.
+pub(super) const ENTRIES: Codes = &[
+    "bad_entry",
+    "unknown_member",
+    "too_many_entries",
+    "bad_key",
+    "bad_table_name",
+    "no_such_table",
+];
 pub(super) const DEFINE: Codes = &[
     "bad_path",
     "bad_table_name",
@@ -86,6 +113,9 @@ pub(super) const DEFINE: Codes = &[
     "unknown_member",
     "resolver_mismatch",
     "fields_mismatch",
+    "schema_mismatch",
+    "bad_pointer",
+    "expiry_unsupported",
     "regions_mismatch",
     "strategy_mismatch",
     "upgrade_needed",
@@ -97,6 +127,9 @@ pub(super) const ALTER: Codes = &[
     "not_supported_yet",
     "unknown_member",
     "fixed_member",
+    "schema_mismatch",
+    "bad_pointer",
+    "expiry_unsupported",
     "regions_mismatch",
     "strategy_mismatch",
     "upgrade_needed",
@@ -159,7 +192,8 @@ pub(super) fn by_status(codes: impl Iterator<Item = &'static str>) -> BTreeMap<u
 }
 
 pub(super) fn entries() -> Vec<ProblemEntry> {
-    let samples = [request_samples(), submit_samples(), strategy_samples(), access_samples()];
+    let samples =
+        [request_samples(), submit_samples(), strategy_samples(), access_samples(), item_samples()];
     samples.iter().flatten().map(Problem::entry).collect()
 }
 
@@ -198,6 +232,7 @@ fn request_samples() -> Vec<Problem> {
         Problem::FixedMember { name: "none" },
         Problem::ResolverMismatch { data_type: "none", resolver: String::new(), fitting: &[] },
         Problem::FieldsMismatch { data_type: "none" },
+        Problem::SchemaMismatch { detail: String::new() },
         Problem::RegionsMismatch { detail: String::new() },
         RequestError::NoSuchTable { name: String::new() }.into(),
         Problem::NoSuchItem,
@@ -230,6 +265,21 @@ fn request_samples() -> Vec<Problem> {
     ];
     samples.extend(malformed.into_iter().flatten());
     samples
+}
+
+fn item_samples() -> Vec<Problem> {
+    let codes = [
+        ErrorCode::BadPointer,
+        ErrorCode::DuplicateKey,
+        ErrorCode::ExpiryUnsupported,
+        ErrorCode::IndexBuilding,
+        ErrorCode::NoSuchIndex,
+        ErrorCode::BadPosition,
+        ErrorCode::PositionExpired,
+    ];
+    let failure = |code| Problem::coded(code, String::new());
+    let entries = [Problem::BadEntry { detail: String::new() }, Problem::TooManyEntries { max: 0 }];
+    codes.into_iter().map(failure).chain(entries).collect()
 }
 
 fn access_samples() -> Vec<Problem> {

@@ -1,7 +1,10 @@
 //! These types describe the bodies that are not serialized from a type. A test checks them on real responses.
 
 mod conflicts;
-mod items;
+mod entries;
+pub(super) mod items;
+
+use std::collections::BTreeMap;
 
 use serde::Serialize;
 use serde_json::Value as Json;
@@ -23,6 +26,7 @@ use crate::admin::region;
 use crate::admin::settings;
 use crate::admin::tokens;
 use crate::admin::verify;
+use crate::data::indexes;
 use crate::data::tables;
 use crate::http::vocabulary;
 use crate::problem;
@@ -52,9 +56,15 @@ struct TableDefinition {
     /// The regions that hold the table. The default is all of them.
     #[schema(required = false)]
     regions: Vec<String>,
-    /// The fields of a document.
+    /// The declared fields of a document, by JSON pointer: `{"/views":{"type":"counter"}}`.
     #[schema(required = false, value_type = Object)]
     fields: Json,
+    /// The lifetime of an item whose write names none.
+    #[schema(required = false, minimum = 1)]
+    ttl_ms: Option<u64>,
+    /// The indexes of a register or document table, by name.
+    #[schema(required = false)]
+    indexes: BTreeMap<String, tables::IndexBody>,
     /// The default read level.
     #[schema(required = false, schema_with = parameters::consistency)]
     consistency: String,
@@ -66,6 +76,12 @@ struct TableAlteration {
     /// Omitted fields keep their values.
     #[schema(required = false)]
     strategy: Strategy,
+    /// The lifetime of an item whose write names none; null for none. Stored items keep their deadlines.
+    #[schema(required = false, minimum = 1)]
+    ttl_ms: Option<u64>,
+    /// The indexes to add or replace, by name; null drops one. The others stay.
+    #[schema(required = false, value_type = Object)]
+    indexes: Json,
     /// The default read level.
     #[schema(required = false, schema_with = parameters::consistency)]
     consistency: String,
@@ -97,6 +113,9 @@ struct Strategy {
     /// `leader_follower`: the silence after which another region takes over; null for never.
     #[schema(required = false)]
     failover_after_ms: Option<u32>,
+    /// `leader_follower`: the group whose tables share this strategy and move together; null for none.
+    #[schema(required = false)]
+    group: Option<String>,
     /// `quorum`: `balanced` (the default), `write_heavy` or `read_heavy`. A preset follows the members;
     /// `w` or `r` without one are fixed numbers.
     #[schema(required = false)]
@@ -136,6 +155,15 @@ pub(super) fn all() -> Vec<(String, RefOr<Schema>)> {
     add::<items::Written>(&mut all);
     add::<items::Operated>(&mut all);
     add::<items::Operations>(&mut all);
+    add::<items::Keys>(&mut all);
+    add::<items::MergePatch>(&mut all);
+    add::<entries::Writes>(&mut all);
+    add::<entries::TransactionResults>(&mut all);
+    add::<entries::BatchResults>(&mut all);
+    add::<entries::Reads>(&mut all);
+    add::<entries::ReadResults>(&mut all);
+    add::<indexes::IndexesBody<'_>>(&mut all);
+    add::<super::changes::Changes>(&mut all);
     add::<conflicts::History>(&mut all);
     add::<conflicts::Conflicts>(&mut all);
     add::<TableDefinition>(&mut all);

@@ -91,10 +91,9 @@ fn every_parameter_that_is_documented_is_a_word_of_the_contract() {
             documented.extend(read);
         }
     }
-    // This version does not implement these parameters.
     let undocumented: Vec<_> =
         PARAMETERS.iter().filter(|name| !documented.contains(*name)).collect();
-    assert_eq!(undocumented, [&"since"]);
+    assert!(undocumented.is_empty(), "{undocumented:?}");
 }
 
 #[test]

@@ -78,6 +78,7 @@ impl Problem {
             Self::Unauthenticated(_) => AccessRefusal::Invalid,
             Self::Request(RequestError::Forbidden(_)) => AccessRefusal::Forbidden,
             Self::ForeignHost { .. } | Self::ForeignOrigin { .. } => AccessRefusal::Foreign,
+            Self::AtEntry { problem, .. } => return problem.refusal(),
             Self::Limited { .. } => AccessRefusal::Limited,
             _ => return None,
         })

@@ -3,6 +3,7 @@
 //! The layers below know tables by id and say "item not found". This module adds the names from the request.
 
 use tombolo_actors::TableError;
+use tombolo_replication::leader::Condition;
 
 use super::{Problem, excerpt};
 
@@ -24,7 +25,22 @@ pub(crate) enum Expected {
     Version,
 }
 
+impl Expected {
+    pub(crate) fn by(condition: Option<&Condition>) -> Self {
+        match condition {
+            Some(Condition::Absent) => Self::Absent,
+            Some(Condition::Present) => Self::Present,
+            _ => Self::Version,
+        }
+    }
+}
+
 impl Problem {
+    /// Places the problem at an entry, which names `subject`.
+    pub(crate) fn at(self, index: usize, subject: Subject<'_>) -> Self {
+        Self::AtEntry { index, detail: self.detail(subject), problem: Box::new(self) }
+    }
+
     /// Explains the problem to a person.
     pub(crate) fn detail(&self, subject: Subject<'_>) -> String {
         self.naming(subject).unwrap_or_else(|| capitalized(self.to_string()))
@@ -48,7 +64,10 @@ impl Problem {
             }
             (
                 "already_written"
+                | "bad_pointer"
                 | "counter_overflow"
+                | "duplicate_key"
+                | "expiry_unsupported"
                 | "immutable"
                 | "too_many_siblings"
                 | "value_too_large"

@@ -36,6 +36,9 @@ pub(crate) struct ProblemBody<'a> {
     /// The error's position in the body, in bytes.
     #[serde(skip_serializing_if = "Option::is_none")]
     offset: Option<usize>,
+    /// The position of the refused entry in a call on several items, from 0.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    index: Option<usize>,
     /// The regions that the request waits for.
     #[serde(skip_serializing_if = "Option::is_none")]
     regions: Option<Vec<&'a str>>,
@@ -61,8 +64,12 @@ impl Problem {
         subject: Subject<'_>,
         responses: &ResponseHeaders,
     ) -> HttpResponse {
-        let ProblemEntry { status, code, title, retry, outcome } = self.entry();
-        let failure = self.failure();
+        let entry @ ProblemEntry { status, code, title, retry, outcome } = self.entry();
+        let (cause, index) = match self {
+            Self::AtEntry { problem, index, .. } => (&**problem, Some(*index)),
+            _ => (self, None),
+        };
+        let failure = cause.failure();
         let shortfall = failure.as_ref().and_then(|failure| failure.shortfall.as_ref());
         let regions = failure.as_ref().and_then(|failure| failure.regions.as_deref());
         let body = ProblemBody {
@@ -71,12 +78,13 @@ impl Problem {
             status: status.as_u16(),
             detail: self.detail(subject),
             code,
-            retryable: retry != Retry::No,
+            retryable: entry.is_retryable(),
             outcome: outcome.name(),
-            offset: match self {
+            offset: match cause {
                 Self::Json(error) => Some(error.offset),
                 _ => None,
             },
+            index,
             regions: (regions.or_else(|| self.members()))
                 .map(|all| all.iter().map(RegionId::as_str).collect()),
             needed: shortfall.map(|it| it.needed),

@@ -35,6 +35,12 @@ pub(crate) enum Retry {
     Later,
 }
 
+impl ProblemEntry {
+    pub(crate) fn is_retryable(self) -> bool {
+        self.retry != Retry::No
+    }
+}
+
 /// Describes a permanent error without effect.
 const fn refused(status: StatusCode, code: &'static str, title: &'static str) -> ProblemEntry {
     ProblemEntry { status, code, title, retry: Retry::No, outcome: RequestOutcome::NotApplied }
@@ -49,6 +55,7 @@ const fn unavailable(code: &'static str, title: &'static str) -> ProblemEntry {
 const NO_SUCH_PEER: ProblemEntry = refused(StatusCode::NOT_FOUND, "no_such_peer", "Peer not found");
 
 impl Problem {
+    #[expect(clippy::too_many_lines, reason = "it is one table, with a row for each problem")]
     pub(crate) fn entry(&self) -> ProblemEntry {
         use StatusCode as S;
         let unfit = |code, title| refused(S::UNPROCESSABLE_ENTITY, code, title);
@@ -68,6 +75,7 @@ impl Problem {
             Self::BadParameter { .. } => malformed("bad_parameter", "Invalid parameter"),
             Self::UnknownParameter { .. } => malformed("unknown_parameter", "Unknown parameter"),
             Self::BadHeader { .. } => malformed("bad_header", "Invalid header"),
+            Self::BadPosition(_) => usual(ErrorCode::BadPosition),
             Self::BadCursor(_) => usual(ErrorCode::BadCursor),
             Self::NotSupportedYet { .. } => {
                 unfit("not_supported_yet", "Not supported in this release")
@@ -78,7 +86,10 @@ impl Problem {
                 "unsupported_media_type",
                 "Unsupported media type",
             ),
-            Self::TooLarge { .. } => usual(ErrorCode::ValueTooLarge),
+            Self::TooLarge { .. } | Self::ValueTooLarge { .. } => usual(ErrorCode::ValueTooLarge),
+            Self::BadEntry { .. } => malformed("bad_entry", "Invalid entry"),
+            Self::TooManyEntries { .. } => unfit("too_many_entries", "Too many entries"),
+            Self::AtEntry { problem, .. } => problem.entry(),
             Self::BodyTimeout { .. } => ProblemEntry {
                 retry: Retry::Yes,
                 ..refused(S::REQUEST_TIMEOUT, "body_timeout", "Timed out reading the body")
@@ -101,6 +112,9 @@ impl Problem {
             }
             Self::FieldsMismatch { .. } => {
                 unfit("fields_mismatch", "The table's type does not support fields")
+            }
+            Self::SchemaMismatch { .. } => {
+                unfit("schema_mismatch", "The table cannot have these fields or indexes")
             }
             Self::RegionsMismatch { .. } => unfit("regions_mismatch", "Invalid regions"),
             Self::BadBackup { .. } => malformed("bad_backup", "Invalid backup request"),

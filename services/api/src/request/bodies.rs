@@ -5,11 +5,13 @@
 use tombolo_causality::RegionId;
 use tombolo_datatypes::{DataType, JsonText, Operation};
 use tombolo_replication::leader::TableOperation;
-use tombolo_replication::{Strategy, TableShape};
+use tombolo_replication::request::{ItemWrite, Ttl};
+use tombolo_replication::{Key, TableShape};
 
 use crate::problem::Problem;
 use crate::request::body::parse_json;
 use crate::request::definition;
+use crate::request::entries;
 use crate::request::patch;
 
 /// The error for a refused body.
@@ -29,6 +31,23 @@ pub fn parse_patch(body: &[u8], data_type: DataType) -> Result<Operation, BodyRe
     patch::parse(&json(body)?, data_type).map_err(|problem| refusal(&problem))
 }
 
+/// Parses a JSON merge patch of an item of `data_type`.
+pub fn parse_merge_patch(body: &[u8], data_type: DataType) -> Result<Operation, BodyRefusal> {
+    patch::parse_merge(&json(body)?, data_type).map_err(|problem| refusal(&problem))
+}
+
+/// Parses the body of a transaction on tables of `data_type`.
+pub fn parse_writes(body: &[u8], data_type: DataType) -> Result<Vec<ItemWrite>, BodyRefusal> {
+    let entries = entries::writes(body, Ttl::Unnamed).map_err(|problem| refusal(&problem))?;
+    let writes = entries.iter().map(|entry| entry.to_write(body.len(), |_| Some(data_type)));
+    writes.collect::<Result<_, _>>().map_err(|problem| refusal(&problem))
+}
+
+/// Parses the body of a read of several items.
+pub fn parse_reads(body: &[u8]) -> Result<Vec<(String, Key)>, BodyRefusal> {
+    entries::reads(body).map_err(|problem| refusal(&problem))
+}
+
 /// Parses the body of a table's PUT, in a cluster of `regions`.
 pub fn parse_definition(body: &[u8], regions: &[RegionId]) -> Result<TableShape, BodyRefusal> {
     definition::parse(&json(body)?, regions).map_err(|problem| refusal(&problem))
@@ -36,7 +55,8 @@ pub fn parse_definition(body: &[u8], regions: &[RegionId]) -> Result<TableShape,
 
 /// Parses the body of a multi-leader table's PATCH, in a cluster of `regions`.
 pub fn parse_alteration(body: &[u8], regions: &[RegionId]) -> Result<TableOperation, BodyRefusal> {
-    definition::alteration::parse(&json(body)?, Strategy::MultiLeader, regions)
+    let present = parse_definition(br#"{"type":"register"}"#, regions)?;
+    definition::alteration::parse(&json(body)?, Some(&present), regions)
         .map_err(|problem| refusal(&problem))
 }
 

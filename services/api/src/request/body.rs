@@ -1,6 +1,7 @@
 //! This module reads a request's whole body, within limits of size and time.
 
 mod encoding;
+pub(crate) mod slices;
 
 use core::future::poll_fn;
 use core::pin::pin;

@@ -32,6 +32,21 @@ pub(crate) fn for_write_with(
     }
 }
 
+/// Parses an entry's `if_match`: `*`, or one version with or without its quotes.
+pub(crate) fn for_entry(tag: &str) -> Condition {
+    match EntityTag::parse(tag) {
+        EntityTag::Any => Condition::Present,
+        EntityTag::Strong(tag) => Condition::Versions(decode_version(tag).into_iter().collect()),
+        EntityTag::Weak(_) => Condition::Versions(Vec::new()),
+    }
+}
+
+/// Refuses a condition on a call with entries, where it would name no item.
+pub(crate) fn check_absent(headers: &HeaderMap) -> Result<(), Problem> {
+    let sent = [IF_MATCH, IF_NONE_MATCH].into_iter().find(|name| headers.contains_key(name));
+    sent.map_or(Ok(()), |name| Err(bad(&name, "a call on several items has no version of its own")))
+}
+
 pub(crate) fn for_read(headers: &HeaderMap) -> Result<Option<Condition>, Problem> {
     for_read_with(headers, &|tag| decode_version(tag).ok())
 }

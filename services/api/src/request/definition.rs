@@ -4,14 +4,18 @@
 
 pub(crate) mod alteration;
 pub(crate) mod original;
+mod schema;
 pub(crate) mod strategy;
+
+use std::sync::Arc;
 
 use serde_json::{Map, Value};
 use tombolo_causality::RegionId;
 use tombolo_datatypes::{DataType, JsonText};
-use tombolo_replication::{Consistency, Strategy, TableShape};
+use tombolo_replication::{Consistency, Schema, Strategy, TableShape};
 use tombolo_resolvers::ResolverKind;
 
+use self::schema::SchemaChange;
 use crate::http::vocabulary::{self, DataTypeWords, StrategyMember};
 use crate::problem::{Problem, excerpt};
 
@@ -22,7 +26,8 @@ struct RequestedDefinition<'a> {
     mode: &'a str,
     strategy: Option<&'a Map<String, Value>>,
     regions: Option<Vec<&'a str>>,
-    has_fields: bool,
+    fields: Option<&'a Map<String, Value>>,
+    schema: SchemaChange,
     consistency: Option<Consistency>,
 }
 
@@ -57,8 +62,9 @@ impl<'a> RequestedDefinition<'a> {
         strategy.map_or(Ok(()), |strategy| check_words(strategy, mode))?;
         let consistency = consistency_of(members)?;
         let regions = regions_of(members)?;
-        let has_fields = object_of(members, "fields")?.is_some_and(|fields| !fields.is_empty());
-        Ok(Self { data_type, resolver, mode, strategy, regions, has_fields, consistency })
+        let fields = object_of(members, "fields")?.filter(|fields| !fields.is_empty());
+        let schema = SchemaChange::read(members)?;
+        Ok(Self { data_type, resolver, mode, strategy, regions, fields, schema, consistency })
     }
 
     /// Checks that the parts fit each other and the cluster.
@@ -70,7 +76,7 @@ impl<'a> RequestedDefinition<'a> {
                 fitting: &self.data_type.resolvers,
             });
         }
-        if self.has_fields && self.data_type.name != "document" {
+        if self.fields.is_some() && self.data_type.name != "document" {
             return Err(Problem::FieldsMismatch { data_type: self.data_type.name });
         }
         self.strategy.map_or(Ok(()), |strategy| check_members(strategy, self.mode))?;
@@ -107,7 +113,10 @@ impl<'a> RequestedDefinition<'a> {
         if self.regions.as_ref().is_some_and(|region_names| region_names.len() < cluster.len()) {
             return Err(not_yet("limiting a table to some regions"));
         }
-        Ok(TableShape { data_type, resolver, strategy, consistency })
+        let fields = self.fields.map(schema::fields).transpose()?.unwrap_or_default();
+        let schema = Arc::new(Schema { fields, ..Schema::default() });
+        let shape = TableShape { data_type, resolver, strategy, consistency, schema };
+        Ok(TableShape { schema: Arc::new(self.schema.applied_to(&shape)?), ..shape })
     }
 }
 

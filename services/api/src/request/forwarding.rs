@@ -9,9 +9,12 @@ use tombolo_actors::{Client, ForwardReply, ForwardRequest, HttpForm};
 
 use crate::http::entity_tags;
 use crate::http::route::{Route, RouteClass};
+use crate::http::vocabulary::PROTOCOL_4_PARAMETERS;
 use crate::request::ApiRequest;
 use crate::request::context::ApiContext;
 use crate::request::preferences::PREFER;
+use crate::request::query::Query;
+use crate::request::sessions::SESSION;
 use crate::telemetry::traces::{
     RequestSpan, SPAN_NAME, TRACE_HEADER_BYTES_MAX, TRACEPARENT, TRACESTATE,
 };
@@ -27,6 +30,7 @@ struct Sent<'a> {
     target: &'a str,
     class: Option<RouteClass>,
     headers: &'a HeaderMap,
+    joined_token: Option<&'a str>,
     body: &'a [u8],
     span: Option<&'a RequestSpan<'a>>,
 }
@@ -39,6 +43,7 @@ impl ApiRequest<'_> {
             target: self.target(),
             class: self.route.map(Route::class),
             headers: self.headers,
+            joined_token: self.joined_token.as_deref(),
             body,
             span: self.trace,
         };
@@ -63,8 +68,11 @@ impl Sent<'_> {
 
 impl HttpForm for Sent<'_> {
     fn to_forward(&self, timeout: Duration) -> ForwardRequest {
-        let one =
-            |name: &str| Some((name.to_owned(), self.headers.get(name)?.to_str().ok()?.to_owned()));
+        let one = |name: &str| {
+            let joined = self.joined_token.filter(|_| SESSION == name);
+            let value = joined.or_else(|| self.headers.get(name)?.to_str().ok())?;
+            Some((name.to_owned(), value.to_owned()))
+        };
         let lists = [IF_MATCH, IF_NONE_MATCH, PREFER].map(|name| self.list(&name));
         let headers = FORWARDED_HEADERS.map(one).into_iter().chain(lists).flatten();
         ForwardRequest {
@@ -74,6 +82,20 @@ impl HttpForm for Sent<'_> {
             body: self.body.to_vec(),
             timeout,
         }
+    }
+
+    fn is_typed_only(&self) -> bool {
+        let query = Query(self.target.split_once('?').unwrap_or_default().1);
+        let is_new_route = matches!(
+            self.class,
+            Some(
+                RouteClass::Transactions
+                    | RouteClass::Batch
+                    | RouteClass::Reads
+                    | RouteClass::Index
+            )
+        );
+        is_new_route || PROTOCOL_4_PARAMETERS.iter().any(|name| query.has(name))
     }
 
     fn trace_headers(&self) -> Vec<(String, String)> {

@@ -1,8 +1,8 @@
 //! A request with an `Idempotency-Key` takes effect once.
 //!
 //! The method, the resource and the key identify it. The query does not, because it only controls waiting;
-//! the `key` of `/item?key=` is part of the resource. Reusing a key with another body or other conditions is
-//! refused.
+//! the `key` of `/item?key=` is part of the resource. Reusing a key with another body, other conditions or
+//! another `ttl_ms` is refused.
 
 use std::borrow::Cow;
 
@@ -40,12 +40,17 @@ pub(crate) fn read(
     let method = method.as_str().as_bytes();
     let name = |target: &str| IdempotencyKeyHash(hash(&[method, target.as_bytes(), key]));
     let media = [u8::from(Media::declared(headers) == Media::MergePatch)];
-    let hash = RequestHash(hash(&[
+    let conditions = [joined(headers, &IF_MATCH), joined(headers, &IF_NONE_MATCH)];
+    let ttl = Query(target.split_once('?').unwrap_or_default().1).get("ttl_ms")?;
+    let parts = [
         &media,
-        &joined(headers, &IF_MATCH),
-        &joined(headers, &IF_NONE_MATCH),
+        &*conditions[0],
+        &conditions[1],
         body,
-    ]));
+        ttl.as_deref().unwrap_or_default().as_bytes(),
+    ];
+    // A request without `ttl_ms` keeps the hash of earlier releases.
+    let hash = RequestHash(hash(&parts[..parts.len() - usize::from(ttl.is_none())]));
     let path = canonical_path(target)?;
     let legacy_key = (path != target).then(|| name(target));
     let request = IdempotentRequest { key: name(&path), hash };

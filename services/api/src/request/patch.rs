@@ -3,11 +3,25 @@
 use std::collections::BTreeMap;
 
 use serde_json::value::RawValue;
-use tombolo_datatypes::{DataType, JsonText, Operation, PatchError};
+use tombolo_datatypes::{DataType, JsonText, Operation, Patch, PatchError};
+use tombolo_replication::request::ErrorCode;
 
 use crate::http::vocabulary::OPERATIONS;
 use crate::problem::{Problem, excerpt};
 
+/// The operation that takes a JSON merge patch. A data type that has it names its fields by paths.
+const MERGE: &str = "merge";
+
+/// Parses a JSON merge patch (RFC 7396).
+pub(crate) fn parse_merge(text: &JsonText, data_type: DataType) -> Result<Operation, Problem> {
+    if !data_type.operations().contains(&MERGE) {
+        let operation = "JSON merge patch".to_owned();
+        return Err(Problem::WrongOperation { data_type, operation });
+    }
+    operation(&Patch::from([(MERGE, text.as_str())]), data_type)
+}
+
+/// Parses an object of operations.
 pub(crate) fn parse(text: &JsonText, data_type: DataType) -> Result<Operation, Problem> {
     if !text.as_str().starts_with('{') {
         return Err(bad("expected a JSON object"));
@@ -31,12 +45,19 @@ pub(crate) fn parse(text: &JsonText, data_type: DataType) -> Result<Operation, P
         let is_shared = ["increment", "add", "remove"].contains(&name.as_str());
         is_shared && operand.get().starts_with('{')
     };
-    if let Some((name, _)) = members.iter().find(has_paths) {
+    if !data_type.operations().contains(&MERGE)
+        && let Some((name, _)) = members.iter().find(has_paths)
+    {
         return wrong(name);
     }
     let patch = members.iter().map(|(name, operand)| (name.as_str(), operand.get())).collect();
-    data_type.parse_patch(&patch).map_err(|error| match error {
+    operation(&patch, data_type)
+}
+
+fn operation(patch: &Patch<'_>, data_type: DataType) -> Result<Operation, Problem> {
+    data_type.parse_patch(patch).map_err(|error| match error {
         PatchError::NumberTooLarge => Problem::NumberTooLarge,
+        PatchError::BadPointer(error) => Problem::coded(ErrorCode::BadPointer, error.to_string()),
         error => bad(error.to_string()),
     })
 }

@@ -1,6 +1,6 @@
 //! A query looks up parameters by name without building a map, because most requests have none.
 //!
-//! - A repeated parameter is refused by the call that reads it.
+//! - A repeated parameter is refused by the call that reads it, unless it is a list ([`Query::all`]).
 //! - A parameter outside the contract is refused, not silently ignored ([`Query::unknown`]).
 //! - Another call's parameter is ignored, except a selector on a change of a table ([`Query::selector`]).
 //!   Otherwise a client that omits the end of an item's path would drop the table.
@@ -20,6 +20,17 @@ impl<'a> Query<'a> {
     pub(crate) fn get(self, name: &'static str) -> Result<Option<Cow<'a, str>>, Problem> {
         let value = self.find(name)?.map(|raw| decode(raw, Plus::Space)).transpose();
         value.map_err(|error: PercentError| bad(name, error.to_string()))
+    }
+
+    /// Returns the values of a parameter that may repeat, in their order.
+    pub(crate) fn all(self, name: &'static str) -> Result<Vec<Cow<'a, str>>, Problem> {
+        let values = self.encoded(name).map(|raw| decode(raw, Plus::Space));
+        values.collect::<Result<_, _>>().map_err(|error| bad(name, error.to_string()))
+    }
+
+    /// Returns true if the query has `name`, even with a malformed value.
+    pub(crate) fn has(self, name: &'static str) -> bool {
+        self.encoded(name).next().is_some()
     }
 
     /// Returns the value of `name` unless it is empty, as for a first page or for all tables.
@@ -60,7 +71,7 @@ impl<'a> Query<'a> {
 
     /// Returns the first selector, even if it is malformed.
     pub(crate) fn selector(self) -> Option<&'static str> {
-        SELECTORS.into_iter().find(|name| !matches!(self.find(name), Ok(None)))
+        SELECTORS.into_iter().find(|name| self.has(name))
     }
 
     /// Returns the value of `name`, still encoded.
@@ -68,17 +79,18 @@ impl<'a> Query<'a> {
         if self.0.is_empty() {
             return Ok(None);
         }
-        let mut found = None;
-        for pair in self.0.split('&') {
-            let (key, value) = pair.split_once('=').unwrap_or((pair, ""));
-            if !decode(key, Plus::Space).is_ok_and(|key| key == name) {
-                continue;
-            }
-            if found.replace(value).is_some() {
-                return Err(bad(name, "given more than once".to_owned()));
-            }
+        let mut values = self.encoded(name);
+        match (values.next(), values.next()) {
+            (found, None) => Ok(found),
+            _ => Err(bad(name, "given more than once".to_owned())),
         }
-        Ok(found)
+    }
+
+    fn encoded(self, name: &'static str) -> impl Iterator<Item = &'a str> {
+        self.0.split('&').filter_map(move |pair| {
+            let (key, value) = pair.split_once('=').unwrap_or((pair, ""));
+            decode(key, Plus::Space).is_ok_and(|key| key == name).then_some(value)
+        })
     }
 }
 

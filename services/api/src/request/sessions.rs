@@ -2,6 +2,8 @@
 //!
 //! Every response has the current token, including errors, and the client sends back the latest. A damaged or
 //! forged token is refused, and that response begins a new session.
+//!
+//! Concurrent requests return tokens of which none covers the others, so the header may list several.
 
 use actix_web::HttpResponse;
 use actix_web::http::header::{HeaderMap, HeaderName, HeaderValue};
@@ -40,11 +42,30 @@ impl Sessions {
         headers: &HeaderMap,
         query: Query<'_>,
     ) -> Result<Option<Session>, Problem> {
-        if let Some(token) = headers.get(&SESSION) {
-            return Ok(Some(decode_session(&self.key, token.as_bytes())?));
+        if let Some(list) = headers.get(&SESSION) {
+            let mut joined: Option<Session> = None;
+            for token in list.as_bytes().split(|byte| *byte == b',') {
+                let session = decode_session(&self.key, token.trim_ascii())?;
+                match &mut joined {
+                    Some(joined) => joined.join(&session),
+                    None => joined = Some(session),
+                }
+            }
+            return Ok(joined);
         }
         let token = query.get("session")?;
         Ok(token.map(|token| decode_session(&self.key, token.as_bytes())).transpose()?)
+    }
+
+    /// Returns one token for `session` if the header lists several. Earlier releases read no list.
+    pub(crate) fn joined(
+        &self,
+        headers: &HeaderMap,
+        session: &Session,
+        region: &Region,
+    ) -> Option<String> {
+        headers.get(&SESSION).filter(|list| list.as_bytes().contains(&b','))?;
+        Some(encode_session(&self.key, session, || region.applied_everywhere()).ok()?.text)
     }
 
     /// Copies the request's token, or the empty one, into a response that touched no data.

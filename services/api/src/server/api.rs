@@ -35,8 +35,11 @@ use crate::admin::region;
 use crate::admin::settings;
 use crate::admin::tokens;
 use crate::admin::verify;
+use crate::data::changes::{self, Streams};
 use crate::data::conflicts;
+use crate::data::entries;
 use crate::data::history;
+use crate::data::indexes;
 use crate::data::items;
 use crate::data::scan;
 use crate::data::tables;
@@ -76,7 +79,8 @@ pub(crate) struct Api(Arc<Shared>);
 #[derive(Debug)]
 struct Shared {
     cx: ApiContext,
-    access: Access,
+    access: Arc<Access>,
+    streams: Streams,
     console: ConsoleMount,
     counts: Counts,
     series: Series,
@@ -99,7 +103,8 @@ impl Api {
         let [_, admin_connections] = &connections;
         Self(Arc::new(Shared {
             console: ConsoleMount::new(settings, admin_connections.limit),
-            access,
+            access: Arc::new(access),
+            streams: Streams::new(settings),
             counts: Counts::new(),
             series: Series::default(),
             send_budget: SendBudget::new(settings.http.unsent_bytes_max),
@@ -131,6 +136,7 @@ impl Api {
             context: ClientContext::new(Hop::First, Session::new()),
             span: span.as_ref().and_then(RequestSpan::context),
             trace: span.as_ref(),
+            joined_token: None,
             audit: None,
         };
         let cors = (listener == ListenerKind::Api).then_some(&self.0.cors);
@@ -180,6 +186,8 @@ impl Api {
         let ApiRequest { method, headers, .. } = *request;
         let token = self.0.sessions.read(headers, request.query());
         let token = token.map(|session| request.context.session = session.unwrap_or_default());
+        request.joined_token =
+            self.0.sessions.joined(headers, &request.context.session, &self.cx().region);
         let path = request.uri.path();
         if path.len() > PATH_BYTES_MAX {
             return Err(Problem::PathTooLong { bytes_max: PATH_BYTES_MAX });
@@ -205,8 +213,9 @@ impl Api {
             result => result,
         };
         // A state transfer may have begun during the read, which then saw a partial state.
-        self.check_caught_up(needs_data && verb.is_safe())?;
-        if needs_data { self.0.send_budget.admit(result?, verb) } else { result }
+        let class = route.class();
+        self.check_caught_up(needs_data && class.is_read(verb))?;
+        if needs_data { self.0.send_budget.admit(result?, class, verb) } else { result }
     }
 
     /// Refuses a request for data during a state transfer.
@@ -230,6 +239,12 @@ impl Api {
             Route::Item { .. } if is_read => items::get(cx, request).await,
             Route::Item { .. } => items::write(cx, request).await,
             Route::Items { .. } => Box::pin(scan::list(cx, request)).await,
+            Route::Index { name, .. } => Box::pin(scan::query(cx, request, name)).await,
+            Route::Indexes { .. } => indexes::list(cx, request),
+            Route::Transactions => Box::pin(entries::transact(cx, request)).await,
+            Route::Batch => Box::pin(entries::batch(cx, request)).await,
+            Route::Reads => Box::pin(entries::read(cx, request)).await,
+            Route::Changes => Box::pin(changes::get(cx, request, access, &self.0.streams)).await,
             Route::History { .. } => Box::pin(history::get(cx, request)).await,
             Route::Tables => Box::pin(tables::list(cx, request)).await,
             Route::Table { .. } if is_read => Box::pin(tables::get(cx, request)).await,
@@ -284,6 +299,10 @@ impl Api {
 
     pub(crate) fn console(&self) -> &ConsoleMount {
         &self.0.console
+    }
+
+    pub(crate) fn streams(&self) -> &Streams {
+        &self.0.streams
     }
 
     pub(crate) fn cx(&self) -> &ApiContext {

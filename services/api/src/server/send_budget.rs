@@ -14,7 +14,7 @@ use actix_web::web::Bytes;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tombolo_actors::SubmitError;
 
-use crate::http::route::Verb;
+use crate::http::route::{RouteClass, Verb};
 use crate::problem::Problem;
 
 /// The size of a chunk. A response that fits in one is not counted.
@@ -41,7 +41,12 @@ impl SendBudget {
     }
 
     /// Reserves space for a large response and splits it into chunks.
-    pub(crate) fn admit(&self, reply: HttpResponse, verb: Verb) -> Result<HttpResponse, Problem> {
+    pub(crate) fn admit(
+        &self,
+        reply: HttpResponse,
+        class: RouteClass,
+        verb: Verb,
+    ) -> Result<HttpResponse, Problem> {
         let bytes = match reply.body().size() {
             BodySize::Sized(bytes) => usize::try_from(bytes).unwrap_or(usize::MAX),
             BodySize::None | BodySize::Stream => 0,
@@ -51,7 +56,7 @@ impl SendBudget {
         }
         let bytes = u32::try_from(bytes.min(self.bytes_max)).unwrap_or(u32::MAX);
         let space = Arc::clone(&self.space).try_acquire_many_owned(bytes).ok();
-        if space.is_none() && verb.is_safe() {
+        if space.is_none() && class.is_read(verb) {
             return Err(SubmitError::Overloaded.into());
         }
         Ok(reply.map_body(|_, body| match body.try_into_bytes() {
@@ -91,7 +96,7 @@ mod tests {
     #[actix_rt::test]
     async fn unsent_responses_are_bounded() {
         let budget = SendBudget::new(3 * CHUNK_BYTES);
-        let admit = |length, verb| budget.admit(reply(length), verb);
+        let admit = |length, verb| budget.admit(reply(length), RouteClass::Item, verb);
         let long = 2 * CHUNK_BYTES + 1;
         let first = admit(long, Verb::Get).unwrap();
         let refused = admit(long, Verb::Get).err().unwrap();

@@ -100,7 +100,8 @@ mod tests {
     #[test]
     fn names_end_in_their_unit() {
         const UNITS: [&str; 3] = ["_seconds", "_bytes", "_changes"];
-        const COUNTS: [&str; 9] = [
+        const COUNTS: [&str; 12] = [
+            "_streams",
             "_members",
             "_epoch",
             "_term",
@@ -110,6 +111,8 @@ mod tests {
             "_connections_max",
             "_layers",
             "_tables",
+            "_indexes",
+            "_items",
         ];
         for Metric { name, kind, help, .. } in catalog::all() {
             let measured = name.trim_end_matches("_total");

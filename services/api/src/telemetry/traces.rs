@@ -114,7 +114,7 @@ impl Tracer {
         began: Instant,
     ) -> Option<RequestSpan<'_>> {
         self.pipeline.as_ref()?;
-        let (class, verb) = call.filter(|(_, verb)| !verb.is_safe())?;
+        let (class, verb) = call.filter(|(class, verb)| !class.is_read(*verb))?;
         let span = request::describe(class, verb, scheme, uri.query());
         self.begin_span(span, headers, hop, began)
     }

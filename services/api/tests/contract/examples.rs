@@ -78,7 +78,7 @@ async fn every_call_has_a_curl_example_that_works() {
             let token = call(alone.admin, "POST", "/v1/tokens", "", body).await.json();
             example = example.replace("TOKEN_ID", token["id"].as_str().unwrap());
         }
-        if example.contains("/users") {
+        if example.contains("users") {
             alone.delete("/v1/tables/users").await;
             alone.define("users", r#"{"type":"register"}"#).await;
             alone.put("/v1/tables/users/items/alice", "1").await;

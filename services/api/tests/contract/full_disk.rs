@@ -125,6 +125,22 @@ async fn an_idempotent_table_call_is_repeated_on_a_full_disk() {
 }
 
 #[actix_rt::test]
+async fn the_change_feed_gives_its_journal_up_for_new_writes() {
+    let disk = SimulatedDisk::new(1);
+    let running = start_with_table(&disk, SHORT_SEGMENT, SEALS_OFTEN).await;
+    let value = format!("{:?}", "v".repeat(8 << 10));
+    let overwrite = async || running.put(&path(0), &value).await.status;
+    while running.region().journal_kept_bytes() < 16 * SHORT_SEGMENT {
+        overwrite().await;
+    }
+    disk.inject(DiskFault::SpaceBytesMax(disk.used_bytes()));
+    while overwrite().await != 507 {}
+    put_when_space_is_free(&running, 1).await;
+    assert!(running.region().journal_kept_bytes() < 16 * SHORT_SEGMENT);
+    running.stop().await;
+}
+
+#[actix_rt::test]
 async fn a_full_journal_refuses_writes_until_space_is_free() {
     let disk = SimulatedDisk::new(1);
     let running = start_with_table(&disk, SHORT_SEGMENT, NEVER_SEALS).await;

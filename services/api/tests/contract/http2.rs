@@ -131,6 +131,21 @@ async fn a_stop_lets_a_running_request_finish() {
 }
 
 #[actix_rt::test]
+async fn the_feed_streams_beside_other_requests_until_a_stop() {
+    let (running, authority) = start(|_| {}).await;
+    let (mut client, _) = connect(running.api, &authority).await;
+    let mut request = head("GET", "/v1/changes?since=now");
+    request.headers_mut().insert("accept", "text/event-stream".parse().unwrap());
+    let mut events = client.send_request(request, true).unwrap().0.await.unwrap().into_body();
+    let mut until = async |end: &str| {
+        while !events.data().await.unwrap().unwrap().ends_with(end.as_bytes()) {}
+    };
+    assert_eq!(send(&client, "PUT", "/v1/tables/reg/items/k", "1").await.0, 201);
+    until("}\n\n").await;
+    tokio::join!(running.stop(), until(": stopping\n\n"));
+}
+
+#[actix_rt::test]
 async fn an_idle_connection_is_closed_in_order() {
     let (running, authority) = start(|it| it.http.keep_alive = Duration::from_secs(1)).await;
     let (client, closed) = connect(running.api, &authority).await;

@@ -76,7 +76,7 @@ async fn an_unknown_parameter_is_refused_with_the_known_ones() {
     let running = Running::with_tables().await;
     let item = "/v1/tables/reg/items/k";
     for (method, path, read) in [
-        ("PUT", item, "w, timeout_ms, consistency, wait_ms, scope, session"),
+        ("PUT", item, "ttl_ms, w, timeout_ms, consistency, wait_ms, scope, session"),
         ("DELETE", item, "w, timeout_ms, consistency, wait_ms, scope, session"),
         ("GET", item, "consistency, max_staleness_ms, wait_ms, r, timeout_ms, session"),
         ("HEAD", item, ""),
@@ -86,7 +86,7 @@ async fn an_unknown_parameter_is_refused_with_the_known_ones() {
         (
             "GET",
             "/v1/tables/reg/items",
-            "prefix, from, to, cursor, limit, consistency, max_staleness_ms, wait_ms, r, timeout_ms, session",
+            "prefix, from, to, cursor, limit, reverse, keys_only, consistency, max_staleness_ms, wait_ms, r, timeout_ms, session",
         ),
         (
             "GET",

@@ -22,7 +22,7 @@ async fn filled(keys: &[&str]) -> Running {
 async fn page(running: &Running, query: &str) -> (Vec<String>, Option<String>) {
     let page = running.get(&format!("{ITEMS}?{query}")).await.json();
     let members: Vec<_> = page.as_object().unwrap().keys().collect();
-    assert_eq!(members, ["items", "next"]);
+    assert_eq!(members, ["items", "next", "position"]);
     let items = page["items"].as_array().unwrap().iter();
     let keys = items.map(|item| item["key"].as_str().unwrap().to_owned()).collect();
     (keys, page["next"].as_str().map(str::to_owned))
@@ -49,7 +49,11 @@ async fn an_item_is_on_the_page_as_it_is_on_its_own() {
         let item = running.get(&format!("/v1/tables/{table}/items/{key}")).await;
         let page = running.get(&format!("/v1/tables/{table}/items")).await;
         assert_eq!(page.json()["items"][0]["key"], item.json()["key"]);
-        assert_eq!(page.text(), format!("{{\"items\":[{}],\"next\":null}}", item.text()));
+        let (item, position) = (item.text(), &page.json()["position"]);
+        assert_eq!(
+            page.text(),
+            format!(r#"{{"items":[{item}],"next":null,"position":{position}}}"#)
+        );
     }
     running.stop().await;
 }
@@ -67,7 +71,11 @@ async fn head_answers_the_length_of_the_page_and_no_page() {
 #[actix_rt::test]
 async fn a_table_without_items_has_one_empty_page() {
     let running = Running::with_tables().await;
-    assert_eq!(running.get(ITEMS).await.json(), json!({"items": [], "next": null}));
+    let page = running.get(ITEMS).await.json();
+    assert_eq!(
+        page,
+        json!({"items": [], "next": null, "position": page["position"].as_str().unwrap()})
+    );
     running.stop().await;
 }
 

@@ -239,3 +239,21 @@ async fn a_write_that_too_few_regions_hold_stays_and_says_so() {
     assert_eq!((met.status, met.header("tombolo-acks")), (200, Some("us-east")));
     running.stop().await;
 }
+
+#[actix_rt::test]
+async fn a_list_of_tokens_is_joined_into_one() {
+    let running = Running::with_tables().await;
+    let token = |reply: &Reply| reply.header("tombolo-session").unwrap().to_owned();
+    let with = async |path: &str, tokens: &str| {
+        running.call("GET", path, &format!("Tombolo-Session: {tokens}\r\n"), "").await
+    };
+    let wrote = token(&running.put("/v1/tables/reg/items/a", "1").await);
+    running.put("/v1/tables/reg/items/b", "1").await;
+    let read = token(&running.get("/v1/tables/reg/items/b").await);
+    let both = token(&with("/v1/tables/reg/items/b", &wrote).await);
+    assert_eq!(token(&with("/livez", &format!("{wrote}, {read}")).await), both);
+    assert_eq!(token(&with("/livez", &format!("{read},{wrote},{read}")).await), both);
+    let damaged = with("/livez", &format!("{wrote},x")).await;
+    assert_eq!(damaged.refusal(), refused(400, "bad_session_token"));
+    running.stop().await;
+}

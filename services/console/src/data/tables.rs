@@ -1,12 +1,15 @@
 //! The Tables page, and the forms that create, change and drop a table.
 
 mod form;
+pub(super) mod indexes;
+
+use std::time::Duration;
 
 use askama::Template;
 
 use self::form::Form;
 use super::condition::{explained, if_match};
-use super::model::{Count, Counts, Table};
+use super::model::{Count, Counts, Index, Table};
 use super::paging::{self, Paged, Pager};
 use crate::backend::AdminCall;
 use crate::command::Command;
@@ -17,7 +20,7 @@ use crate::view::{NavSection, PageResult, Rendered};
 #[template(path = "data/tables.html")]
 struct List<'a> {
     cx: &'a Context,
-    rows: Vec<(Count, Table)>,
+    rows: Vec<(Count, Vec<Index>, Table)>,
     counted_at: Option<String>,
     pager: Pager,
 }
@@ -30,6 +33,7 @@ struct Editor<'a> {
     table: Option<Table>,
     form: Form,
     members: Vec<String>,
+    indexes: Vec<Index>,
 }
 
 #[derive(Template)]
@@ -42,10 +46,13 @@ struct Removal<'a> {
 }
 
 pub(super) async fn list(cx: &Context) -> PageResult {
-    let Paged { rows, pager, refresh } =
+    let Paged { rows: tables, pager, refresh } =
         paging::slice(Table::all(cx).await?, cx.filled("cursor"), "tables")?;
     let counts = Counts::read(cx).await?;
-    let rows = rows.into_iter().map(|table| (counts.of(&table.name), table)).collect();
+    let mut rows = Vec::new();
+    for table in tables {
+        rows.push((counts.of(&table.name), Index::all(cx, &table).await?, table));
+    }
     let view = Rendered::page(
         NavSection::Tables,
         "Tables",
@@ -59,8 +66,8 @@ pub(super) fn command(cx: &Context) -> Command {
 }
 
 pub(super) async fn create_form(cx: &Context) -> PageResult {
-    let editor =
-        Editor { cx, table: None, form: Form::submitted(cx), members: cx.members().await? };
+    let (form, members) = (Form::submitted(cx), cx.members().await?);
+    let editor = Editor { cx, table: None, form, members, indexes: Vec::new() };
     Rendered::page(NavSection::Tables, "New table", &editor)
 }
 
@@ -82,7 +89,9 @@ pub(super) async fn alter_form(cx: &Context) -> PageResult {
     let is_current = cx.filled("version") == Some(&table.etag);
     let form = if is_current { Form::submitted(cx) } else { Form::of(&table) };
     let (title, members) = (format!("Table {}", table.name), table.regions.clone());
-    Rendered::page(NavSection::Tables, title, &Editor { cx, table: Some(table), form, members })
+    let indexes = Index::all(cx, &table).await?;
+    let editor = Editor { cx, table: Some(table), form, members, indexes };
+    Ok(Rendered::page(NavSection::Tables, title, &editor)?.live_every(Duration::from_secs(1)))
 }
 
 pub(super) async fn alter(cx: &Context) -> PageResult {

@@ -24,6 +24,7 @@ fn cluster(grant: &Grant) -> Arc<Mock> {
         "conflicts": {"conflicts": [conflict]},
         "verifications": {"running": false, "verifications": []},
         "digests": {"version_vector": {}, "digest": "", "items": 0, "exceptions": []},
+        "changes": {"changes": [], "next": "p"},
         "audit": {"entries": [], "unreachable": []},
         "tables/accounts/home": home,
     });
@@ -33,6 +34,10 @@ fn cluster(grant: &Grant) -> Arc<Mock> {
         resources[format!("tables/{table}/item/history")] =
             json!({"version": "v", "writes": [], "conflicts": [conflict]});
     }
+    let index = json!({"name": "i", "fields": ["/a"], "state": "ready"});
+    resources["tables/users/indexes"] = json!({"indexes": [index]});
+    mock.edit(OWN, "tables/users", |it| it["indexes"] = json!({"i": index}));
+    mock.edit(OWN, "tables", |it| it["tables"][1]["indexes"] = json!({"i": index}));
     for (name, body) in resources.as_object().unwrap() {
         for region in REGIONS {
             mock.edit(region, name, |it| *it = body.clone());
@@ -49,11 +54,11 @@ fn allows_call(grant: &Grant, method: &str, target: &str) -> bool {
     let has = |scope| grant.scopes.allows(scope);
     let path: Vec<_> = target.split('?').next().unwrap().split('/').skip(2).collect();
     match (method, &path[..]) {
-        ("GET", ["tables"] | ["tables", _]) => true,
+        ("GET", ["tables"] | ["tables", _] | ["tables", _, "indexes"]) => true,
         ("GET", ["region" | "links" | "members" | "verifications"] | ["tables", _, "home"]) => {
             has(Monitor) || has(Operate)
         }
-        ("GET", ["conflicts"] | ["tables", ..]) => has(Read),
+        ("GET", ["conflicts" | "changes"] | ["tables", ..]) => has(Read),
         ("GET", ["settings" | "counts" | "series" | "digests"]) => has(Monitor),
         ("POST", ["tables", _, "home"]) => has(Operate),
         _ => grant.check_unconfined(Administer).is_ok(),
@@ -68,7 +73,9 @@ fn allows_action(grant: &Grant, link: &str) -> bool {
         Some(("members", "promote")) => grant.check_unconfined(Operate).is_ok(),
         Some(("members" | "tokens", _)) => grant.check_unconfined(Administer).is_ok(),
         Some(("tables", _)) => has(Administer) && grant.key_prefix.is_empty(),
-        Some(("items", rest)) if rest.starts_with("new") || rest.starts_with("delete") => {
+        Some(("items", rest))
+            if ["new", "delete", "transaction"].iter().any(|it| rest.starts_with(it)) =>
+        {
             has(Write)
         }
         Some(("conflicts", _)) => has(Read) && has(Write),
@@ -115,14 +122,14 @@ async fn walk(grant: &Grant) -> String {
 
 #[test]
 fn each_scope_is_offered_only_what_it_may_do() {
-    const CLUSTER: &str = "overview map links latency tables items conflicts failover \
+    const CLUSTER: &str = "overview map links latency tables items conflicts changes failover \
                            convergence members settings";
     run(async {
         for scope in Scope::ALL {
             let expected = match scope {
-                Read => "tables items conflicts",
+                Read => "tables items conflicts changes",
                 Write => "tables items",
-                Monitor => &CLUSTER.replace(" items conflicts", ""),
+                Monitor => &CLUSTER.replace(" items conflicts changes", ""),
                 Operate => "map links tables failover convergence members",
                 Administer => &format!("{CLUSTER} tokens audit"),
             };

@@ -136,9 +136,9 @@ impl ReadArgs {
     }
 }
 
-/// The write concern and the conditions of a write.
+/// The write concern of a request, and the key for its retries.
 #[derive(Debug, Default, Args)]
-pub(crate) struct WriteArgs {
+pub(crate) struct ConcernArgs {
     /// The number of regions that must store the write durably.
     #[arg(short, long, value_name = "N")]
     pub(crate) w: Option<u64>,
@@ -148,6 +148,26 @@ pub(crate) struct WriteArgs {
     /// A key that makes retries safe: a write with the same key is applied only once.
     #[arg(long, value_name = "KEY")]
     pub(crate) idempotency_key: Option<String>,
+}
+
+impl ConcernArgs {
+    pub(crate) fn parameters(&self) -> Vec<(&'static str, String)> {
+        present([
+            ("w", self.w.map(|number| number.to_string())),
+            ("timeout_ms", self.timeout_ms.map(|number| number.to_string())),
+        ])
+    }
+
+    pub(crate) fn headers(&self) -> Vec<(&'static str, String)> {
+        present([("idempotency-key", self.idempotency_key.clone())])
+    }
+}
+
+/// The write concern and the conditions of a write.
+#[derive(Debug, Default, Args)]
+pub(crate) struct WriteArgs {
+    #[command(flatten)]
+    concern: ConcernArgs,
     /// Write only if the item has this version.
     #[arg(long, value_name = "VERSION", conflicts_with = "if_absent")]
     pub(crate) if_match: Option<String>,
@@ -161,19 +181,16 @@ pub(crate) struct WriteArgs {
 
 impl WriteArgs {
     pub(crate) fn parameters(&self) -> Vec<(&'static str, String)> {
-        present([
-            ("w", self.w.map(|number| number.to_string())),
-            ("scope", self.global.then(|| "global".to_owned())),
-            ("timeout_ms", self.timeout_ms.map(|number| number.to_string())),
-        ])
+        let scope = present([("scope", self.global.then(|| "global".to_owned()))]);
+        [self.concern.parameters(), scope].concat()
     }
 
     pub(crate) fn headers(&self) -> Vec<(&'static str, String)> {
-        present([
-            ("idempotency-key", self.idempotency_key.clone()),
+        let conditions = present([
             ("if-match", self.if_match.as_ref().map(|version| format!("\"{version}\""))),
             ("if-none-match", self.if_absent.then(|| "*".to_owned())),
-        ])
+        ]);
+        [self.concern.headers(), conditions].concat()
     }
 }
 

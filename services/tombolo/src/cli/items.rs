@@ -5,16 +5,18 @@ use std::path::PathBuf;
 use clap::{Args, ValueEnum};
 use encoding_rs::Encoding;
 
-use super::client_args::{ReadArgs, WriteArgs};
+use super::TimeToLive;
+use super::client_args::{ConcernArgs, ReadArgs, WriteArgs};
 use crate::files::{Cells, ReadOptions};
 
-/// The item to read.
+/// The items to read.
 #[derive(Debug, Args)]
 pub(crate) struct Get {
     /// The table's name.
     pub(crate) table: String,
-    /// The item's key.
-    pub(crate) key: String,
+    /// The keys of the items.
+    #[arg(value_name = "KEY", required = true)]
+    pub(crate) keys: Vec<String>,
     #[command(flatten)]
     pub(crate) reading: ReadArgs,
 }
@@ -37,6 +39,10 @@ pub(crate) struct Put {
     /// header row.
     #[arg(long, value_name = "FILE", conflicts_with_all = ["idempotency_key", "if_match"])]
     pub(crate) from: Option<PathBuf>,
+    /// The time until the item expires, such as 30s, 15m, 2h or 7d. Defaults to the table's. A deadline in
+    /// a loaded file takes precedence.
+    #[arg(long, value_name = "TIME|none")]
+    pub(crate) ttl: Option<TimeToLive>,
     #[command(flatten)]
     pub(crate) loading: LoadArgs,
     #[command(flatten)]
@@ -81,13 +87,16 @@ pub(crate) struct Patch {
     pub(crate) table: String,
     /// The item's key.
     pub(crate) key: String,
-    /// The operations as JSON, such as {"increment":3}; - reads them from standard input, @FILE
-    /// from a file.
+    /// The operations as JSON, such as {"increment":3} for a counter, or {"increment":{"/views":1}} for a
+    /// document; - reads them from standard input, @FILE from a file.
     #[arg(value_name = "JSON|-|@FILE", allow_hyphen_values = true)]
     pub(crate) operations: String,
     /// Send the JSON as a merge patch (RFC 7396) instead of as operations.
     #[arg(long)]
     pub(crate) merge: bool,
+    /// The time until the item expires, such as 30s, 15m, 2h or 7d. Without it the deadline stays.
+    #[arg(long, value_name = "TIME|none")]
+    pub(crate) ttl: Option<TimeToLive>,
     #[command(flatten)]
     pub(crate) writing: WriteArgs,
 }
@@ -103,19 +112,50 @@ pub(crate) struct Delete {
     pub(crate) writing: WriteArgs,
 }
 
-/// The items to list.
+/// The writes of a transaction.
+#[derive(Debug, Args)]
+pub(crate) struct Transact {
+    /// An array of writes such as {"table":"t","key":"k","put":1}, or {"writes":[…]}; - reads it from
+    /// standard input, @FILE from a file.
+    #[arg(value_name = "JSON|-|@FILE")]
+    pub(crate) writes: String,
+    #[command(flatten)]
+    pub(crate) concern: ConcernArgs,
+}
+
+/// The items to list, and their order.
 #[derive(Debug, Args)]
 pub(crate) struct Scan {
+    #[command(flatten)]
+    pub(crate) items: Selection,
+    /// List the items in descending order.
+    #[arg(long)]
+    pub(crate) reverse: bool,
+    /// List the keys without their values.
+    #[arg(long)]
+    pub(crate) keys_only: bool,
+    /// List the items in the order of this index. --from and --to then bound the first field without
+    /// an --equal.
+    #[arg(long, value_name = "NAME", conflicts_with = "prefix")]
+    pub(crate) index: Option<String>,
+    /// The value of the index's next field: JSON, or else a string. Repeat it for further fields.
+    #[arg(long, value_name = "VALUE", requires = "index", allow_negative_numbers = true)]
+    pub(crate) equal: Vec<String>,
+}
+
+/// A range of a table's items.
+#[derive(Debug, Args)]
+pub(crate) struct Selection {
     /// The table's name.
     pub(crate) table: String,
     /// Include only keys with this prefix.
     #[arg(long, value_name = "TEXT")]
     pub(crate) prefix: Option<String>,
     /// Start at this key.
-    #[arg(long, value_name = "KEY")]
+    #[arg(long, value_name = "KEY", allow_negative_numbers = true)]
     pub(crate) from: Option<String>,
     /// Stop before this key.
-    #[arg(long, value_name = "KEY")]
+    #[arg(long, value_name = "KEY", allow_negative_numbers = true)]
     pub(crate) to: Option<String>,
     /// The maximum number of items. Defaults to all.
     #[arg(long, value_name = "N")]
@@ -128,7 +168,7 @@ pub(crate) struct Scan {
 #[derive(Debug, Args)]
 pub(crate) struct Export {
     #[command(flatten)]
-    pub(crate) items: Scan,
+    pub(crate) items: Selection,
     /// The file format.
     #[arg(long, value_enum, default_value_t = FileFormat::Json, value_name = "FORMAT")]
     pub(crate) format: FileFormat,

@@ -1,75 +1,10 @@
-//! The arguments of the commands on tables, links, members, regions and conflicts.
+//! The arguments of the commands on links, members, regions and conflicts.
 
 use std::time::Duration;
 
 use clap::{Args, Subcommand};
 
-use super::StrategyArgs;
 use crate::client::Address;
-
-/// The action on tables. The default lists them.
-#[derive(Debug, Args)]
-pub(crate) struct TablesArgs {
-    #[command(subcommand)]
-    pub(crate) action: Option<TablesSubcommand>,
-}
-
-#[derive(Debug, Subcommand)]
-pub(crate) enum TablesSubcommand {
-    /// List all tables.
-    List,
-    /// Show a table's definition.
-    Show {
-        /// The table's name.
-        name: String,
-    },
-    /// Create a table. Repeating the same definition changes nothing.
-    #[command(visible_alias = "create")]
-    Define(Define),
-    /// Change a table's strategy or default consistency while it is in use.
-    Alter(Alter),
-    /// Drop a table and all its items.
-    Drop {
-        /// The table's name.
-        name: String,
-    },
-}
-
-/// A table's definition. The region chooses the defaults.
-#[derive(Debug, Args)]
-pub(crate) struct Define {
-    /// The table's name.
-    pub(crate) name: String,
-    /// The data type of its items: register, counter, …
-    #[arg(long, value_name = "TYPE")]
-    pub(crate) r#type: String,
-    /// The rule that resolves concurrent writes: `last_write_wins`, merge, …
-    #[arg(long, value_name = "NAME")]
-    pub(crate) resolver: Option<String>,
-    /// The regions that store the table.
-    #[arg(long, value_delimiter = ',', value_name = "A,B,C")]
-    pub(crate) regions: Option<Vec<String>>,
-    /// The default consistency of reads.
-    #[arg(long, value_name = "LEVEL")]
-    pub(crate) consistency: Option<String>,
-    /// Resolvers for single fields of a document, as a JSON object.
-    #[arg(long, value_name = "JSON")]
-    pub(crate) fields: Option<String>,
-    #[command(flatten)]
-    pub(crate) strategy: StrategyArgs,
-}
-
-/// The changes to a table. Everything else stays as it is.
-#[derive(Debug, Args)]
-pub(crate) struct Alter {
-    /// The table's name.
-    pub(crate) name: String,
-    /// The default consistency of reads.
-    #[arg(long, value_name = "LEVEL")]
-    pub(crate) consistency: Option<String>,
-    #[command(flatten)]
-    pub(crate) strategy: StrategyArgs,
-}
 
 /// The action on links. The default lists them.
 #[derive(Debug, Args)]

@@ -5,7 +5,7 @@ use serde_json::Value;
 
 const HEADING: &str = "Replication strategy";
 
-const LEADER_FOLLOWER: [&str; 4] = ["home", "acks", "followers", "failover_after_ms"];
+const LEADER_FOLLOWER: [&str; 5] = ["home", "group", "acks", "followers", "failover_after_ms"];
 
 /// A strategy. The options imply the mode, and the region checks their values.
 #[derive(Debug, Default, Args)]
@@ -17,6 +17,10 @@ pub(crate) struct StrategyArgs {
     /// Leader-follower: the region that accepts the writes.
     #[arg(long, value_name = "REGION", help_heading = HEADING)]
     pub(crate) home: Option<String>,
+    /// Leader-follower: a group of tables that move together, so that one transaction can write them all.
+    /// An empty name leaves the group.
+    #[arg(long, value_name = "NAME", help_heading = HEADING)]
+    pub(crate) group: Option<String>,
     /// Leader-follower: a write waits for no follower (`async`), some (`semi_sync`) or all (`sync`).
     #[arg(long, value_name = "ACKS", help_heading = HEADING)]
     pub(crate) acks: Option<String>,

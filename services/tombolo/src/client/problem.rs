@@ -22,6 +22,8 @@ struct Details {
     code: String,
     detail: String,
     outcome: String,
+    /// The refused entry of a call on several items, from 0.
+    index: Option<u64>,
 }
 
 impl ProblemReply {
@@ -37,6 +39,16 @@ impl ProblemReply {
         self.details.as_deref().map(|details| details.code.as_str())
     }
 
+    /// Returns true if the request itself is at fault, and not the region's state.
+    pub(crate) fn is_final(&self) -> bool {
+        self.status < 500 && self.status != 429
+    }
+
+    /// Returns true if the region or another member runs a release that lacks the call.
+    pub(crate) fn is_of_older_release(&self) -> bool {
+        matches!(self.code(), Some("no_such_route" | "upgrade_needed"))
+    }
+
     pub(crate) fn with_retry_after(self, retry_after: Option<Duration>) -> Self {
         Self { retry_after, ..self }
     }
@@ -45,7 +57,7 @@ impl ProblemReply {
 /// Shows the detail, which stands alone, and then the code. The title would only repeat the detail.
 impl fmt::Display for ProblemReply {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Some(Details { code, detail, outcome }) = self.details.as_deref() else {
+        let Some(Details { code, detail, outcome, index }) = self.details.as_deref() else {
             let status = self.status;
             return write!(
                 f,
@@ -57,6 +69,9 @@ impl fmt::Display for ProblemReply {
             "unknown" if !detail.contains("outcome is unknown") => "; the outcome is unknown",
             _ => "",
         };
+        if let Some(index) = index {
+            write!(f, "entry {index} (from 0): ")?;
+        }
         write!(f, "{}{outcome} ({})", plain(detail), plain(code))
     }
 }

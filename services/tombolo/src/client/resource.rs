@@ -18,9 +18,13 @@ impl Resource {
         Self { path: path.to_owned(), query: String::new() }
     }
 
+    pub(crate) fn table(name: &str) -> Self {
+        Self::at("/v1/tables").segment(name)
+    }
+
     /// Addresses an item. A key that a proxy might rewrite goes into the query.
     pub(crate) fn item(table: &str, key: &str) -> Self {
-        let table = Self::at("/v1/tables").segment(table);
+        let table = Self::table(table);
         if is_rewritten(key) {
             table.segment("item").with("key", key)
         } else {

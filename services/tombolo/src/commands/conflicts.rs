@@ -19,6 +19,8 @@ struct Conflict<'a> {
     id: String,
     table: String,
     key: String,
+    /// The field of a document or the element of a set; empty for the item itself.
+    path: Option<String>,
     #[serde(borrow)]
     kept: Side<'a>,
     #[serde(borrow)]
@@ -47,18 +49,19 @@ impl Side<'_> {
     }
 }
 
-fn grid() -> Grid<6> {
-    Grid::new(["TABLE", "KEY", "KEPT", "LOST", "STATE", "ID"])
+fn grid() -> Grid<7> {
+    Grid::new(["TABLE", "KEY", "PATH", "KEPT", "LOST", "STATE", "ID"]).optional("PATH")
 }
 
-fn row(conflict: &RawValue) -> Result<[String; 6], CliError> {
+fn row(conflict: &RawValue) -> Result<[String; 7], CliError> {
     let read = serde_json::from_str::<Conflict<'_>>(conflict.get());
     let read = read.map_err(|error| CliError::BadResponse {
         url: "/v1/conflicts".to_owned(),
         detail: error.to_string(),
     })?;
-    let Conflict { id, table, key, kept, lost, state } = read;
-    Ok([plain(&table), plain(&key), kept.cell(), lost.cell(), plain(&state), plain(&id)])
+    let Conflict { id, table, key, path, kept, lost, state } = read;
+    let path = brief(&path.unwrap_or_default());
+    Ok([plain(&table), plain(&key), path, kept.cell(), lost.cell(), plain(&state), plain(&id)])
 }
 
 pub(super) fn run(cx: &mut CommandContext<'_>, arguments: &ConflictsArgs) -> Result<(), CliError> {
@@ -108,13 +111,16 @@ mod tests {
 
     #[test]
     fn a_conflict_shows_both_sides_and_where_they_were_written() {
-        let conflict = r#"{"id":"c1","table":"users","key":"alice","path":null,
+        let conflict = r#"{"id":"c1","table":"users","key":"alice","path":"/name",
             "kept":{"value":"new","region":"eu-west","written_at":""},
             "lost":{"value":null,"region":"us-east","written_at":""},
             "resolver":"last_write_wins","reason":"later","state":"open"}"#;
         let conflict: &RawValue = serde_json::from_str(conflict).unwrap();
         let row = row(conflict).unwrap();
-        assert_eq!(row, ["users", "alice", "\"new\" (eu-west)", "null (us-east)", "open", "c1"]);
+        assert_eq!(
+            row,
+            ["users", "alice", "/name", "\"new\" (eu-west)", "null (us-east)", "open", "c1"]
+        );
         let deletion = r#"{"deleted":true,"region":"us-east"}"#;
         assert_eq!(serde_json::from_str::<Side<'_>>(deletion).unwrap().cell(), "- (us-east)");
     }

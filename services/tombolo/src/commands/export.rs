@@ -9,10 +9,12 @@ use std::io::{self, BufRead as _, BufReader, BufWriter, Seek as _, Write as _};
 use indicatif::ProgressBar;
 use serde_json::value::RawValue;
 
+use super::tables::Definition;
 use super::{CommandContext, scan};
 use crate::cli::{Export, FileFormat};
+use crate::client::Resource;
 use crate::failure::CliError;
-use crate::files::{Columns, FileItem};
+use crate::files::{Columns, FileItem, ItemExpiry};
 use crate::output::progress;
 
 pub(super) fn run(cx: &mut CommandContext<'_>, arguments: &Export) -> Result<(), CliError> {
@@ -50,11 +52,18 @@ fn for_each_item(
     // A progress count would garble items printed to the same terminal.
     let bar = if cx.printer.is_terminal() { ProgressBar::hidden() } else { progress(None) };
     let mut seen = 0;
-    let mut pages = scan::pages(&arguments.items);
+    let table = &arguments.items.table;
+    let has_default_ttl = Definition::fetch(cx, table)?.ttl_ms.is_some();
+    let mut pages = scan::pages(&arguments.items, Resource::table(table).segment("items"));
     while let Some(page) = pages.next_page(&cx.client, &cx.options.url)? {
         seen += page.len();
         for item in page {
-            visit(cx, &FileItem::from_response(&item)?)?;
+            let mut item = FileItem::from_response(&item)?;
+            // The lack of a deadline needs a mark only where a load would apply a default.
+            if item.expiry == ItemExpiry::Never && !has_default_ttl {
+                item.expiry = ItemExpiry::Unnamed;
+            }
+            visit(cx, &item)?;
         }
         bar.set_message(format!("{seen} items"));
         bar.tick();

@@ -1,10 +1,12 @@
 //! `tombolo failover`: shows or moves the home of a leader-follower table, or moves all tables of a home.
 
+mod restore;
+
 use std::collections::BTreeSet;
 
 use serde::{Deserialize, Deserializer};
-use serde_json::json;
 use serde_json::value::RawValue;
+use serde_json::{Value, json};
 
 use super::CommandContext;
 use crate::cli::{Failover, Format};
@@ -15,6 +17,10 @@ use crate::output::{Grid, brief, plain};
 #[derive(Debug, Deserialize)]
 struct Reign {
     table: String,
+    group: Option<String>,
+    /// The tables of the group, this one included.
+    #[serde(default)]
+    group_tables: Vec<String>,
     home: String,
     epoch: u64,
     state: String,
@@ -50,6 +56,8 @@ struct Stranded {
     written_at: String,
     #[serde(default, deserialize_with = "including_null")]
     value: Option<Box<RawValue>>,
+    /// The time to live that repeats the write: a number, or `"none"`.
+    ttl_ms: Option<Value>,
 }
 
 fn including_null<'de, D: Deserializer<'de>>(value: D) -> Result<Option<Box<RawValue>>, D::Error> {
@@ -60,7 +68,7 @@ pub(super) fn run(cx: &mut CommandContext<'_>, arguments: &Failover) -> Result<(
     let Failover { table, from, to, dry_run, unplanned, force, restore } = arguments;
     let admin = cx.options.admin();
     let kind = if *unplanned || *force { "unplanned" } else { "planned" };
-    let home = |table| Resource::at("/v1/tables").segment(table).segment("home");
+    let home = |table| Resource::table(table).segment("home");
     let call = match (table, to) {
         (Some(table), None) => RestCall::new("GET", &admin, home(table)),
         (Some(table), Some(to)) => {
@@ -75,7 +83,7 @@ pub(super) fn run(cx: &mut CommandContext<'_>, arguments: &Failover) -> Result<(
     };
     let reply = cx.client.send(call).map_err(|failure| advise(failure, arguments, &admin))?;
     if let Some(change) = restore {
-        return restore_void(cx, &reply.read()?, change);
+        return restore::run(cx, reply.read()?, change);
     }
     if cx.printer.format == Format::Json {
         return Ok(cx.printer.line(&reply.body)?);
@@ -85,33 +93,6 @@ pub(super) fn run(cx: &mut CommandContext<'_>, arguments: &Failover) -> Result<(
         return Ok(cx.printer.line(&format!("no table has {} as its home", plain(from)))?);
     }
     Ok(write(&reigns, *dry_run, cx.printer.out())?)
-}
-
-/// Repeats the void write `change` under a key of its own, so that a second restore changes nothing.
-fn restore_void(cx: &mut CommandContext<'_>, reign: &Reign, change: &str) -> Result<(), CliError> {
-    let write = reign.stranded.iter().find(|write| write.void && write.change == change);
-    let method = write.and_then(|write| {
-        ["PUT", "PATCH", "DELETE"].into_iter().find(|it| write.method.as_deref() == Some(it))
-    });
-    let (Some(write), Some(method)) = (write, method) else {
-        let (table, change) = (plain(&reign.table), plain(change));
-        let detail = format!(
-            "table {table} has no void write {change} to restore in this region; `tombolo failover \
-             {table}` lists them"
-        );
-        return Err(CliError::Usage { detail });
-    };
-    let mut call = RestCall::new(method, &cx.options.url, Resource::item(&reign.table, &write.key))
-        .headers(vec![("Idempotency-Key", format!("restore-{change}"))]);
-    if let Some(value) = &write.value {
-        call = call.json(value.get());
-    }
-    cx.client.send(call)?;
-    let line = match cx.printer.format {
-        Format::Json => json!({"key": write.key, "restored": change}).to_string(),
-        Format::Table => format!("{} restored", plain(&write.key)),
-    };
-    Ok(cx.printer.line(&line)?)
 }
 
 /// Adds the operator's next step to a failure, if there is one.
@@ -166,7 +147,9 @@ fn write(reigns: &[Reign], dry_run: bool, out: &mut impl std::io::Write) -> std:
     for it in reigns.iter().filter(|it| !it.stranded.is_empty()) {
         let mut grid =
             Grid::new(["STRANDED KEY", "WRITTEN AT", "WRITTEN IN", "VALUE", "EFFECT", "CHANGE"]);
-        for Stranded { key, change, void, method, written_in, written_at, value } in &it.stranded {
+        for Stranded { key, change, void, method, written_in, written_at, value, .. } in
+            &it.stranded
+        {
             let value = match (value, method.as_deref()) {
                 (Some(value), _) => brief(value.get()),
                 (None, Some("DELETE")) => "(deleted)".to_owned(),
@@ -198,6 +181,9 @@ fn write(reigns: &[Reign], dry_run: bool, out: &mut impl std::io::Write) -> std:
                 .as_ref()
                 .map(|reason| format!("home region {} is unavailable: {reason}", it.home)),
         );
+        let together =
+            |group| format!("group {group} moves together: {}", it.group_tables.join(", "));
+        notes.extend(it.group.as_ref().map(together));
         notes.extend(it.note.clone());
     }
     notes.iter().try_for_each(|note| writeln!(out, "note: {}", plain(note)))

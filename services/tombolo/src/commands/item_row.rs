@@ -5,6 +5,9 @@ use serde_json::value::RawValue;
 
 use crate::output::{Grid, brief, plain};
 
+/// The name of a column that only items with a deadline bring.
+pub(super) const EXPIRES_AT: &str = "EXPIRES AT";
+
 /// The displayed fields of an item.
 #[derive(Debug, Deserialize)]
 pub(super) struct ListedItem<'a> {
@@ -15,6 +18,9 @@ pub(super) struct ListedItem<'a> {
     siblings: Option<&'a RawValue>,
     written_at: Option<String>,
     written_in: Option<String>,
+    expires_at: Option<String>,
+    #[serde(default)]
+    deleted: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -25,15 +31,16 @@ pub(super) enum ValueLength {
 }
 
 /// Returns an empty table of items.
-pub(super) fn items() -> Grid<4> {
-    Grid::new(["KEY", "WRITTEN AT", "WRITTEN IN", "VALUE"])
+pub(super) fn items() -> Grid<5> {
+    Grid::new(["KEY", "WRITTEN AT", "WRITTEN IN", EXPIRES_AT, "VALUE"]).optional(EXPIRES_AT)
 }
 
 impl ListedItem<'_> {
-    pub(super) fn row(self, length: ValueLength) -> [String; 4] {
+    pub(super) fn row(self, length: ValueLength) -> [String; 5] {
         let value = match (self.value, self.siblings) {
             (Some(value), _) => value.get(),
             (None, Some(siblings)) => siblings.get(),
+            (None, None) if self.deleted => "-",
             // The parser reads both an absent value and null as `None`.
             (None, None) => "null",
         };
@@ -42,7 +49,13 @@ impl ListedItem<'_> {
             ValueLength::Brief => brief(value),
         };
         let or_empty = |text: Option<String>| plain(&text.unwrap_or_default());
-        [plain(&self.key), or_empty(self.written_at), or_empty(self.written_in), value]
+        [
+            plain(&self.key),
+            or_empty(self.written_at),
+            or_empty(self.written_in),
+            or_empty(self.expires_at),
+            value,
+        ]
     }
 }
 
@@ -50,15 +63,15 @@ impl ListedItem<'_> {
 mod tests {
     use super::*;
 
-    fn row(json: &str) -> [String; 4] {
+    fn row(json: &str) -> [String; 5] {
         serde_json::from_str::<ListedItem<'_>>(json).unwrap().row(ValueLength::Whole)
     }
 
     #[test]
     fn a_value_is_shown_as_it_was_sent() {
         let item = r#"{"key":"a\nb","value":1.50,"version":"AQ","written_in":"us-east"}"#;
-        assert_eq!(row(item), ["a\\u{a}b", "", "us-east", "1.50"]);
-        assert_eq!(row(r#"{"key":"a","value":null}"#), ["a", "", "", "null"]);
-        assert_eq!(row(r#"{"key":"a","siblings":[{"value":1}]}"#)[3], r#"[{"value":1}]"#);
+        assert_eq!(row(item), ["a\\u{a}b", "", "us-east", "", "1.50"]);
+        assert_eq!(row(r#"{"key":"a","value":null}"#), ["a", "", "", "", "null"]);
+        assert_eq!(row(r#"{"key":"a","siblings":[{"value":1}]}"#)[4], r#"[{"value":1}]"#);
     }
 }

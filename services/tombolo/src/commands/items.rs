@@ -1,11 +1,12 @@
-//! `tombolo get`, `put`, `patch` and `delete` act on one item.
+//! `tombolo get`, `put`, `patch` and `delete` act on items by their keys.
 
 use serde::Deserialize;
 use serde_json::json;
 
-use super::item_row::{self, ListedItem, ValueLength};
-use super::{CommandContext, load, value};
-use crate::cli::{Delete, Format, Get, Patch, Put};
+use super::item_row::{self, EXPIRES_AT, ListedItem, ValueLength};
+use super::value::{self, ValueKind};
+use super::{CommandContext, load};
+use crate::cli::{Delete, Format, Get, Patch, Put, TimeToLive};
 use crate::client::{Resource, RestCall};
 use crate::failure::CliError;
 use crate::output::{Grid, plain};
@@ -15,10 +16,12 @@ use crate::output::{Grid, plain};
 struct Written {
     key: String,
     version: String,
+    expires_at: Option<String>,
 }
 
 pub(super) fn get(cx: &mut CommandContext<'_>, arguments: &Get) -> Result<(), CliError> {
-    let resource = Resource::item(&arguments.table, &arguments.key);
+    let [key] = &arguments.keys[..] else { return get_several(cx, arguments) };
+    let resource = Resource::item(&arguments.table, key);
     let resource = resource.with_all(&arguments.reading.parameters());
     let reply = cx.client.send(RestCall::new("GET", &cx.options.url, resource))?;
     if cx.printer.format == Format::Json {
@@ -27,6 +30,31 @@ pub(super) fn get(cx: &mut CommandContext<'_>, arguments: &Get) -> Result<(), Cl
     let mut grid = item_row::items();
     grid.row(reply.read::<ListedItem<'_>>()?.row(ValueLength::Whole));
     Ok(cx.printer.grid(&mut grid)?)
+}
+
+/// Prints the items that exist, with `-o json` one per line. Fails afterwards if any is missing.
+fn get_several(cx: &mut CommandContext<'_>, arguments: &Get) -> Result<(), CliError> {
+    let Get { table, keys, reading } = arguments;
+    let wanted = keys.iter().map(String::as_str);
+    let call = RestCall::read_items(&cx.options.url, table, wanted, &reading.parameters());
+    let reply = cx.client.send(call)?;
+    let (mut grid, mut missing) = (item_row::items(), Vec::new());
+    for (key, item) in keys.iter().zip(reply.items(keys.len())?) {
+        match (item.get(), cx.printer.format) {
+            ("null", _) => missing.push(key.clone()),
+            (item, Format::Json) => cx.printer.line(item)?,
+            (item, Format::Table) => {
+                grid.row(reply.parse::<ListedItem<'_>>(item)?.row(ValueLength::Whole));
+            }
+        }
+    }
+    if cx.printer.format == Format::Table {
+        cx.printer.grid(&mut grid)?;
+    }
+    if missing.is_empty() {
+        return Ok(());
+    }
+    Err(CliError::Missing { table: table.clone(), keys: missing })
 }
 
 pub(super) fn put(cx: &mut CommandContext<'_>, arguments: &Put) -> Result<(), CliError> {
@@ -38,32 +66,37 @@ pub(super) fn put(cx: &mut CommandContext<'_>, arguments: &Put) -> Result<(), Cl
         let detail = "put needs a key and a value, or --from FILE".to_owned();
         return Err(CliError::Usage { detail });
     };
-    let value = value::read(value, arguments.string)?;
-    let call = load::put(&cx.options.url, arguments, key, value);
-    let reply = cx.client.send(call)?;
+    let value =
+        value::read(value, if arguments.string { ValueKind::Text } else { ValueKind::Json })?;
+    let resource = Resource::item(&arguments.table, key).with_all(&arguments.writing.parameters());
+    let resource = resource.with_all(arguments.ttl.map(TimeToLive::parameter).as_slice());
+    let call = RestCall::new("PUT", &cx.options.url, resource).headers(arguments.writing.headers());
+    let reply = cx.client.send(call.json(value))?;
     if cx.printer.format == Format::Json {
         return Ok(cx.printer.line(&reply.body)?);
     }
-    let Written { key, version } = reply.read()?;
+    let Written { key, version, expires_at } = reply.read()?;
     let done = if reply.status == 201 { "created" } else { "replaced" };
-    Ok(cx.printer.line(&format!("{} {done}, version {}", plain(&key), plain(&version)))?)
+    let expiry = expires_at.map(|at| format!(", expires at {}", plain(&at))).unwrap_or_default();
+    Ok(cx.printer.line(&format!("{} {done}{expiry}, version {}", plain(&key), plain(&version)))?)
 }
 
 pub(super) fn patch(cx: &mut CommandContext<'_>, arguments: &Patch) -> Result<(), CliError> {
-    let Patch { table, key, operations, merge, writing } = arguments;
+    let Patch { table, key, operations, merge, ttl, writing } = arguments;
     let resource = Resource::item(table, key).with_all(&writing.parameters());
+    let resource = resource.with_all(ttl.map(TimeToLive::parameter).as_slice());
     let media = if *merge { "application/merge-patch+json" } else { "application/json" };
     let call = RestCall::new("PATCH", &cx.options.url, resource)
         .headers(writing.headers())
-        .body(media, value::read(operations, false)?);
+        .body(media, value::read(operations, ValueKind::Structure)?);
     let reply = cx.client.send(call)?;
     if cx.printer.format == Format::Json {
         return Ok(cx.printer.line(&reply.body)?);
     }
     // The response to a patch omits the time and the region.
-    let [key, _, _, value] = reply.read::<ListedItem<'_>>()?.row(ValueLength::Whole);
-    let mut grid = Grid::new(["KEY", "VALUE"]);
-    grid.row([key, value]);
+    let [key, _, _, expires_at, value] = reply.read::<ListedItem<'_>>()?.row(ValueLength::Whole);
+    let mut grid = Grid::new(["KEY", EXPIRES_AT, "VALUE"]).optional(EXPIRES_AT);
+    grid.row([key, expires_at, value]);
     Ok(cx.printer.grid(&mut grid)?)
 }
 

@@ -1,35 +1,35 @@
-//! `tombolo put TABLE --from FILE` writes the items of a file concurrently.
+//! `tombolo put TABLE --from FILE` writes the items of a file in concurrent batches.
 //!
 //! The first pass checks the whole file, so that a faulty file changes nothing. The second pass writes. Items
 //! of one key are written in file order; others may overtake each other. If the region refuses an item, the
 //! load reports its line and continues. If the region is overloaded, the load retries for a while. If it
 //! stays so, is full, or cannot be reached, the load stops; [`writer`] explains why it can be repeated. A
-//! session needs each response's token for the next write, so it makes all writes sequential.
+//! session needs each response's token for the next write, so it makes all batches sequential.
 
+mod batch;
+mod lanes;
 mod preview;
 mod progress;
 mod retry;
 mod writer;
 
-use std::hash::{DefaultHasher, Hash as _, Hasher as _};
-use std::io::{self, Write as _};
 use std::path::Path;
-use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
+use std::sync::mpsc::sync_channel;
 use std::thread;
 
+use self::batch::BatchWriter;
+use self::lanes::Lanes;
 use self::progress::LoadProgress;
-use self::retry::with_retries;
-pub(super) use self::writer::put;
 use self::writer::{WriteMode, Writer};
 use super::CommandContext;
+use super::tables::Definition;
 use crate::cli::Put;
 use crate::failure::CliError;
-use crate::files::{FileItem, ItemFile, SeenKeys};
+use crate::files::{ItemFile, SeenKeys};
+use crate::output::print_note;
 
-/// The number of concurrent writes.
+/// The number of concurrent requests.
 pub(super) const JOBS: usize = 8;
-/// The queue capacity of each writer thread.
-const QUEUE: usize = 4;
 
 pub(super) fn run(
     cx: &mut CommandContext<'_>,
@@ -41,23 +41,25 @@ pub(super) fn run(
         return preview::show(cx, &mut source);
     }
     // Fetch the table first: it must exist, and its definition decides the write mode.
-    let mode = WriteMode::of_table(&cx.client, &cx.options.url, &arguments.table)?;
+    let table = Definition::fetch(cx, &arguments.table)?;
+    let (mode, has_default_ttl) = (WriteMode::of(&table), table.ttl_ms.is_some());
     let mut source = ItemFile::open(file, arguments.loading.options())?;
     check(&source, mode)?;
     let progress = LoadProgress::new(source.bar());
     let jobs = if cx.options.session.is_some() { 1 } else { JOBS };
-    let writer = Writer { client: &cx.client, url: &cx.options.url, arguments, mode };
+    let single =
+        Writer { client: &cx.client, url: &cx.options.url, arguments, mode, has_default_ttl };
+    let writer = BatchWriter::new(single, &progress);
     let read = thread::scope(|scope| {
-        let mut queues = Vec::new();
-        for _ in 0..jobs {
-            let (queue, items) = sync_channel(QUEUE);
-            queues.push(queue);
-            let (writer, progress) = (&writer, &progress);
-            scope.spawn(move || write_all(writer, &items, progress));
-        }
-        let read = distribute(&source, &queues, &progress);
+        let mut lanes = Lanes::new((0..jobs).map(|_| {
+            let ((queue, batches), writer) = (sync_channel(1), &writer);
+            scope.spawn(move || batches.into_iter().for_each(|items| writer.write(items)));
+            queue
+        }));
+        let read = distribute(&source, &mut lanes, &progress);
+        lanes.flush();
         if read.is_ok() && !progress.is_stopped() {
-            follow(&mut source, mode, &queues, &progress);
+            follow(&mut source, mode, &mut lanes, &progress);
         }
         read
     });
@@ -90,15 +92,10 @@ fn check(source: &ItemFile, mode: WriteMode) -> Result<(), CliError> {
     Ok(())
 }
 
-fn print_note(note: &str) {
-    // A failed write to standard error cannot be reported.
-    writeln!(io::stderr(), "tombolo: {note}").ok();
-}
-
 /// The second pass: hands each item to the thread that writes its key, until the load is over.
 fn distribute(
     source: &ItemFile,
-    queues: &[SyncSender<FileItem>],
+    lanes: &mut Lanes,
     progress: &LoadProgress,
 ) -> Result<(), CliError> {
     let mut items = source.items()?;
@@ -106,20 +103,13 @@ fn distribute(
     while !progress.is_stopped() {
         let Some(item) = items.next_item()? else { break };
         progress.count_read();
-        if queue_for(queues, &item).send(item).is_err() {
-            break;
-        }
+        lanes.push(item);
     }
     Ok(())
 }
 
 /// After the second pass: writes each further line of a stream when it comes.
-fn follow(
-    source: &mut ItemFile,
-    mode: WriteMode,
-    queues: &[SyncSender<FileItem>],
-    progress: &LoadProgress,
-) {
+fn follow(source: &mut ItemFile, mode: WriteMode, lanes: &mut Lanes, progress: &LoadProgress) {
     if source.is_stream() {
         print_note("the input is still open; writing further lines as they arrive");
     }
@@ -128,31 +118,11 @@ fn follow(
         progress.count_read();
         match item.and_then(|item| mode.check(&item).map(|()| item)) {
             Err(error) => progress.refused(&source.error(error)),
-            Ok(item) => {
-                if queue_for(queues, &item).send(item).is_err() {
-                    break;
-                }
-            }
+            Ok(item) => lanes.push(item),
+        }
+        if !source.has_line() {
+            lanes.flush();
         }
     }
-}
-
-fn queue_for<'a>(queues: &'a [SyncSender<FileItem>], item: &FileItem) -> &'a SyncSender<FileItem> {
-    let mut hasher = DefaultHasher::new();
-    item.key.hash(&mut hasher);
-    let [.., low, last] = hasher.finish().to_be_bytes();
-    &queues[usize::from(u16::from_be_bytes([low, last])) % queues.len()]
-}
-
-fn write_all(writer: &Writer<'_>, items: &Receiver<FileItem>, progress: &LoadProgress) {
-    for item in items {
-        if progress.is_stopped() {
-            progress.count_abandoned(item.at);
-            continue;
-        }
-        match with_retries(|| writer.write(&item), |pause| progress.continues_after(pause)) {
-            Ok(outcome) => progress.wrote(&item, outcome),
-            Err(failure) => progress.failed(item.at, &failure),
-        }
-    }
+    lanes.flush();
 }

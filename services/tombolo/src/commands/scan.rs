@@ -7,30 +7,36 @@ use serde_json::value::RawValue;
 use super::CommandContext;
 use super::item_row::{self, ListedItem, ValueLength};
 use super::pages::Paginator;
-use crate::cli::{Format, Scan};
+use crate::cli::{Format, Scan, Selection};
 use crate::client::Resource;
 use crate::failure::CliError;
-use crate::output::progress;
+use crate::output::{Grid, progress};
 
 /// The number of items per request.
 const PAGE_ITEMS: u64 = 1_000;
 
 pub(super) fn run(cx: &mut CommandContext<'_>, arguments: &Scan) -> Result<(), CliError> {
-    let mut grid = item_row::items();
+    let (mut grid, mut keys) = (item_row::items(), Grid::new(["KEY"]));
     // A progress count would garble items printed to the same terminal.
     let bar = (!cx.printer.is_terminal()).then(|| progress(None));
     let mut seen = 0;
-    let mut pages = pages(arguments);
+    let mut pages = pages(&arguments.items, listing(arguments));
     while let Some(page) = pages.next_page(&cx.client, &cx.options.url)? {
         seen += page.len();
         for item in page {
             match cx.printer.format {
                 Format::Json => cx.printer.line(item.get())?,
+                Format::Table if arguments.keys_only => {
+                    let [key, ..] = row(&item)?;
+                    keys.row([key]);
+                }
                 Format::Table => grid.row(row(&item)?),
             }
         }
-        if cx.printer.format == Format::Table {
-            cx.printer.grid(&mut grid)?;
+        match cx.printer.format {
+            Format::Json => {}
+            Format::Table if arguments.keys_only => cx.printer.grid(&mut keys)?,
+            Format::Table => cx.printer.grid(&mut grid)?,
         }
         cx.printer.flush()?;
         if let Some(bar) = &bar {
@@ -44,10 +50,24 @@ pub(super) fn run(cx: &mut CommandContext<'_>, arguments: &Scan) -> Result<(), C
     Ok(())
 }
 
-/// Returns the pages of the items that `arguments` select.
-pub(super) fn pages(arguments: &Scan) -> Paginator {
+/// Addresses the table's items or its index, in the order and the form that `arguments` ask for.
+fn listing(arguments: &Scan) -> Resource {
+    let table = Resource::table(&arguments.items.table);
+    let list = match &arguments.index {
+        Some(index) => table.segment("indexes").segment(index),
+        None => table.segment("items"),
+    };
+    let list = arguments.equal.iter().fold(list, |list, value| list.with("equal", value));
+    let flags = [("reverse", arguments.reverse), ("keys_only", arguments.keys_only)];
+    flags
+        .into_iter()
+        .filter(|(_, is_set)| *is_set)
+        .fold(list, |list, (name, _)| list.with(name, "true"))
+}
+
+/// Returns the pages of the items of `resource` that `arguments` select.
+pub(super) fn pages(arguments: &Selection, mut resource: Resource) -> Paginator {
     let bounds = [("prefix", &arguments.prefix), ("from", &arguments.from), ("to", &arguments.to)];
-    let mut resource = Resource::at("/v1/tables").segment(&arguments.table).segment("items");
     for (name, bound) in bounds {
         resource = bound.iter().fold(resource, |resource, bound| resource.with(name, bound));
     }
@@ -55,7 +75,7 @@ pub(super) fn pages(arguments: &Scan) -> Paginator {
     Paginator::new(resource, PAGE_ITEMS, arguments.limit)
 }
 
-fn row(item: &RawValue) -> Result<[String; 4], CliError> {
+fn row(item: &RawValue) -> Result<[String; 5], CliError> {
     let shown = serde_json::from_str::<ListedItem<'_>>(item.get());
     let shown = shown.map_err(|error| CliError::BadResponse {
         url: "the scan".to_owned(),

@@ -1,12 +1,15 @@
 //! `tombolo tables` lists, shows, defines, alters and drops tables.
 
+mod schema;
 mod strategy;
+
+use std::collections::BTreeMap;
 
 use serde::Deserialize;
 use serde_json::{Map, Value, json};
 
 use super::CommandContext;
-use crate::cli::{Alter, Define, Format, TablesArgs, TablesSubcommand};
+use crate::cli::{Alter, Define, Format, TablesArgs, TablesSubcommand, TimeToLive};
 use crate::client::{Resource, RestCall, RestReply};
 use crate::failure::CliError;
 use crate::output::{Grid, plain};
@@ -16,42 +19,64 @@ struct List {
     tables: Vec<Definition>,
 }
 
-#[derive(Deserialize)]
-struct Definition {
+/// A table as a region shows it.
+#[derive(Debug, Default, Deserialize)]
+#[serde(default)]
+pub(super) struct Definition {
     name: String,
-    r#type: String,
-    resolver: String,
+    pub(super) r#type: String,
+    pub(super) resolver: String,
     strategy: strategy::StrategyFields,
     regions: Vec<String>,
     consistency: String,
+    pub(super) ttl_ms: Option<u64>,
+    fields: Option<BTreeMap<String, schema::Field>>,
+    indexes: BTreeMap<String, schema::Index>,
+}
+
+impl Definition {
+    pub(super) fn fetch(cx: &CommandContext<'_>, table: &str) -> Result<Self, CliError> {
+        send(cx, "GET", Resource::table(table))?.read()
+    }
 }
 
 pub(super) fn run(cx: &mut CommandContext<'_>, arguments: &TablesArgs) -> Result<(), CliError> {
-    let all = || Resource::at("/v1/tables");
+    let indexes = |name| Resource::table(name).segment("indexes");
     match arguments.action.as_ref().unwrap_or(&TablesSubcommand::List) {
         TablesSubcommand::List => {
-            let reply = send(cx, "GET", all())?;
-            show(cx, &reply, |reply| Ok(reply.read::<List>()?.tables))
+            let reply = send(cx, "GET", Resource::at("/v1/tables"))?;
+            match cx.printer.format {
+                Format::Json => Ok(cx.printer.line(&reply.body)?),
+                Format::Table => print_rows(cx, &reply.read::<List>()?.tables),
+            }
         }
         TablesSubcommand::Show { name } => {
-            let reply = send(cx, "GET", all().segment(name))?;
-            show(cx, &reply, |reply| Ok(vec![reply.read()?]))
+            let reply = send(cx, "GET", Resource::table(name))?;
+            if cx.printer.format == Format::Json || reply.read::<Definition>()?.indexes.is_empty() {
+                return show(cx, &reply, None);
+            }
+            let progress = send(cx, "GET", indexes(name))?;
+            show(cx, &reply, Some(&progress))
+        }
+        TablesSubcommand::Indexes { name } => {
+            let reply = send(cx, "GET", indexes(name))?;
+            match cx.printer.format {
+                Format::Json => Ok(cx.printer.line(&reply.body)?),
+                Format::Table => schema::print_progress(&mut cx.printer, &reply),
+            }
         }
         TablesSubcommand::Define(define) => {
-            let call = RestCall::new("PUT", &cx.options.url, all().segment(&define.name));
-            let call = call.json(definition(define)?.to_string());
-            let reply = cx.client.send(call)?;
-            show(cx, &reply, |reply| Ok(vec![reply.read()?]))
+            let call = RestCall::new("PUT", &cx.options.url, Resource::table(&define.name));
+            let reply = cx.client.send(call.json(definition(define)?.to_string()))?;
+            show(cx, &reply, None)
         }
         TablesSubcommand::Alter(alter) => {
-            let table = all().segment(&alter.name);
-            let body = alteration(alter)?.to_string();
-            let reply =
-                cx.client.send(RestCall::new("PATCH", &cx.options.url, table).json(body))?;
-            show(cx, &reply, |reply| Ok(vec![reply.read()?]))
+            let call = RestCall::new("PATCH", &cx.options.url, Resource::table(&alter.name));
+            let reply = cx.client.send(call.json(alteration(alter)?.to_string()))?;
+            show(cx, &reply, None)
         }
         TablesSubcommand::Drop { name } => {
-            send(cx, "DELETE", all().segment(name))?;
+            send(cx, "DELETE", Resource::table(name))?;
             let line = match cx.printer.format {
                 Format::Json => json!({"name": name, "dropped": true}).to_string(),
                 Format::Table => format!("{} dropped", plain(name)),
@@ -71,7 +96,9 @@ fn send(
 
 /// The body that defines a table.
 fn definition(define: &Define) -> Result<Value, CliError> {
-    let mut body = Map::new();
+    let mut body = schema::from_options(&define.schema, &[])?;
+    // A new table has no default to remove.
+    body.retain(|_, value| !value.is_null());
     let mut add = |name: &str, value: Value| body.insert(name.to_owned(), value);
     add("type", define.r#type.clone().into());
     if let Some(resolver) = &define.resolver {
@@ -94,7 +121,7 @@ fn definition(define: &Define) -> Result<Value, CliError> {
 
 /// The body that alters a table. It has only the named options, so it cannot undo a failover.
 fn alteration(alter: &Alter) -> Result<Value, CliError> {
-    let mut body = Map::new();
+    let mut body = schema::from_options(&alter.schema, &alter.dropped_indexes)?;
     if let Some(changed) = strategy::from_options(&alter.strategy)? {
         body.insert("strategy".to_owned(), changed.into());
     }
@@ -102,7 +129,8 @@ fn alteration(alter: &Alter) -> Result<Value, CliError> {
         body.insert("consistency".to_owned(), consistency.clone().into());
     }
     if body.is_empty() {
-        let detail = "nothing to alter; pass --consistency, --strategy or a strategy option";
+        let detail = "nothing to alter; pass --consistency, --ttl, --index, --drop-index, --strategy or a \
+            strategy option";
         return Err(CliError::Usage { detail: detail.to_owned() });
     }
     Ok(body.into())
@@ -115,21 +143,29 @@ fn object(name: &str, text: &str) -> Result<Map<String, Value>, CliError> {
     })
 }
 
+/// Prints the definition in `reply`, with the `progress` of its indexes if that is known.
 fn show(
     cx: &mut CommandContext<'_>,
     reply: &RestReply,
-    definitions: impl FnOnce(&RestReply) -> Result<Vec<Definition>, CliError>,
+    progress: Option<&RestReply>,
 ) -> Result<(), CliError> {
     if cx.printer.format == Format::Json {
         return Ok(cx.printer.line(&reply.body)?);
     }
-    let mut grid = Grid::new(["TABLE", "TYPE", "RESOLVER", "STRATEGY", "CONSISTENCY", "REGIONS"]);
-    for table in definitions(reply)? {
-        let strategy = strategy::summary(&table.strategy);
-        let cells = [table.name, table.r#type, table.resolver, strategy, table.consistency];
-        let [name, data_type, resolver, strategy, consistency] = cells.map(|cell| plain(&cell));
-        let regions = plain(&table.regions.join(","));
-        grid.row([name, data_type, resolver, strategy, consistency, regions]);
+    let table = reply.read()?;
+    print_rows(cx, core::slice::from_ref(&table))?;
+    schema::print(&mut cx.printer, &table, progress)
+}
+
+fn print_rows(cx: &mut CommandContext<'_>, tables: &[Definition]) -> Result<(), CliError> {
+    let names = ["TABLE", "TYPE", "RESOLVER", "STRATEGY", "CONSISTENCY", "TTL", "REGIONS"];
+    let mut grid = Grid::new(names).optional("TTL");
+    for table in tables {
+        let Definition { name, r#type, resolver, consistency, .. } = table;
+        let (strategy, regions) = (strategy::summary(&table.strategy), table.regions.join(","));
+        let ttl = table.ttl_ms.map(|ms| TimeToLive::Millis(ms).to_string()).unwrap_or_default();
+        let cells = [name, r#type, resolver, &strategy, consistency, &ttl, &regions];
+        grid.row(cells.map(|cell| plain(cell)));
     }
     Ok(cx.printer.grid(&mut grid)?)
 }
@@ -137,7 +173,7 @@ fn show(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::cli::StrategyArgs;
+    use crate::cli::{SchemaArgs, StrategyArgs};
 
     fn define() -> Define {
         Define {
@@ -148,6 +184,7 @@ mod tests {
             regions: None,
             consistency: None,
             fields: None,
+            schema: SchemaArgs::default(),
         }
     }
 

@@ -11,9 +11,21 @@ use crate::files::{Detection, FileError, Text};
 /// The read limit. It exceeds every region's limit, so that the region reports its own.
 const BYTES_MAX: u64 = 17 << 20;
 
-/// Reads the value that `argument` names, as a JSON string if `is_text`. Files in UTF-16 or with a byte order
-/// mark are converted to UTF-8.
-pub(super) fn read(argument: &str, is_text: bool) -> Result<Vec<u8>, CliError> {
+/// The meaning of an argument.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum ValueKind {
+    /// Any JSON value.
+    Json,
+    /// The content of a JSON string.
+    Text,
+    /// An object or an array, such as a patch.
+    Structure,
+}
+
+/// Reads the value that `argument` names, as JSON. Files in UTF-16 or with a byte order mark are converted to
+/// UTF-8.
+pub(super) fn read(argument: &str, kind: ValueKind) -> Result<Vec<u8>, CliError> {
+    let is_text = kind == ValueKind::Text;
     // A text may hold any character, so only a mark shows its encoding.
     let detection = if is_text { Detection::MarkOnly } else { Detection::MarkOrContent };
     let text = match (argument, argument.strip_prefix('@')) {
@@ -30,6 +42,9 @@ pub(super) fn read(argument: &str, is_text: bool) -> Result<Vec<u8>, CliError> {
     let place = argument.strip_prefix('@').map(|file| format!(" in {file}")).unwrap_or_default();
     match serde_json::from_str::<&RawValue>(&text) {
         Ok(_) => Ok(text.into_bytes()),
+        Err(error) if kind == ValueKind::Structure => {
+            Err(usage(format!("the value{place} is not JSON ({error})")))
+        }
         Err(error) => Err(usage(format!(
             "the value{place} is not JSON ({error}); to store a string, use --string or quote it: \
              '\"text\"'"
@@ -63,24 +78,24 @@ fn usage(detail: String) -> CliError {
 mod tests {
     use super::*;
 
-    fn argument(argument: &str, is_text: bool) -> Result<String, u8> {
-        let value = read(argument, is_text).map_err(|failure| failure.code());
+    fn argument(argument: &str, kind: ValueKind) -> Result<String, u8> {
+        let value = read(argument, kind).map_err(|failure| failure.code());
         value.map(|value| String::from_utf8(value).unwrap())
     }
 
     #[test]
     fn json_is_sent_as_it_is_written() {
         for json in ["1.50", "12345678901234567890123", " [1, 2] ", "\"a\"", "null", "-3"] {
-            assert_eq!(argument(json, false).as_deref(), Ok(json));
+            assert_eq!(argument(json, ValueKind::Json).as_deref(), Ok(json));
         }
     }
 
     #[test]
     fn invalid_json_is_a_usage_error_without_the_string_flag() {
         for text in ["alice", "", "{", "1 2", "'a'"] {
-            assert_eq!(argument(text, false), Err(2), "{text}");
+            assert_eq!(argument(text, ValueKind::Json), Err(2), "{text}");
         }
-        assert_eq!(argument("say \"hi\"\n", true).as_deref(), Ok(r#""say \"hi\"\n""#));
+        assert_eq!(argument("say \"hi\"\n", ValueKind::Text).as_deref(), Ok(r#""say \"hi\"\n""#));
     }
 
     #[test]
@@ -88,22 +103,22 @@ mod tests {
         let folder = tempfile::tempdir().unwrap();
         let file = folder.path().join("value");
         let argument = format!("@{}", file.display());
-        let missing = read(&argument, false).unwrap_err();
+        let missing = read(&argument, ValueKind::Json).unwrap_err();
         assert!(
             missing.to_string().starts_with(&format!("cannot read {}", file.display())),
             "{missing}"
         );
         std::fs::write(&file, "[1]\n").unwrap();
-        assert_eq!(read(&argument, false).unwrap(), b"[1]\n");
-        assert_eq!(read(&argument, true).unwrap(), br#""[1]\n""#);
+        assert_eq!(read(&argument, ValueKind::Json).unwrap(), b"[1]\n");
+        assert_eq!(read(&argument, ValueKind::Text).unwrap(), br#""[1]\n""#);
         let utf_16 = |text: &str| text.encode_utf16().flat_map(u16::to_le_bytes).collect();
         for bytes in [b"\xEF\xBB\xBF[1]\n".to_vec(), utf_16("\u{feff}[1]\n")] {
             std::fs::write(&file, bytes).unwrap();
-            assert_eq!(read(&argument, false).unwrap(), b"[1]\n");
-            assert_eq!(read(&argument, true).unwrap(), br#""[1]\n""#);
+            assert_eq!(read(&argument, ValueKind::Json).unwrap(), b"[1]\n");
+            assert_eq!(read(&argument, ValueKind::Text).unwrap(), br#""[1]\n""#);
         }
         std::fs::write(&file, b"\"Andr\xe9\"").unwrap();
-        let refused = read(&argument, false).unwrap_err();
+        let refused = read(&argument, ValueKind::Json).unwrap_err();
         assert!(
             refused.to_string().contains("line 1, column 6: the text is not valid UTF-8"),
             "{refused}"

@@ -19,8 +19,8 @@ pub(super) fn read(cell: &str) -> JsonText {
     if is_number && let Ok(number) = JsonText::parse(trimmed.as_bytes()) {
         return number;
     }
-    for value in [true, false] {
-        if trimmed.eq_ignore_ascii_case(&value.to_string()) {
+    for (word, value) in [("true", true), ("false", false)] {
+        if trimmed.eq_ignore_ascii_case(word) {
             return value.into();
         }
     }

@@ -3,13 +3,14 @@
 //! If all values are objects, each member becomes a column; otherwise there is one column, `value`.
 //! A column is plain if every cell reads back as the value it came from. If not, the column holds
 //! JSON: for texts that look like numbers or formulas, nested values, and members that some items
-//! lack.
+//! lack. Deadlines get a last column of their own.
 
 use std::collections::HashMap;
 
 use tombolo_datatypes::JsonText;
 
 use super::cell::{JSON_SUFFIX, written};
+use super::expiry::{EXPIRY_COLUMN, ItemExpiry};
 use super::formula::{escaped, has_formula};
 use super::item::{FileItem, ItemContent};
 use super::members::{JsonMembers, members, quoted};
@@ -27,6 +28,8 @@ pub(crate) struct Columns {
     /// True if all values fit plain cells in a single column.
     has_plain_values: bool,
     has_siblings: bool,
+    /// The items that say when they expire, or that they never do.
+    named_expiries: u64,
     /// The members of all values; `None` as soon as one value cannot be a row of members.
     members: Option<MemberColumns>,
 }
@@ -51,6 +54,7 @@ impl Default for Columns {
             has_plain_keys: true,
             has_plain_values: true,
             has_siblings: false,
+            named_expiries: 0,
             members: Some(MemberColumns::default()),
         }
     }
@@ -60,6 +64,7 @@ impl Columns {
     /// Counts an item that will get a row.
     pub(crate) fn observe(&mut self, item: &FileItem) {
         self.items += 1;
+        self.named_expiries += u64::from(item.expiry != ItemExpiry::Unnamed);
         self.has_plain_keys &= is_plain_key(&item.key);
         let members = match &item.content {
             ItemContent::Siblings(_) => {
@@ -84,6 +89,7 @@ impl Columns {
             names.push(named("value", self.has_plain_values && !self.has_siblings));
             names.extend(self.has_siblings.then(|| named("siblings", false)));
         }
+        names.extend((self.named_expiries > 0).then(|| EXPIRY_COLUMN.to_owned()));
         names
     }
 
@@ -113,6 +119,7 @@ impl Columns {
                 row.extend([String::new(), escaped(&item.content.member().1)]);
             }
         }
+        row.extend((self.named_expiries > 0).then(|| item.expiry.to_cell()));
         row
     }
 
@@ -155,7 +162,7 @@ fn is_plain_key(key: &str) -> bool {
 fn could_be_row(members: &JsonMembers) -> bool {
     let is_name = |name: &str| {
         let is_plain = name.trim() == name && is_plain_key(name);
-        is_plain && name != "key" && !name.ends_with(JSON_SUFFIX)
+        is_plain && !["key", EXPIRY_COLUMN].contains(&name) && !name.ends_with(JSON_SUFFIX)
     };
     members.iter().all(|(name, _)| is_name(name))
         && members.iter().any(|(name, _)| !name.eq_ignore_ascii_case("value") && name != "siblings")

@@ -215,7 +215,10 @@ impl<R: Read> Document<R> {
         while read.len() <= members_max && self.reader.has_next(opened, b'}', read.is_empty())? {
             let name_at = self.reader.at();
             let name = self.reader.name()?;
-            if !names.insert(name.clone()) {
+            // A search of the first members is faster than a hash.
+            let is_repeated = read.iter().take(ITEM_MEMBERS_MAX).any(|(other, _)| *other == name)
+                || read.len() >= ITEM_MEMBERS_MAX && !names.insert(name.clone());
+            if is_repeated {
                 return Err(FileFault::Json(JsonFault::DuplicateName { name }).at(name_at));
             }
             let may_be_page =
@@ -248,10 +251,11 @@ impl<R: Read> Document<R> {
         while self.reader.has_next(opened, b'}', false)? {
             let at = self.reader.at();
             let name = self.reader.name()?;
-            if name != "next" {
-                return Err(FileFault::UnknownPageMember { name }.at(at));
+            match &*name {
+                "next" => self.is_truncated = self.reader.value()?.json.as_str() != "null",
+                "position" => drop(self.reader.value()?),
+                _ => return Err(FileFault::UnknownPageMember { name }.at(at)),
             }
-            self.is_truncated = self.reader.value()?.json.as_str() != "null";
         }
         Ok(())
     }

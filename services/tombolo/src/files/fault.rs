@@ -106,6 +106,8 @@ pub(crate) enum FileFault {
     Key(#[from] KeyError),
     #[error("the key {key:?} appears twice, first on line {first}")]
     KeyTwice { key: String, first: u64 },
+    #[error("`expires_at` must be a time such as 2030-01-31T12:00:00Z")]
+    Expiry,
     /// A malformed list of siblings.
     #[error("`siblings` must be a list of {{\"value\":…}}")]
     Siblings,

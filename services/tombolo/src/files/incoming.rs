@@ -67,7 +67,10 @@ impl PipedInput {
                     if core::mem::take(&mut has_new_data)
                         && let Some(line) = lines_of_items(file)?
                     {
-                        return Ok(Some(Lines { text: BufReader::new(self), line }));
+                        return Ok(Some(Lines {
+                            text: BufReader::with_capacity(CHUNK_BYTES, self),
+                            line,
+                        }));
                     }
                 }
                 Ok(chunk) => {
@@ -121,6 +124,13 @@ pub(super) struct Lines<R> {
     text: R,
     /// The number of the last line that was read.
     line: u64,
+}
+
+impl<R> Lines<BufReader<R>> {
+    /// Returns true if the next line has arrived, so that reading it does not wait.
+    pub(super) fn has_line(&self) -> bool {
+        self.text.buffer().trim_ascii_start().contains(&b'\n')
+    }
 }
 
 impl<R: BufRead> Lines<R> {

@@ -6,6 +6,7 @@ use tombolo_causality::RegionId;
 use tombolo_datatypes::JsonText;
 use tombolo_replication::Key;
 
+use super::expiry::{EXPIRY_MEMBER, ItemExpiry};
 use super::fault::{FileError, FileFault};
 use super::members::{JsonMembers, members, object, quoted};
 use super::position::TextPosition;
@@ -23,6 +24,7 @@ pub(crate) struct FileItem {
     pub(crate) at: TextPosition,
     pub(crate) key: String,
     pub(crate) content: ItemContent,
+    pub(crate) expiry: ItemExpiry,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -72,7 +74,7 @@ impl FileItem {
             Key::new(&key).map(drop).map_err(FileFault::Key)
         };
         checked.map_err(|fault| fault.at(at))?;
-        Ok(Self { at, key, content })
+        Ok(Self { at, key, content, expiry: ItemExpiry::Unnamed })
     }
 
     /// Parses an item from a region's response.
@@ -89,26 +91,32 @@ impl FileItem {
         Self::from_members(at, members(json).ok_or_else(|| FileFault::NoItem.at(at))?)
     }
 
-    /// An item from the members `key` and `value` or `siblings`. Any other member is refused, except
-    /// those that a region adds to its answers.
+    /// An item from the members `key`, `value` or `siblings`, and perhaps `expires_at`. Any other member
+    /// is refused, except those that a region adds to its answers.
     pub(super) fn from_members(
         at: TextPosition,
         mut members: JsonMembers,
     ) -> Result<Self, FileError> {
         let key = take(&mut members, "key").ok_or_else(|| FileFault::NoKey.at(at))?;
+        let deadline = take(&mut members, EXPIRY_MEMBER);
         // Answers always have a version. Without one the other members are the user's own.
-        if members.iter().any(|(name, value)| name == "version" && is_metadata(name, value)) {
+        let is_answer =
+            members.iter().any(|(name, value)| name == "version" && is_metadata(name, value));
+        if is_answer {
             members.retain(|(name, value)| !is_metadata(name, value));
         }
         let unknown = members.iter().find(|(name, _)| !is_content(name));
         if let Some((name, _)) = unknown {
             return Err(FileFault::UnknownMember { name: name.clone() }.at(at));
         }
-        Self::new(
-            at,
-            key_text(&key).map_err(|fault| fault.at(at))?,
-            ItemContent::from_members(members, at)?,
-        )
+        let key = key_text(&key).map_err(|fault| fault.at(at))?;
+        let item = Self::new(at, key, ItemContent::from_members(members, at)?)?;
+        let expiry = match deadline {
+            Some(deadline) => ItemExpiry::from_json(&deadline).map_err(|fault| fault.at(at))?,
+            None if is_answer => ItemExpiry::Never,
+            None => ItemExpiry::Unnamed,
+        };
+        Ok(Self { expiry, ..item })
     }
 
     /// An item from a row: the member `key` is its key, the others are its value.
@@ -131,7 +139,9 @@ impl FileItem {
     /// The object that [`read`](Self::read) turns back into this item.
     pub(crate) fn to_json(&self) -> JsonText {
         let (name, value) = self.content.member();
-        object(&[("key".to_owned(), quoted(&self.key)), (name.to_owned(), value)])
+        let mut members = vec![("key".to_owned(), quoted(&self.key)), (name.to_owned(), value)];
+        members.extend(self.expiry.to_json().map(|time| (EXPIRY_MEMBER.to_owned(), time)));
+        object(&members)
     }
 }
 
@@ -231,8 +241,19 @@ mod tests {
     }
 
     #[test]
+    fn an_item_keeps_its_deadline() {
+        for deadline in [r#""expires_at":"2030-01-31T12:00:00.000Z""#, r#""expires_at":null"#] {
+            let item = Ok(format!(r#"{{"key":"a","value":1,{deadline}}}"#));
+            assert_eq!(read(deadline), item);
+            assert_eq!(read(&format!("{VERSION},{deadline}")), item);
+        }
+        let refused = read(r#""expires_at":17"#).unwrap_err();
+        assert!(refused.starts_with("line 1, column 1: `expires_at` must be a time"), "{refused}");
+    }
+
+    #[test]
     fn metadata_is_skipped_and_other_members_are_refused() {
-        let a = Ok(r#"{"key":"a","value":1}"#.to_owned());
+        let a = Ok(r#"{"key":"a","value":1,"expires_at":null}"#.to_owned());
         assert_eq!(read(VERSION), a);
         let all = r#""written_at":"2026-11-24T16:51:15.123Z","written_in":"us-east","conflicts":2,"clamped":true"#;
         assert_eq!(read(&format!("{VERSION},{all}")), a);

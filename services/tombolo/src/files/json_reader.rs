@@ -46,6 +46,9 @@ impl<R: Read> JsonReader<R> {
             let buffer =
                 self.reader.fill_buf().map_err(|error| FileError::from_io(error, self.at))?;
             let is_space = |byte: &u8| matches!(byte, b' ' | b'\t' | b'\r' | b'\n');
+            if let Some(next) = buffer.first().filter(|byte| !is_space(byte)) {
+                return Ok(Some(*next));
+            }
             let spaces = buffer.iter().take_while(|byte| is_space(byte)).count();
             let next = buffer.get(spaces).copied();
             let is_over = buffer.is_empty();
@@ -107,12 +110,26 @@ impl<R: Read> JsonReader<R> {
                 _ => FileFault::NameWithoutQuotes.at(at),
             });
         }
+        if let Some(name) = self.plain_name() {
+            return Ok(name);
+        }
         let LocatedJson { at, json } = self.value()?;
         if self.peek()? != Some(b':') {
             return Err(FileFault::NoColon.at(self.at));
         }
         self.consume();
         serde_json::from_str(json.as_str()).map_err(|_| FileFault::Json(JsonFault::Text).at(at))
+    }
+
+    /// Consumes a name and its colon, if both are in the buffer and the name is ASCII without escapes.
+    fn plain_name(&mut self) -> Option<String> {
+        let rest = self.reader.buffer().get(1..)?;
+        let end = rest.iter().position(|byte| matches!(byte, ..b' ' | b'"' | b'\\' | 0x80..))?;
+        let (name, after) = rest.split_at(end);
+        let name = str::from_utf8(name).ok().filter(|_| after.starts_with(b"\":"))?.to_owned();
+        self.reader.consume(end + 3);
+        self.at.column += end as u64 + 3;
+        Some(name)
     }
 
     pub(super) fn value(&mut self) -> Result<LocatedJson, FileError> {
@@ -124,6 +141,12 @@ impl<R: Read> JsonReader<R> {
             let buffer =
                 self.reader.fill_buf().map_err(|error| FileError::from_io(error, self.at))?;
             let (taken, is_whole) = scanner.scan(buffer);
+            // Most values lie within the buffer, and need no copy.
+            if is_whole && text.is_empty() && taken <= self.value_bytes_max {
+                let value = locate(&buffer[..taken], &mut self.at);
+                self.reader.consume(taken);
+                return value;
+            }
             let is_over = is_whole || buffer.is_empty();
             text.extend_from_slice(&buffer[..taken]);
             self.reader.consume(taken);
@@ -131,14 +154,18 @@ impl<R: Read> JsonReader<R> {
                 return Err(FileFault::TooLong { bytes_max: self.value_bytes_max }.at(at));
             }
             if is_over {
-                break;
+                return locate(&text, &mut self.at);
             }
         }
-        self.at = at.after(&text);
-        match JsonText::parse(&text) {
-            Ok(json) => Ok(LocatedJson { at, json }),
-            Err(error) => Err(explain_error(&text, at, error)),
-        }
+    }
+}
+
+/// Checks the value `text`, and moves `position` from its start to its end.
+fn locate(text: &[u8], position: &mut TextPosition) -> Result<LocatedJson, FileError> {
+    let at = core::mem::replace(position, position.after(text));
+    match JsonText::parse(text) {
+        Ok(json) => Ok(LocatedJson { at, json }),
+        Err(error) => Err(explain_error(text, at, error)),
     }
 }
 

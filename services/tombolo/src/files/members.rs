@@ -10,9 +10,10 @@ pub(super) type JsonMembers = Vec<(String, JsonText)>;
 
 /// Answers of this store that hold no items: a name, members that identify it, and how the value of
 /// the first one begins. An answer with one or two such members has no others.
-const OTHER_RESPONSES: [(&str, &[&str], &str); 12] = [
+const OTHER_RESPONSES: [(&str, &[&str], &str); 13] = [
     ("an error response", &["type", "title", "status", "code", "outcome"], "\""),
     ("a list of conflicts", &["conflicts", "next"], "["),
+    ("a list of changes", &["changes", "next"], "["),
     ("a list of tables", &["tables"], r#"[{"name":"#),
     ("the definition of a table", &["name", "type", "resolver", "strategy"], "\""),
     ("a list of links", &["links"], r#"[{"peer":"#),
@@ -32,12 +33,14 @@ pub(super) fn members(json: &JsonText) -> Option<JsonMembers> {
 }
 
 pub(super) fn object(members: &[(String, JsonText)]) -> JsonText {
-    let mut text = String::from("{");
+    let bytes = members.iter().map(|(name, value)| name.len() + value.as_str().len() + 4);
+    let mut text = String::with_capacity(bytes.sum::<usize>() + 1);
+    text.push('{');
     for (name, value) in members {
         if text.len() > 1 {
             text.push(',');
         }
-        text.push_str(quoted(name).as_str());
+        push_quoted(&mut text, name);
         text.push(':');
         text.push_str(value.as_str());
     }
@@ -47,7 +50,18 @@ pub(super) fn object(members: &[(String, JsonText)]) -> JsonText {
 
 /// `text` as a JSON string.
 pub(super) fn quoted(text: &str) -> JsonText {
-    JsonText::from_checked(&serde_json::Value::from(text).to_string())
+    let mut json = String::with_capacity(text.len() + 2);
+    push_quoted(&mut json, text);
+    JsonText::from_checked(&json)
+}
+
+/// Appends `text` as a JSON string.
+pub(crate) fn push_quoted(json: &mut String, text: &str) {
+    if text.bytes().any(|byte| matches!(byte, ..b' ' | b'"' | b'\\')) {
+        json.push_str(&serde_json::Value::from(text).to_string());
+    } else {
+        json.extend(["\"", text, "\""]);
+    }
 }
 
 /// Names the kind of response that has these members, if it is one without items.

@@ -27,6 +27,9 @@ impl TextPosition {
     /// Returns the position after `text`, which begins here and may end within a character.
     #[must_use]
     pub(crate) fn after(self, text: &[u8]) -> Self {
+        if text.is_ascii() && !text.contains(&b'\n') {
+            return Self { column: self.column + text.len() as u64, ..self };
+        }
         let begins_character = |byte: &&u8| **byte & 0xC0 != 0x80;
         let mut lines = text.rsplit(|byte| *byte == b'\n');
         let last_line = lines.next().unwrap_or_default();

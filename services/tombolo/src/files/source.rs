@@ -109,6 +109,11 @@ impl ItemFile {
         self.stream.is_some()
     }
 
+    /// Returns true if the next line of the stream has arrived.
+    pub(crate) fn has_line(&self) -> bool {
+        self.stream.as_ref().is_some_and(Lines::has_line)
+    }
+
     /// Waits for the next line of the stream. Returns `None` at the end.
     pub(crate) fn next_of_stream(&mut self) -> Option<Result<FileItem, FileError>> {
         self.stream.as_mut()?.next_item()

@@ -8,6 +8,7 @@ use std::io::{BufRead as _, BufReader, Read};
 use tombolo_datatypes::JsonText;
 
 use super::cell::{self, JSON_SUFFIX};
+use super::expiry::{EXPIRY_COLUMN, ItemExpiry};
 use super::fault::{FileError, FileFault};
 use super::formula::unescaped;
 use super::header::{Header, key_index};
@@ -85,10 +86,11 @@ impl<R: Read> CsvTable<R> {
     pub(super) fn next_item(&mut self) -> Result<Option<FileItem>, FileError> {
         while let Some(at) = self.rows.advance()? {
             if self.rows.cells().iter().any(|cell| !cell.trim().is_empty()) {
-                let (key, members) = self.members().map_err(|fault| fault.at(at))?;
+                let (key, members, expiry) = self.members().map_err(|fault| fault.at(at))?;
                 self.keys.insert(&key, at)?;
                 self.form.check(&members).map_err(|fault| fault.at(at))?;
-                return FileItem::new(at, key, ItemContent::from_members(members, at)?).map(Some);
+                let item = FileItem::new(at, key, ItemContent::from_members(members, at)?)?;
+                return Ok(Some(FileItem { expiry, ..item }));
             }
         }
         Ok(None)
@@ -115,14 +117,14 @@ impl<R: Read> CsvTable<R> {
         notes.into_iter().flatten().collect()
     }
 
-    /// The content of the row: its key, and the other cells by the names of their columns.
-    fn members(&mut self) -> Result<(String, JsonMembers), FileFault> {
+    /// The content of the row: its key, the other cells by the names of their columns, and its deadline.
+    fn members(&mut self) -> Result<(String, JsonMembers, ItemExpiry), FileFault> {
         let cells = self.rows.cells();
         if cells.len() != self.columns.len() {
             return Err(FileFault::Ragged { cells: cells.len(), columns: self.columns.len() });
         }
-        let mut key = String::new();
-        let mut members = Vec::new();
+        let (mut key, mut expiry) = (String::new(), ItemExpiry::Unnamed);
+        let mut members = Vec::with_capacity(cells.len());
         for ((nth, column), cell) in (1..).zip(&mut self.columns).zip(cells) {
             let is_empty = cell.trim().is_empty();
             if column.name.is_empty() {
@@ -131,6 +133,8 @@ impl<R: Read> CsvTable<R> {
                 }
             } else if column.is_key {
                 key = if column.is_json { key_text(&column.json(cell)?)? } else { cell.to_owned() };
+            } else if column.name == EXPIRY_COLUMN {
+                expiry = ItemExpiry::from_cell(cell)?;
             } else if column.is_json {
                 // An empty cell is a member that the item does not have.
                 if !is_empty {
@@ -148,7 +152,7 @@ impl<R: Read> CsvTable<R> {
                 members.push((column.name.clone(), value));
             }
         }
-        Ok((key, members))
+        Ok((key, members, expiry))
     }
 }
 
@@ -180,7 +184,9 @@ fn columns(names: &[String], key: &str, cells: Cells) -> Result<Vec<Column>, Fil
         let declared = declared.cloned().collect::<Vec<_>>().join(", ");
         return Err(FileFault::NoKeyColumn { name: key.to_owned(), columns: declared });
     }
-    let mut others = columns.iter_mut().filter(|column| !column.is_key && !column.name.is_empty());
+    let is_of_value =
+        |column: &Column| !column.is_key && !["", EXPIRY_COLUMN].contains(&&*column.name);
+    let mut others = columns.iter_mut().filter(|column| is_of_value(column));
     match (others.next(), others.next()) {
         (None, _) => return Err(FileFault::OnlyKeys),
         (Some(only), None) if only.name.eq_ignore_ascii_case("value") => {

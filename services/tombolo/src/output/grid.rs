@@ -9,17 +9,34 @@ pub(crate) struct Grid<const N: usize> {
     widths: [usize; N],
     rows: Vec<[String; N]>,
     is_header_written: bool,
+    /// A column that is left out until it has a cell.
+    hidden: Option<usize>,
 }
 
 impl<const N: usize> Grid<N> {
     pub(crate) fn new(names: [&'static str; N]) -> Self {
-        Self { names, widths: names.map(width), rows: Vec::new(), is_header_written: false }
+        Self {
+            names,
+            widths: names.map(width),
+            rows: Vec::new(),
+            is_header_written: false,
+            hidden: None,
+        }
+    }
+
+    /// Leaves out the column `name` while all its cells are empty. Its first cell brings a new header.
+    #[must_use]
+    pub(crate) fn optional(self, name: &str) -> Self {
+        Self { hidden: self.names.iter().position(|other| *other == name), ..self }
     }
 
     /// Adds a row. The cells must already be escaped.
     pub(crate) fn row(&mut self, cells: [String; N]) {
         for (known, cell) in self.widths.iter_mut().zip(&cells) {
             *known = width(cell).max(*known);
+        }
+        if self.hidden.take_if(|column| !cells[*column].is_empty()).is_some() {
+            self.is_header_written = false;
         }
         self.rows.push(cells);
     }
@@ -37,7 +54,8 @@ impl<const N: usize> Grid<N> {
 
     fn write_row(&self, out: &mut impl Write, cells: &[impl AsRef<str>; N]) -> io::Result<()> {
         let mut line = String::new();
-        for (cell, known) in cells.iter().zip(self.widths) {
+        let columns = cells.iter().zip(self.widths).enumerate();
+        for (_, (cell, known)) in columns.filter(|(column, _)| Some(*column) != self.hidden) {
             let cell = cell.as_ref();
             line.push_str(cell);
             line.extend(core::iter::repeat_n(' ', known - width(cell) + 2));
@@ -73,5 +91,15 @@ mod tests {
     #[test]
     fn an_empty_table_has_its_head() {
         assert_eq!(written(&mut Grid::new(["KEY"])), "KEY\n");
+    }
+
+    #[test]
+    fn an_optional_column_appears_with_its_first_cell() {
+        let (mut grid, mut out) = (Grid::new(["A", "B", "C"]).optional("B"), Vec::new());
+        for cells in [["1", "", "3"], ["4", "5", "6"], ["7", "", "9"]] {
+            grid.row(cells.map(str::to_owned));
+            grid.write(&mut out).unwrap();
+        }
+        assert_eq!(String::from_utf8(out).unwrap(), "A  C\n1  3\nA  B  C\n4  5  6\n7     9\n");
     }
 }

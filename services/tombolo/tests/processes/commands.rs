@@ -1,6 +1,8 @@
 //! Tests the output, streams and exit codes of the client commands.
 
+mod batches;
 mod load;
+mod schemas;
 mod session;
 mod simulate;
 mod strategies;

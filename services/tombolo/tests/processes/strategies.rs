@@ -1,8 +1,10 @@
 //! Tests leader-follower tables, quorum tables and global claims through the API.
 
 mod claims;
+mod entries;
 mod failover;
 mod forwarding;
+mod groups;
 mod homes;
 mod leader_follower;
 mod quorum;

@@ -3,6 +3,7 @@
 mod caller;
 mod cli_run;
 mod cluster;
+mod consumer;
 mod convergence;
 mod counter;
 mod credentials;
@@ -24,6 +25,7 @@ mod wait;
 pub(crate) use self::caller::{CallOptions, Caller, Tokens};
 pub(crate) use self::cli_run::CliRun;
 pub(crate) use self::cluster::{Cluster, Distance, NAMES};
+pub(crate) use self::consumer::{Consumer, Events};
 pub(crate) use self::convergence::{DataSummary, converge, dot};
 pub(crate) use self::counter::Counter;
 pub(crate) use self::credentials::{Credentials, provider, roots};

@@ -2,8 +2,12 @@
 
 mod audit;
 mod commands;
+mod entries;
+mod feed;
 mod forwarding;
+mod groups;
 mod guards;
+mod indexes;
 mod provider;
 mod recovery;
 mod revocation;

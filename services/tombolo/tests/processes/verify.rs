@@ -13,7 +13,7 @@ use self::damage::{
     Damage, damage, erased, quarantine, with_another_value, with_nothing_settled, without_context,
 };
 use crate::support::{
-    CliRun, Cluster, DataSummary, Distance, Load, NAMES, Region, Tally, dot, eventually,
+    CliRun, Cluster, Consumer, DataSummary, Distance, Load, NAMES, Region, Tally, dot, eventually,
 };
 
 /// Runs a verification in `region` and returns its result for each peer.
@@ -124,12 +124,27 @@ fn a_lost_or_incomplete_item_is_repaired_from_either_side() {
         damage_b(&mut cluster, &[(key, damage)]);
         let regions = verify(cluster.at(initiator));
         assert!(summary(&regions).contains(&(other, false, 1)), "{key}: {regions:?}");
-        assert_eq!(cluster.converge(), before, "{key}");
+        assert_eq!(cluster.converge().digest, before.digest, "{key}");
         for name in NAMES {
             let regions = verify(cluster.at(name));
             assert!(summary(&regions).iter().all(|(_, same, _)| *same), "{key}: {regions:?}");
         }
     }
+}
+
+#[test]
+fn the_feed_announces_a_repair_in_every_region() {
+    let mut cluster = cluster_with_items();
+    damage_b(&mut cluster, &[("of_a", with_another_value)]);
+    let mut consumer = Consumer { position: String::new(), items: [].into() };
+    consumer.catch_up(cluster.at("b"), "");
+    assert_eq!(consumer.items["notes/of_a"], "zzz");
+    verify(cluster.at("a"));
+    cluster.at_mut("b").kill();
+    cluster.at_mut("b").start();
+    cluster.converge();
+    assert_eq!(consumer.catch_up(cluster.at("c"), ""), ["notes/of_a"]);
+    assert_eq!(consumer.items["notes/of_a"], 0);
 }
 
 /// Two agreeing regions outvote a third, even the author. Between only two regions, the author wins.
@@ -142,14 +157,14 @@ fn a_corrupt_value_is_repaired_by_the_majority_or_the_author() {
         assert_eq!(cluster.at("b").value("notes", key), "zzz");
         let regions = verify(cluster.at("a"));
         assert_eq!(summary(&regions), [("b", false, 1), ("c", true, 0)], "{key}");
-        assert_eq!(cluster.converge(), before, "{key}");
+        assert_eq!(cluster.converge().digest, before.digest, "{key}");
     }
     damage_b(&mut cluster, &[("of_b", with_another_value)]);
     // The outvoted region neither spreads its value nor drops it before the other two have agreed.
     let regions = verify(cluster.at("b"));
     assert!(regions.iter().all(|region| region["unrepaired_items"] == 1), "{regions:?}");
     assert_eq!(summary(&verify(cluster.at("a"))), [("b", false, 1), ("c", true, 0)]);
-    assert_eq!(cluster.converge(), before);
+    assert_eq!(cluster.converge().digest, before.digest);
 
     // If the author is unreachable, the difference is reported but not repaired.
     damage_b(&mut cluster, &[("of_c", with_another_value)]);
@@ -197,7 +212,7 @@ fn settlements_are_repaired_like_writes() {
         damage_b(&mut cluster, &[("note", damage)]);
         assert_ne!(conflicts(cluster.at("b")), settled);
         assert_eq!(summary(&verify(cluster.at("a"))), [("b", false, 1), ("c", true, 0)]);
-        assert_eq!(cluster.converge(), before);
+        assert_eq!(cluster.converge().digest, before.digest);
         assert_eq!(conflicts(cluster.at("b")), settled);
     }
     // A repaired settlement can be undone, and keeps its value.
@@ -250,7 +265,7 @@ fn a_link_that_is_compared_by_hand_is_repaired_in_the_background() {
     damage_b(&mut cluster, &[("note", erased)]);
     let run = CliRun::at(cluster.at("a"), &["links", "resync", "b"]).expect(0);
     assert!(run.lines()[1].starts_with('b'), "{run:?}");
-    eventually("b is repaired", || DataSummary::of(cluster.at("b")) == before);
+    eventually("b is repaired", || DataSummary::of(cluster.at("b")).digest == before.digest);
     assert_eq!((repaired(cluster.at("a")), repaired(cluster.at("b"))), (0, 1));
 }
 
@@ -270,7 +285,7 @@ fn many_lost_items_are_repaired_and_stay_repaired_over_a_crash() {
     let run = CliRun::at(cluster.at("a"), &["verify"]).expect(4);
     assert_eq!(run.errors, "tombolo: this region's data differed from that of b\n");
     assert_eq!(repaired(cluster.at("b")), 700);
-    assert_eq!(cluster.converge(), before);
+    assert_eq!(cluster.converge().digest, before.digest);
     cluster.at_mut("b").kill();
     cluster.at_mut("b").start();
     assert_eq!(cluster.converge().digest, before.digest);

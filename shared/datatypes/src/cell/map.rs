@@ -54,7 +54,7 @@ pub struct CellMap<T> {
     removed: Set<(Dot, Option<Path>), CHUNK>,
     contested: usize,
     memory_bytes: usize,
-    /// The [`Path::bytes`] of the cells that have an add in effect.
+    /// The [`Path::bytes`] and the values of the cells that have an add in effect.
     added_bytes: usize,
     /// The largest stamp since the whole map was last walked.
     latest_stamp: Option<HybridTimestamp>,
@@ -94,7 +94,7 @@ impl<T: Content> CellMap<T> {
         self.marked.into_iter().filter_map(|path| Some((path, self.get(path)?)))
     }
 
-    /// Returns the [`Path::bytes`] of the cells in which an add wins.
+    /// Returns the [`Path::bytes`] and the values of the cells in which an add wins.
     pub(crate) fn present_bytes(&self, wins: Presence) -> usize {
         let lost = self
             .marked()
@@ -256,10 +256,11 @@ impl<T: Content> CellMap<T> {
 /// Returns a cell's part of `contested`, `memory_bytes` and `added_bytes`.
 fn totals<T: Content>(path: &Path, cell: &Live<T>) -> [usize; 3] {
     let entries: usize = cell.all().map(|entry| entry.value.memory_bytes()).sum();
+    let values: usize = cell.iter().map(|entry| entry.value.json_bytes()).sum();
     [
         usize::from(cell.is_contested()),
         CELL_BYTES + path.text().as_str().len() + entries,
-        if cell.is_present(Presence::Added) { path.bytes() } else { 0 },
+        if cell.is_present(Presence::Added) { path.bytes() + values } else { 0 },
     ]
 }
 

@@ -6,8 +6,8 @@ use crate::JsonText;
 
 /// The canonical JSON text that names a cell, such as a set's element.
 ///
-/// Paths sort as JSON values. So all spellings of a number are adjacent, and an array of segments directly
-/// precedes the arrays that extend it.
+/// Elements sort as JSON values, so all spellings of a number are adjacent. A document's path is an array of
+/// steps, and directly precedes the arrays that extend it.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Path(pub(crate) JsonText);
 
@@ -31,7 +31,11 @@ impl Path {
 
 impl Ord for Path {
     fn cmp(&self, other: &Self) -> Ordering {
-        self.0.cmp_value(&other.0)
+        if self.is_field() && other.is_field() {
+            self.cmp_fields(other)
+        } else {
+            self.0.cmp_value(&other.0)
+        }
     }
 }
 

@@ -2,17 +2,23 @@
 
 use tombolo_causality::VersionVector;
 
-use crate::{Content, Crdt, Entry, ItemState, Outcome};
+use crate::{Content, Crdt, Entry, Horizon, ItemState, Outcome};
 
 impl ItemState {
     /// Returns a form that converged regions share, whether or not they have collected up to `horizon`, or
     /// `None` if nothing survives. Never join it: its context omits entries within the horizon.
-    pub fn normalized(&self, horizon: &VersionVector) -> Option<Self> {
+    pub fn normalized<'h>(&self, horizon: impl Into<Horizon<'h>>) -> Option<Self> {
+        let horizon = horizon.into();
+        if horizon.has_expired(self) {
+            return None;
+        }
         let mut state = Self::from_parts(self.context.clone(), self.value.clone());
+        state.deadlines = self.compared_deadlines();
         if horizon.is_empty() {
             // An item whose only writes were undone equals one that never existed.
             return (state != Self::new(self.data_type())).then_some(state);
         }
+        let horizon = horizon.vector;
         if !state.collect_tombstones(horizon) {
             return None;
         }
@@ -27,8 +33,12 @@ impl ItemState {
     /// Two regions may have different versions of the same item. If a deletion is a write of the root cell, the
     /// item accepts any version that covers its live writes and differs only within the horizon. Otherwise a
     /// removal leaves no entry, so a version that lacks part of the local context counts as stale.
-    pub fn has_version(&self, version: &VersionVector, horizon: &VersionVector) -> bool {
-        let context = &self.context;
+    pub fn has_version<'h>(
+        &self,
+        version: &VersionVector,
+        horizon: impl Into<Horizon<'h>>,
+    ) -> bool {
+        let (context, horizon) = (&self.context, horizon.into().vector);
         if version == context {
             return true;
         }
@@ -48,6 +58,7 @@ fn normalize<T: Crdt>(state: &mut T, horizon: &VersionVector) {
         leaves.retain(|_, entry| !is_covered_removal(entry, horizon));
     }
     state.normalize();
+    state.reindex(None);
 }
 
 /// A region that dropped the conflict before seeing it settled has collected such a tombstone.

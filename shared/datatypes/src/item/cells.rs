@@ -56,11 +56,15 @@ impl ItemState {
     /// false if a decision is out of order or its write is missing.
     pub fn load_decisions(&mut self, decisions: impl IntoIterator<Item = StoredDecision>) -> bool {
         let mut decisions = decisions.into_iter().peekable();
+        let has_decisions = decisions.peek().is_some();
         dispatch!(&mut self.value, TypeState(state) => {
             let (root, leaves) = state.cells_mut();
             root.load_decisions(None, &mut decisions);
             if let Some(leaves) = leaves {
                 leaves.load_decisions(&mut decisions);
+            }
+            if has_decisions {
+                state.reindex(None);
             }
         });
         decisions.next().is_none()
@@ -71,7 +75,9 @@ impl ItemState {
         dispatch!(&mut self.value, TypeState(state) => match (path, state.cells_mut()) {
             (None, (root, _)) => root.settle(dot, settled),
             (Some(path), (_, leaves)) => {
-                leaves.is_some_and(|leaves| leaves.update(path, |cell| cell.settle(dot, settled)))
+                let exists = leaves.is_some_and(|it| it.update(path, |cell| cell.settle(dot, settled)));
+                state.reindex(Some(path));
+                exists
             }
         })
     }
@@ -103,6 +109,6 @@ fn writes<T: Crdt>(state: &T, max: usize) -> Vec<CellWrite<'_>> {
 fn has_live_data<T: Crdt>(state: &T) -> bool {
     let (root, leaves) = state.cells();
     let has_adds = |leaves: &CellMap<T::Leaf>| leaves.present_bytes(Presence::Added) > 0;
-    root.iter().chain(state.kept()).any(|entry| !entry.value.is_removal())
+    T::ROOT_KEEPS_ALIVE && root.iter().chain(state.kept()).any(|entry| !entry.value.is_removal())
         || leaves.is_some_and(has_adds)
 }

@@ -36,7 +36,7 @@ fn push(units: &mut Vec<u16>, c: char) -> char {
 }
 
 /// Quotes `text` as a JSON string with minimal escapes.
-pub(super) fn escaped(text: &str) -> String {
+pub(crate) fn escaped(text: &str) -> String {
     let mut out = String::with_capacity(text.len() + 2);
     out.push('"');
     for c in text.chars() {

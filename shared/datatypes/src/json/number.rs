@@ -5,15 +5,15 @@
 
 use core::cmp::Ordering;
 
-struct Parts<'a> {
-    negative: bool,
+pub(super) struct Parts<'a> {
+    pub(super) negative: bool,
     whole: &'a [u8],
     fraction: &'a [u8],
-    exponent_negative: bool,
+    pub(super) exponent_negative: bool,
     /// The exponent's digits, without leading zeros.
-    exponent: &'a [u8],
+    pub(super) exponent: &'a [u8],
     /// The distance of the first significant digit from the point, ignoring the exponent.
-    shift: i128,
+    pub(super) shift: i128,
 }
 
 /// Compares two validated numbers by value; -0 equals 0.
@@ -35,7 +35,7 @@ fn is_plain(text: &str) -> bool {
 }
 
 impl<'a> Parts<'a> {
-    fn parse(text: &'a str) -> Self {
+    pub(super) fn parse(text: &'a str) -> Self {
         let (negative, text) = match text.strip_prefix('-') {
             Some(rest) => (true, rest),
             None => (false, text),
@@ -61,7 +61,7 @@ impl<'a> Parts<'a> {
         }
     }
 
-    fn digits(&self) -> impl Iterator<Item = u8> {
+    pub(super) fn digits(&self) -> impl Iterator<Item = u8> {
         self.whole.iter().chain(self.fraction).copied()
     }
 

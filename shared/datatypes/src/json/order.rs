@@ -11,7 +11,7 @@ use super::number;
 use super::tree::{JsonNode, parse};
 
 /// Compares two validated, compact texts.
-pub(super) fn compare(one: &str, other: &str) -> Ordering {
+pub(crate) fn compare(one: &str, other: &str) -> Ordering {
     compare_values(one, other).then_with(|| one.cmp(other))
 }
 

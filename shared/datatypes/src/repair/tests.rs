@@ -4,8 +4,9 @@ use tombolo_causality::{Dot, HybridTimestamp, Incarnation, RegionId, VersionVect
 
 use super::*;
 use crate::{
-    ConflictDecision, CounterDelta, DataType, Delta, DeltaBody, Element, ElementDelta, FlagDelta,
-    JsonText, Outcome, Presence, RegisterDelta, SetDelta, Tally,
+    CellDelta, ConflictDecision, CounterDelta, DataType, Delta, DeltaBody, DocumentDelta, Element,
+    ElementDelta, FieldKind, FieldWrite, FlagDelta, JsonText, Outcome, Path, Presence,
+    RegisterDelta, SetDelta, Tally,
 };
 
 fn replica(name: &str) -> ReplicaId {
@@ -24,6 +25,12 @@ fn state(data_type: DataType, of_a: i64, of_b: i64) -> ItemState {
                 DeltaBody::Counter(CounterDelta::Adjusted(Tally { up, down: 0, restarted_at: 0 }))
             }
             DataType::Flag => DeltaBody::Flag(FlagDelta(Some(value.as_str() == "1"))),
+            DataType::Document => {
+                let write = FieldWrite { kind: FieldKind::Value(value), seen: [].into() };
+                let touch = CellDelta { replaced: vec![], content: Some(write) };
+                let touched = [(Path::from_checked(r#"["a"]"#), touch)].into();
+                DeltaBody::Document(DocumentDelta { touched, exists: true })
+            }
             DataType::Set => {
                 let is_added = value.as_str() == "1";
                 let presence = if is_added { Presence::Added } else { Presence::Removed };

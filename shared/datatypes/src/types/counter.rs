@@ -59,20 +59,9 @@ impl CounterState {
         total.since(self.bases.get(replica).copied().unwrap_or_default())
     }
 
-    /// Returns the sum clamped to ± [`Self::VALUE_MAX`]. The state stays exact.
-    fn clamped(&self) -> i64 {
-        let max = i128::from(Self::VALUE_MAX);
-        i64::try_from(self.sum().clamp(-max, max)).unwrap_or_default()
-    }
-
     fn increment(&self, author: ReplicaId, by: i64) -> Result<CounterDelta, OperationError> {
         let overflow = || OperationError::CounterOverflow { by };
-        let (before, after) = (self.sum(), self.sum().saturating_add(i128::from(by)));
-        // If merging has pushed the sum out of range, accept a step back towards it.
-        let moves_towards_zero =
-            before.signum() == after.signum() && after.unsigned_abs() <= before.unsigned_abs();
-        let max = u128::from(Self::VALUE_MAX.unsigned_abs());
-        if after.unsigned_abs() > max && !moves_towards_zero {
+        if !stays_in_range(self.sum(), by.into()) {
             return Err(overflow());
         }
         let before = self.totals.get(&author).copied().unwrap_or_default();
@@ -146,7 +135,9 @@ impl Crdt for CounterState {
             Operation::Put(_)
             | Operation::Elements { .. }
             | Operation::Switch(_)
-            | Operation::Settle(_) => {
+            | Operation::Settle(_)
+            | Operation::Patch(_)
+            | Operation::Check => {
                 return Err(operation.unsupported_by(DataType::Counter));
             }
         };
@@ -177,12 +168,7 @@ impl Crdt for CounterState {
     }
 
     fn value(&self, _: Presence) -> Option<(VisibleValue<'_>, WriteId)> {
-        let (latest, value) = (self.live.latest()?.written(), self.clamped());
-        let is_exact = self.sum() == i128::from(value);
-        Some((
-            if is_exact { VisibleValue::Integer(value) } else { VisibleValue::Clamped(value) },
-            latest,
-        ))
+        Some((VisibleValue::of_sum(self.sum()), self.live.latest()?.written()))
     }
 
     fn digest(&self, part: &mut dyn FnMut(&[u8])) {
@@ -275,9 +261,21 @@ impl Crdt for CounterState {
     }
 }
 
-/// Parses an operand, or returns 0 if there is none. It refuses fractions and exponents, and so never rounds.
+/// True if a counter may go from `before` by `by`. If merging has pushed it out of range, it may step back.
+pub(super) fn stays_in_range(before: i128, by: i128) -> bool {
+    let after = before.saturating_add(by);
+    let moves_towards_zero =
+        before.signum() == after.signum() && after.unsigned_abs() <= before.unsigned_abs();
+    after.unsigned_abs() <= u128::from(CounterState::VALUE_MAX.unsigned_abs()) || moves_towards_zero
+}
+
+/// Parses an operand, or returns 0 if there is none.
 fn integer(patch: &Patch<'_>, operation: &'static str) -> Result<i64, PatchError> {
-    let Some(text) = patch.get(operation) else { return Ok(0) };
+    patch.get(operation).map_or(Ok(0), |text| parse_integer(operation, text))
+}
+
+/// Parses an integer. It refuses fractions and exponents, and so never rounds.
+pub(super) fn parse_integer(operation: &'static str, text: &str) -> Result<i64, PatchError> {
     let digits = text.strip_prefix('-').unwrap_or(text);
     if digits.is_empty() || !digits.bytes().all(|byte| byte.is_ascii_digit()) {
         return Err(PatchError::operand(operation, "an integer", text));

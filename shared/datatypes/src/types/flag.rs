@@ -103,7 +103,11 @@ impl Crdt for FlagState {
                 ctx.sort_unstable();
                 return Ok(Delta::new(ctx, FlagDelta(None).into()));
             }
-            Operation::Increment(_) | Operation::Elements { .. } | Operation::Settle(_) => {
+            Operation::Increment(_)
+            | Operation::Elements { .. }
+            | Operation::Settle(_)
+            | Operation::Patch(_)
+            | Operation::Check => {
                 return Err(operation.unsupported_by(DataType::Flag));
             }
         };

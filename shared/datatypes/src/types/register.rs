@@ -158,7 +158,9 @@ impl Crdt for RegisterState {
             Operation::Increment(_)
             | Operation::Elements { .. }
             | Operation::Switch(_)
-            | Operation::Settle(_) => {
+            | Operation::Settle(_)
+            | Operation::Patch(_)
+            | Operation::Check => {
                 return Err(operation.unsupported_by(DataType::Register));
             }
         };

@@ -16,6 +16,7 @@ mod spelling;
 use tombolo_causality::ReplicaId;
 
 pub use self::element::Element;
+pub(super) use self::operate::scalars;
 pub use self::spelling::VisibleSet;
 use crate::{
     Basis, CellDelta, CellDeltas, CellMap, Content, Crdt, Delta, DeltaHeader, Effect, ItemLimits,

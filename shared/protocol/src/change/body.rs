@@ -3,8 +3,9 @@
 use smallvec::SmallVec;
 use tombolo_causality::Dot;
 use tombolo_datatypes::Delta;
-use tombolo_replication::{Body, ItemDelta, Key, TableId};
+use tombolo_replication::{Body, ExpiryTimes, ItemDelta, ItemKey, Key, TableId};
 
+use crate::deadline::{decode_delta, encode_delta};
 use crate::definition::{
     TableV1, decode_consistency, decode_definition, decode_table, encode_definition, encode_table,
 };
@@ -15,7 +16,6 @@ use crate::members::{
 use crate::replica_table::{ReplicaLookup, ReplicaTable, WireDot};
 use crate::rules::require;
 use crate::settled::{decode_decisions, encode_decisions};
-use crate::types::{decode_delta, encode_delta};
 use crate::wire::{ItemDeltaV1, body_kind};
 use crate::{DecodeError, EncodeError};
 
@@ -49,8 +49,17 @@ pub(super) fn encode(
             let wire = encode_members_v2(members, replicas)?;
             (body_kind::MEMBERS_V2, append("members", Vec::new(), &wire)?)
         }
+        Body::Announce(items) => {
+            let wire = items.iter().map(|it| Ok((replicas.dot(it.table.0)?, it.key.as_str())));
+            let wire = collect_exact::<_, EncodeError>(wire)?;
+            (body_kind::ANNOUNCE, append("announcement", Vec::new(), &wire)?)
+        }
         Body::Upgrade(protocol) => (body_kind::UPGRADE, vec![*protocol]),
-        Body::Collect(horizon) => {
+        Body::Collect(horizon, times) if times.announced_ms > 0 => {
+            let wire = (replicas.vector(horizon)?, times.announced_ms, times.expired_ms);
+            (body_kind::COLLECT_EXPIRED, append("cut", Vec::new(), &wire)?)
+        }
+        Body::Collect(horizon, _) => {
             (body_kind::COLLECT, append("cut", Vec::new(), &replicas.vector(horizon)?)?)
         }
         Body::Alter { table, consistency } => {
@@ -100,17 +109,30 @@ pub(super) fn decode(
             require("members", !fits_version_1(&members))?;
             Ok(Body::Members(Box::new(members)))
         }
+        body_kind::ANNOUNCE => {
+            let wire: Vec<(WireDot, &str)> = decode_exact("announcement", bytes)?;
+            let items = wire.into_iter().map(|(table, key)| {
+                Ok(ItemKey { table: TableId(replicas.dot(table)?), key: decode_key(key)? })
+            });
+            collect_exact(items).map(Body::Announce)
+        }
         body_kind::UPGRADE => Ok(Body::Upgrade(decode_exact("protocol", bytes)?)),
         body_kind::COLLECT => {
             let horizon: Vec<WireDot> = decode_exact("cut", bytes)?;
-            Ok(Body::Collect(replicas.vector(&horizon)?))
+            Ok(Body::Collect(replicas.vector(&horizon)?, ExpiryTimes::default()))
+        }
+        body_kind::COLLECT_EXPIRED => {
+            let (horizon, announced_ms, expired_ms): (Vec<WireDot>, _, _) =
+                decode_exact("cut", bytes)?;
+            require("cut", announced_ms > 0)?;
+            Ok(Body::Collect(replicas.vector(&horizon)?, ExpiryTimes { announced_ms, expired_ms }))
         }
         kind => Err(DecodeError::UnknownKind { what: "change bodies", kind }),
     }
 }
 
 fn encode_items(items: &[ItemDelta], replicas: &mut ReplicaTable) -> Result<Vec<u8>, EncodeError> {
-    let bodies = items.iter().map(|item| encode_delta(&item.delta.body, replicas));
+    let bodies = items.iter().map(|item| encode_delta(&item.delta, replicas));
     // Most changes touch one item.
     let bodies: SmallVec<[_; 1]> = bodies.collect::<Result<_, _>>()?;
     let wire = items.iter().zip(&bodies).map(|(item, (kind, body))| {
@@ -129,10 +151,19 @@ fn decode_item(
     wire: &ItemDeltaV1<'_>,
     replicas: ReplicaLookup<'_>,
 ) -> Result<ItemDelta, DecodeError> {
-    let key = Key::new(wire.key).map_err(|_| DecodeError::Malformed { what: "key" })?;
-    let body = decode_delta(wire.kind, wire.body, replicas)?;
+    let key = decode_key(wire.key)?;
+    let (body, deadline) = decode_delta(wire.kind, wire.body, replicas)?;
     let decisions = wire.decisions.as_ref();
     let decisions = decisions.map(|decisions| decode_decisions(decisions, replicas)).transpose()?;
-    let delta = Delta { ctx: replicas.dots(&wire.ctx)?, body, decisions: decisions.map(Box::new) };
+    let delta = Delta {
+        ctx: replicas.dots(&wire.ctx)?,
+        body,
+        decisions: decisions.map(Box::new),
+        deadline,
+    };
     Ok(ItemDelta { table: TableId(replicas.dot(wire.table)?), key, delta })
+}
+
+fn decode_key(text: &str) -> Result<Key, DecodeError> {
+    Key::new(text).map_err(|_| DecodeError::Malformed { what: "key" })
 }

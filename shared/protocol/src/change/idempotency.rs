@@ -7,6 +7,7 @@ use tombolo_replication::IdempotencyRecord;
 use tombolo_replication::idempotency::{
     IdempotencyKeyHash, IdempotentRequest, RecordedBody, RecordedResponse, RequestHash,
 };
+use tombolo_replication::request::{ErrorCode, Failure};
 use tombolo_resolvers::Siblings;
 
 use super::recorded_conflict;
@@ -14,7 +15,7 @@ use crate::definition::{decode_table, encode_table};
 use crate::limits::ITEMS_MAX;
 use crate::live::{decode_live, encode_write_id};
 use crate::replica_table::{ReplicaLookup, ReplicaTable};
-use crate::rules::at_most;
+use crate::rules::{at_most, require};
 use crate::types::decode_json;
 use crate::wire::{IdempotencyV1, NoItems, RecordedBodyV1, RecordedItemV1};
 use crate::{DecodeError, EncodeError};
@@ -26,6 +27,7 @@ pub(crate) fn encode<'a>(
     replicas: &mut ReplicaTable,
 ) -> Result<IdempotencyV1<'a>, EncodeError> {
     let IdempotencyRecord { request, response } = record;
+    require("recorded deadline", response.expires_at_ms.is_none())?;
     Ok(IdempotencyV1 {
         name: request.key.0,
         request_hash: request.hash.0,
@@ -43,7 +45,7 @@ fn encode_items<'a>(
     let nested = |_, _: &mut _| Err(EncodeError::Unencodable { what: ITEMS });
     let encode = |item: &'a RecordedResponse| {
         let context = replicas.vector(&item.context)?;
-        Ok((item.existed, context, encode_body(&item.body, replicas, nested)?))
+        Ok((item.existed, context, item.expires_at_ms, encode_body(&item.body, replicas, nested)?))
     };
     items.iter().map(encode).collect()
 }
@@ -77,6 +79,9 @@ fn encode_body<'a, Items>(
         RecordedBody::SettledOmitted(conflict) => RecordedBodyV1::SettledOmitted(
             recorded_conflict::encode(&conflict.item, &conflict.record, replicas)?,
         ),
+        RecordedBody::Refused(failure) => {
+            RecordedBodyV1::Refused(failure.code.name(), &failure.detail)
+        }
         RecordedBody::Items(responses) => RecordedBodyV1::Items(items(responses, replicas)?),
     })
 }
@@ -91,7 +96,7 @@ pub(crate) fn decode(
     };
     let body = decode_body(&wire.body, replicas, |items| decode_items(items, replicas))?;
     let context = replicas.vector(&wire.context)?;
-    let response = RecordedResponse { existed: wire.existed, context, body };
+    let response = RecordedResponse { existed: wire.existed, context, expires_at_ms: None, body };
     Ok(IdempotencyRecord { request, response })
 }
 
@@ -100,9 +105,10 @@ fn decode_items(
     replicas: ReplicaLookup<'_>,
 ) -> Result<Vec<RecordedResponse>, DecodeError> {
     at_most(ITEMS, items.len(), ITEMS_MAX)?;
-    let decode = |(existed, context, body): &RecordedItemV1<'_>| {
+    let decode = |(existed, context, expires_at_ms, body): &RecordedItemV1<'_>| {
         let body = decode_body(body, replicas, |nested: &NoItems| match *nested {})?;
-        Ok(RecordedResponse { existed: *existed, context: replicas.vector(context)?, body })
+        let context = replicas.vector(context)?;
+        Ok(RecordedResponse { existed: *existed, context, expires_at_ms: *expires_at_ms, body })
     };
     items.iter().map(decode).collect()
 }
@@ -135,6 +141,10 @@ fn decode_body<Items>(
         RecordedBodyV1::SettledOmitted(conflict) => {
             RecordedBody::SettledOmitted(Box::new(recorded_conflict::decode(conflict, replicas)?))
         }
+        RecordedBodyV1::Refused(code, detail) => RecordedBody::Refused(Box::new(Failure::new(
+            ErrorCode::named(code),
+            (*detail).to_owned(),
+        ))),
         RecordedBodyV1::Items(responses) => RecordedBody::Items(items(responses)?),
     })
 }

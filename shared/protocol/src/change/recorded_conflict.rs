@@ -10,7 +10,7 @@ use tombolo_resolvers::LossReason;
 use crate::live::{decode_write_id, encode_write_id};
 use crate::replica_table::{ReplicaLookup, ReplicaTable};
 use crate::settled::{outcome, outcome_code};
-use crate::types::{decode_element, decode_json};
+use crate::types::{decode_json, decode_path};
 use crate::wire::{RecordedConflictV1, RecordedValueV1};
 use crate::{DecodeError, EncodeError};
 
@@ -64,7 +64,7 @@ pub(crate) fn decode(
     };
     let key = Key::new(wire.key).map_err(|_| DecodeError::Malformed { what: "key" })?;
     let item = ItemKey { table: TableId(replicas.dot(wire.table)?), key };
-    let element = wire.element.map(decode_element).transpose()?;
+    let element = wire.element.map(decode_path).transpose()?;
     let unknown = |what| DecodeError::UnknownName { what };
     let resolver = wire.resolver.parse().map_err(|_| unknown("conflict resolver"))?;
     let reason = LossReason::ALL.into_iter().find(|reason| reason.name() == wire.reason);

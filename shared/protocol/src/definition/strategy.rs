@@ -86,7 +86,7 @@ impl From<Strategy> for StrategyV2 {
             Strategy::Quorum(Quorum { n, w, r, is_ordered, .. }) => {
                 Self::Quorum(n, w, r, is_ordered)
             }
-            Strategy::LeaderFollower(LeaderFollower { home, acks, failover_after_ms }) => {
+            Strategy::LeaderFollower(LeaderFollower { home, acks, failover_after_ms, .. }) => {
                 let acks = match acks {
                     Acks::Async => AcksV2::Async,
                     Acks::SemiSync(SemiSync { followers }) => AcksV2::SemiSync(followers),
@@ -111,7 +111,7 @@ impl From<StrategyV2> for Strategy {
                     AcksV2::SemiSync(followers) => Acks::SemiSync(SemiSync { followers }),
                     AcksV2::Sync => Acks::Sync,
                 };
-                Self::LeaderFollower(LeaderFollower { home, acks, failover_after_ms })
+                Self::LeaderFollower(LeaderFollower { home, acks, failover_after_ms, group: None })
             }
         }
     }

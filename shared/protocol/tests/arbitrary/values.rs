@@ -9,7 +9,7 @@ use tombolo_causality::{
     Dot, Epoch, HybridTimestamp, Incarnation, Partition, RegionId, ReplicaId, VersionVector,
 };
 use tombolo_datatypes::{
-    ConflictDecision, CounterDelta, CounterState, DataType, Delta, DeltaBody, Element,
+    ConflictDecision, CounterDelta, CounterState, DataType, Deadline, Delta, DeltaBody, Element,
     ElementDelta, Entry, FlagDelta, FlagState, ItemState, JsonText, Live, Outcome, Presence,
     RegisterDelta, RegisterState, SetDelta, SetState, Tally, TypeState, Write, WriteId,
 };
@@ -20,7 +20,7 @@ use tombolo_replication::idempotency::{
 };
 use tombolo_replication::tentative::Tentative;
 use tombolo_replication::{
-    AgreedHorizon, Body, Catalog, Change, ConflictRecord, Consistency, Exceptions,
+    AgreedHorizon, Body, Catalog, Change, ConflictRecord, Consistency, Exceptions, ExpiryTimes,
     IdempotencyRecord, ItemDelta, ItemKey, Key, Member, MemberAddress, Membership,
     QuarantineReason, RecordedWrite, Removed, RunningHash, SpanContext, Strategy as Replication,
     StreamPosition, TableDefinition, TableId, TableName, TableShape,
@@ -72,7 +72,7 @@ pub(crate) fn position() -> impl Strategy<Value = StreamPosition> {
     (number(), hash).prop_map(|(seq, hash)| StreamPosition { seq, hash })
 }
 
-fn json() -> impl Strategy<Value = JsonText> {
+pub(crate) fn json() -> impl Strategy<Value = JsonText> {
     let texts = prop::sample::select(vec!["null", r#"{"a":[1.0,-0,1e9]}"#, "\"\"", "[[],{}]"]);
     prop_oneof![
         any::<i64>().prop_map(JsonText::from),
@@ -116,7 +116,7 @@ fn presence() -> impl Strategy<Value = Presence> {
     prop::sample::select(vec![Presence::Removed, Presence::Added])
 }
 
-fn dots() -> impl Strategy<Value = Vec<Dot>> {
+pub(crate) fn dots() -> impl Strategy<Value = Vec<Dot>> {
     btree_set(dot(), 0..4).prop_map(|dots| dots.into_iter().collect())
 }
 
@@ -131,6 +131,7 @@ fn delta() -> impl Strategy<Value = Delta> {
     let body = prop_oneof![
         option::of(write()).prop_map(|write| DeltaBody::Register(RegisterDelta(write))),
         set_delta().prop_map(DeltaBody::Set),
+        super::documents::delta().prop_map(DeltaBody::Document),
         option::of(any::<bool>()).prop_map(|to| DeltaBody::Flag(FlagDelta(to))),
         tally().prop_map(|tally| DeltaBody::Counter(CounterDelta::Adjusted(tally))),
         tally().prop_map(|tally| {
@@ -139,18 +140,27 @@ fn delta() -> impl Strategy<Value = Delta> {
         tallies().prop_map(|seen| DeltaBody::Counter(CounterDelta::Reset(seen))),
     ];
     let settled = (element(), btree_map(dot(), outcome(), 1..4));
-    (dots(), body, option::of(settled)).prop_map(|(ctx, body, settled)| {
-        let mut delta = Delta::new(ctx, body);
-        let data_type = delta.body.data_type();
-        let settled = settled.filter(|_| data_type != DataType::Counter);
-        if let Some((element, outcomes)) = settled {
-            let element = Some(&element).filter(|_| data_type == DataType::Set);
-            for (dot, outcome) in outcomes {
-                delta.settle(element, dot, outcome);
+    let deadline =
+        (1..u64::MAX, vector()).prop_map(|(at_ms, seen)| Box::new(Deadline { at_ms, seen }));
+    (dots(), body, option::of(settled), option::weighted(0.2, deadline)).prop_map(
+        |(ctx, body, settled, deadline)| {
+            let mut delta = Delta { deadline, ..Delta::new(ctx, body) };
+            let data_type = delta.body.data_type();
+            let settled = settled.filter(|_| data_type != DataType::Counter);
+            if let Some((element, outcomes)) = settled {
+                let element = match data_type {
+                    DataType::Document => {
+                        Element::parse_field(&format!("[[{}]]", element.text().as_str()))
+                    }
+                    _ => Some(element).filter(|_| data_type == DataType::Set),
+                };
+                for (dot, outcome) in outcomes {
+                    delta.settle(element.as_ref(), dot, outcome);
+                }
             }
-        }
-        delta
-    })
+            delta
+        },
+    )
 }
 
 fn outcome() -> impl Strategy<Value = Outcome> {
@@ -209,7 +219,7 @@ fn definition() -> impl Strategy<Value = (TableName, TableShape)> {
     let pair = prop::sample::select(pairs.collect::<Vec<_>>());
     (name, pair, consistency()).prop_map(|(name, (data_type, resolver), consistency)| {
         let strategy = Replication::MultiLeader;
-        (name, TableShape { data_type, resolver, strategy, consistency })
+        (name, TableShape { data_type, resolver, strategy, consistency, schema: Arc::default() })
     })
 }
 
@@ -252,7 +262,7 @@ fn body(dot: Dot) -> impl Strategy<Value = Body> {
         1 => alter,
         1 => vec(table(), 0..4).prop_map(Body::Stub),
         1 => members().prop_map(|members| Body::Members(Box::new(members))),
-        1 => horizon().prop_map(Body::Collect),
+        1 => (horizon(), expiry_times()).prop_map(|(horizon, times)| Body::Collect(horizon, times)),
         1 => (4..=u8::MAX).prop_map(Body::Upgrade),
     ]
 }
@@ -283,8 +293,9 @@ fn idempotency() -> impl Strategy<Value = IdempotencyRecord> {
         live(json().prop_map(|value| Write::from(Some(value))))
             .prop_map(|live| RecordedBody::Siblings(Box::new(RegisterState { live, kept: None }))),
     ];
-    let response = (any::<bool>(), vector(), body)
-        .prop_map(|(existed, context, body)| RecordedResponse { existed, context, body });
+    let response = (any::<bool>(), vector(), body).prop_map(|(existed, context, body)| {
+        RecordedResponse { existed, context, expires_at_ms: None, body }
+    });
     (idempotent_request(), response)
         .prop_map(|(request, response)| IdempotencyRecord { request, response })
 }
@@ -300,13 +311,14 @@ pub(crate) fn change() -> impl Strategy<Value = Change> {
             let tentative = tentative.filter(|_| matches!(body, Body::Items(_)));
             let tentative = tentative.map(|(reign, committed, increment)| {
                 stamp = stamp.in_epoch(Epoch { reign, claim: 0 });
-                Tentative { committed: committed % dot.seq, increment }
+                let count = if let Body::Items(items) = &body { items.len() } else { 0 };
+                Tentative { committed: committed % dot.seq, increments: vec![increment; count] }
             });
             Change { dot, stamp, deps, horizon, body, idempotency, span, tentative }
         })
 }
 
-fn live<T: Clone + core::fmt::Debug>(
+pub(crate) fn live<T: Clone + core::fmt::Debug>(
     value: impl Strategy<Value = T>,
 ) -> impl Strategy<Value = Live<T>> {
     btree_map(dot(), (stamp(), value), 0..5).prop_map(|entries| {
@@ -317,7 +329,7 @@ fn live<T: Clone + core::fmt::Debug>(
     })
 }
 
-fn live_with_decisions<T: Clone + core::fmt::Debug>(
+pub(crate) fn live_with_decisions<T: Clone + core::fmt::Debug>(
     value: impl Strategy<Value = T>,
 ) -> impl Strategy<Value = Live<T>> {
     (live(value), vec(option::of(settled()), 5)).prop_map(|(live, settled)| {
@@ -346,7 +358,8 @@ pub(crate) fn state() -> impl Strategy<Value = ItemState> {
         live_with_decisions(any::<bool>()).prop_map(|live| TypeState::Flag(FlagState { live }));
     let counter = (tallies(), tallies(), live(Just(())))
         .prop_map(|(totals, bases, live)| TypeState::Counter(CounterState { totals, bases, live }));
-    let value = prop_oneof![register, counter, set, flag];
+    let document = super::documents::state().prop_map(TypeState::Document);
+    let value = prop_oneof![register, counter, set, flag, document];
     (vector(), value).prop_map(|(context, value)| ItemState::from_parts(context, value))
 }
 
@@ -364,7 +377,8 @@ pub(crate) fn exceptions() -> impl Strategy<Value = Exceptions> {
 }
 
 pub(crate) fn catalog() -> impl Strategy<Value = Catalog> {
-    let collected = (horizon(), dot()).prop_map(|(horizon, by)| AgreedHorizon { horizon, by });
+    let collected = (horizon(), dot(), expiry_times())
+        .prop_map(|(horizon, by, times)| AgreedHorizon { horizon, by, times });
     let parts = (vec(defined(), 0..5), option::of(members()), option::of(collected));
     parts.prop_map(|(tables, members, collected)| {
         let mut catalog = Catalog::default();
@@ -385,4 +399,11 @@ pub(crate) fn ledger_record() -> impl Strategy<Value = LedgerRecord> {
     let tentative = option::of((dot().prop_map(TableId), any::<u32>()));
     (idempotency(), dot(), stamp(), tentative)
         .prop_map(|(record, dot, stamp, tentative)| LedgerRecord { record, dot, stamp, tentative })
+}
+
+fn expiry_times() -> impl Strategy<Value = ExpiryTimes> {
+    (0..3_u64, 0..2_u64).prop_map(|(expired_ms, ahead_ms)| ExpiryTimes {
+        announced_ms: expired_ms + ahead_ms,
+        expired_ms,
+    })
 }

@@ -49,12 +49,12 @@ pub(crate) fn json(text: &str) -> JsonText {
 pub(crate) fn definition(id: Dot, name: &str, data_type: DataType) -> TableDefinition {
     let resolver = match data_type {
         DataType::Register => ResolverKind::LastWriteWins,
-        DataType::Counter => ResolverKind::Merge,
+        DataType::Counter | DataType::Document => ResolverKind::Merge,
         DataType::Set => ResolverKind::RemoveWins,
         DataType::Flag => ResolverKind::EnableWins,
     };
     let (strategy, consistency) = (Strategy::MultiLeader, Consistency::Session);
-    let shape = TableShape { data_type, resolver, strategy, consistency };
+    let shape = TableShape { data_type, resolver, strategy, consistency, schema: Arc::default() };
     TableDefinition::new(TableId(id), TableName::new(name).unwrap(), shape)
 }
 
@@ -98,6 +98,7 @@ pub(crate) fn put_with_everything() -> Change {
         idempotency: Some(IdempotencyRecord {
             request: idempotent_request(),
             response: RecordedResponse {
+                expires_at_ms: None,
                 existed: true,
                 context: [(eu(), 128), (us(), 300)].into_iter().collect(),
                 body: RecordedBody::Value(json("[17]")),
@@ -187,6 +188,7 @@ pub(crate) fn idempotent_restore() -> Change {
     let request =
         IdempotentRequest { key: IdempotencyKeyHash([b'n'; 16]), hash: RequestHash([b'h'; 16]) };
     let response = RecordedResponse {
+        expires_at_ms: None,
         body: RecordedBody::Settled(Box::new(RecordedConflict { item, record })),
         ..RecordedResponse::default()
     };
@@ -310,7 +312,10 @@ pub(crate) fn all() -> Vec<(&'static str, Change)> {
         ("change-alter", alter()),
         ("change-alter-named", idempotent_alter()),
         ("change-members", change(19, Body::Members(Box::new(members())))),
-        ("change-collect", change(300, Body::Collect(horizon()))),
+        (
+            "change-collect",
+            change(300, Body::Collect(horizon(), tombolo_replication::ExpiryTimes::default())),
+        ),
         ("change-stub", change(10, Body::Stub(vec![table(1), table(4)]))),
     ]
 }

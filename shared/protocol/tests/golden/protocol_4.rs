@@ -1,16 +1,17 @@
-//! These fixtures cover the recorded protocol, joining members, version 3 definitions and tentative writes.
+//! These fixtures cover the recorded protocol, joining members, definitions of versions 3 and 4, and tentative writes.
 
 use std::sync::Arc;
 
 use tombolo_causality::Dot;
 use tombolo_datatypes::{
-    CounterDelta, DataType, Delta, DeltaBody, ItemState, Tally, TentativeWrite, UndoLog, WriteId,
+    CounterDelta, DataType, Delta, DeltaBody, ItemState, Pointer, Tally, TentativeWrite, UndoLog,
+    WriteId,
 };
 use tombolo_replication::idempotency::LedgerRecord;
 use tombolo_replication::tentative::{Tentative, VoidWrite};
 use tombolo_replication::{
-    Body, Catalog, Change, Consistency, Cut, ItemDelta, ItemKey, Key, Membership, Preset, Quorum,
-    Strategy, TableDefinition, TableId,
+    Body, Catalog, Change, Consistency, Cut, GroupName, IndexDefinition, ItemDelta, ItemKey, Key,
+    LeaderFollower, Membership, Preset, Quorum, Schema, Strategy, TableDefinition, TableId,
 };
 
 use crate::changes::{change, definition, eu, members, us};
@@ -32,6 +33,26 @@ fn extended() -> TableDefinition {
     table
 }
 
+/// A table that has joined a group, and whose schema has changed.
+fn with_schema() -> TableDefinition {
+    let schema = |ttl_ms, indexes: &[(&str, &[&str])]| {
+        let indexes = indexes.iter().map(|(name, fields)| {
+            let fields = fields.iter().map(|field| Pointer::parse(field).unwrap()).collect();
+            ((*name).to_owned(), IndexDefinition { fields })
+        });
+        Arc::new(Schema { ttl_ms, indexes: indexes.collect(), ..Schema::default() })
+    };
+    let mut table = extended();
+    let settings = table.shape.strategy.leader_follower().unwrap();
+    let grouped =
+        |name| Strategy::LeaderFollower(LeaderFollower { group: GroupName::new(name), ..settings });
+    table.shape.strategy = grouped("shop");
+    table.shape.schema = schema(Some(60_000), &[("a", &["/x", "/y~1z"]), ("b", &[""])]);
+    table.created_with = Some((grouped("old"), Consistency::Session));
+    table.created_schema = Some(schema(None, &[("a", &["/x"])]));
+    table
+}
+
 /// An increment by 5 in the third epoch.
 fn increment() -> Arc<TentativeWrite> {
     let written = WriteId { dot: Dot::new(us(), 8), stamp: in_epoch(3, 0) };
@@ -48,7 +69,7 @@ pub(crate) fn void_write() -> VoidWrite {
 fn tentative_change() -> Change {
     let VoidWrite { item: ItemKey { table, key }, write } = void_write();
     let body = Body::Items(vec![ItemDelta { table, key, delta: write.delta.clone() }]);
-    let tentative = Some(Tentative { committed: 6, increment: write.increment });
+    let tentative = Some(Tentative { committed: 6, increments: vec![write.increment] });
     Change { stamp: write.written.stamp, tentative, ..change(8, body) }
 }
 
@@ -73,12 +94,16 @@ pub(crate) fn changes() -> Vec<(&'static str, Change)> {
     table.shape.strategy = Strategy::Quorum(Quorum { n: 3, w: 3, r: 1, is_ordered: true, preset });
     [
         ("change-tentative", tentative_change()),
+        ("change-announce", change(12, Body::Announce(vec![void_write().item]))),
+        ("change-document", crate::documents::written()),
         ("change-upgrade", change(1, Body::Upgrade(4))),
         ("change-members-joining", change(19, Body::Members(Box::new(with_joining())))),
         ("change-define-preset", change(7, Body::Define(Box::new(table)))),
         ("change-redefine-extended", change(30, Body::Redefine(Box::new(extended())))),
+        ("change-redefine-schema", change(30, Body::Redefine(Box::new(with_schema())))),
     ]
     .into_iter()
+    .chain(crate::expiry::changes())
     .chain(crate::requests::changes())
     .collect()
 }

@@ -40,8 +40,11 @@ fn session() -> Session {
 
 pub(crate) fn changes() -> Vec<(&'static str, Change)> {
     let omitted = RecordedBody::Omitted { conflicts: 2 };
-    let item = |body| RecordedResponse { existed: true, context: vector(), body };
-    let items = vec![item(RecordedBody::Value(json("[1]"))), item(omitted.clone())];
+    let item =
+        |body| RecordedResponse { existed: true, context: vector(), expires_at_ms: Some(9), body };
+    let refused =
+        RecordedBody::Refused(Box::new(Failure::new(ErrorCode::VersionMismatch, "no".to_owned())));
+    let items = vec![item(RecordedBody::Value(json("[1]"))), item(omitted.clone()), item(refused)];
     vec![
         ("change-named-omitted", idempotent_put(omitted)),
         (
@@ -65,7 +68,16 @@ pub(crate) fn requests() -> Vec<(&'static str, ForwardedRequest)> {
     let (table, condition) = (String::from("users"), Some(Condition::Versions(vec![vector()])));
     let get = ItemRequest::Get { table: table.clone(), key: key("é"), condition, guarantees };
     let (prefix, from, to) = ("p".into(), "pa".into(), Some("pz".into()));
-    let range = ScanRange { prefix, from, to, cursor: Some(cursor()), limit: 100 };
+    let range = ScanRange {
+        prefix,
+        from,
+        to,
+        cursor: Some(cursor()),
+        limit: 100,
+        index: None,
+        is_reverse: false,
+        returns: Returns::Value,
+    };
     let scan = ItemRequest::Scan { table: table.clone(), range, guarantees: Guarantees::default() };
 
     let element = |text| Element::new(&json(text)).unwrap();
@@ -91,6 +103,7 @@ pub(crate) fn requests() -> Vec<(&'static str, ForwardedRequest)> {
         key: key("k"),
         operation,
         condition,
+        ttl: tombolo_replication::request::Ttl::Unnamed,
     };
     let legacy_key = Some(IdempotencyKeyHash([9; 16]));
     let options = WriteOptions {
@@ -99,20 +112,38 @@ pub(crate) fn requests() -> Vec<(&'static str, ForwardedRequest)> {
         returns: Returns::Version,
         span: Some(SpanContext { trace: [1; 16], span: [2; 8] }),
     };
-    let write = ItemRequest::Write { writes: operations.map(write).into(), options };
-    [("item-request-get", get), ("item-request-scan", scan), ("item-request-write", write)]
-        .map(|(name, request)| {
-            let is_write = matches!(request, ItemRequest::Write { .. });
-            let principal = is_write.then(|| Arc::new(crate::access::principal()));
-            (name, ForwardedRequest { session: session(), principal, request })
-        })
-        .into()
+    let entries =
+        || vec![write((Operation::Check, None)), write((Operation::Patch(json("{}")), None))];
+    let reads = vec![(table.clone(), key("k"))];
+    [
+        ("item-request-get", get),
+        ("item-request-scan", scan),
+        (
+            "item-request-write",
+            ItemRequest::Write { writes: operations.map(write).into(), options },
+        ),
+        ("item-request-transact", ItemRequest::Transact { writes: entries(), options }),
+        ("item-request-batch", ItemRequest::Batch { writes: entries(), options }),
+        ("item-request-read-many", ItemRequest::ReadMany { reads, guarantees }),
+    ]
+    .map(|(name, request)| {
+        let is_write = matches!(request, ItemRequest::Write { .. });
+        let principal = is_write.then(|| Arc::new(crate::access::principal()));
+        (name, ForwardedRequest { session: session(), principal, request })
+    })
+    .into()
 }
 
 pub(crate) fn responses() -> Vec<(&'static str, ForwardedResponse)> {
     let RecordedConflict { item: id, record } = conflict();
     let written = WriteId { dot: Dot::new(us(), 2), stamp: stamp(3) };
-    let item = |value| Item { id: ItemKey::clone(&id), version: vector(), conflicts: 1, value };
+    let item = |value| Item {
+        id: ItemKey::clone(&id),
+        version: vector(),
+        conflicts: 1,
+        value,
+        expires_at_ms: None,
+    };
     let found = Found {
         item: item(Some(ItemValue::Json(json("1.0"), written))),
         applied: Arc::new(vector()),
@@ -121,7 +152,7 @@ pub(crate) fn responses() -> Vec<(&'static str, ForwardedResponse)> {
     let items = vec![item(Some(siblings)), item(Some(ItemValue::Clamped(-9, written)))];
     let settled = Some(Box::new(record));
     let written = Written {
-        dot: written.dot,
+        dot: Some(written.dot),
         items: vec![WrittenItem {
             item: item(None),
             existed: true,
@@ -138,9 +169,19 @@ pub(crate) fn responses() -> Vec<(&'static str, ForwardedResponse)> {
         shortfall: Some(Shortfall { needed: 2, received: vec![us().region], causes }),
         ..Failure::new(ErrorCode::WriteConcernUnmet, "too few".to_owned())
     };
+    let entries = vec![Ok(written.items[0].clone()), Err(failure.clone())];
     let results = [
+        ("item-response-results", Ok(ItemResponse::Results(entries))),
+        ("item-response-items", Ok(ItemResponse::Items(items.clone()))),
         ("item-response-found", Ok(ItemResponse::Found(found))),
-        ("item-response-page", Ok(ItemResponse::Page(Page { items, next: Some(cursor()) }))),
+        (
+            "item-response-page",
+            Ok(ItemResponse::Page(Page {
+                items,
+                next: Some(cursor()),
+                position: tombolo_causality::VersionVector::new(),
+            })),
+        ),
         ("item-response-written", Ok(ItemResponse::Written(written))),
         ("item-response-failed", Err(failure)),
     ];

@@ -169,6 +169,7 @@ pub(crate) fn all() -> Vec<(&'static str, ItemState)> {
                 vec![entry(us(), 21, 3, ())],
             ),
         ),
+        ("row-document", crate::documents::row()),
         ("row-counter-tombstone", counter(&[(us(), 5)], &both[..1], &both[..1], vec![])),
     ]
 }

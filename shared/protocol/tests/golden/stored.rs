@@ -127,7 +127,11 @@ pub(crate) fn catalog_with_members() -> Catalog {
 
 pub(crate) fn catalog_with_horizon() -> Catalog {
     let mut catalog = catalog_with_members();
-    catalog.collect(AgreedHorizon { horizon: crate::changes::horizon(), by: Dot::new(us(), 300) });
+    catalog.collect(AgreedHorizon {
+        horizon: crate::changes::horizon(),
+        by: Dot::new(us(), 300),
+        times: tombolo_replication::ExpiryTimes::default(),
+    });
     catalog
 }
 

@@ -23,7 +23,12 @@ fn table(strategy: Strategy, reign: Reign) -> TableDefinition {
 }
 
 fn leader_follower(acks: Acks, failover_after_ms: Option<u64>) -> Strategy {
-    Strategy::LeaderFollower(LeaderFollower { home: us().region, acks, failover_after_ms })
+    Strategy::LeaderFollower(LeaderFollower {
+        home: us().region,
+        acks,
+        failover_after_ms,
+        group: None,
+    })
 }
 
 /// A table in its third failover.

@@ -35,6 +35,9 @@ pub enum Denial {
     /// The table is not granted.
     #[error("the token has no access to this table")]
     Table,
+    /// Another table of its group is not granted.
+    #[error("this call affects a group, and the token lacks access to some of its tables")]
+    Group,
     /// A key is not granted.
     #[error("the token is confined to keys that begin with {prefix:?}")]
     Key {

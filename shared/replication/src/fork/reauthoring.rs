@@ -104,7 +104,8 @@ impl Reauthorer {
                 Body::Stub(Vec::new())
             }
             // The other regions have agreed on their horizon and protocol without this change.
-            Body::Collect(_) | Body::Upgrade(_) => Body::Stub(Vec::new()),
+            // An announcement concerns states that stay behind in the old directory.
+            Body::Collect(..) | Body::Upgrade(_) | Body::Announce(_) => Body::Stub(Vec::new()),
             Body::Stub(tables) => Body::Stub(tables.clone()),
         };
         let mut deps = self.vector(&change.deps);
@@ -181,6 +182,10 @@ struct ItemRenaming<'a> {
 impl Renaming for ItemRenaming<'_> {
     fn dot(&self, dot: Dot) -> Dot {
         self.reauthorer.dot(dot)
+    }
+
+    fn vector(&self, vector: &VersionVector) -> VersionVector {
+        self.reauthorer.vector(vector)
     }
 
     fn successor(&self, replica: ReplicaId) -> Option<ReplicaId> {

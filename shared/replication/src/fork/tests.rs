@@ -220,7 +220,7 @@ fn region(replica: ReplicaId, data_type: DataType) -> Leader {
     let mut sequencer = Leader::resume(replica_id("a", 1), nothing.clone());
     let resolver = ResolverKind::for_type(data_type)[0];
     let (strategy, consistency) = (Strategy::MultiLeader, Consistency::Eventual);
-    let shape = TableShape { data_type, resolver, strategy, consistency };
+    let shape = TableShape { data_type, resolver, strategy, consistency, schema: Arc::default() };
     let defined = sequencer.define(1, &TableName::new("t").unwrap(), &shape).unwrap().unwrap();
     let mut leader = Leader::resume(replica, nothing);
     apply(&mut leader, &mut None, &defined);

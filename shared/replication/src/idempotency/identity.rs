@@ -4,7 +4,8 @@
 //! query. Their records last as long as any other, so a lookup tries both keys. New records never use the
 //! legacy key.
 
-use super::{IdempotencyKeyHash, IdempotentRequest, Ledger, LedgerLookup};
+use super::{IdempotencyKeyHash, IdempotentRequest, Ledger, LedgerLookup, RequestHash};
+use crate::{Key, RunningHash};
 
 /// An idempotent request with all keys under which it may be recorded.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -18,6 +19,30 @@ pub struct RequestIdentity {
 impl From<IdempotentRequest> for RequestIdentity {
     fn from(request: IdempotentRequest) -> Self {
         Self { request, legacy_key: None }
+    }
+}
+
+impl RequestIdentity {
+    /// Derives the identity of a batch's entries in `table`, which have these `keys`.
+    ///
+    /// The keys count as content. A changed grant lets other entries through, whose places no record describes.
+    #[must_use]
+    pub fn of_table<'k>(self, table: &str, keys: impl Iterator<Item = &'k Key>) -> Self {
+        let mut content = Vec::new();
+        for key in keys.map(Key::as_str) {
+            content.extend((key.len() as u64).to_le_bytes());
+            content.extend(key.as_bytes());
+        }
+        let key = IdempotencyKeyHash(RunningHash(self.request.key.0).after(table.as_bytes()).0);
+        let hash = RequestHash(RunningHash(self.request.hash.0).after(&content).0);
+        IdempotentRequest { key, hash }.into()
+    }
+
+    /// Derives the identity of the run that begins after `start` entries of its table.
+    #[must_use]
+    pub fn of_run(self, start: usize) -> Self {
+        let key = RunningHash(self.request.key.0).after(&(start as u64).to_le_bytes());
+        IdempotentRequest { key: IdempotencyKeyHash(key.0), ..self.request }.into()
     }
 }
 

@@ -21,6 +21,7 @@ impl RecordedResponse {
     pub(super) fn fixed_bytes(&self) -> usize {
         let body_bytes = match &self.body {
             RecordedBody::Table(_) => TABLE_BYTES,
+            RecordedBody::Refused(failure) => size_of_val(&**failure) + failure.detail.len(),
             RecordedBody::Items(items) => {
                 items.iter().map(|item| size_of::<Self>() + item.fixed_bytes()).sum()
             }
@@ -51,6 +52,7 @@ impl RecordedResponse {
             | RecordedBody::Clamped(_)
             | RecordedBody::Contested { visible: None, .. }
             | RecordedBody::Table(_)
+            | RecordedBody::Refused(_)
             | RecordedBody::Omitted { .. }
             | RecordedBody::SettledOmitted(_) => 0,
         }

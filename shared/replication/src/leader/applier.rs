@@ -9,7 +9,7 @@ use tombolo_resolvers::WriteId;
 use super::{AppliedChange, ApplyError};
 use crate::idempotency::{Ledger, LedgerLimits, LedgerLookup, LedgerRecord, RequestIdentity};
 use crate::state_transfer::RecordPosition;
-use crate::tentative::{self, Fate, Tentative, VoidWrite};
+use crate::tentative::{self, Fate, TentativeItem, VoidWrite};
 use crate::{
     AgreedHorizon, Body, Catalog, Change, Consistency, Exceptions, ItemDelta, ItemKey, Membership,
     QuarantineReason, Streams, TableDefinition, TableId,
@@ -134,8 +134,9 @@ impl Applier {
         match (applied.quarantined, &change.body) {
             (Some(reason), _) => self.quarantine(dot, reason)?,
             (None, Body::Items(items)) => {
-                for item in items {
-                    self.join(change, item, &mut state, &mut applied)?;
+                for (index, item) in items.iter().enumerate() {
+                    let tentative = change.tentative.as_ref().map(|it| it.item(index));
+                    self.join(change, item, tentative, &mut state, &mut applied)?;
                 }
             }
             (None, Body::Define(definition)) => self.define((**definition).clone()),
@@ -148,11 +149,11 @@ impl Applier {
             (None, Body::Drop(table)) => self.drop_table(table),
             (None, Body::Alter { table, consistency }) => self.alter(table, *consistency, dot),
             (None, Body::Members(members)) => self.update_members(members),
-            (None, Body::Collect(horizon)) => {
-                self.collect(AgreedHorizon { horizon: horizon.clone(), by: dot });
+            (None, Body::Collect(horizon, times)) => {
+                self.collect(AgreedHorizon { horizon: horizon.clone(), by: dot, times: *times });
             }
             (None, Body::Upgrade(protocol)) => Arc::make_mut(&mut self.catalog).upgrade(*protocol),
-            (None, Body::Stub(_)) => {}
+            (None, Body::Announce(_) | Body::Stub(_)) => {}
         }
         if applied.void.is_empty() {
             self.ledger.record_applied(change);
@@ -182,7 +183,7 @@ impl Applier {
                 let is_full = self.catalog.len() >= Catalog::TABLES_MAX;
                 is_full.then_some(QuarantineReason::TooManyTables)
             }
-            Body::Collect(horizon) => {
+            Body::Collect(horizon, _) => {
                 (!has_seen_all(change, horizon)).then_some(QuarantineReason::Unseen)
             }
             Body::Redefine(_)
@@ -191,6 +192,7 @@ impl Applier {
             | Body::Alter { .. }
             | Body::Members(_)
             | Body::Upgrade(_)
+            | Body::Announce(_)
             | Body::Stub(_) => None,
         }
     }
@@ -208,6 +210,7 @@ impl Applier {
         &self,
         change: &Change,
         ItemDelta { table, key, delta }: &ItemDelta,
+        mut tentative: Option<TentativeItem>,
         state: &mut impl FnMut(&ItemKey) -> Result<Option<Arc<ItemState>>, E>,
         applied: &mut AppliedChange,
     ) -> Result<(), ApplyError<E>> {
@@ -219,8 +222,7 @@ impl Applier {
         let shape = &definition.shape;
         let item = ItemKey { table: *table, key: key.clone() };
         let written = WriteId { dot, stamp: change.stamp };
-        let mut tentative = change.tentative;
-        if let Some(Tentative { increment, .. }) = tentative {
+        if let Some(TentativeItem { increment, .. }) = tentative {
             match self.catalog.fates(definition)(written) {
                 Fate::Tentative => {}
                 Fate::Committed | Fate::Forgotten => tentative = None,
@@ -239,7 +241,8 @@ impl Applier {
             Some(present) => Arc::unwrap_or_clone(present),
             None => ItemState::new(shape.data_type),
         };
-        let resolver = shape.resolver.resolver();
+        let widened = delta.superseding_collected(&next, &horizon);
+        let (resolver, delta) = (shape.resolver.resolver(), widened.as_ref().unwrap_or(delta));
         if tentative::join(resolver, &mut next, (written, delta), tentative, horizon) {
             applied.states.push((item, next));
         }

@@ -55,9 +55,12 @@ impl Leader {
         let mut state = state.clone();
         state.collect_tombstones(self.catalog().horizon_in(&item.table));
         // The resolver is not asked: it may forbid a second write, and this one changes no value.
-        let basis = Basis { ctx: vec![claim.dot], ..resolver.basis(&state) };
+        let fields = table.shape.schema.fields.clone();
+        let basis =
+            Basis { ctx: vec![claim.dot], fields, is_claim: true, ..resolver.basis(&state) };
         let mut delta = state.operate(self.replica, operation, basis, &self.limits)?;
         delta.restart_unknown_tally(&state, &self.replica);
+        delta.deadline = resolver.deadline(&state).map(|at_ms| state.next_deadline(at_ms));
         let dot = self.allocate_dot(now_ms, None)?.dot;
         let written = WriteId { dot, stamp: claim.stamp.in_epoch(epoch) };
         resolver.join(&mut state, written, &delta);

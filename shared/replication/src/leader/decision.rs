@@ -8,9 +8,11 @@ use tombolo_datatypes::{ItemState, Operation, OperationError};
 use tombolo_resolvers::{ResolverKind, VisibleItem};
 
 use crate::idempotency::RequestIdentity;
-use crate::request::{Item, ItemValue, Returns, WrittenItem};
+use crate::request::{Failure, Item, ItemValue, Returns, Ttl, WrittenItem};
 use crate::tentative::{CommitPoint, VoidWrite};
-use crate::{Change, ConflictRecord, ItemKey, Key, QuarantineReason, SpanContext, TableId};
+use crate::{
+    Change, ConflictRecord, ItemKey, Key, QuarantineReason, SpanContext, TableId, TableName,
+};
 
 /// One value for each item of a command. The usual single one needs no allocation.
 pub type PerItem<T> = SmallVec<[T; 1]>;
@@ -24,12 +26,14 @@ pub struct ItemCommand {
     pub operation: Operation,
     /// The precondition, if any.
     pub condition: Option<Condition>,
+    /// The item's lifetime.
+    pub ttl: Ttl,
 }
 
 impl ItemCommand {
     /// Creates a command without a condition.
     pub fn new(item: ItemKey, operation: Operation) -> Self {
-        Self { item, operation, condition: None }
+        Self { item, operation, condition: None, ttl: Ttl::Unnamed }
     }
 }
 
@@ -48,12 +52,15 @@ pub struct WriteCommand {
     pub claim: u32,
     /// The home's commit point, if the table has a home. The command is valid only in that epoch.
     pub commit_point: Option<CommitPoint>,
+    /// The clock by which the region judges deadlines, in ms since 1970.
+    pub clock_ms: u64,
 }
 
 impl WriteCommand {
-    /// Returns the table of the first item. Any other table must be decided in the same way.
-    pub fn table(&self) -> Result<TableId, WriteRefusal> {
-        Ok(self.items.first().ok_or(WriteRefusal::ItemCount { count: 0 })?.item.table)
+    /// Returns the tables of its items, without consecutive repetitions.
+    pub fn tables(&self) -> impl Iterator<Item = TableId> {
+        let runs = self.items.chunk_by(|one, next| one.item.table == next.item.table);
+        runs.map(|items| items[0].item.table)
     }
 
     /// Returns the operation, if there is exactly one.
@@ -102,6 +109,8 @@ pub struct Decided {
 pub struct DecidedItem {
     /// The item.
     pub item: ItemKey,
+    /// The command's effect on it.
+    pub effect: Effect,
     /// The item's state after the change.
     pub state: Arc<ItemState>,
     /// The resolver of the item's table.
@@ -114,10 +123,32 @@ pub struct DecidedItem {
     pub settled: Option<Box<ConflictRecord>>,
 }
 
+/// The effect of a command on one of its items.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Effect {
+    /// The change writes the item.
+    Written,
+    /// The item meets the condition, and stays as it is.
+    Checked,
+    /// This entry of a batch is refused.
+    Refused(Box<Failure>),
+}
+
+impl Effect {
+    /// Returns the refusal, if there is one.
+    pub fn refusal(&self) -> Option<&Failure> {
+        match self {
+            Self::Written | Self::Checked => None,
+            Self::Refused(failure) => Some(failure),
+        }
+    }
+}
+
 impl Decided {
     /// Returns the new states, to be staged.
     pub fn states(&self) -> PerItem<(ItemKey, Arc<ItemState>)> {
-        self.items.iter().map(|it| (it.item.clone(), Arc::clone(&it.state))).collect()
+        let written = self.items.iter().filter(|it| it.effect == Effect::Written);
+        written.map(|it| (it.item.clone(), Arc::clone(&it.state))).collect()
     }
 }
 
@@ -205,20 +236,53 @@ pub enum WriteRefusal {
         count: usize,
     },
     /// The write names an item twice.
-    #[error("key {:?} appears twice in one write", key.as_str())]
+    #[error("key {:?} appears twice in one transaction", key.as_str())]
     DuplicateItem {
         /// The item's key.
         key: Key,
     },
     /// The items are in several tables, and one change cannot serve the strategies of all.
-    #[error("a write can span tables only if all are multi_leader and never had a home")]
-    MixedTables,
-    /// A tentative change records one increment for all its items.
-    #[error("a sync or semi_sync table cannot change counters by different amounts in one write")]
-    MixedIncrements,
+    #[error("tables \"{first}\" and \"{other}\" cannot share a transaction: they {cause}")]
+    MixedTables {
+        /// The table of the first item.
+        first: TableName,
+        /// The table that does not fit it.
+        other: TableName,
+        /// The difference in words.
+        cause: &'static str,
+    },
+    /// One of several items refuses.
+    #[error("entry {index}: {refusal}")]
+    AtEntry {
+        /// The item's place, from 0.
+        index: usize,
+        /// Its refusal.
+        refusal: Box<Self>,
+    },
+    /// The table's resolver keeps a winner for ever.
+    #[error("items of a `{resolver}` table cannot expire")]
+    ExpiryUnsupported {
+        /// The table's resolver.
+        resolver: ResolverKind,
+    },
+    /// The call breaks a rule of the table's group.
+    #[error(transparent)]
+    Group(#[from] Box<crate::GroupRefusal>),
     /// The data type refuses the operation.
     #[error(transparent)]
     Operation(#[from] OperationError),
+}
+
+impl WriteRefusal {
+    /// Names the entry at `index`, if there are several among `count`.
+    pub(super) fn among(self, index: usize, count: usize) -> Self {
+        if count > 1 { Self::AtEntry { index, refusal: Box::new(self) } } else { self }
+    }
+
+    /// Returns the refusal without the place of its entry.
+    pub fn cause(&self) -> &Self {
+        if let Self::AtEntry { refusal, .. } = self { refusal } else { self }
+    }
 }
 
 /// The result of applying a change.

@@ -47,16 +47,21 @@ pub(super) fn prune_conflicts(
     });
     // A write to the item itself survives any concurrent undo.
     let writes_item = delta.writes_root();
-    let (mut kept, mut bytes) = (0, 0);
+    let (mut kept, mut bytes, mut last_kept) = (0, 0, None);
     let (_, pruned): (Vec<_>, Vec<_>) = records.into_iter().partition(|lost| {
         let is_recent = !expired.contains(&lost.lost.written.dot);
         let fits = |bytes: usize| kept == 0 || bytes <= limits.conflict_bytes_max;
         bytes +=
             if is_recent { weight(lost) + weight_covered(lost, &marks, &restorations) } else { 0 };
         let may_be_undone = may_be_undone(state, delta, lost, &restorations);
+        // The fields of one write to a document count once, so that a large write stays restorable.
+        let is_counted = state.document().is_some() && last_kept == Some(lost.lost.written);
         let stays = may_be_undone && lost.element.is_none() && !writes_item
-            || kept < limits.conflicts_max && (is_recent && fits(bytes) || may_be_undone);
-        kept += usize::from(stays);
+            || (is_counted || kept < limits.conflicts_max)
+                && (is_recent && fits(bytes) || may_be_undone);
+        if stays && !is_counted {
+            (kept, last_kept) = (kept + 1, Some(lost.lost.written));
+        }
         stays
     });
     let mut budget = PruneBudget {

@@ -6,8 +6,9 @@
 use tombolo_datatypes::OperationError;
 use tombolo_resolvers::{VisibleItem, VisibleValue};
 
-use super::write::Prepared;
-use super::{Decided, DecidedItem, Leader, WriteRefusal};
+use super::prepare::Prepared;
+use super::write::Entry;
+use super::{Decided, DecidedItem, Effect, Leader, PerItem, WriteRefusal};
 use crate::Body;
 use crate::idempotency::{
     IdempotencyRecord, IdempotentRequest, RecordedBody, RecordedConflict, RecordedResponse,
@@ -20,11 +21,12 @@ impl Leader {
     }
 
     /// Refuses a request whose record an older member could not read or receive.
-    pub(super) fn check_recordable(&self, prepared: &[Prepared]) -> Result<(), WriteRefusal> {
+    pub(super) fn check_recordable(&self, entries: &[Entry]) -> Result<(), WriteRefusal> {
         if self.may_omit_values() {
             return Ok(());
         }
-        let [Prepared { state, delta, resolver, returns_value, .. }] = prepared else {
+        let [Entry::Write(Prepared { state, delta, resolver, returns_value, .. }, _)] = entries
+        else {
             let protocol_min = RecordedBody::EXTENDED_PROTOCOL_MIN;
             return Err(WriteRefusal::UpgradeNeeded { protocol_min });
         };
@@ -55,17 +57,18 @@ impl Leader {
         } else {
             (usize::MAX, Returns::Value)
         };
-        let mut record = |item: &DecidedItem| {
+        let record = |item: &DecidedItem| {
             let response = item.recorded(returns, room);
             room -= response.value_bytes();
             response
         };
-        let response = match decided.items.as_slice() {
-            [item] => record(item),
-            items => {
-                let body = RecordedBody::Items(items.iter().map(record).collect());
-                RecordedResponse { body, ..RecordedResponse::default() }
-            }
+        let mut responses: PerItem<_> = decided.items.iter().map(record).collect();
+        // Only a list has room for a deadline.
+        let response = if let [RecordedResponse { expires_at_ms: None, .. }] = &*responses {
+            responses.remove(0)
+        } else {
+            let body = RecordedBody::Items(responses.into_vec());
+            RecordedResponse { body, ..RecordedResponse::default() }
         };
         decided.change.idempotency = Some(IdempotencyRecord { request, response });
         self.applier.record_response(&decided.change);
@@ -75,6 +78,11 @@ impl Leader {
 impl DecidedItem {
     /// Records the response, with values of at most `room` bytes.
     fn recorded(&self, returns: Returns, room: usize) -> RecordedResponse {
+        let (existed, context) = (self.existed, self.state.context().clone());
+        if let Effect::Refused(failure) = &self.effect {
+            let body = RecordedBody::Refused(failure.clone());
+            return RecordedResponse { existed, context, expires_at_ms: None, body };
+        }
         let conflicts = self.resolver.resolver().conflict_count(&self.state) as u64;
         let body = match (&self.settled, self.returned()) {
             (Some(record), _) => {
@@ -98,8 +106,10 @@ impl DecidedItem {
                 (conflicts, visible) => RecordedBody::Contested { conflicts, visible },
             },
         };
-        let context = self.state.context().clone();
-        let mut response = RecordedResponse { existed: self.existed, context, body };
+        // The response to a settlement shows no item.
+        let deadline = self.resolver.resolver().deadline(&self.state);
+        let expires_at_ms = deadline.filter(|_| self.settled.is_none());
+        let mut response = RecordedResponse { existed, context, expires_at_ms, body };
         if response.value_bytes() > room {
             response.omit_values();
         }

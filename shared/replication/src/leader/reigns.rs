@@ -1,11 +1,13 @@
 //! One change takes a step in the reigns of many tables, so that they all cost one agreement.
 
+use std::collections::BTreeSet;
+
 use tombolo_causality::Dot;
 
 use super::{Leader, WriteRefusal};
-use crate::{Body, Change, Reconfiguration, TableDefinition, TableId};
+use crate::{Change, Reconfiguration, TableDefinition, TableId};
 
-/// One step in the reign of one table.
+/// One step in the reign of one table, and so of its group.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ReignStep {
     /// The table.
@@ -25,31 +27,24 @@ impl ReignStep {
 
 impl Leader {
     /// Decides the steps that still apply, and skips the others. Returns `Ok(None)` if none is left.
-    pub(super) fn decide_reigns(
+    ///
+    /// A group takes the first step that any of its tables has.
+    pub(crate) fn decide_reigns(
         &mut self,
         now_ms: u64,
         steps: Vec<ReignStep>,
     ) -> Result<Option<Change>, WriteRefusal> {
-        let take = |ReignStep { table, version, change }| {
-            let present = self.catalog().by_id(&table)?;
-            let is_current = version.is_none_or(|version| version == present.last_changed_by());
-            // A table that has lost its home refuses the step.
-            let next = self.in_recorded_protocol(present.reconfigured(change).ok()?);
-            (is_current && next != **present).then_some(next)
-        };
-        let mut tables: Vec<_> = steps.into_iter().filter_map(take).collect();
-        if tables.is_empty() {
-            return Ok(None);
+        let (mut tables, mut groups) = (Vec::new(), BTreeSet::new());
+        for ReignStep { table, version, change } in steps {
+            let Some(present) = self.catalog().by_id(&table) else { continue };
+            if version.is_none_or(|version| version == present.last_changed_by())
+                && present.group().is_none_or(|group| groups.insert(group))
+            {
+                // A table that has lost its home refuses the step.
+                tables.extend(self.changed_by(present, change).unwrap_or_default());
+            }
         }
-        let written = self.allocate_dot(now_ms, None)?;
-        for table in &mut tables {
-            self.redefine(table, written.dot);
-        }
-        let body = match <[_; 1]>::try_from(tables) {
-            Ok([table]) => Body::Redefine(Box::new(table)),
-            Err(tables) => Body::RedefineMany(tables),
-        };
-        Ok(Some(self.change(written, body)))
+        self.redefine(now_ms, tables)
     }
 }
 
@@ -72,13 +67,18 @@ mod tests {
         let empty =
             Applier::resume(VersionVector::new(), HybridTimestamp::default(), Catalog::default());
         let mut leader = Leader::resume(replica("a"), empty);
-        let settings =
-            LeaderFollower { home: region("a"), acks: Acks::Sync, failover_after_ms: None };
+        let settings = LeaderFollower {
+            home: region("a"),
+            acks: Acks::Sync,
+            failover_after_ms: None,
+            group: None,
+        };
         let shape = TableShape {
             data_type: DataType::Counter,
             resolver: ResolverKind::Merge,
             strategy: Strategy::LeaderFollower(settings),
             consistency: Consistency::Eventual,
+            schema: std::sync::Arc::default(),
         };
         let steps = ["altered", "dropped", "one", "two"].map(|name| {
             leader.define(1, &TableName::new(name).unwrap(), &shape).unwrap();

@@ -5,7 +5,7 @@
 //! causes.
 
 use tombolo_causality::{Dot, HybridTimestamp, RegionId, ReplicaId, VersionVector};
-use tombolo_datatypes::{Disputed, ItemState, Side};
+use tombolo_datatypes::{Disputed, Horizon, ItemState, Side};
 
 use super::Leader;
 use crate::{ItemKey, TableDefinition, TableId, tentative};
@@ -132,7 +132,8 @@ impl Leader {
         }
         // The committed states are joined, and the tentative writes of both are applied again.
         let resolver = definition.shape.resolver.resolver();
-        let (theirs, _) = tentative::resolve(resolver, theirs, self.catalog().fates(definition));
+        let (fates, horizon) = (self.catalog().fates(definition), self.catalog().horizon());
+        let (theirs, _) = tentative::resolve(resolver, theirs, fates, horizon);
         self.check_seen(&theirs, authority, scope)?;
         let absent = ItemState::new(definition.shape.data_type);
         let ours = ours.unwrap_or(&absent);
@@ -140,7 +141,7 @@ impl Leader {
         let (base, has_changed) =
             self.join_committed(definition, Some(base), their_base, authority, scope)?;
         let writes = tentative::writes_of(ours).chain(tentative::writes_of(&theirs)).collect();
-        let next = tentative::replay(resolver, base, writes);
+        let next = tentative::replay(resolver, base, writes, horizon);
         let has_same_writes = tentative::writes_of(&next).eq(tentative::writes_of(ours));
         Ok((has_changed || !has_same_writes).then_some(next))
     }
@@ -159,7 +160,7 @@ impl Leader {
         let theirs = || other.into_iter().flat_map(tentative::writes_of);
         let is_open = |dot| !horizon.contains(&dot) || theirs().any(|it| it.written.dot == dot);
         let writes = tentative::writes_of(state).filter(|it| is_open(it.written.dot));
-        tentative::replay(table.shape.resolver.resolver(), base, writes.collect())
+        tentative::replay(table.shape.resolver.resolver(), base, writes.collect(), horizon)
     }
 
     /// Refuses a state that has seen changes which it may not bring here.
@@ -202,12 +203,14 @@ impl Leader {
             Some(ours) => ours.clone(),
             None => ItemState::new(shape.data_type),
         };
-        let mut horizon = self.catalog().horizon_in(&definition.id).clone();
+        let mut vector = self.catalog().horizon_in(&definition.id).vector.clone();
         if definition.collects_tombstones() {
-            horizon.join(&authority.horizon);
+            vector.join(&authority.horizon);
         }
+        let expired_ms = self.catalog().collected().map_or(0, |it| it.expired_ms_within(&vector));
+        let horizon = Horizon { vector: &vector, expired_ms };
         let ours = next.clone();
-        next.collect_before_join(&theirs, &horizon);
+        next.collect_before_join(&theirs, horizon);
         let before = next.clone();
         // A state transfer cannot skip an item, so it leaves disputes to a later comparison.
         let otherwise = (scope != JoinScope::Applied).then_some(Side::Ours);
@@ -220,7 +223,7 @@ impl Leader {
             let settled = next.repair_losses(&mut theirs, |holds| authority.side_of_loss(holds));
             settled.map_err(|Disputed| StateJoinError::Disputed)?;
         }
-        if theirs.collect_before_join(&ours, &horizon) {
+        if theirs.collect_before_join(&ours, horizon) {
             shape.resolver.resolver().join_states(&mut next, &theirs);
         }
         let has_changed = before != next;

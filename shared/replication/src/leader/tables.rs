@@ -37,7 +37,7 @@ pub enum TableOperation {
     Alter(Option<Consistency>),
     /// Drop it with its items.
     Drop,
-    /// Change its strategy, its home or its reign.
+    /// Change its strategy, its schema, its home or its reign.
     Reconfigure(Box<Reconfiguration>),
 }
 
@@ -103,9 +103,12 @@ impl Leader {
         if self.catalog().len() >= Catalog::TABLES_MAX {
             return Err(WriteRefusal::TooManyTables);
         }
+        // The group may refuse the table, so the dot is allocated afterwards.
+        let id = TableId(Dot::new(self.replica, self.applied().get(&self.replica) + 1));
+        let mut definition = TableDefinition::new(id, name.clone(), shape.clone());
+        self.catalog().adopt_reign(&mut definition)?;
         let written = self.allocate_dot(now_ms, None)?;
-        let (id, name, shape) = (TableId(written.dot), name.clone(), shape.clone());
-        let definition = self.in_recorded_protocol(TableDefinition::new(id, name, shape));
+        let definition = self.in_recorded_protocol(definition);
         self.applier.define(definition.clone());
         Ok(Some(self.change(written, Body::Define(Box::new(definition)))))
     }
@@ -145,27 +148,49 @@ impl Leader {
         change: Reconfiguration,
     ) -> Result<Option<Change>, WriteRefusal> {
         let present = self.catalog().by_name(name).ok_or(WriteRefusal::NoSuchTable)?;
-        let mut next = self.in_recorded_protocol(present.reconfigured(change)?);
-        if next == **present {
+        let tables = self.changed_by(present, change)?;
+        self.redefine(now_ms, tables)
+    }
+
+    /// Returns the next versions of the tables that `change` of `table` alters.
+    pub(super) fn changed_by(
+        &self,
+        table: &TableDefinition,
+        change: Reconfiguration,
+    ) -> Result<Vec<TableDefinition>, WriteRefusal> {
+        let catalog = self.catalog();
+        let all = catalog.reconfigured(table, change)?.into_iter();
+        let all = all.map(|next| self.in_recorded_protocol(next));
+        Ok(all.filter(|next| catalog.by_id(&next.id).is_some_and(|it| **it != *next)).collect())
+    }
+
+    /// Makes `tables` the definitions, in one change. They lose the cuts that are no longer needed.
+    pub(super) fn redefine(
+        &mut self,
+        now_ms: u64,
+        mut tables: Vec<TableDefinition>,
+    ) -> Result<Option<Change>, WriteRefusal> {
+        if tables.is_empty() {
             return Ok(None);
         }
         let written = self.allocate_dot(now_ms, None)?;
-        self.redefine(&mut next, written.dot);
-        Ok(Some(self.change(written, Body::Redefine(Box::new(next)))))
-    }
-
-    /// Makes `table` the definition as of the change `dot`. It loses the cuts that are no longer needed.
-    pub(super) fn redefine(&mut self, table: &mut TableDefinition, dot: Dot) {
-        table.altered = Some(dot);
-        if let Some(collected) = self.catalog().collected() {
-            table.reign.collect_cuts(collected);
+        for table in &mut tables {
+            table.altered = Some(written.dot);
+            if let Some(collected) = self.catalog().collected() {
+                table.reign.collect_cuts(collected);
+            }
+            self.applier.redefine(table);
         }
-        self.applier.redefine(table);
+        let body = match <[_; 1]>::try_from(tables) {
+            Ok([table]) => Body::Redefine(Box::new(table)),
+            Err(tables) => Body::RedefineMany(tables),
+        };
+        Ok(Some(self.change(written, body)))
     }
 
     /// Fits the next version of a table to what all regions read. From protocol 4 on, a table keeps its preset
     /// and remembers what it was created with.
-    pub(super) fn in_recorded_protocol(&self, mut next: TableDefinition) -> TableDefinition {
+    fn in_recorded_protocol(&self, mut next: TableDefinition) -> TableDefinition {
         let mut full = next.clone();
         if let Some(present) = self.catalog().by_id(&next.id) {
             let original = present.original();

@@ -1,7 +1,9 @@
 //! These tests check the exact outputs of the leader.
 
+mod batches;
 mod claims;
 mod definitions;
+mod expiry;
 mod horizon;
 mod members;
 mod several;
@@ -45,6 +47,7 @@ fn shape(data_type: DataType) -> TableShape {
         resolver: ResolverKind::for_type(data_type)[0],
         strategy: Strategy::MultiLeader,
         consistency: Consistency::Eventual,
+        schema: Arc::default(),
     }
 }
 

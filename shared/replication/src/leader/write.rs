@@ -4,48 +4,68 @@
 //! leaves no trace.
 
 use core::iter::zip;
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use tombolo_causality::Epoch;
-use tombolo_datatypes::{Delta, ItemState, Operation, OperationError, Settlement};
-use tombolo_resolvers::{ResolverKind, VisibleItem, WriteId};
+use tombolo_datatypes::{ItemState, Operation, OperationError};
+use tombolo_resolvers::{VisibleItem, WriteId};
 
+use super::prepare::Prepared;
 use super::{
-    Condition, Decided, DecidedItem, ItemCommand, Leader, PerItem, WriteCommand, WriteRefusal,
-    condition, prune,
+    Decided, DecidedItem, Effect, ItemCommand, Leader, PerItem, WriteCommand, WriteRefusal,
 };
-use crate::tentative::{self, Tentative};
-use crate::{Body, Change, ItemDelta, ItemKey, Strategy, TableDefinition, conflicts};
+use crate::tentative::{self, Tentative, TentativeItem};
+use crate::{Body, Change, ItemDelta, conflicts};
 
 /// The size that one of several items adds to a change beside its key and delta, its recorded version included.
 const ITEM_BYTES: usize = 256;
 
-/// An operation that its item accepts.
-pub(super) struct Prepared {
-    item: ItemKey,
-    /// The state before the operation.
-    pub(super) state: ItemState,
-    pub(super) delta: Delta,
-    pub(super) resolver: ResolverKind,
-    existed: bool,
-    is_put: bool,
-    pub(super) returns_value: bool,
-    settlement: Option<Settlement>,
+/// One entry of a command that has yet to get its dot.
+#[expect(clippy::large_enum_variant, reason = "nearly every entry is a write")]
+pub(super) enum Entry {
+    /// A write, and the amount that it adds to a counter.
+    Write(Prepared, i64),
+    /// A check, or a refused entry of a batch.
+    Unwritten(DecidedItem),
+}
+
+impl Entry {
+    pub(super) fn prepared(&self) -> Option<&Prepared> {
+        match self {
+            Self::Write(prepared, _) => Some(prepared),
+            Self::Unwritten(_) => None,
+        }
+    }
+
+    pub(super) fn unwritten(self) -> Option<DecidedItem> {
+        match self {
+            Self::Write(..) => None,
+            Self::Unwritten(item) => Some(item),
+        }
+    }
+
+    /// Estimates from above what it adds to a change.
+    pub(super) fn bytes(&self) -> usize {
+        ITEM_BYTES
+            + match self {
+                Self::Write(it, _) => it.item.key.as_str().len() + it.delta.bytes(),
+                Self::Unwritten(it) => it.effect.refusal().map_or(0, |it| it.detail.len()),
+            }
+    }
 }
 
 impl Leader {
-    /// Returns true if the command's table has a home, and this replica does not serve it in the command's
+    /// Returns true if a table of the command has a home, and this replica does not serve it in the command's
     /// epoch.
     pub fn is_fenced(&self, command: &WriteCommand) -> bool {
-        command.table().ok().and_then(|id| self.catalog().by_id(&id)).is_some_and(|table| {
+        command.tables().filter_map(|id| self.catalog().by_id(&id)).any(|table| {
             let epoch = table.shape.strategy.home().map(|_| table.reign.epoch);
             !table.is_writable_by(self.replica) || epoch != command.commit_point.map(|it| it.epoch)
         })
     }
 
-    /// Decides a command. `states` has the current state of each of its items. The caller has ruled out
-    /// [`Self::is_fenced`].
+    /// Decides a command that writes at least one item. `states` has the current state of each of its items. The
+    /// caller has ruled out [`Self::is_fenced`].
     pub fn decide(
         &mut self,
         now_ms: u64,
@@ -55,21 +75,59 @@ impl Leader {
         if !self.is_member() {
             return Err(WriteRefusal::NotAMember);
         }
-        let command = command.into();
-        let table = self.table_of(&command)?;
-        let epoch = Epoch { reign: table.reign.epoch, claim: command.claim };
-        let tentative = self.tentative(table, &command)?;
-        let WriteCommand { items, request, returns, span, .. } = command;
-        let mut prepared = PerItem::new();
-        for (item, state) in zip(items, states) {
-            prepared.push(self.prepare(item, *state, request.is_some())?);
+        let mut command = command.into();
+        command.governing_table(self.catalog())?;
+        let (items, mut entries) = (core::mem::take(&mut command.items), PerItem::new());
+        let count = items.len();
+        for (index, (item, state)) in zip(items, states).enumerate() {
+            let entry = self.entry(item, *state, &command);
+            entries.push(entry.map_err(|refusal| refusal.among(index, count))?);
         }
-        self.check_size(&prepared)?;
-        if request.is_some() {
-            self.check_recordable(&prepared)?;
+        // One item has its own limits.
+        let bytes_max = self.change_bytes_max();
+        if count > 1 && entries.iter().map(Entry::bytes).sum::<usize>() > bytes_max {
+            return Err(OperationError::TooLarge { bytes_max }.into());
+        }
+        self.conclude(now_ms, &command, entries)
+    }
+
+    /// Prepares or checks one item of `command`. It changes nothing.
+    pub(super) fn entry(
+        &self,
+        item: ItemCommand,
+        state: Option<&ItemState>,
+        command: &WriteCommand,
+    ) -> Result<Entry, WriteRefusal> {
+        let increment = match item.operation {
+            Operation::Check => return self.check(item, state, command.clock_ms),
+            Operation::Increment(by) => by,
+            _ => 0,
+        };
+        let prepared = self.prepare(item, state, command)?;
+        Ok(Entry::Write(prepared, increment))
+    }
+
+    /// Makes one change of `entries`. `command` supplies all but the items.
+    pub(super) fn conclude(
+        &mut self,
+        now_ms: u64,
+        command: &WriteCommand,
+        entries: PerItem<Entry>,
+    ) -> Result<Decided, WriteRefusal> {
+        let writes = entries.iter().filter_map(Entry::prepared);
+        let first = writes.clone().next().ok_or(WriteRefusal::ItemCount { count: 0 })?;
+        let table = self.catalog().by_id(&first.item.table).ok_or(WriteRefusal::NoSuchTable)?;
+        let epoch = Epoch { reign: table.reign.epoch, claim: command.claim };
+        let is_tentative = table.reign.holder.is_some_and(|holder| holder.survives_failover)
+            && self.catalog().gate().allows(Tentative::PROTOCOL_MIN);
+        let point = command.commit_point.filter(|_| is_tentative);
+        // The write builds on collected tombstones, so no undo log may hold them as tentative.
+        let committed = point.map(|it| it.seq.max(self.applier.horizon().get(&self.replica)));
+        if command.request.is_some() {
+            self.check_recordable(&entries)?;
         }
 
-        let latest = prepared.iter().filter_map(|it| it.state.latest_stamp());
+        let latest = writes.filter_map(|it| it.state.latest_stamp());
         let floor = latest.map(|stamp| stamp.in_epoch(epoch)).max();
         let floor = floor.unwrap_or_default().in_epoch(epoch);
         let mut written = self.allocate_dot(now_ms, Some(floor))?;
@@ -77,125 +135,26 @@ impl Leader {
             written.stamp = written.stamp.marked_by_term();
             self.applier.observe(written.stamp);
         }
-        let (mut deltas, mut items) = (Vec::with_capacity(prepared.len()), PerItem::new());
-        for prepared in prepared {
-            let (delta, item) = self.join_prepared(prepared, written, tentative);
-            deltas.push(delta);
-            items.push(item);
+        let (mut deltas, mut items) = (Vec::with_capacity(entries.len()), PerItem::new());
+        let mut tentative = committed.map(Tentative::new);
+        for entry in entries {
+            items.push(match entry {
+                Entry::Unwritten(item) => item,
+                Entry::Write(prepared, increment) => {
+                    let mark = tentative.as_mut().map(|it| it.add(deltas.len(), increment));
+                    let (delta, item) = self.join_prepared(prepared, written, mark);
+                    deltas.push(delta);
+                    item
+                }
+            });
         }
-        let change = Change { span, tentative, ..self.change(written, Body::Items(deltas)) };
-        let mut decided = Decided { change, items };
-        if let Some(identity) = request {
-            self.record(&mut decided, identity.request, returns);
+        let change = self.change(written, Body::Items(deltas));
+        let mut decided =
+            Decided { change: Change { span: command.span, tentative, ..change }, items };
+        if let Some(identity) = command.request {
+            self.record(&mut decided, identity.request, command.returns);
         }
         Ok(decided)
-    }
-
-    /// Returns the table whose epoch and strategy govern the change, after checking that they fit all items.
-    fn table_of(&self, command: &WriteCommand) -> Result<&TableDefinition, WriteRefusal> {
-        let find = |id| self.catalog().by_id(&id).ok_or(WriteRefusal::NoSuchTable);
-        let first = find(command.table()?)?;
-        match command.items.len() {
-            1 => return Ok(first),
-            count if count > Change::ITEMS_MAX => return Err(WriteRefusal::ItemCount { count }),
-            _ => {}
-        }
-        let is_plain = |table: &TableDefinition| {
-            table.shape.strategy == Strategy::MultiLeader && table.reign.epoch == 0
-        };
-        let mut seen = BTreeSet::new();
-        for ItemCommand { item, .. } in &command.items {
-            if item.table != first.id && !(is_plain(first) && is_plain(find(item.table)?)) {
-                return Err(WriteRefusal::MixedTables);
-            }
-            if !seen.insert(item) {
-                return Err(WriteRefusal::DuplicateItem { key: item.key.clone() });
-            }
-        }
-        Ok(first)
-    }
-
-    /// Returns the mark for `command` if a failover may void it.
-    fn tentative(
-        &self,
-        table: &TableDefinition,
-        command: &WriteCommand,
-    ) -> Result<Option<Tentative>, WriteRefusal> {
-        let is_allowed = self.catalog().gate().allows(Tentative::PROTOCOL_MIN);
-        let survives_failover = table.reign.holder.is_some_and(|holder| holder.survives_failover);
-        let Some(point) = command.commit_point.filter(|_| survives_failover && is_allowed) else {
-            return Ok(None);
-        };
-        let mut increments = command
-            .items
-            .iter()
-            .map(|item| if let Operation::Increment(by) = item.operation { by } else { 0 });
-        let increment = increments.next().unwrap_or(0);
-        if increments.any(|by| by != increment) {
-            return Err(WriteRefusal::MixedIncrements);
-        }
-        // The write builds on collected tombstones, so no undo log may hold them as tentative.
-        let committed = point.seq.max(self.applier.horizon().get(&self.replica));
-        Ok(Some(Tentative { committed, increment }))
-    }
-
-    /// Checks the condition and computes the delta. It changes nothing.
-    fn prepare(
-        &self,
-        ItemCommand { item, operation, condition }: ItemCommand,
-        state: Option<&ItemState>,
-        is_idempotent: bool,
-    ) -> Result<Prepared, WriteRefusal> {
-        let shape = &self.catalog().by_id(&item.table).ok_or(WriteRefusal::NoSuchTable)?.shape;
-        let resolver = shape.resolver.resolver();
-        let mut state = state.map_or_else(|| ItemState::new(shape.data_type), ItemState::clone);
-        let horizon = self.catalog().horizon_in(&item.table);
-        state.collect_tombstones(horizon);
-        let existed = resolver.visible(&state).exists();
-        let settlement = match &operation {
-            Operation::Settle(settlement) => Some(settlement.clone()),
-            _ => None,
-        };
-        // A deleted item can still have conflicts, and settling them may be conditional on its version.
-        let has_version =
-            existed || settlement.is_some() && matches!(condition, Some(Condition::Versions(_)));
-        let is_present = |version: &_| state.has_version(version, horizon);
-        let present = (state.context(), &is_present as condition::IsPresent<'_>);
-        let version = condition::check(condition, shape.resolver, present, has_version)?;
-        let is_put = matches!(operation, Operation::Put(_));
-        let returns_value = match operation {
-            Operation::Put(_) => shape.resolver.ranks_values(),
-            Operation::Delete | Operation::Settle(_) => false,
-            _ => true,
-        };
-
-        let mut limits = self.item_limits();
-        if is_idempotent {
-            // The remaining siblings are recorded with the response, which is part of the change.
-            limits.conflict_bytes_max = limits.conflict_bytes_max.min(limits.value_bytes_max);
-        }
-        let mut delta =
-            resolver.operate(&state, self.replica, operation, version.as_ref(), &limits)?;
-        prune::prune_conflicts(resolver, &state, &mut delta, &self.expired_conflicts, &self.limits);
-        if self.applier.horizon().get(&self.replica) > 0 {
-            delta.restart_unknown_tally(&state, &self.replica);
-        }
-        if delta.longest_dot_list() > Delta::REPLACED_MAX {
-            return Err(OperationError::TooManyReplaced { max: Delta::REPLACED_MAX }.into());
-        }
-        let resolver = shape.resolver;
-        Ok(Prepared { item, state, delta, resolver, existed, is_put, returns_value, settlement })
-    }
-
-    /// Refuses several items that together may not fit into a frame. One item has its own limits.
-    fn check_size(&self, prepared: &[Prepared]) -> Result<(), OperationError> {
-        let bytes =
-            prepared.iter().map(|it| ITEM_BYTES + it.item.key.as_str().len() + it.delta.bytes());
-        let bytes_max = self.change_bytes_max();
-        if prepared.len() > 1 && bytes.sum::<usize>() > bytes_max {
-            return Err(OperationError::TooLarge { bytes_max });
-        }
-        Ok(())
     }
 
     /// Returns the size up to which every region accepts a change, whatever its item limit.
@@ -207,7 +166,7 @@ impl Leader {
         &self,
         prepared: Prepared,
         written: WriteId,
-        tentative: Option<Tentative>,
+        tentative: Option<TentativeItem>,
     ) -> (ItemDelta, DecidedItem) {
         let Prepared { item, mut state, delta, resolver, existed, .. } = prepared;
         let before = prepared.settlement.map(|settlement| (settlement, state.clone()));
@@ -223,6 +182,7 @@ impl Leader {
         });
         let delta = ItemDelta { table: item.table, key: item.key.clone(), delta };
         let state = Arc::new(state);
-        (delta, DecidedItem { item, state, resolver, existed, returns_value, settled })
+        let effect = Effect::Written;
+        (delta, DecidedItem { item, effect, state, resolver, existed, returns_value, settled })
     }
 }

@@ -62,6 +62,21 @@ pub fn verdict(
         return ItemVerdict::InFlight;
     }
     let (initiator_context, responder_context) = (context(initiator), context(responder));
+    let may_have_expired = |copy: &ItemCopy, theirs: &VersionVector| {
+        copy.state().is_some_and(|it| {
+            it.collectable_at().is_some()
+                && horizon.descends(it.context())
+                && !theirs.descends(it.context())
+        })
+    };
+    if may_have_expired(initiator, &responder_context)
+        && !initiator_visible.descends(responder_visible)
+        || may_have_expired(responder, &initiator_context)
+            && !responder_visible.descends(initiator_visible)
+    {
+        // The other region may know of a later time of the horizon, and have collected the item.
+        return ItemVerdict::InFlight;
+    }
     // An item that has seen more than its region has applied is damaged.
     let are_sound = initiator_visible.descends(&initiator_context)
         && responder_visible.descends(&responder_context);

@@ -51,7 +51,7 @@ impl Reign {
     }
 
     /// Advances the cuts to the collection horizon, and forgets the old ones that are no longer needed.
-    pub fn collect_cuts(&mut self, AgreedHorizon { horizon, by }: &AgreedHorizon) {
+    pub fn collect_cuts(&mut self, AgreedHorizon { horizon, by, .. }: &AgreedHorizon) {
         for end in &mut self.ends {
             if end.cut == Some(Cut::Open) && end.fenced_by.is_some_and(|it| horizon.contains(&it)) {
                 end.cut = Some(Cut::Closed(*by));

@@ -1,12 +1,13 @@
-//! A reconfiguration changes the strategy, the home or the reign of a table while it is in use.
+//! A reconfiguration changes the strategy, the schema, the home or the reign of a table while it is in use.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 
 use tombolo_causality::{RegionId, ReplicaId};
 
 use super::{Holder, Redundancy, Reign, ReignEnd, Takeover};
 use crate::leader::WriteRefusal;
-use crate::{Consistency, LeaderFollower, Strategy, TableDefinition};
+use crate::{Consistency, LeaderFollower, Schema, Strategy, TableDefinition};
 
 /// A change to a table's replication. A home requests one on the condition that the table's version is
 /// unchanged.
@@ -14,6 +15,15 @@ use crate::{Consistency, LeaderFollower, Strategy, TableDefinition};
 pub enum Reconfiguration {
     /// Sets the strategy, and the default consistency if one is named.
     Strategy(Strategy, Option<Consistency>),
+    /// Sets the schema, and the strategy and the default consistency if they are named.
+    Schema {
+        /// The schema. Its `fields` are the table's.
+        schema: Arc<Schema>,
+        /// The strategy.
+        strategy: Option<Strategy>,
+        /// The default consistency.
+        consistency: Option<Consistency>,
+    },
     /// Begins a takeover by that region.
     Home(RegionId, Takeover),
     /// Completes the takeover.
@@ -39,14 +49,36 @@ pub struct Opening {
     pub end: Option<ReignEnd>,
 }
 
+impl Reconfiguration {
+    /// Returns the strategy that it sets, if it names one.
+    pub fn strategy(&self) -> Option<Strategy> {
+        match self {
+            Self::Strategy(strategy, _) => Some(*strategy),
+            Self::Schema { strategy, .. } => *strategy,
+            Self::Home(..)
+            | Self::Open(_)
+            | Self::Depose(..)
+            | Self::Readmit(_)
+            | Self::Replicated(_) => None,
+        }
+    }
+}
+
 impl TableDefinition {
-    /// The table after `change`.
+    /// The table after `change`, without regard to its group.
     pub fn reconfigured(&self, change: Reconfiguration) -> Result<Self, WriteRefusal> {
         let mut table = self.clone();
         let settings = self.shape.strategy.leader_follower().ok_or(WriteRefusal::NoHome);
         match change {
             Reconfiguration::Strategy(strategy, consistency) => {
                 table.set_strategy(strategy, consistency)?;
+            }
+            Reconfiguration::Schema { schema, strategy, consistency } => {
+                table.set_strategy(strategy.unwrap_or(self.shape.strategy), consistency)?;
+                if schema != self.shape.schema {
+                    let before = core::mem::replace(&mut table.shape.schema, schema);
+                    table.created_schema.get_or_insert(before);
+                }
             }
             Reconfiguration::Home(home, takeover) => {
                 let settings = settings?;
@@ -106,7 +138,7 @@ impl TableDefinition {
 }
 
 impl Reign {
-    fn begin(&mut self, home: RegionId, takeover: Takeover) {
+    pub(super) fn begin(&mut self, home: RegionId, takeover: Takeover) {
         self.epoch = self.epoch.saturating_add(1);
         self.deposed.remove(&home);
         // A table that no home has served has no writes to wait for.

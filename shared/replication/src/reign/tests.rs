@@ -32,12 +32,13 @@ fn opened(table: &TableDefinition) -> TableDefinition {
 }
 
 fn served_by_a(acks: Acks) -> TableDefinition {
-    let settings = LeaderFollower { home: region("a"), acks, failover_after_ms: None };
+    let settings = LeaderFollower { home: region("a"), acks, failover_after_ms: None, group: None };
     let shape = TableShape {
         data_type: DataType::Register,
         resolver: ResolverKind::LastWriteWins,
         strategy: Strategy::LeaderFollower(settings),
         consistency: Consistency::Eventual,
+        schema: std::sync::Arc::default(),
     };
     opened(&TableDefinition::new(
         TableId(Dot::new(replica("a"), 1)),

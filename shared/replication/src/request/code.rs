@@ -31,20 +31,27 @@ error_codes! {
     AlreadySettled = "already_settled",
     AlreadyWritten = "already_written",
     BadCursor = "bad_cursor",
+    BadParameter = "bad_parameter",
+    BadPointer = "bad_pointer",
+    BadPosition = "bad_position",
     BadTableName = "bad_table_name",
     CatchingUp = "catching_up",
     ClaimUndecided = "claim_undecided",
     ClockAhead = "clock_ahead",
     CounterOverflow = "counter_overflow",
     DefinitionPending = "definition_pending",
+    DuplicateKey = "duplicate_key",
+    ExpiryUnsupported = "expiry_unsupported",
     Forbidden = "forbidden",
     ForwardUnanswered = "forward_unanswered",
     HomeUnavailable = "home_unavailable",
     IdempotencyKeyReused = "idempotency_key_reused",
     Immutable = "immutable",
+    IndexBuilding = "index_building",
     LastMember = "last_member",
     MemberExists = "member_exists",
     NoSuchConflict = "no_such_conflict",
+    NoSuchIndex = "no_such_index",
     NoSuchItem = "no_such_item",
     NoSuchMember = "no_such_member",
     NoSuchTable = "no_such_table",
@@ -52,6 +59,7 @@ error_codes! {
     NotSettled = "not_settled",
     NotUndoable = "not_undoable",
     Overloaded = "overloaded",
+    PositionExpired = "position_expired",
     QuorumUnavailable = "quorum_unavailable",
     Refused = "refused",
     SettingsDiffer = "settings_differ",
@@ -79,6 +87,11 @@ error_codes! {
 }
 
 impl ErrorCode {
+    /// Returns the code of that name. A later release may have more, which count as `refused`.
+    pub fn named(name: &str) -> Self {
+        Self::ALL.iter().copied().find(|code| code.name() == name).unwrap_or(Self::Refused)
+    }
+
     /// Returns true if the region cannot serve the request now. Another region may.
     pub fn is_unavailable(self) -> bool {
         matches!(
@@ -88,6 +101,7 @@ impl ErrorCode {
                 | Self::ClockAhead
                 | Self::DefinitionPending
                 | Self::HomeUnavailable
+                | Self::IndexBuilding
                 | Self::Overloaded
                 | Self::QuorumUnavailable
                 | Self::StaleReplica
@@ -116,6 +130,7 @@ impl From<&WriteRefusal> for ErrorCode {
         use WriteRefusal as R;
         match refusal {
             R::NoSuchTable => Self::NoSuchTable,
+            R::Group(_) | R::MixedTables { .. } => Self::StrategyMismatch,
             R::NoHome => Self::StrongNeedsHome,
             R::TableExists => Self::TableExists,
             R::TooManyTables => Self::TooManyTables,
@@ -128,8 +143,10 @@ impl From<&WriteRefusal> for ErrorCode {
             R::LastMember => Self::LastMember,
             R::UpgradeNeeded { .. } => Self::UpgradeNeeded,
             R::NotAMember => Self::NotAMember,
-            R::MixedTables | R::MixedIncrements => Self::StrategyMismatch,
-            R::TooManyReplicas | R::ItemCount { .. } | R::DuplicateItem { .. } => Self::Refused,
+            R::AtEntry { refusal, .. } => Self::from(&**refusal),
+            R::TooManyReplicas | R::ItemCount { .. } => Self::Refused,
+            R::DuplicateItem { .. } => Self::DuplicateKey,
+            R::ExpiryUnsupported { .. } => Self::ExpiryUnsupported,
             R::Operation(error) => error.into(),
         }
     }
@@ -140,9 +157,10 @@ impl From<&OperationError> for ErrorCode {
         use OperationError as E;
         match error {
             E::NoSuchItem => Self::NoSuchItem,
-            E::CounterOverflow { .. } => Self::CounterOverflow,
-            E::Unsupported { .. } => Self::WrongTypeOperation,
-            E::WrongValue { .. } => Self::WrongValue,
+            E::CounterOverflow { .. } | E::FieldOverflow { .. } => Self::CounterOverflow,
+            E::Unsupported { .. } | E::WrongField { .. } => Self::WrongTypeOperation,
+            E::Patch(tombolo_datatypes::PatchError::BadPointer(_)) => Self::BadPointer,
+            E::WrongValue { .. } | E::WrongFieldValue { .. } | E::Patch(_) => Self::WrongValue,
             E::ItemTooLarge { .. } | E::TooLarge { .. } => Self::ValueTooLarge,
             E::Immutable => Self::Immutable,
             E::AlreadyWritten => Self::AlreadyWritten,

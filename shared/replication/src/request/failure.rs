@@ -47,6 +47,8 @@ pub struct Failure {
     pub regions: Option<Vec<RegionId>>,
     /// The quorum that was not met.
     pub shortfall: Option<Shortfall>,
+    /// The place of the refused entry among several, from 0.
+    pub index: Option<usize>,
 }
 
 impl Failure {
@@ -60,6 +62,7 @@ impl Failure {
             retry_after_ms: 0,
             regions: None,
             shortfall: None,
+            index: None,
         }
     }
 }

@@ -28,6 +28,8 @@ pub struct Item {
     pub conflicts: usize,
     /// The value, if the item has one and the response includes it.
     pub value: Option<ItemValue>,
+    /// The time at which the item expires, in ms since 1970.
+    pub expires_at_ms: Option<u64>,
 }
 
 /// A resolved value with the write that produced it.
@@ -56,8 +58,11 @@ pub struct WrittenItem {
 }
 
 impl Item {
-    /// Resolves `state`, with its value.
-    pub fn new(id: ItemKey, state: &ItemState, resolver: ResolverKind) -> Self {
+    /// Resolves `state`, with its value unless it has expired at `now_ms`.
+    pub fn at(id: ItemKey, state: &ItemState, resolver: ResolverKind, now_ms: u64) -> Self {
+        if resolver.resolver().is_expired(state, now_ms) {
+            return Self { version: state.context().clone(), ..Self::absent(id) };
+        }
         let value = ItemValue::new(resolver.resolver().visible(state), Returns::Value);
         Self { value, ..Self::without_value(id, state, resolver) }
     }
@@ -65,12 +70,13 @@ impl Item {
     /// Describes `state`, without its value.
     pub fn without_value(id: ItemKey, state: &ItemState, resolver: ResolverKind) -> Self {
         let conflicts = resolver.resolver().conflict_count(state);
-        Self { id, version: state.context().clone(), conflicts, value: None }
+        let expires_at_ms = resolver.resolver().deadline(state);
+        Self { id, version: state.context().clone(), conflicts, value: None, expires_at_ms }
     }
 
     /// Returns an item that was never written.
     pub fn absent(id: ItemKey) -> Self {
-        Self { id, version: VersionVector::new(), conflicts: 0, value: None }
+        Self { id, version: VersionVector::new(), conflicts: 0, value: None, expires_at_ms: None }
     }
 }
 

@@ -36,6 +36,7 @@ fn head(tables: &[u64], entries: &[(&str, u64)]) -> StateHead {
             resolver: ResolverKind::LastWriteWins,
             strategy: Strategy::MultiLeader,
             consistency: Consistency::Eventual,
+            schema: Arc::default(),
         };
         let name = TableName::new(&format!("t{seq}")).unwrap();
         catalog.define(TableDefinition::new(table(*seq), name, shape));

@@ -42,7 +42,7 @@ pub(crate) fn region(name: &str, limits: ItemLimits) -> Region {
 pub(crate) fn pair(data_type: DataType, resolver: ResolverKind, limits: ItemLimits) -> Pair {
     let (mut a, mut b) = (region("a", limits), region("b", limits));
     let (strategy, consistency) = (Strategy::MultiLeader, Consistency::Eventual);
-    let shape = TableShape { data_type, resolver, strategy, consistency };
+    let shape = TableShape { data_type, resolver, strategy, consistency, schema: Arc::default() };
     let name = TableName::new("t").unwrap();
     let defined = a.leader.define(a.now_ms, &name, &shape).unwrap().unwrap();
     b.apply(&defined);

@@ -8,7 +8,9 @@ use tombolo_datatypes::{
     DataType, Delta, Element, ItemLimits, ItemState, JsonText, Operation, Outcome, SettleAction,
     Settlement,
 };
-use tombolo_resolvers::{ResolverKind, WriteId};
+use tombolo_resolvers::{ResolverKind, Terms, WriteId};
+
+use crate::documents;
 
 const REGIONS: usize = 3;
 
@@ -117,7 +119,7 @@ impl Region {
         self.operate_on(operation, None, drops_conflict)
     }
 
-    fn operate_on(
+    pub(crate) fn operate_on(
         &mut self,
         operation: Operation,
         version: Option<&VersionVector>,
@@ -126,8 +128,9 @@ impl Region {
         let limits = ItemLimits::default();
         let resolver = self.kind.resolver();
         self.state.collect_tombstones(&self.horizon);
+        let terms = Terms { version, fields: Some(&documents::FIELDS), is_claim: false };
         let delta =
-            resolver.operate(&self.state, self.replica, operation.clone(), version, &limits);
+            resolver.operate_on(&self.state, self.replica, operation.clone(), terms, &limits);
         let mut delta = delta.ok()?;
         if let Some(lost) = resolver.all_conflicts(&self.state).first().filter(|_| drops_conflict) {
             delta.supersede(lost.element, lost.lost.written.dot);
@@ -198,6 +201,7 @@ impl Region {
         match (self.state.data_type(), kind) {
             (_, 0) => Operation::Delete,
             (DataType::Counter, _) => Operation::Increment(i64::from(rest) - 15),
+            (DataType::Document, _) => documents::operation(choice),
             (DataType::Flag, _) => Operation::Switch(rest % 2 == 0),
             (DataType::Register, _) => Operation::Put(JsonText::from(i64::from(rest % 9))),
             (DataType::Set, 3) => {

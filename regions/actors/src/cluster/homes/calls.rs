@@ -5,9 +5,7 @@ use std::sync::Arc;
 use tokio::time::Instant;
 use tombolo_causality::RegionId;
 use tombolo_replication::leader::{TableCommand, TableOperation};
-use tombolo_replication::{
-    Cut, Holder, Reconfiguration, ReignEnd, Strategy, TableDefinition, Takeover,
-};
+use tombolo_replication::{Cut, Holder, ReignEnd, Strategy, TableDefinition, Takeover};
 
 use super::obstacles::Transition;
 use super::stranded::{StrandedWrite, search};
@@ -48,7 +46,7 @@ impl Homes {
         self.tables.catalog_order.require(command.operation.protocol_min()).await?;
         self.check_call(&command).await?;
         let sets_quorums = matches!(&command.operation, TableOperation::Reconfigure(change)
-            if matches!(**change, Reconfiguration::Strategy(Strategy::Quorum(_), _)));
+            if matches!(change.strategy(), Some(Strategy::Quorum(_))));
         let mut answer = self.tables.call(command, scope).await?;
         if sets_quorums && scope == ConfirmationScope::Everywhere {
             // Earlier writes may have too few copies for the new R.
@@ -74,9 +72,10 @@ impl Homes {
     /// Refuses a change of strategy that could not complete. The agreement finds all other refusals.
     async fn check_call(&self, command: &TableCommand) -> Result<(), TableError> {
         let TableOperation::Reconfigure(change) = &command.operation else { return Ok(()) };
-        let table = self.replicas.views.load().catalog().by_name(command.name.as_str()).cloned();
-        let Some(before) = table.as_deref() else { return Ok(()) };
-        let Ok(after) = before.reconfigured((**change).clone()) else { return Ok(()) };
+        let catalog = Arc::clone(self.replicas.views.load().catalog());
+        let Some(before) = catalog.by_name(command.name.as_str()) else { return Ok(()) };
+        let all = catalog.reconfigured(before, (**change).clone());
+        let Some(after) = all.into_iter().flatten().next() else { return Ok(()) };
         let is_harmless = match after.shape.strategy {
             Strategy::MultiLeader => true,
             Strategy::LeaderFollower(_) => after.reign.epoch == before.reign.epoch,

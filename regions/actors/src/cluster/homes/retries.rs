@@ -19,11 +19,7 @@ impl Homes {
         table: &TableDefinition,
         answer: &WriteAnswer,
     ) -> Result<bool, RequestError> {
-        let (Some((items, kept)), ResolverKind::LastWriteWins) =
-            (answer.repetition(), table.shape.resolver)
-        else {
-            return Ok(false);
-        };
+        let Some((items, kept)) = answer.repetition() else { return Ok(false) };
         let (reign, dot) = (&table.reign, answer.dot);
         let may_strand =
             |end: &&ReignEnd| end.replica == dot.replica && reign.has_stranded(end.epoch, dot);
@@ -31,6 +27,10 @@ impl Homes {
         let view = self.replicas.views.load_full();
         let mut replaced = Vec::new();
         for item in items {
+            let resolver = view.catalog().by_id(&item.table).map(|table| table.shape.resolver);
+            if resolver != Some(ResolverKind::LastWriteWins) {
+                continue;
+            }
             let latest = view.get(item)?.and_then(|state| state.latest_stamp());
             if latest.is_none_or(|latest| latest.time() != kept.stamp) {
                 replaced.push(latest);

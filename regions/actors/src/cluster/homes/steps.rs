@@ -1,6 +1,8 @@
 //! The steps of many tables share one agreed change, as far as its size allows.
 //!
-//! Until all members read protocol 4, each step is a change of its own.
+//! A group takes one step, which is never split. Until all members read protocol 4, each step is a change of its own.
+
+use std::collections::BTreeSet;
 
 use tombolo_agreement::CHANGE_BYTES_MAX;
 use tombolo_protocol::encode_definition;
@@ -32,11 +34,17 @@ impl Homes {
         let view = self.replicas.views.load();
         let is_readable = view.catalog().gate().allows(Body::REDEFINE_MANY_PROTOCOL_MIN);
         let (mut batches, mut room) = (Vec::<Vec<_>>::new(), 0);
+        let mut groups = BTreeSet::new();
         for step in steps {
             let table = view.catalog().by_id(&step.table);
-            let next = table.and_then(|table| table.reconfigured(step.change.clone()).ok());
-            let encoded = next.and_then(|next| encode_definition(&next).ok());
-            let bytes = TABLE_OVERHEAD_BYTES + encoded.map_or(0, |encoded| encoded.len());
+            if table.and_then(|table| table.group()).is_some_and(|group| !groups.insert(group)) {
+                continue;
+            }
+            let next =
+                table.and_then(|it| view.catalog().reconfigured(it, step.change.clone()).ok());
+            let size =
+                |next| TABLE_OVERHEAD_BYTES + encode_definition(next).map_or(0, |it| it.len());
+            let bytes = next.iter().flatten().map(size).sum();
             match batches.last_mut() {
                 Some(batch) if is_readable && bytes <= room => batch.push(step),
                 _ => {

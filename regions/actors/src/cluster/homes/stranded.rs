@@ -26,6 +26,8 @@ pub struct StrandedWrite {
     pub written_at_ms: u64,
     /// An operation with its effect. The amount of an increment is known only if it was tentative.
     pub operation: Option<Operation>,
+    /// The deadline that it gave its item, in ms since 1970.
+    pub expires_at_ms: Option<u64>,
     /// True if it has no effect. Otherwise it merges as a concurrent write.
     pub is_void: bool,
 }
@@ -82,6 +84,7 @@ impl Search {
                 change: written.dot,
                 written_at_ms: written.stamp.millis(),
                 operation: delta.operation(Some(*increment)),
+                expires_at_ms: delta.deadline.as_ref().map(|it| it.at_ms),
                 is_void: true,
             };
             bytes += delta.bytes();
@@ -113,12 +116,14 @@ impl Search {
                     return Ok(true);
                 }
                 let Body::Items(items) = change.body else { continue };
-                for item in items.into_iter().filter(|item| item.table == table) {
+                for (index, item) in (0..).zip(items).filter(|(_, item)| item.table == table) {
+                    let tentative = change.tentative.as_ref().map(|it| it.item(index));
                     let write = StrandedWrite {
                         key: item.key,
                         change: change.dot,
                         written_at_ms: change.stamp.millis(),
-                        operation: item.delta.operation(change.tentative.map(|it| it.increment)),
+                        operation: item.delta.operation(tentative.map(|it| it.increment)),
+                        expires_at_ms: item.delta.deadline.as_ref().map(|it| it.at_ms),
                         is_void: end.cut.is_some() && change.tentative.is_some(),
                     };
                     if !self.add(end.epoch, write) {

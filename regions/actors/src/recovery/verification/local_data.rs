@@ -108,7 +108,7 @@ impl LocalData {
             let (vector, horizon) = (view.vector(), view.catalog().horizon_in(&table));
             Ok((
                 VersionVector::clone(vector),
-                horizon.clone(),
+                horizon.vector.clone(),
                 view.item_copies(table, keys, limits)?,
             ))
         };

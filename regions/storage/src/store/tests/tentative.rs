@@ -8,8 +8,8 @@ use tombolo_replication::leader::{
 use tombolo_replication::state_transfer::{Donor, PartContent};
 use tombolo_replication::tentative::CommitPoint;
 use tombolo_replication::{
-    Acks, Change, Consistency, Cut, LeaderFollower, Opening, Reconfiguration, Redundancy, Reign,
-    ReignEnd, Strategy, TableName, TableShape, Takeover,
+    Acks, Catalog, Change, Consistency, Cut, LeaderFollower, Opening, Reconfiguration, Redundancy,
+    Reign, ReignEnd, Strategy, TableName, TableShape, Takeover,
 };
 use tombolo_resolvers::ResolverKind;
 
@@ -31,9 +31,15 @@ impl Home {
         region.leader.replace_catalog(Arc::new(catalog));
         region.overlay.stage_catalog(region.leader.catalog()).unwrap();
         let own = region.leader.replica();
-        let led = LeaderFollower { home: own.region, acks: Acks::Sync, failover_after_ms: None };
+        let led = LeaderFollower {
+            home: own.region,
+            acks: Acks::Sync,
+            failover_after_ms: None,
+            group: None,
+        };
         let (strategy, consistency) = (Strategy::LeaderFollower(led), Consistency::Eventual);
-        let shape = TableShape { data_type, resolver, strategy, consistency };
+        let shape =
+            TableShape { data_type, resolver, strategy, consistency, schema: Arc::default() };
         let change = region.leader.define(1, &name(), &shape).unwrap().unwrap();
         let item = item(tombolo_replication::TableId(change.dot), "k");
         region.stage(change, None);
@@ -161,6 +167,8 @@ fn operations(data_type: DataType) -> [Operation; 5] {
         DataType::Register => ["2", "3", "1", "4"].map(|text| Operation::Put(json(text))),
         DataType::Counter => [2, -3, 1, 4].map(Operation::Increment),
         DataType::Flag => [true, false, true, false].map(Operation::Switch),
+        DataType::Document => [r#"{"a":{"b":1}}"#, r#"{"a":2}"#, r#"{"c":3}"#, "{}"]
+            .map(|it| Operation::Put(json(it))),
         DataType::Set => {
             [("1", "9"), ("2", "1"), ("1", "2"), ("3", "9")].map(|(added, removed)| {
                 Operation::Elements { added: one(added), removed: one(removed) }
@@ -346,4 +354,25 @@ fn an_item_is_full_until_its_writes_are_committed() {
     }
     let state = home.state().unwrap();
     assert!(point(0).is_full(&state) && !point(home.seq() - 1).is_full(&state));
+}
+
+#[test]
+fn an_index_follows_an_undone_write() {
+    for options in [NEVER_SEALS, SEALS_EACH_GROUP] {
+        let mut home = Home::new(options, DataType::Register, ResolverKind::LastWriteWins);
+        home.region.set_index("t", &["/n"]);
+        home.region.commit_and_install();
+        let listed = |home: &Home| {
+            let rows = home.region.view().examined(home.item.table, &crate::KeyRange::all());
+            rows.into_iter().flatten().count()
+        };
+        let put = |text: &str| Operation::Put(JsonText::parse(text.as_bytes()).unwrap());
+        assert!(home.write(home.command(put(r#"{"n":1}"#), 0)));
+        let accepted = home.seq();
+        assert!(home.write(home.command(put("{}"), 0)));
+        assert_eq!(listed(&home), 0);
+        home.fail_over("next", accepted, Some(Cut::Open));
+        assert_eq!(listed(&home), 1);
+        assert_eq!(listed(&home.reopen(options)), 1);
+    }
 }

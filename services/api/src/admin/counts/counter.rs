@@ -32,6 +32,8 @@ pub(super) struct Count {
     pub(super) at_ms: u64,
     /// The view at that time. Unlike the vector, it also changes with a repair.
     view: Weak<View>,
+    /// The time at which the first counted item expires.
+    valid_until_ms: u64,
     tables: BTreeMap<TableId, u64>,
 }
 
@@ -41,8 +43,8 @@ impl Count {
         self.tables.get(table).copied()
     }
 
-    fn matches_view(&self, view: &Arc<View>) -> bool {
-        self.view.as_ptr() == Arc::as_ptr(view)
+    fn is_current(&self, view: &Arc<View>, expiry_ms: u64) -> bool {
+        self.view.as_ptr() == Arc::as_ptr(view) && expiry_ms < self.valid_until_ms
     }
 }
 
@@ -57,10 +59,10 @@ impl TableCounter {
     }
 
     /// Asks for a count of `view` and waits for it. It may never come if the view is replaced.
-    pub(super) async fn refresh(&self, view: &Arc<View>) {
+    pub(super) async fn refresh(&self, view: &Arc<View>, expiry_ms: u64) {
         self.demand.notify_one();
         let is_fresh = |count: &Option<Arc<Count>>| {
-            count.as_ref().is_some_and(|count| count.matches_view(view))
+            count.as_ref().is_some_and(|count| count.is_current(view, expiry_ms))
         };
         // The sender lives as long as the counter.
         self.latest.subscribe().wait_for(is_fresh).await.ok();
@@ -70,7 +72,10 @@ impl TableCounter {
     pub(super) async fn run(&self, region: &Region) {
         loop {
             self.demand.notified().await;
-            if self.latest().is_some_and(|count| count.matches_view(&region.view())) {
+            if self
+                .latest()
+                .is_some_and(|count| count.is_current(&region.view(), region.expiry_ms()))
+            {
                 continue;
             }
             let (began, mut busy) = (Instant::now(), Duration::ZERO);
@@ -85,10 +90,16 @@ impl TableCounter {
             let view = region.view();
             (Arc::downgrade(&view), Arc::clone(view.catalog()))
         };
-        let mut count = Count { at_ms: region.now_ms(), view, tables: BTreeMap::new() };
+        let mut count = Count {
+            at_ms: region.now_ms(),
+            view,
+            valid_until_ms: u64::MAX,
+            tables: BTreeMap::new(),
+        };
         for table in catalog.iter() {
             match self.count_table(region, table, busy).await {
-                Ok(total) => {
+                Ok((total, valid_until_ms)) => {
+                    count.valid_until_ms = count.valid_until_ms.min(valid_until_ms);
                     count.tables.insert(table.id, total);
                 }
                 Err(error) => {
@@ -99,25 +110,28 @@ impl TableCounter {
         count
     }
 
+    /// Returns the count, and the time at which an item's expiry ends it.
     async fn count_table(
         &self,
         region: &Region,
         table: &Arc<TableDefinition>,
         busy: &mut Duration,
-    ) -> Result<u64, Problem> {
-        let (mut total, mut after) = (0, None);
+    ) -> Result<(u64, u64), Problem> {
+        let (mut total, mut earliest_ms, mut after) = (0, u64::MAX, None);
         loop {
             let (count_slice, view, table) = (self.count_slice, region.view(), Arc::clone(table));
+            let expiry_ms = region.expiry_ms();
             let counted = spawn_blocking(move || {
                 let began = Instant::now();
-                (count_slice(&view, &table, after), began.elapsed())
+                (count_slice(&view, &table, after, expiry_ms), began.elapsed())
             });
             let (slice, took) = counted.await.map_err(|_| Problem::Stopping)?;
             *busy += took;
-            let Slice { count, resume_after } = slice?;
+            let Slice { count, resume_after, valid_until_ms } = slice?;
+            earliest_ms = earliest_ms.min(valid_until_ms);
             total += count;
             if resume_after.is_none() {
-                return Ok(total);
+                return Ok((total, earliest_ms));
             }
             after = resume_after;
             // Even within a pass, requests keep half of the core.

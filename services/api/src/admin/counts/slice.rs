@@ -3,22 +3,26 @@
 use std::sync::Arc;
 
 use tombolo_datatypes::Outcome;
-use tombolo_replication::{ItemKey, Key, TableDefinition, conflicts};
+use tombolo_replication::{ItemKey, Key, TableDefinition};
 use tombolo_resolvers::VisibleItem;
-use tombolo_storage::{ContestedItem, KeyRange, StorageError, View};
+use tombolo_storage::{KeyRange, StorageError, View};
+
+use crate::data::conflicts::records;
 
 /// The number of rows that one slice reads.
 const ROWS_MAX: usize = 1_024;
 
-/// Counts the slice that begins after a key, or the first slice.
+/// Counts the slice that begins after a key, or the first slice, without what has expired at a time.
 pub(super) type CountSlice =
-    fn(&View, &Arc<TableDefinition>, Option<Key>) -> Result<Slice, StorageError>;
+    fn(&View, &Arc<TableDefinition>, Option<Key>, u64) -> Result<Slice, StorageError>;
 
 #[derive(Debug)]
 pub(super) struct Slice {
     pub(super) count: u64,
     /// The last key of the slice, if more rows may follow.
     pub(super) resume_after: Option<Key>,
+    /// The earliest deadline among the counted rows, or `u64::MAX`.
+    pub(super) valid_until_ms: u64,
 }
 
 /// Counts the items that a scan lists.
@@ -26,12 +30,15 @@ pub(super) fn items(
     view: &View,
     table: &Arc<TableDefinition>,
     after: Option<Key>,
+    expiry_ms: u64,
 ) -> Result<Slice, StorageError> {
     let range = after.map_or_else(KeyRange::all, |key| KeyRange::all().after(key));
     let resolver = table.shape.resolver.resolver();
     sum(view.scan(&table.id, &range)?.map(|row| {
         let (key, state) = row?;
-        Ok((key, u64::from(!matches!(resolver.visible(&state), VisibleItem::Absent))))
+        let is_absent = matches!(resolver.visible(&state), VisibleItem::Absent);
+        let count = u64::from(!is_absent && !resolver.is_expired(&state, expiry_ms));
+        Ok((key, count, resolver.deadline(&state)))
     }))
 }
 
@@ -40,29 +47,32 @@ pub(super) fn open_conflicts(
     view: &View,
     table: &Arc<TableDefinition>,
     after: Option<Key>,
+    expiry_ms: u64,
 ) -> Result<Slice, StorageError> {
     let counted = after.map(|key| ItemKey { table: table.id, key });
     sum(view.contested(Some(table), counted.as_ref())?.map(|row| {
-        let ContestedItem { item, state, .. } = row?;
+        let row = row?;
         // The index starts at the last item of the previous slice.
-        let state = state.filter(|_| counted.as_ref() != Some(&item));
-        let records =
-            state.map(|state| conflicts(&table.id, &item.key, &state, table.shape.resolver));
+        let records = (counted.as_ref() != Some(&row.item)).then(|| records(&row, expiry_ms));
         let open = records.iter().flatten().filter(|record| record.outcome == Outcome::Open);
-        Ok((item.key, open.count() as u64))
+        Ok((row.item.key, open.count() as u64, row.state.and_then(|state| state.collectable_at())))
     }))
 }
 
+/// Adds up rows of a key, a count and the deadline of that count.
 fn sum(
-    rows: impl Iterator<Item = Result<(Key, u64), StorageError>>,
+    rows: impl Iterator<Item = Result<(Key, u64, Option<u64>), StorageError>>,
 ) -> Result<Slice, StorageError> {
-    let mut count = 0;
+    let (mut count, mut valid_until_ms) = (0, u64::MAX);
     for (read, row) in (1..).zip(rows) {
-        let (key, row_count) = row?;
+        let (key, row_count, deadline_ms) = row?;
+        if let Some(deadline_ms) = deadline_ms.filter(|_| row_count > 0) {
+            valid_until_ms = valid_until_ms.min(deadline_ms);
+        }
         count += row_count;
         if read == ROWS_MAX {
-            return Ok(Slice { count, resume_after: Some(key) });
+            return Ok(Slice { count, resume_after: Some(key), valid_until_ms });
         }
     }
-    Ok(Slice { count, resume_after: None })
+    Ok(Slice { count, resume_after: None, valid_until_ms })
 }

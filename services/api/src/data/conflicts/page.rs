@@ -28,6 +28,8 @@ pub(super) struct ConflictQuery {
     pub(super) outcome: Option<Outcome>,
     pub(super) start: Option<ConflictCursor>,
     pub(super) limit: usize,
+    /// The time against which deadlines are checked.
+    pub(super) expiry_ms: u64,
 }
 
 #[derive(Debug)]
@@ -124,10 +126,11 @@ pub(super) fn find(
     id: ConflictId,
     table: Option<&Arc<TableDefinition>>,
     key: Option<&Key>,
+    expiry_ms: u64,
 ) -> Result<Option<FoundConflict>, StorageError> {
     for item in items(view, grant, table, key, None)? {
         let item = item?;
-        if let Some(record) = records(&item).into_iter().find(|record| record.id == id) {
+        if let Some(record) = records(&item, expiry_ms).into_iter().find(|record| record.id == id) {
             return Ok(Some(FoundConflict { table: item.table, key: item.item.key, record }));
         }
     }
@@ -139,7 +142,7 @@ impl ConflictPage {
     fn add_item(&mut self, query: &ConflictQuery, item: &ContestedItem) {
         let start = query.start.as_ref().filter(|cursor| cursor.item == item.item);
         let mut after = start.and_then(|cursor| cursor.after);
-        for record in records(item) {
+        for record in records(item, query.expiry_ms) {
             let position = record.sort_key();
             let is_selected = query.outcome.is_none_or(|outcome| record.outcome == outcome);
             if !is_selected || after.is_some_and(|after| position <= after) {
@@ -158,9 +161,11 @@ impl ConflictPage {
     }
 }
 
-fn records(item: &ContestedItem) -> Vec<ConflictRecord> {
+/// Returns an item's conflicts. They expire with the last of its writes, the losing ones included.
+pub(crate) fn records(item: &ContestedItem, expiry_ms: u64) -> Vec<ConflictRecord> {
     let ItemKey { table, key } = &item.item;
-    let state = item.state.as_deref();
+    let state =
+        item.state.as_deref().filter(|it| it.collectable_at().is_none_or(|at| at > expiry_ms));
     state.map(|state| conflicts(table, key, state, item.table.shape.resolver)).unwrap_or_default()
 }
 

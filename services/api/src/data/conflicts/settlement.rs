@@ -10,7 +10,7 @@ use tombolo_datatypes::{Operation, SettleAction, Settlement};
 use tombolo_protocol::encode_version;
 use tombolo_replication::access::Grant;
 use tombolo_replication::leader::Condition;
-use tombolo_replication::request::{ItemWrite, WriteOptions, Written, WrittenItem};
+use tombolo_replication::request::{ItemWrite, Ttl, WriteOptions, Written, WrittenItem};
 use tombolo_replication::{ConflictId, Key};
 
 use super::ConflictBody;
@@ -55,7 +55,7 @@ pub(crate) async fn settle(
             action: action.settle_action(),
         });
         let table = found.table.name.as_str().to_owned();
-        let write = ItemWrite { table, key: found.key, operation, condition };
+        let write = ItemWrite { table, key: found.key, operation, condition, ttl: Ttl::Unnamed };
         client
             .write(
                 &[write],
@@ -74,19 +74,21 @@ async fn find(
     id: ConflictId,
     query: Query<'_>,
 ) -> Result<FoundConflict, Problem> {
+    let expiry_ms = cx.region.expiry_ms();
     // Earlier releases ignored `table` and `key` here, so a wrong hint is no error.
     let key = query.key().ok().flatten().and_then(|key| Key::new(&key).ok());
     if let (Ok(Some(table)), Some(key)) = (query.non_empty("table"), key) {
         let view = cx.region.view();
         if let Some(found) =
-            page::find(&view, &grant, id, view.catalog().by_name(&table), Some(&key))?
+            page::find(&view, &grant, id, view.catalog().by_name(&table), Some(&key), expiry_ms)?
         {
             return Ok(found);
         }
     }
     let permit = cx.conflict_search_permits.acquire().await?;
     let view = cx.region.view();
-    let found = run_blocking(permit, move || page::find(&view, &grant, id, None, None)).await??;
+    let found = run_blocking(permit, move || page::find(&view, &grant, id, None, None, expiry_ms))
+        .await??;
     found.ok_or(Problem::NoSuchConflict)
 }
 

@@ -1,4 +1,4 @@
-//! A PATCH changes only the members of a strategy that it names.
+//! A PATCH changes only the members of a strategy and the indexes that it names.
 //!
 //! This region fills in the others from its own catalog, which may have missed a failover. So the change
 //! is decided on the condition that the table is still the same, and is worked out again if it is not.
@@ -6,11 +6,12 @@
 use tombolo_actors::{ConfirmationScope, SubmitError, TableAnswer, TableError};
 use tombolo_datatypes::JsonText;
 use tombolo_replication::TableDefinition;
+use tombolo_replication::access::Grant;
 use tombolo_replication::leader::{Condition, TableCommand, TableOperation, WriteRefusal};
 
 use crate::problem::Problem;
 use crate::request::context::ApiContext;
-use crate::request::definition::alteration;
+use crate::request::definition::{alteration, strategy};
 
 /// The attempts of one PATCH. If other changes overtake them all, it is refused with `overloaded`.
 const ATTEMPTS_MAX: usize = 8;
@@ -18,17 +19,20 @@ const ATTEMPTS_MAX: usize = 8;
 /// Alters the table as `body` says. `requested` gives its name, the condition and the idempotency key.
 pub(super) async fn alter(
     cx: &ApiContext,
+    grant: &Grant,
     requested: TableCommand,
     body: &JsonText,
 ) -> Result<TableAnswer, Problem> {
     let region = &cx.region;
     for _ in 0..ATTEMPTS_MAX {
         let table = region.view().catalog().by_name(requested.name.as_str()).cloned();
-        let current = table.as_ref().map(|table| table.shape.strategy).unwrap_or_default();
-        let operation = alteration::parse(body, current, &cx.regions())?;
+        let operation = alteration::parse(body, table.as_ref().map(|it| &it.shape), &cx.regions())?;
         let mut command = TableCommand { operation, ..requested.clone() };
-        if !matches!(command.operation, TableOperation::Reconfigure(_)) {
+        let TableOperation::Reconfigure(change) = &command.operation else {
             return Ok(region.call_table(command, ConfirmationScope::Everywhere).await?);
+        };
+        if let Some(named) = change.strategy() {
+            strategy::check_group(cx, grant, named)?;
         }
         command.condition = Some(unchanged(table.as_deref(), requested.condition.as_ref()));
         match region.call_table(command, ConfirmationScope::Everywhere).await {

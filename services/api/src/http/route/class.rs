@@ -11,6 +11,12 @@ pub(crate) enum RouteClass {
     Items,
     History,
     HistoryByQuery,
+    Indexes,
+    Index,
+    Transactions,
+    Batch,
+    Reads,
+    Changes,
     Conflicts,
     ConflictRestore,
     ConflictDismiss,
@@ -49,7 +55,7 @@ pub(crate) enum RouteClass {
 
 impl RouteClass {
     /// All classes, in the order of the documentation and of their discriminants.
-    pub(crate) const ALL: [Self; 41] = [
+    pub(crate) const ALL: [Self; 47] = [
         Self::Tables,
         Self::Table,
         Self::Item,
@@ -57,6 +63,12 @@ impl RouteClass {
         Self::Items,
         Self::History,
         Self::HistoryByQuery,
+        Self::Indexes,
+        Self::Index,
+        Self::Transactions,
+        Self::Batch,
+        Self::Reads,
+        Self::Changes,
         Self::Conflicts,
         Self::ConflictRestore,
         Self::ConflictDismiss,
@@ -103,6 +115,12 @@ impl RouteClass {
             Self::Items => "/v1/tables/{table}/items",
             Self::History => "/v1/tables/{table}/items/{key}/history",
             Self::HistoryByQuery => "/v1/tables/{table}/item/history",
+            Self::Indexes => "/v1/tables/{table}/indexes",
+            Self::Index => "/v1/tables/{table}/indexes/{name}",
+            Self::Transactions => "/v1/transactions",
+            Self::Batch => "/v1/batch",
+            Self::Reads => "/v1/reads",
+            Self::Changes => "/v1/changes",
             Self::Conflicts => "/v1/conflicts",
             Self::ConflictRestore => "/v1/conflicts/{id}/restore",
             Self::ConflictDismiss => "/v1/conflicts/{id}/dismiss",
@@ -151,6 +169,11 @@ impl RouteClass {
         self.template().starts_with("/v1/")
     }
 
+    /// Returns true if the call changes nothing. A read of several items is a POST only because it has a body.
+    pub(crate) fn is_read(self, verb: Verb) -> bool {
+        verb.is_safe() || self == Self::Reads
+    }
+
     /// Returns true if a peer may forward the request. Peers' consoles may read some admin routes, and may
     /// write to none.
     pub(crate) fn is_open_to_peers(self, verb: Option<Verb>) -> bool {
@@ -166,7 +189,8 @@ impl RouteClass {
                 | Self::Verifications
                 | Self::Audit
         );
-        !self.is_admin_only() || is_report && verb == Some(Verb::Get)
+        // Each region serves its own feed, and a stream would never end.
+        self != Self::Changes && !self.is_admin_only() || is_report && verb == Some(Verb::Get)
     }
 
     pub(crate) fn is_admin_only(self) -> bool {
@@ -201,6 +225,12 @@ impl RouteClass {
             | Self::Items
             | Self::History
             | Self::HistoryByQuery
+            | Self::Indexes
+            | Self::Index
+            | Self::Transactions
+            | Self::Batch
+            | Self::Reads
+            | Self::Changes
             | Self::Conflicts
             | Self::ConflictRestore
             | Self::ConflictDismiss
@@ -233,6 +263,12 @@ impl Route<'_> {
             Self::Items { .. } => RouteClass::Items,
             Self::History { key: KeyLocation::Path(_), .. } => RouteClass::History,
             Self::History { key: KeyLocation::Query, .. } => RouteClass::HistoryByQuery,
+            Self::Indexes { .. } => RouteClass::Indexes,
+            Self::Index { .. } => RouteClass::Index,
+            Self::Transactions => RouteClass::Transactions,
+            Self::Batch => RouteClass::Batch,
+            Self::Reads => RouteClass::Reads,
+            Self::Changes => RouteClass::Changes,
             Self::Conflicts => RouteClass::Conflicts,
             Self::Conflict { action: ConflictAction::Restore, .. } => RouteClass::ConflictRestore,
             Self::Conflict { action: ConflictAction::Dismiss, .. } => RouteClass::ConflictDismiss,
@@ -279,7 +315,8 @@ mod tests {
     fn peers_may_write_to_no_admin_route() {
         for class in RouteClass::ALL {
             for verb in Verb::ALL.into_iter().filter(|verb| !verb.is_safe()) {
-                assert_eq!(class.is_open_to_peers(Some(verb)), !class.is_admin_only());
+                let is_closed = class.is_admin_only() || class == RouteClass::Changes;
+                assert_eq!(class.is_open_to_peers(Some(verb)), !is_closed);
             }
         }
         assert!(RouteClass::Members.is_open_to_peers(Some(Verb::Get)));

@@ -43,7 +43,15 @@ impl RouteClass {
             | Self::ConsolePage => Rule::Page,
             Self::Tables | Self::Table => either(Rule::Any, Rule::Table(Scope::Administer)),
             Self::Item | Self::ItemByQuery => either(read, Rule::Scope(Scope::Write)),
-            Self::Items | Self::History | Self::HistoryByQuery | Self::Conflicts => read,
+            Self::Transactions | Self::Batch => Rule::Scope(Scope::Write),
+            Self::Indexes => Rule::Any,
+            Self::Items
+            | Self::Index
+            | Self::Reads
+            | Self::Changes
+            | Self::History
+            | Self::HistoryByQuery
+            | Self::Conflicts => read,
             Self::ConflictRestore | Self::ConflictDismiss | Self::ConflictUndo => Rule::Settle,
             Self::Region | Self::Links | Self::Verifications => Rule::State,
             Self::Digests | Self::Settings | Self::Counts | Self::Series | Self::Metrics => {
@@ -65,7 +73,9 @@ impl RouteClass {
     /// Returns true if the call is an operator's action. A write of an item is not, and a form of the console
     /// is recorded as the calls that it makes.
     pub(crate) fn is_audited(self, verb: Verb) -> bool {
-        !verb.is_safe() && !matches!(self, Self::Item | Self::ItemByQuery | Self::ConsolePage)
+        let is_on_items =
+            matches!(self, Self::Item | Self::ItemByQuery | Self::Transactions | Self::Batch);
+        !self.is_read(verb) && !is_on_items && self != Self::ConsolePage
     }
 }
 

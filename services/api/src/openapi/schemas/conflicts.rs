@@ -27,7 +27,8 @@ struct Conflict {
     id: String,
     table: String,
     key: String,
-    /// The place in the item: empty for the item itself, or a slash and the element of a set.
+    /// The place in the item: empty for the item itself, the JSON pointer of a document's field, or a slash
+    /// and the element of a set.
     path: String,
     /// The write that wins now.
     kept: ConflictSide,
@@ -86,7 +87,8 @@ struct ReplacedWrite {
 /// One write of an item.
 #[derive(Serialize, ToSchema)]
 struct HistoryWrite {
-    /// The place in the item: empty for the item itself, or a slash and the element of a set.
+    /// The place in the item: empty for the item itself, the JSON pointer of a document's field, or a slash
+    /// and the element of a set.
     path: String,
     /// The written value, if it is the whole value at its path.
     #[schema(value_type = Json, required = false)]

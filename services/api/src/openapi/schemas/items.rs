@@ -3,8 +3,10 @@
 use serde::Serialize;
 use serde_json::Value as Json;
 use utoipa::ToSchema;
-use utoipa::openapi::Type;
-use utoipa::openapi::schema::{ArrayBuilder, ObjectBuilder, Schema, SchemaType};
+use utoipa::openapi::schema::{
+    AnyOfBuilder, ArrayBuilder, KnownFormat, ObjectBuilder, Schema, SchemaFormat, SchemaType,
+};
+use utoipa::openapi::{RefOr, Type};
 
 /// An item with its value or its siblings.
 #[derive(Serialize, ToSchema)]
@@ -31,6 +33,9 @@ pub(super) struct ItemWithValue {
     written_at: String,
     /// The region in which it was written.
     written_in: String,
+    /// The item's deadline, if it has one.
+    #[schema(required = false, format = DateTime)]
+    expires_at: String,
     /// The number of open conflicts, if there are any. The version covers their losing values: a write with
     /// it as `If-Match` replaces them, and an unconditional write leaves them.
     #[schema(required = false, minimum = 1)]
@@ -51,11 +56,14 @@ pub(super) struct ItemWithSiblings {
     written_at: String,
     /// The region in which it was written.
     written_in: String,
+    /// The item's deadline, if it has one.
+    #[schema(required = false, format = DateTime)]
+    expires_at: String,
 }
 
 /// One of several concurrent values.
 #[derive(Serialize, ToSchema)]
-struct Sibling {
+pub(in crate::openapi) struct Sibling {
     #[schema(value_type = Json)]
     value: Json,
     #[schema(format = DateTime)]
@@ -65,12 +73,46 @@ struct Sibling {
 
 /// A page of items.
 #[derive(Serialize, ToSchema)]
+#[expect(clippy::struct_field_names, reason = "the field is a member of the answer")]
 pub(super) struct Items {
     items: Vec<Item>,
     /// The `cursor` of the next page; null on the last page.
     #[schema(required)]
     next: Option<String>,
+    /// The position from which the change feed continues this page's view.
+    /// It is missing if a region of an earlier release has served the page.
+    #[schema(required = false)]
+    position: String,
 }
+
+/// A page of items without their values.
+#[derive(Serialize, ToSchema)]
+pub(super) struct Keys {
+    items: Vec<ItemKey>,
+    /// The `cursor` of the next page; null on the last page.
+    #[schema(required)]
+    next: Option<String>,
+    /// The position from which the change feed continues this page's view.
+    position: String,
+}
+
+/// An item without its value.
+#[derive(Serialize, ToSchema)]
+struct ItemKey {
+    key: String,
+    version: String,
+    /// The item's deadline, if it has one.
+    #[schema(required = false, format = DateTime)]
+    expires_at: String,
+    /// The number of open conflicts, as in a read.
+    #[schema(required = false, minimum = 1)]
+    conflicts: u64,
+}
+
+/// A JSON merge patch of a document (RFC 7396). A null removes its field.
+#[derive(Serialize, ToSchema)]
+#[schema(value_type = Object)]
+pub(super) struct MergePatch(Json);
 
 /// The result of a PUT, or of a PATCH whose value is omitted.
 #[derive(Serialize, ToSchema)]
@@ -83,6 +125,9 @@ pub(super) struct Written {
     #[schema(required = false)]
     siblings: Vec<Sibling>,
     version: String,
+    /// The item's deadline, if it has one.
+    #[schema(required = false, format = DateTime)]
+    expires_at: String,
     /// The number of open conflicts, as in a read.
     #[schema(required = false, minimum = 1)]
     conflicts: u64,
@@ -96,6 +141,9 @@ pub(super) struct Operated {
     #[schema(value_type = Json)]
     value: Json,
     version: String,
+    /// The item's deadline, if it has one.
+    #[schema(required = false, format = DateTime)]
+    expires_at: String,
     /// The number of open conflicts, as in a read.
     #[schema(required = false, minimum = 1)]
     conflicts: u64,
@@ -105,16 +153,16 @@ pub(super) struct Operated {
 #[derive(Serialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub(super) struct Operations {
-    /// The amount to add to a counter.
-    #[schema(required = false)]
-    increment: i64,
+    /// The amount to add to a counter. For a document: the amounts, by the JSON pointer of each counter.
+    #[schema(required = false, schema_with = amounts)]
+    increment: Json,
     /// The amount to subtract from a counter.
     #[schema(required = false)]
     decrement: i64,
-    /// The elements to add to a set. They must not be in `remove`.
+    /// The elements to add to a set. They must not be in `remove`. For a document: by JSON pointer.
     #[schema(required = false, schema_with = elements)]
     add: Vec<Json>,
-    /// The elements to remove from a set.
+    /// The elements to remove from a set. For a document: by JSON pointer.
     #[schema(required = false, schema_with = elements)]
     remove: Vec<Json>,
     /// True to enable a flag.
@@ -123,14 +171,33 @@ pub(super) struct Operations {
     /// True to disable a flag. It excludes `enable`.
     #[schema(required = false, schema_with = yes)]
     disable: bool,
+    #[schema(required = false)]
+    merge: MergePatch,
+    /// The JSON pointers of the fields to remove from a document.
+    #[schema(required = false)]
+    unset: Vec<String>,
+    /// The new values of fields of a document, by JSON pointer.
+    #[schema(required = false, value_type = Object)]
+    set: Json,
 }
 
 fn elements() -> Schema {
     let types = [Type::String, Type::Number, Type::Boolean, Type::Null];
     let scalar = ObjectBuilder::new().schema_type(SchemaType::from_iter(types));
-    ArrayBuilder::new().items(scalar).build().into()
+    whole_or_by_pointer(ArrayBuilder::new().items(scalar).build().into())
 }
 
-fn yes() -> Schema {
+fn amounts() -> Schema {
+    let format = SchemaFormat::KnownFormat(KnownFormat::Int64);
+    whole_or_by_pointer(ObjectBuilder::new().schema_type(Type::Integer).format(Some(format)).into())
+}
+
+/// Describes an operand for a whole item, or an object of operands for a document's fields.
+fn whole_or_by_pointer(operand: Schema) -> Schema {
+    let by_pointer = ObjectBuilder::new().additional_properties(Some(RefOr::T(operand.clone())));
+    AnyOfBuilder::new().item(operand).item(by_pointer).build().into()
+}
+
+pub(in crate::openapi) fn yes() -> Schema {
     ObjectBuilder::new().schema_type(Type::Boolean).enum_values(Some([true])).build().into()
 }

@@ -8,7 +8,7 @@ use tombolo_datatypes::JsonText;
 use crate::problem::Problem;
 
 /// U+FEFF in UTF-8.
-const BYTE_ORDER_MARK: &[u8] = b"\xef\xbb\xbf";
+pub(super) const BYTE_ORDER_MARK: &[u8] = b"\xef\xbb\xbf";
 
 pub(crate) fn parse_json(body: &[u8]) -> Result<JsonText, Problem> {
     let text = body.strip_prefix(BYTE_ORDER_MARK).unwrap_or(body);

@@ -1,21 +1,24 @@
 //! This module parses a table's PATCH, as strictly as a definition and in the same order.
 
+use std::sync::Arc;
+
 use serde_json::Value;
 use tombolo_causality::RegionId;
 use tombolo_datatypes::JsonText;
 use tombolo_replication::leader::TableOperation;
-use tombolo_replication::{Reconfiguration, Strategy};
+use tombolo_replication::{Reconfiguration, Strategy, TableShape};
 
+use super::schema::SchemaChange;
 use super::{
     bad, check_members, check_words, consistency_of, mode_of, not_yet, object_of, strategy,
 };
 use crate::http::vocabulary;
 use crate::problem::{Problem, excerpt};
 
-/// Reads the alteration of a table that has the strategy `present`.
+/// Reads the alteration of a table that has the shape `present`, if it exists.
 pub(crate) fn parse(
     text: &JsonText,
-    current: Strategy,
+    present: Option<&TableShape>,
     cluster: &[RegionId],
 ) -> Result<TableOperation, Problem> {
     let value = serde_json::from_str(text.as_str());
@@ -27,6 +30,7 @@ pub(crate) fn parse(
     let strategy = object_of(members, "strategy")?;
     let mode = strategy.map(mode_of).transpose()?;
     let consistency = consistency_of(members)?;
+    let schema = SchemaChange::read(members)?;
 
     let fixed = vocabulary::FIXED_MEMBERS.iter().find(|name| members.contains_key(**name));
     if let Some(name) = fixed {
@@ -43,10 +47,18 @@ pub(crate) fn parse(
     if members.contains_key("resolver_version") {
         return Err(not_yet("`resolver_version`"));
     }
+    let current = present.map(|shape| shape.strategy).unwrap_or_default();
     let strategy =
         strategy.map(|requested| strategy::parse(requested, current, cluster)).transpose()?;
     if consistency.is_some_and(|level| !level.fits(strategy.unwrap_or(current))) {
         return Err(Problem::StrongNeedsHome);
+    }
+    if schema != SchemaChange::default() {
+        // Without a table, the caller's condition fails before the schema matters.
+        let schema = present.map(|present| schema.applied_to(present)).transpose()?;
+        let schema = Arc::new(schema.unwrap_or_default());
+        let change = Reconfiguration::Schema { schema, strategy, consistency };
+        return Ok(TableOperation::Reconfigure(Box::new(change)));
     }
     // A table that stays multi-leader needs no format that earlier releases lack.
     Ok(match strategy.filter(|requested| [*requested, current] != [Strategy::MultiLeader; 2]) {
@@ -66,7 +78,7 @@ mod tests {
     fn parsed(text: &str) -> Result<TableOperation, &'static str> {
         let alteration = parse(
             &JsonText::parse(text.as_bytes()).unwrap(),
-            Strategy::MultiLeader,
+            None,
             &[RegionId::new("us-east").unwrap()],
         );
         alteration.map_err(|problem| problem.entry().code)

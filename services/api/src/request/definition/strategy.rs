@@ -5,11 +5,13 @@ use core::ops::RangeInclusive;
 use serde::Serialize;
 use serde_json::{Map, Value};
 use tombolo_causality::RegionId;
-use tombolo_replication::{Acks, LeaderFollower, Preset, Quorum, SemiSync, Strategy};
+use tombolo_replication::access::{Denial, Grant};
+use tombolo_replication::{Acks, GroupName, LeaderFollower, Preset, Quorum, SemiSync, Strategy};
 use utoipa::ToSchema;
 
 use super::{bad, mode_of, text_of};
 use crate::problem::{Problem, excerpt};
+use crate::request::context::ApiContext;
 
 /// The allowed `failover_after_ms`. A shorter silence is only a few late heartbeats.
 const FAILOVER_AFTER_MS: RangeInclusive<u64> = 250..=86_400_000;
@@ -26,6 +28,9 @@ pub(crate) enum StrategyBody {
         #[serde(skip_serializing_if = "Option::is_none")]
         followers: Option<usize>,
         failover_after_ms: Option<u64>,
+        /// The group whose tables share this strategy and move together.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        group: Option<String>,
     },
     Quorum {
         n: usize,
@@ -43,12 +48,13 @@ impl StrategyBody {
     pub(crate) fn new(strategy: Strategy, members: usize) -> Self {
         match strategy {
             Strategy::MultiLeader => Self::MultiLeader,
-            Strategy::LeaderFollower(LeaderFollower { home, acks, failover_after_ms }) => {
+            Strategy::LeaderFollower(LeaderFollower { home, acks, failover_after_ms, group }) => {
                 Self::LeaderFollower {
                     home: home.to_string(),
                     acks: acks.policy().name(),
                     followers: followers_of(acks),
                     failover_after_ms,
+                    group: group.map(|group| group.to_string()),
                 }
             }
             Strategy::Quorum(quorum) => {
@@ -108,7 +114,15 @@ fn leader_follower(
         }
         (None, _) => survives.then_some(LeaderFollower::FAILOVER_AFTER_MS_DEFAULT),
     };
-    Ok(LeaderFollower { home, acks, failover_after_ms })
+    let group = match requested.get("group") {
+        None => current.and_then(|it| it.group),
+        Some(Value::Null) => None,
+        Some(name) => Some(name.as_str().and_then(GroupName::new).ok_or_else(|| {
+            bad("`strategy.group` must be null, or 1 to 63 characters of a-z, 0-9, _ and -, starting \
+                 with a letter")
+        })?),
+    };
+    Ok(LeaderFollower { home, acks, failover_after_ms, group })
 }
 
 fn quorum(requested: &Map<String, Value>, current: Strategy, n: usize) -> Result<Quorum, Problem> {
@@ -137,6 +151,20 @@ fn quorum(requested: &Map<String, Value>, current: Strategy, n: usize) -> Result
         preset: base.preset.filter(|_| !is_fixed),
         is_ordered: is_ordered.ok_or_else(|| bad("`ordered` must be true or false"))?,
     })
+}
+
+/// Checks that `grant` covers every table of the group that `strategy` names. A call on one changes all.
+pub(crate) fn check_group(
+    cx: &ApiContext,
+    grant: &Grant,
+    strategy: Strategy,
+) -> Result<(), Problem> {
+    let (view, group) = (cx.region.view(), strategy.leader_follower().and_then(|it| it.group));
+    let mut tables = group.into_iter().flat_map(|group| view.catalog().tables_of(group));
+    if tables.all(|table| grant.covers_table(table.name.as_str())) {
+        return Ok(());
+    }
+    Err(Denial::Group.into())
 }
 
 /// Looks up a member of the cluster by name.

@@ -18,6 +18,7 @@ fn only_the_type_is_needed() {
         resolver: ResolverKind::LastWriteWins,
         strategy: Strategy::MultiLeader,
         consistency: Consistency::Eventual,
+        schema: Arc::default(),
     };
     assert_eq!(parsed(r#"{"type":"register"}"#).unwrap(), register);
     let whole = r#"{"type":"register","resolver":"last_write_wins",
@@ -90,7 +91,6 @@ fn each_mismatch_gets_its_code() {
 #[test]
 fn unbuilt_features_are_not_supported_yet() {
     for text in [
-        r#"{"type":"document","fields":{"views":{"type":"counter"}}}"#,
         r#"{"type":"text"}"#,
         r#"{"type":"bounded_counter"}"#,
         r#"{"type":"register","resolver":"custom"}"#,
@@ -99,4 +99,55 @@ fn unbuilt_features_are_not_supported_yet() {
         assert_eq!(code(text), "not_supported_yet", "{text}");
     }
     assert_eq!(code(r#"{"type":"register","consistency":"strong"}"#), "strong_needs_home");
+}
+
+#[test]
+fn each_bad_schema_or_group_gets_its_code_and_names_the_place() {
+    let index = |fields: &str| format!(r#""indexes":{{"a":{{"fields":[{fields}]}}}}"#);
+    let member = str::to_owned;
+    let group = member(r#""strategy":{"mode":"leader_follower","home":"us-east","group":"A"}"#);
+    for (members, code, place) in [
+        (member(r#""ttl_ms":0"#), "bad_definition", "`ttl_ms`"),
+        (member(r#""ttl_ms":1.5"#), "bad_definition", "`ttl_ms`"),
+        (member(r#""ttl_ms":18446744073709551615"#), "bad_definition", "`ttl_ms`"),
+        (member(r#""ttl_ms":1,"resolver":"max""#), "expiry_unsupported", "`max`"),
+        (member(r#""ttl_ms":1,"resolver":"min""#), "expiry_unsupported", "`min`"),
+        (member(r#""ttl_ms":1,"resolver":"first_write_wins""#), "expiry_unsupported", "`ttl_ms`"),
+        (member(r#""indexes":[]"#), "bad_definition", "`indexes`"),
+        (member(r#""indexes":{"A":null}"#), "bad_definition", "\"A\""),
+        (member(r#""indexes":{"a":{}}"#), "bad_definition", "`indexes.a`"),
+        (member(r#""indexes":{"a":{"unique":true}}"#), "unknown_member", "indexes.a.unique"),
+        (index("1"), "bad_definition", "`indexes.a`"),
+        (index(""), "schema_mismatch", "`indexes.a.fields`"),
+        (index(r#""/x","/x""#), "schema_mismatch", "`indexes.a.fields`"),
+        (index(r#""/x","y""#), "bad_pointer", "`indexes.a.fields[1]`"),
+        (index(r#""/x/*/y""#), "bad_pointer", "`indexes.a.fields[0]`"),
+        (group, "bad_definition", "`strategy.group`"),
+    ] {
+        let problem = parsed(&format!(r#"{{"type":"register",{members}}}"#)).unwrap_err();
+        assert_eq!(problem.entry().code, code, "{members}");
+        assert!(problem.to_string().contains(place), "{problem}");
+    }
+    assert_eq!(code(&format!(r#"{{"type":"set",{}}}"#, index(r#""""#))), "schema_mismatch");
+    assert_eq!(code(r#"{"type":"document","fields":{"a":{"type":"set"}}}"#), "bad_pointer");
+}
+
+#[test]
+fn a_schema_is_taken_up_to_each_limit() {
+    let parse = |indexes: usize, fields: usize, bytes: usize| {
+        let fields: Vec<_> =
+            (0..fields).map(|nth| format!("/{nth}{}", "x".repeat(bytes))).collect();
+        let indexes =
+            (0..indexes).map(|nth| (format!("i{nth}"), serde_json::json!({"fields": fields})));
+        let body =
+            serde_json::json!({"type": "register", "indexes": indexes.collect::<Map<_, _>>()});
+        parsed(&body.to_string()).map(drop).map_err(|problem| problem.entry().code)
+    };
+    // `{}`, `i0` and `/0` take six bytes.
+    let room = (16 << 10) - 6;
+    assert_eq!([parse(16, 8, 0), parse(1, 1, room)], [Ok(()); 2]);
+    assert_eq!(
+        [parse(17, 1, 0), parse(1, 9, 0), parse(1, 1, room + 1)],
+        [Err("schema_mismatch"); 3]
+    );
 }

@@ -114,6 +114,7 @@ impl Api {
             route,
             span: span.as_ref().and_then(RequestSpan::context),
             trace: span.as_ref(),
+            joined_token: None,
             audit: None,
         };
         let reply = self.reply(&mut request).await;

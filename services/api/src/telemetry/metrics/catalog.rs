@@ -1,6 +1,7 @@
 //! The catalog lists all metrics by topic.
 
 mod data;
+mod feed;
 mod links;
 mod region;
 mod requests;
@@ -39,7 +40,7 @@ pub(super) static PROCESS: [ProcessMetric; 6] = [
 /// The metrics of a region with data, in the order of the page.
 pub(super) fn of_region() -> impl Iterator<Item = &'static Metric> {
     let own = region::METRICS.iter().chain(&requests::METRICS).chain(&data::METRICS);
-    own.chain(&links::METRICS).chain(&security::METRICS)
+    own.chain(&feed::METRICS).chain(&links::METRICS).chain(&security::METRICS)
 }
 
 /// The name, type and help text of every metric, in the order of the page.

@@ -2,8 +2,8 @@
 
 const REDACTED: &str = "REDACTED";
 /// The parameters whose values are numbers or fixed words.
-const SHOWN: [&str; 7] =
-    ["consistency", "wait_ms", "max_staleness_ms", "r", "w", "timeout_ms", "scope"];
+const SHOWN: [&str; 8] =
+    ["consistency", "wait_ms", "max_staleness_ms", "r", "w", "timeout_ms", "scope", "ttl_ms"];
 /// The most parameters in a span. Each queued span holds its own copy.
 const PARAMETERS_MAX: usize = 16;
 /// A longer value is no number and no fixed word.

@@ -157,3 +157,48 @@ async fn a_confined_administrator_cannot_widen_its_grant() {
     assert_eq!(of_tables.send("DELETE", "/v1/tables/secrets", "").await.status, 403);
     secured.stop().await;
 }
+
+#[actix_rt::test]
+async fn each_entry_is_checked_against_the_grant() {
+    let (secured, holder) = start(&["read", "write"]).await;
+    for (table, key) in [("app_notes", "bo"), ("secrets", "al/1"), ("absent", "al/1")] {
+        let reads =
+            [json!({"table": "app_notes", "key": "al/1"}), json!({"table": table, "key": key})];
+        let mut writes = reads.clone();
+        (writes[0]["put"], writes[1]["put"]) = (json!(3), json!(3));
+        let (reads, writes) = (json!({"reads": reads}), json!({"writes": writes}));
+        for (path, body) in [("/v1/reads", &reads), ("/v1/transactions", &writes)] {
+            let reply = holder.send("POST", path, &body.to_string()).await;
+            assert_eq!(reply.refusal(), refused(403, "forbidden"), "{path} {table}");
+            assert_eq!(reply.problem()["index"], 1);
+        }
+        let results = holder.send("POST", "/v1/batch", &writes.to_string()).await.json();
+        assert_eq!(crate::entries::column(&results["results"], "status"), json!([200, 403]));
+    }
+    let audit = secured.root.get("/v1/audit").await;
+    assert!(!["/v1/reads", "/v1/batch"].iter().any(|path| audit.text().contains(path)));
+    secured.stop().await;
+}
+
+#[actix_rt::test]
+async fn an_index_shows_only_granted_keys_and_no_count_of_others() {
+    let (secured, holder) = start(&["read"]).await;
+    let definition = r#"{"type":"register","indexes":{"by_n":{"fields":["/n"]}}}"#;
+    secured.root.define("app_rows", definition).await;
+    for key in ["al%2F1", "bo"] {
+        secured.root.send("PUT", &format!("/v1/tables/app_rows/items/{key}"), r#"{"n":1}"#).await;
+    }
+    let index = loop {
+        let index = holder.get("/v1/tables/app_rows/indexes").await.json()["indexes"][0].take();
+        if index["state"] == "ready" {
+            break index;
+        }
+    };
+    assert!(index["items_done"].is_null() && index["items_total"].is_null(), "{index}");
+    let page = holder.get("/v1/tables/app_rows/indexes/by_n?equal=1").await.json();
+    assert_eq!(column(&page["items"], "key"), ["al/1"]);
+    for path in ["/v1/tables/secrets/indexes", "/v1/tables/secrets/indexes/by_n"] {
+        assert_eq!(holder.get(path).await.refusal(), refused(403, "forbidden"));
+    }
+    secured.stop().await;
+}

@@ -14,7 +14,7 @@ const STATE: &str = "monitor operate";
 const OPEN: &str = "nobody read write monitor operate";
 
 /// Methods, a path, and the callers beside `administer` who may make the call.
-const RULES: [(&str, &str, &str); 46] = [
+const RULES: [(&str, &str, &str); 52] = [
     ("GET", "/livez", OPEN),
     ("GET", "/readyz", OPEN),
     ("GET", "/", ANY),
@@ -34,6 +34,12 @@ const RULES: [(&str, &str, &str); 46] = [
     ("GET", "/v1/tables/{table}/items/{key}/history", "read"),
     ("PUT PATCH DELETE", "/v1/tables/{table}/item", "write"),
     ("PUT PATCH DELETE", "/v1/tables/{table}/items/{key}", "write"),
+    ("GET", "/v1/tables/{table}/indexes", ANY),
+    ("GET", "/v1/tables/{table}/indexes/{name}", "read"),
+    ("POST", "/v1/transactions", "write"),
+    ("POST", "/v1/batch", "write"),
+    ("POST", "/v1/reads", "read"),
+    ("GET", "/v1/changes", "read"),
     ("GET", "/v1/conflicts", "read"),
     // These need `read` and `write` together.
     ("POST", "/v1/conflicts/{id}/dismiss", ""),

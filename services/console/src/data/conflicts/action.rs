@@ -78,14 +78,21 @@ impl Action {
     pub(super) fn effect(self, conflict: &Conflict, replaced: &[Replaced]) -> Effect {
         let returning: Vec<_> = replaced.iter().filter(|it| it.conflict == conflict.id).collect();
         let (lost, kept) = (conflict.lost.value.as_ref(), conflict.kept.value.as_ref());
-        let is_element = !conflict.path.is_empty();
+        let (is_element, is_part) = (conflict.element().is_some(), !conflict.path.is_empty());
         let (words, value) = match (self, lost) {
             (Self::Restore, Some(_)) if is_element => ("This element will be added:", lost),
             (Self::Restore, None) if is_element => ("This element will be removed:", kept),
+            (Self::Restore, Some(_)) if is_part => {
+                ("Only this part of the document changes, to this value:", lost)
+            }
+            (Self::Restore, None) if is_part => {
+                ("Only this part of the document will be deleted.", None)
+            }
             (Self::Restore, Some(_)) => ("This value will be written:", lost),
             (Self::Restore, None) => ("The item will be deleted.", None),
             (Self::Dismiss, _) => ("The value stays as it is, and the conflict closes.", None),
             (Self::Undo, _) if returning.len() == 1 => match returning[0].value.as_ref() {
+                None if is_part => ("The conflict reopens, and this part is deleted again.", None),
                 None => ("The conflict reopens, and the item is deleted again.", None),
                 value => ("The conflict reopens, and this value comes back:", value),
             },
@@ -123,6 +130,8 @@ mod tests {
         conflict.lost.value = None;
         assert_eq!(restoring(&conflict), "The item will be deleted.");
         conflict.path = "/7".to_owned();
+        assert_eq!(restoring(&conflict), "Only this part of the document will be deleted.");
+        conflict.resolver = "add_wins".to_owned();
         assert_eq!(restoring(&conflict), "This element will be removed:7");
     }
 

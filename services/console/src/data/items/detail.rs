@@ -19,6 +19,8 @@ const FIELDS: usize = 8;
 struct Detail<'a> {
     cx: &'a Context,
     draft: ItemForm<'a>,
+    /// The form of a patch, if the viewer may change this document.
+    patch: Option<ItemForm<'a>>,
     item: Option<&'a Item>,
     /// The other regions, each with the URL of its copy.
     peers: Vec<(&'a str, String)>,
@@ -83,10 +85,23 @@ pub(in crate::data) async fn show(cx: &Context) -> PageResult {
     let mut history = History::read(cx, &table.name, key).await?;
     history.writes.sort_by_key(|write| !write.stands);
     let mut draft = ItemForm::of(&table, key, item.as_ref());
-    if let Some(refused) = cx.param("value") {
-        refused.clone_into(&mut draft.text);
+    let may_patch =
+        table.has_fields() && item.is_some() && cx.is_writable() && cx.may_write_items();
+    let mut patch = may_patch.then(|| ItemForm {
+        text: String::new(),
+        patch: "merge",
+        ..ItemForm::of(&table, key, item.as_ref())
+    });
+    let mut has_changed = false;
+    if cx.param("value").is_some() {
+        let refused = ItemForm::submitted(cx, &table);
+        if refused.patch.is_empty() {
+            has_changed = cx.param("version").is_some_and(|version| version != draft.version);
+            (draft.text, draft.ttl) = (refused.text, refused.ttl);
+        } else {
+            patch = Some(refused);
+        }
     }
-    let has_changed = cx.param("version").is_some_and(|version| version != draft.version);
     let link = with_query(&draft.link("items/peer"), &[("version", draft.version)]);
     let peers = table.regions.iter().map(String::as_str).filter(|region| *region != cx.region());
     let peers = peers.map(|region| (region, with_query(&link, &[("region", region)]))).collect();
@@ -95,7 +110,16 @@ pub(in crate::data) async fn show(cx: &Context) -> PageResult {
     Rendered::page(
         NavSection::Items,
         "Item",
-        &Detail { cx, draft, item: item.as_ref(), peers, history, conflicts_link, has_changed },
+        &Detail {
+            cx,
+            draft,
+            patch,
+            item: item.as_ref(),
+            peers,
+            history,
+            conflicts_link,
+            has_changed,
+        },
     )
 }
 

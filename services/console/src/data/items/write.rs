@@ -8,8 +8,9 @@ use crate::command::Command;
 use crate::context::Context;
 use crate::data::condition::{explained, if_match, reworded};
 use crate::data::json::Json;
-use crate::data::key;
 use crate::data::model::{Item, Table};
+use crate::data::paging::with_filled;
+use crate::data::{key, ttl};
 use crate::error::Error;
 use crate::url::with_query;
 use crate::view::{NavSection, PageResult, Rendered};
@@ -21,10 +22,14 @@ const INLINE_BYTES: usize = 1_000;
 pub(super) struct ItemForm<'a> {
     pub(super) table: &'a Table,
     pub(super) key: String,
-    /// The new value, or the amount to add to a counter.
+    /// The new value, a patch, or the amount to add to a counter.
     pub(super) text: String,
     /// The version that was shown; empty if there was no item.
     pub(super) version: &'a str,
+    /// The time to live; empty for the default.
+    pub(super) ttl: &'a str,
+    /// `merge` or `operations` for the patch of a document, else empty.
+    pub(super) patch: &'a str,
 }
 
 #[derive(Template)]
@@ -47,19 +52,24 @@ impl<'a> ItemForm<'a> {
     pub(super) fn of(table: &'a Table, key: &str, item: Option<&'a Item>) -> Self {
         let value = item.and_then(|item| item.values().pop()).filter(|_| !table.takes_increments());
         let text = value.map(Json::pretty).unwrap_or_default();
-        Self { table, key: key.to_owned(), text, version: item.map_or("", |item| &item.version) }
+        let version = item.map_or("", |item| &item.version);
+        Self { table, key: key.to_owned(), text, version, ttl: "", patch: "" }
     }
 
     /// The form of a new item has a typed key and no `version`. Other forms have the key in their URL.
-    fn submitted(cx: &'a Context, table: &'a Table) -> Self {
-        let [key, text, version] =
-            ["key", "value", "version"].map(|name| cx.param(name).unwrap_or_default());
+    pub(super) fn submitted(cx: &'a Context, table: &'a Table) -> Self {
+        let [key, text, version, ttl, patch] = ["key", "value", "version", "ttl_ms", "patch"]
+            .map(|name| cx.param(name).unwrap_or_default());
         let key = if cx.param("version").is_some() { key.to_owned() } else { key::typed(key) };
-        Self { table, key, text: text.to_owned(), version }
+        Self { table, key, text: text.to_owned(), version, ttl: ttl.trim(), patch }
     }
 
     pub(super) fn is_counter(&self) -> bool {
         self.table.takes_increments()
+    }
+
+    fn is_patch(&self) -> bool {
+        self.is_counter() || !self.patch.is_empty()
     }
 
     /// The URL of the page `path` for this item.
@@ -72,14 +82,17 @@ impl<'a> ItemForm<'a> {
             Ok(body) if body.len() <= INLINE_BYTES => body,
             Ok(_) => "@value.json".to_owned(),
             Err(_) if self.is_counter() => r#"{"increment":AMOUNT}"#.to_owned(),
+            Err(_) if self.is_patch() => "PATCH".to_owned(),
             Err(_) => "VALUE".to_owned(),
         };
-        let verb = if self.is_counter() { "patch" } else { "put" };
+        let verb = if self.is_patch() { "patch" } else { "put" };
         let key = if self.key.is_empty() { "KEY" } else { &self.key };
         let command = cx.command(&[verb]).arg(&self.table.name).arg(key).arg(body);
+        let command = if self.patch == "merge" { command.flag("--merge") } else { command };
+        let command = ttl::with_option(command, self.ttl);
         match self.version {
             "" => command.flag("--if-absent"),
-            _ if self.is_counter() => command,
+            _ if self.is_patch() => command,
             version => command.option("--if-match", version),
         }
     }
@@ -94,13 +107,16 @@ impl<'a> ItemForm<'a> {
     }
 
     fn call(&self) -> Result<AdminCall, Error> {
-        let method = if self.is_counter() { "PATCH" } else { "PUT" };
-        let call = AdminCall::new(method, Item::target(&self.table.name, &self.key))
-            .body("application/json", self.body()?);
+        let method = if self.is_patch() { "PATCH" } else { "PUT" };
+        let media =
+            if self.patch == "merge" { "application/merge-patch+json" } else { "application/json" };
+        let target =
+            with_filled(&Item::target(&self.table.name, &self.key), &[("ttl_ms", self.ttl)]);
+        let call = AdminCall::new(method, target).body(media, self.body()?);
         match self.version {
             "" => Ok(call.header("if-none-match", "*")),
-            // An increment overwrites nothing, and a busy counter would fail every condition.
-            _ if self.is_counter() => Ok(call),
+            // A patch overwrites only what it names, and a busy item would fail every condition.
+            _ if self.is_patch() => Ok(call),
             version => if_match(call, version),
         }
     }

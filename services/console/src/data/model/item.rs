@@ -24,6 +24,7 @@ pub(in crate::data) struct Item {
     pub(crate) version: String,
     pub(crate) written_at: String,
     pub(crate) written_in: String,
+    pub(crate) expires_at: Option<String>,
     #[serde(default)]
     pub(crate) conflicts: u64,
     /// True if a counter has left its range.
@@ -32,8 +33,8 @@ pub(in crate::data) struct Item {
 }
 
 #[derive(Debug, Deserialize)]
-struct Sibling {
-    value: Json,
+pub(in crate::data) struct Sibling {
+    pub(crate) value: Json,
 }
 
 #[derive(Debug, Default, Deserialize)]
@@ -74,7 +75,7 @@ pub(in crate::data) struct Conflict {
     pub(crate) id: String,
     pub(crate) table: String,
     pub(crate) key: String,
-    /// Empty for the item itself, or a pointer to an element of a set.
+    /// Empty for the item itself, or a pointer to a document's field or to a set's element.
     pub(crate) path: String,
     pub(crate) kept: Side,
     pub(crate) lost: Side,
@@ -130,13 +131,17 @@ impl History {
 }
 
 impl Write {
-    pub(crate) fn summary(&self) -> String {
-        match (element(&self.path), &self.value) {
-            (Some(element), Some(_)) => format!("added {element}"),
-            (Some(element), None) => format!("removed {element}"),
-            (None, Some(value)) => value.excerpt(),
-            (None, None) if self.deleted => "deleted".to_owned(),
-            (None, None) => "changed the counter".to_owned(),
+    pub(crate) fn summary(&self, table: &Table) -> String {
+        let effect = match &self.value {
+            Some(value) => value.excerpt(),
+            None if self.deleted => "deleted".to_owned(),
+            None => "changed the counter".to_owned(),
+        };
+        match element(&self.path) {
+            None => effect,
+            Some(_) if table.has_fields() => format!("{}: {effect}", shown_path(&self.path)),
+            Some(element) if self.value.is_some() => format!("added {element}"),
+            Some(element) => format!("removed {element}"),
         }
     }
 }
@@ -147,7 +152,12 @@ impl Conflict {
     }
 
     pub(crate) fn element(&self) -> Option<String> {
-        element(&self.path)
+        element(&self.path).filter(|_| matches!(&*self.resolver, "add_wins" | "remove_wins"))
+    }
+
+    /// The path as a page shows it; empty for the item itself.
+    pub(crate) fn shown_path(&self) -> String {
+        shown_path(&self.path)
     }
 
     pub(crate) fn is_open(&self) -> bool {
@@ -184,6 +194,10 @@ async fn optional<T: DeserializeOwned>(cx: &Context, call: AdminCall) -> Result<
         Err(error) if error.code() == Some("no_such_item") => Ok(None),
         reply => reply?.json().map(Some),
     }
+}
+
+fn shown_path(path: &str) -> String {
+    key::shown(&excerpt(path))
 }
 
 fn element(path: &str) -> Option<String> {

@@ -1,11 +1,15 @@
 //! Tables and their counts.
 
+use std::collections::BTreeMap;
+
 use serde::Deserialize;
 use tombolo_datatypes::DataType;
 use tombolo_resolvers::ResolverKind;
 
+use super::Index;
 use crate::backend::AdminCall;
 use crate::context::Context;
+use crate::data::json::Json;
 use crate::error::Error;
 use crate::format;
 use crate::url::encode;
@@ -22,6 +26,11 @@ pub(in crate::data) struct Table {
     #[serde(default)]
     pub(crate) epoch: u32,
     pub(crate) warning: Option<String>,
+    /// The declared fields of a document.
+    pub(crate) fields: Option<Json>,
+    pub(crate) ttl_ms: Option<u64>,
+    #[serde(default)]
+    pub(crate) indexes: BTreeMap<String, Index>,
     /// The entity tag. A list of tables has none.
     #[serde(skip)]
     pub(crate) etag: String,
@@ -33,6 +42,7 @@ pub(in crate::data) enum Strategy {
     MultiLeader,
     LeaderFollower {
         home: String,
+        group: Option<String>,
         acks: String,
         followers: Option<u64>,
         failover_after_ms: Option<u64>,
@@ -98,9 +108,30 @@ impl Table {
         self.data_type.parse().map_or("JSON", DataType::accepted_values)
     }
 
+    pub(crate) fn group(&self) -> Option<&str> {
+        match &self.strategy {
+            Strategy::LeaderFollower { group, .. } => group.as_deref(),
+            _ => None,
+        }
+    }
+
+    /// The default time to live in words.
+    pub(crate) fn ttl(&self) -> Option<String> {
+        self.ttl_ms.map(format::duration_ms)
+    }
+
     /// True if an item is changed by an amount instead of being put.
     pub(crate) fn takes_increments(&self) -> bool {
-        self.data_type.parse().is_ok_and(|it: DataType| it.operations().contains(&"increment"))
+        self.has_operation("increment") && !self.has_fields()
+    }
+
+    /// True if the items are documents, whose paths name fields.
+    pub(crate) fn has_fields(&self) -> bool {
+        self.has_operation("merge")
+    }
+
+    fn has_operation(&self, name: &str) -> bool {
+        self.data_type.parse().is_ok_and(|it: DataType| it.operations().contains(&name))
     }
 }
 

@@ -10,22 +10,22 @@ use crate::command::Command;
 use crate::context::Context;
 use crate::data::choice::{Choice, choices};
 use crate::data::model::{Strategy, Table};
+use crate::data::ttl;
 use crate::error::Error;
 
 const DEFINITION: [&str; 3] = ["type", "resolver", "consistency"];
-const LEADER_FOLLOWER: [&str; 4] = ["home", "acks", "followers", "failover_after_ms"];
+const LEADER_FOLLOWER: [&str; 5] = ["home", "group", "acks", "followers", "failover_after_ms"];
 const QUORUM: [&str; 4] = ["preset", "w", "r", "ordered"];
+
+/// `former_group` names the group that the table had, so that an empty field can leave it.
+const OTHERS: [&str; 6] = ["table", "name", "mode", "fields", "ttl_ms", "former_group"];
 
 /// The filled fields. `table` names a table to change, and `name` a new one.
 pub(super) struct Form(BTreeMap<&'static str, String>);
 
 impl Form {
     pub(super) fn submitted(cx: &Context) -> Self {
-        let names = ["table", "name", "mode"]
-            .into_iter()
-            .chain(DEFINITION)
-            .chain(LEADER_FOLLOWER)
-            .chain(QUORUM);
+        let names = OTHERS.into_iter().chain(DEFINITION).chain(LEADER_FOLLOWER).chain(QUORUM);
         Self(names.filter_map(|name| Some((name, cx.filled(name)?.trim().to_owned()))).collect())
     }
 
@@ -33,9 +33,10 @@ impl Form {
     pub(super) fn of(table: &Table) -> Self {
         let fields = match &table.strategy {
             Strategy::MultiLeader => Vec::new(),
-            Strategy::LeaderFollower { home, acks, followers, .. } => vec![
+            Strategy::LeaderFollower { home, group, acks, followers, .. } => vec![
                 ("mode", "leader_follower".to_owned()),
                 ("home", home.clone()),
+                ("group", group.clone().unwrap_or_default()),
                 ("acks", acks.clone()),
                 ("followers", followers.map(|count| count.to_string()).unwrap_or_default()),
             ],
@@ -96,10 +97,20 @@ impl Form {
             let refused = |_| Error::Input(format!("“{name}” must be a whole number."));
             body["strategy"][name] = match (name, text) {
                 ("ordered", "true" | "false") => (text == "true").into(),
-                ("home" | "acks" | "ordered" | "preset", _) => text.into(),
+                ("home" | "group" | "acks" | "ordered" | "preset", _) => text.into(),
                 ("failover_after_ms", "off") => Value::Null,
                 _ => text.parse::<u64>().map_err(refused)?.into(),
             };
+        }
+        if self.leaves_group() {
+            body["strategy"]["group"] = Value::Null;
+        }
+        if let Some(text) = self.0.get("ttl_ms") {
+            body["ttl_ms"] = ttl::parse(text)?;
+        }
+        if let Some(text) = self.0.get("fields").filter(|text| !text.is_empty()) {
+            let refused = |error| Error::Input(format!("The fields are not JSON: {error}."));
+            body["fields"] = serde_json::from_str(text).map_err(refused)?;
         }
         Ok(body)
     }
@@ -116,9 +127,18 @@ impl Form {
     fn with_options(&self, command: Command) -> Command {
         let options =
             self.filled(&DEFINITION).chain([("strategy", self.get("mode"))]).chain(self.strategy());
-        options.fold(command, |command, (name, text)| {
+        let options = options
+            .chain(self.leaves_group().then_some(("group", "")))
+            .chain(self.filled(&["fields"]));
+        options.fold(ttl::with_option(command, self.get("ttl_ms")), |command, (name, text)| {
             command.option(&format!("--{}", name.replace('_', "-")), text)
         })
+    }
+
+    fn leaves_group(&self) -> bool {
+        self.get("mode") == "leader_follower"
+            && self.get("group").is_empty()
+            && self.0.contains_key("former_group")
     }
 
     /// The fields of the chosen mode. A browser also sends the hidden ones of the other modes.
@@ -179,6 +199,23 @@ mod tests {
         });
         let body = Form::of(&serde_json::from_value(table).unwrap()).body().unwrap();
         assert_eq!(body, json!({"strategy": {"mode": "quorum", "w": 3, "r": 1, "ordered": false}}));
+    }
+
+    #[test]
+    fn fields_time_to_live_and_group_reach_body_and_command() {
+        let new = form(r#"type=document fields={"/n":{}} ttl_ms=5 mode=leader_follower group=g"#);
+        let strategy = json!({"mode": "leader_follower", "group": "g"});
+        let body =
+            json!({"type": "document", "fields": {"/n": {}}, "ttl_ms": 5, "strategy": strategy});
+        assert_eq!(new.body().unwrap(), body);
+        let options = r#"--ttl 5ms --type document --strategy leader_follower --group g --fields '{"/n":{}}'"#;
+        assert_eq!(
+            new.with_options(Command::new("u", &[])).to_string(),
+            format!("tombolo {options} --url u")
+        );
+        let changed = form("table=t ttl_ms=none mode=leader_follower former_group=g");
+        let strategy = json!({"mode": "leader_follower", "group": null});
+        assert_eq!(changed.body().unwrap(), json!({"ttl_ms": null, "strategy": strategy}));
     }
 
     #[test]

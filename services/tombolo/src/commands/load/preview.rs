@@ -3,9 +3,10 @@
 
 use crate::cli::Format;
 use crate::commands::CommandContext;
+use crate::commands::item_row::EXPIRES_AT;
 use crate::failure::CliError;
 use crate::files::ItemFile;
-use crate::output::{Grid, brief, plain};
+use crate::output::{Grid, brief, plain, print_note};
 
 /// The number of items in the preview.
 const SHOWN: usize = 10;
@@ -30,7 +31,7 @@ pub(super) fn show(cx: &mut CommandContext<'_>, source: &mut ItemFile) -> Result
     }
     source.bar().finish_and_clear();
     for note in notes {
-        super::print_note(&note);
+        print_note(&note);
     }
     if cx.printer.format == Format::Json {
         let first = first.iter().map(|item| item.to_json().as_str().to_owned());
@@ -38,9 +39,13 @@ pub(super) fn show(cx: &mut CommandContext<'_>, source: &mut ItemFile) -> Result
         let line = format!("{{\"first\":[{first}],\"would_write\":{count}}}");
         return Ok(cx.printer.line(&line)?);
     }
-    let mut grid = Grid::new(["KEY", "VALUE"]);
+    let mut grid = Grid::new(["KEY", EXPIRES_AT, "VALUE"]).optional(EXPIRES_AT);
     for item in &first {
-        grid.row([plain(&item.key), brief(item.content.member().1.as_str())]);
+        grid.row([
+            plain(&item.key),
+            item.expiry.to_cell(),
+            brief(item.content.member().1.as_str()),
+        ]);
     }
     cx.printer.grid(&mut grid)?;
     let more = if count > 10 { "; only the first are shown" } else { "" };

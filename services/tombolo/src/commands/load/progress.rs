@@ -1,6 +1,5 @@
 //! Counts and reports the outcomes of a load.
 
-use std::io::{self, Write as _};
 use std::sync::atomic::{AtomicBool, AtomicU8, AtomicU64, Ordering};
 use std::sync::{Condvar, Mutex, PoisonError};
 use std::time::Duration;
@@ -10,10 +9,9 @@ use serde_json::json;
 
 use super::writer::ItemOutcome;
 use crate::cli::Format;
-use crate::client::ProblemReply;
 use crate::failure::CliError;
 use crate::files::{FileItem, TextPosition};
-use crate::output::plain;
+use crate::output::{plain, print_note};
 
 /// The most failures, and the most skipped keys, that are reported individually.
 const REPORTED_MAX: u64 = 10;
@@ -25,6 +23,7 @@ pub(super) struct LoadProgress {
     seen: AtomicU64,
     created: AtomicU64,
     replaced: AtomicU64,
+    expired: AtomicU64,
     skipped: AtomicU64,
     skipped_keys: Mutex<Vec<String>>,
     failed: AtomicU64,
@@ -44,6 +43,7 @@ impl LoadProgress {
             seen: AtomicU64::new(0),
             created: AtomicU64::new(0),
             replaced: AtomicU64::new(0),
+            expired: AtomicU64::new(0),
             skipped: AtomicU64::new(0),
             skipped_keys: Mutex::default(),
             failed: AtomicU64::new(0),
@@ -90,6 +90,7 @@ impl LoadProgress {
             ItemOutcome::Created => &self.created,
             ItemOutcome::Replaced => &self.replaced,
             ItemOutcome::Skipped => &self.skipped,
+            ItemOutcome::Expired => &self.expired,
         };
         let before = counter.fetch_add(1, Ordering::Relaxed);
         if outcome == ItemOutcome::Skipped && before < REPORTED_MAX {
@@ -101,11 +102,7 @@ impl LoadProgress {
     /// Counts an item that was not written, and reports why. Stops the load if the region would not
     /// write others either.
     pub(super) fn failed(&self, at: TextPosition, failure: &CliError) {
-        let concerns_item = match failure {
-            CliError::Refused(ProblemReply { status, .. }) => *status != 429 && *status < 500,
-            _ => false,
-        };
-        if !concerns_item {
+        if !matches!(failure, CliError::Refused(problem) if problem.is_final()) {
             self.stop(at);
         }
         self.count_failed(failure.code(), &format!("{}: {failure}", at.of_item()));
@@ -120,10 +117,7 @@ impl LoadProgress {
         let reported = self.failed.fetch_add(1, Ordering::Relaxed);
         self.code.fetch_max(code, Ordering::Relaxed);
         if reported < REPORTED_MAX {
-            self.bar.suspend(|| {
-                // A failed write to standard error cannot be reported.
-                writeln!(io::stderr(), "tombolo: {reason}").ok();
-            });
+            self.bar.suspend(|| print_note(reason));
         }
     }
 
@@ -131,7 +125,7 @@ impl LoadProgress {
         let count = |counter: &AtomicU64| counter.load(Ordering::Relaxed);
         let (created, replaced) = (count(&self.created), count(&self.replaced));
         let (skipped, failed) = (count(&self.skipped), count(&self.failed));
-        let written = created + replaced;
+        let (written, expired) = (created + replaced, count(&self.expired));
         if format == Format::Json {
             let mut summary = json!({
                 "written": written, "created": created, "replaced": replaced, "not_written": failed
@@ -139,11 +133,18 @@ impl LoadProgress {
             if skipped > 0 {
                 summary["left_as_they_were"] = skipped.into();
             }
+            if expired > 0 {
+                summary["expired"] = expired.into();
+            }
             return summary.to_string();
         }
         let summary = format!(
             "{written} written ({created} created, {replaced} replaced), {failed} not written"
         );
+        let summary = match expired {
+            0 => summary,
+            _ => format!("{summary}; {expired} skipped because they have expired"),
+        };
         if skipped == 0 {
             return summary;
         }
@@ -177,11 +178,17 @@ mod tests {
     use tombolo_datatypes::JsonText;
 
     use super::*;
-    use crate::files::ItemContent;
+    use crate::client::ProblemReply;
+    use crate::files::{ItemContent, ItemExpiry};
 
     fn item(key: &str) -> FileItem {
         let content = ItemContent::Value(JsonText::from(1));
-        FileItem { at: TextPosition::START, key: key.to_owned(), content }
+        FileItem {
+            at: TextPosition::START,
+            key: key.to_owned(),
+            content,
+            expiry: ItemExpiry::Unnamed,
+        }
     }
 
     fn refused(status: u16) -> CliError {

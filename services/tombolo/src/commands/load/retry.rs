@@ -2,10 +2,9 @@
 
 use std::time::Duration;
 
-use crate::client::ProblemReply;
 use crate::failure::CliError;
 
-/// The longest total wait for one item.
+/// The longest total wait for one request.
 const WAIT_MAX: Duration = Duration::from_mins(1);
 /// The default and minimum delay between attempts.
 const PAUSE: Duration = Duration::from_secs(1);
@@ -19,11 +18,11 @@ pub(super) fn with_retries<T>(
     let mut waited = Duration::ZERO;
     loop {
         let written = write();
-        let Err(CliError::Refused(ProblemReply { status: 429 | 503, retry_after, .. })) = &written
-        else {
+        let Err(CliError::Refused(problem)) = &written else { return written };
+        if !matches!(problem.status, 429 | 503) || problem.is_of_older_release() {
             return written;
-        };
-        let pause = retry_after.unwrap_or(PAUSE).max(PAUSE);
+        }
+        let pause = problem.retry_after.unwrap_or(PAUSE).max(PAUSE);
         waited = waited.saturating_add(pause);
         if waited > WAIT_MAX || !wait(pause) {
             return written;
@@ -34,6 +33,7 @@ pub(super) fn with_retries<T>(
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::client::ProblemReply;
 
     /// Simulates `times` refusals. Returns the attempts, the delays in seconds, and whether the write
     /// succeeded.

@@ -5,15 +5,17 @@
 //! keep every losing value as an open conflict, so the item is read first. A large set is written in parts.
 
 use core::cmp::Ordering;
+use std::time::{SystemTime, UNIX_EPOCH};
 
 use serde::Deserialize;
 use serde_json::value::RawValue;
 use tombolo_datatypes::JsonText;
 
-use crate::cli::Put;
+use crate::cli::{Put, TimeToLive};
 use crate::client::{Address, CliClient, ProblemReply, Resource, RestCall};
+use crate::commands::tables::Definition;
 use crate::failure::CliError;
-use crate::files::{FileError, FileFault, FileItem, ItemContent};
+use crate::files::{FileError, FileFault, FileItem, ItemContent, ItemExpiry};
 
 /// The longest value that the settings of any region allow.
 const VALUE_BYTES_MAX: usize = 16 << 20;
@@ -43,7 +45,13 @@ pub(super) enum ItemOutcome {
     Replaced,
     /// The existing item was left unchanged.
     Skipped,
+    /// The deadline in the file has passed, so nothing was written.
+    Expired,
 }
+
+/// The deadline of an item has passed.
+#[derive(Debug)]
+pub(super) struct PastDeadline;
 
 #[derive(Debug)]
 pub(super) struct Writer<'a> {
@@ -51,13 +59,7 @@ pub(super) struct Writer<'a> {
     pub(super) url: &'a Address,
     pub(super) arguments: &'a Put,
     pub(super) mode: WriteMode,
-}
-
-/// The fields of a table's definition that decide the write mode.
-#[derive(Deserialize)]
-struct Definition {
-    r#type: String,
-    resolver: String,
+    pub(super) has_default_ttl: bool,
 }
 
 /// The version from a write's response, which a following write may need.
@@ -66,38 +68,16 @@ struct Written {
     version: String,
 }
 
+/// An item as a region shows it.
 #[derive(Deserialize)]
-struct CurrentValue<'a> {
+pub(super) struct CurrentValue<'a> {
     #[serde(borrow)]
     value: &'a RawValue,
 }
 
-/// The request that writes one item.
-pub(in crate::commands) fn put<'a>(
-    url: &'a Address,
-    arguments: &Put,
-    key: &str,
-    value: impl Into<Vec<u8>>,
-) -> RestCall<'a> {
-    call("PUT", url, arguments, key).headers(arguments.writing.headers()).json(value)
-}
-
-fn call<'a>(method: &'static str, url: &'a Address, arguments: &Put, key: &str) -> RestCall<'a> {
-    let resource = Resource::item(&arguments.table, key);
-    RestCall::new(method, url, resource.with_all(&arguments.writing.parameters()))
-}
-
 impl WriteMode {
-    /// Fetches the table's definition and chooses the mode.
-    pub(super) fn of_table(
-        client: &CliClient,
-        url: &Address,
-        table: &str,
-    ) -> Result<Self, CliError> {
-        let resource = Resource::at("/v1/tables").segment(table);
-        let reply = client.send(RestCall::new("GET", url, resource))?;
-        let Definition { r#type, resolver } = reply.read()?;
-        Ok(match (r#type.as_str(), resolver.as_str()) {
+    pub(super) fn of(table: &Definition) -> Self {
+        match (table.r#type.as_str(), table.resolver.as_str()) {
             ("counter", _) => Self::CreateCounter,
             ("set", _) => Self::ReplaceSet,
             (_, "first_write_wins") => Self::CreateOnly,
@@ -105,7 +85,26 @@ impl WriteMode {
             (_, "max") => Self::Exceed(Ordering::Greater),
             (_, "min") => Self::Exceed(Ordering::Less),
             _ => Self::Replace,
-        })
+        }
+    }
+
+    /// The outcome of a write that got `status`, or `None` if it failed.
+    pub(super) fn outcome(self, status: u16) -> Option<ItemOutcome> {
+        match (status, self.keeps_the_first()) {
+            (201, _) | (200..300, true) => Some(ItemOutcome::Created),
+            (200..300, false) => Some(ItemOutcome::Replaced),
+            (412, true) => Some(ItemOutcome::Skipped),
+            _ => None,
+        }
+    }
+
+    /// Returns true if the `current` value equals or beats that of `item`.
+    pub(super) fn prefers(self, current: &CurrentValue<'_>, item: &FileItem) -> bool {
+        let (Self::Exceed(order), ItemContent::Value(value)) = (self, &item.content) else {
+            return false;
+        };
+        let current = JsonText::from_checked(current.value.get());
+        current.is_equivalent(value) || value.cmp_value(&current) != order
     }
 
     /// Returns true if only the first entry of a key would be written.
@@ -126,46 +125,59 @@ impl WriteMode {
     }
 }
 
-impl Writer<'_> {
-    /// Writes or skips `item`, according to the mode.
-    pub(super) fn write(&self, item: &FileItem) -> Result<ItemOutcome, CliError> {
-        match &item.content {
-            ItemContent::Value(value) if self.mode.keeps_the_first() => {
-                self.create(&item.key, value)
-            }
-            ItemContent::Value(value) if self.is_redundant(&item.key, value)? => {
-                Ok(ItemOutcome::Skipped)
-            }
-            ItemContent::Value(value) if self.mode == WriteMode::ReplaceSet => {
-                self.replace_set(&item.key, value)
-            }
-            ItemContent::Value(value) => Ok(self.replace(&item.key, value, None)?.0),
-            ItemContent::Siblings(values) => self.replace_siblings(&item.key, values),
+impl<'a> Writer<'a> {
+    /// The time to live that a write of `item` names now. A deadline in the file precedes `--ttl`.
+    pub(super) fn ttl(&self, item: &FileItem) -> Result<Option<TimeToLive>, PastDeadline> {
+        let ItemExpiry::At(deadline_ms) = item.expiry else {
+            let overrides_default = item.expiry == ItemExpiry::Never && self.has_default_ttl;
+            return Ok(self.arguments.ttl.or(overrides_default.then_some(TimeToLive::Unlimited)));
+        };
+        let now_ms = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_millis();
+        match deadline_ms.saturating_sub(u64::try_from(now_ms).unwrap_or(u64::MAX)) {
+            0 => Err(PastDeadline),
+            left_ms => Ok(Some(TimeToLive::Millis(left_ms))),
         }
     }
 
-    /// Returns true if the item's current value equals or beats `value`.
-    fn is_redundant(&self, key: &str, value: &JsonText) -> Result<bool, CliError> {
-        let WriteMode::Exceed(order) = self.mode else { return Ok(false) };
-        let resource = Resource::item(&self.arguments.table, key);
-        match self.client.send(RestCall::new("GET", self.url, resource)) {
-            Ok(reply) => {
-                let current = JsonText::from_checked(reply.read::<CurrentValue<'_>>()?.value.get());
-                Ok(current.is_equivalent(value) || value.cmp_value(&current) != order)
+    /// Writes or skips `item`, according to the mode.
+    pub(super) fn write(&self, item: &FileItem) -> Result<ItemOutcome, CliError> {
+        let Ok(ttl) = self.ttl(item) else { return Ok(ItemOutcome::Expired) };
+        let target = Resource::item(&self.arguments.table, &item.key)
+            .with_all(&self.arguments.writing.parameters())
+            .with_all(ttl.map(TimeToLive::parameter).as_slice());
+        match &item.content {
+            ItemContent::Value(value) if self.mode.keeps_the_first() => self.create(&target, value),
+            ItemContent::Value(_) if self.is_redundant(item)? => Ok(ItemOutcome::Skipped),
+            ItemContent::Value(value) if self.mode == WriteMode::ReplaceSet => {
+                self.replace_set(&target, value)
             }
+            ItemContent::Value(value) => Ok(self.replace(&target, value, None)?.0),
+            ItemContent::Siblings(values) => self.replace_siblings(&target, values),
+        }
+    }
+
+    fn call(&self, method: &'static str, target: &Resource) -> RestCall<'a> {
+        RestCall::new(method, self.url, target.clone())
+    }
+
+    /// Returns true if the current value equals or beats that of `item`.
+    fn is_redundant(&self, item: &FileItem) -> Result<bool, CliError> {
+        let WriteMode::Exceed(_) = self.mode else { return Ok(false) };
+        match self.client.send(self.call("GET", &Resource::item(&self.arguments.table, &item.key)))
+        {
+            Ok(reply) => Ok(self.mode.prefers(&reply.read()?, item)),
             Err(CliError::Refused(ProblemReply { status: 404, .. })) => Ok(false),
             Err(failure) => Err(failure),
         }
     }
 
-    fn create(&self, key: &str, value: &JsonText) -> Result<ItemOutcome, CliError> {
+    fn create(&self, target: &Resource, value: &JsonText) -> Result<ItemOutcome, CliError> {
         let (method, body) = match self.mode {
             WriteMode::CreateCounter => ("PATCH", format!("{{\"increment\":{}}}", value.as_str())),
             _ => ("PUT", value.as_str().to_owned()),
         };
         let only_new = vec![("if-none-match", "*".to_owned())];
-        let call = call(method, self.url, self.arguments, key).headers(only_new).json(body);
-        match self.client.send(call) {
+        match self.client.send(self.call(method, target).headers(only_new).json(body)) {
             Ok(_) => Ok(ItemOutcome::Created),
             Err(CliError::Refused(ProblemReply { status: 412, .. })) => Ok(ItemOutcome::Skipped),
             Err(failure) => Err(failure),
@@ -175,17 +187,16 @@ impl Writer<'_> {
     /// Replaces the item, or one version of it. Returns the outcome and the new version.
     fn replace(
         &self,
-        key: &str,
+        target: &Resource,
         value: &JsonText,
         version: Option<&str>,
     ) -> Result<(ItemOutcome, String), CliError> {
-        let call = match version {
-            None => put(self.url, self.arguments, key, value.as_str()),
-            Some(version) => call("PUT", self.url, self.arguments, key)
-                .headers(vec![("if-match", format!("\"{version}\""))])
-                .json(value.as_str()),
+        let headers = match version {
+            None => self.arguments.writing.headers(),
+            Some(version) => vec![("if-match", format!("\"{version}\""))],
         };
-        let reply = self.client.send(call)?;
+        let reply =
+            self.client.send(self.call("PUT", target).headers(headers).json(value.as_str()))?;
         let outcome =
             if reply.status == 201 { ItemOutcome::Created } else { ItemOutcome::Replaced };
         let Written { version } = reply.read()?;
@@ -193,22 +204,26 @@ impl Writer<'_> {
     }
 
     /// Replaces a set with its first part, and adds the others. Readers may see it before it is complete.
-    fn replace_set(&self, key: &str, value: &JsonText) -> Result<ItemOutcome, CliError> {
+    fn replace_set(&self, target: &Resource, value: &JsonText) -> Result<ItemOutcome, CliError> {
         let mut parts = parts(value, PART_BYTES_MAX).into_iter();
-        let (outcome, _) = self.replace(key, parts.next().as_ref().unwrap_or(value), None)?;
+        let (outcome, _) = self.replace(target, parts.next().as_ref().unwrap_or(value), None)?;
         for part in parts {
             let minimal = vec![("prefer", "return=minimal".to_owned())];
-            let call = call("PATCH", self.url, self.arguments, key).headers(minimal);
+            let call = self.call("PATCH", target).headers(minimal);
             self.client.send(call.json(format!("{{\"add\":{}}}", part.as_str())))?;
         }
         Ok(outcome)
     }
 
     /// Replaces the item with siblings. All of them replace one version, so that none replaces another.
-    fn replace_siblings(&self, key: &str, values: &[JsonText]) -> Result<ItemOutcome, CliError> {
-        let (outcome, before) = self.replace(key, &values[0], None)?;
+    fn replace_siblings(
+        &self,
+        target: &Resource,
+        values: &[JsonText],
+    ) -> Result<ItemOutcome, CliError> {
+        let (outcome, before) = self.replace(target, &values[0], None)?;
         for value in values {
-            self.replace(key, value, Some(&before))?;
+            self.replace(target, value, Some(&before))?;
         }
         Ok(outcome)
     }
@@ -236,7 +251,12 @@ mod tests {
     use crate::files::TextPosition;
 
     fn checked(mode: WriteMode, content: ItemContent) -> Option<String> {
-        let item = FileItem { at: TextPosition::START, key: "a".to_owned(), content };
+        let item = FileItem {
+            at: TextPosition::START,
+            key: "a".to_owned(),
+            content,
+            expiry: ItemExpiry::Unnamed,
+        };
         mode.check(&item).err().map(|error| error.to_string())
     }
 

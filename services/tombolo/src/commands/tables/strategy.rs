@@ -17,8 +17,10 @@ pub(super) fn from_options(options: &StrategyArgs) -> Result<Option<StrategyFiel
         None => StrategyFields::new(),
     };
     let acks = options.acks.as_deref().or(options.followers.map(|_| "semi_sync"));
+    let group = options.group.as_deref().map(|name| (!name.is_empty()).then_some(name).into());
     for (mode, name, value) in [
         ("leader_follower", "home", options.home.as_deref().map(Value::from)),
+        ("leader_follower", "group", group),
         ("leader_follower", "followers", options.followers.map(Value::from)),
         ("leader_follower", "acks", acks.map(Value::from)),
         ("leader_follower", "failover_after_ms", options.failover_after_ms.clone()),
@@ -49,7 +51,7 @@ pub(super) fn summary(strategy: &StrategyFields) -> String {
         _ => !is(name, Value::Null),
     };
     let parameters: Vec<_> =
-        ["home", "acks", "followers", "failover_after_ms", "n", "w", "r", "ordered"]
+        ["home", "group", "acks", "followers", "failover_after_ms", "n", "w", "r", "ordered"]
             .into_iter()
             .filter(is_shown)
             .filter_map(|name| Some(format!("{name}={}", word(strategy.get(name)?))))

@@ -150,3 +150,17 @@ proptest! {
         }
     }
 }
+
+#[test]
+fn deadlines_have_a_column_that_no_member_can_take() {
+    let items = [
+        item(r#"{"key":"a","value":{"expires_at":1},"expires_at":"2030-01-31T12:00:00Z"}"#),
+        item(r#"{"key":"b","value":{"expires_at":2},"expires_at":null}"#),
+    ];
+    let table = exported(&items, b',');
+    assert_eq!(table, "key,expires_at,expires_at:deadline\na,1,2030-01-31T12:00:00.000Z\nb,2,\n");
+    let loaded = loaded(&table, Cells::Inferred);
+    assert!(loaded.iter().map(FileItem::to_json).eq(items.iter().map(FileItem::to_json)));
+    let own = item(r#"{"key":"a","value":{"expires_at:deadline":1}}"#);
+    assert!(exported(&[own], b',').starts_with("key,value:json\n"));
+}

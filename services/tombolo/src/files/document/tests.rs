@@ -31,7 +31,7 @@ fn items_follow_each_other_on_lines_or_laid_out() {
     let lines = "\n{\"key\":\"a\",\"value\":1.50}\r\n\n {\"value\":null,\"key\":\"b\",\
                  \"version\":\"AQEHdXMtZWFzdJTF-Yr4sdylqAEABQ\",\"written_in\":\"us-east\",\
                  \"written_at\":\"2026-11-24T16:51:15.123Z\",\"conflicts\":2,\"clamped\":true}";
-    assert_eq!(items(lines), [A, B]);
+    assert_eq!(items(lines), [A, r#"{"key":"b","value":null,"expires_at":null}"#]);
     assert_eq!(
         items("{\n  \"key\": \"a\",\n  \"value\": 1.50\n}\n{ \"key\": \"b\", \"value\": null }"),
         [A, B]
@@ -43,7 +43,7 @@ fn items_follow_each_other_on_lines_or_laid_out() {
 fn arrays_and_pages_hold_items() {
     assert_eq!(items(&format!("[\n{A},\n{B}\n]")), [A, B]);
     assert_eq!(items("[]"), [""; 0]);
-    let page = format!("{{\"items\":[{A},{B}],\"next\":null}}");
+    let page = format!("{{\"items\":[{A},{B}],\"next\":null,\"position\":\"AQ\"}}");
     assert_eq!(items(&page), [A, B]);
     assert_eq!(items(&format!("{page}\n{{\n \"items\": [ ],\n \"next\": \"AQ\" }}{A}")), [A, B, A]);
     assert_eq!(items(&format!("[{page},{page}]")), [A, B, A, B]);
@@ -117,7 +117,10 @@ fn a_number_is_a_key_by_its_digits() {
 #[test]
 fn siblings_stay_side_by_side() {
     let item = r#"{"key":"a","siblings":[{"value":1,"written_in":"b"},{"value":2}],"version":"AQEHdXMtZWFzdJTF-Yr4sdylqAEABQ"}"#;
-    assert_eq!(items(item), [r#"{"key":"a","siblings":[{"value":1},{"value":2}]}"#]);
+    assert_eq!(
+        items(item),
+        [r#"{"key":"a","siblings":[{"value":1},{"value":2}],"expires_at":null}"#]
+    );
     assert!(refused(r#"{"key":"a","siblings":[]}"#).contains("`siblings` must be a list"));
 }
 
@@ -209,5 +212,15 @@ fn faults_between_items_have_their_place_too() {
         ("{\"a\":1".to_owned(), "line 1, column 1: unterminated value"),
     ] {
         assert!(refused(&text).starts_with(expected), "{text}: {}", refused(&text));
+    }
+}
+
+#[test]
+fn a_repeated_name_is_found_at_any_place_of_a_long_row() {
+    let members: Vec<_> = (0..20).map(|nth| format!("\"m{nth}\":0")).collect();
+    for nth in 0..20 {
+        let row = format!("{{{},\"m{nth}\":1}}", members.join(","));
+        let refused = read(&row, Some("m0")).unwrap_err();
+        assert!(refused.ends_with(&format!("duplicate field \"m{nth}\"")), "{refused}");
     }
 }

@@ -71,8 +71,18 @@ fn the_concepts_page_works_as_written() {
 }
 
 #[test]
+fn the_indexes_page_works_as_written() {
+    follow("docs/indexes.md");
+}
+
+#[test]
 fn the_tables_page_works_as_written() {
     follow("docs/tables.md");
+}
+
+#[test]
+fn the_change_feed_page_works_as_written() {
+    follow("docs/change-feed.md");
 }
 
 #[test]
@@ -83,4 +93,19 @@ fn the_rest_page_works_as_written() {
 #[test]
 fn the_command_line_page_works_as_written() {
     follow("docs/command-line.md");
+}
+
+#[test]
+fn the_expiry_page_works_as_written() {
+    follow("docs/expiry.md");
+}
+
+#[test]
+fn the_documents_page_works_as_written() {
+    follow("docs/documents.md");
+}
+
+#[test]
+fn the_transactions_page_works_as_written() {
+    follow("docs/transactions.md");
 }

@@ -4,7 +4,7 @@ use serde_json::{Value, json};
 
 use super::failover::move_home;
 use super::{assert_refused, define, home, home_at, isolate, reconnect, wait_serving};
-use crate::support::{CliRun, Cluster, Region, Reply, eventually, item};
+use crate::support::{CliRun, Cluster, Consumer, Region, Reply, eventually, item};
 
 const TABLES: [(&str, &str, &str); 3] = [
     ("names", "register", "first_write_wins"),
@@ -116,4 +116,30 @@ fn a_follower_that_forgot_the_failover_confirms_nothing_for_the_former_home() {
     cluster.converge();
     assert_eq!(a.value("hits", "k"), 1);
     assert_eq!(listed(a, "hits"), json!([["k", true, "PATCH", one]]));
+}
+
+#[test]
+fn the_feed_takes_a_void_write_back_in_every_region() {
+    let mut cluster = Cluster::start();
+    let [a, _, c] = cluster.all();
+    define(a, "hits", "counter", &home_at("a", "semi_sync"));
+    wait_serving(a, "hits");
+    let mut consumer = Consumer::from_now(a);
+    a.increment("hits", "k", 1);
+    isolate(&cluster, "a");
+    send(a, ("PATCH", "hits", "order"), "?timeout_ms=100", &json!({"increment": 5})).expect(504);
+    consumer.catch_up(a, "");
+    assert_eq!(consumer.items["hits/k"], 6);
+    move_home(c, "hits", &json!({"region": "b", "kind": "unplanned"})).expect(200);
+    reconnect(&cluster, "a");
+    let converged = cluster.converge();
+    assert_eq!(consumer.catch_up(c, ""), ["hits/k"; 3]);
+    assert_eq!(consumer.items["hits/k"], 1);
+
+    // A replay rolls the write back again, and announces nothing more.
+    cluster.at_mut("a").kill();
+    cluster.at_mut("a").start_and_catch_up();
+    cluster.at("b").increment("hits", "later", 1);
+    assert_eq!(cluster.converge().replicas("a"), converged.replicas("a"));
+    assert_eq!(consumer.catch_up(cluster.at("a"), ""), ["hits/later"]);
 }

@@ -93,7 +93,8 @@ impl Client {
 
     fn head(&self, method: &str, path: &str, headers: &[(&str, &str)], length: usize) -> String {
         let mut head = format!("{method} {path} HTTP/1.1\r\nHost: {}\r\n", self.address);
-        if length > 0 {
+        if length > 0 && !headers.iter().any(|(name, _)| name.eq_ignore_ascii_case("content-type"))
+        {
             head.push_str("Content-Type: application/json\r\n");
         }
         if let Some(token) = &self.credentials.token {

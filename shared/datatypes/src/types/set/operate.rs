@@ -40,7 +40,11 @@ impl SetState {
                 let removed = self.added(wins).map(|element| (element, Presence::Removed));
                 self.delta(removed, (wins, version), false)
             }
-            Operation::Increment(_) | Operation::Switch(_) | Operation::Settle(_) => {
+            Operation::Increment(_)
+            | Operation::Switch(_)
+            | Operation::Settle(_)
+            | Operation::Patch(_)
+            | Operation::Check => {
                 return Err(operation.unsupported_by(DataType::Set));
             }
         })
@@ -109,6 +113,6 @@ pub(super) fn parse_patch(patch: &Patch<'_>) -> Result<Operation, PatchError> {
 }
 
 /// Returns the elements of an array of scalars.
-fn scalars(value: &JsonText) -> Option<Vec<Element>> {
+pub(crate) fn scalars(value: &JsonText) -> Option<Vec<Element>> {
     value.elements()?.iter().map(Element::new).collect()
 }

@@ -28,7 +28,7 @@ fn two_regions_with(resolver: ResolverKind) -> (Leader, Leader, ItemKey) {
     let is_set = resolver == ResolverKind::AddWins;
     let data_type = if is_set { DataType::Set } else { DataType::Register };
     let (strategy, consistency) = (Strategy::MultiLeader, Consistency::Eventual);
-    let shape = TableShape { data_type, resolver, strategy, consistency };
+    let shape = TableShape { data_type, resolver, strategy, consistency, schema: Arc::default() };
     let change = a.define(1_000, &TableName::new("notes").unwrap(), &shape).unwrap().unwrap();
     apply(&mut b, &change);
     let item = ItemKey { table: TableId(change.dot), key: Key::new("k").unwrap() };
@@ -176,7 +176,7 @@ fn a_write_wins_over_a_tombstone_that_the_donor_collected() {
         let deleted = a.decide(3_000, delete, &[Some(&written)]).unwrap();
         apply(&mut b, &deleted.change);
         let horizon = a.applied().clone();
-        a.decide_horizon(4_000, horizon.clone()).unwrap().unwrap();
+        a.decide_horizon(4_000, horizon.clone(), None).unwrap().unwrap();
         let rewritten = ItemCommand::new(item.clone(), Operation::Put(JsonText::from(0)));
         let rewritten =
             state_of(&a.decide(5_000, rewritten, &[Some(&deleted.items[0].state)]).unwrap());
@@ -210,7 +210,7 @@ fn a_rolled_back_row_does_not_erase_a_concurrent_removal() {
     let crate::Body::Items(items) = &adding.body else { unreachable!("it writes items") };
     whole.apply(adding.dot, adding.stamp, &items[0].delta);
     let all = a.applied().clone();
-    apply(&mut b, &a.decide_horizon(3_000, all.clone()).unwrap().unwrap());
+    apply(&mut b, &a.decide_horizon(3_000, all.clone(), None).unwrap().unwrap());
 
     let mut rolled_back = state_of(&removing);
     assert!(rolled_back.collect_tombstones(&all));

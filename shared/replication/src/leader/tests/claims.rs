@@ -74,6 +74,7 @@ fn a_rewrite_changes_no_value() {
         (DataType::Counter, Operation::Increment(5)),
         (DataType::Set, put("[1,2]")),
         (DataType::Flag, put("false")),
+        (DataType::Document, put(r#"{"a":{"b":1}}"#)),
     ] {
         for resolver in ResolverKind::for_type(data_type) {
             let ([mut x, mut y, _], table) = cluster(data_type, *resolver);
@@ -94,7 +95,7 @@ fn a_rewrite_changes_no_value() {
 fn a_claim_that_all_members_have_needs_no_rewrite() {
     let ([mut x, ..], table) = cluster(DataType::Register, ResolverKind::LastWriteWins);
     let granted = claim(&mut x, table, 1, put("1"));
-    x.decide_horizon(1, x.applied().clone()).unwrap();
+    x.decide_horizon(1, x.applied().clone(), None).unwrap();
     assert_eq!(x.rewrite_claim(1, (&granted.items[0].item, &granted.items[0].state), 2), Ok(None));
 }
 

@@ -10,7 +10,7 @@ fn with(strategy: Strategy) -> TableShape {
 
 fn home_at(name: &str) -> Strategy {
     let (home, acks) = (region(name), Acks::Sync);
-    Strategy::LeaderFollower(LeaderFollower { home, acks, failover_after_ms: None })
+    Strategy::LeaderFollower(LeaderFollower { home, acks, failover_after_ms: None, group: None })
 }
 
 fn balanced(n: usize) -> Strategy {

@@ -13,7 +13,7 @@ fn after_collection() -> (Leader, Leader, TableId, Change) {
     let deleted =
         a.decide(3, command(table, "k", Operation::Delete), &[Some(&written.items[0].state)]);
     let deleted = deleted.unwrap();
-    let collected = a.decide_horizon(4, a.applied().clone()).unwrap().unwrap();
+    let collected = a.decide_horizon(4, a.applied().clone(), None).unwrap().unwrap();
     for change in [&defined, &written.change, &deleted.change, &collected] {
         apply(&mut b, change, Some(&written.items[0].state));
     }
@@ -57,12 +57,12 @@ fn an_author_behind_the_horizon_is_refused() {
 fn a_horizon_is_agreed_once_and_grows() {
     let (mut a, ..) = after_collection();
     let before = AgreedHorizon::clone(a.catalog().collected().unwrap());
-    let change = a.decide_horizon(7, a.applied().clone()).unwrap().unwrap();
+    let change = a.decide_horizon(7, a.applied().clone(), None).unwrap().unwrap();
     assert!(
         change.dot.seq > before.by.seq && a.catalog().horizon().strictly_descends(&before.horizon)
     );
     // The only new change is the announcement of the last horizon.
-    assert_eq!(a.decide_horizon(8, a.applied().clone()), Ok(None));
+    assert_eq!(a.decide_horizon(8, a.applied().clone(), None), Ok(None));
 }
 
 #[test]

@@ -57,9 +57,9 @@ fn one_refused_item_refuses_all_and_allocates_no_dot() {
         let states = vec![None; items.len()];
         a.decide(1, several(items), &states).unwrap_err()
     };
-    assert_eq!(refusal(vec![first.clone(), absent]), WriteRefusal::VersionMismatch);
+    assert_eq!(refusal(vec![first.clone(), absent]), WriteRefusal::VersionMismatch.among(1, 2));
     let key = first.item.key.clone();
-    assert_eq!(refusal(vec![first.clone(); 2]), WriteRefusal::DuplicateItem { key });
+    assert_eq!(refusal(vec![first.clone(); 2]), WriteRefusal::DuplicateItem { key }.among(1, 2));
     assert_eq!(refusal(Vec::new()), WriteRefusal::ItemCount { count: 0 });
     let count = Change::ITEMS_MAX + 1;
     assert_eq!(refusal(vec![first; count]), WriteRefusal::ItemCount { count });
@@ -71,7 +71,7 @@ fn one_refused_item_refuses_all_and_allocates_no_dot() {
 }
 
 #[test]
-fn a_write_spans_only_tables_that_never_had_a_home() {
+fn a_write_spans_only_tables_of_one_epoch() {
     let mut a = leader("a");
     let plain = table(&mut a, "t", DataType::Flag);
     let mut former = definition(9, "former");
@@ -81,13 +81,17 @@ fn a_write_spans_only_tables_that_never_had_a_home() {
     a.replace_catalog(Arc::new(catalog));
     let enable = |table, key| command(table, key, put("true"));
     let across = several([enable(plain, "k"), enable(former.id, "k")]);
-    assert_eq!(a.decide(1, across, &[None, None]), Err(WriteRefusal::MixedTables));
+    assert_eq!(
+        a.decide(1, across, &[None, None]).unwrap_err().to_string(),
+        "entry 1: tables \"t\" and \"former\" cannot share a transaction: they have different epochs from \
+         their former homes"
+    );
     let within = several([enable(former.id, "k"), enable(former.id, "m")]);
     assert_eq!(a.decide(1, within, &[None, None]).unwrap().change.stamp.epoch().reign, 2);
 }
 
 #[test]
-fn a_write_that_a_failover_may_void_has_one_increment() {
+fn a_write_that_a_failover_may_void_lists_its_increments() {
     let mut a = upgraded("a");
     let mut table = definition(9, "n");
     table.shape = shape(DataType::Counter);
@@ -103,8 +107,10 @@ fn a_write_that_a_failover_may_void_has_one_increment() {
         let decided = a.decide(1, WriteCommand { commit_point, ..several(items) }, &[None, None]);
         decided.map(|decided| decided.change.tentative)
     };
-    assert_eq!(decide([("k", 2), ("m", 3)]), Err(WriteRefusal::MixedIncrements));
-    assert_eq!(decide([("k", 2), ("m", 2)]), Ok(Some(Tentative { committed: 0, increment: 2 })));
+    for (amounts, increments) in [((-5, 5), vec![-5, 5]), ((0, 2), vec![0, 2]), ((2, 0), vec![2])] {
+        let tentative = decide([("k", amounts.0), ("m", amounts.1)]);
+        assert_eq!(tentative, Ok(Some(Tentative { committed: 0, increments })));
+    }
 }
 
 #[test]

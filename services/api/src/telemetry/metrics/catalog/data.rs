@@ -5,7 +5,7 @@ use prometheus::proto::MetricType::{COUNTER, GAUGE, HISTOGRAM};
 use super::super::Metric;
 use super::metric;
 
-pub(super) static METRICS: [Metric; 18] = [
+pub(super) static METRICS: [Metric; 20] = [
     metric(
         "tombolo_group_changes",
         HISTOGRAM,
@@ -63,6 +63,22 @@ pub(super) static METRICS: [Metric; 18] = [
         |scrape, out| out.histogram(&[], &scrape.region.metrics().materialize),
     ),
     metric(
+        "tombolo_building_indexes",
+        GAUGE,
+        "Indexes that this region is still building. Their queries get 503 index_building.",
+        |scrape, out| out.value(&[], scrape.region.view().index_builds().count()),
+    ),
+    metric(
+        "tombolo_unindexed_items",
+        GAUGE,
+        "Items that index builds have counted and not yet read.",
+        |scrape, out| {
+            let view = scrape.region.view();
+            let left = view.index_builds().filter_map(|it| Some(it.items_total? - it.items_done));
+            out.value(&[], left.sum::<u64>());
+        },
+    ),
+    metric(
         "tombolo_changes_applied_total",
         COUNTER,
         "Applied changes, by origin: local or remote.",
@@ -93,7 +109,7 @@ pub(super) static METRICS: [Metric; 18] = [
     metric(
         "tombolo_items_forgotten_total",
         COUNTER,
-        "Deleted items purged from the state file after every region applied the deletion.",
+        "Deleted and expired items purged from the state file once no region needs them.",
         |scrape, out| out.value(&[], scrape.region.metrics().items_collected.get()),
     ),
     metric(

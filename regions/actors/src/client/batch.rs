@@ -1,0 +1,200 @@
+//! A batch writes entries that succeed or fail alone.
+//!
+//! ```text
+//!          ┌─ multi_leader tables ──▶ this region ─┐
+//! entries ─┼─ tables of one quorum ─▶ this region ─┼─▶ results, in the order of the entries
+//!          └─ tables of one home ───▶ that home ───┘
+//! ```
+//!
+//! Each route takes one part, and the parts run at the same time. All entries of a table take the same route, so
+//! those on one key apply in order.
+
+#![expect(clippy::result_large_err, reason = "an entry's failure is no larger than its item")]
+
+mod part;
+
+use core::iter::zip;
+
+use futures_util::future::join_all;
+use tokio::time::{Instant, sleep};
+use tombolo_causality::{RegionId, Session};
+use tombolo_protocol::{ItemRequest, ItemResponse};
+use tombolo_replication::Strategy;
+use tombolo_replication::read_router::Hop;
+use tombolo_replication::request::{EntryResult, ItemWrite, WriteOptions};
+
+use super::call::Served;
+use super::forwarding::misdirected;
+use super::{Client, ClientContext, check_entry_count};
+use crate::cluster::replicas::RETRY;
+use crate::error::{RequestError, SubmitError};
+
+/// The way that a table's writes take.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Route {
+    Home(RegionId),
+    Here(Strategy),
+}
+
+/// The entries that take one route.
+struct Part {
+    route: Route,
+    /// The place of each entry in the batch.
+    indices: Vec<usize>,
+    writes: Vec<ItemWrite>,
+}
+
+/// The results of a part, or `None` if nothing was done because its tables no longer share a route.
+type PartResult = Result<Option<Vec<EntryResult>>, RequestError>;
+
+impl Route {
+    fn new(strategy: Strategy, members: usize) -> Self {
+        match strategy {
+            Strategy::MultiLeader => Self::Here(strategy),
+            Strategy::LeaderFollower(settings) => Self::Home(settings.home),
+            Strategy::Quorum(quorum) => {
+                Self::Here(Strategy::Quorum(quorum.among(members)).without_preset())
+            }
+        }
+    }
+}
+
+impl Client<'_> {
+    /// Writes entries that succeed or fail alone, and returns their results in order.
+    ///
+    /// The call itself fails only if one failure, with one outcome, is that of all entries.
+    pub async fn batch(
+        &mut self,
+        writes: &[ItemWrite],
+        options: &WriteOptions,
+    ) -> Result<Vec<EntryResult>, RequestError> {
+        check_entry_count(writes.len())?;
+        self.grant()?;
+        self.check_caught_up()?;
+        let deadline = Instant::now() + options.guarantees.timeout;
+        let (mut results, mut pending) = (Vec::with_capacity(writes.len()), Vec::new());
+        for (index, write) in writes.iter().enumerate() {
+            match self.authorize_entry(write) {
+                Ok(()) => pending.push((index, write.clone())),
+                Err(error) => results.push((index, Err(error.failure()))),
+            }
+        }
+        while !pending.is_empty() {
+            let parts = self.split(pending.drain(..));
+            if self.context.hop == Hop::Forwarded && parts.len() > 1 {
+                // The sender has split them by another catalog.
+                return Err(misdirected(self.region.name()).relayed());
+            }
+            let written = self.write_parts(&parts, options, deadline).await;
+            for (Part { indices, writes: entries, .. }, written) in zip(parts, written) {
+                let error = match written {
+                    Ok(Some(written)) => {
+                        results.extend(zip(indices, written));
+                        continue;
+                    }
+                    Ok(None) if Instant::now() < deadline => {
+                        pending.extend(zip(indices, entries));
+                        continue;
+                    }
+                    Ok(None) => SubmitError::Overloaded.into(),
+                    Err(error) => error,
+                };
+                if indices.len() == writes.len() {
+                    return Err(error);
+                }
+                let failure = error.failure();
+                results.extend(indices.into_iter().map(|index| (index, Err(failure.clone()))));
+            }
+            if !pending.is_empty() {
+                sleep(RETRY).await;
+            }
+        }
+        Ok(in_order(results))
+    }
+
+    /// Splits entries by route. An unknown table counts as `multi_leader`: the session may still bring it.
+    fn split(&self, entries: impl Iterator<Item = (usize, ItemWrite)>) -> Vec<Part> {
+        let (view, members) = (self.region.view(), self.region.members().members().len());
+        let mut parts: Vec<Part> = Vec::new();
+        for (index, write) in entries {
+            let strategy = view.catalog().by_name(&write.table).map(|table| table.shape.strategy);
+            let route = Route::new(strategy.unwrap_or_default(), members);
+            match parts.iter_mut().find(|part| part.route == route) {
+                Some(part) => {
+                    part.indices.push(index);
+                    part.writes.push(write);
+                }
+                None => parts.push(Part { route, indices: vec![index], writes: vec![write] }),
+            }
+        }
+        parts
+    }
+
+    /// Writes all parts at the same time, each with a copy of the client's state.
+    async fn write_parts(
+        &mut self,
+        parts: &[Part],
+        options: &WriteOptions,
+        deadline: Instant,
+    ) -> Vec<PartResult> {
+        let mut contexts = vec![self.context.clone(); parts.len()];
+        let written = zip(parts, &mut contexts).map(|(part, context)| {
+            let client = Client { region: self.region, context, http: self.http.clone() };
+            client.write_part(&part.writes, options, deadline)
+        });
+        let written = join_all(written).await;
+        if let Some(joined) = contexts.into_iter().reduce(ClientContext::join) {
+            *self.context = joined;
+        }
+        written
+    }
+
+    async fn write_part(
+        mut self,
+        writes: &[ItemWrite],
+        options: &WriteOptions,
+        deadline: Instant,
+    ) -> PartResult {
+        let typed = || ItemRequest::Batch { writes: writes.to_vec(), options: *options };
+        let options = &self.own_options(options);
+        let mut call = self.call(options.guarantees, Some(&typed))?;
+        let served = match call.prepare_writes(writes).await? {
+            Some(reply) => Served::Elsewhere(reply),
+            None => call.write_entries(writes, options, deadline).await?,
+        };
+        match served {
+            Served::Here(results) => Ok(results),
+            Served::Elsewhere(reply) => self.receive(reply, |it| match it {
+                ItemResponse::Results(results) if results.len() == writes.len() => {
+                    Some(Some(results))
+                }
+                _ => None,
+            }),
+        }
+    }
+}
+
+impl ClientContext {
+    /// Joins the states that two parts of one request have left.
+    fn join(mut self, other: Self) -> Self {
+        let (mut written, mut read) = (self.session.written().clone(), self.session.read().clone());
+        written.join(other.session.written());
+        read.join(other.session.read());
+        self.session = Session::from_parts(written, read);
+        self.lost.extend(other.lost);
+        self.session.truncate(&self.lost);
+        Self {
+            is_decided_globally: self.is_decided_globally && other.is_decided_globally,
+            weak_quorum: self.weak_quorum.or(other.weak_quorum),
+            served_by: self.served_by.filter(|_| self.served_by == other.served_by),
+            times: self.times.or(other.times),
+            ..self
+        }
+    }
+}
+
+/// Sorts results by the places of their entries.
+fn in_order(mut results: Vec<(usize, EntryResult)>) -> Vec<EntryResult> {
+    results.sort_by_key(|(index, _)| *index);
+    results.into_iter().map(|(_, result)| result).collect()
+}

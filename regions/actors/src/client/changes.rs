@@ -1,0 +1,213 @@
+//! A client reads the change feed a page at a time, or subscribes to it.
+//!
+//! The region keeps nothing between pages. It never forwards the call: a session or a read level makes it wait
+//! until it has their changes.
+
+use std::sync::Arc;
+
+use tokio::time::{Instant, timeout_at};
+use tombolo_causality::VersionVector;
+use tombolo_protocol::Probe;
+use tombolo_replication::access::Scope;
+use tombolo_replication::feed::{
+    Changed, FeedBatch, FeedEntry, FeedFilter, FeedPage, FeedQuery, Since,
+};
+use tombolo_replication::read_level::ReadSource;
+use tombolo_replication::request::{Guarantees, ItemValue};
+use tombolo_replication::{Consistency, TableDefinition};
+use tombolo_storage::View;
+
+use super::call::Served;
+use super::{Client, find_table};
+use crate::error::{RequestError, RouteError};
+use crate::host::pacer::FramePacer;
+use crate::host::permits::run_blocking;
+use crate::region::{ConsumerPermit, Region};
+
+/// The largest page, unless its first change alone is larger.
+const FEED_PAGE_BYTES_MAX: usize = 4 << 20;
+/// The largest change that a page holds. A stream sends a larger one item by item.
+const FEED_CHANGE_BYTES_MAX: usize = 128 << 20;
+/// The most reads of the journal with which a call looks for a first entry, beyond its wait.
+const FEED_READS_MAX: usize = 16;
+/// The size that an entry adds to a page beside its key and value.
+const ENTRY_BYTES: usize = 512;
+
+/// The start of a stream. Its holder continues with [`Region::read_feed`].
+#[derive(Debug)]
+pub struct Subscription {
+    /// The entries that the client wants and may read.
+    pub filter: Arc<FeedFilter>,
+    /// The first changes.
+    pub first: FeedBatch,
+    /// The permit to hold until the stream ends.
+    pub permit: ConsumerPermit,
+}
+
+impl Client<'_> {
+    /// Reads one page of the feed. A page may be empty although later changes exist; its `next` has then
+    /// advanced.
+    pub async fn changes(
+        &mut self,
+        query: &FeedQuery,
+        guarantees: Guarantees,
+    ) -> Result<FeedPage, RequestError> {
+        let (region, deadline) = (self.region, Instant::now() + query.wait);
+        let known = Arc::clone(region.view().vector());
+        let (filter, mut batch) = self.begin_feed(query, guarantees).await?;
+        let (mut reads, mut waiting, mut pacer) = (1, None, FramePacer::default());
+        while batch.changes.is_empty() {
+            let is_late = Instant::now() >= deadline;
+            if batch.next.descends(region.view().vector()) {
+                if is_late {
+                    break;
+                }
+                if waiting.is_none() {
+                    waiting = Some(region.consumer_permit()?);
+                }
+                let Ok(changed) = timeout_at(deadline, region.await_changes(&batch.next)).await
+                else {
+                    break;
+                };
+                changed?;
+            } else if is_late && reads >= FEED_READS_MAX {
+                break;
+            }
+            pacer.ready().await;
+            pacer.record_send(Instant::now());
+            batch = region.read_feed(Since::After(batch.next), &filter, query.limit).await?;
+            reads += 1;
+        }
+        let (entries, next) = if batch.changes.is_empty() {
+            (Vec::new(), batch.next)
+        } else {
+            let permit = region.0.feed.read_permits.acquire().await?;
+            let (view, handle) = (region.feed_view()?, region.clone());
+            self.context.session.record_read(view.vector());
+            run_blocking(permit, move || entries(&handle, &view, batch)).await??
+        };
+        region.metrics().feed_entries.inc_by(entries.len() as u64);
+        Ok(FeedPage { entries, has_more: !next.descends(&known), next })
+    }
+
+    /// Begins a stream of the feed. The guarantees hold for its start.
+    pub async fn subscribe(
+        &mut self,
+        query: &FeedQuery,
+        guarantees: Guarantees,
+    ) -> Result<Subscription, RequestError> {
+        let (filter, first) = self.begin_feed(query, guarantees).await?;
+        Ok(Subscription { filter, first, permit: self.region.consumer_permit()? })
+    }
+
+    /// Checks the grant, waits for the position and the guarantees, and reads the first changes.
+    async fn begin_feed(
+        &mut self,
+        query: &FeedQuery,
+        guarantees: Guarantees,
+    ) -> Result<(Arc<FeedFilter>, FeedBatch), RequestError> {
+        let (grant, name) = (self.grant()?.clone(), query.table.as_deref());
+        grant.check_scope(Scope::Read)?;
+        name.map(|name| grant.check_table(name)).transpose()?;
+        self.check_caught_up()?;
+        if let Since::After(position) = &query.since {
+            self.region.reach_position(position, guarantees.wait).await?;
+        }
+        self.meet_guarantees(name, guarantees).await?;
+        let filter = FeedFilter { table: query.table.clone(), prefix: query.prefix.clone(), grant };
+        let (filter, view) = (Arc::new(filter), self.region.view());
+        let (known, table) =
+            (Arc::clone(view.vector()), name.map(|it| find_table(&view, it).map(drop)));
+        drop(view);
+        let batch = self.region.read_feed(query.since.clone(), &filter, query.limit).await?;
+        // The consumer of a dropped table first gets the entry that tells it so.
+        if batch.changes.is_empty() && batch.next.descends(&known) {
+            table.transpose()?;
+        }
+        Ok((filter, batch))
+    }
+
+    /// Waits until this region has what the session and the read level require.
+    async fn meet_guarantees(
+        &mut self,
+        name: Option<&str>,
+        mut guarantees: Guarantees,
+    ) -> Result<(), RequestError> {
+        let region = self.region;
+        if let Some(table) = name.and_then(|name| region.view().catalog().by_name(name).cloned()) {
+            let level = guarantees.consistency.unwrap_or(table.shape.consistency).level();
+            let source = level.source(table.shape.strategy, region.members().members().len());
+            let is_remote = table.shape.strategy.home().is_some_and(|home| home != region.name());
+            if matches!(source, ReadSource::Home) && is_remote {
+                Box::pin(catch_up_with_home(region, &table, guarantees)).await?;
+                guarantees.consistency = Some(Consistency::Session);
+            }
+        }
+        let mut call = self.call(guarantees, None)?;
+        call.http = None;
+        match call.read(name, None, None).await? {
+            Served::Here(_) => Ok(()),
+            Served::Elsewhere(_) => Err(RouteError::Stale.into()),
+        }
+    }
+}
+
+/// Waits until `region` has every write that the home of `table` acknowledged before now.
+async fn catch_up_with_home(
+    region: &Region,
+    table: &TableDefinition,
+    guarantees: Guarantees,
+) -> Result<(), RequestError> {
+    let (replicas, deadline) = (&region.0.replicas, Instant::now() + guarantees.timeout);
+    let _permit = region.wait_permit().ok_or(RouteError::Overloaded)?;
+    let is_confirmed = region.0.tables.catalog_order.read_index(guarantees.timeout).await.is_ok();
+    let Some(table) = region.view().catalog().by_id(&table.id).cloned() else { return Ok(()) };
+    let home = table.shape.strategy.home().ok_or(RouteError::Stale)?;
+    let unavailable = |cause: &str| RequestError::HomeUnavailable { home, cause: cause.to_owned() };
+    if !is_confirmed {
+        return Err(unavailable("no majority confirms that it is still the home"));
+    }
+    let probed = replicas.probe(home, &Probe { item: None, suspect: None }, deadline).await;
+    let reply = probed.map_err(|cause| unavailable(&cause))?.reply;
+    if !table.reign.is_held_by(reply.replica) {
+        return Err(unavailable("a takeover is in progress"));
+    }
+    let has_arrived = replicas.wait_until_applied(&reply.vector, deadline).await;
+    if has_arrived { Ok(()) } else { Err(RouteError::Stale.into()) }
+}
+
+/// Adds the items of `view` to the first changes of `batch` that fit a page. Returns the position after them too.
+fn entries(
+    region: &Region,
+    view: &View,
+    batch: FeedBatch,
+) -> Result<(Vec<FeedEntry>, VersionVector), RequestError> {
+    let (mut entries, mut bytes) = (Vec::new(), 0);
+    for change in batch.changes {
+        let (first, after) = (entries.len(), change.after());
+        for Changed { table, item } in change.changed {
+            let item = match item.map(|id| region.feed_item(view, &id)).transpose()? {
+                // The entry of the table's drop follows.
+                Some(None) => continue,
+                item => item.flatten(),
+            };
+            bytes += ENTRY_BYTES
+                + item.as_ref().map_or(0, |item| {
+                    item.id.key.as_str().len() + item.value.as_ref().map_or(0, ItemValue::bytes)
+                });
+            if first > 0 && bytes > FEED_PAGE_BYTES_MAX {
+                entries.truncate(first);
+                return Ok((entries, change.before));
+            }
+            if bytes > FEED_CHANGE_BYTES_MAX {
+                return Err(RequestError::ChangeTooLarge { bytes_max: FEED_CHANGE_BYTES_MAX });
+            }
+            let (position, written) = (change.before.clone(), change.written);
+            entries.push(FeedEntry { position, table, written, item });
+        }
+        if let Some(last) = entries[first..].last_mut() {
+            last.position = after;
+        }
+    }
+    Ok((entries, batch.next))
+}

@@ -1,0 +1,128 @@
+//! The leader decides all entries of a batch in one step, so that they share a sync.
+//!
+//! It refuses the whole message, or takes all its tables. After that, a failure concerns only the entries that are
+//! left.
+
+use std::sync::Arc;
+use std::time::Instant;
+
+use actix::prelude::*;
+use tokio::sync::oneshot;
+use tombolo_replication::leader::{Batch, Effect, Run, WriteCommand, WriteRefusal};
+use tombolo_replication::request::ErrorCode;
+
+use super::{AnsweredItems, LeaderActor, WriteAnswer, send_reply};
+use crate::error::SubmitError;
+use crate::host::clock::{instant, wall_ms};
+use crate::status::metrics::WriteTimes;
+
+/// The entries of a batch. The reply comes when they are durable, and lists the runs of each table.
+#[derive(Debug, Message)]
+#[rtype(result = "()")]
+pub(crate) struct SubmitBatch {
+    /// The entries of each table.
+    pub(crate) commands: Vec<WriteCommand>,
+    /// The time at which the batch entered the mailbox.
+    pub(crate) enqueued: Instant,
+    pub(crate) reply: oneshot::Sender<Result<Vec<Vec<AnsweredRun>>, SubmitError>>,
+}
+
+/// The result of consecutive entries of one table.
+#[derive(Debug)]
+pub(crate) enum AnsweredRun {
+    /// A change, new or repeated, has written some of them.
+    Written(WriteAnswer),
+    /// All are checks, or are refused.
+    Unwritten(AnsweredItems),
+    /// Nothing was done for any entry that is left.
+    Undecided(SubmitError),
+}
+
+impl Handler<SubmitBatch> for LeaderActor {
+    type Result = ();
+
+    fn handle(&mut self, submit: SubmitBatch, ctx: &mut Self::Context) {
+        let SubmitBatch { commands, enqueued, reply } = submit;
+        let dequeued = instant();
+        let batches = commands.into_iter().map(|command| self.admit_batch(command));
+        let batches: Vec<_> = match batches.collect() {
+            Ok(batches) => batches,
+            Err(error) => return self.decline(error, reply),
+        };
+        let mut tables: Vec<_> = batches.into_iter().map(|it| self.decide_runs(it, ctx)).collect();
+        if self.is_failed {
+            return send_reply(reply, Err(SubmitError::Unknown));
+        }
+        let (staged, metrics) = (instant(), Arc::clone(&self.metrics));
+        self.when_durable(move |result| {
+            let last = tables.iter_mut().flatten().rev().find_map(|run| match run {
+                AnsweredRun::Written(answer) if answer.repetition().is_none() => Some(answer),
+                _ => None,
+            });
+            if let (Ok(()), Some(answer)) = (&result, last) {
+                let times = WriteTimes { enqueued, dequeued, staged, durable: instant() };
+                metrics.observe(answer.times.insert(times));
+            }
+            send_reply(reply, result.map(|()| tables));
+        });
+    }
+}
+
+impl LeaderActor {
+    fn admit_batch(&mut self, command: WriteCommand) -> Result<Batch, SubmitError> {
+        let (command, states) = self.admit(command)?;
+        if command.tables().any(|id| self.machine.catalog().by_id(&id).is_none()) {
+            return Err(WriteRefusal::NoSuchTable.into());
+        }
+        let first = command.request.map(|request| self.machine.repeated(&request.of_run(0)));
+        if first.transpose()?.flatten().is_none() {
+            self.check_unconfirmed(&command, &states)?;
+        }
+        Ok(Batch::new(command, states))
+    }
+
+    fn decide_runs(&mut self, mut batch: Batch, ctx: &mut Context<Self>) -> Vec<AnsweredRun> {
+        let mut runs = Vec::new();
+        while !batch.is_done() {
+            match self.decide_run(&mut batch, ctx) {
+                Ok(run) => runs.push(run),
+                Err(error) => {
+                    runs.push(AnsweredRun::Undecided(error));
+                    break;
+                }
+            }
+        }
+        runs
+    }
+
+    fn decide_run(
+        &mut self,
+        batch: &mut Batch,
+        ctx: &mut Context<Self>,
+    ) -> Result<AnsweredRun, SubmitError> {
+        self.admission_error().map_or(Ok(()), Err)?;
+        let mut deletions = Vec::new();
+        let run = self.machine.decide_run(wall_ms(), batch, &mut deletions);
+        for deletion in deletions {
+            self.stage_ahead(deletion, ctx);
+        }
+        let (dot, items) = match run? {
+            _ if self.is_failed => return Err(SubmitError::Unknown),
+            Run::Repeated(items, record) => {
+                self.metrics.repeated.inc();
+                return Ok(AnsweredRun::Written(WriteAnswer::repeated(items, record)));
+            }
+            Run::Unwritten(items) => (None, items),
+            Run::Written(decided) => (Some(decided.change.dot), self.stage_ahead(*decided, ctx)),
+        };
+        let unmet = items.iter().filter(
+            |it| matches!(&it.effect, Effect::Refused(no) if no.code == ErrorCode::VersionMismatch),
+        );
+        self.metrics.conditions_unmet.inc_by(unmet.count() as u64);
+        let items = AnsweredItems::Decided(items);
+        Ok(match dot {
+            Some(dot) => AnsweredRun::Written(WriteAnswer { dot, items, times: None }),
+            None => AnsweredRun::Unwritten(items),
+        })
+    }
+}

@@ -1,0 +1,163 @@
+//! Consumers of the change feed read the journal and wait for changes through these calls.
+//!
+//! They check no grant. [`Client`](crate::Client) does, and builds the filter.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::sync::OwnedSemaphorePermit;
+use tombolo_causality::VersionVector;
+use tombolo_replication::ItemKey;
+use tombolo_replication::feed::{FeedBatch, FeedFilter, Gap, Since};
+use tombolo_replication::read_router::Hop;
+use tombolo_replication::request::Item;
+use tombolo_storage::{FeedRead, View};
+
+use super::Region;
+use crate::error::{RequestError, RouteError, SubmitError};
+use crate::host;
+
+/// The least wait before changes count as lost. The peers' reports of them may be on their way.
+const LOSS_WAIT: Duration = Duration::from_secs(1);
+
+/// A permit for one stream, or for one request that waits for an entry.
+#[derive(Debug)]
+pub struct ConsumerPermit(
+    #[expect(dead_code, reason = "it is held, and let go of")] OwnedSemaphorePermit,
+);
+
+impl Region {
+    /// Returns the number of open streams and waiting requests of the feed.
+    pub fn feed_consumers(&self) -> usize {
+        self.settings().changes.streams_max - self.0.feed.consumer_permits.available_permits()
+    }
+
+    pub(crate) fn consumer_permit(&self) -> Result<ConsumerPermit, RequestError> {
+        let permit = Arc::clone(&self.0.feed.consumer_permits).try_acquire_owned();
+        Ok(ConsumerPermit(permit.map_err(|_| SubmitError::Overloaded)?))
+    }
+
+    /// Reads the changes after `since` that pass `filter`, with `limit` entries unless the first has more.
+    pub async fn read_feed(
+        &self,
+        since: Since,
+        filter: &Arc<FeedFilter>,
+        limit: usize,
+    ) -> Result<FeedBatch, RequestError> {
+        let permit = self.0.feed.read_permits.acquire().await?;
+        self.read_journal(since, Arc::clone(filter), limit, Some(permit)).await
+    }
+
+    /// Reads all changes after `position` for the streams that are up to date. It waits for no other reader, so
+    /// only one task may call it.
+    pub async fn read_feed_tail(
+        &self,
+        position: VersionVector,
+        limit: usize,
+    ) -> Result<FeedBatch, RequestError> {
+        self.read_journal(Since::After(position), Arc::new(FeedFilter::ALL), limit, None).await
+    }
+
+    async fn read_journal(
+        &self,
+        since: Since,
+        filter: Arc<FeedFilter>,
+        limit: usize,
+        permit: Option<OwnedSemaphorePermit>,
+    ) -> Result<FeedBatch, RequestError> {
+        let (until, catalog) = {
+            let view = self.feed_view()?;
+            (Arc::clone(view.vector()), Arc::clone(view.catalog()))
+        };
+        let since = match since {
+            Since::Now => return Ok(FeedBatch::empty(VersionVector::clone(&until))),
+            Since::After(since) if since.descends(&until) => return Ok(FeedBatch::empty(since)),
+            Since::After(since) => Some(since),
+            Since::Oldest => None,
+        };
+        let reader = Arc::clone(&self.0.feed.reader);
+        let read = host::blocking(move || {
+            let (since, _permit) = (since.as_ref(), permit);
+            reader.read(FeedRead {
+                since,
+                until: &until,
+                catalog: &catalog,
+                filter: &filter,
+                limit,
+            })
+        });
+        let batch = read.await.map_err(|_| SubmitError::Stopping)??;
+        batch.map_err(|Gap| self.expired("this region no longer has the changes since then"))
+    }
+
+    /// Returns the current view, unless a state transfer may have left it incomplete.
+    pub fn feed_view(&self) -> Result<Arc<View>, RequestError> {
+        let view = self.view();
+        if self.is_catching_up() { Err(SubmitError::CatchingUp.into()) } else { Ok(view) }
+    }
+
+    /// Returns the item that an entry shows, or `None` if its table is dropped.
+    pub fn feed_item(&self, view: &View, id: &ItemKey) -> Result<Option<Item>, RequestError> {
+        let Some(table) = view.catalog().by_id(&id.table) else { return Ok(None) };
+        Ok(Some(match view.get(id)? {
+            Some(state) => {
+                Item::at(id.clone(), &state, table.shape.resolver, self.expiry_ms_for(&state))
+            }
+            None => Item::absent(id.clone()),
+        }))
+    }
+
+    /// Waits until this region has a change outside `position`. Cancel safe.
+    pub async fn await_changes(&self, position: &VersionVector) -> Result<(), RequestError> {
+        let mut published = self.0.published.clone();
+        loop {
+            published.mark_seen();
+            if !position.descends(self.0.views.load().vector()) {
+                return Ok(());
+            }
+            published.changed().await.map_err(|_| RouteError::Stopping)?;
+        }
+    }
+
+    /// Waits until this region has all changes of `position`. The position has expired if they will never come.
+    pub(crate) async fn reach_position(
+        &self,
+        position: &VersionVector,
+        wait: Duration,
+    ) -> Result<(), RequestError> {
+        let is_lost = async |wait| {
+            let mut router = self.router(position.clone(), wait, Hop::Forwarded);
+            match self.route(&mut router).await {
+                Err(RouteError::Stale) if self.is_foreign(position) => Ok(true),
+                Err(error) if router.last_seqs().is_empty() => Err(error),
+                _ => Ok(!router.last_seqs().is_empty()),
+            }
+        };
+        if is_lost(wait).await? && is_lost(LOSS_WAIT.saturating_sub(wait)).await? {
+            return Err(self.expired("it includes changes that no region of this cluster has"));
+        }
+        Ok(())
+    }
+
+    /// Returns true if `position` has a change that this replica never wrote, or one of a region that no member
+    /// knows.
+    fn is_foreign(&self, position: &VersionVector) -> bool {
+        let (view, members) = (self.view(), self.members());
+        let peers: Vec<_> = self.peers().collect();
+        let mut missing =
+            position.iter().filter(|(replica, seq)| view.vector().get(replica) < *seq);
+        missing.any(|(replica, _)| {
+            replica == self.replica()
+                || !members.contains(replica.region)
+                    && peers.iter().all(|peer| {
+                        peer.is_usable && view.vector().get(&replica) >= peer.vector.get(&replica)
+                    })
+                    && members.removed().iter().all(|removed| removed.region != replica.region)
+        })
+    }
+
+    fn expired(&self, cause: &'static str) -> RequestError {
+        self.0.metrics.feed_expired.inc();
+        RequestError::PositionExpired(cause)
+    }
+}

@@ -1,0 +1,159 @@
+//! This workload uses documents, transactions, expiry, indexes and the change feed, as an application does.
+//!
+//! ```text
+//! define ─▶ a bank, profiles and a consumer, through faults ─▶ regions agree ─▶ the consumer's copy is right
+//! ```
+//!
+//! It judges by what clients see, and the oracle models none of its items. The world still checks the log,
+//! the digests and a final comparison of all rows.
+
+mod bank;
+mod consumer;
+mod profiles;
+
+use core::time::Duration;
+use std::sync::{Arc, mpsc};
+
+use futures_util::future::{try_join_all, try_join3};
+use tokio::time::sleep;
+use tombolo_actors::{Client, ClientContext, RequestError};
+use tombolo_causality::Session;
+use tombolo_datatypes::{DataType, JsonText, Operation};
+use tombolo_replication::leader::{TableCommand, TableOperation};
+use tombolo_replication::read_router::Hop;
+use tombolo_replication::request::{Failure, Item, ItemValue, ItemWrite, Ttl};
+use tombolo_replication::{Consistency, Schema, Strategy, TableName, TableShape};
+use tombolo_resolvers::ResolverKind;
+
+use self::consumer::Consumer;
+use crate::Random;
+use crate::clients::short_key;
+use crate::invariant::Violation;
+use crate::network::RegionIndex;
+use crate::request::{ClientOperation, ClusterCommand, RegionTask, SimulatedReply};
+use crate::strategies::StrategiesWorkload;
+
+/// The result of a call, or `None` if the region is down or did not answer.
+type Answer<T> = Option<Result<T, Failure>>;
+
+/// The application's way to the regions.
+#[derive(Clone, Copy)]
+pub(crate) struct Application<'a>(pub(crate) &'a StrategiesWorkload);
+
+impl Application<'_> {
+    pub(crate) async fn run_and_check(self) -> Result<(), Violation> {
+        let plan = &self.0.plan;
+        let mut random = Random::new(plan.seed ^ 0xa991_1ca7);
+        self.open_bank(&mut random).await?;
+        self.define_profiles(&mut random).await?;
+        let mut consumer = Consumer::new(self, random.next_u64());
+        let seeds: Vec<_> =
+            (0..plan.regions * plan.clients_per_region).map(|_| random.next_u64()).collect();
+        let clients =
+            seeds.into_iter().enumerate().map(|(nth, seed)| self.client(nth % plan.regions, seed));
+        try_join3(try_join_all(clients), consumer.follow(), self.operate(random.next_u64()))
+            .await?;
+        self.check_bank_serves().await?;
+        consumer.finish().await
+    }
+
+    /// Makes calls until the world heals.
+    async fn client(self, mut region: RegionIndex, seed: u64) -> Result<(), Violation> {
+        let (plan, mut random) = (&self.0.plan, Random::new(seed));
+        while !self.0.is_healed() {
+            if random.one_in(plan.moves_one_in) {
+                region = random.index(plan.regions);
+            }
+            match random.below(10) {
+                0..2 => self.transfer(region, &mut random).await?,
+                2 => self.check_sum(region, Consistency::Eventual).await.map(drop)?,
+                3 => self.count_twice(region, &mut random).await?,
+                4 => self.check_index(region, &mut random).await?,
+                _ => self.edit_profiles(region, &mut random).await,
+            }
+            sleep(Duration::from_millis(1 + random.below(plan.think_ms))).await;
+        }
+        Ok(())
+    }
+
+    /// Moves the bank's home now and then, until the world heals.
+    async fn operate(self, seed: u64) -> Result<(), Violation> {
+        let mut random = Random::new(seed);
+        while !self.0.is_healed() {
+            sleep(Duration::from_millis(random.below(15_000))).await;
+            self.move_bank(&mut random).await;
+        }
+        Ok(())
+    }
+
+    /// Runs `call` in the process of `region`, as a client without a session.
+    async fn call<T: Send + 'static>(
+        self,
+        region: RegionIndex,
+        call: impl AsyncFn(&mut Client<'_>) -> Result<T, RequestError> + Send + Sync + 'static,
+    ) -> Answer<T> {
+        let ((sender, answer), call) = (mpsc::channel(), Arc::new(call));
+        let task = RegionTask(Arc::new(move |region| {
+            let (sender, call) = (sender.clone(), Arc::clone(&call));
+            Box::pin(async move {
+                let mut context = ClientContext::new(Hop::First, Session::new());
+                let result = call(&mut Client::new(&region, &mut context)).await;
+                // The caller may have given up.
+                sender.send(result.map_err(|error| error.failure())).ok();
+            })
+        }));
+        self.send(region, ClientOperation::Task(task)).await;
+        answer.try_recv().ok()
+    }
+
+    async fn send(self, region: RegionIndex, operation: ClientOperation) -> SimulatedReply {
+        self.0.send(region, Session::new(), Consistency::Eventual, operation).await
+    }
+
+    /// Defines a table through any region that answers.
+    async fn define(
+        self,
+        table: &'static str,
+        (data_type, resolver): (DataType, ResolverKind),
+        (strategy, schema): (Strategy, Schema),
+        random: &mut Random,
+    ) -> Result<(), Violation> {
+        let Ok(name) = TableName::new(table) else { unreachable!("a plain name") };
+        let (consistency, schema) = (Consistency::Eventual, Arc::new(schema));
+        let operation = TableOperation::Define(TableShape {
+            data_type,
+            resolver,
+            strategy,
+            consistency,
+            schema,
+        });
+        let command = TableCommand { name, operation, condition: None, request: None };
+        loop {
+            let region = random.index(self.0.plan.regions);
+            let command = ClientOperation::ClusterCommand(ClusterCommand::Table(command.clone()));
+            if matches!(self.send(region, command).await, SimulatedReply::Ordered) {
+                return Ok(());
+            }
+            self.0.wait_to_retry(table, region).await?;
+        }
+    }
+}
+
+fn write(table: &str, key: u64, operation: Operation) -> ItemWrite {
+    let key = short_key(&key.to_string());
+    ItemWrite { table: table.to_owned(), key, operation, condition: None, ttl: Ttl::Unnamed }
+}
+
+fn json(text: &str) -> JsonText {
+    JsonText::from_checked(text)
+}
+
+/// Returns an item's values: one, its siblings, or none.
+fn values(item: &Item) -> Vec<serde_json::Value> {
+    let texts = match &item.value {
+        Some(ItemValue::Json(text, _)) => vec![text],
+        Some(ItemValue::Siblings(values)) => values.iter().map(|(text, _)| text).collect(),
+        Some(ItemValue::Clamped(..)) | None => Vec::new(),
+    };
+    texts.into_iter().map(|text| serde_json::from_str(text.as_str()).unwrap_or_default()).collect()
+}

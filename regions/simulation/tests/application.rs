@@ -1,0 +1,25 @@
+//! Worlds with documents, transactions, expiry, indexes and the change feed keep their promises.
+
+use tombolo_simulation::{Coverage, PathKind, WorldPlan, run};
+
+#[test]
+fn an_application_sees_whole_transactions_exact_indexes_and_every_change() {
+    let mut coverage = Coverage::default();
+    for seed in 1..4 {
+        let mut plan = WorldPlan::application(seed);
+        (plan.regions, plan.run_ms) = (3, 20_000);
+        let outcome = run(&plan);
+        assert_eq!(outcome.violation, None, "seed {seed}");
+        coverage.add(&outcome.coverage);
+    }
+    for goal in [PathKind::Transferred, PathKind::IndexCompared, PathKind::ChangeConsumed] {
+        assert!(coverage.paths().any(|(path, count)| path == goal && count > 0), "{goal:?}");
+    }
+}
+
+#[test]
+fn one_seed_gives_one_world_of_the_application() {
+    let mut plan = WorldPlan::application(4);
+    (plan.regions, plan.run_ms) = (3, 10_000);
+    assert_eq!(run(&plan).trace, run(&plan).trace);
+}

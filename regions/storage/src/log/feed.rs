@@ -1,0 +1,172 @@
+//! The feed reader walks the journal from a consumer's position.
+//!
+//! It begins at the last segment head or mark that the position has passed. The next change outside the
+//! position then lies in that segment, so every read advances after a bounded search.
+
+use std::sync::{Mutex, MutexGuard, PoisonError};
+
+use tombolo_causality::VersionVector;
+use tombolo_protocol::{DecodeError, JournalRecord, change_dot, decode_change, decode_position};
+use tombolo_replication::feed::{FeedBatch, FeedCursor, FeedFilter, Gap};
+use tombolo_replication::{Catalog, TableName};
+
+use super::marks::{Mark, Marks, SPACING_BYTES};
+use super::{decode, malformed};
+use crate::StorageError;
+use crate::journal::{JournalReader, ReadError, SegmentInfo, StoredFrame};
+
+/// A read that has advanced ends after this much of the journal.
+const FEED_READ_BYTES_MAX: u64 = 4 << 20;
+
+/// The part of the journal that a consumer asks for.
+#[derive(Clone, Copy, Debug)]
+pub struct FeedRead<'a> {
+    /// The consumer's position, or `None` for the oldest that the journal serves.
+    pub since: Option<&'a VersionVector>,
+    /// The vector of a view. The read ends there at the latest.
+    pub until: &'a VersionVector,
+    /// The catalog of that view.
+    pub catalog: &'a Catalog,
+    /// The entries that the consumer gets.
+    pub filter: &'a FeedFilter,
+    /// The most entries, unless the first change alone has more.
+    pub limit: usize,
+}
+
+/// A blocking reader of the change feed. All consumers share one.
+#[derive(Debug)]
+pub struct FeedReader {
+    journal: JournalReader,
+    marks: Mutex<Marks>,
+}
+
+/// The reason why a walk ends.
+enum Stop {
+    /// The batch is large enough.
+    Full,
+    /// The view has no later change.
+    End,
+    Gap,
+}
+
+impl FeedReader {
+    /// Creates the reader of `journal`.
+    pub fn new(journal: JournalReader) -> Self {
+        Self { journal, marks: Mutex::default() }
+    }
+
+    /// Reads the next changes, or finds that the journal lacks one of them.
+    pub fn read(&self, read: FeedRead<'_>) -> Result<Result<FeedBatch, Gap>, StorageError> {
+        loop {
+            match self.try_read(read) {
+                // The position may have passed the released segment. This repeats only after another release.
+                Err(StorageError::JournalRead(ReadError::Released { .. })) => {}
+                found => return found,
+            }
+        }
+    }
+
+    fn try_read(&self, read: FeedRead<'_>) -> Result<Result<FeedBatch, Gap>, StorageError> {
+        let Some(mut at) = self.seek(read.since)? else { return Ok(Err(Gap)) };
+        let start = read.since.unwrap_or(&at.applied).clone();
+        let mut cursor = FeedCursor::new(start, read.filter, read.catalog, read.limit);
+        let (journal, mut bytes, mut marked_bytes) = (self.journal.clone(), 0, 0);
+        let stop = loop {
+            if cursor.position().descends(read.until) {
+                break Stop::End;
+            }
+            if bytes >= FEED_READ_BYTES_MAX && cursor.has_advanced() {
+                break Stop::Full;
+            }
+            let Some(frame) = journal.read_at(at.position)? else { break Stop::End };
+            let mut applied = at.applied.clone();
+            if let Some(stop) = walk_frame(&frame, read, &mut cursor, &mut applied)? {
+                break stop;
+            }
+            at = Mark { position: frame.next, applied };
+            bytes += frame.payload.len() as u64;
+            if bytes - marked_bytes >= SPACING_BYTES {
+                self.marks().add(&at, journal.first());
+                marked_bytes = bytes;
+            }
+        };
+        self.marks().add(&at, journal.first());
+        Ok(match stop {
+            Stop::Full => Ok(cursor.finish()),
+            Stop::End if cursor.position().descends(read.until) => Ok(cursor.finish()),
+            // A state transfer has brought the rest.
+            Stop::End | Stop::Gap => Err(Gap),
+        })
+    }
+
+    /// Finds the latest known boundary that `since` has passed. Returns `None` if it was released.
+    fn seek(&self, since: Option<&VersionVector>) -> Result<Option<Mark>, StorageError> {
+        let segments = self.journal.segments();
+        let Some(since) = since else { return segments.first().map(head).transpose() };
+        let (mut early, mut late, mut found) = (0, segments.len(), None);
+        while early < late {
+            let middle = early.midpoint(late);
+            let head = head(&segments[middle])?;
+            if since.descends(&head.applied) {
+                (early, found) = (middle + 1, Some(head));
+            } else {
+                late = middle;
+            }
+        }
+        let mark = self.marks().find(since);
+        Ok(found.map(|head| mark.filter(|mark| mark.position > head.position).unwrap_or(head)))
+    }
+
+    /// Ignores lock poisoning: every mark is valid by itself.
+    fn marks(&self) -> MutexGuard<'_, Marks> {
+        self.marks.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+fn head(segment: &SegmentInfo) -> Result<Mark, StorageError> {
+    let applied = decode_position(&segment.head).map_err(malformed)?.streams.vector();
+    Ok(Mark { position: segment.start, applied })
+}
+
+/// Offers the changes of `frame` to `cursor`, and adds them to `applied`. Returns `None` if all have passed.
+fn walk_frame(
+    frame: &StoredFrame,
+    read: FeedRead<'_>,
+    cursor: &mut FeedCursor<'_>,
+    applied: &mut VersionVector,
+) -> Result<Option<Stop>, StorageError> {
+    let mut dropped = None;
+    for record in decode(frame)?.records() {
+        match record.map_err(malformed)? {
+            JournalRecord::Dropped(name) => dropped = Some(table_name(name)?),
+            JournalRecord::Change(bytes) => {
+                let (dot, dropped) = (change_dot(bytes).map_err(malformed)?, dropped.take());
+                applied.learn(dot);
+                if cursor.position().contains(&dot) {
+                    continue;
+                }
+                if !read.until.contains(&dot) {
+                    return Ok(Some(Stop::End));
+                }
+                match cursor.pass(&decode_change(bytes).map_err(malformed)?, dropped) {
+                    Ok(true) => {}
+                    Ok(false) => return Ok(Some(Stop::Full)),
+                    Err(Gap) => return Ok(Some(Stop::Gap)),
+                }
+            }
+            JournalRecord::Position(bytes) => {
+                applied.join(&decode_position(bytes).map_err(malformed)?.streams.vector());
+                if read.since.is_none() && !cursor.position().descends(applied) {
+                    cursor.restart(applied.clone());
+                }
+            }
+            _ => {}
+        }
+    }
+    Ok(None)
+}
+
+fn table_name(bytes: &[u8]) -> Result<TableName, StorageError> {
+    let name = str::from_utf8(bytes).ok().and_then(|name| TableName::new(name).ok());
+    name.ok_or_else(|| malformed(DecodeError::Malformed { what: "table name" }))
+}

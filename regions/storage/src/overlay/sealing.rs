@@ -1,0 +1,149 @@
+//! These methods seal layers, hand them to the materializer, and install its results.
+//!
+//! A layer is sealed when it is large, or at once if the state needs its catalog. The materializer does one
+//! thing at a time: a layer, or else a slice of the state's own work.
+
+use std::sync::Arc;
+
+use tombolo_causality::VersionVector;
+use tombolo_replication::Catalog;
+
+use super::{Overlay, StaleHints};
+use crate::View;
+use crate::layer::Layer;
+use crate::materializer::{MaterializedLayer, SealedLayer};
+use crate::state::Checkpoint;
+
+/// A materialized layer and the last view that held it. Dropping them may free many items and take a while.
+#[derive(Debug)]
+pub struct RetiredLayer {
+    _layer: Option<Arc<Layer>>,
+    _view: Arc<View>,
+}
+
+#[derive(Debug)]
+pub(super) struct PendingLayer {
+    pub(super) layer: Arc<Layer>,
+    /// The commit of the layer's last group.
+    pub(super) commit: u64,
+    /// The combined context of the states joined by then.
+    pub(super) joined: VersionVector,
+    /// The checkpoint after this layer. Set once its last group is durable, then taken for the materializer.
+    pub(super) after: Option<Checkpoint>,
+}
+
+impl Overlay {
+    /// Hands out the oldest sealed layer if it is durable and no other is being materialized.
+    ///
+    /// Until the previous layer is installed and retired, views pin the snapshot before it. Writing the next
+    /// layer would then add a third copy instead of reusing those pages.
+    pub fn next_layer(&mut self) -> Option<SealedLayer> {
+        if self.is_materializing {
+            return None;
+        }
+        let oldest = self.pending.front_mut()?;
+        let after = oldest.after.take()?;
+        self.is_materializing = true;
+        Some(SealedLayer { layer: Arc::clone(&oldest.layer), after })
+    }
+
+    /// Returns true if the materializer is idle and has a slice to write. The caller must install the result.
+    pub fn begin_slice(&mut self) -> bool {
+        let begins = self.has_work && !self.is_materializing;
+        self.is_materializing |= begins;
+        begins
+    }
+
+    /// Adopts the new snapshot, in place of the layer that it took over. Drop the result off the critical
+    /// path.
+    pub fn install(&mut self, materialized: MaterializedLayer) -> RetiredLayer {
+        self.snapshot = materialized.snapshot;
+        self.is_materializing = false;
+        self.has_work = materialized.has_work;
+        let layer = self.pending.pop_front_if(|_| materialized.has_layer).map(|it| it.layer);
+        // An open group seals the layer when it closes.
+        if self.is_seal_requested && self.has_room() && self.frame.records() == 0 {
+            self.seal_between_groups();
+        }
+        let view = self.view.load();
+        let next = View {
+            commit: view.commit,
+            layers: self.layers(),
+            snapshot: Arc::clone(&self.snapshot),
+            vector: Arc::clone(&view.vector),
+            position: Arc::clone(&view.position),
+            catalog: Arc::clone(&view.catalog),
+            exceptions: Arc::clone(&view.exceptions),
+        };
+        drop(view);
+        let commit = next.commit;
+        let view = self.view.swap(Arc::new(next));
+        self.oldest_read = self.readers.supersede(&view, commit);
+        RetiredLayer { _layer: layer, _view: view }
+    }
+
+    /// Seals the active layer for a graceful stop. Returns `None` if it is empty, a group is unpublished, or
+    /// an earlier layer is not installed.
+    pub fn seal_active(&mut self) -> Option<SealedLayer> {
+        let in_flight = self.frame.records() > 0 || self.view.load().commit + 1 < self.commit;
+        if in_flight || !self.pending.is_empty() || self.active.bytes() == 0 {
+            return None;
+        }
+        self.seal_between_groups();
+        self.next_layer()
+    }
+
+    /// Seals the active layer after the last closed group, which need not be published yet.
+    fn seal_between_groups(&mut self) {
+        let (view, commit, joined) = (self.view.load_full(), self.commit - 1, self.joined_ahead());
+        let after = (view.commit == commit).then(|| Checkpoint {
+            position: (*view.position).clone(),
+            catalog: (*view.catalog).clone(),
+            exceptions: Arc::clone(&view.exceptions),
+            joined: joined.clone(),
+            replay_from: Some(self.durable_end),
+        });
+        let layer = self.rotate_layer();
+        self.pending.push_back(PendingLayer { layer, commit, joined, after });
+    }
+
+    /// Seals only between groups, so that each layer ends exactly at a journal position.
+    pub(super) fn seal_if_due(&mut self) {
+        let is_due = self.is_seal_requested
+            || self.active.bytes() >= self.options.seal_bytes
+            || self.active_journaled_bytes >= self.options.replay_bytes;
+        if is_due && self.has_room() {
+            self.seal_between_groups();
+        }
+    }
+
+    /// Requests a seal if `catalog` has a new horizon that may drop expired items.
+    pub(super) fn follow_horizon(&mut self, catalog: &Catalog) {
+        if catalog.collected() != self.catalog.collected() {
+            let recent = self.layers().into_iter().filter_map(|layer| layer.earliest_deadline());
+            let mut earliest = recent.chain(self.snapshot.earliest_deadline);
+            self.is_seal_requested |= earliest.any(|it| it <= catalog.expiry_times().expired_ms);
+        }
+    }
+
+    fn has_room(&self) -> bool {
+        self.pending.len() < self.options.sealed_layers_max
+    }
+
+    /// Returns the combined context of joined states, cleared if the region's position covers it.
+    fn joined_ahead(&mut self) -> VersionVector {
+        if !self.is_ahead() {
+            self.joined = VersionVector::new();
+        }
+        self.joined.clone()
+    }
+
+    /// Starts a new active layer and returns the previous one.
+    fn rotate_layer(&mut self) -> Arc<Layer> {
+        self.active_number += 1;
+        self.active_journaled_bytes = 0;
+        self.is_seal_requested = false;
+        self.stale = StaleHints::default();
+        core::mem::take(&mut self.active)
+    }
+}

@@ -1,0 +1,204 @@
+//! A build fills a new index from the stored rows, one slice per commit.
+//!
+//! It first counts the rows, to show progress. Writes keep an index exact from the start of its build, and
+//! inserting an entry twice changes nothing, so the build may meet a row before or after any write. Its
+//! position is part of each commit, so it resumes after a crash.
+
+use std::collections::BTreeMap;
+
+use redb::{ReadTransaction, ReadableTable, TableDefinition, WriteTransaction};
+use serde::{Deserialize, Serialize};
+use tombolo_replication::index::{Index, IndexId};
+
+use super::chunks::ChunkWriter;
+use super::edits::List;
+use super::{StateSnapshot, catch_damage, guard_scan, open_if_present};
+use crate::byte_range::ByteRange;
+use crate::indexes::{Edit, Indexes};
+use crate::item_bytes::TABLE_BYTES;
+use crate::layer::{Layer, weight};
+use crate::{IndexProgress, KeyRange, StorageError};
+
+/// The build of each index that the file has.
+const BUILDS: TableDefinition<'static, &[u8; 16], &[u8]> = TableDefinition::new("indexes");
+
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+struct Build {
+    phase: Phase,
+    /// The stored key of the last row that this phase has read.
+    after: Vec<u8>,
+    counted: u64,
+    filled: u64,
+}
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+enum Phase {
+    #[default]
+    Counting,
+    Filling,
+    Ready,
+}
+
+/// The builds of all indexes, finished ones included.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Builds(BTreeMap<IndexId, Build>);
+
+impl Builds {
+    pub(super) fn read(transaction: &ReadTransaction) -> Result<Self, StorageError> {
+        let Some(table) = open_if_present(transaction, BUILDS)? else { return Ok(Self::default()) };
+        let builds = table.iter()?.map(|entry| {
+            let (id, build) = entry?;
+            Ok((IndexId(*id.value()), postcard::from_bytes(build.value()).map_err(malformed)?))
+        });
+        builds.collect::<Result<_, StorageError>>().map(Self)
+    }
+
+    /// Returns the builds of `indexes`, before `layer` is written on top of `snapshot`.
+    pub(super) fn of(
+        indexes: &Indexes,
+        snapshot: &StateSnapshot,
+        layer: &Layer,
+    ) -> Result<Self, StorageError> {
+        let builds = indexes.iter().map(|(table, index)| {
+            if let Some(build) = snapshot.builds.0.get(&index.id()) {
+                return Ok((index.id(), build.clone()));
+            }
+            let mut rows = snapshot.row_sizes(&KeyRange::all().bytes().under(&table))?;
+            let has_items = rows.next().transpose()?.is_some() || layer.is_unbuilt(index.id());
+            let phase = if has_items { Phase::Counting } else { Phase::Ready };
+            Ok((index.id(), Build { phase, ..Build::default() }))
+        });
+        builds.collect::<Result<_, StorageError>>().map(Self)
+    }
+
+    pub(super) fn are_finished(&self) -> bool {
+        self.0.values().all(|build| build.phase == Phase::Ready)
+    }
+
+    /// Continues the builds until they have read about `budget_bytes`.
+    pub(super) fn advance(
+        &mut self,
+        indexes: &Indexes,
+        writer: &mut ChunkWriter<'_>,
+        mut budget_bytes: usize,
+    ) -> Result<(), StorageError> {
+        if self.are_finished() {
+            return Ok(());
+        }
+        let snapshot = writer.state.snapshot()?;
+        for (table, index) in indexes.iter() {
+            let Some(build) = self.0.get_mut(&index.id()) else { continue };
+            while build.phase != Phase::Ready && budget_bytes > 0 {
+                let mut rest = KeyRange::all().bytes().under(&table);
+                rest.pass(&build.after);
+                let next = if build.phase == Phase::Counting {
+                    build.count(&snapshot, &rest, &mut budget_bytes)?;
+                    Phase::Filling
+                } else {
+                    build.fill(&snapshot, &rest, index, writer, &mut budget_bytes)?;
+                    Phase::Ready
+                };
+                if budget_bytes > 0 {
+                    (build.phase, build.after) = (next, Vec::new());
+                }
+            }
+        }
+        drop(snapshot);
+        writer.write_edits()
+    }
+
+    /// Stores the builds that differ from `before`, and deletes the indexes that only `before` has.
+    pub(super) fn write(
+        &self,
+        transaction: &WriteTransaction,
+        before: &Self,
+    ) -> Result<(), StorageError> {
+        if self.0 == before.0 {
+            return Ok(());
+        }
+        let mut table = transaction.open_table(BUILDS)?;
+        for (id, build) in self.0.iter().filter(|(id, build)| before.0.get(id) != Some(build)) {
+            table.insert(&id.0, &*postcard::to_stdvec(build).map_err(malformed)?)?;
+        }
+        for id in before.0.keys().filter(|id| !self.0.contains_key(id)) {
+            table.remove(&id.0)?;
+            List::Index(*id).with(|entries| transaction.delete_table(entries))?;
+        }
+        Ok(())
+    }
+}
+
+impl Build {
+    /// Counts rows until `rest` or the budget ends.
+    fn count(
+        &mut self,
+        snapshot: &StateSnapshot,
+        rest: &ByteRange,
+        budget_bytes: &mut usize,
+    ) -> Result<(), StorageError> {
+        let mut rows = snapshot.row_sizes(rest)?;
+        while *budget_bytes > 0
+            && let Some(row) = rows.next()
+        {
+            let (key, bytes) = row?;
+            *budget_bytes = budget_bytes.saturating_sub(key.len() + bytes);
+            (self.after, self.counted) = (key.into(), self.counted + 1);
+        }
+        Ok(())
+    }
+
+    /// Indexes rows until `rest` or the budget ends.
+    fn fill(
+        &mut self,
+        snapshot: &StateSnapshot,
+        rest: &ByteRange,
+        index: &Index,
+        writer: &mut ChunkWriter<'_>,
+        budget_bytes: &mut usize,
+    ) -> Result<(), StorageError> {
+        let mut rows = snapshot.scan(rest)?;
+        while *budget_bytes > 0
+            && let Some(row) = rows.next()
+        {
+            let ((key, state), waiting) = (row?, writer.edits.bytes());
+            for entry in index.entries(&key[TABLE_BYTES..], &state) {
+                writer.edits.add(List::Index(index.id()), entry, Edit::Insert);
+            }
+            let cost_bytes = weight(&state) + writer.edits.bytes() - waiting;
+            *budget_bytes = budget_bytes.saturating_sub(cost_bytes);
+            (self.after, self.filled) = (key.into(), self.filled + 1);
+        }
+        Ok(())
+    }
+}
+
+fn malformed(_: postcard::Error) -> StorageError {
+    StorageError::Mismatched { detail: "corrupt index record in the state file".to_owned() }
+}
+
+impl StateSnapshot {
+    /// Returns the progress of `index`, or `None` if the file does not have it.
+    pub(crate) fn index_progress(&self, index: IndexId) -> Option<IndexProgress> {
+        let &Build { phase, counted, filled, .. } = self.builds.0.get(&index)?;
+        let items_total = match phase {
+            Phase::Counting => None,
+            // Writes may have added rows since the count.
+            Phase::Filling => Some(counted.max(filled)),
+            Phase::Ready => Some(filled),
+        };
+        Some(IndexProgress { is_ready: phase == Phase::Ready, items_done: filled, items_total })
+    }
+
+    /// Iterates over the entries of `index` within `range`.
+    pub(crate) fn index_entries(
+        &self,
+        index: IndexId,
+        range: &ByteRange,
+    ) -> Result<impl Iterator<Item = Result<Box<[u8]>, StorageError>> + use<>, StorageError> {
+        let entries = catch_damage(|| {
+            let table = List::Index(index).with(|it| open_if_present(&self.transaction, it))?;
+            Ok(table.map(|table| table.range::<&[u8]>(range.bounds())).transpose()?)
+        })?;
+        Ok(guard_scan(entries.map(|it| range.order(it).map(|entry| Ok(entry?.0.value().into())))))
+    }
+}

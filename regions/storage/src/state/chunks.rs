@@ -1,0 +1,68 @@
+//! This writer spreads many rows over transactions that are not durable on their own.
+//!
+//! redb spills dirty pages once they exceed half its cache, then reads and rewrites them at commit. Each
+//! transaction therefore dirties at most a quarter. The caller's next durable commit covers them all, and a
+//! crash before it undoes them. Views keep the previous snapshot meanwhile.
+
+use redb::{Durability, WriteTransaction};
+
+use super::StateDatabase;
+use super::edits::{self, Edits};
+use super::rows::{ItemTables, PAGE_BYTES};
+use crate::StorageError;
+use crate::indexes::Indexes;
+
+#[derive(Debug)]
+pub(super) struct ChunkWriter<'a> {
+    pub(super) state: &'a StateDatabase,
+    /// The edits that are not written yet.
+    pub(super) edits: Edits<'a>,
+    chunk_bytes: usize,
+}
+
+impl<'a> ChunkWriter<'a> {
+    pub(super) fn new(state: &'a StateDatabase, indexes: &'a Indexes) -> Self {
+        Self {
+            state,
+            edits: Edits::new(indexes),
+            chunk_bytes: PAGE_BYTES.max(state.cache_bytes / 4),
+        }
+    }
+
+    /// Calls `write_next` until it returns false, or has failed.
+    pub(super) fn write_rows(
+        &mut self,
+        mut write_next: impl FnMut(&mut ItemTables<'_, '_>) -> Result<bool, StorageError>,
+    ) -> Result<(), StorageError> {
+        let mut has_more = true;
+        while has_more {
+            let transaction = self.begin()?;
+            let mut rows = ItemTables::open(&transaction, &mut self.edits)?;
+            while has_more && !rows.has_changed(self.chunk_bytes) {
+                has_more = write_next(&mut rows)?;
+            }
+            drop(rows);
+            transaction.commit()?;
+            if !has_more || self.edits.bytes() >= self.chunk_bytes {
+                self.write_edits()?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Writes the waiting edits.
+    pub(super) fn write_edits(&mut self) -> Result<(), StorageError> {
+        for chunk in self.edits.take().chunks(self.chunk_bytes / PAGE_BYTES) {
+            let transaction = self.begin()?;
+            edits::apply(&transaction, chunk)?;
+            transaction.commit()?;
+        }
+        Ok(())
+    }
+
+    fn begin(&self) -> Result<WriteTransaction, StorageError> {
+        let mut transaction = self.state.database.begin_write()?;
+        transaction.set_durability(Durability::None)?;
+        Ok(transaction)
+    }
+}

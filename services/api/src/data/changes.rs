@@ -1,0 +1,157 @@
+//! This handler serves the change feed: a page `{"changes":[…],"next":"…"}`, or server-sent events.
+
+mod entry_json;
+mod shared_batch;
+mod stream;
+mod tail;
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use actix_web::HttpResponse;
+use actix_web::body::{BodyStream, BoxBody};
+use actix_web::http::header::{self, HeaderMap, HeaderName, HeaderValue};
+use actix_web::http::{Method, StatusCode};
+use tokio::sync::{Semaphore, watch};
+use tombolo_actors::{Client, Region, SubmitError};
+use tombolo_protocol::{DecodeError, decode_version, encode_version};
+use tombolo_replication::feed::{FeedPage, FeedQuery, Since};
+use tombolo_topology::Settings;
+
+use self::stream::EventStream;
+use self::tail::Tail;
+use super::scan;
+use crate::access::{Access, bearer};
+use crate::problem::Problem;
+use crate::request::ApiRequest;
+use crate::request::context::ApiContext;
+
+pub(crate) const EVENT_STREAM: &str = "text/event-stream";
+
+/// The state that a region's streams share.
+#[derive(Debug)]
+pub(crate) struct Streams {
+    tail: Tail,
+    /// The bytes of large entries that single streams hold.
+    unsent: Arc<Semaphore>,
+    is_stopping: watch::Sender<bool>,
+}
+
+/// The credential of a request that outlasts its admission.
+struct Credential {
+    access: Arc<Access>,
+    /// The token or JWT, if the region needs one.
+    text: Option<String>,
+}
+
+impl Streams {
+    pub(crate) fn new(settings: &Settings) -> Self {
+        Self {
+            tail: Tail::default(),
+            unsent: Arc::new(Semaphore::new(settings.http.unsent_bytes_max)),
+            is_stopping: watch::Sender::new(false),
+        }
+    }
+
+    /// Ends all streams and waiting requests, so that shutdown does not wait for them.
+    pub(crate) fn stop(&self) {
+        self.is_stopping.send_replace(true);
+    }
+}
+
+impl Credential {
+    /// Fails once the credential is revoked or has expired.
+    async fn check(&self, region: &Region) -> Result<(), Problem> {
+        let Some(text) = &self.text else { return Ok(()) };
+        self.access.verify(region, text).await.map(drop)
+    }
+}
+
+/// Answers `GET /v1/changes?table=&prefix=&since=&limit=&wait_ms=`.
+pub(crate) async fn get(
+    cx: &ApiContext,
+    request: &mut ApiRequest<'_>,
+    access: &Arc<Access>,
+    streams: &Streams,
+) -> Result<HttpResponse, Problem> {
+    // A message from the console cannot carry a stream.
+    let is_connected = request.connection().is_some();
+    let is_stream = is_connected && accepts_events(request.headers);
+    let guarantees = request.read_guarantees(cx)?;
+    let query = query(request, is_stream, guarantees.wait)?;
+    let text = (access.is_on && is_connected).then(|| bearer(request.headers)).transpose()?;
+    let credential = Credential { access: Arc::clone(access), text: text.map(str::to_owned) };
+    let mut client = Client::new(&cx.region, &mut request.context);
+    if is_stream {
+        let subscription = client.subscribe(&query, guarantees).await?;
+        let stream = EventStream::new(cx.region.clone(), subscription, credential, streams)?;
+        return Ok(stream_reply(cx, request.method, stream));
+    }
+    let mut is_stopping = streams.is_stopping.subscribe();
+    let page = tokio::select! {
+        biased;
+        page = client.changes(&query, guarantees) => page?,
+        _ = is_stopping.wait_for(|it| *it), if !query.wait.is_zero() => {
+            return Err(SubmitError::Stopping.into());
+        }
+    };
+    credential.check(&cx.region).await?;
+    Ok(cx.responses.json(StatusCode::OK, page_json(&page)?))
+}
+
+fn accepts_events(headers: &HeaderMap) -> bool {
+    let lists = headers.get_all(header::ACCEPT).filter_map(|value| value.to_str().ok());
+    let mut types = lists.flat_map(|list| list.split(',')).filter_map(|it| it.split(';').next());
+    types.any(|it| it.trim().eq_ignore_ascii_case(EVENT_STREAM))
+}
+
+/// Parses the query. A page waits for an entry only if `wait_ms` says so.
+fn query(request: &ApiRequest<'_>, is_stream: bool, wait: Duration) -> Result<FeedQuery, Problem> {
+    let query = request.query();
+    // A browser repeats its first URL when it reconnects, so the header takes precedence.
+    let resumed = request.headers.get("last-event-id").filter(|id| is_stream && !id.is_empty());
+    let since = match resumed {
+        Some(id) => {
+            id.to_str().map_err(|_| DecodeError::Malformed { what: "position" }).and_then(since)
+        }
+        None => query.non_empty("since")?.map_or(Ok(Since::Oldest), |text| since(&text)),
+    };
+    Ok(FeedQuery {
+        table: query.non_empty("table")?.map(String::from),
+        prefix: query.get("prefix")?.unwrap_or_default().into_owned(),
+        since: since.map_err(Problem::BadPosition)?,
+        limit: scan::limit(query)?,
+        wait: query.number("wait_ms")?.map_or(Duration::ZERO, |_| wait),
+    })
+}
+
+fn since(text: &str) -> Result<Since, DecodeError> {
+    if text == "now" { Ok(Since::Now) } else { decode_version(text).map(Since::After) }
+}
+
+fn page_json(page: &FeedPage) -> Result<Vec<u8>, Problem> {
+    let mut body = b"{\"changes\":[".to_vec();
+    for (nth, entry) in page.entries.iter().enumerate() {
+        if nth > 0 {
+            body.push(b',');
+        }
+        entry_json::begin(&mut body, &encode_version(&entry.position)?);
+        entry_json::finish(&mut body, &entry.table, entry.written, entry.item.as_ref())?;
+    }
+    let (next, more) =
+        (encode_version(&page.next)?, if page.has_more { ",\"more\":true" } else { "" });
+    body.extend_from_slice(format!("],\"next\":\"{next}\"{more}}}").as_bytes());
+    Ok(body)
+}
+
+fn stream_reply(cx: &ApiContext, method: &Method, stream: EventStream) -> HttpResponse {
+    let mut reply = cx.responses.without_body(StatusCode::OK);
+    let headers = reply.headers_mut();
+    headers.insert(header::CONTENT_TYPE, HeaderValue::from_static(EVENT_STREAM));
+    // Without it, nginx holds events back.
+    headers.insert(HeaderName::from_static("x-accel-buffering"), HeaderValue::from_static("no"));
+    if method == Method::HEAD {
+        return reply;
+    }
+    reply.set_body(BoxBody::new(BodyStream::new(stream.into_chunks())))
+}

@@ -1,0 +1,230 @@
+//! An event stream sends one consumer's entries as server-sent events.
+//!
+//! It produces a chunk only when the connection has taken the previous one, so a slow consumer holds one batch
+//! of keys and one item. The connection ends if it takes nothing for `http.stall_timeout_ms`.
+//!
+//! A stream that cannot go on ends with a comment. The consumer's next request then gets the error.
+
+use core::convert::Infallible;
+use std::sync::Arc;
+use std::time::Duration;
+
+use actix_web::web::Bytes;
+use futures_util::stream::{self, Stream};
+use tokio::sync::{OwnedSemaphorePermit, Semaphore, watch};
+use tokio::task::yield_now;
+use tokio::time::{Instant, Interval, MissedTickBehavior, interval_at};
+use tombolo_actors::{ConsumerPermit, Region, SubmitError, Subscription, find_table};
+use tombolo_causality::VersionVector;
+use tombolo_protocol::encode_version;
+use tombolo_replication::feed::{FeedFilter, Since};
+
+use super::shared_batch::{Rendered, SharedBatch};
+use super::tail::{BATCH_ENTRIES, Next, TailReader};
+use super::{Credential, Streams, entry_json};
+use crate::problem::Problem;
+
+/// The size at which a chunk is sent. A larger entry is sent in parts.
+const CHUNK_BYTES: usize = 32 << 10;
+/// The longest silence of a stream.
+const KEEP_ALIVE_INTERVAL: Duration = Duration::from_secs(5);
+/// The interval at which an idle stream checks its credential and its table.
+const CHECK_INTERVAL: Duration = Duration::from_secs(1);
+
+pub(super) struct EventStream {
+    region: Region,
+    filter: Arc<FeedFilter>,
+    credential: Credential,
+    tail: TailReader,
+    /// The position before `sending`.
+    position: VersionVector,
+    sending: Option<Sending>,
+    /// The rest of a large entry, which precedes `chunk`.
+    large: Option<LargeEntry>,
+    chunk: Vec<u8>,
+    unsent: Arc<Semaphore>,
+    sent_at: Instant,
+    checks: Interval,
+    is_stopping: watch::Receiver<bool>,
+    _permit: ConsumerPermit,
+}
+
+/// A batch, and the place of its next entry.
+struct Sending {
+    batch: Arc<SharedBatch>,
+    is_shared: bool,
+    change: usize,
+    entry: usize,
+}
+
+struct LargeEntry {
+    rest: Bytes,
+    _reservation: Option<OwnedSemaphorePermit>,
+}
+
+impl EventStream {
+    pub(super) fn new(
+        region: Region,
+        Subscription { filter, first, permit }: Subscription,
+        credential: Credential,
+        streams: &Streams,
+    ) -> Result<Self, Problem> {
+        let mut checks = interval_at(Instant::now() + CHECK_INTERVAL, CHECK_INTERVAL);
+        checks.set_missed_tick_behavior(MissedTickBehavior::Delay);
+        let mut stream = Self {
+            tail: streams.tail.join(&region),
+            region,
+            filter,
+            credential,
+            position: first.start.clone(),
+            sending: Some(Sending::new(SharedBatch::new(first)?, false)),
+            large: None,
+            chunk: Vec::new(),
+            unsent: Arc::clone(&streams.unsent),
+            sent_at: Instant::now(),
+            checks,
+            is_stopping: streams.is_stopping.subscribe(),
+            _permit: permit,
+        };
+        stream.add_keep_alive()?;
+        Ok(stream)
+    }
+
+    pub(super) fn into_chunks(self) -> impl Stream<Item = Result<Bytes, Infallible>> {
+        stream::unfold(Some(Box::new(self)), async |stream| {
+            let mut stream = stream?;
+            Some(match stream.next_chunk().await {
+                Ok(chunk) => (Ok(chunk), Some(stream)),
+                Err(problem) => (Ok(format!(": {}\n\n", problem.entry().code).into()), None),
+            })
+        })
+    }
+
+    /// Waits for the next bytes. It fails only between two events.
+    async fn next_chunk(&mut self) -> Result<Bytes, Problem> {
+        if let Some(LargeEntry { rest, .. }) = &mut self.large {
+            if !rest.is_empty() {
+                return Ok(rest.split_to(rest.len().min(CHUNK_BYTES)));
+            }
+            self.large = None;
+            return Ok(Bytes::from_static(b"\n\n"));
+        }
+        if self.sending.is_some() {
+            // The worker's other connections get their turn within a long batch.
+            yield_now().await;
+        }
+        while self.chunk.len() < CHUNK_BYTES && self.large.is_none() {
+            if let Some(sending) = self.sending.take() {
+                self.send(sending)?;
+                continue;
+            }
+            let next = self.tail.recent.borrow_and_update().after(&self.position);
+            match next {
+                Next::Shared(batch) => self.sending = Some(Sending::new(batch, true)),
+                _ if !self.chunk.is_empty() => break,
+                _ if self.sent_at.elapsed() >= KEEP_ALIVE_INTERVAL => self.add_keep_alive()?,
+                Next::Nothing => self.wait().await?,
+                Next::Journal => {
+                    self.check().await?;
+                    let since = Since::After(self.position.clone());
+                    let batch = self.region.read_feed(since, &self.filter, BATCH_ENTRIES).await?;
+                    self.sending = Some(Sending::new(SharedBatch::new(batch)?, false));
+                }
+            }
+        }
+        // This comes last, so that no entry written after a revocation is sent.
+        self.check().await?;
+        self.sent_at = Instant::now();
+        Ok(core::mem::take(&mut self.chunk).into())
+    }
+
+    async fn check(&self) -> Result<(), Problem> {
+        if *self.is_stopping.borrow() {
+            return Err(SubmitError::Stopping.into());
+        }
+        self.credential.check(&self.region).await
+    }
+
+    /// Waits for the tail's next batch, or for the next check.
+    async fn wait(&mut self) -> Result<(), Problem> {
+        tokio::select! {
+            biased;
+            _ = self.checks.tick() => {}
+            _ = self.is_stopping.changed() => return Err(SubmitError::Stopping.into()),
+            changed = self.tail.recent.changed() => {
+                return changed.map_err(|_| SubmitError::Stopping.into());
+            }
+        }
+        self.check().await?;
+        let view = self.region.feed_view()?;
+        if let Some(table) = &self.filter.table
+            && self.position.descends(view.vector())
+        {
+            find_table(&view, table)?;
+        }
+        Ok(())
+    }
+
+    /// Adds the entries of `sending` to the chunk until that is full. Keeps the rest.
+    fn send(&mut self, mut sending: Sending) -> Result<(), Problem> {
+        while let Some(change) = sending.batch.changes.get(sending.change) {
+            let is_new = !self.position.contains(&change.written.dot);
+            let entries = change.entries.iter().enumerate().skip(sending.entry);
+            let mut wanted = entries.filter(|(_, it)| is_new && self.filter.matches(&it.changed));
+            let Some((nth, entry)) = wanted.next() else {
+                (sending.change, sending.entry) = (sending.change + 1, 0);
+                continue;
+            };
+            let position = if wanted.next().is_some() { &change.before } else { &change.after };
+            let cache = Some(&self.tail.cache).filter(|_| sending.is_shared);
+            if let Some(rendered) = entry.render(&self.region, change.written, cache)? {
+                self.add_event(position, rendered)?;
+            }
+            sending.entry = nth + 1;
+            if self.chunk.len() >= CHUNK_BYTES || self.large.is_some() {
+                self.sending = Some(sending);
+                return Ok(());
+            }
+        }
+        self.position.join(&sending.batch.next);
+        Ok(())
+    }
+
+    fn add_event(&mut self, position: &str, rendered: Rendered) -> Result<(), Problem> {
+        let Rendered { json, is_cached } = rendered;
+        self.chunk.reserve(2 * position.len() + json.len().min(CHUNK_BYTES) + 32);
+        for part in ["id: ", position, "\ndata: "] {
+            self.chunk.extend_from_slice(part.as_bytes());
+        }
+        entry_json::begin(&mut self.chunk, position);
+        if json.len() <= CHUNK_BYTES {
+            self.chunk.extend_from_slice(&json);
+            self.chunk.extend_from_slice(b"\n\n");
+        } else {
+            let reservation = (!is_cached).then(|| self.reserve(json.len())).transpose()?;
+            self.large = Some(LargeEntry { rest: json, _reservation: reservation });
+        }
+        self.region.metrics().feed_entries.inc();
+        Ok(())
+    }
+
+    /// Counts the memory of an entry that only this stream holds.
+    fn reserve(&self, bytes: usize) -> Result<OwnedSemaphorePermit, SubmitError> {
+        let bytes = bytes.min(self.region.settings().http.unsent_bytes_max);
+        let bytes = u32::try_from(bytes).unwrap_or(u32::MAX);
+        Arc::clone(&self.unsent).try_acquire_many_owned(bytes).map_err(|_| SubmitError::Overloaded)
+    }
+
+    /// Adds a comment with the position, which also advances past the changes that the filter leaves out.
+    fn add_keep_alive(&mut self) -> Result<(), Problem> {
+        let position = encode_version(&self.position)?;
+        self.chunk.extend_from_slice(format!(": keep-alive\nid: {position}\n\n").as_bytes());
+        Ok(())
+    }
+}
+
+impl Sending {
+    fn new(batch: Arc<SharedBatch>, is_shared: bool) -> Self {
+        Self { batch, is_shared, change: 0, entry: 0 }
+    }
+}

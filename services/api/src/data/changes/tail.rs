@@ -1,0 +1,138 @@
+//! The tail reads and decodes the newest changes once, for all streams that are up to date.
+//!
+//! Its task runs only while a stream is open. It never waits for a stream: one that falls behind its batches
+//! reads the journal by itself.
+
+use std::collections::VecDeque;
+use std::sync::{Arc, Mutex, PoisonError, Weak};
+use std::time::Duration;
+
+use tokio::sync::{Semaphore, watch};
+use tokio::time::{Instant, sleep, sleep_until};
+use tombolo_actors::Region;
+use tombolo_causality::VersionVector;
+
+use super::shared_batch::SharedBatch;
+use crate::problem::Problem;
+
+/// The entries that one read of the journal asks for.
+pub(super) const BATCH_ENTRIES: usize = 256;
+/// The most entries that the tail keeps, unless its newest batch alone has more.
+const TAIL_ENTRIES_MAX: usize = 8_192;
+/// The memory for rendered entries. The oldest batches give way once half is used.
+const TAIL_BYTES_MAX: usize = 32 << 20;
+/// The least time between two reads that reach the newest change, so that a busy region's groups share one.
+const READ_INTERVAL: Duration = Duration::from_millis(2);
+/// The pause after a failed read.
+const RETRY_INTERVAL: Duration = Duration::from_millis(100);
+
+/// The handle that starts the task.
+#[derive(Debug, Default)]
+pub(super) struct Tail(Mutex<Weak<watch::Receiver<Recent>>>);
+
+/// One stream's access to the tail. The task ends with the last one.
+pub(super) struct TailReader {
+    pub(super) recent: watch::Receiver<Recent>,
+    pub(super) cache: Arc<Semaphore>,
+    _running: Arc<watch::Receiver<Recent>>,
+}
+
+/// The newest batches.
+#[derive(Debug)]
+pub(super) struct Recent {
+    /// Consecutive, the oldest first.
+    batches: VecDeque<Arc<SharedBatch>>,
+    weight: usize,
+    /// The position after them.
+    end: VersionVector,
+    cache: Arc<Semaphore>,
+}
+
+/// The source of a stream's next changes.
+pub(super) enum Next {
+    Shared(Arc<SharedBatch>),
+    /// The tail has nothing new.
+    Nothing,
+    /// The stream is behind the tail.
+    Journal,
+}
+
+impl Tail {
+    /// Joins the tail, and starts its task if this is the only stream.
+    pub(super) fn join(&self, region: &Region) -> TailReader {
+        let mut slot = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let running = slot.upgrade().unwrap_or_else(|| {
+            let (sender, receiver) = watch::channel(Recent {
+                batches: VecDeque::new(),
+                weight: 0,
+                end: VersionVector::clone(region.view().vector()),
+                cache: Arc::new(Semaphore::new(TAIL_BYTES_MAX)),
+            });
+            tokio::spawn(run(region.clone(), sender));
+            Arc::new(receiver)
+        });
+        *slot = Arc::downgrade(&running);
+        let cache = Arc::clone(&running.borrow().cache);
+        TailReader { recent: watch::Receiver::clone(&running), cache, _running: running }
+    }
+}
+
+impl Recent {
+    /// Finds the changes after `position`.
+    pub(super) fn after(&self, position: &VersionVector) -> Next {
+        let unseen = self.batches.partition_point(|batch| position.descends(&batch.next));
+        match self.batches.get(unseen) {
+            Some(batch) if position.descends(&batch.start) => Next::Shared(Arc::clone(batch)),
+            None if position.descends(&self.end) => Next::Nothing,
+            _ => Next::Journal,
+        }
+    }
+
+    fn push(&mut self, batch: Arc<SharedBatch>) {
+        while (self.weight + batch.weight() > TAIL_ENTRIES_MAX
+            || self.cache.available_permits() < TAIL_BYTES_MAX / 2)
+            && let Some(oldest) = self.batches.pop_front()
+        {
+            self.weight -= oldest.weight();
+        }
+        self.weight += batch.weight();
+        self.end.clone_from(&batch.next);
+        self.batches.push_back(batch);
+    }
+
+    fn restart(&mut self, end: &VersionVector) {
+        self.batches.clear();
+        self.weight = 0;
+        self.end.clone_from(end);
+    }
+}
+
+async fn run(region: Region, recent: watch::Sender<Recent>) {
+    let follow = async {
+        loop {
+            if let Err(error) = advance(&region, &recent).await {
+                // Each stream now reads by itself, and so meets the error if it persists.
+                tracing::debug!(%error, "cannot read the newest changes for the feed's streams");
+                recent.send_modify(|recent| recent.restart(region.view().vector()));
+                sleep(RETRY_INTERVAL).await;
+            }
+        }
+    };
+    tokio::select! {
+        () = recent.closed() => {}
+        () = follow => {}
+    }
+}
+
+async fn advance(region: &Region, recent: &watch::Sender<Recent>) -> Result<(), Problem> {
+    let end = recent.borrow().end.clone();
+    region.await_changes(&end).await?;
+    let (began, known) = (Instant::now(), Arc::clone(region.view().vector()));
+    let batch = SharedBatch::new(region.read_feed_tail(end, BATCH_ENTRIES).await?)?;
+    let is_newest = batch.next.descends(&known);
+    recent.send_modify(|recent| recent.push(batch));
+    if is_newest {
+        sleep_until(began + READ_INTERVAL).await;
+    }
+    Ok(())
+}

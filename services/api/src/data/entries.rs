@@ -1,0 +1,215 @@
+//! These handlers serve several items in one request: transactions, batches and reads.
+
+use core::iter::zip;
+
+use actix_web::HttpResponse;
+use actix_web::http::StatusCode;
+use actix_web::web::Bytes;
+use serde::Serialize;
+use tombolo_actors::{Client, Guarantees, RequestError};
+use tombolo_protocol::encode_version;
+use tombolo_replication::request::{ItemWrite, Returns, WriteOptions, WrittenItem};
+
+use crate::data::{item_json, items};
+use crate::http::reply::with_region_scope;
+use crate::problem::{Expected, Problem, Subject};
+use crate::request::body::{self, BodyLimits, Media};
+use crate::request::context::ApiContext;
+use crate::request::entries::{self, Action, WriteEntry};
+use crate::request::{ApiRequest, conditions, ttl};
+
+/// The result of an entry that a batch has refused.
+#[derive(Serialize)]
+struct Refusal<'a> {
+    key: &'a str,
+    status: u16,
+    code: &'static str,
+    detail: String,
+    outcome: &'static str,
+    retryable: bool,
+}
+
+/// Answers `POST /v1/transactions`.
+pub(crate) async fn transact(
+    cx: &ApiContext,
+    request: &mut ApiRequest<'_>,
+) -> Result<HttpResponse, Problem> {
+    let body = read_body(cx, request).await?;
+    let (entries, options) = parse_writes(cx, request, &body)?;
+    if entries.is_empty() {
+        return Err(Problem::BadEntry { detail: "a transaction needs an entry".to_owned() });
+    }
+    let mut client = request.client(cx, &[]);
+    let writes = prepare(cx, &mut client, &entries, options.guarantees).await?;
+    let writes = zip(writes, &entries)
+        .enumerate()
+        .map(|(index, (write, entry))| write.map_err(|problem| problem.at(index, entry.subject())))
+        .collect::<Result<Vec<_>, _>>()?;
+    let written = client.transact(&writes, &options).await;
+    let written =
+        written.map_err(|error| locate(error, |at| entries.get(at).map(WriteEntry::subject)))?;
+    drop(client);
+
+    let body = list("results", zip(&entries, &written.items), |out, (entry, item)| {
+        add_result(out, entry, item, None)
+    })?;
+    let reply = items::acknowledge(cx, request, &written, cx.responses.json(StatusCode::OK, body));
+    let is_conditional = entries.iter().any(|entry| entry.condition.is_some());
+    Ok(if is_conditional { with_region_scope(reply) } else { reply })
+}
+
+/// Answers `POST /v1/batch`.
+pub(crate) async fn batch(
+    cx: &ApiContext,
+    request: &mut ApiRequest<'_>,
+) -> Result<HttpResponse, Problem> {
+    let body = read_body(cx, request).await?;
+    let (entries, options) = parse_writes(cx, request, &body)?;
+    let mut client = request.client(cx, &[]);
+    let prepared = prepare(cx, &mut client, &entries, options.guarantees).await?;
+    let mut writes = Vec::with_capacity(entries.len());
+    let checks: Vec<_> =
+        prepared.into_iter().map(|it| it.map(|write| writes.push(write))).collect();
+    let results = client.batch(&writes, &options).await?;
+
+    let mut results = results.into_iter().map(|result| result.map_err(Problem::from));
+    let results = checks.into_iter().map_while(|check| match check {
+        Ok(()) => results.next(),
+        Err(problem) => Some(Err(problem)),
+    });
+    let body = list("results", zip(&entries, results), |out, (entry, result)| match result {
+        Ok(item) => add_result(out, entry, &item, Some(status(entry.action, &item))),
+        Err(problem) => {
+            add_refusal(out, entry, &problem);
+            Ok(())
+        }
+    })?;
+    Ok(cx.responses.json(StatusCode::OK, body))
+}
+
+/// Answers `POST /v1/reads`.
+pub(crate) async fn read(
+    cx: &ApiContext,
+    request: &mut ApiRequest<'_>,
+) -> Result<HttpResponse, Problem> {
+    let guarantees = request.read_guarantees(cx)?;
+    let reads = entries::reads(&read_body(cx, request).await?)?;
+    let subject = |at: usize| {
+        let (table, key) = reads.get(at)?;
+        Some(Subject::Item { table, key: key.as_str(), expected: Expected::Version })
+    };
+    let items = request.client(cx, &[]).read_many(&reads, guarantees).await;
+    let items = items.map_err(|error| locate(error, subject))?;
+    let body = list("items", items, |out, item| {
+        match item.value {
+            Some(_) => item_json::add_read(out, &item, &encode_version(&item.version)?),
+            None => out.extend_from_slice(b"null"),
+        }
+        Ok(())
+    })?;
+    Ok(cx.responses.json(StatusCode::OK, body))
+}
+
+async fn read_body(cx: &ApiContext, request: &mut ApiRequest<'_>) -> Result<Bytes, Problem> {
+    conditions::check_absent(request.headers)?;
+    Media::check_json_or_undeclared(request.headers)?;
+    let bytes_max = entries::bytes_max(cx.body_limits.bytes_max);
+    body::read(request.headers, &mut request.payload, BodyLimits { bytes_max, ..cx.body_limits })
+        .await
+}
+
+fn parse_writes<'b>(
+    cx: &ApiContext,
+    request: &ApiRequest<'_>,
+    body: &'b [u8],
+) -> Result<(Vec<WriteEntry<'b>>, WriteOptions), Problem> {
+    let (guarantees, identity) = (request.write_guarantees(cx)?, request.identity(body)?);
+    let options =
+        WriteOptions { guarantees, identity, returns: Returns::Version, span: request.span };
+    Ok((entries::writes(body, ttl::read(request.query())?)?, options))
+}
+
+/// Turns each entry into a write, or into the reason why it is none.
+async fn prepare(
+    cx: &ApiContext,
+    client: &mut Client<'_>,
+    entries: &[WriteEntry<'_>],
+    guarantees: Guarantees,
+) -> Result<Vec<Result<ItemWrite, Problem>>, Problem> {
+    let attempt = |client: &Client<'_>| {
+        let mut fits = true;
+        let writes = entries.iter().map(|entry| {
+            let write = entry.to_write(cx.body_limits.bytes_max, |table| {
+                let data_type = client.table(table).ok().map(|table| table.shape.data_type);
+                fits &= data_type.is_some();
+                data_type
+            });
+            fits &= !matches!(write, Err(Problem::WrongOperation { .. }));
+            write
+        });
+        (writes.collect::<Vec<_>>(), fits)
+    };
+    if let (writes, true) = attempt(client) {
+        return Ok(writes);
+    }
+    // A table's definition may be among the changes that are still on their way.
+    Box::pin(client.catch_up(None, None, guarantees)).await?;
+    Ok(attempt(client).0)
+}
+
+/// Names the item of the entry that `error` is about.
+fn locate<'a>(error: RequestError, subject: impl FnOnce(usize) -> Option<Subject<'a>>) -> Problem {
+    let Some(index) = error.failure().index else { return error.into() };
+    let error = match error {
+        RequestError::AtEntry { error, .. } => *error,
+        error => error,
+    };
+    Problem::from(error).at(index, subject(index).unwrap_or(Subject::Other))
+}
+
+/// Writes `{"NAME":[…]}`.
+fn list<T>(
+    name: &str,
+    elements: impl IntoIterator<Item = T>,
+    add: impl FnMut(&mut Vec<u8>, T) -> Result<(), Problem>,
+) -> Result<Vec<u8>, Problem> {
+    let mut out = format!("{{\"{name}\":").into_bytes();
+    item_json::add_list(&mut out, elements, add)?;
+    out.push(b'}');
+    Ok(out)
+}
+
+/// Returns the status that the entry would get as a call of its own.
+fn status(action: Action<'_>, written: &WrittenItem) -> StatusCode {
+    match action {
+        Action::Put(_) if !written.existed => StatusCode::CREATED,
+        Action::Put(_) | Action::Patch(_) | Action::Check => StatusCode::OK,
+        Action::Delete => StatusCode::NO_CONTENT,
+    }
+}
+
+fn add_result(
+    out: &mut Vec<u8>,
+    entry: &WriteEntry<'_>,
+    WrittenItem { item, existed, .. }: &WrittenItem,
+    status: Option<StatusCode>,
+) -> Result<(), Problem> {
+    let has_version = *existed || !matches!(entry.action, Action::Check);
+    let version = has_version.then(|| encode_version(&item.version)).transpose()?;
+    item_json::add_result(out, item, version.as_deref(), status);
+    Ok(())
+}
+
+fn add_refusal(out: &mut Vec<u8>, entry: &WriteEntry<'_>, problem: &Problem) {
+    let row = problem.entry();
+    let refusal = Refusal {
+        key: &entry.key,
+        status: row.status.as_u16(),
+        code: row.code,
+        detail: problem.detail(entry.subject()),
+        outcome: row.outcome.name(),
+        retryable: row.is_retryable(),
+    };
+    // Writing to memory cannot fail.
+    drop(serde_json::to_writer(out, &refusal));
+}

@@ -1,0 +1,101 @@
+//! This module describes the change feed: its call and its bodies.
+
+use serde::Serialize;
+use serde_json::Value as Json;
+use utoipa::ToSchema;
+
+use super::operations::{OperationSpec, json, read};
+use super::parameters::{LIMIT, Param, READ, TABLE_IN_QUERY, header, in_query, text};
+use super::problems::{BEHIND, GUARANTEES, READ_ROWS, TABLE_QUERY};
+use super::schemas::items::{Sibling, yes};
+use crate::http::route::RouteClass;
+
+/// The schema of a page. The response that has it can also be a stream.
+pub(super) const PAGE: &str = "Changes";
+
+static SELECTION: [&Param; 5] = [
+    &TABLE_IN_QUERY,
+    &in_query("prefix", "Selects keys with this prefix.", text),
+    &in_query(
+        "since",
+        "A position from a scan or from the feed, or `now`. Without it, the feed begins at the oldest change \
+         that the region has.",
+        text,
+    ),
+    &LIMIT,
+    &header("Last-Event-ID", "The position from which a stream resumes. It replaces `since`."),
+];
+
+pub(super) static OPERATIONS: [OperationSpec; 1] = [OperationSpec {
+    parameters: &[&SELECTION, &READ],
+    ..read(
+        RouteClass::Changes,
+        "list_changes",
+        "items",
+        "List or stream the changes of items, in causal order",
+        &[json(
+            200,
+            "One page. With `wait_ms`, the call waits that long for a first entry. With `Accept: \
+             text/event-stream`, it sends one event for each entry: `id` is its position, and `data` the entry.",
+            PAGE,
+        )],
+        &[
+            GUARANTEES,
+            BEHIND,
+            TABLE_QUERY,
+            READ_ROWS,
+            &["bad_position", "position_expired", "value_too_large"],
+        ],
+    )
+}];
+
+/// A page of the change feed. It holds whole transactions.
+#[derive(Serialize, ToSchema)]
+#[expect(clippy::struct_field_names, reason = "the field is a member of the answer")]
+pub(super) struct Changes {
+    changes: Vec<ChangeEntry>,
+    /// The `since` of the next page, in any region.
+    next: String,
+    /// True if the page ends before the present. Such a page may be empty.
+    #[schema(required = false, schema_with = yes)]
+    more: bool,
+}
+
+/// A changed item as of that change or later, or a dropped table.
+#[derive(Serialize, ToSchema)]
+struct ChangeEntry {
+    /// The position to resume from. Inside a transaction, it repeats that transaction.
+    position: String,
+    table: String,
+    /// The region that made the change.
+    region: String,
+    /// The time of the change, by that region's hybrid clock.
+    #[schema(format = DateTime)]
+    written_at: String,
+    /// The item's key. The entry of a dropped table has none.
+    #[schema(required = false)]
+    key: String,
+    /// The item's version.
+    #[schema(required = false)]
+    version: String,
+    #[schema(required = false, value_type = Json)]
+    value: Json,
+    /// Concurrent values, in place of `value`.
+    #[schema(required = false, min_items = 2)]
+    siblings: Vec<Sibling>,
+    /// True if the item is deleted or has expired.
+    #[schema(required = false, schema_with = yes)]
+    deleted: bool,
+    /// True if the change dropped the table with all its items.
+    #[schema(required = false, schema_with = yes)]
+    dropped: bool,
+    /// True if concurrent increments have taken a counter out of range.
+    #[schema(required = false, schema_with = yes)]
+    clamped: bool,
+    /// The number of open conflicts, if there are any.
+    #[schema(required = false, minimum = 1)]
+    conflicts: u64,
+    /// The item's deadline, if it has one.
+    #[schema(required = false, format = DateTime)]
+    expires_at: String,
+}

@@ -1,0 +1,108 @@
+//! This module parses a table's `fields`, `ttl_ms` and `indexes`.
+
+use std::collections::BTreeMap;
+
+use serde_json::{Map, Value};
+use tombolo_datatypes::{Fields, FieldsError, Pointer};
+use tombolo_replication::request::{ErrorCode, Ttl};
+use tombolo_replication::{IndexDefinition, Schema, SchemaError, TableName, TableShape};
+
+use super::{bad, object_of};
+use crate::problem::{Problem, excerpt};
+
+/// The data types whose values an index can order.
+const INDEXED_TYPES: [&str; 2] = ["register", "document"];
+
+/// The members of a definition or an alteration that can change a schema.
+#[derive(Debug, Default, PartialEq)]
+pub(super) struct SchemaChange {
+    ttl: Ttl,
+    /// The indexes to set. `None` drops one.
+    indexes: Option<BTreeMap<String, Option<IndexDefinition>>>,
+}
+
+impl SchemaChange {
+    pub(super) fn read(members: &Map<String, Value>) -> Result<Self, Problem> {
+        let ttl = match members.get("ttl_ms") {
+            None => Ttl::Unnamed,
+            Some(Value::Null) => Ttl::Never,
+            Some(word) if word == "none" => Ttl::Never,
+            Some(ms) => Ttl::After(ms.as_u64().ok_or(SchemaError::Ttl)?),
+        };
+        let indexes = object_of(members, "indexes")?.map(|indexes| {
+            indexes.iter().map(|(name, it)| Ok((name.clone(), index(name, it)?))).collect()
+        });
+        let indexes: Option<Result<_, Problem>> = indexes;
+        Ok(Self { ttl, indexes: indexes.transpose()? })
+    }
+
+    /// Returns the schema of `shape` after this change.
+    pub(super) fn applied_to(&self, shape: &TableShape) -> Result<Schema, Problem> {
+        let mut schema = Schema::clone(&shape.schema);
+        match self.ttl {
+            Ttl::Unnamed => {}
+            Ttl::After(ms) => schema.ttl_ms = Some(ms),
+            Ttl::Never => schema.ttl_ms = None,
+        }
+        for (name, index) in self.indexes.iter().flatten() {
+            match index {
+                Some(index) => schema.indexes.insert(name.clone(), index.clone()),
+                None => schema.indexes.remove(name),
+            };
+        }
+        let data_type = shape.data_type.name();
+        if !schema.indexes.is_empty() && !INDEXED_TYPES.contains(&data_type) {
+            let detail = format!("a {data_type} table does not support `indexes`");
+            return Err(Problem::SchemaMismatch { detail });
+        }
+        schema.check(shape)?;
+        Ok(schema)
+    }
+}
+
+/// Parses the member `fields`.
+pub(super) fn fields(declared: &Map<String, Value>) -> Result<Fields, Problem> {
+    let text = serde_json::to_string(declared).map_err(|error| bad(error.to_string()))?;
+    Fields::parse(&text).map_err(|error| match error {
+        FieldsError::Pointer(error) => bad_pointer(format!("`fields`: {error}")),
+        FieldsError::Invalid(detail) => bad(detail),
+    })
+}
+
+fn index(name: &str, requested: &Value) -> Result<Option<IndexDefinition>, Problem> {
+    if TableName::new(name).is_err() {
+        return Err(SchemaError::IndexName { name: excerpt(name) }.into());
+    }
+    if requested.is_null() {
+        return Ok(None);
+    }
+    let expected = || bad(format!(r#"`indexes.{name}` must look like {{"fields":["/a","/b"]}}"#));
+    let members = requested.as_object().ok_or_else(expected)?;
+    if let Some(member) = members.keys().find(|member| *member != "fields") {
+        return Err(Problem::UnknownMember { name: format!("indexes.{name}.{}", excerpt(member)) });
+    }
+    let fields = members.get("fields").and_then(Value::as_array).ok_or_else(expected)?;
+    let fields = fields.iter().enumerate().map(|(at, field)| {
+        Pointer::parse(field.as_str().ok_or_else(expected)?)
+            .map_err(|error| bad_pointer(format!("`indexes.{name}.fields[{at}]`: {error}")))
+    });
+    Ok(Some(IndexDefinition { fields: fields.collect::<Result<_, _>>()? }))
+}
+
+fn bad_pointer(detail: String) -> Problem {
+    Problem::coded(ErrorCode::BadPointer, detail)
+}
+
+impl From<SchemaError> for Problem {
+    fn from(error: SchemaError) -> Self {
+        let detail = error.to_string();
+        match error {
+            SchemaError::Ttl | SchemaError::IndexName { .. } => bad(detail),
+            SchemaError::NoExpiry { .. } => Problem::coded(ErrorCode::ExpiryUnsupported, detail),
+            SchemaError::Wildcard { .. } => bad_pointer(detail),
+            SchemaError::TooManyIndexes
+            | SchemaError::IndexFields { .. }
+            | SchemaError::TooLarge { .. } => Self::SchemaMismatch { detail },
+        }
+    }
+}

@@ -1,0 +1,166 @@
+//! This module parses the entries of a transaction, a batch or a read of several items.
+//!
+//! It checks their form only. Keys, values and patches stay as they were sent, so that a batch can refuse one
+//! of them alone.
+
+use std::borrow::Cow;
+
+use tombolo_datatypes::{DataType, JsonText, Operation};
+use tombolo_replication::Key;
+use tombolo_replication::leader::Condition;
+use tombolo_replication::request::{ENTRIES_MAX, ItemWrite, Ttl};
+
+use crate::problem::{Expected, Problem, Subject};
+use crate::request::body::slices::Slice;
+use crate::request::{conditions, patch, ttl};
+
+/// The longest body with entries, unless one value needs more.
+const ENTRIES_BYTES_MAX: usize = 4 << 20;
+
+/// The room beside the longest value, for its key and its conditions.
+const ENTRY_OVERHEAD_BYTES: usize = 64 << 10;
+
+const WRITE_MEMBERS: [&str; 9] =
+    ["table", "key", "put", "patch", "delete", "check", "if_match", "if_none_match", "ttl_ms"];
+
+/// One entry of `writes`.
+#[derive(Debug)]
+pub(crate) struct WriteEntry<'a> {
+    pub(crate) table: Cow<'a, str>,
+    pub(crate) key: Cow<'a, str>,
+    pub(crate) action: Action<'a>,
+    pub(crate) condition: Option<Condition>,
+    /// `None` if it is invalid, which fails only this entry of a batch.
+    ttl: Option<Ttl>,
+}
+
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Action<'a> {
+    Put(Slice<'a>),
+    Patch(Slice<'a>),
+    Delete,
+    Check,
+}
+
+/// Returns the longest body with entries.
+pub(crate) fn bytes_max(value_bytes_max: usize) -> usize {
+    ENTRIES_BYTES_MAX.max(value_bytes_max + ENTRY_OVERHEAD_BYTES)
+}
+
+/// Parses `{"writes":[…]}`. An entry that names no `ttl_ms` gets `ttl`.
+pub(crate) fn writes(body: &[u8], ttl: Ttl) -> Result<Vec<WriteEntry<'_>>, Problem> {
+    list(body, "writes", |entry| WriteEntry::parse(entry, ttl))
+}
+
+/// Parses `{"reads":[…]}`.
+pub(crate) fn reads(body: &[u8]) -> Result<Vec<(String, Key)>, Problem> {
+    list(body, "reads", |entry| {
+        let [table, key] = entry.members(["table", "key"])?.ok_or_else(no_object)?;
+        Ok((text("table", table)?.into_owned(), Key::new(&text("key", key)?)?))
+    })
+}
+
+fn list<'a, T>(
+    body: &'a [u8],
+    name: &'static str,
+    parse: impl Fn(Slice<'a>) -> Result<T, Problem>,
+) -> Result<Vec<T>, Problem> {
+    let list = Slice::whole(body)?.members([name])?.and_then(|[list]| list);
+    let entries = list.and_then(|list| list.elements(ENTRIES_MAX + 1));
+    let entries = entries.ok_or_else(|| bad(format!("the body must be {{\"{name}\":[…]}}")))?;
+    if entries.len() > ENTRIES_MAX {
+        return Err(Problem::TooManyEntries { max: ENTRIES_MAX }.at(ENTRIES_MAX, Subject::Other));
+    }
+    let parse = |(index, entry)| parse(entry).map_err(|it| it.at(index, Subject::Other));
+    entries.into_iter().enumerate().map(parse).collect()
+}
+
+impl<'a> WriteEntry<'a> {
+    fn parse(entry: Slice<'a>, default_ttl: Ttl) -> Result<Self, Problem> {
+        let [table, key, put, patch, delete, check, if_match, if_none_match, ttl] =
+            entry.members(WRITE_MEMBERS)?.ok_or_else(no_object)?;
+        let (table, key) = (text("table", table)?, text("key", key)?);
+        let action = match (put, patch, delete.map(Slice::text), check.map(Slice::text)) {
+            (Some(value), None, None, None) => Action::Put(value),
+            (None, Some(patch), None, None) => Action::Patch(patch),
+            (None, None, Some("true"), None) => Action::Delete,
+            (None, None, None, Some("true")) => Action::Check,
+            _ => {
+                let choices = r#""put":VALUE, "patch":{…}, "delete":true and "check":true"#;
+                return Err(bad(format!("an entry needs exactly one of {choices}")));
+            }
+        };
+        if ttl.is_some() && matches!(action, Action::Delete | Action::Check) {
+            return Err(bad("`ttl_ms` needs `put` or `patch`"));
+        }
+        let ttl = match (action, ttl) {
+            (Action::Delete | Action::Check, _) => Some(Ttl::Unnamed),
+            (_, None) => Some(default_ttl),
+            (_, Some(named)) => {
+                let word = named.string().filter(|word| word == ttl::NONE);
+                ttl::parse(word.as_deref().unwrap_or(named.text()))
+            }
+        };
+        Ok(Self { table, key, action, condition: condition(if_match, if_none_match)?, ttl })
+    }
+
+    /// Validates the key, the value and the lifetime. `data_type` gives the type of the table, if it is known.
+    pub(crate) fn to_write(
+        &self,
+        value_bytes_max: usize,
+        data_type: impl FnOnce(&str) -> Option<DataType>,
+    ) -> Result<ItemWrite, Problem> {
+        let key = Key::new(&self.key)?;
+        let json = |value: Slice<'_>| -> Result<JsonText, Problem> {
+            if value.text().len() > value_bytes_max {
+                return Err(Problem::ValueTooLarge { bytes_max: value_bytes_max });
+            }
+            value.json()
+        };
+        let operation = match self.action {
+            Action::Put(value) => Operation::Put(json(value)?),
+            Action::Patch(operations) => match data_type(&self.table) {
+                Some(data_type) => patch::parse(&json(operations)?, data_type)?,
+                // The region refuses the table. The entry keeps its place, so that a repeated batch matches.
+                None => Operation::Patch(json(operations)?),
+            },
+            Action::Delete => Operation::Delete,
+            Action::Check => Operation::Check,
+        };
+        let (table, condition) = (self.table.as_ref().to_owned(), self.condition.clone());
+        let ttl = self.ttl.ok_or_else(|| bad(format!("`ttl_ms` must be {}", ttl::expected())))?;
+        Ok(ItemWrite { table, key, operation, condition, ttl })
+    }
+
+    /// Returns the item for an error's detail.
+    pub(crate) fn subject(&self) -> Subject<'_> {
+        let expected = Expected::by(self.condition.as_ref());
+        Subject::Item { table: &self.table, key: &self.key, expected }
+    }
+}
+
+fn condition(
+    if_match: Option<Slice<'_>>,
+    if_none_match: Option<Slice<'_>>,
+) -> Result<Option<Condition>, Problem> {
+    match (if_match, if_none_match) {
+        (None, None) => Ok(None),
+        (Some(_), None) => Ok(Some(conditions::for_entry(&text("if_match", if_match)?))),
+        (None, Some(any)) if any.string().as_deref() == Some("*") => Ok(Some(Condition::Absent)),
+        (None, Some(_)) => Err(bad(r#"`if_none_match` must be "*""#)),
+        (Some(_), Some(_)) => Err(bad("`if_match` and `if_none_match` cannot be combined")),
+    }
+}
+
+fn text<'a>(name: &str, member: Option<Slice<'a>>) -> Result<Cow<'a, str>, Problem> {
+    let member = member.ok_or_else(|| bad(format!("`{name}` is missing")))?;
+    member.string().ok_or_else(|| bad(format!("`{name}` must be a string")))
+}
+
+fn no_object() -> Problem {
+    bad("an entry must be an object")
+}
+
+fn bad(detail: impl Into<String>) -> Problem {
+    Problem::BadEntry { detail: detail.into() }
+}

@@ -1,0 +1,43 @@
+//! A form that writes several items together. The region checks its entries.
+
+use askama::Template;
+
+use crate::backend::AdminCall;
+use crate::command::Command;
+use crate::context::Context;
+use crate::data::json::Json;
+use crate::data::paging::with_filled;
+use crate::error::{Error, Problem};
+use crate::view::{NavSection, PageResult, Rendered};
+
+#[derive(Template)]
+#[template(path = "data/transaction.html")]
+struct Editor<'a> {
+    cx: &'a Context,
+    /// The table whose items the operator came from.
+    table: &'a str,
+    command: Command,
+}
+
+pub(in crate::data) fn form(cx: &Context) -> PageResult {
+    let (table, command) =
+        (cx.param("table").unwrap_or_default(), cx.command(&["transact"]).arg("@writes.json"));
+    Rendered::page(NavSection::Items, "Transaction", &Editor { cx, table, command })
+}
+
+pub(in crate::data) async fn commit(cx: &Context) -> PageResult {
+    let sent = async {
+        let body = format!(r#"{{"writes":{}}}"#, Json::parse(cx.required("writes")?)?.as_str());
+        cx.send(AdminCall::new("POST", "/v1/transactions").body("application/json", body)).await
+    };
+    let items = with_filled("items", &[("table", cx.param("table").unwrap_or_default())]);
+    match sent.await {
+        Ok(_) => Rendered::done(items, "The transaction was committed."),
+        Err(mut error) => {
+            if let Error::Refused(Problem { index: Some(index), detail, .. }) = &mut error {
+                *detail = format!("Entry {index} (from 0): {detail}");
+            }
+            Rendered::refused(form(cx), error)
+        }
+    }
+}

@@ -1,0 +1,23 @@
+//! The arguments of `tombolo changes`.
+
+use clap::Args;
+
+/// The changes to print.
+#[derive(Debug, Args)]
+pub(crate) struct Changes {
+    /// Include only the items of this table.
+    #[arg(long, value_name = "TABLE")]
+    pub(crate) table: Option<String>,
+    /// Include only keys with this prefix.
+    #[arg(long, value_name = "TEXT")]
+    pub(crate) prefix: Option<String>,
+    /// Start after this position, or at the present.
+    #[arg(long, value_name = "POSITION|now")]
+    pub(crate) since: Option<String>,
+    /// Stop after this many entries. A transaction or a batch is printed whole.
+    #[arg(long, value_name = "N")]
+    pub(crate) limit: Option<u64>,
+    /// Wait for further changes, and resume after a broken connection.
+    #[arg(short, long)]
+    pub(crate) follow: bool,
+}

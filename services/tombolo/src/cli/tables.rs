@@ -1,0 +1,117 @@
+//! The arguments of the commands on tables.
+
+use clap::{Args, Subcommand};
+
+use super::{StrategyArgs, TimeToLive};
+
+/// The action on tables. The default lists them.
+#[derive(Debug, Args)]
+pub(crate) struct TablesArgs {
+    #[command(subcommand)]
+    pub(crate) action: Option<TablesSubcommand>,
+}
+
+#[derive(Debug, Subcommand)]
+pub(crate) enum TablesSubcommand {
+    /// List all tables.
+    List,
+    /// Show a table's definition, and the progress of its indexes.
+    Show {
+        /// The table's name.
+        name: String,
+    },
+    /// List a table's indexes, with their progress in this region.
+    Indexes {
+        /// The table's name.
+        name: String,
+    },
+    /// Create a table. Repeating the same definition changes nothing.
+    #[command(visible_alias = "create")]
+    Define(Define),
+    /// Change a table's strategy, indexes or defaults while it is in use.
+    Alter(Alter),
+    /// Drop a table and all its items.
+    Drop {
+        /// The table's name.
+        name: String,
+    },
+}
+
+/// A table's definition. The region chooses the defaults.
+#[derive(Debug, Args)]
+pub(crate) struct Define {
+    /// The table's name.
+    pub(crate) name: String,
+    /// The data type of its items: register, document, counter, …
+    #[arg(long, value_name = "TYPE")]
+    pub(crate) r#type: String,
+    /// The rule that resolves concurrent writes: `last_write_wins`, merge, …
+    #[arg(long, value_name = "NAME")]
+    pub(crate) resolver: Option<String>,
+    /// The regions that store the table.
+    #[arg(long, value_delimiter = ',', value_name = "A,B,C")]
+    pub(crate) regions: Option<Vec<String>>,
+    /// The default consistency of reads.
+    #[arg(long, value_name = "LEVEL")]
+    pub(crate) consistency: Option<String>,
+    /// The types and resolvers of a document's fields, such as {"/views":{"type":"counter"}}.
+    #[arg(long, value_name = "JSON")]
+    pub(crate) fields: Option<String>,
+    #[command(flatten)]
+    pub(crate) schema: SchemaArgs,
+    #[command(flatten)]
+    pub(crate) strategy: StrategyArgs,
+}
+
+/// The changes to a table. Everything else stays as it is.
+#[derive(Debug, Args)]
+pub(crate) struct Alter {
+    /// The table's name.
+    pub(crate) name: String,
+    /// The default consistency of reads.
+    #[arg(long, value_name = "LEVEL")]
+    pub(crate) consistency: Option<String>,
+    /// Drop an index. Repeat it for more.
+    #[arg(long = "drop-index", value_name = "NAME")]
+    pub(crate) dropped_indexes: Vec<String>,
+    #[command(flatten)]
+    pub(crate) schema: SchemaArgs,
+    #[command(flatten)]
+    pub(crate) strategy: StrategyArgs,
+}
+
+/// The parts of a definition that both `define` and `alter` set.
+#[derive(Debug, Default, Args)]
+pub(crate) struct SchemaArgs {
+    /// The default time until a written item expires, such as 30s, 15m, 2h or 7d.
+    #[arg(long, value_name = "TIME|none")]
+    pub(crate) ttl: Option<TimeToLive>,
+    /// Add an index over these JSON pointers, separated by commas or as a JSON array. Repeat it for more.
+    #[arg(long = "index", value_name = "NAME=/A,/B", value_parser = index)]
+    pub(crate) indexes: Vec<(String, Vec<String>)>,
+}
+
+fn index(text: &str) -> Result<(String, Vec<String>), String> {
+    let (name, fields) =
+        text.split_once('=').ok_or("expected NAME=FIELDS, such as by_email=/email")?;
+    let fields = if fields.starts_with('[') {
+        serde_json::from_str(fields).map_err(|error| format!("invalid list of fields: {error}"))?
+    } else {
+        fields.split(',').map(str::to_owned).collect()
+    };
+    Ok((name.to_owned(), fields))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_fields_of_an_index_are_a_list_or_a_json_array() {
+        let fields =
+            |text| index(text).map(|(name, fields)| format!("{name}: {}", fields.join(" ")));
+        assert_eq!(fields("i=/a,/b=c").as_deref(), Ok("i: /a /b=c"));
+        assert_eq!(fields(r#"i=["/a,b"]"#).as_deref(), Ok("i: /a,b"));
+        assert!(fields("/a").is_err() && fields("i=[").is_err());
+    }
+}

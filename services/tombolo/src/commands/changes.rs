@@ -1,0 +1,123 @@
+//! `tombolo changes` prints the change feed; with `-o json`, one entry per line.
+//!
+//! It asks for one page after the other, each from the position of the last. With `--follow` the region holds
+//! a request until there is a change. A failed request is repeated from the same position, so no entry is
+//! missed.
+
+use std::thread;
+use std::time::Duration;
+
+use serde::Deserialize;
+use serde_json::value::RawValue;
+
+use super::CommandContext;
+use super::item_row::{ListedItem, ValueLength};
+use crate::cli::{Changes, Format};
+use crate::client::{ProblemReply, Resource, RestCall, RestReply};
+use crate::failure::CliError;
+use crate::output::{Grid, plain, print_note};
+
+/// The number of entries per request.
+const PAGE_ENTRIES: u64 = 1_000;
+/// The time that a request waits for a change.
+const WAIT_MS: &str = "10000";
+/// The delay before a failed request is repeated.
+const PAUSE: Duration = Duration::from_secs(1);
+
+#[derive(Deserialize)]
+struct Page<'a> {
+    #[serde(borrow)]
+    changes: Vec<&'a RawValue>,
+    next: String,
+    /// True if the page ends before the present.
+    #[serde(default)]
+    more: bool,
+}
+
+#[derive(Deserialize)]
+struct Entry {
+    table: String,
+    /// True if the table was dropped. Such an entry has no key.
+    #[serde(default)]
+    dropped: bool,
+    region: String,
+    written_at: String,
+}
+
+pub(super) fn run(cx: &mut CommandContext<'_>, arguments: &Changes) -> Result<(), CliError> {
+    let mut grid = Grid::new(["TABLE", "KEY", "WRITTEN AT", "WRITTEN IN", "VALUE"]);
+    let mut remaining = arguments.limit.unwrap_or(u64::MAX);
+    // The first request does not wait, so that it turns `now` into a position at once.
+    let first = resource(arguments, arguments.since.as_deref(), remaining);
+    let mut reply = cx.client.send(RestCall::new("GET", &cx.options.url, first))?;
+    loop {
+        let Page { changes, next, more } = reply.read()?;
+        remaining = remaining.saturating_sub(changes.len() as u64);
+        for entry in changes.into_iter().map(RawValue::get) {
+            match cx.printer.format {
+                Format::Json => cx.printer.line(entry)?,
+                Format::Table => grid.row(row(&reply, entry)?),
+            }
+        }
+        let is_last = remaining == 0 || !(more || arguments.follow);
+        if cx.printer.format == Format::Table {
+            cx.printer.grid(&mut grid)?;
+            if is_last {
+                cx.printer.line(&format!("continue with --since {}", plain(&next)))?;
+            }
+        }
+        cx.printer.flush()?;
+        if is_last {
+            return Ok(());
+        }
+        let page = resource(arguments, Some(&next), remaining);
+        reply = if arguments.follow {
+            wait_for(cx, &page.with("wait_ms", WAIT_MS))?
+        } else {
+            cx.client.send(RestCall::new("GET", &cx.options.url, page))?
+        };
+    }
+}
+
+fn resource(arguments: &Changes, since: Option<&str>, remaining: u64) -> Resource {
+    let (table, prefix) = (arguments.table.as_deref(), arguments.prefix.as_deref());
+    let mut page =
+        Resource::at("/v1/changes").with("limit", &remaining.min(PAGE_ENTRIES).to_string());
+    for (name, value) in [("table", table), ("prefix", prefix), ("since", since)] {
+        page = value.iter().fold(page, |page, value| page.with(name, value));
+    }
+    page
+}
+
+/// Repeats a request until it succeeds or is refused for good. Reports the first failure.
+fn wait_for(cx: &CommandContext<'_>, page: &Resource) -> Result<RestReply, CliError> {
+    let mut is_reported = false;
+    loop {
+        let failure = match cx.client.send(RestCall::new("GET", &cx.options.url, page.clone())) {
+            Ok(reply) => return Ok(reply),
+            Err(failure) => failure,
+        };
+        let pause = match &failure {
+            CliError::Unreachable { .. } | CliError::Unanswered { .. } => PAUSE,
+            CliError::Refused(ProblemReply { status: 429 | 502..=504, retry_after, .. }) => {
+                retry_after.unwrap_or(PAUSE).max(PAUSE)
+            }
+            _ => return Err(failure),
+        };
+        if !core::mem::replace(&mut is_reported, true) {
+            print_note(&format!("{failure}; retrying"));
+        }
+        // Nothing unparks this thread, and an early retry would do no harm.
+        thread::park_timeout(pause);
+    }
+}
+
+fn row(reply: &RestReply, entry: &str) -> Result<[String; 5], CliError> {
+    let Entry { table, dropped, region, written_at } = reply.parse(entry)?;
+    let [key, .., value] = if dropped {
+        ["-", "", "", "", "(table dropped)"].map(str::to_owned)
+    } else {
+        reply.parse::<ListedItem<'_>>(entry)?.row(ValueLength::Brief)
+    };
+    Ok([plain(&table), key, plain(&written_at), plain(&region), value])
+}

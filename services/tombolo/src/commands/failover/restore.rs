@@ -1,0 +1,109 @@
+//! `tombolo failover TABLE --restore CHANGE` repeats a void write, or a void transaction as a whole.
+//!
+//! The request has an idempotency key of its own, so a second restore changes nothing.
+
+use serde_json::value::RawValue;
+use serde_json::{Value, json};
+
+use super::{Reign, Stranded};
+use crate::cli::Format;
+use crate::client::{Resource, RestCall};
+use crate::commands::CommandContext;
+use crate::failure::CliError;
+use crate::output::plain;
+
+/// The part of a void change that concerns one item.
+struct VoidWrite<'a> {
+    table: &'a str,
+    key: &'a str,
+    method: &'static str,
+    body: Option<&'a RawValue>,
+    ttl_ms: Option<&'a Value>,
+}
+
+pub(super) fn run(cx: &mut CommandContext<'_>, reign: Reign, change: &str) -> Result<(), CliError> {
+    let (admin, mut reigns) = (cx.options.admin(), Vec::new());
+    for other in reign.group_tables.iter().filter(|table| **table != reign.table) {
+        let home = Resource::table(other).segment("home");
+        reigns.push(cx.client.send(RestCall::new("GET", &admin, home))?.read()?);
+    }
+    let table = plain(&reign.table);
+    reigns.insert(0, reign);
+    let writes = void_writes(&reigns, change).unwrap_or_default();
+    let call = match &writes[..] {
+        [] => {
+            let detail = format!(
+                "table {table} has no void write {} to restore in this region; `tombolo failover \
+                 {table}` lists them",
+                plain(change)
+            );
+            return Err(CliError::Usage { detail });
+        }
+        [VoidWrite { table, key, method, body, ttl_ms }] => {
+            let ttl = ttl_ms.map(|ttl| ("ttl_ms", ttl.to_string().replace('"', "")));
+            let item = Resource::item(table, key).with_all(ttl.as_slice());
+            let call = RestCall::new(method, &cx.options.url, item);
+            body.iter().fold(call, |call, body| call.json(body.get()))
+        }
+        _ => RestCall::new("POST", &cx.options.url, Resource::at("/v1/transactions"))
+            .json(transaction(&writes)),
+    };
+    cx.client.send(call.headers(vec![("Idempotency-Key", format!("restore-{change}"))]))?;
+    for VoidWrite { key, .. } in writes {
+        cx.printer.line(&match cx.printer.format {
+            Format::Json => json!({"key": key, "restored": change}).to_string(),
+            Format::Table => format!("{} restored", plain(key)),
+        })?;
+    }
+    Ok(())
+}
+
+/// Returns the void writes of `change`, or `None` if one of them cannot be repeated.
+fn void_writes<'a>(reigns: &'a [Reign], change: &str) -> Option<Vec<VoidWrite<'a>>> {
+    let all = reigns.iter().flat_map(|it| it.stranded.iter().map(|write| (&it.table, write)));
+    all.filter(|(_, write)| write.void && write.change == change)
+        .map(|(table, Stranded { key, method, value, ttl_ms, .. })| {
+            let method =
+                ["PUT", "PATCH", "DELETE"].into_iter().find(|it| method.as_deref() == Some(it))?;
+            Some(VoidWrite { table, key, method, body: value.as_deref(), ttl_ms: ttl_ms.as_ref() })
+        })
+        .collect()
+}
+
+fn transaction(writes: &[VoidWrite<'_>]) -> String {
+    let entry = |VoidWrite { table, key, method, body, ttl_ms }: &VoidWrite<'_>| {
+        let (operation, operand) = (method.to_lowercase(), body.map_or("true", RawValue::get));
+        let ttl = ttl_ms.map(|ttl| format!(r#","ttl_ms":{ttl}"#)).unwrap_or_default();
+        format!(r#"{{"table":{},"key":{},"{operation}":{operand}{ttl}}}"#, json!(table), json!(key))
+    };
+    format!(r#"{{"writes":[{}]}}"#, writes.iter().map(entry).collect::<Vec<_>>().join(","))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn reign(table: &str, writes: &[(&str, &str)]) -> Reign {
+        let write = |(change, rest): &(&str, &str)| {
+            format!(r#"{{"change":"{change}","void":true,"written_in":"","written_at":"",{rest}}}"#)
+        };
+        let stranded = writes.iter().map(write).collect::<Vec<_>>().join(",");
+        let rest = r#""home":"","epoch":1,"state":"","deposed":[],"stranded_complete":true"#;
+        serde_json::from_str(&format!(r#"{{"table":"{table}","stranded":[{stranded}],{rest}}}"#))
+            .unwrap()
+    }
+
+    #[test]
+    fn a_void_transaction_is_repeated_whole_or_not_at_all() {
+        let put = r#""key":"x","method":"PUT","value":1.50,"ttl_ms":9"#;
+        let reigns = [
+            reign("a", &[("1", put), ("2", put)]),
+            reign("b", &[("1", r#""key":"y","method":"DELETE""#), ("2", r#""key":"z""#)]),
+        ];
+        assert_eq!(
+            transaction(&void_writes(&reigns, "1").unwrap()),
+            r#"{"writes":[{"table":"a","key":"x","put":1.50,"ttl_ms":9},{"table":"b","key":"y","delete":true}]}"#
+        );
+        assert!(void_writes(&reigns, "2").is_none());
+    }
+}

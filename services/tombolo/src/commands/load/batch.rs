@@ -1,0 +1,171 @@
+//! Writes the items of a batch with one request, and counts each outcome.
+//!
+//! Only the entries that found the region overloaded are repeated. A batch that is refused as a whole has
+//! written nothing. It is halved until the refusal names one item, so a region's limits need not be known.
+//! Single items, siblings, and all items for a release without batches go to the [`Writer`].
+
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use serde::Deserialize;
+
+use super::progress::LoadProgress;
+use super::retry::with_retries;
+use super::writer::{ItemOutcome, WriteMode, Writer};
+use crate::cli::TimeToLive;
+use crate::client::{ProblemReply, Resource, RestCall};
+use crate::failure::CliError;
+use crate::files::{FileItem, ItemContent, push_quoted};
+
+/// The length of an entry without its table, key and value, rounded up.
+const ENTRY_OVERHEAD_BYTES: usize = 96;
+
+/// The writer that all threads of a load share.
+#[derive(Debug)]
+pub(super) struct BatchWriter<'a> {
+    single: Writer<'a>,
+    progress: &'a LoadProgress,
+    takes_batches: AtomicBool,
+}
+
+#[derive(Deserialize)]
+struct EntryResult {
+    status: u16,
+}
+
+impl<'a> BatchWriter<'a> {
+    pub(super) fn new(single: Writer<'a>, progress: &'a LoadProgress) -> Self {
+        // The regions agree on each global claim alone.
+        let takes_batches = AtomicBool::new(!single.arguments.writing.global);
+        Self { single, progress, takes_batches }
+    }
+
+    /// Writes `items`, whose keys differ.
+    pub(super) fn write(&self, mut items: Vec<FileItem>) {
+        let has_siblings = |item: &mut FileItem| matches!(item.content, ItemContent::Siblings(_));
+        items.extract_if(.., has_siblings).for_each(|item| self.write_single(&item));
+        if items.len() < 2
+            || self.progress.is_stopped()
+            || !self.takes_batches.load(Ordering::Relaxed)
+        {
+            return items.iter().for_each(|item| self.write_single(item));
+        }
+        let wait = |pause| self.progress.continues_after(pause);
+        let Err(failure) = with_retries(|| self.attempt(&mut items), wait) else { return };
+        match &failure {
+            CliError::Refused(problem) if problem.is_of_older_release() => {
+                self.takes_batches.store(false, Ordering::Relaxed);
+                self.write(items);
+            }
+            CliError::Refused(problem) if problem.is_final() => {
+                let second = items.split_off(items.len() / 2);
+                self.write(items);
+                self.write(second);
+            }
+            _ => {
+                let mut places = items.iter().map(|item| item.at);
+                places.next().inspect(|first| self.progress.failed(*first, &failure));
+                places.for_each(|at| self.progress.count_abandoned(at));
+            }
+        }
+    }
+
+    fn write_single(&self, item: &FileItem) {
+        if self.progress.is_stopped() {
+            return self.progress.count_abandoned(item.at);
+        }
+        match with_retries(|| self.single.write(item), |pause| self.progress.continues_after(pause))
+        {
+            Ok(outcome) => self.progress.wrote(item, outcome),
+            Err(failure) => self.progress.failed(item.at, &failure),
+        }
+    }
+
+    /// Sends `items` once, and removes those whose outcome it has counted. Fails if any remain.
+    fn attempt(&self, items: &mut Vec<FileItem>) -> Result<(), CliError> {
+        self.skip_redundant(items)?;
+        let body = self.body(items);
+        if items.is_empty() {
+            return Ok(());
+        }
+        let Writer { client, url, arguments, .. } = self.single;
+        let resource = Resource::at("/v1/batch").with_all(&arguments.writing.parameters());
+        let reply = client.send(RestCall::new("POST", url, resource).json(body))?;
+        let results = reply.items(items.len())?.into_iter().map(|result| {
+            let EntryResult { status } = reply.parse(result.get())?;
+            Ok((status, result.get()))
+        });
+        let results = results.collect::<Result<Vec<_>, CliError>>()?;
+        let mut remaining = Ok(());
+        for (item, (status, result)) in core::mem::take(items).into_iter().zip(results) {
+            let problem = || CliError::Refused(ProblemReply::read(status, result.into()));
+            match self.single.mode.outcome(status) {
+                Some(outcome) => self.progress.wrote(&item, outcome),
+                None if matches!(status, 429 | 503) => {
+                    remaining = remaining.and_then(|()| Err(problem()));
+                    items.push(item);
+                }
+                None => self.progress.failed(item.at, &problem()),
+            }
+        }
+        remaining
+    }
+
+    /// Removes and counts the items that would lose against the current values.
+    fn skip_redundant(&self, items: &mut Vec<FileItem>) -> Result<(), CliError> {
+        let Writer { client, url, arguments, mode, .. } = self.single;
+        if !matches!(mode, WriteMode::Exceed(_)) {
+            return Ok(());
+        }
+        let keys = items.iter().map(|item| item.key.as_str());
+        let reply = client.send(RestCall::read_items(url, &arguments.table, keys, &[]))?;
+        let current = reply.items(items.len())?.into_iter().map(|item| reply.parse(item.get()));
+        let mut current = current.collect::<Result<Vec<_>, _>>()?.into_iter();
+        items.retain(|item| {
+            let is_redundant =
+                current.next().flatten().is_some_and(|current| mode.prefers(&current, item));
+            if is_redundant {
+                self.progress.wrote(item, ItemOutcome::Skipped);
+            }
+            !is_redundant
+        });
+        Ok(())
+    }
+
+    /// Builds the request from the items' own text. Removes and counts the items that have expired.
+    fn body(&self, items: &mut Vec<FileItem>) -> String {
+        let Writer { arguments, mode, .. } = self.single;
+        let mut head = String::from("{\"table\":");
+        push_quoted(&mut head, &arguments.table);
+        if mode.keeps_the_first() || arguments.writing.if_absent {
+            head.push_str(",\"if_none_match\":\"*\"");
+        }
+        head.push_str(",\"key\":");
+        let (open, close) = match mode {
+            WriteMode::CreateCounter => (",\"patch\":{\"increment\":", "}"),
+            _ => (",\"put\":", ""),
+        };
+        let value = |item: &FileItem| item.content.values()[0].as_str().len();
+        let bytes = items.iter().map(|item| item.key.len() + value(item) + ENTRY_OVERHEAD_BYTES);
+        let mut body =
+            String::with_capacity(bytes.sum::<usize>() + items.len() * arguments.table.len());
+        body.push_str("{\"writes\":[");
+        let mut separator = "";
+        items.retain(|item| {
+            let Ok(ttl) = self.single.ttl(item) else {
+                self.progress.wrote(item, ItemOutcome::Expired);
+                return false;
+            };
+            body.extend([core::mem::replace(&mut separator, ","), &head]);
+            push_quoted(&mut body, &item.key);
+            body.extend([open, item.content.values()[0].as_str(), close]);
+            match ttl {
+                None => {}
+                Some(TimeToLive::Unlimited) => body.push_str(",\"ttl_ms\":\"none\""),
+                Some(TimeToLive::Millis(ms)) => body.extend([",\"ttl_ms\":", &ms.to_string()]),
+            }
+            body.push('}');
+            true
+        });
+        body + "]}"
+    }
+}

@@ -1,0 +1,131 @@
+//! A table's fields, default time to live and indexes: from options to JSON, and from JSON to text.
+
+use serde::Deserialize;
+use serde_json::{Map, Value, json};
+
+use super::Definition;
+use crate::cli::SchemaArgs;
+use crate::client::RestReply;
+use crate::failure::CliError;
+use crate::output::{Grid, Printer, plain};
+
+/// A declared field of a document.
+#[derive(Debug, Default, Deserialize)]
+#[serde(default)]
+pub(super) struct Field {
+    r#type: String,
+    resolver: String,
+}
+
+#[derive(Debug, Deserialize)]
+pub(super) struct Index {
+    fields: Vec<String>,
+}
+
+#[derive(Deserialize)]
+struct ProgressList {
+    indexes: Vec<Progress>,
+}
+
+#[derive(Deserialize)]
+struct Progress {
+    name: String,
+    fields: Vec<String>,
+    state: String,
+    items_done: Option<u64>,
+    items_total: Option<u64>,
+}
+
+/// The members of a definition or an alteration that the options name.
+pub(super) fn from_options(
+    options: &SchemaArgs,
+    dropped_indexes: &[String],
+) -> Result<Map<String, Value>, CliError> {
+    let added = options.indexes.iter().map(|(name, fields)| (name, json!({"fields": fields})));
+    let mut indexes = Map::new();
+    for (name, index) in added.chain(dropped_indexes.iter().map(|name| (name, Value::Null))) {
+        if indexes.insert(name.clone(), index).is_some() {
+            return Err(CliError::Usage { detail: format!("the index {name:?} is named twice") });
+        }
+    }
+    let ttl = options.ttl.map(|ttl| ("ttl_ms".to_owned(), ttl.millis().into()));
+    let indexes = (!indexes.is_empty()).then(|| ("indexes".to_owned(), indexes.into()));
+    Ok(ttl.into_iter().chain(indexes).collect())
+}
+
+/// Prints the declared fields and the indexes of `table`, each after an empty line, if it has any.
+pub(super) fn print(
+    printer: &mut Printer,
+    table: &Definition,
+    progress: Option<&RestReply>,
+) -> Result<(), CliError> {
+    if let Some(fields) = table.fields.as_ref().filter(|fields| !fields.is_empty()) {
+        let mut grid = Grid::new(["FIELD", "TYPE", "RESOLVER"]).optional("RESOLVER");
+        for (pointer, Field { r#type, resolver }) in fields {
+            grid.row([pointer, r#type, resolver].map(|cell| plain(cell)));
+        }
+        printer.line("")?;
+        printer.grid(&mut grid)?;
+    }
+    if table.indexes.is_empty() {
+        return Ok(());
+    }
+    printer.line("")?;
+    if let Some(progress) = progress {
+        return print_progress(printer, progress);
+    }
+    let mut grid = Grid::new(["INDEX", "FIELDS"]);
+    for (name, Index { fields }) in &table.indexes {
+        grid.row([plain(name), plain(&fields.join(","))]);
+    }
+    Ok(printer.grid(&mut grid)?)
+}
+
+/// Prints a region's list of indexes.
+pub(super) fn print_progress(printer: &mut Printer, reply: &RestReply) -> Result<(), CliError> {
+    let mut grid = Grid::new(["INDEX", "FIELDS", "STATE", "PROGRESS"]).optional("PROGRESS");
+    for index in reply.read::<ProgressList>()?.indexes {
+        grid.row(index.row());
+    }
+    Ok(printer.grid(&mut grid)?)
+}
+
+impl Progress {
+    fn row(&self) -> [String; 4] {
+        let progress = match (self.items_done.filter(|_| self.state != "ready"), self.items_total) {
+            (None, _) => String::new(),
+            (Some(done), None) => format!("{done} items"),
+            (Some(done), Some(total)) => format!("{done} of {total} items"),
+        };
+        [plain(&self.name), plain(&self.fields.join(",")), plain(&self.state), progress]
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::cli::TimeToLive;
+
+    #[test]
+    fn an_alteration_adds_and_drops_indexes_and_removes_the_default() {
+        let indexes = vec![("new".to_owned(), vec!["/a".to_owned()])];
+        let options = SchemaArgs { ttl: Some(TimeToLive::Unlimited), indexes };
+        let body = from_options(&options, &["old".to_owned()]).unwrap();
+        let expected = json!({"ttl_ms": null, "indexes": {"new": {"fields": ["/a"]}, "old": null}});
+        assert_eq!(Value::from(body), expected);
+        assert_eq!(from_options(&options, &["new".to_owned()]).unwrap_err().code(), 2);
+    }
+
+    #[test]
+    fn only_an_unfinished_index_shows_its_progress() {
+        let progress = |state: &str, total: Option<u64>| {
+            let index = json!({
+                "name": "i", "fields": [], "state": state, "items_done": 3, "items_total": total
+            });
+            serde_json::from_value::<Progress>(index).unwrap().row()[3].clone()
+        };
+        assert_eq!(progress("building", Some(9)), "3 of 9 items");
+        assert_eq!(progress("building", None), "3 items");
+        assert_eq!(progress("ready", Some(3)), "");
+    }
+}

@@ -1,0 +1,41 @@
+//! `tombolo transact` writes several items as one change. The region checks the entries.
+
+use serde::Deserialize;
+
+use super::CommandContext;
+use super::value::{self, ValueKind};
+use crate::cli::{Format, Transact};
+use crate::client::{Resource, RestCall};
+use crate::failure::CliError;
+use crate::output::{Grid, plain};
+
+#[derive(Deserialize)]
+struct Committed {
+    results: Vec<Written>,
+}
+
+#[derive(Deserialize)]
+struct Written {
+    key: String,
+    /// A checked item that does not exist has none.
+    version: Option<String>,
+}
+
+pub(super) fn run(cx: &mut CommandContext<'_>, arguments: &Transact) -> Result<(), CliError> {
+    let mut body = value::read(&arguments.writes, ValueKind::Structure)?;
+    if body.trim_ascii_start().starts_with(b"[") {
+        body = [b"{\"writes\":", &body[..], b"}"].concat();
+    }
+    let resource = Resource::at("/v1/transactions").with_all(&arguments.concern.parameters());
+    let call =
+        RestCall::new("POST", &cx.options.url, resource).headers(arguments.concern.headers());
+    let reply = cx.client.send(call.json(body))?;
+    if cx.printer.format == Format::Json {
+        return Ok(cx.printer.line(&reply.body)?);
+    }
+    let mut grid = Grid::new(["KEY", "VERSION"]);
+    for Written { key, version } in reply.read::<Committed>()?.results {
+        grid.row([plain(&key), plain(version.as_deref().unwrap_or("-"))]);
+    }
+    Ok(cx.printer.grid(&mut grid)?)
+}

@@ -1,0 +1,118 @@
+//! Items expire in every region, start anew when they are written again, and give their space back.
+
+use std::time::Duration;
+
+use serde_json::{Value, json};
+
+use crate::support::{Cluster, Distance, Region, eventually, item};
+
+const HOUR_MS: u64 = 3_600_000;
+
+fn write(region: &Region, method: &str, target: &str, body: &Value) -> Value {
+    let reply = region.call(method, &format!("/v1/tables/{target}"), Some(body));
+    assert!(matches!(reply.status, 200 | 201), "{}", reply.text());
+    reply.body
+}
+
+fn deadline(region: &Region, table: &str, key: &str) -> Value {
+    region.call("GET", &item(table, key), None).expect(200)["expires_at"].clone()
+}
+
+fn keys(region: &Region, table: &str) -> Vec<Value> {
+    let page = region.call("GET", &format!("/v1/tables/{table}/items"), None).expect(200);
+    page["items"].as_array().unwrap().iter().map(|item| item["key"].clone()).collect()
+}
+
+#[test]
+fn deadlines_replicate_merge_and_survive_a_restart() {
+    let mut cluster = Cluster::start();
+    let [a, b, c] = cluster.all();
+    write(a, "PUT", "hits", &json!({"type": "counter", "ttl_ms": HOUR_MS}));
+    let one = json!({"increment": 1});
+    let first = write(a, "PATCH", "hits/items/kept", &one)["expires_at"].clone();
+    cluster.converge();
+    assert_eq!(write(b, "PATCH", "hits/items/kept", &one)["expires_at"], first);
+
+    for peer in ["b", "c"] {
+        a.control_link(peer, "pause");
+    }
+    let later = write(a, "PATCH", &format!("hits/items/both?ttl_ms={}", 2 * HOUR_MS), &one);
+    write(b, "PATCH", "hits/items/both", &one);
+    write(c, "PATCH", "hits/items/forever?ttl_ms=none", &one);
+    write(c, "PATCH", "hits/items/brief?ttl_ms=1", &json!({"increment": 7}));
+    for peer in ["b", "c"] {
+        a.control_link(peer, "resume");
+    }
+    cluster.converge();
+    cluster.at_mut("b").kill();
+    cluster.at_mut("b").start();
+    for region in cluster.all() {
+        let deadlines = ["kept", "both", "forever"].map(|key| deadline(region, "hits", key));
+        assert_eq!(deadlines, [first.clone(), later["expires_at"].clone(), Value::Null]);
+        eventually("the item expires", || keys(region, "hits") == ["both", "forever", "kept"]);
+        region.call("DELETE", &item("hits", "brief"), None).expect(404);
+    }
+    let absent = [("If-None-Match", "*")];
+    let anew = cluster.at("b").client().send(
+        "PATCH",
+        &item("hits", "brief"),
+        &absent,
+        br#"{"increment":1}"#,
+    );
+    assert_eq!(anew.unwrap().body["value"], 1);
+    cluster.converge();
+    assert!(cluster.all().iter().all(|region| region.value("hits", "brief") == 1));
+}
+
+#[test]
+fn idle_regions_collect_expired_items_and_stay_identical() {
+    let cluster = Cluster::start_with(Distance::None, &|settings| {
+        settings.items.removals_forgotten_every = Duration::from_millis(100);
+    });
+    let [a, b, _] = cluster.all();
+    let home = json!({"mode": "leader_follower", "home": "a", "acks": "semi_sync"});
+    write(a, "PUT", "logins", &json!({"type": "register", "ttl_ms": 1}));
+    write(a, "PUT", "leases", &json!({"type": "register", "ttl_ms": 1, "strategy": home}));
+    for nth in 0..20 {
+        write(b, "PUT", &format!("logins/items/{nth}"), &json!(nth));
+    }
+    write(b, "PUT", "leases/items/one", &json!(1));
+    write(b, "PUT", "logins/items/stays?ttl_ms=none", &json!(1));
+    for region in cluster.all() {
+        eventually("expired items are collected", || {
+            region.metric("tombolo_items_forgotten_total") >= 20.0
+        });
+    }
+    write(b, "PUT", "logins/items/0?ttl_ms=none", &json!("anew"));
+    write(b, "PUT", "leases/items/one?ttl_ms=none", &json!("anew"));
+    cluster.converge();
+    for region in cluster.all() {
+        assert_eq!(
+            (keys(region, "logins"), keys(region, "leases")),
+            (vec![json!("0"), json!("stays")], vec![json!("one")])
+        );
+    }
+    let verified = a.call_admin("POST", "/v1/verify").expect(200);
+    for peer in verified["regions"].as_array().unwrap() {
+        assert_eq!(
+            (&peer["identical"], &peer["repaired_items"]),
+            (&json!(true), &json!(0)),
+            "{verified}"
+        );
+    }
+}
+
+#[test]
+fn a_region_whose_clock_is_disputed_expires_items_by_its_peers() {
+    let cluster = Cluster::start_with(Distance::None, &|settings| {
+        settings.clock.offset_ms =
+            if settings.region.name.as_str() == "c" { 86_400_000 } else { 0 };
+    });
+    let [a, _, c] = cluster.all();
+    write(a, "PUT", "logins", &json!({"type": "register", "ttl_ms": HOUR_MS}));
+    write(a, "PUT", "logins/items/hour", &json!(1));
+    eventually("c goes by its peers' clocks", || c.value("logins", "hour") == 1);
+    write(c, "PUT", "logins/items/brief?ttl_ms=1", &json!(1));
+    cluster.converge();
+    eventually("c's deadline is by their clocks too", || keys(a, "logins") == ["hour"]);
+}

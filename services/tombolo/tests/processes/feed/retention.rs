@@ -1,0 +1,89 @@
+//! A region keeps its journal for the feed within the settings, and says when a position lies before it.
+
+use std::time::Duration;
+
+use serde_json::json;
+use tombolo_topology::Settings;
+
+use super::{alone, ask, assert_refused, members};
+use crate::state_transfer::{cluster_without_c, has_caught_up, reconnect, write_many};
+use crate::support::{Consumer, Distance, Region, eventually};
+
+const SEGMENT_BYTES: u32 = 256 << 10;
+
+/// Makes segments small, and moves their changes to the state file soon.
+fn small_segments(settings: &mut Settings) {
+    settings.http.value_bytes_max = 16 << 10;
+    settings.leader.group_bytes_max = 128 << 10;
+    settings.journal.segment_bytes = SEGMENT_BYTES.into();
+    settings.overlay.replay_bytes = 128 << 10;
+    settings.overlay.sealed_layers_max = 64;
+}
+
+/// Fills about five segments, and returns the `table/key` of each write.
+fn write(region: &Region, round: usize) -> Vec<String> {
+    let put = |nth| {
+        let key = format!("{round}-{nth}");
+        region.put("notes", &key, "v".repeat(12_000));
+        format!("notes/{key}")
+    };
+    (0..100).map(put).collect()
+}
+
+fn keeps_at_most(region: &Region, segments: u32) -> bool {
+    region.metric("tombolo_journal_kept_bytes") <= f64::from(segments * SEGMENT_BYTES)
+}
+
+#[test]
+fn the_feed_keeps_changes_over_a_restart_up_to_its_size() {
+    let mut cluster = alone(&|settings| {
+        small_segments(settings);
+        settings.changes.bytes_max = (8 * SEGMENT_BYTES).into();
+    });
+    let a = cluster.at_mut("a");
+    let (mut early, mut late) = (Consumer::from_now(a), Consumer::from_now(a));
+    let first = write(a, 0);
+    assert_eq!(late.catch_up(a, "limit=7"), first);
+    let second = write(a, 1);
+    eventually("the oldest segments are released", || keeps_at_most(a, 8));
+    a.stop();
+    a.start();
+    eventually("the restart has released them too", || keeps_at_most(a, 8));
+
+    assert_eq!(late.catch_up(a, "limit=7"), second);
+    assert_refused(a, &format!("since={}", early.position), 410, "position_expired");
+    assert!(a.metric("tombolo_feed_positions_expired_total") > 0.5);
+    early.position.clear();
+    let oldest = early.catch_up(a, "");
+    assert!(oldest.len() > 100 && [first, second].concat().ends_with(&oldest), "{oldest:?}");
+}
+
+#[test]
+fn the_feed_keeps_no_changes_past_their_time() {
+    let cluster = alone(&|settings| {
+        small_segments(settings);
+        settings.changes.retention = Duration::from_secs(1);
+    });
+    let a = cluster.at("a");
+    let consumer = Consumer::from_now(a);
+    write(a, 0);
+    eventually("the old segments are released", || keeps_at_most(a, 2));
+    assert_refused(a, &format!("since={}", consumer.position), 410, "position_expired");
+}
+
+#[test]
+fn a_state_transfer_ends_the_positions_before_it() {
+    let cluster = cluster_without_c(Distance::None);
+    let [a, _, c] = cluster.all();
+    let before = Consumer::from_now(c);
+    write_many(a, 1);
+    reconnect(&cluster);
+    eventually("c has copied the state", || has_caught_up(c));
+    cluster.converge();
+    assert_refused(c, &format!("since={}", before.position), 410, "position_expired");
+
+    let mut after = Consumer::from_now(a);
+    c.put("notes", "later", 1);
+    assert_eq!(after.catch_up(c, ""), ["notes/later"]);
+    assert_eq!(members(&ask(c, "prefix=later").expect(200), "key"), json!(["later"]));
+}

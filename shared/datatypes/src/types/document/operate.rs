@@ -1,0 +1,234 @@
+//! An operation walks the document along the table's declarations, and writes the fields that it changes.
+
+use std::collections::BTreeSet;
+
+use super::draft::{Draft, Target};
+use super::edit::Edit;
+use super::field::Field;
+use super::{DocumentDelta, FieldKind, NEUTRAL, Step};
+use crate::fields::{Declaration, FieldType};
+use crate::json::{members, string};
+use crate::types::counter::{parse_integer, stays_in_range};
+use crate::types::set::scalars;
+use crate::{DataType, Element, JsonText, Operation, OperationError, Path};
+
+/// The declarations that match a field, or a field beneath it.
+struct Declared<'a> {
+    matching: Vec<&'a Declaration>,
+    depth: usize,
+}
+
+impl Declared<'_> {
+    fn member(&self, name: &str) -> Self {
+        let matching = self.matching.iter().copied().filter(|it| {
+            it.names.get(self.depth).is_some_and(|it| it.as_deref().is_none_or(|it| it == name))
+        });
+        Self { matching: matching.collect(), depth: self.depth + 1 }
+    }
+
+    fn field_type(&self) -> Option<FieldType> {
+        self.matching.iter().find(|it| it.names.len() == self.depth).map(|it| it.field_type)
+    }
+}
+
+type Drafted = Result<(), OperationError>;
+
+impl<'a> Draft<'a> {
+    pub(super) fn operate(
+        mut self,
+        operation: &Operation,
+    ) -> Result<DocumentDelta, OperationError> {
+        let matching = self.basis.fields.declarations().iter().collect();
+        let declared = Declared { matching, depth: 0 };
+        let mut top = self.top();
+        let value = top.field.value();
+        let is_neutral = matches!(operation, Operation::Patch(it) if it.as_str() == NEUTRAL);
+        // Rival claims must not merge. Each deletes the document first, so the latest wins whole.
+        if self.basis.is_claim && (value.is_none() || is_neutral) {
+            top = self.renew();
+            if let Some(value) = value {
+                self.put(&top, &declared, value.to_json().as_str())?;
+                return self.finish(true);
+            }
+        }
+        match operation {
+            Operation::Put(value) if value.as_str().starts_with('{') => {
+                self.close_conflicts();
+                self.put(&top, &declared, value.as_str())?;
+            }
+            Operation::Put(_) => {
+                return Err(OperationError::WrongValue { data_type: DataType::Document });
+            }
+            Operation::Patch(patch) => self.edit(&top, &declared, &Edit::parse(patch.as_str())?)?,
+            Operation::Delete if value.is_none() => return Err(OperationError::NoSuchItem),
+            Operation::Delete => self.delete(&top.field.path),
+            Operation::Settle(settlement) => self.restore(settlement)?,
+            Operation::Increment(_)
+            | Operation::Elements { .. }
+            | Operation::Switch(_)
+            | Operation::Check => return Err(operation.unsupported_by(DataType::Document)),
+        }
+        self.finish(*operation != Operation::Delete)
+    }
+
+    /// Writes the parts of `value` that differ from the field, and removes those that it lacks.
+    fn put(&mut self, target: &Target<'a>, declared: &Declared<'_>, value: &str) -> Drafted {
+        let field = &target.field;
+        let wrong =
+            |expected| OperationError::WrongFieldValue { pointer: named(&field.path), expected };
+        let text = || JsonText::from_checked(value);
+        let kind = match (declared.field_type(), members(value)) {
+            (None, Some(members)) => {
+                let (object, mut listed) = (self.open(target, FieldKind::Object), BTreeSet::new());
+                for (name, value) in members {
+                    let member = self.child(&object, field.path.member(&name))?;
+                    self.put(&member, &declared.member(&name), value)?;
+                    listed.insert(name);
+                }
+                return self.unset_children(&object, |step| {
+                    matches!(step, Step::Member(name) if string(name).is_some_and(|it| listed.contains(&it)))
+                });
+            }
+            (Some(FieldType::Counter), _) => {
+                let to = parse_integer("put", value)
+                    .map_err(|_| wrong("an integer within ±(2^53 - 1)"))?;
+                let by = i128::from(to).saturating_sub(field.sum());
+                return if by == 0 && field.exists() { Ok(()) } else { self.increment(target, by) };
+            }
+            (Some(FieldType::Set), _) => {
+                let listed = scalars(&text()).ok_or_else(|| wrong("an array of scalars"))?;
+                return self.put_elements(target, &Element::distinct(listed));
+            }
+            (Some(FieldType::Max), _) => FieldKind::Max(text()),
+            (Some(FieldType::Min), _) => FieldKind::Min(text()),
+            (None | Some(FieldType::Register), _) => FieldKind::Value(text()),
+        };
+        if field.is(&FieldKind::Object) {
+            self.delete(&field.path);
+        }
+        if !field.is(&kind) {
+            self.write(target, kind);
+        }
+        Ok(())
+    }
+
+    fn edit(&mut self, target: &Target<'a>, declared: &Declared<'_>, edit: &Edit<'_>) -> Drafted {
+        let field = &target.field;
+        let wrong = |cause| OperationError::WrongField { pointer: named(&field.path), cause };
+        let text = field.kind().and_then(FieldKind::text).map(JsonText::as_str);
+        match (edit, declared.field_type()) {
+            (Edit::Put(value), _) => self.put(target, declared, value),
+            (Edit::Unset, _) => {
+                self.unset(target);
+                Ok(())
+            }
+            (Edit::Increment(by), Some(FieldType::Counter)) => self.increment(target, (*by).into()),
+            (Edit::Increment(_), _) => Err(wrong("is not declared as a counter")),
+            (Edit::Elements { added, removed }, Some(FieldType::Set)) => {
+                let set = self.open_for(target, edit, FieldKind::Set);
+                for element in removed.iter().flat_map(|it| field.spellings(it)) {
+                    let element = self.child(&set, element)?;
+                    self.unset(&element);
+                }
+                added.iter().try_for_each(|element| self.add(&set, element))
+            }
+            (Edit::Elements { .. }, _) => Err(wrong("is not declared as a set")),
+            (Edit::Members { is_merge: false, .. }, None) if text.is_some() => {
+                Err(wrong("is not an object"))
+            }
+            (Edit::Members { members, .. }, None) => {
+                let object = self.open_for(target, edit, FieldKind::Object);
+                members.iter().try_for_each(|(name, edit)| {
+                    let member = self.child(&object, field.path.member(name))?;
+                    self.edit(&member, &declared.member(name), edit)
+                })
+            }
+            (Edit::Members { .. }, Some(FieldType::Counter | FieldType::Set)) => {
+                Err(wrong("is not an object"))
+            }
+            (Edit::Members { .. }, Some(FieldType::Register | FieldType::Max | FieldType::Min)) => {
+                let after = edit.apply_to(text).map_err(|()| wrong("is declared as a register"))?;
+                after.map_or(Ok(()), |after| self.put(target, declared, &after))
+            }
+        }
+    }
+
+    fn open_for(&mut self, target: &Target<'a>, edit: &Edit<'_>, kind: FieldKind) -> Target<'a> {
+        if edit.creates() { self.open(target, kind) } else { self.enter(target) }
+    }
+
+    fn unset(&mut self, target: &Target<'a>) {
+        let field = &target.field;
+        let needs_deletion = field.kind().is_some_and(FieldKind::needs_deletion);
+        if needs_deletion {
+            self.delete(&field.path);
+        }
+        // An undeclared field may concurrently take a plain value, which then competes with the removal.
+        if field.exists() && (!needs_deletion || field.is(&FieldKind::Object)) {
+            self.write(target, FieldKind::Removal);
+        }
+    }
+
+    /// Removes the members or elements of an open container, except those that `stay`.
+    fn unset_children(&mut self, open: &Target<'a>, stays: impl Fn(Step<'_>) -> bool) -> Drafted {
+        let path = &open.field.path;
+        for child in open.field.children().filter(|it| !path.step_to(&it.path).is_some_and(&stays))
+        {
+            let child = self.child(open, child.path)?;
+            self.unset(&child);
+        }
+        Ok(())
+    }
+
+    fn increment(&mut self, target: &Target<'a>, by: i128) -> Drafted {
+        if !stays_in_range(target.field.sum(), by) {
+            return Err(OperationError::FieldOverflow { pointer: named(&target.field.path) });
+        }
+        let counter = self.open(target, FieldKind::Counter);
+        let shares = self.child(&counter, counter.field.path.shares())?;
+        let own = shares.field.visible().filter(|it| it.dot.replica == self.author).last();
+        let total = own.map_or(0, |own| own.value.kind.total()).saturating_add(by);
+        let replaced = own.map(|own| own.dot).into_iter().collect();
+        self.write_over(&shares, FieldKind::Share { total, by }, replaced);
+        Ok(())
+    }
+
+    fn put_elements(&mut self, target: &Target<'a>, listed: &BTreeSet<Element>) -> Drafted {
+        let set = self.open(target, FieldKind::Set);
+        for element in listed.iter().filter(|it| target.field.spellings(it).is_empty()) {
+            self.add(&set, element)?;
+        }
+        self.unset_children(&set, |step| {
+            matches!(step, Step::Element(it) if Element::from_checked(it).find_same(listed).is_some())
+        })
+    }
+
+    /// Adds an element, present or not, so that it wins against a concurrent removal.
+    fn add(&mut self, set: &Target<'a>, element: &Element) -> Drafted {
+        let known = set.field.spellings(element).into_iter().next();
+        let target =
+            self.child(set, known.unwrap_or_else(|| set.field.path.element(element.text())))?;
+        let text = target.field.kind().and_then(FieldKind::text).unwrap_or(element.text());
+        self.write(&target, FieldKind::Element(text.clone()));
+        Ok(())
+    }
+}
+
+impl Field<'_> {
+    /// Returns the paths at which this set has `element`. A number may have several spellings.
+    fn spellings(&self, element: &Element) -> Vec<Path> {
+        if !self.is(&FieldKind::Set) {
+            return Vec::new();
+        }
+        let (path, cells) = (self.path.element(element.text()), &self.tree.cells);
+        let is_same = |other: &&Path| matches!(self.path.step_to(other), Some(Step::Element(it)) if element.is_same(&Element::from_checked(it)));
+        let before = cells.range(..path.clone()).rev().map(|(path, _)| path).take_while(is_same);
+        let after = cells.range(path..).map(|(path, _)| path).take_while(is_same);
+        before.chain(after).filter(|path| self.child((*path).clone()).exists()).cloned().collect()
+    }
+}
+
+/// Returns the start of a field's pointer, for a message.
+fn named(path: &Path) -> String {
+    path.pointer().chars().take(200).collect()
+}

@@ -1,0 +1,199 @@
+//! This module encodes the writes of a forwarded request: their operations, conditions and options.
+
+use serde::{Deserialize, Serialize};
+use tombolo_causality::Dot;
+use tombolo_datatypes::{Element, Operation, SettleAction, Settlement};
+use tombolo_replication::SpanContext;
+use tombolo_replication::idempotency::{
+    IdempotencyKeyHash, IdempotentRequest, RequestHash, RequestIdentity,
+};
+use tombolo_replication::leader::Condition;
+use tombolo_replication::request::{Guarantees, ItemWrite, Returns, Ttl, WriteOptions};
+
+use super::{decode_key, decode_returns};
+use crate::envelope::collect_exact;
+use crate::limits::ITEMS_MAX;
+use crate::rules::at_most;
+use crate::types::{decode_element, decode_json, decode_path};
+use crate::vector::{VectorV1, decode_vector, encode_vector};
+use crate::{DecodeError, EncodeError};
+
+const WRITES: &str = "writes of a request";
+
+/// Table, key, operation, condition and lifetime.
+type WriteV1<'a> = (&'a str, &'a str, OperationV1<'a>, Option<ConditionV1>, Option<Option<u64>>);
+
+/// The hashes of key and request, and the key of earlier releases.
+type IdentityV1 = ([u8; 16], [u8; 16], Option<[u8; 16]>);
+
+#[derive(Serialize, Deserialize)]
+pub(super) struct WritesV1<'a> {
+    #[serde(borrow)]
+    writes: Vec<WriteV1<'a>>,
+    identity: Option<IdentityV1>,
+    returns_value: bool,
+    span: Option<([u8; 16], [u8; 8])>,
+}
+
+#[derive(Serialize, Deserialize)]
+pub(super) enum ConditionV1 {
+    Absent,
+    Present,
+    Versions(Vec<VectorV1>),
+}
+
+#[derive(Serialize, Deserialize)]
+enum OperationV1<'a> {
+    Put(&'a str),
+    Delete,
+    Settle(Option<&'a str>, Dot, ActionV1),
+    Increment(i64),
+    Elements(Vec<&'a str>, Vec<&'a str>),
+    Switch(bool),
+    Patch(&'a str),
+    Check,
+}
+
+#[derive(Serialize, Deserialize)]
+enum ActionV1 {
+    Restore,
+    Dismiss,
+    Undo,
+}
+
+pub(super) fn encode_writes<'a>(
+    writes: &'a [ItemWrite],
+    options: &WriteOptions,
+) -> Result<WritesV1<'a>, EncodeError> {
+    at_most(WRITES, writes.len(), ITEMS_MAX)?;
+    let writes = writes.iter().map(|ItemWrite { table, key, operation, condition, ttl }| {
+        let ttl = match *ttl {
+            Ttl::Unnamed => None,
+            Ttl::Never => Some(None),
+            Ttl::After(ms) => Some(Some(ms)),
+        };
+        let condition = encode_condition(condition.as_ref())?;
+        Ok::<_, EncodeError>((
+            table.as_str(),
+            key.as_str(),
+            encode_operation(operation),
+            condition,
+            ttl,
+        ))
+    });
+    let identity = |RequestIdentity { request, legacy_key }| {
+        (request.key.0, request.hash.0, legacy_key.map(|key| key.0))
+    };
+    Ok(WritesV1 {
+        writes: collect_exact(writes)?,
+        identity: options.identity.map(identity),
+        returns_value: options.returns == Returns::Value,
+        span: options.span.map(|span| (span.trace, span.span)),
+    })
+}
+
+pub(super) fn decode_writes(
+    WritesV1 { writes, identity, returns_value, span }: WritesV1<'_>,
+    guarantees: Guarantees,
+) -> Result<(Vec<ItemWrite>, WriteOptions), DecodeError> {
+    at_most(WRITES, writes.len(), ITEMS_MAX)?;
+    let writes = writes.into_iter().map(|(table, key, operation, condition, ttl)| {
+        let (key, condition) = (decode_key(key)?, decode_condition(condition)?);
+        let operation = decode_operation(operation)?;
+        Ok::<_, DecodeError>(ItemWrite {
+            table: table.into(),
+            key,
+            operation,
+            condition,
+            ttl: ttl.map_or(Ttl::Unnamed, |ms| ms.map_or(Ttl::Never, Ttl::After)),
+        })
+    });
+    let options = WriteOptions {
+        guarantees,
+        identity: identity.map(decode_identity),
+        returns: decode_returns(returns_value),
+        span: span.map(|(trace, span)| SpanContext { trace, span }),
+    };
+    Ok((collect_exact(writes)?, options))
+}
+
+fn decode_identity((key, hash, legacy_key): IdentityV1) -> RequestIdentity {
+    let request = IdempotentRequest { key: IdempotencyKeyHash(key), hash: RequestHash(hash) };
+    RequestIdentity { request, legacy_key: legacy_key.map(IdempotencyKeyHash) }
+}
+
+pub(super) fn encode_condition(
+    condition: Option<&Condition>,
+) -> Result<Option<ConditionV1>, EncodeError> {
+    let encode = |condition: &Condition| match condition {
+        Condition::Absent => Ok(ConditionV1::Absent),
+        Condition::Present => Ok(ConditionV1::Present),
+        Condition::Versions(versions) => {
+            collect_exact(versions.iter().map(encode_vector)).map(ConditionV1::Versions)
+        }
+    };
+    condition.map(encode).transpose()
+}
+
+pub(super) fn decode_condition(
+    wire: Option<ConditionV1>,
+) -> Result<Option<Condition>, DecodeError> {
+    let decode = |wire| match wire {
+        ConditionV1::Absent => Ok(Condition::Absent),
+        ConditionV1::Present => Ok(Condition::Present),
+        ConditionV1::Versions(versions) => {
+            collect_exact(versions.into_iter().map(decode_vector)).map(Condition::Versions)
+        }
+    };
+    wire.map(decode).transpose()
+}
+
+fn encode_operation(operation: &Operation) -> OperationV1<'_> {
+    fn text(element: &Element) -> &str {
+        element.text().as_str()
+    }
+    match operation {
+        Operation::Put(value) => OperationV1::Put(value.as_str()),
+        Operation::Delete => OperationV1::Delete,
+        Operation::Settle(Settlement { element, dot, action }) => {
+            let action = match action {
+                SettleAction::Restore => ActionV1::Restore,
+                SettleAction::Dismiss => ActionV1::Dismiss,
+                SettleAction::Undo => ActionV1::Undo,
+            };
+            OperationV1::Settle(element.as_ref().map(text), *dot, action)
+        }
+        Operation::Increment(by) => OperationV1::Increment(*by),
+        Operation::Elements { added, removed } => OperationV1::Elements(
+            added.iter().map(text).collect(),
+            removed.iter().map(text).collect(),
+        ),
+        Operation::Switch(is_on) => OperationV1::Switch(*is_on),
+        Operation::Patch(patch) => OperationV1::Patch(patch.as_str()),
+        Operation::Check => OperationV1::Check,
+    }
+}
+
+fn decode_operation(wire: OperationV1<'_>) -> Result<Operation, DecodeError> {
+    let elements = |texts: Vec<&str>| collect_exact(texts.into_iter().map(decode_element));
+    Ok(match wire {
+        OperationV1::Put(value) => Operation::Put(decode_json(value)?),
+        OperationV1::Delete => Operation::Delete,
+        OperationV1::Settle(element, dot, action) => {
+            let action = match action {
+                ActionV1::Restore => SettleAction::Restore,
+                ActionV1::Dismiss => SettleAction::Dismiss,
+                ActionV1::Undo => SettleAction::Undo,
+            };
+            let element = element.map(decode_path).transpose()?;
+            Operation::Settle(Settlement { element, dot, action })
+        }
+        OperationV1::Increment(by) => Operation::Increment(by),
+        OperationV1::Elements(added, removed) => {
+            Operation::Elements { added: elements(added)?, removed: elements(removed)? }
+        }
+        OperationV1::Switch(is_on) => Operation::Switch(is_on),
+        OperationV1::Patch(patch) => Operation::Patch(decode_json(patch)?),
+        OperationV1::Check => Operation::Check,
+    })
+}

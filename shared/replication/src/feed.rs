@@ -1,0 +1,138 @@
+//! The change feed lists the items that changes have touched, in a region's journal order.
+//!
+//! A position is the vector of the changes that a consumer has passed, so it holds in every region. A change
+//! only names its items. Their values come from a view that has the change, so they may be later ones.
+
+mod cursor;
+
+use core::time::Duration;
+
+use tombolo_causality::VersionVector;
+use tombolo_datatypes::WriteId;
+
+pub use self::cursor::{FeedCursor, Gap};
+use crate::access::Grant;
+use crate::request::Item;
+use crate::{ItemKey, TableName};
+
+/// The place at which a consumer begins.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub enum Since {
+    /// The oldest change that the region still has.
+    #[default]
+    Oldest,
+    /// The present.
+    Now,
+    /// A position from a scan or from the feed.
+    After(VersionVector),
+}
+
+/// A request for one page of the feed.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct FeedQuery {
+    /// The table, or `None` for all that the client may read.
+    pub table: Option<String>,
+    /// The start of every key.
+    pub prefix: String,
+    /// The start of the page.
+    pub since: Since,
+    /// The most entries, unless the first change alone has more.
+    pub limit: usize,
+    /// The time to wait for a first entry.
+    pub wait: Duration,
+}
+
+/// One page of the feed.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct FeedPage {
+    /// The entries of whole changes, in causal order.
+    pub entries: Vec<FeedEntry>,
+    /// The position after them, and after the changes that the query leaves out.
+    pub next: VersionVector,
+    /// True if the page ends before the changes that the region had when the call began.
+    pub has_more: bool,
+}
+
+/// One changed item, or one dropped table.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct FeedEntry {
+    /// The position to resume from. Only the last entry of a change has passed that change.
+    pub position: VersionVector,
+    /// The table's name.
+    pub table: TableName,
+    /// The change.
+    pub written: WriteId,
+    /// The item as of the change or later, or `None` if the change dropped the table.
+    pub item: Option<Item>,
+}
+
+/// The entries that one consumer wants and may read.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct FeedFilter {
+    /// The table, or `None` for all.
+    pub table: Option<String>,
+    /// The start of every key.
+    pub prefix: String,
+    /// The consumer's permissions.
+    pub grant: Grant,
+}
+
+/// The subject of an entry.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Changed {
+    /// The table's name.
+    pub table: TableName,
+    /// The item, or `None` if the table was dropped.
+    pub item: Option<ItemKey>,
+}
+
+/// A change without its values.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct FeedChange {
+    /// The change.
+    pub written: WriteId,
+    /// The position before it.
+    pub before: VersionVector,
+    /// The subjects of its entries. There is at least one.
+    pub changed: Vec<Changed>,
+}
+
+/// The changes between two positions that pass a filter.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct FeedBatch {
+    /// The position before them.
+    pub start: VersionVector,
+    /// The changes, in causal order.
+    pub changes: Vec<FeedChange>,
+    /// The position after them.
+    pub next: VersionVector,
+}
+
+impl FeedFilter {
+    /// The filter that leaves nothing out.
+    pub const ALL: Self = Self { table: None, prefix: String::new(), grant: Grant::ALL };
+
+    /// Returns true if the consumer gets an entry for `changed`. A drop concerns every key.
+    pub fn matches(&self, Changed { table, item }: &Changed) -> bool {
+        let key = item.as_ref().map(|item| item.key.as_str());
+        self.table.as_ref().is_none_or(|wanted| wanted == table.as_str())
+            && key.is_none_or(|key| key.starts_with(&self.prefix))
+            && self.grant.may_read(table.as_str(), key.unwrap_or(&self.grant.key_prefix))
+    }
+}
+
+impl FeedChange {
+    /// Returns the position after the change.
+    pub fn after(&self) -> VersionVector {
+        let mut after = self.before.clone();
+        after.learn(self.written.dot);
+        after
+    }
+}
+
+impl FeedBatch {
+    /// Returns the batch that begins and ends at `position`.
+    pub fn empty(position: VersionVector) -> Self {
+        Self { start: position.clone(), changes: Vec::new(), next: position }
+    }
+}

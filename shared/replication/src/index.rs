@@ -1,0 +1,170 @@
+//! An index derives sorted entries from an item's visible values.
+//!
+//! ```text
+//!   entry = the sort key of each field, cut to VALUES_BYTES_MAX │ 0 │ the item's key
+//! ```
+//!
+//! An item has one entry for each combination of its fields' elements, in each sibling. It has none without
+//! its first field. Entries depend only on the item's state, so every region derives the same ones.
+//!
+//! Both limits make an entry less precise, and neither removes it: an [`IndexSearch`] checks the item itself.
+
+mod search;
+
+use core::fmt;
+
+use tombolo_datatypes::{ItemState, JsonText, Pointer, VisibleValue};
+use tombolo_resolvers::{ResolverKind, VisibleItem};
+
+pub use self::search::{Direction, IndexSearch};
+use crate::{IndexDefinition, Key, TableDefinition};
+
+/// The most entries of one item in one index. An item with more has one entry without values instead.
+const ITEM_ENTRIES_MAX: usize = 1_000;
+/// The most that an item's entries may take for each byte of its sort keys, beyond [`FREE_BYTES`]. Arrays in
+/// several fields multiply, so a small write could otherwise take much memory.
+const GROWTH_MAX: usize = 64;
+const FREE_BYTES: usize = 4 << 10;
+/// The size that counts for an entry beside its values and its key.
+const ENTRY_OVERHEAD_BYTES: usize = 64;
+/// The most bytes of an entry's values. Entries that agree in all of them sort by key.
+const VALUES_BYTES_MAX: usize = 512;
+/// The byte between the values and the key. No sort key contains it.
+const SEPARATOR: u8 = 0;
+/// The sort key of a missing field. It precedes that of every value.
+const MISSING: u8 = 1;
+
+/// The identity of an index: a hash of its table's id and its fields. It is equal in all regions.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct IndexId(pub [u8; 16]);
+
+impl fmt::Display for IndexId {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{:032x}", u128::from_be_bytes(self.0))
+    }
+}
+
+/// An index of one table.
+#[derive(Clone, Debug)]
+pub struct Index {
+    id: IndexId,
+    fields: Vec<Pointer>,
+    resolver: ResolverKind,
+}
+
+/// For each field of one value, the sort keys of its elements: sorted, distinct and at least one.
+type FieldKeys = Vec<Vec<Vec<u8>>>;
+
+impl Index {
+    /// The longest entry.
+    pub const ENTRY_BYTES: usize = VALUES_BYTES_MAX + 1 + Key::BYTES_MAX;
+
+    /// Returns the index `name` of `table`, if it has one.
+    pub fn named(table: &TableDefinition, name: &str) -> Option<Self> {
+        table.shape.schema.indexes.get(name).map(|definition| Self::new(table, definition))
+    }
+
+    /// Returns the indexes of `table`. Names with equal fields share one.
+    pub fn all(table: &TableDefinition) -> Vec<Self> {
+        let definitions = table.shape.schema.indexes.values();
+        let mut all: Vec<_> = definitions.map(|definition| Self::new(table, definition)).collect();
+        all.sort_unstable_by_key(Self::id);
+        all.dedup_by_key(|index| index.id);
+        all
+    }
+
+    fn new(table: &TableDefinition, IndexDefinition { fields }: &IndexDefinition) -> Self {
+        let (mut hasher, mut id) = (blake3::Hasher::new(), [0; 16]);
+        for part in [&*table.id.to_string()].into_iter().chain(fields.iter().map(Pointer::as_str)) {
+            hasher.update(&(part.len() as u64).to_be_bytes()).update(part.as_bytes());
+        }
+        hasher.finalize_xof().fill(&mut id);
+        Self { id: IndexId(id), fields: fields.clone(), resolver: table.shape.resolver }
+    }
+
+    /// Returns the identity.
+    pub fn id(&self) -> IndexId {
+        self.id
+    }
+
+    /// Returns the number of fields.
+    pub fn field_count(&self) -> usize {
+        self.fields.len()
+    }
+
+    /// Returns the entries of the item `key`, sorted and distinct. Expiry does not affect them.
+    pub fn entries(&self, key: &[u8], state: &ItemState) -> Vec<Box<[u8]>> {
+        let values = self.read(state);
+        if has_too_many(&values, key) {
+            return vec![entry(&[], key)];
+        }
+        let mut entries: Vec<_> =
+            values.iter().flat_map(combinations).map(|values| entry(&values, key)).collect();
+        entries.sort_unstable();
+        entries.dedup();
+        entries
+    }
+
+    /// Returns the item's key within an entry.
+    pub fn key_of(entry: &[u8]) -> Option<&[u8]> {
+        entry.splitn(2, |byte| *byte == SEPARATOR).nth(1)
+    }
+
+    /// Reads the fields of each visible value that has the first one.
+    fn read(&self, state: &ItemState) -> Vec<FieldKeys> {
+        let read = |value: VisibleValue<'_>| {
+            let fields: FieldKeys = self.fields.iter().map(|it| sort_keys(value.at(it))).collect();
+            (*fields.first()? != [[MISSING]]).then_some(fields)
+        };
+        match self.resolver.resolver().visible(state) {
+            VisibleItem::Absent => Vec::new(),
+            VisibleItem::Value(value, _) => read(value).into_iter().collect(),
+            VisibleItem::Siblings(siblings) => {
+                siblings.values().filter_map(|(json, _)| read(VisibleValue::Json(json))).collect()
+            }
+        }
+    }
+}
+
+/// Returns the sort keys of a field. An empty array counts as missing.
+fn sort_keys(field: Option<JsonText>) -> Vec<Vec<u8>> {
+    let elements = field.map(|value| value.elements().unwrap_or_else(|| vec![value]));
+    let mut keys: Vec<_> = elements.iter().flatten().map(JsonText::sort_key).collect();
+    keys.sort_unstable();
+    keys.dedup();
+    if keys.is_empty() { vec![vec![MISSING]] } else { keys }
+}
+
+fn has_too_many(values: &[FieldKeys], key: &[u8]) -> bool {
+    let count = |fields: &FieldKeys| fields.iter().map(Vec::len).fold(1, usize::saturating_mul);
+    if values.iter().map(count).fold(0, usize::saturating_add) > ITEM_ENTRIES_MAX {
+        return true;
+    }
+    let bytes = |keys: &Vec<Vec<u8>>| keys.iter().map(Vec::len).sum::<usize>();
+    let of_entries = values.iter().map(|fields| {
+        let mean: usize = fields.iter().map(|keys| bytes(keys) / keys.len()).sum();
+        count(fields) * (ENTRY_OVERHEAD_BYTES + mean.min(VALUES_BYTES_MAX) + key.len())
+    });
+    of_entries.sum::<usize>()
+        > FREE_BYTES + GROWTH_MAX * values.iter().flatten().map(bytes).sum::<usize>()
+}
+
+fn combinations(fields: &FieldKeys) -> Vec<Vec<u8>> {
+    fields.iter().fold(vec![Vec::new()], |heads, keys| {
+        let extended = heads
+            .iter()
+            .flat_map(|head| keys.iter().map(move |key| [cut(head), cut(key)].concat()));
+        extended.collect()
+    })
+}
+
+fn entry(values: &[u8], key: &[u8]) -> Box<[u8]> {
+    [cut(values), &[SEPARATOR], key].concat().into()
+}
+
+fn cut(values: &[u8]) -> &[u8] {
+    &values[..values.len().min(VALUES_BYTES_MAX)]
+}
+
+#[cfg(test)]
+mod tests;

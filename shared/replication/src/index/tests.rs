@@ -1,0 +1,140 @@
+//! These tests check an item's entries, and that a search finds it beyond both limits.
+
+use tombolo_causality::{Dot, HybridTimestamp, Incarnation, RegionId, ReplicaId};
+use tombolo_datatypes::{DataType, Delta, RegisterDelta};
+
+use super::*;
+
+const DIRECTIONS: [Direction; 2] = [Direction::Ascending, Direction::Descending];
+
+fn json(text: &str) -> JsonText {
+    JsonText::parse(text.as_bytes()).unwrap()
+}
+
+fn index() -> Index {
+    let fields = ["/a", "/b"].map(|field| Pointer::parse(field).unwrap()).into();
+    Index { id: IndexId([0; 16]), fields, resolver: ResolverKind::Siblings }
+}
+
+fn siblings(values: &[&str]) -> ItemState {
+    let replica = ReplicaId::new(RegionId::new("a").unwrap(), Incarnation(1));
+    let mut state = ItemState::new(DataType::Register);
+    for (seq, value) in (1..).zip(values) {
+        let delta = Delta::new(vec![], RegisterDelta(Some(Some(json(value)).into())).into());
+        state.apply(Dot::new(replica, seq), HybridTimestamp::ZERO, &delta);
+    }
+    state
+}
+
+/// Returns the entry of the item `k`. An empty text stands for a missing field.
+fn entry_of(values: [&str; 2]) -> Box<[u8]> {
+    entry(
+        &values.map(|it| if it.is_empty() { vec![MISSING] } else { json(it).sort_key() }).concat(),
+        b"k",
+    )
+}
+
+/// Returns the position of the item `k`, after checking that the search visits that entry.
+fn position(
+    state: &ItemState,
+    equal: &[&str],
+    bounds: [Option<&str>; 2],
+    direction: Direction,
+) -> Option<Box<[u8]>> {
+    let (equal, [from, to]) = (equal.iter().copied().map(json), bounds.map(|it| it.map(json)));
+    let search = IndexSearch::new(
+        index(),
+        &equal.collect::<Vec<_>>(),
+        [from.as_ref(), to.as_ref()],
+        direction,
+    );
+    let search = search.unwrap();
+    let position = search.position(b"k", state)?;
+    assert!(index().entries(b"k", state).contains(&position));
+    assert!(search.ranges().iter().any(|range| range.contains(&position.to_vec())));
+    Some(position)
+}
+
+#[test]
+fn each_sibling_has_an_entry_for_each_combination_of_its_elements() {
+    let state =
+        siblings(&[r#"{"a":[2,1,1.0],"b":["x",["y"]]}"#, r#"{"a":null,"b":[]}"#, r#"{"b":1}"#]);
+    let expected =
+        [["null", ""], ["1", r#""x""#], ["1", r#"["y"]"#], ["2", r#""x""#], ["2", r#"["y"]"#]];
+    assert_eq!(index().entries(b"k", &state), expected.map(entry_of));
+    assert!(index().entries(b"k", &siblings(&[r#"{"a":[],"b":1}"#, "7"])).is_empty());
+    assert_eq!(Index::key_of(&entry(&[MISSING], b"k\0l")), Some(&b"k\0l"[..]));
+}
+
+#[test]
+fn an_item_is_listed_at_its_first_match() {
+    let state = siblings(&[r#"{"a":[1,2],"b":[3,5,7]}"#, r#"{"a":2}"#]);
+    for (equal, bounds, expected) in [
+        (&[][..], [None, None], [Some(["1", "3"]), Some(["2", "7"])]),
+        (&["2.0"], [None, None], [Some(["2", ""]), Some(["2", "7"])]),
+        (&["2"], [None, Some("7")], [Some(["2", "3"]), Some(["2", "5"])]),
+        (&["1"], [Some("5"), None], [Some(["1", "5"]), Some(["1", "7"])]),
+        (&["1", "5"], [None, None], [Some(["1", "5"]); 2]),
+        (&["2"], [None, Some("3")], [None; 2]),
+        (&[r#""2""#], [None, None], [None; 2]),
+    ] {
+        let found = DIRECTIONS.map(|direction| position(&state, equal, bounds, direction));
+        assert_eq!(found, expected.map(|it| it.map(entry_of)), "{equal:?} {bounds:?}");
+    }
+}
+
+#[test]
+fn a_search_cannot_name_more_fields_than_its_index() {
+    let one = json("1");
+    let fits = |count, from| {
+        IndexSearch::new(index(), &vec![one.clone(); count], [from, None], DIRECTIONS[0]).is_some()
+    };
+    assert_eq!(
+        [fits(2, None), fits(1, Some(&one)), fits(3, None), fits(2, Some(&one))],
+        [true, true, false, false]
+    );
+}
+
+#[test]
+fn an_item_with_too_many_entries_has_one_and_is_still_found() {
+    let with =
+        |count| siblings(&[&format!(r#"{{"a":{:?},"b":1}}"#, (0..count).collect::<Vec<_>>())]);
+    assert_eq!(index().entries(b"k", &with(ITEM_ENTRIES_MAX)).len(), ITEM_ENTRIES_MAX);
+    let state = with(ITEM_ENTRIES_MAX + 1);
+    assert_eq!(index().entries(b"k", &state), [entry(&[], b"k")]);
+    for direction in DIRECTIONS {
+        assert!(position(&state, &["1000", "1"], [None, None], direction).is_some());
+        assert!(position(&state, &["1001"], [None, None], direction).is_none());
+    }
+}
+
+#[test]
+fn arrays_that_multiply_a_small_item_give_one_entry() {
+    let with =
+        |count| siblings(&[&format!(r#"{{"a":{0:?},"b":{0:?}}}"#, (0..count).collect::<Vec<_>>())]);
+    assert_eq!(index().entries(b"k", &with(5)).len(), 25);
+    assert_eq!(index().entries(b"k", &with(31)), [entry(&[], b"k")]);
+    assert!(position(&with(31), &["30", "7"], [None, None], Direction::Ascending).is_some());
+}
+
+#[test]
+fn values_longer_than_an_entry_are_compared_in_full() {
+    for length in VALUES_BYTES_MAX - 10..VALUES_BYTES_MAX + 3 {
+        let [low, own, high] =
+            ["1", "2", "3"].map(|last| format!("\"{}{last}\"", "x".repeat(length)));
+        let state = siblings(&[&format!(r#"{{"a":{own},"b":5}}"#)]);
+        assert!(index().entries(b"k", &state)[0].len() <= VALUES_BYTES_MAX + 2);
+        for (equal, bounds, expected) in [
+            (&[&*own][..], [None, None], true),
+            (&[&*own, "5"], [None, None], true),
+            (&[&*own], [Some("5"), Some("6")], true),
+            (&[], [Some(&*own), Some(&*high)], true),
+            (&[&*low], [None, None], false),
+            (&[&*own], [Some("6"), None], false),
+            (&[], [Some(&*low), Some(&*own)], false),
+        ] {
+            let found = DIRECTIONS.map(|it| position(&state, equal, bounds, it).is_some());
+            assert_eq!(found, [expected; 2], "{length}");
+        }
+    }
+}

@@ -1,0 +1,151 @@
+//! The leader gives writes their deadlines, and deletes an expired item before it writes it again.
+//!
+//! The deletion is an ordinary change, so applying a change never reads a clock. It removes all that collection
+//! would, so regions agree whether or not they have collected the item.
+
+use std::sync::Arc;
+
+use tombolo_datatypes::{
+    Delta, ItemLimits, ItemState, Operation, OperationError, SettleAction, Settlement,
+};
+use tombolo_resolvers::Resolver;
+
+use super::{Decided, ItemCommand, Leader, WriteCommand, WriteRefusal};
+use crate::TableShape;
+use crate::request::Ttl;
+
+impl Leader {
+    /// Deletes the expired items that `command` writes, each by a change of its own, and updates their `states`.
+    /// The caller stages the `deletions`, also after an error, and then decides the command.
+    ///
+    /// If an item would refuse the command, nothing is deleted, and the expired items get no state.
+    pub fn delete_expired(
+        &mut self,
+        now_ms: u64,
+        command: &WriteCommand,
+        states: &mut [Option<Arc<ItemState>>],
+        deletions: &mut Vec<Decided>,
+    ) -> Result<(), WriteRefusal> {
+        let WriteCommand { items, commit_point, clock_ms, .. } = command;
+        let mut expired = Vec::new();
+        for (at, (item, state)) in items.iter().zip(&mut *states).enumerate() {
+            if let Some(state) = state.take_if(|state| self.must_delete(item, state, *clock_ms)) {
+                expired.push((at, state));
+            }
+        }
+        let accepts = |(item, state): (&ItemCommand, &Option<Arc<ItemState>>)| {
+            self.accepts(item, state.as_deref(), command)
+        };
+        if expired.is_empty() || !items.iter().zip(&*states).all(accepts) {
+            return Ok(());
+        }
+        for (at, state) in expired {
+            let deletion = ItemCommand::new(items[at].item.clone(), Operation::Delete);
+            let deletion = WriteCommand {
+                commit_point: *commit_point,
+                clock_ms: *clock_ms,
+                ..deletion.into()
+            };
+            let decided = self.decide(now_ms, deletion, &[Some(&state)])?;
+            states[at] = decided.items.first().map(|it| Arc::clone(&it.state));
+            deletions.push(decided);
+        }
+        Ok(())
+    }
+
+    fn accepts(&self, item: &ItemCommand, state: Option<&ItemState>, of: &WriteCommand) -> bool {
+        self.entry(item.clone(), state, of).is_ok()
+    }
+
+    /// Returns true if `state` has expired, and holds more than tombstones.
+    fn must_delete(&self, command: &ItemCommand, state: &ItemState, clock_ms: u64) -> bool {
+        if state.deadlines().is_empty() {
+            return false;
+        }
+        let catalog = self.catalog();
+        let Some(table) = catalog.by_id(&command.item.table) else { return false };
+        let (resolver, now_ms) = (table.shape.resolver.resolver(), catalog.expiry_ms(clock_ms));
+        !catalog.horizon_in(&table.id).has_expired(state)
+            && is_obstacle(resolver, state, &command.operation, now_ms)
+    }
+
+    /// Computes the deletion of an expired item. Its conflicts stay as long as any of its writes is unexpired.
+    pub(super) fn expired_deletion(
+        &self,
+        resolver: &dyn Resolver,
+        state: &ItemState,
+        now_ms: u64,
+    ) -> Result<Delta, OperationError> {
+        let limits = ItemLimits { siblings_max: usize::MAX, ..self.item_limits() };
+        let mut delta = if resolver.visible(state).exists() {
+            resolver.operate(state, self.replica, Operation::Delete, None, &limits)?
+        } else {
+            Delta::empty(state.data_type()).ok_or(OperationError::NoSuchItem)?
+        };
+        if has_wholly_expired(state, now_ms) {
+            let lost = resolver.all_conflicts(state).into_iter();
+            let lost = lost.map(|it| (it.element, it.lost.written.dot));
+            let settled = state.decisions().into_iter().map(|it| (it.element, it.written.dot));
+            lost.chain(settled).for_each(|(path, dot)| delta.supersede(path, dot));
+            if let Some(document) = state.document() {
+                document.supersede_hidden(&mut delta);
+            }
+        }
+        Ok(delta)
+    }
+
+    /// Returns the deadline of a write on `state`.
+    pub(super) fn deadline(
+        &self,
+        shape: &TableShape,
+        state: &ItemState,
+        (operation, ttl): (&Operation, Ttl),
+        now_ms: u64,
+    ) -> Result<Option<u64>, WriteRefusal> {
+        let resolver = shape.resolver.resolver();
+        let ttl_ms = match (operation, ttl) {
+            (Operation::Check, _) | (_, Ttl::Never) => return Ok(None),
+            (
+                Operation::Delete
+                | Operation::Settle(Settlement { action: SettleAction::Restore, .. }),
+                _,
+            ) => return Ok(state.collectable_at()),
+            (Operation::Settle(_), _) => return Ok(resolver.deadline(state)),
+            (_, Ttl::After(_)) if !shape.allows_expiry() => {
+                return Err(WriteRefusal::ExpiryUnsupported { resolver: shape.resolver });
+            }
+            (_, Ttl::After(_)) if !self.catalog().gate().allows(Ttl::PROTOCOL_MIN) => {
+                return Err(WriteRefusal::UpgradeNeeded { protocol_min: Ttl::PROTOCOL_MIN });
+            }
+            (_, Ttl::After(ttl_ms)) => Some(ttl_ms),
+            (Operation::Put(_), Ttl::Unnamed) => shape.schema.ttl_ms,
+            (_, Ttl::Unnamed) if resolver.visible(state).exists() => {
+                return Ok(resolver.deadline(state));
+            }
+            (_, Ttl::Unnamed) => shape.schema.ttl_ms,
+        };
+        Ok(ttl_ms.map(|ttl_ms| now_ms.saturating_add(ttl_ms.min(Ttl::MS_MAX))))
+    }
+}
+
+/// Returns true if `operation` must not build on `state`, because values or conflicts in it have expired.
+pub(super) fn is_obstacle(
+    resolver: &dyn Resolver,
+    state: &ItemState,
+    operation: &Operation,
+    now_ms: u64,
+) -> bool {
+    let hides_value = || resolver.is_expired(state, now_ms) && resolver.visible(state).exists();
+    match operation {
+        Operation::Check => false,
+        Operation::Settle(_) => has_wholly_expired(state, now_ms),
+        _ if has_wholly_expired(state, now_ms) => {
+            hides_value() || !resolver.all_conflicts(state).is_empty()
+        }
+        _ => hides_value(),
+    }
+}
+
+fn has_wholly_expired(state: &ItemState, now_ms: u64) -> bool {
+    state.collectable_at().is_some_and(|at_ms| at_ms <= now_ms)
+}

@@ -1,0 +1,81 @@
+//! The leader prepares one item's write: it checks the condition and computes the delta.
+
+use tombolo_datatypes::{Delta, ItemState, Operation, OperationError, Settlement};
+use tombolo_resolvers::{ResolverKind, Terms};
+
+use super::expiry::is_obstacle;
+use super::{Condition, ItemCommand, Leader, WriteCommand, WriteRefusal, condition, prune};
+use crate::ItemKey;
+
+/// An operation that its item accepts.
+pub(super) struct Prepared {
+    pub(super) item: ItemKey,
+    /// The state before the operation.
+    pub(super) state: ItemState,
+    pub(super) delta: Delta,
+    pub(super) resolver: ResolverKind,
+    pub(super) existed: bool,
+    pub(super) is_put: bool,
+    pub(super) returns_value: bool,
+    pub(super) settlement: Option<Settlement>,
+}
+
+impl Leader {
+    /// Checks the condition and computes the delta. It changes nothing.
+    pub(super) fn prepare(
+        &self,
+        ItemCommand { item, operation, condition, ttl }: ItemCommand,
+        state: Option<&ItemState>,
+        command: &WriteCommand,
+    ) -> Result<Prepared, WriteRefusal> {
+        let shape = &self.catalog().by_id(&item.table).ok_or(WriteRefusal::NoSuchTable)?.shape;
+        let resolver = shape.resolver.resolver();
+        let mut state = state.map_or_else(|| ItemState::new(shape.data_type), ItemState::clone);
+        let horizon = self.catalog().horizon_in(&item.table);
+        state.collect_tombstones(horizon);
+        let now_ms = self.catalog().expiry_ms(command.clock_ms);
+        let existed = !resolver.is_expired(&state, now_ms) && resolver.visible(&state).exists();
+        let settlement = match &operation {
+            Operation::Settle(settlement) => Some(settlement.clone()),
+            _ => None,
+        };
+        // A deleted item can still have conflicts, and settling them may be conditional on its version.
+        let has_version =
+            existed || settlement.is_some() && matches!(condition, Some(Condition::Versions(_)));
+        let is_present = |version: &_| state.has_version(version, horizon);
+        let present = (state.context(), &is_present as condition::IsPresent<'_>);
+        let version = condition::check(condition, shape.resolver, present, has_version)?;
+        let is_put = matches!(operation, Operation::Put(_));
+        let returns_value = match operation {
+            Operation::Put(_) => shape.resolver.ranks_values(),
+            Operation::Delete | Operation::Settle(_) => false,
+            _ => true,
+        };
+
+        let mut limits = self.item_limits();
+        if command.request.is_some() {
+            // The remaining siblings are recorded with the response, which is part of the change.
+            limits.conflict_bytes_max = limits.conflict_bytes_max.min(limits.value_bytes_max);
+        }
+        let deadline = self.deadline(shape, &state, (&operation, ttl), now_ms)?;
+        let mut delta = if operation == Operation::Delete
+            && is_obstacle(resolver, &state, &operation, now_ms)
+        {
+            self.expired_deletion(resolver, &state, now_ms)?
+        } else {
+            let (version, fields) = (version.as_ref(), Some(&shape.schema.fields));
+            let terms = Terms { version, fields, is_claim: command.claim > 0 };
+            resolver.operate_on(&state, self.replica, operation, terms, &limits)?
+        };
+        delta.deadline = deadline.map(|at_ms| state.next_deadline(at_ms));
+        prune::prune_conflicts(resolver, &state, &mut delta, &self.expired_conflicts, &self.limits);
+        if self.applier.horizon().get(&self.replica) > 0 {
+            delta.restart_unknown_tally(&state, &self.replica);
+        }
+        if delta.longest_dot_list() > Delta::REPLACED_MAX {
+            return Err(OperationError::TooManyReplaced { max: Delta::REPLACED_MAX }.into());
+        }
+        let resolver = shape.resolver;
+        Ok(Prepared { item, state, delta, resolver, existed, is_put, returns_value, settlement })
+    }
+}

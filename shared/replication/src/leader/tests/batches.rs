@@ -1,0 +1,131 @@
+//! These tests check checks, and the runs into which the leader splits a batch.
+
+use std::collections::BTreeMap;
+
+use super::*;
+use crate::idempotency::RequestIdentity;
+use crate::request::Ttl;
+
+type States = BTreeMap<ItemKey, Arc<ItemState>>;
+
+fn identity() -> RequestIdentity {
+    IdempotentRequest { key: IdempotencyKeyHash([1; 16]), hash: RequestHash([0; 16]) }.into()
+}
+
+fn batch(items: impl IntoIterator<Item = ItemCommand>) -> WriteCommand {
+    WriteCommand { items: items.into_iter().collect(), ..WriteCommand::default() }
+}
+
+fn on(condition: Condition, item: ItemCommand) -> ItemCommand {
+    ItemCommand { condition: Some(condition), ..item }
+}
+
+/// Decides at most `limit` runs. Spells a written entry `w`, a check `c`, a refusal `x`, a repeated entry `r` and
+/// the deletion of an expired item `d`.
+fn runs(leader: &mut Leader, states: &mut States, command: &WriteCommand, limit: usize) -> String {
+    let found = command.items.iter().map(|it| states.get(&it.item).cloned()).collect();
+    let (mut batch, mut spelled) = (Batch::new(command.clone(), found), Vec::new());
+    let letter = |item: &DecidedItem| match item.effect {
+        Effect::Written => 'w',
+        Effect::Checked => 'c',
+        Effect::Refused(_) => 'x',
+    };
+    while !batch.is_done() && spelled.len() < limit {
+        let mut deletions = Vec::new();
+        let run = leader.decide_run(1, &mut batch, &mut deletions).unwrap();
+        states.extend(deletions.iter().flat_map(Decided::states));
+        let entries: String = match run {
+            Run::Written(decided) => {
+                states.extend(decided.states());
+                decided.items.iter().map(letter).collect()
+            }
+            Run::Unwritten(items) => items.iter().map(letter).collect(),
+            Run::Repeated(items, _) => "r".repeat(items.len()),
+        };
+        spelled.push("d".repeat(deletions.len()) + &entries);
+    }
+    spelled.join(" ")
+}
+
+#[test]
+fn a_run_ends_before_a_key_that_it_has_written_and_a_repetition_follows_the_first_attempt() {
+    let (mut a, mut states) = (upgraded("a"), States::new());
+    let n = TableId(define(&mut a, "n", DataType::Counter).dot);
+    let add = |key| command(n, key, Operation::Increment(1));
+    let items = [
+        on(Condition::Present, add("k")),
+        add("k"),
+        add("m"),
+        on(Condition::Present, command(n, "k", Operation::Check)),
+        add("m"),
+        on(Condition::Absent, add("m")),
+    ];
+    let write = WriteCommand { request: Some(identity()), ..batch(items) };
+    assert_eq!(runs(&mut a, &mut states, &write, 1), "xww");
+    assert_eq!(runs(&mut a, &mut states, &write, 9), "rrr cw x");
+    assert_eq!(runs(&mut a, &mut states, &write, 9), "rrr rr x");
+}
+
+#[test]
+fn a_run_ends_at_the_size_of_a_change() {
+    let mut a = leader("a");
+    let t = TableId(define(&mut a, "t", DataType::Register).dot);
+    let large = put(&format!("\"{}\"", "x".repeat(1_000_000)));
+    let write = batch((0..10).map(|nth| command(t, &nth.to_string(), large.clone())));
+    assert_eq!(runs(&mut a, &mut States::new(), &write, 9), "wwwwwwww ww");
+}
+
+#[test]
+fn a_batch_passes_the_term_of_a_claim_to_no_other_item() {
+    let mut a = upgraded("a");
+    let t = TableId(define(&mut a, "t", DataType::Register).dot);
+    let claim = WriteCommand { claim: 3, ..command(t, "claimed", put("1")).into() };
+    let mut states: States = a.decide(1, claim, &[None]).unwrap().states().into_iter().collect();
+    let write = batch(["claimed", "k", "m"].map(|key| command(t, key, put("2"))));
+    assert_eq!(runs(&mut a, &mut states, &write, 9), "w ww");
+    let terms = states.values().map(|state| state.latest_stamp().unwrap().epoch().claim);
+    assert_eq!(terms.collect::<Vec<_>>(), [3, 0, 0]);
+}
+
+#[test]
+fn an_expired_item_is_absent_for_a_check_and_is_deleted_before_a_write() {
+    let (mut a, mut states) = (upgraded("a"), States::new());
+    let n = TableId(define(&mut a, "n", DataType::Counter).dot);
+    let add = |key| command(n, key, Operation::Increment(1));
+    let check = |key| on(Condition::Absent, command(n, key, Operation::Check));
+    let expiring = batch(["k", "m"].map(|key| ItemCommand { ttl: Ttl::After(5), ..add(key) }));
+    assert_eq!(runs(&mut a, &mut states, &expiring, 9), "ww");
+
+    let transaction = WriteCommand { clock_ms: 9, ..batch([check("k"), add("m")]) };
+    let mut found: Vec<_> = states.values().cloned().map(Some).collect();
+    let mut deletions = Vec::new();
+    a.delete_expired(1, &transaction, &mut found, &mut deletions).unwrap();
+    assert_eq!(deletions.len(), 1);
+
+    let items = [check("k"), on(Condition::Present, add("k")), add("k"), add("k")];
+    let write = WriteCommand { clock_ms: 9, ..batch(items) };
+    assert_eq!(runs(&mut a, &mut states, &write, 9), "dcxw w");
+    let visible = ResolverKind::Merge.resolver().visible(&states[&add("k").item]);
+    assert_eq!(visible.value().unwrap().to_json(), JsonText::from(2));
+}
+
+#[test]
+fn a_check_among_siblings_compares_the_version_and_enters_no_change() {
+    let mut a = leader("a");
+    let mut table = definition(9, "t");
+    table.shape = TableShape { resolver: ResolverKind::Siblings, ..shape(DataType::Register) };
+    let mut catalog = Catalog::clone(a.catalog());
+    catalog.define(table.clone());
+    a.replace_catalog(Arc::new(catalog));
+    let write = |key| command(table.id, key, put("1"));
+    let old = a.decide(1, write("k"), &[None]).unwrap().items.remove(0).state;
+    let new = a.decide(1, write("k"), &[Some(&old)]).unwrap().items.remove(0).state;
+    let mut decide = |seen: &ItemState| {
+        let version = Condition::Versions(vec![seen.context().clone()]);
+        let check = on(version, command(table.id, "k", Operation::Check));
+        let decided = a.decide(1, batch([check, write("m")]), &[Some(&new), None]);
+        decided.map(|decided| decided.states().len())
+    };
+    assert_eq!(decide(&old), Err(WriteRefusal::VersionMismatch.among(0, 2)));
+    assert_eq!(decide(&new), Ok(1));
+}

@@ -1,0 +1,122 @@
+//! Regions converge whatever their clocks say, and whenever each collects an expired item.
+
+use proptest::prelude::*;
+use proptest::test_runner::RngSeed;
+use tombolo_datatypes::{Element, SettleAction, Settlement};
+
+use super::*;
+
+/// The kind of a step, the region that takes it, and two numbers that vary it.
+type Step = (u8, usize, u8, u8);
+
+fn operation(site: &Site, shape: &TableShape, choice: u8) -> Operation {
+    let json = |text: String| JsonText::parse(text.as_bytes()).unwrap();
+    let element = vec![Element::new(&json((choice % 3).to_string())).unwrap()];
+    let conflicts = site.state.iter().flat_map(|it| shape.resolver.resolver().all_conflicts(it));
+    match (shape.data_type.name(), choice % 8, conflicts.last()) {
+        (_, 0, _) => Operation::Delete,
+        (_, 1, Some(lost)) => {
+            let actions = [SettleAction::Restore, SettleAction::Dismiss, SettleAction::Undo];
+            let (element, dot) = (lost.element.cloned(), lost.lost.written.dot);
+            Operation::Settle(Settlement { element, dot, action: actions[usize::from(choice) % 3] })
+        }
+        ("counter", ..) => Operation::Increment(i64::from(choice)),
+        ("flag", ..) => Operation::Switch(choice.is_multiple_of(2)),
+        ("set", 2..4, _) => Operation::Elements { added: Vec::new(), removed: element },
+        ("set", ..) => Operation::Elements { added: element, removed: Vec::new() },
+        ("document", 2, _) => Operation::Patch(json(r#"{"unset":["/a"]}"#.into())),
+        ("document", 3..6, _) => {
+            Operation::Patch(json(format!(r#"{{"merge":{{"a":{{"{}":{choice}}}}}}}"#, choice % 3)))
+        }
+        _ => put(&format!(r#"{{"a":{choice},"b":{}}}"#, choice % 2)),
+    }
+}
+
+/// Returns the changes that all have applied, if the first has all that any has.
+fn horizon(all: &[Site; 3]) -> Option<VersionVector> {
+    let mut horizon = all[0].leader.applied().clone();
+    let has_all = all.iter().all(|site| horizon.descends(site.leader.applied()));
+    for site in all {
+        horizon.meet(site.leader.applied());
+    }
+    has_all.then_some(horizon)
+}
+
+fn run(shape: &TableShape, steps: &[Step]) -> [Site; 3] {
+    let mut all = sites(shape);
+    for (now_ms, &(kind, at, one, other)) in (100..).zip(steps) {
+        match kind {
+            0..5 => {
+                let ttl =
+                    [Ttl::Never, Ttl::Unnamed, Ttl::Unnamed].get(usize::from(other % 16)).copied();
+                let ttl = ttl.unwrap_or(Ttl::After(1 + u64::from(other % 7)));
+                let (clock_ms, operation) =
+                    (now_ms + 9 * at as u64 - 9, operation(&all[at], shape, one));
+                // Some operations do not fit the item, and leave no trace.
+                all[at].write(clock_ms, operation, ttl).ok();
+            }
+            5..8 => {
+                let log = all[usize::from(one % 3)].log.clone();
+                all[at].receive(&log, usize::from(other % 4));
+            }
+            8 => all[at].sweep(),
+            _ => {
+                exchange(&mut all);
+                for round in 0..=one % 2 {
+                    if round > 0 {
+                        exchange(&mut all);
+                    }
+                    let horizon = horizon(&all).unwrap();
+                    all[0].agree(horizon, Some(now_ms + u64::from(other % 20)));
+                }
+            }
+        }
+    }
+    all
+}
+
+fn compared(site: &Site) -> Option<ItemState> {
+    site.state.as_ref()?.normalized(site.leader.catalog().horizon_in(&site.item.table))
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig { cases: 150, rng_seed: RngSeed::Fixed(37), failure_persistence: None, ..ProptestConfig::default() })]
+
+    #[test]
+    fn expiry_and_its_collection_commute_with_merging(
+        steps in prop::collection::vec((0..11_u8, 0..3_usize, any::<u8>(), any::<u8>()), 1..40),
+    ) {
+        for data_type in DataType::ALL {
+            for resolver in ResolverKind::for_type(data_type) {
+                let shape = TableShape { resolver: *resolver, ..shape(data_type) };
+                if shape.allows_expiry() {
+                    check(&shape, &steps)?;
+                }
+            }
+        }
+    }
+}
+
+fn check(shape: &TableShape, steps: &[Step]) -> Result<(), TestCaseError> {
+    let mut all = run(shape, steps);
+    let before: Vec<_> = all.iter().filter_map(|site| site.state.clone()).collect();
+    exchange(&mut all);
+    let [a, others @ ..] = &all;
+    for other in others {
+        prop_assert_eq!(compared(a), compared(other), "{:?}", shape);
+        let shown = |site: &Site| {
+            Some(site.read(a.leader.catalog().expiry_ms(0))).filter(|it| it.value.is_some())
+        };
+        let shown = |site: &Site| shown(site).map(|it| (it.value, it.expires_at_ms, it.conflicts));
+        prop_assert_eq!(shown(a), shown(other), "{:?}", shape);
+    }
+    // A state from any region adds nothing to the changes.
+    for theirs in before {
+        let (ours, authority) = (a.state.as_deref(), MergeAuthority::default());
+        let joined = a.leader.join(&a.item, ours, &theirs, &authority, JoinScope::Ahead).unwrap();
+        let horizon = a.leader.catalog().horizon_in(&a.item.table);
+        let joined = joined.as_ref().or(ours).and_then(|state| state.normalized(horizon));
+        prop_assert_eq!(joined, compared(a), "{:?}", shape);
+    }
+    Ok(())
+}

@@ -1,0 +1,124 @@
+//! A schema holds the optional parts of a table's definition: declared fields, a lifetime and indexes.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use tombolo_datatypes::{Fields, Pointer};
+use tombolo_resolvers::ResolverKind;
+
+use crate::request::Ttl;
+use crate::{TableName, TableShape};
+
+/// The most indexes of a table.
+const INDEXES_MAX: usize = 16;
+/// The most fields of an index.
+const INDEX_FIELDS_MAX: usize = 8;
+/// The largest schema, by [`Schema::bytes`]. Every step of a failover carries it in an agreed change.
+const SCHEMA_BYTES_MAX: usize = 16 << 10;
+
+/// The optional parts of a definition. The default has none.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Schema {
+    /// The declared fields of a document table. They never change.
+    pub fields: Fields,
+    /// The lifetime of an item whose write names none.
+    pub ttl_ms: Option<u64>,
+    /// The indexes, by name.
+    pub indexes: BTreeMap<String, IndexDefinition>,
+}
+
+/// An index orders a table's items by some of their fields.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct IndexDefinition {
+    /// The fields, the most significant first.
+    pub fields: Vec<Pointer>,
+}
+
+/// The reason why a table cannot have a schema.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum SchemaError {
+    /// The lifetime is out of range.
+    #[error("`ttl_ms` must be null, or an integer from 1 to {}", Ttl::MS_MAX)]
+    Ttl,
+    /// The resolver keeps its items for ever.
+    #[error("items of a `{resolver}` table cannot expire; remove `ttl_ms`")]
+    NoExpiry {
+        /// The resolver.
+        resolver: ResolverKind,
+    },
+    /// The table has too many indexes.
+    #[error("`indexes` cannot have more than {INDEXES_MAX} entries")]
+    TooManyIndexes,
+    /// An index has an invalid name.
+    #[error(
+        "invalid index name {name:?}: use 1 to 63 characters of a-z, 0-9, _ and -, starting with a letter"
+    )]
+    IndexName {
+        /// The name.
+        name: String,
+    },
+    /// An index has no fields, too many, or one twice.
+    #[error("`indexes.{name}.fields` must list 1 to {INDEX_FIELDS_MAX} different fields")]
+    IndexFields {
+        /// The index.
+        name: String,
+    },
+    /// A field of an index has the segment `*`.
+    #[error("`indexes.{name}.fields[{at}]` has the segment `*`, which only `fields` supports")]
+    Wildcard {
+        /// The index.
+        name: String,
+        /// The field's place, from 0.
+        at: usize,
+    },
+    /// The schema is too large.
+    #[error("`fields` and `indexes` have {bytes} bytes; the limit is {SCHEMA_BYTES_MAX}")]
+    TooLarge {
+        /// Its size.
+        bytes: usize,
+    },
+}
+
+impl Schema {
+    /// Checks its limits, and that it fits the resolver of `shape`.
+    pub fn check(&self, shape: &TableShape) -> Result<(), SchemaError> {
+        if self.ttl_ms.is_some_and(|ms| !(1..=Ttl::MS_MAX).contains(&ms)) {
+            return Err(SchemaError::Ttl);
+        }
+        if self.ttl_ms.is_some() && !shape.allows_expiry() {
+            return Err(SchemaError::NoExpiry { resolver: shape.resolver });
+        }
+        if self.indexes.len() > INDEXES_MAX {
+            return Err(SchemaError::TooManyIndexes);
+        }
+        self.indexes.iter().try_for_each(|(name, index)| index.check(name.clone()))?;
+        let bytes = self.bytes();
+        if bytes > SCHEMA_BYTES_MAX { Err(SchemaError::TooLarge { bytes }) } else { Ok(()) }
+    }
+
+    /// Returns the length of the JSON of `fields`, and of the names and pointers of the indexes.
+    pub(crate) fn bytes(&self) -> usize {
+        self.fields.to_json().as_str().len() + self.index_bytes()
+    }
+
+    pub(crate) fn index_bytes(&self) -> usize {
+        let fields = self.indexes.values().flat_map(|index| &index.fields).map(Pointer::as_str);
+        self.indexes.keys().map(String::as_str).chain(fields).map(str::len).sum()
+    }
+}
+
+impl IndexDefinition {
+    fn check(&self, name: String) -> Result<(), SchemaError> {
+        let (count, different) =
+            (self.fields.len(), self.fields.iter().collect::<BTreeSet<_>>().len());
+        let is_wildcard = |field: &Pointer| field.segments().any(|segment| segment == "*");
+        if TableName::new(&name).is_err() {
+            Err(SchemaError::IndexName { name })
+        } else if !(1..=INDEX_FIELDS_MAX).contains(&count) || different < count {
+            Err(SchemaError::IndexFields { name })
+        } else if let Some(at) = self.fields.iter().position(is_wildcard) {
+            Err(SchemaError::Wildcard { name, at })
+        } else {
+            Ok(())
+        }
+    }
+}
