@@ -1,0 +1,274 @@
+"""The client turns each method into one REST call."""
+
+import copy
+import dataclasses
+import json
+import logging
+import os
+import ssl
+import time
+import uuid
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from typing import Any, Self, Unpack, cast
+from urllib.parse import quote, urlencode
+
+from ._cluster import PAUSE_S_MAX, Call, Cluster, is_transient, table_path
+from ._errors import Refused, TomboloError
+from ._region import Region
+from ._session import Session
+from ._shapes import (
+    BatchResult,
+    Change,
+    Changes,
+    Definition,
+    Index,
+    Item,
+    ItemWriteOptions,
+    Page,
+    QueryOptions,
+    ReadOptions,
+    ScanOptions,
+    Table,
+    Write,
+    WriteOptions,
+    Written,
+)
+
+FOLLOW_WAIT_MS = 5000
+
+
+class Client:
+    """A session with a cluster. Threads may share it.
+
+    `regions` lists the URLs of API listeners, the nearest first. `token` is a token or a JWT, or a function that
+    returns the current one. `ca` is the PEM file of a private authority, or a whole TLS context. An attempt may be
+    silent for `timeout_s` beyond the waits that it asks for. A call starts no further round after `retry_s`.
+    """
+
+    def __init__(
+        self,
+        regions: str | Sequence[str],
+        *,
+        token: str | Callable[[], str] | None = None,
+        ca: str | os.PathLike[str] | ssl.SSLContext | None = None,
+        session: str = "",
+        timeout_s: float = 10.0,
+        retry_s: float = 10.0,
+    ) -> None:
+        urls = [regions] if isinstance(regions, str) else regions
+        if not urls:
+            raise ValueError("A client needs at least one region")
+        tls = ca if ca is None or isinstance(ca, ssl.SSLContext) else ssl.create_default_context(cafile=ca)
+        self._cluster = Cluster([Region(url, tls) for url in urls], token, Session(session), timeout_s, retry_s)
+
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.close()
+
+    def close(self) -> None:
+        """Closes the idle connections."""
+        for region in self._cluster.regions:
+            region.close()
+
+    @property
+    def session(self) -> str:
+        """The session as text. A client that starts with it sees all that this one has written and read."""
+        return str(self._cluster.session)
+
+    def with_session(self, session: str = "") -> Self:
+        """Returns a client with a session of its own, which shares this one's connections."""
+        other = copy.copy(self)
+        other._cluster = dataclasses.replace(self._cluster, session=Session(session))
+        return other
+
+    def tables(self, **options: Unpack[ReadOptions]) -> list[Table]:
+        """Lists the tables."""
+        return cast("list[Table]", self._read("/v1/tables", options)["tables"])
+
+    def table(self, name: str, **options: Unpack[ReadOptions]) -> Table:
+        """Returns a table's definition."""
+        return cast("Table", self._read(table_path(name), options))
+
+    def define_table(self, name: str, definition: Definition) -> Table:
+        """Defines a table. Repeating a definition changes nothing."""
+        return cast("Table", self._write("PUT", table_path(name), _json(definition), {"repeat_anywhere": True}))
+
+    def alter_table(self, name: str, changes: Definition) -> Table:
+        """Changes a table's strategy, read level, indexes or default lifetime."""
+        return cast("Table", self._write("PATCH", table_path(name), _json(changes), {"repeat_anywhere": True}))
+
+    def drop_table(self, name: str) -> None:
+        """Drops a table and its items."""
+        self._write("DELETE", table_path(name), None, {"repeat_anywhere": True})
+
+    def indexes(self, table: str) -> list[Index]:
+        """Lists a table's indexes, with their progress in the region that answers."""
+        return cast("list[Index]", self._read(table_path(table, "indexes"), {})["indexes"])
+
+    def get(self, table: str, key: str, **options: Unpack[ReadOptions]) -> Item | None:
+        """Returns an item, or None if it does not exist."""
+        try:
+            return cast("Item", self._read(table_path(table, "item"), {**options, "key": key}))
+        except Refused as error:
+            if error.code == "no_such_item":
+                return None
+            raise
+
+    def get_many(self, keys: Iterable[tuple[str, str]], **options: Unpack[ReadOptions]) -> list[Item | None]:
+        """Returns the item of each pair of table and key, all from one view."""
+        body = _json({"reads": [{"table": table, "key": key} for table, key in keys]})
+        return cast("list[Item | None]", self._read("/v1/reads", options, body)["items"])
+
+    def put(self, table: str, key: str, value: Any, **options: Unpack[ItemWriteOptions]) -> Written:
+        """Writes a whole value."""
+        return cast("Written", self._write_item("PUT", table, key, _json(value), options))
+
+    def patch(
+        self, table: str, key: str, operations: Mapping[str, Any], **options: Unpack[ItemWriteOptions]
+    ) -> Written:
+        """Applies operations of the table's type, such as `{"increment": {"/views": 1}}`."""
+        return cast("Written", self._write_item("PATCH", table, key, _json(operations), options))
+
+    def merge(self, table: str, key: str, fields: Mapping[str, Any], **options: Unpack[ItemWriteOptions]) -> Written:
+        """Sets the given fields of a document, and keeps the others. None removes a field."""
+        return self.patch(table, key, {"merge": fields}, **options)
+
+    def delete(self, table: str, key: str, **options: Unpack[ItemWriteOptions]) -> None:
+        """Deletes an item, if it exists."""
+        self._write_item("DELETE", table, key, None, options)
+
+    def transact(self, writes: Sequence[Write], **options: Unpack[WriteOptions]) -> list[Written]:
+        """Applies all writes or none. A refusal names the entry in `index`."""
+        return cast("list[Written]", self._write_many("/v1/transactions", writes, options))
+
+    def batch(self, writes: Sequence[Write], **options: Unpack[WriteOptions]) -> list[BatchResult]:
+        """Applies each write alone. A failed entry raises nothing: check the `status` of each result."""
+        return cast("list[BatchResult]", self._write_many("/v1/batch", writes, options))
+
+    def scan_page(self, table: str, **options: Unpack[ScanOptions]) -> Page:
+        """Returns one page of a table, in the order of its keys."""
+        return cast("Page", self._read(table_path(table, "items"), options))
+
+    def scan(self, table: str, **options: Unpack[ScanOptions]) -> Iterator[Item]:
+        """Yields the items of all pages."""
+        return _items(self.scan_page, (table,), options)
+
+    def query_page(self, table: str, index: str, **options: Unpack[QueryOptions]) -> Page:
+        """Returns one page of an index."""
+        # Each value travels as JSON, so that the string "7" does not become the number 7.
+        query: dict[str, Any] = {**options}
+        if not isinstance(query.setdefault("equal", []), list | tuple):
+            raise TypeError("equal must be a list, with one value for each leading field")
+        query["equal"] = [_json(value) for value in query["equal"]]
+        query |= {name: _json(query[name]) for name in ("from_", "to") if query.get(name) is not None}
+        return cast("Page", self._read(table_path(table, "indexes", index), query))
+
+    def query(self, table: str, index: str, **options: Unpack[QueryOptions]) -> Iterator[Item]:
+        """Yields the items of all pages of an index."""
+        return _items(self.query_page, (table, index), options)
+
+    def changes(
+        self,
+        since: str,
+        *,
+        table: str | None = None,
+        prefix: str | None = None,
+        limit: int | None = None,
+        wait_ms: int | None = None,
+    ) -> Changes:
+        """Returns one page of the feed after a position. `changes("now")["next"]` is the present position."""
+        query = {"since": since, "table": table, "prefix": prefix, "limit": limit, "wait_ms": wait_ms}
+        return cast("Changes", self._read("/v1/changes", query))
+
+    def follow(self, since: str, *, table: str | None = None, prefix: str | None = None) -> Iterator[Change]:
+        """Yields the changes after a position for ever, through outages and from any region.
+
+        An entry may repeat, and none is missed. "now" means the time of the first iteration.
+        """
+        while True:
+            try:
+                # "now" must become a position before any wait, or a repetition would skip changes.
+                page = self.changes(
+                    since, table=table, prefix=prefix, wait_ms=None if since == "now" else FOLLOW_WAIT_MS
+                )
+            except TomboloError as error:
+                if not is_transient(error):
+                    raise
+                logging.getLogger("tombolo").warning("The change feed is interrupted: %s", error)
+                time.sleep(PAUSE_S_MAX)
+                continue
+            yield from page["changes"]
+            since = page["next"]
+
+    def _read(self, path: str, query: Mapping[str, Any], body: bytes | None = None) -> Any:
+        method, headers = ("POST", {"Content-Type": "application/json"}) if body else ("GET", {})
+        return self._cluster.call(Call(method, _target(path, query), headers, body, _waits_s(query)))
+
+    def _write_item(self, method: str, table: str, key: str, body: bytes | None, options: ItemWriteOptions) -> Any:
+        return self._write(method, table_path(table, "item"), body, {**options, "key": key}, [table])
+
+    def _write_many(self, path: str, writes: Sequence[Write], options: WriteOptions) -> Any:
+        tables = [write["table"] for write in writes]
+        return self._write("POST", path, _json({"writes": list(writes)}), options, tables, "results")
+
+    def _write(
+        self,
+        method: str,
+        path: str,
+        body: bytes | None,
+        options: Mapping[str, Any],
+        tables: Iterable[str] = (),
+        member: str | None = None,
+    ) -> Any:
+        query = dict(options)
+        if "if_match" in query and not query["if_match"]:
+            raise ValueError("if_match must be a version or '*'")
+        version = query.pop("if_match", None)
+        headers = {
+            "Content-Type": "application/json" if body else None,
+            "Idempotency-Key": query.pop("idempotency_key", uuid.uuid4().hex),
+            "If-Match": version if version in (None, "*") else f'"{version}"',
+            "If-None-Match": query.pop("if_none_match", None),
+            "Prefer": "return=minimal" if query.pop("minimal", False) else None,
+        }
+        repeats_anywhere = query.pop("repeat_anywhere", False)
+        call = Call(
+            method,
+            _target(path, query),
+            {name: value for name, value in headers.items() if value is not None},
+            body,
+            _waits_s(query),
+            is_write=True,
+            tables=frozenset(tables),
+            repeats_anywhere=repeats_anywhere,
+            member=member,
+        )
+        return self._cluster.call(call)
+
+
+def _items(read_page: Callable[..., Page], names: tuple[str, ...], options: Mapping[str, Any]) -> Iterator[Item]:
+    while True:
+        page = read_page(*names, **options)
+        yield from page["items"]
+        if page["next"] is None:
+            return
+        options = {**options, "cursor": page["next"]}
+
+
+def _json(value: Any) -> bytes:
+    return json.dumps(value, ensure_ascii=False, allow_nan=False, separators=(",", ":")).encode()
+
+
+def _target(path: str, query: Mapping[str, Any]) -> str:
+    pairs = [
+        (name.removesuffix("_"), str(value).lower() if isinstance(value, bool) else value)
+        for name, value in query.items()
+        if value is not None
+    ]
+    return f"{path}?{urlencode(pairs, doseq=True, quote_via=quote)}".removesuffix("?")
+
+
+def _waits_s(query: Mapping[str, Any]) -> float:
+    return sum(query.get(name) or 0 for name in ("wait_ms", "timeout_ms")) / 1000

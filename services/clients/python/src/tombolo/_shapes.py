@@ -1,0 +1,188 @@
+"""These are the shapes of options and answers. They are plain dictionaries, with the names of the REST API."""
+
+from collections.abc import Mapping, Sequence
+from typing import Any, Literal, NotRequired, Required, TypedDict
+
+Consistency = Literal["eventual", "read_your_writes", "monotonic_reads", "session", "bounded", "quorum", "strong"]
+Outcome = Literal["not_applied", "applied_locally", "unknown"]
+
+
+class Item(TypedDict, total=False):
+    """An item. It has `siblings` in place of `value` after concurrent writes, and neither under `keys_only`."""
+
+    key: Required[str]
+    version: Required[str]
+    value: Any
+    siblings: list[Any]
+    written_at: str
+    written_in: str
+    expires_at: str
+
+
+class Written(TypedDict):
+    """The answer to a write. A patch adds the new value. In a transaction, an absent item has no version."""
+
+    key: str
+    version: str | None
+    value: NotRequired[Any]
+    siblings: NotRequired[list[Any]]
+    expires_at: NotRequired[str]
+
+
+class BatchResult(TypedDict, total=False):
+    """The result of one entry of a batch. A failed entry has a `code`."""
+
+    key: Required[str]
+    status: Required[int]
+    version: str | None
+    expires_at: str
+    code: str
+    detail: str
+    outcome: Outcome
+    retryable: bool
+
+
+class Page(TypedDict):
+    """One page of a scan or an index. The feed continues from the first page's `position`."""
+
+    items: list[Item]
+    next: str | None
+    position: str
+
+
+class Change(TypedDict):
+    """An entry of the change feed. That of a dropped table has no key and no version."""
+
+    position: str
+    table: str
+    region: str
+    written_at: str
+    key: NotRequired[str]
+    version: NotRequired[str]
+    value: NotRequired[Any]
+    siblings: NotRequired[list[Any]]
+    deleted: NotRequired[Literal[True]]
+    dropped: NotRequired[Literal[True]]
+    expires_at: NotRequired[str]
+
+
+class Changes(TypedDict):
+    """One page of the change feed."""
+
+    changes: list[Change]
+    next: str
+
+
+class Definition(TypedDict, total=False):
+    """A table's definition, or the parts of it that an alteration changes."""
+
+    type: Literal["register", "counter", "set", "flag", "document"]
+    resolver: str
+    strategy: Mapping[str, Any]
+    consistency: Consistency
+    fields: Mapping[str, Mapping[str, str]]
+    indexes: Mapping[str, Mapping[str, Sequence[str]] | None]
+    ttl_ms: int | None
+
+
+class Table(Definition):
+    """A table as a region shows it."""
+
+    name: str
+    id: str
+    regions: list[str]
+
+
+class Index(TypedDict):
+    """The state of an index in one region."""
+
+    name: str
+    fields: list[str]
+    state: Literal["ready", "building"]
+    items_done: int
+    items_total: int | None
+
+
+class Problem(TypedDict):
+    """The body of an error. `index` names the entry of a transaction."""
+
+    status: int
+    code: str
+    detail: str
+    outcome: Outcome
+    retryable: bool
+    index: NotRequired[int]
+
+
+class ItemOptions(TypedDict, total=False):
+    """The condition and the lifetime of one write."""
+
+    if_match: str
+    if_none_match: Literal["*"]
+    ttl_ms: int | Literal["none"]
+
+
+class Write(ItemOptions, total=False):
+    """An entry of a transaction or a batch. It has one of `put`, `patch`, `delete` and `check`."""
+
+    table: Required[str]
+    key: Required[str]
+    put: Any
+    patch: Mapping[str, Any]
+    delete: Literal[True]
+    check: Literal[True]
+
+
+class WriteOptions(TypedDict, total=False):
+    """The options of every write."""
+
+    w: int
+    timeout_ms: int
+    wait_ms: int
+    consistency: Consistency
+    # The default is a random key. With None the write has no key, and is not repeated once it may have arrived.
+    idempotency_key: str | None
+    # True says that applying the write twice is harmless, so any region may get a repetition.
+    repeat_anywhere: bool
+
+
+class ItemWriteOptions(ItemOptions, WriteOptions, total=False):
+    """The options of a write to one item. `minimal` leaves the value out of the answer."""
+
+    scope: Literal["global"]
+    minimal: bool
+
+
+class ReadOptions(TypedDict, total=False):
+    """The options of every read."""
+
+    consistency: Consistency
+    max_staleness_ms: int
+    r: int
+    wait_ms: int
+    timeout_ms: int
+
+
+class PageOptions(ReadOptions, total=False):
+    """The options of every listing. `limit` is the size of one page."""
+
+    reverse: bool
+    keys_only: bool
+    limit: int
+    cursor: str | None
+
+
+class ScanOptions(PageOptions, total=False):
+    """A range of keys. `from_` is inclusive, and `to` exclusive."""
+
+    prefix: str
+    from_: str
+    to: str
+
+
+class QueryOptions(PageOptions, total=False):
+    """A range of an index. `equal` fixes its leading fields, and `from_` and `to` bound the next one."""
+
+    equal: list[Any] | tuple[Any, ...]
+    from_: Any
+    to: Any

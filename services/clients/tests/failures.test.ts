@@ -1,0 +1,174 @@
+// These tests lose answers, break streams and kill regions under the TypeScript client.
+
+import assert from "node:assert/strict";
+import { after, test } from "node:test";
+import { Client, type ClientOptions, OutcomeUnknown, PositionExpired, Unreachable } from "tombolo";
+import { demo, keys, kill, take, tombolo } from "./processes.js";
+
+const ONE = { increment: 1 };
+
+const cluster = await demo();
+after(cluster.stop);
+const direct = new Client(cluster.urls);
+await direct.defineTable("hits", { type: "counter" });
+await direct.defineTable("notes", { type: "register" });
+const strategy = { mode: "leader_follower", home: "us-east", acks: "semi_sync" } as const;
+await direct.defineTable("homed", { type: "counter", strategy });
+
+type Fault = (send: () => Promise<Response>) => Promise<Response>;
+const pass: Fault = (send) => send();
+const lose: Fault = async (send) => {
+    await (await send()).body?.cancel();
+    throw new TypeError("fetch failed");
+};
+const gateway: Fault = async (send) => (await (await send()).text(), new Response("Bad gateway", { status: 502 }));
+const refuse = (status: number, code: string): Fault => {
+    const problem = { status, code, detail: "planted", outcome: "not_applied", retryable: true };
+    return () => Promise.resolve(Response.json(problem, { status }));
+};
+
+/** Returns a client whose requests meet these faults in turn, and the region and key of each write. */
+function behind(faults: Fault[], options: ClientOptions = {}) {
+    const regions: number[] = [];
+    const used = new Set<string | null>();
+    const db = new Client(cluster.urls, {
+        ...options,
+        fetch: (url, init) => {
+            if (init.method !== "GET") {
+                regions.push(cluster.urls.indexOf(new URL(url).origin));
+                used.add(new Headers(init.headers).get("Idempotency-Key"));
+            }
+            return (faults.shift() ?? pass)(() => fetch(url, init));
+        },
+    });
+    return { db, regions, used };
+}
+
+void test("a write that may have arrived is repeated in its region with its key", async () => {
+    // The second request reads the table's strategy.
+    const { db, regions, used } = behind([lose, pass, gateway, pass, refuse(503, "starting")]);
+    assert.equal((await db.patch("hits", "lost", ONE)).value, 1);
+    assert.deepEqual([regions, used.size], [[0, 0, 0, 0], 1]);
+});
+
+void test("an unknown outcome is reported and can be repeated", async () => {
+    const { db, regions, used } = behind([lose], { retry_ms: 0 });
+    const error = await db.transact([{ table: "hits", key: "unknown", patch: ONE }]).catch((error: unknown) => error);
+    assert.ok(error instanceof OutcomeUnknown);
+    const results = await error.repeat();
+    const item = await db.get("hits", "unknown");
+    assert.deepEqual([results, item?.value], [[{ key: "unknown", version: item?.version }], 1]);
+    assert.deepEqual([regions, [...used]], [[0, 0], [error.idempotency_key]]);
+});
+
+void test("a refused repetition, a missing key and an abort leave the outcome unknown", async () => {
+    await assert.rejects(
+        behind([lose, pass, refuse(401, "unauthenticated")]).db.patch("hits", "x", ONE),
+        OutcomeUnknown,
+    );
+    const { db, regions } = behind([lose]);
+    await assert.rejects(db.patch("hits", "x", ONE, { idempotency_key: null }), OutcomeUnknown);
+    assert.deepEqual(regions, [0]);
+    const stop = new AbortController();
+    const abort: Fault = (send) => (stop.abort(), send());
+    await assert.rejects(behind([abort]).db.patch("hits", "x", ONE, { signal: stop.signal }), OutcomeUnknown);
+    await assert.rejects(db.patch("hits", "x", ONE, { signal: stop.signal }), { name: "AbortError" });
+});
+
+void test("a refused entry of a repeated batch has an unknown outcome", async () => {
+    const { db } = behind([lose]);
+    const outcome = async () => (await db.batch([{ table: "hits", key: "no", patch: ONE, if_match: "*" }]))[0].outcome;
+    assert.deepEqual([await outcome(), await outcome()], ["unknown", "not_applied"]);
+});
+
+void test("a durable home, or a harmless write, lets any region repeat", async () => {
+    const homed = behind([lose]);
+    assert.equal((await homed.db.patch("homed", "a", ONE)).value, 1);
+    const harmless = behind([lose]);
+    await harmless.db.put("notes", "a", 1, { repeat_anywhere: true });
+    assert.deepEqual([homed.regions, homed.used.size, harmless.regions], [[0, 1], 1, [0, 1]]);
+});
+
+void test("a write without effect moves, and a rate limit does not", async () => {
+    const { db, regions } = behind([refuse(429, "rate_limited"), refuse(503, "stopping")]);
+    assert.equal((await db.patch("hits", "moved", ONE)).value, 1);
+    assert.deepEqual(regions, [0, 0, 1]);
+});
+
+void test("a session covers all concurrent calls, whichever answers last", async () => {
+    const links = (action: string) =>
+        ["us-east", "eu-west"].map((peer) => tombolo("links", action, peer, "--url", cluster.urls[2]));
+    links("pause");
+    try {
+        // The first write goes to the region that is cut off. The others answer after it, with more tokens than fit a header.
+        let far: Promise<unknown> = Promise.resolve();
+        const db = new Client(cluster.urls[0], {
+            retry_ms: 0,
+            fetch: async (url, init) => {
+                if (init.body === '"far"') return fetch(url.replace(cluster.urls[0], cluster.urls[2]), init);
+                await far;
+                return fetch(url, init);
+            },
+        });
+        far = db.put("notes", "far", "far");
+        await Promise.all(Array.from({ length: 200 }, (_, n) => db.put("notes", `near${n}`, n)));
+        assert.equal(db.session.split(",").length, 201);
+        await assert.rejects(db.get("notes", "far", { wait_ms: 1 }), { code: "stale_replica" });
+        assert.equal(db.session.split(",").length, 1);
+        links("resume");
+        assert.equal((await db.get("notes", "far", { wait_ms: 10_000 }))?.value, "far");
+    } finally {
+        links("resume");
+    }
+});
+
+void test("a stream that breaks in the middle of an entry loses nothing", async () => {
+    const written = ["ü1", "ü2", "ü3"];
+    // This fault writes after "now" has become a position. It passes the stream on byte by byte, up to the second key.
+    const cut: Fault = async (send) => {
+        for (const key of written) await direct.put("notes", key, 1, { w: 3 });
+        let passed = "";
+        const bytes = new TransformStream<Uint8Array, Uint8Array>({
+            transform(chunk, controller) {
+                for (const byte of chunk) {
+                    controller.enqueue(Uint8Array.of(byte));
+                    passed += String.fromCharCode(byte);
+                    if (passed.endsWith('\xbc2"')) {
+                        controller.terminate();
+                        return;
+                    }
+                }
+            },
+        });
+        return new Response((await send()).body?.pipeThrough(bytes));
+    };
+    const states: boolean[] = [];
+    const options = { table: "notes", prefix: "ü", onConnection: (isOpen: boolean) => states.push(isOpen) };
+    const feed = behind([pass, cut]).db.follow("now", options);
+    assert.deepEqual([keys(await take(feed, 3)), states], [written, [true, false, true]]);
+    await feed.return();
+});
+
+void test("an expired position ends the feed", async (context) => {
+    // A position from another demo includes changes that no region of this one has.
+    const other = await demo("--regions", "us-east");
+    context.after(other.stop);
+    const db = new Client(other.urls);
+    await db.defineTable("hits", { type: "counter" });
+    await db.patch("hits", "a", ONE);
+    await assert.rejects(direct.follow((await db.changes("now")).next).next(), PositionExpired);
+});
+
+void test("calls, pages and the feed go on in the next region", async () => {
+    const db = new Client(cluster.urls);
+    const feed = db.follow((await db.changes("now")).next, { table: "hits", prefix: "k" });
+    for (const key of ["k1", "k2"]) await db.patch("hits", key, ONE, { w: 3 });
+    const scan = db.scan("hits", { prefix: "k", limit: 1 });
+    assert.deepEqual([keys(await take(scan, 1)), keys(await take(feed, 2))], [["k1"], ["k1", "k2"]]);
+    await kill(cluster, 0);
+    assert.deepEqual(keys(await take(scan)), ["k2"]);
+    assert.equal((await new Client(cluster.urls).patch("hits", "k3", ONE, { w: 2 })).value, 1);
+    assert.deepEqual(keys(await take(feed, 1)), ["k3"]);
+    await feed.return();
+    await assert.rejects(new Client(cluster.urls[0], { retry_ms: 0 }).patch("hits", "k4", ONE), Unreachable);
+});

@@ -1,0 +1,156 @@
+"""These tests make each call of the Python client, over TLS and with a token."""
+
+import importlib.resources
+import itertools
+import unittest
+from concurrent.futures import ThreadPoolExecutor
+
+from tombolo import Client, ConditionFailed, Refused, Unreachable
+
+from demo import demo
+from faults import tombolo, until
+
+AWKWARD_KEYS = ["7", "007", "a b+c", "a/b//c", "50%", "%2F", "?x=1&y#z", "../up", "ü€😀", '"quoted"']
+
+
+class Calls(unittest.TestCase):
+    @classmethod
+    def setUpClass(cls):
+        cls.cluster = cls.enterClassContext(demo("--secure", "--wan", "none"))
+        cls.db = cls.enterClassContext(Client(cls.cluster.urls, token=cls.cluster.token, ca=cls.cluster.ca))
+
+    def define(self, **definition):
+        name = self.id().rpartition(".test_")[2][:63]
+        self.db.define_table(name, {"type": "document", **definition})
+        return name
+
+    def refusal(self, call, *arguments, **options):
+        with self.assertRaises(Refused) as caught:
+            call(*arguments, **options)
+        return caught.exception
+
+    def test_the_installed_package_declares_its_types(self):
+        self.assertTrue(importlib.resources.files("tombolo").joinpath("py.typed").is_file())
+
+    def test_a_table_is_defined_altered_and_dropped(self):
+        table = self.define()
+        self.assertEqual(self.db.alter_table(table, {"ttl_ms": 60_000})["ttl_ms"], 60_000)
+        self.assertIn(self.db.table(table), self.db.tables())
+        self.db.drop_table(table)
+        self.assertEqual(self.refusal(self.db.get, table, "a").code, "no_such_table")
+        self.assertEqual(self.refusal(self.db.delete, table, "a").code, "no_such_table")
+
+    def test_keys_stay_text(self):
+        table = self.define(type="register")
+        for key in AWKWARD_KEYS:
+            self.assertEqual(self.db.put(table, key, key)["key"], key)
+            self.assertEqual(self.db.get(table, key)["value"], key)
+            self.assertEqual([item["key"] for item in self.db.scan(table, prefix=key)], [key])
+        for key in AWKWARD_KEYS * 2:
+            self.db.delete(table, key)
+            self.assertIsNone(self.db.get(table, key))
+
+    def test_values_stay_exact(self):
+        table = self.define(type="register")
+        for value in (None, False, 0, "", [], {}, 2**70 + 1, "\u2028\n"):
+            self.db.put(table, "a", value)
+            self.assertEqual(self.db.get(table, "a")["value"], value)
+        self.assertRaises(ValueError, self.db.put, table, "a", float("nan"))
+        self.assertEqual(self.refusal(self.db.put, table, "a", "x" * 1_100_000).code, "value_too_large")
+
+    def test_a_document_changes_field_by_field(self):
+        table = self.define(fields={"/views": {"type": "counter"}, "/tags": {"type": "set"}})
+        self.db.put(table, "a", {"name": "Ann", "old": 1})
+        self.assertEqual(self.db.merge(table, "a", {"old": None, "n": 1})["value"], {"name": "Ann", "n": 1})
+        operations = {"increment": {"/views": 2}, "add": {"/tags": ["x"]}, "unset": ["/n"]}
+        self.assertNotIn("value", self.db.patch(table, "a", operations, minimal=True))
+        self.assertEqual(self.db.get(table, "a")["value"], {"name": "Ann", "views": 2, "tags": ["x"]})
+
+    def test_a_condition_guards_a_write(self):
+        table = self.define(type="register")
+        version = self.db.put(table, "a", 1, if_none_match="*")["version"]
+        self.assertRaises(ConditionFailed, self.db.put, table, "a", 2, if_none_match="*")
+        self.db.put(table, "a", 2, if_match=version)
+        self.assertRaises(ConditionFailed, self.db.delete, table, "a", if_match=version)
+        self.assertRaises(ValueError, self.db.put, table, "a", 3, if_match=None)
+        self.assertEqual(self.db.get(table, "a")["value"], 2)
+
+    def test_an_item_expires(self):
+        table = self.define(ttl_ms=3_600_000)
+        self.assertIn("expires_at", self.db.put(table, "default", {"a": 1}))
+        self.assertNotIn("expires_at", self.db.put(table, "kept", {"a": 1}, ttl_ms="none"))
+        self.db.put(table, "brief", {"a": 1}, ttl_ms=1)
+        until(lambda: self.db.get(table, "brief") is None)
+        self.assertEqual([item["key"] for item in self.db.scan(table)], ["default", "kept"])
+
+    def test_a_transaction_fails_whole_and_a_batch_by_entry(self):
+        table = self.define()
+        self.db.put(table, "b", {"n": 0})
+        writes = [{"table": table, "key": key, "put": {"n": 1}, "if_none_match": "*"} for key in "ab"]
+        error = self.refusal(self.db.transact, writes)
+        self.assertEqual((type(error), error.index), (ConditionFailed, 1))
+        self.assertIsNone(self.db.get(table, "a"))
+        self.assertEqual([result["status"] for result in self.db.batch(writes)], [201, 412])
+        version = self.db.get(table, "b")["version"]
+        results = self.db.transact(
+            [
+                {"table": table, "key": "a", "delete": True},
+                {"table": table, "key": "b", "patch": {"merge": {"n": 2}}, "if_match": version},
+                {"table": table, "key": "c", "check": True, "if_none_match": "*"},
+            ]
+        )
+        a, b = self.db.get_many([(table, "a"), (table, "b")])
+        self.assertEqual((a, b["value"], b["version"]), (None, {"n": 2}, results[1]["version"]))
+
+    def test_a_scan_pages(self):
+        table = self.define(type="register")
+        self.db.batch([{"table": table, "key": key, "put": 1} for key in "abcde"])
+        self.assertEqual([item["key"] for item in self.db.scan(table, limit=2)], list("abcde"))
+        items = list(self.db.scan(table, from_="b", to="e", reverse=True, keys_only=True, limit=2))
+        self.assertEqual([(item["key"], "value" in item) for item in items], [(key, False) for key in "dcb"])
+
+    def test_an_index_tells_a_string_from_a_number(self):
+        table = self.define()
+        values = {"number": 7, "text": "7", "true": True, "word": "true", "odd": 'a&b="c" +'}
+        self.db.batch([{"table": table, "key": key, "put": {"v": value, "n": 0}} for key, value in values.items()])
+        self.db.batch([{"table": table, "key": f"k{n}", "put": {"v": "k", "n": n}} for n in range(12)])
+        self.db.alter_table(table, {"indexes": {"by_v": {"fields": ["/v", "/n"]}}})
+        until(lambda: [index["state"] for index in self.db.indexes(table)] == ["ready"])
+
+        def keys(**options):
+            return [item["key"] for item in self.db.query(table, "by_v", limit=2, **options)]
+
+        for key, value in values.items():
+            self.assertEqual(keys(equal=[value]), [key])
+        self.assertEqual(keys(equal=["k"], from_=8, to=11, reverse=True), ["k10", "k9", "k8"])
+        self.assertEqual(keys(from_="7", to="8"), ["text"])
+        self.assertRaises(TypeError, keys, equal="k")
+
+    def test_the_feed_continues_a_scan(self):
+        table = self.define(type="register")
+        self.db.put(table, "before", 0)
+        position = self.db.scan_page(table)["position"]
+        self.db.put(table, "a", 1)
+        self.db.delete(table, "before")
+        a, before = itertools.islice(self.db.follow(position, table=table), 2)
+        self.assertEqual((a["key"], a["value"], before["key"], before["deleted"]), ("a", 1, "before", True))
+
+    def test_a_token_confines_a_client(self):
+        table = self.define(type="register")
+        token = tombolo(self.cluster, "tokens", "create", "ann", "--scopes", "read,write", "--key-prefix", "ann:")
+        with Client(self.cluster.urls[0], token=token.strip, ca=self.cluster.ca, session=self.db.session) as ann:
+            ann.put(table, "ann:1", 1)
+            self.assertEqual(self.refusal(ann.put, table, "bob:1", 1).code, "forbidden")
+        with Client(self.cluster.urls, ca=self.cluster.ca) as nobody:
+            self.assertEqual(self.refusal(next, nobody.follow("now")).code, "unauthenticated")
+
+    def test_an_unknown_authority_gets_no_request(self):
+        with self.assertRaisesRegex(Unreachable, "CERTIFICATE_VERIFY_FAILED"):
+            Client(self.cluster.urls, token=self.cluster.token, retry_s=0).put("any", "a", 1)
+
+    def test_threads_share_a_client(self):
+        table = self.define(type="counter")
+        with ThreadPoolExecutor(16) as threads:
+            list(threads.map(lambda _: self.db.patch(table, "a", {"increment": 1}), range(200)))
+        self.assertEqual(self.db.get(table, "a")["value"], 200)
+        self.assertNotIn(",", self.db.session)

@@ -1,0 +1,139 @@
+"""These tests lose answers, cut links and kill regions under the Python client."""
+
+import itertools
+import unittest
+
+from tombolo import Client, OutcomeUnknown, PositionExpired, Refused, Unreachable
+
+from demo import demo
+from faults import Proxy, kill, links, until
+
+ONE = {"increment": 1}
+HOME = {"mode": "leader_follower", "home": "us-east", "acks": "semi_sync"}
+
+
+class LostAnswers(unittest.TestCase):
+    @classmethod
+    def setUpClass(cls):
+        cls.cluster = cls.enterClassContext(demo("--wan", "none"))
+        cls.db = cls.enterClassContext(Client(cls.cluster.urls[0]))
+        cls.db.define_table("hits", {"type": "counter"})
+        cls.db.define_table("homed", {"type": "counter", "strategy": HOME})
+        cls.db.define_table("notes", {"type": "register"})
+
+    def behind(self, *faults, **options):
+        """Returns a client whose first region has these faults, and the proxies of both its regions."""
+        first = self.enterContext(Proxy(self.cluster.urls[0], list(faults)))
+        second = self.enterContext(Proxy(self.cluster.urls[1], []))
+        return Client([first.url, second.url], **options), first, second
+
+    def test_a_write_that_may_have_arrived_is_repeated_in_its_region_with_its_key(self):
+        db, first, second = self.behind("lose", "502", {"status": 503, "code": "starting"})
+        self.assertEqual(db.patch("hits", "lost", ONE)["value"], 1)
+        self.assertEqual((len(first.keys), len(set(first.keys)), second.keys), (4, 1, []))
+
+    def test_a_transaction_and_a_batch_apply_once(self):
+        for name in ("transact", "batch"):
+            db, _, _ = self.behind("lose")
+            results = getattr(db, name)([{"table": "hits", "key": name, "patch": ONE}])
+            item = self.db.get("hits", name)
+            self.assertEqual((item["value"], item["version"]), (1, results[0]["version"]))
+
+    def test_an_unknown_outcome_is_reported_and_can_be_repeated(self):
+        db, first, second = self.behind("lose", retry_s=0)
+        with self.assertRaises(OutcomeUnknown) as caught:
+            db.patch("hits", "unknown", ONE)
+        self.assertEqual((caught.exception.region, [caught.exception.idempotency_key]), (first.url, first.keys))
+        self.assertEqual(caught.exception.repeat()["value"], 1)
+        self.assertEqual(second.keys, [])
+
+    def test_a_refused_repetition_leaves_the_outcome_unknown(self):
+        db, _, _ = self.behind("lose", {"status": 401, "code": "unauthenticated"})
+        self.assertRaises(OutcomeUnknown, db.patch, "hits", "refused", ONE)
+
+    def test_a_refused_entry_of_a_repeated_batch_has_an_unknown_outcome(self):
+        db, _, _ = self.behind("lose")
+        writes = [{"table": "hits", "key": "absent", "patch": ONE, "if_match": "*"}]
+        self.assertEqual([db.batch(writes)[0]["outcome"] for _ in range(2)], ["unknown", "not_applied"])
+
+    def test_a_write_without_a_key_is_not_repeated(self):
+        db, first, second = self.behind("lose")
+        self.assertRaises(OutcomeUnknown, db.patch, "hits", "keyless", ONE, idempotency_key=None)
+        self.assertEqual((first.keys, second.keys), ([None], []))
+
+    def test_a_durable_home_lets_any_region_repeat(self):
+        db, first, second = self.behind("lose")
+        self.assertEqual(db.patch("homed", "a", ONE)["value"], 1)
+        self.assertEqual((len(first.keys), first.keys), (1, second.keys))
+
+    def test_a_harmless_write_may_move(self):
+        db, first, second = self.behind("lose")
+        db.put("notes", "a", 1, repeat_anywhere=True)
+        self.assertEqual((len(first.keys), first.keys), (1, second.keys))
+
+    def test_a_write_without_effect_moves_and_a_rate_limit_does_not(self):
+        db, first, second = self.behind({"status": 429, "code": "rate_limited"}, {"status": 503, "code": "stopping"})
+        self.assertEqual(db.patch("hits", "moved", ONE)["value"], 1)
+        self.assertEqual((len(first.keys), len(second.keys)), (2, 1))
+
+    def test_an_expired_position_ends_the_feed(self):
+        # A position from another demo includes changes that no region of this one has.
+        with demo("--regions", "us-east") as other, Client(other.urls) as db:
+            db.define_table("hits", {"type": "counter"})
+            db.patch("hits", "a", ONE)
+            position = db.changes("now")["next"]
+        self.assertRaises(PositionExpired, next, self.db.follow(position))
+
+    def test_an_unmet_write_concern_can_be_awaited_again(self):
+        links(self.cluster, "pause", 2)
+        try:
+            with Client(self.cluster.urls, retry_s=0) as db, self.assertRaises(OutcomeUnknown) as caught:
+                db.patch("hits", "concern", ONE, w=3, timeout_ms=500)
+        finally:
+            links(self.cluster, "resume", 2)
+        self.assertEqual(caught.exception.cause.code, "write_concern_unmet")
+
+        def is_confirmed():
+            try:
+                return caught.exception.repeat()["value"] == 1
+            except OutcomeUnknown:
+                return False
+
+        until(is_confirmed)
+        db.close()
+
+    def test_a_session_covers_all_concurrent_answers(self):
+        links(self.cluster, "pause", 2)
+        self.addCleanup(links, self.cluster, "resume", 2)
+        cut_off = self.enterContext(Client(self.cluster.urls[2]))
+        cut_off.put("notes", "far", 1)
+        # Each of these sessions stands for the answer to one concurrent call. Together they exceed a header.
+        others = [self.db.with_session() for _ in range(200)]
+        for other in others:
+            other.put("notes", "near", 1)
+        tokens = ",".join(client.session for client in [cut_off, *others])
+        db = self.enterContext(Client(self.cluster.urls[0], session=tokens, retry_s=0))
+        with self.assertRaises(Refused) as caught:
+            db.get("notes", "far", wait_ms=1)
+        self.assertEqual(caught.exception.code, "stale_replica")
+        self.assertNotIn(",", db.session)
+        links(self.cluster, "resume", 2)
+        self.assertEqual(db.get("notes", "far", wait_ms=10_000)["value"], 1)
+
+
+class RegionDown(unittest.TestCase):
+    def test_calls_pages_and_the_feed_go_on_in_the_next_region(self):
+        with demo("--secure", "--wan", "none") as cluster:
+            db = self.enterContext(Client(cluster.urls, token=cluster.token, ca=cluster.ca))
+            db.define_table("hits", {"type": "counter"})
+            feed = db.follow(db.changes("now")["next"], table="hits")
+            for key in "abc":
+                db.patch("hits", key, ONE, w=3)
+            scan = db.scan("hits", limit=1)
+            self.assertEqual((next(scan)["key"], next(feed)["key"]), ("a", "a"))
+            kill(cluster, 0)
+            self.assertEqual(db.patch("hits", "d", ONE, w=2)["value"], 1)
+            self.assertEqual([item["key"] for item in scan], list("bcd"))
+            self.assertEqual([change["key"] for change in itertools.islice(feed, 3)], list("bcd"))
+        with self.assertRaises(Unreachable):
+            Client(cluster.urls, retry_s=0).patch("hits", "e", ONE)

@@ -1,0 +1,65 @@
+// A failed call throws one of these errors. Only `OutcomeUnknown` means that a write may have taken effect.
+
+import type { Problem } from "./shapes.js";
+
+/** The base of all errors of a call. */
+export class TomboloError extends Error {
+    override name = "TomboloError";
+}
+
+/** No region answered, and nothing was written. */
+export class Unreachable extends TomboloError {
+    override name = "Unreachable";
+}
+
+/** A region answered with an error. Decide by `code`, which is stable. */
+export class Refused extends TomboloError {
+    override name = "Refused";
+    readonly status: number;
+    readonly code: string;
+    readonly index: number | undefined;
+
+    constructor(readonly problem: Problem) {
+        super(`${problem.detail} (${problem.code})`);
+        this.status = problem.status;
+        this.code = problem.code;
+        this.index = problem.index;
+    }
+}
+
+/** `if_match` or `if_none_match` did not hold. In a transaction, `index` names the entry. */
+export class ConditionFailed extends Refused {
+    override name = "ConditionFailed";
+}
+
+/** The region lacks the changes since the position. Scan again, and follow from the scan's position. */
+export class PositionExpired extends Refused {
+    override name = "PositionExpired";
+}
+
+/** A write was not confirmed, and may have taken effect. */
+export class OutcomeUnknown extends TomboloError {
+    override name = "OutcomeUnknown";
+
+    constructor(
+        override readonly cause: Error,
+        readonly region: string,
+        readonly idempotency_key: string | undefined,
+        /** Sends the write again with its key, to a region where that is safe. Returns what the call would have. */
+        readonly repeat: () => Promise<unknown>,
+    ) {
+        super(`The write to ${region} may have taken effect: ${cause.message}`);
+    }
+}
+
+/** Returns the error for a problem's code. */
+export function refusal(problem: Problem): Refused {
+    if (problem.code === "version_mismatch") return new ConditionFailed(problem);
+    return problem.code === "position_expired" ? new PositionExpired(problem) : new Refused(problem);
+}
+
+/** Returns true if a later attempt or another region may succeed. */
+export function isTransient(error: unknown): boolean {
+    if (!(error instanceof Refused)) return error instanceof Unreachable;
+    return error.status >= 500 || error.status === 408 || error.status === 429 || error.code === "not_a_member";
+}

@@ -1,0 +1,195 @@
+// These are the shapes of options and answers. They have the names of the REST API.
+
+export type Json = null | boolean | number | string | Json[] | { [name: string]: Json };
+export type Consistency =
+    "eventual" | "read_your_writes" | "monotonic_reads" | "session" | "bounded" | "quorum" | "strong";
+export type Outcome = "not_applied" | "applied_locally" | "unknown";
+
+export interface ClientOptions {
+    /** A token or a JWT, or a function that returns the current one. */
+    token?: string | (() => string | Promise<string>);
+    /** The `session` of an earlier client. */
+    session?: string;
+    /** The time for one attempt, beyond the waits that it asks for. The default is 10,000. */
+    timeout_ms?: number;
+    /** The time after which a call starts no further round. The default is 10,000. */
+    retry_ms?: number;
+    /** A replacement for the global `fetch`, such as one with its own TLS settings. */
+    fetch?: (url: string, init: RequestInit) => Promise<Response>;
+}
+
+/** An item. It has `siblings` in place of `value` after concurrent writes, and neither under `keys_only`. */
+export interface Item<T = Json> {
+    key: string;
+    version: string;
+    value?: T;
+    siblings?: Json[];
+    written_at?: string;
+    written_in?: string;
+    expires_at?: string;
+}
+
+/** The answer to a write. A patch adds the new value. */
+export type Written<T = Json> = Omit<Item<T>, "written_at" | "written_in">;
+
+/** The result of one entry of a transaction. An absent item has no version. */
+export interface TransactionResult {
+    key: string;
+    version: string | null;
+    expires_at?: string;
+}
+
+/** The result of one entry of a batch. A failed entry has a `code`. */
+export type BatchResult = { key: string; status: number } & Partial<TransactionResult & Problem>;
+
+/** One page of a scan or an index. The feed continues from the first page's `position`. */
+export interface Page<T = Json> {
+    items: Item<T>[];
+    next: string | null;
+    position: string;
+}
+
+/** An entry of the change feed. That of a dropped table has no key and no version. */
+export interface Change<T = Json> extends Partial<Written<T>> {
+    position: string;
+    table: string;
+    region: string;
+    written_at: string;
+    deleted?: true;
+    dropped?: true;
+}
+
+/** One page of the change feed. */
+export interface Changes<T = Json> {
+    changes: Change<T>[];
+    next: string;
+}
+
+export type Strategy =
+    | { mode: "multi_leader" }
+    | { mode: "quorum"; preset?: "balanced" | "write_heavy" | "read_heavy"; w?: number; r?: number; ordered?: boolean }
+    | {
+          mode: "leader_follower";
+          home?: string;
+          acks?: "async" | "semi_sync" | "sync";
+          followers?: number;
+          failover_after_ms?: number | null;
+          group?: string;
+      };
+
+/** The parts of a table that can change. `null` removes an index or the default lifetime. */
+export interface Alteration {
+    strategy?: Strategy;
+    consistency?: Consistency;
+    indexes?: Record<string, { fields: string[] } | null>;
+    ttl_ms?: number | null;
+}
+
+export interface Definition extends Alteration {
+    type: "register" | "counter" | "set" | "flag" | "document";
+    resolver?: string;
+    fields?: Record<string, { type: string; resolver?: string }>;
+}
+
+/** A table as a region shows it. */
+export interface Table extends Definition {
+    name: string;
+    id: string;
+    strategy: Strategy;
+    regions: string[];
+}
+
+/** The state of an index in one region. */
+export interface Index {
+    name: string;
+    fields: string[];
+    state: "ready" | "building";
+    items_done: number;
+    items_total: number | null;
+}
+
+/** The body of an error. `index` names the entry of a transaction. */
+export interface Problem {
+    status: number;
+    code: string;
+    detail: string;
+    outcome: Outcome;
+    retryable: boolean;
+    index?: number;
+}
+
+/** The condition and the lifetime of one write. */
+export interface ItemOptions {
+    if_match?: string;
+    if_none_match?: "*";
+    ttl_ms?: number | "none";
+}
+
+/** An entry of a transaction or a batch. */
+export type Write = { table: string; key: string } & ItemOptions &
+    ({ put: unknown } | { patch: object } | { delete: true } | { check: true });
+
+interface CallOptions {
+    consistency?: Consistency;
+    wait_ms?: number;
+    timeout_ms?: number;
+    /** Ends the call. A write that may have arrived then fails with `OutcomeUnknown`. */
+    signal?: AbortSignal;
+}
+
+export interface WriteOptions extends CallOptions {
+    w?: number;
+    /** The default is a random key. With `null` the write has no key, and is not repeated once it may have arrived. */
+    idempotency_key?: string | null;
+    /** True says that applying the write twice is harmless, so any region may get a repetition. */
+    repeat_anywhere?: boolean;
+}
+
+export interface ItemWriteOptions extends ItemOptions, WriteOptions {
+    scope?: "global";
+    /** True leaves the value out of the answer. */
+    minimal?: boolean;
+}
+
+export interface ReadOptions extends CallOptions {
+    max_staleness_ms?: number;
+    r?: number;
+}
+
+interface PageOptions extends ReadOptions {
+    reverse?: boolean;
+    keys_only?: boolean;
+    /** The size of one page. */
+    limit?: number;
+    cursor?: string | null;
+}
+
+/** A range of keys. `from` is inclusive, and `to` exclusive. */
+export interface ScanOptions extends PageOptions {
+    prefix?: string;
+    from?: string;
+    to?: string;
+}
+
+/** A range of an index. `equal` fixes its leading fields, and `from` and `to` bound the next one. */
+export interface QueryOptions extends PageOptions {
+    equal?: Json[];
+    from?: Json;
+    to?: Json;
+}
+
+interface FeedOptions {
+    table?: string;
+    prefix?: string;
+    signal?: AbortSignal;
+}
+
+export interface ChangesOptions extends FeedOptions {
+    limit?: number;
+    wait_ms?: number;
+}
+
+export interface FollowOptions extends FeedOptions {
+    /** Is called with true when a stream opens, and with false when it breaks. */
+    onConnection?: (isOpen: boolean) => void;
+}
