@@ -3,6 +3,7 @@
 //! They start the unmodified binary, use only its public listeners and check that acknowledged writes are
 //! readable. They leave no process or data behind. They need Linux, because they read `/proc`.
 
+mod application;
 mod arrivals;
 mod binary;
 mod cluster;
@@ -29,6 +30,7 @@ mod sets;
 mod strategies;
 mod tether;
 mod trial;
+mod versus;
 mod wire;
 mod workloads;
 mod write;
@@ -75,6 +77,10 @@ enum Measure {
     Growth(BenchCommand<growth::Options>),
     /// The cost of an add to a set of 100 and of 100,000 elements, in the writer and in a peer.
     Sets(BenchCommand<sets::Options>),
+    /// Loading a file, updates of documents, streams of the change feed, and the space of expired items.
+    Application(BenchCommand<application::Options>),
+    /// Durable PUTs, compared with those of another binary.
+    Versus(BenchCommand<versus::Options>),
     /// The cost of a partition and the recovery from it, under load.
     Heal(BenchCommand<heal::Options>),
     /// Replication bytes per write, and how much connected peers slow down writes.
@@ -149,6 +155,8 @@ impl Measure {
             Self::Cost(command) => command.run().await,
             Self::Growth(command) => command.run().await,
             Self::Sets(command) => command.run().await,
+            Self::Application(command) => command.run().await,
+            Self::Versus(command) => command.run().await,
             Self::Heal(command) => command.run().await,
             Self::Wire(command) => command.run().await,
             Self::Security(command) => command.run().await,

@@ -22,7 +22,7 @@ const LATENCY: &str = "latency --no-cuts";
 const REDIS: &str = "peers --stores redis --rounds 8 --warm-up-seconds 0 --only-goals";
 /// The command lines to run. Sensitive ones run three times and are judged together. Round counts are even,
 /// so both orders of the sides occur equally often.
-const RUNS: [&str; 17] = [
+const RUNS: [&str; 18] = [
     WRITE,
     LATENCY,
     REDIS,
@@ -30,6 +30,7 @@ const RUNS: [&str; 17] = [
     "strategies --only-goals",
     "reactions",
     "sets --rounds 4",
+    "application",
     "wire --rounds 6",
     "security",
     "peers --stores postgres,pouchdb --rounds 2 --only-goals",
@@ -167,7 +168,7 @@ mod tests {
         let refusal = lines("Heal").unwrap_err().to_string();
         assert!(
             refusal.ends_with(
-                "use one of: growth, heal, latency, peers, reactions, security, sets, strategies, wire, write"
+                "use one of: application, growth, heal, latency, peers, reactions, security, sets, strategies, wire, write"
             ),
             "{refusal}"
         );

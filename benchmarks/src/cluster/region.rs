@@ -32,6 +32,7 @@ pub(crate) struct BenchRegion {
     pub(super) credentials: ClientCredentials,
     name: String,
     binary: PathBuf,
+    settings: Settings,
     settings_file: PathBuf,
     log: PathBuf,
     session: ProcessSession,
@@ -80,10 +81,11 @@ impl BenchRegion {
             api: settings.listen.api,
             admin: settings.listen.admin,
             process,
-            data_dir: settings.region.data_dir,
+            data_dir: settings.region.data_dir.clone(),
             credentials: ClientCredentials::default(),
             name,
             binary: binary.path.clone(),
+            settings,
             settings_file,
             log,
             session,
@@ -94,6 +96,12 @@ impl BenchRegion {
         let probe =
             async || http::call_as(&self.credentials, self.api, "GET", "/readyz", None).await;
         self.process.wait_answer(async || probe().await.map(drop)).await
+    }
+
+    /// Changes the settings of the next start.
+    pub(crate) fn change_settings(&mut self, change: impl Fn(&mut Settings)) -> anyhow::Result<()> {
+        change(&mut self.settings);
+        Ok(fs::write(&self.settings_file, without_defaults(&self.settings)?)?)
     }
 
     /// Kills the region and restarts it on the same data.

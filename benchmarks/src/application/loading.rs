@@ -1,0 +1,95 @@
+//! This part times `tombolo put --from`, from the command's start to its end.
+
+use std::fmt::Write as _;
+use std::net::SocketAddr;
+use std::path::Path;
+use std::process::Command;
+
+use anyhow::{bail, ensure};
+use serde_json::json;
+use tokio::time::Instant;
+
+use super::{TIMEOUT, define, key, value};
+use crate::cluster::{BenchCluster, NetworkOptions};
+use crate::http;
+use crate::pair::REGIONS;
+use crate::report::{self, GoalThreshold, ReportTable, median, per_second};
+use crate::run::BenchRun;
+
+const LOCAL_ROWS: u32 = 500_000;
+const DISTANT_ROWS: u32 = 100_000;
+
+pub(super) async fn measure(run: &mut BenchRun, rounds: u32) -> anyhow::Result<()> {
+    let (mut local, mut distant) = (Vec::new(), Vec::new());
+    for round in 1..=rounds {
+        report::progress(&format!("loading, round {round} of {rounds}"));
+        let folder = tempfile::tempdir_in(run.folder())?;
+        let cluster =
+            BenchCluster::start(&run.binary, folder.path(), &REGIONS[..1], |_| {}).await?;
+        define(cluster.regions[0].api, "rows", &json!({ "type": "register" })).await?;
+        local.push(load(run, &cluster, cluster.regions[0].api, LOCAL_ROWS).await?);
+        drop(cluster);
+
+        let (folder, network) = (tempfile::tempdir_in(run.folder())?, NetworkOptions::default());
+        let (cluster, _wan) =
+            BenchCluster::start_apart(&run.binary, folder.path(), &REGIONS, network).await?;
+        let strategy =
+            json!({ "mode": "leader_follower", "home": REGIONS[1], "acks": "semi_sync" });
+        define(
+            cluster.regions[0].api,
+            "rows",
+            &json!({ "type": "register", "strategy": strategy }),
+        )
+        .await?;
+        distant.push(load(run, &cluster, cluster.regions[0].api, DISTANT_ROWS).await?);
+    }
+    let mut table = ReportTable::new("put --from", [("rows/s", 0)]);
+    for (name, goal, rates) in
+        [("one region", 60_000.0, local), ("semi_sync, home 70 ms away", 5_000.0, distant)]
+    {
+        table.push(name, [median(rates.iter().copied())]);
+        run.report.add_median_goal(
+            &format!("put --from, {name}: rows/s"),
+            GoalThreshold::AtLeast(goal),
+            &rates,
+        );
+    }
+    run.report.push(
+        "Loading a file",
+        "Rows of 100 bytes. The command shares the machine with the regions.",
+        table,
+    );
+    Ok(())
+}
+
+/// Loads a file through `server`, and checks that every region has all rows. Returns the rows per second.
+async fn load(
+    run: &BenchRun,
+    cluster: &BenchCluster,
+    server: SocketAddr,
+    rows: u32,
+) -> anyhow::Result<f64> {
+    let file = run.folder().join("rows.jsonl");
+    write_rows(&file, rows)?;
+    let mut command = Command::new(&run.binary.path);
+    command.args(["put", "rows", "--url", &server.to_string(), "--from"]).arg(&file);
+    let began = Instant::now();
+    let output = tokio::task::spawn_blocking(move || command.output()).await??;
+    let rate = per_second(rows.into(), began.elapsed());
+    if !output.status.success() {
+        bail!("the load failed: {}", String::from_utf8_lossy(&output.stderr));
+    }
+    cluster.wait_converged(TIMEOUT).await?;
+    cluster.check_digests().await?;
+    let digest = http::call(cluster.regions[0].admin, "GET", "/v1/digests", None).await?;
+    ensure!(digest["items"] == rows, "expected {rows} items: {digest}");
+    Ok(rate)
+}
+
+fn write_rows(file: &Path, rows: u32) -> anyhow::Result<()> {
+    let mut text = String::new();
+    for nth in 0..rows {
+        writeln!(text, r#"{{"key":"{}","value":{}}}"#, key(nth), value(nth))?;
+    }
+    Ok(std::fs::write(file, text)?)
+}
