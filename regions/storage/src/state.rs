@@ -6,6 +6,7 @@
 mod builds;
 mod bulk_load;
 mod chunks;
+mod compaction;
 mod deadlines;
 mod edits;
 mod layer_writer;

@@ -171,7 +171,12 @@ impl Store {
         }
         let marker = RunMarker::create(&disk).map_err(StorageError::Disk)?;
         let is_marked = marker.is_marked();
-        let state = Arc::new(state.with_run_marker(marker));
+        let mut state = state.with_run_marker(marker);
+        // Without room for the marker, the disk may have none for a compaction either.
+        if is_marked {
+            state.compact_if_sparse()?;
+        }
+        let state = Arc::new(state);
         let replayed = catch_damage(|| Replay::from_checkpoint(&state, &reader, options, overflow));
         let Replay { applier: recovered, overlay, materializer, sealed, materialized, .. } =
             replayed.inspect_err(|error| state.abandon_if_damaged(error))?;

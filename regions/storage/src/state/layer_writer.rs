@@ -93,6 +93,7 @@ impl StateDatabase {
         requests::write(&transaction, &added, &expired)?;
         write_void(&transaction, &layer.void_writes(u64::MAX), (before, &after.catalog))?;
         write_meta(&transaction, before, after)?;
+        super::compaction::record_peak(&transaction)?;
         transaction.set_quick_repair(true);
         transaction.commit()?;
         Ok(collected)

@@ -31,7 +31,7 @@ impl DocumentDelta {
                 (_, kind) => match kind.text().map(JsonText::as_str) {
                     // A merge would remove the field, or keep its other members.
                     Some(text) if text == "null" || text.starts_with('{') => {
-                        set.push((path.pointer(), text))
+                        set.push((path.pointer(), text));
                     }
                     _ => merge.insert(path, kind.text()),
                 },
