@@ -46,22 +46,23 @@ pub(super) async fn measure(run: &mut BenchRun, items: u32) -> anyhow::Result<()
         );
         sleep(Duration::from_millis(200)).await;
     }
-    let (took, running) = (began.elapsed(), settled_bytes(region).await?);
-    region.crash_and_start().await?;
-    let restarted = settled_bytes(region).await?;
+    let (took, left) = (began.elapsed(), settled_bytes(region).await?);
 
-    let columns =
-        [("before: MiB", 0), ("collected in s", 0), ("then: MiB", 0), ("after a restart: MiB", 0)];
-    let (mut table, mib) =
-        (ReportTable::new("expired items", columns), |bytes| quotient(bytes, 1 << 20));
-    table.push(items.to_string(), [mib(full), took.as_secs_f64(), mib(running), mib(restarted)]);
-    let caption =
-        "The disk space of the data directory, without the change feed's. Values have 100 bytes.";
-    run.report.push("Expiry", caption, table);
-    for (when, left) in [("collected", running), ("collected and restarted", restarted)] {
-        let goal = format!("disk with {items} expired items {when} ÷ before");
-        run.report.add_goal(&goal, GoalThreshold::AtMost(0.1), quotient(left, full));
-    }
+    let mut table = ReportTable::new(
+        "expired items",
+        [("before: MiB", 0), ("after: MiB", 0), ("collected in s", 0)],
+    );
+    table.push(
+        items.to_string(),
+        [quotient(full, 1 << 20), quotient(left, 1 << 20), took.as_secs_f64()],
+    );
+    run.report.push(
+        "Expiry",
+        "The disk space of the data directory, without the change feed's. Values have 100 bytes.",
+        table,
+    );
+    let goal = format!("disk after the collection of {items} expired items ÷ before");
+    run.report.add_goal(&goal, GoalThreshold::AtMost(0.1), quotient(left, full));
     Ok(())
 }
 

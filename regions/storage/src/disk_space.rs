@@ -124,7 +124,7 @@ impl Drop for Shortage {
 }
 
 /// The state file's disk: writes wait for space, and failed reads raise the alarm.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(crate) struct WaitingDisk {
     pub(crate) disk: Arc<dyn Disk>,
     pub(crate) disk_space: Arc<DiskSpace>,
@@ -155,7 +155,7 @@ impl Disk for WaitingDisk {
     }
 
     fn open(&self, name: &str) -> io::Result<Arc<dyn DiskFile>> {
-        self.disk.open(name).map(|file| self.file(file))
+        self.disk_space.retry(|| self.disk.open(name)).map(|file| self.file(file))
     }
 
     fn exists(&self, name: &str) -> io::Result<bool> {
@@ -167,7 +167,7 @@ impl Disk for WaitingDisk {
     }
 
     fn remove(&self, name: &str) -> io::Result<()> {
-        self.disk.remove(name)
+        self.disk_space.retry(|| self.disk.remove(name))
     }
 
     fn rename(&self, from: &str, to: &str) -> io::Result<()> {

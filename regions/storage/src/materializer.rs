@@ -1,7 +1,7 @@
 //! The materializer writes sealed layers to the state database, in the background.
 //!
 //! With each layer it also does one slice of the state's own work: index builds and garbage collection.
-//! Without a layer it does the slice alone.
+//! Without a layer it does the slice alone. When no slice is left, it compacts a sparse file.
 
 use std::sync::Arc;
 
@@ -10,7 +10,7 @@ use tombolo_replication::Catalog;
 use crate::StorageError;
 use crate::journal::JournalPosition;
 use crate::layer::Layer;
-use crate::state::{Checkpoint, StateDatabase, StateSnapshot, Sweeps};
+use crate::state::{Checkpoint, Compactor, StateDatabase, StateSnapshot, Sweeps};
 
 /// A layer that is durable in the journal and accepts no more entries.
 #[derive(Debug)]
@@ -39,37 +39,53 @@ pub struct Materializer {
     state: Arc<StateDatabase>,
     checkpoint: Checkpoint,
     sweeps: Sweeps,
+    compactor: Compactor,
 }
 
 impl Materializer {
-    pub(crate) fn new(state: Arc<StateDatabase>, checkpoint: Checkpoint) -> Self {
-        Self { state, checkpoint, sweeps: Sweeps::default() }
+    pub(crate) fn new(
+        state: Arc<StateDatabase>,
+        checkpoint: Checkpoint,
+        compactor: Compactor,
+    ) -> Self {
+        Self { state, checkpoint, sweeps: Sweeps::default(), compactor }
+    }
+
+    pub(crate) fn snapshot(&self) -> Result<StateSnapshot, StorageError> {
+        self.compactor.snapshot(&self.state)
     }
 
     /// Writes a layer in one durable commit. Layers must arrive in sealing order.
     pub fn materialize(&mut self, sealed: &SealedLayer) -> Result<MaterializedLayer, StorageError> {
         let before = core::mem::replace(&mut self.checkpoint, sealed.after.clone());
-        self.write(Some(&sealed.layer), &before.catalog)
+        let collected = self.write(&sealed.layer, &before.catalog)?;
+        self.result(true, collected)
     }
 
     /// Writes the slice that [`Overlay::begin_slice`](crate::Overlay::begin_slice) has allowed.
     pub fn write_slice(&mut self) -> Result<MaterializedLayer, StorageError> {
-        self.write(None, &self.checkpoint.catalog.clone())
+        let (snapshot, catalog) = (self.snapshot()?, self.checkpoint.catalog.clone());
+        if !self.sweeps.has_work(&snapshot, &catalog) && self.compactor.is_due(&snapshot) {
+            self.compactor.compact(&mut self.state, &snapshot)?;
+            return self.result(false, 0);
+        }
+        drop(snapshot);
+        let collected = self.write(&Layer::default(), &catalog)?;
+        self.result(false, collected)
     }
 
-    fn write(
-        &mut self,
-        layer: Option<&Layer>,
-        before: &Catalog,
-    ) -> Result<MaterializedLayer, StorageError> {
-        let (Self { state, checkpoint, sweeps }, empty) = (self, Layer::default());
-        let collected = state.materialize(layer.unwrap_or(&empty), before, checkpoint, sweeps)?;
-        let snapshot = Arc::new(state.snapshot()?);
+    fn write(&mut self, layer: &Layer, before: &Catalog) -> Result<u64, StorageError> {
+        self.state.materialize(layer, before, &self.checkpoint, &mut self.sweeps)
+    }
+
+    fn result(&self, has_layer: bool, collected: u64) -> Result<MaterializedLayer, StorageError> {
+        let snapshot = Arc::new(self.snapshot()?);
         Ok(MaterializedLayer {
-            has_layer: layer.is_some(),
-            has_work: sweeps.has_work(&snapshot, &checkpoint.catalog),
+            has_layer,
+            has_work: self.sweeps.has_work(&snapshot, &self.checkpoint.catalog)
+                || self.compactor.is_due(&snapshot),
             snapshot,
-            replay_from: checkpoint.replay_from,
+            replay_from: self.checkpoint.replay_from,
             collected,
         })
     }

@@ -34,7 +34,7 @@ fn marker_content(disk: &dyn Disk) -> Vec<u8> {
 }
 
 /// The marker of a running region. Dropping this value leaves the file in place.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(crate) struct RunMarker {
     disk: Arc<dyn Disk>,
     is_marked: bool,

@@ -137,7 +137,8 @@ impl Overlay {
             indexes: Indexes::of(&view.catalog),
             stale: StaleHints::default(),
             is_seal_requested: false,
-            has_work: Sweeps::default().has_work(&snapshot, &view.catalog),
+            has_work: Sweeps::default().has_work(&snapshot, &view.catalog)
+                || snapshot.sparse_rows.is_some(),
             tentative: TentativeItems::default(),
             staged_void: 0,
             unannounced: BTreeSet::new(),

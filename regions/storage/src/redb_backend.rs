@@ -20,6 +20,7 @@ use std::thread::{self, JoinHandle};
 use redb::StorageBackend;
 
 use self::buffered_file::BufferedFile;
+use crate::StorageError;
 use crate::disk::DiskFile;
 use crate::priority::lower_thread_priority;
 
@@ -49,6 +50,19 @@ impl PagesHandle {
     /// would block readers too.
     pub(crate) fn flush_excess(&self) -> io::Result<()> {
         self.0.flush_excess()
+    }
+
+    /// Makes all later writes fail at once.
+    pub(crate) fn refuse_writes(&self) {
+        self.0.failure.get_or_init(|| io::ErrorKind::NotFound);
+    }
+
+    pub(crate) fn file_bytes(&self) -> Result<u64, StorageError> {
+        self.0.file.len_bytes().map_err(StorageError::Disk)
+    }
+
+    pub(crate) fn has_thread(&self) -> bool {
+        self.0.has_thread
     }
 }
 

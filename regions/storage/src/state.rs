@@ -32,6 +32,7 @@ use tombolo_replication::idempotency::LedgerRecord;
 use tombolo_replication::{Catalog, Exceptions};
 
 pub(crate) use self::bulk_load::BulkRow;
+pub(crate) use self::compaction::Compactor;
 pub(crate) use self::layer_writer::Sweeps;
 use self::open_database::OpenDatabase;
 pub(crate) use self::snapshot::{ScanEntry, StateSnapshot};
@@ -112,12 +113,20 @@ impl StateDatabase {
     pub(crate) fn open(
         disk: &dyn Disk,
         mode: OpenMode,
-        (cache_bytes, has_thread): (usize, bool),
+        cache: (usize, bool),
     ) -> Result<Self, StorageError> {
         let file = match mode {
             OpenMode::Existing => Self::open_file(disk)?,
             OpenMode::Create => Self::create_file(disk).map_err(StorageError::Disk)?,
         };
+        Self::from_file(file, mode, cache)
+    }
+
+    fn from_file(
+        file: Arc<dyn DiskFile>,
+        mode: OpenMode,
+        (cache_bytes, has_thread): (usize, bool),
+    ) -> Result<Self, StorageError> {
         let mut builder = Database::builder();
         builder.set_cache_size(cache_bytes);
         // Match the size of redb's own write buffer.

@@ -20,7 +20,7 @@ use crate::log::{LogReader, malformed};
 use crate::materializer::{Materializer, SealedLayer};
 use crate::outage::{self, RunMarker};
 use crate::overlay::Overlay;
-use crate::state::{Checkpoint, OpenMode, StateDatabase, catch_damage};
+use crate::state::{Checkpoint, Compactor, OpenMode, StateDatabase, catch_damage};
 use crate::suspect::{SyncWatchDisk, rewrite_if_suspect};
 use crate::{PendingTransfer, ReadAlarm, StorageError};
 
@@ -171,13 +171,10 @@ impl Store {
         }
         let marker = RunMarker::create(&disk).map_err(StorageError::Disk)?;
         let is_marked = marker.is_marked();
-        let mut state = state.with_run_marker(marker);
-        // Without room for the marker, the disk may have none for a compaction either.
-        if is_marked {
-            state.compact_if_sparse()?;
-        }
-        let state = Arc::new(state);
-        let replayed = catch_damage(|| Replay::from_checkpoint(&state, &reader, options, overflow));
+        let (state, compactor) = (Arc::new(state.with_run_marker(marker)), Compactor::new(waiting));
+        compactor.remove_copy()?;
+        let replayed =
+            catch_damage(|| Replay::from_checkpoint(&state, compactor, &reader, options, overflow));
         let Replay { applier: recovered, overlay, materializer, sealed, materialized, .. } =
             replayed.inspect_err(|error| state.abandon_if_damaged(error))?;
         // The disk lost synced data: items would be visible without their causes.
@@ -255,13 +252,14 @@ struct Replay {
 impl Replay {
     fn from_checkpoint(
         state: &Arc<StateDatabase>,
+        compactor: Compactor,
         reader: &JournalReader,
         options: &StoreOptions,
         overflow: OverflowPolicy,
     ) -> Result<Self, StorageError> {
         let materialized = state.checkpoint()?;
         let from = replay_from(&materialized, reader)?;
-        let mut replay = Self::new(Arc::clone(state), materialized, (from, overflow), options)?;
+        let mut replay = Self::new(state, compactor, materialized, (from, overflow), options)?;
         for frame in reader.frames(from) {
             let frame = frame?;
             replay.apply_frame(&frame.payload, frame.next)?;
@@ -270,7 +268,8 @@ impl Replay {
     }
 
     fn new(
-        state: Arc<StateDatabase>,
+        state: &Arc<StateDatabase>,
+        compactor: Compactor,
         materialized: Checkpoint,
         (from, overflow): (JournalPosition, OverflowPolicy),
         options: &StoreOptions,
@@ -283,9 +282,8 @@ impl Replay {
         .with_exceptions(Exceptions::clone(&materialized.exceptions));
         let mut applier = applier.with_ledger(Ledger::new(options.requests));
         state.requests()?.into_iter().for_each(|record| applier.insert_record(record));
-        let snapshot = Arc::new(state.snapshot()?);
-        let (writer, at) =
-            (Materializer::new(state, materialized.clone()), materialized.replay_from);
+        let writer = Materializer::new(Arc::clone(state), materialized.clone(), compactor);
+        let (snapshot, at) = (Arc::new(writer.snapshot()?), materialized.replay_from);
         let layer = Arc::<Layer>::default();
         let mut overlay = Overlay::new(options.overlay, layer, snapshot, materialized, from);
         overlay.load_tentative()?;

@@ -114,7 +114,7 @@ impl View {
         table: &TableId,
         range: &KeyRange,
     ) -> Result<
-        impl Iterator<Item = Result<(Key, Arc<ItemState>), StorageError>> + use<>,
+        impl Iterator<Item = Result<(Key, Arc<ItemState>), StorageError>> + use<'_>,
         StorageError,
     > {
         Ok(self.entries(&range.bytes().under(&table_bytes(table)))?.map(|entry| {
@@ -164,8 +164,8 @@ impl View {
     fn entries(
         &self,
         range: &ByteRange,
-    ) -> Result<impl Iterator<Item = ScanEntry> + use<>, StorageError> {
-        let mut sources: Vec<Source<Arc<ItemState>>> = Vec::new();
+    ) -> Result<impl Iterator<Item = ScanEntry> + use<'_>, StorageError> {
+        let mut sources: Vec<Source<'_, Arc<ItemState>>> = Vec::new();
         for layer in &self.layers {
             sources.push(Box::new(Arc::clone(layer).iter(range.clone(), self.commit).map(Ok)));
         }

@@ -29,7 +29,7 @@ pub(super) struct BufferedFile {
     pub(super) file: Arc<dyn DiskFile>,
     /// The normal size limit of the buffer.
     capacity_bytes: usize,
-    has_thread: bool,
+    pub(super) has_thread: bool,
     buffer: Mutex<WriteBuffer>,
     /// Notified when the buffer is more than half full, and on shutdown.
     changed: Condvar,
@@ -39,7 +39,7 @@ pub(super) struct BufferedFile {
     /// Held while writing to the file. Lock it before `buffer`, never after.
     writing: Mutex<()>,
     /// The cause of the first failed write or sync. redb may see only a later failure.
-    failure: OnceLock<io::ErrorKind>,
+    pub(super) failure: OnceLock<io::ErrorKind>,
     is_stopped: AtomicBool,
     /// True while writes that hit a full disk may stay buffered.
     tolerates_full_disk: AtomicBool,
@@ -129,6 +129,7 @@ impl BufferedFile {
     }
 
     pub(super) fn set_len(&self, len_bytes: u64) -> io::Result<()> {
+        self.check()?;
         let _writing = lock(&self.writing);
         lock(&self.buffer).discard(len_bytes, u64::MAX);
         self.file.set_len(len_bytes)

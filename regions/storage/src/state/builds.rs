@@ -20,7 +20,8 @@ use crate::layer::{Layer, weight};
 use crate::{IndexProgress, KeyRange, StorageError};
 
 /// The build of each index that the file has.
-const BUILDS: TableDefinition<'static, &[u8; 16], &[u8]> = TableDefinition::new("indexes");
+pub(super) const BUILDS: TableDefinition<'static, &[u8; 16], &[u8]> =
+    TableDefinition::new("indexes");
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 struct Build {
@@ -194,7 +195,7 @@ impl StateSnapshot {
         &self,
         index: IndexId,
         range: &ByteRange,
-    ) -> Result<impl Iterator<Item = Result<Box<[u8]>, StorageError>> + use<>, StorageError> {
+    ) -> Result<impl Iterator<Item = Result<Box<[u8]>, StorageError>> + use<'_>, StorageError> {
         let entries = catch_damage(|| {
             let table = List::Index(index).with(|it| open_if_present(&self.transaction, it))?;
             Ok(table.map(|table| table.range::<&[u8]>(range.bounds())).transpose()?)

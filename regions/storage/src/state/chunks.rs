@@ -20,13 +20,16 @@ pub(super) struct ChunkWriter<'a> {
     chunk_bytes: usize,
 }
 
+impl StateDatabase {
+    /// Returns the most data that one transaction may change.
+    pub(super) fn chunk_bytes(&self) -> usize {
+        PAGE_BYTES.max(self.cache_bytes / 4)
+    }
+}
+
 impl<'a> ChunkWriter<'a> {
     pub(super) fn new(state: &'a StateDatabase, indexes: &'a Indexes) -> Self {
-        Self {
-            state,
-            edits: Edits::new(indexes),
-            chunk_bytes: PAGE_BYTES.max(state.cache_bytes / 4),
-        }
+        Self { state, edits: Edits::new(indexes), chunk_bytes: state.chunk_bytes() }
     }
 
     /// Calls `write_next` until it returns false, or has failed.

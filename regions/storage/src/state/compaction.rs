@@ -1,56 +1,195 @@
-//! A start compacts the state file if most of its rows are gone.
+//! A compaction replaces the state file by a copy, once most of its rows are gone.
 //!
-//! redb reuses free pages at once, but moves pages and truncates the file only while nothing reads it. It cannot
-//! tell the free space without reading every page, so the file records the most rows that it has held.
+//! redb reuses free pages at once, but moves pages and truncates its file only while nothing reads it. A copy needs
+//! no such pause: old snapshots go on reading the replaced file, whose space returns with the last of them. Both
+//! files hold the same checkpoint, so a crash may leave either.
+//!
+//! redb cannot tell its free space without reading every page. So the file records the most rows that it has held.
 
-use redb::{ReadableDatabase, ReadableTable, ReadableTableMetadata, WriteTransaction};
+use std::sync::{Arc, OnceLock};
 
-use super::{ITEMS, META, StateDatabase, catch_damage, open_if_present};
-use crate::StorageError;
+use redb::{
+    Key, ReadTransaction, ReadableTable, ReadableTableMetadata, TableDefinition, TableHandle,
+    Value, WriteTransaction,
+};
 
-/// The key of the most rows since the last compaction, as 8 bytes, the least significant first.
+use super::builds::BUILDS;
+use super::requests::REQUESTS;
+use super::tentative::VOID;
+use super::{
+    FILE, ITEMS, META, OpenMode, StateDatabase, StateSnapshot, catch_damage, open_if_present,
+};
+use crate::disk::Disk;
+use crate::disk_space::WaitingDisk;
+use crate::{StorageError, small_file};
+
+const COPY_FILE: &str = "state.redb.next";
+/// The key of the most rows that the file has held, as 8 bytes, the least significant first.
 const ROWS_PEAK: &str = "rows_peak";
-/// A file that never had this many rows is not worth compacting.
-const PEAK_ROWS_MIN: u64 = 10_000;
-/// The most rows that a start moves. It serves no request meanwhile.
-const COMPACTED_ROWS_MAX: u64 = 1_000_000;
+/// The most data that a compaction copies, as a multiple of the cache. Layers wait meanwhile.
+const COPIED_CACHES_MAX: usize = 8;
+
+/// Keeps a state file open for its snapshots once it is replaced. Until then it is empty.
+pub(super) type ReplacedFile = Arc<OnceLock<Arc<StateDatabase>>>;
+
+/// The compactor decides when to replace the state file, and hands out the snapshots that survive that.
+#[derive(Debug)]
+pub(crate) struct Compactor {
+    disk: WaitingDisk,
+    /// After a failed attempt, the next one waits until fewer rows than this are left.
+    retry_below_rows: u64,
+    replaced: ReplacedFile,
+}
+
+impl Compactor {
+    pub(crate) fn new(disk: WaitingDisk) -> Self {
+        Self { disk, retry_below_rows: u64::MAX, replaced: Arc::default() }
+    }
+
+    /// Removes the copy that a crash or a failed attempt has left.
+    pub(crate) fn remove_copy(&self) -> Result<(), StorageError> {
+        small_file::remove(&self.disk, COPY_FILE).map_err(StorageError::Disk)
+    }
+
+    pub(crate) fn snapshot(&self, state: &StateDatabase) -> Result<StateSnapshot, StorageError> {
+        Ok(StateSnapshot { _replaced: Arc::clone(&self.replaced), ..state.snapshot()? })
+    }
+
+    pub(crate) fn is_due(&self, snapshot: &StateSnapshot) -> bool {
+        snapshot.sparse_rows.is_some_and(|rows| rows < self.retry_below_rows)
+    }
+
+    /// Replaces `state` by a copy of `snapshot`, its latest. Keeps it if the copy is too large or finds no room.
+    pub(crate) fn compact(
+        &mut self,
+        state: &mut Arc<StateDatabase>,
+        snapshot: &StateSnapshot,
+    ) -> Result<(), StorageError> {
+        let rows = snapshot.sparse_rows.unwrap_or_default();
+        let copied = catch_damage(|| self.copy(&snapshot.transaction, state.cache_bytes));
+        let cause = match copied.inspect_err(|error| state.abandon_if_damaged(error)) {
+            Ok(true) => return self.replace(state),
+            Ok(false) => "too much data is left".to_owned(),
+            Err(error) => error.exhausted().ok_or(error)?.to_string(),
+        };
+        tracing::warn!(
+            rows,
+            cause,
+            "the state file keeps its size; new items reuse its free space"
+        );
+        self.retry_below_rows = rows / 2;
+        self.remove_copy()
+    }
+
+    /// Writes a copy and gives it the file's name. Returns false if it is too large.
+    fn copy(&self, from: &ReadTransaction, cache_bytes: usize) -> Result<bool, StorageError> {
+        // The copy must fail on a full disk. Waiting for space would make the region refuse writes.
+        let disk = &self.disk.disk;
+        let file = disk.create(COPY_FILE).map_err(StorageError::Disk)?;
+        let to = StateDatabase::from_file(file, OpenMode::Create, (cache_bytes / 4, false))?;
+        let budget_bytes = COPIED_CACHES_MAX.saturating_mul(cache_bytes);
+        let copied = TableCopy { from, to: &to, budget_bytes }.all_tables();
+        if !matches!(copied, Ok(true)) {
+            to.database.discard();
+            return copied;
+        }
+        to.close()?;
+        disk.rename(COPY_FILE, FILE).map_err(StorageError::Disk)?;
+        Ok(true)
+    }
+
+    fn replace(&mut self, state: &mut Arc<StateDatabase>) -> Result<(), StorageError> {
+        let before_bytes = state.pages.file_bytes()?;
+        self.disk.sync_dir("").map_err(StorageError::Disk)?;
+        let cache = (state.cache_bytes, state.pages.has_thread());
+        let mut copy = StateDatabase::open(&self.disk, OpenMode::Existing, cache)?;
+        copy.database.succeed(&state.database);
+        let after_bytes = copy.pages.file_bytes()?;
+        tracing::info!(before_bytes, after_bytes, "compacted the state file");
+        let old = core::mem::replace(state, Arc::new(copy));
+        core::mem::replace(self, Self::new(self.disk.clone())).replaced.get_or_init(|| old);
+        Ok(())
+    }
+}
+
+struct TableCopy<'a> {
+    from: &'a ReadTransaction,
+    to: &'a StateDatabase,
+    budget_bytes: usize,
+}
+
+impl TableCopy<'_> {
+    /// Copies every table. Returns false once the budget is spent.
+    fn all_tables(&mut self) -> Result<bool, StorageError> {
+        for table in self.from.list_tables()? {
+            match table.name() {
+                name if name == ITEMS.name() => self.table(ITEMS),
+                name if name == META.name() => self.table(META),
+                name if name == VOID.name() => self.table(VOID),
+                name if name == REQUESTS.name() => self.table(REQUESTS),
+                name if name == BUILDS.name() => self.table(BUILDS),
+                list => self.table(TableDefinition::<&[u8], ()>::new(list)),
+            }?;
+        }
+        let mut transaction = self.to.database.begin_write()?;
+        transaction.open_table(META)?.remove(ROWS_PEAK)?;
+        transaction.set_quick_repair(true);
+        transaction.commit()?;
+        Ok(self.budget_bytes > 0)
+    }
+
+    /// Copies one table, in transactions that fit the cache.
+    fn table<K: Key + 'static, V: Value + 'static>(
+        &mut self,
+        definition: TableDefinition<'_, K, V>,
+    ) -> Result<(), StorageError> {
+        let source = self.from.open_table(definition)?;
+        let (mut entries, mut has_more) = (source.iter()?, true);
+        while has_more && self.budget_bytes > 0 {
+            let transaction = self.to.database.begin_write()?;
+            let mut target = transaction.open_table(definition)?;
+            let until_bytes = self.budget_bytes.saturating_sub(self.to.chunk_bytes());
+            while self.budget_bytes > until_bytes {
+                let Some((key, value)) = entries.next().transpose()? else {
+                    has_more = false;
+                    break;
+                };
+                let (key, value) = (key.value(), value.value());
+                let bytes = K::as_bytes(&key).as_ref().len() + V::as_bytes(&value).as_ref().len();
+                self.budget_bytes = self.budget_bytes.saturating_sub(bytes);
+                target.insert(key, value)?;
+            }
+            drop(target);
+            transaction.commit()?;
+        }
+        Ok(())
+    }
+}
 
 fn peak(meta: &impl ReadableTable<&'static str, &'static [u8]>) -> Result<u64, StorageError> {
     let bytes = meta.get(ROWS_PEAK)?;
     Ok(bytes.and_then(|it| it.value().try_into().ok()).map_or(0, u64::from_le_bytes))
 }
 
-/// Raises the recorded peak to the present number of rows.
-pub(super) fn record_peak(transaction: &WriteTransaction) -> Result<(), StorageError> {
-    let (rows, mut meta) = (transaction.open_table(ITEMS)?.len()?, transaction.open_table(META)?);
-    if rows >= PEAK_ROWS_MIN && rows > peak(&meta)? {
-        meta.insert(ROWS_PEAK, &rows.to_le_bytes()[..])?;
-    }
-    Ok(())
+/// Returns the number of rows if three quarters of them are gone.
+pub(super) fn sparse_rows(transaction: &ReadTransaction) -> Result<Option<u64>, StorageError> {
+    let tables = (open_if_present(transaction, ITEMS)?, open_if_present(transaction, META)?);
+    let (Some(items), Some(meta)) = tables else { return Ok(None) };
+    let rows = items.len()?;
+    Ok((rows < peak(&meta)? / 4).then_some(rows))
 }
 
 impl StateDatabase {
-    /// Returns the free space to the file system if three quarters of the rows are gone. A crash meanwhile loses
-    /// nothing, and the next start compacts again.
-    pub(crate) fn compact_if_sparse(&mut self) -> Result<(), StorageError> {
-        let compacted = catch_damage(|| {
-            let Some(rows) = self.sparse_rows()? else { return Ok(()) };
-            tracing::info!(rows, "compacting the state file");
-            self.database.compact()?;
-            let mut transaction = self.database.begin_write()?;
-            transaction.open_table(META)?.remove(ROWS_PEAK)?;
-            transaction.set_quick_repair(true);
-            Ok(transaction.commit()?)
-        });
-        compacted.inspect_err(|error| self.abandon_if_damaged(error))
-    }
-
-    /// Returns the number of rows, if it calls for a compaction.
-    fn sparse_rows(&self) -> Result<Option<u64>, StorageError> {
-        let transaction = self.database.begin_read()?;
-        let tables = (open_if_present(&transaction, ITEMS)?, open_if_present(&transaction, META)?);
-        let (Some(items), Some(meta)) = tables else { return Ok(None) };
-        let (rows, peak) = (items.len()?, peak(&meta)?);
-        Ok((rows < peak / 4 && rows <= COMPACTED_ROWS_MAX).then_some(rows))
+    /// Raises the recorded peak to the present number of rows. A file that fits the cache records none.
+    pub(super) fn record_peak(&self, transaction: &WriteTransaction) -> Result<(), StorageError> {
+        let (rows, mut meta) =
+            (transaction.open_table(ITEMS)?.len()?, transaction.open_table(META)?);
+        if rows > peak(&meta)? && self.pages.file_bytes()? > self.cache_bytes as u64 {
+            meta.insert(ROWS_PEAK, &rows.to_le_bytes()[..])?;
+        }
+        Ok(())
     }
 }
+
+#[cfg(test)]
+mod tests;

@@ -77,6 +77,7 @@ impl StateDatabase {
         builds.advance(&indexes, &mut writer, slice_bytes)?;
 
         let mut transaction = self.database.begin_write()?;
+        self.record_peak(&transaction)?;
         let mut rows = ItemTables::open(&transaction, &mut writer.edits)?;
         let dropped = before.iter().filter(|table| after.catalog.by_id(&table.id).is_none());
         let dropped: BTreeSet<_> = dropped.map(|table| table_bytes(&table.id)).collect();
@@ -93,7 +94,6 @@ impl StateDatabase {
         requests::write(&transaction, &added, &expired)?;
         write_void(&transaction, &layer.void_writes(u64::MAX), (before, &after.catalog))?;
         write_meta(&transaction, before, after)?;
-        super::compaction::record_peak(&transaction)?;
         transaction.set_quick_repair(true);
         transaction.commit()?;
         Ok(collected)

@@ -21,6 +21,7 @@ pub(super) struct OpenDatabase {
     database: Option<Database>,
     pages: PagesHandle,
     is_damaged: AtomicBool,
+    is_discarded: AtomicBool,
     run_marker: Option<RunMarker>,
 }
 
@@ -30,6 +31,7 @@ impl OpenDatabase {
             database: Some(database),
             pages,
             is_damaged: AtomicBool::new(false),
+            is_discarded: AtomicBool::new(false),
             run_marker: None,
         }
     }
@@ -44,6 +46,18 @@ impl OpenDatabase {
         self.run_marker = Some(run_marker);
     }
 
+    /// Takes over the run marker of the database whose file this one has replaced, and discards that.
+    pub(super) fn succeed(&mut self, replaced: &Self) {
+        self.run_marker.clone_from(&replaced.run_marker);
+        replaced.discard();
+    }
+
+    /// Ends all writes to a file that is being deleted. Reads go on.
+    pub(super) fn discard(&self) {
+        self.is_discarded.store(true, Ordering::Relaxed);
+        self.pages.refuse_writes();
+    }
+
     /// Closes the database, which writes to the file once more.
     pub(super) fn close(mut self) -> Result<(), StorageError> {
         self.close_once()
@@ -55,7 +69,11 @@ impl OpenDatabase {
             core::mem::forget(database);
             return Ok(());
         }
-        catch_damage(|| Ok(database.close()?))?;
+        let closed = catch_damage(|| Ok(database.close()?));
+        if *self.is_discarded.get_mut() {
+            return Ok(());
+        }
+        closed?;
         if let Some(run_marker) = self.run_marker.take() {
             run_marker.clear();
         }

@@ -11,7 +11,7 @@ use tombolo_replication::state_transfer::RecordPosition;
 use crate::StorageError;
 
 /// The key is the big-endian stamp followed by the idempotency key.
-const REQUESTS: TableDefinition<'static, &[u8; KEY_BYTES], &[u8]> =
+pub(super) const REQUESTS: TableDefinition<'static, &[u8; KEY_BYTES], &[u8]> =
     TableDefinition::new("requests");
 
 const KEY_BYTES: usize = 24;

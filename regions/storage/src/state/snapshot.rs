@@ -10,6 +10,7 @@ use tombolo_replication::idempotency::LedgerRecord;
 use tombolo_replication::state_transfer::RecordPosition;
 
 use super::builds::Builds;
+use super::compaction::{self, ReplacedFile};
 use super::rows::{decode, read_replicas};
 use super::tentative::TentativeTables;
 use super::{
@@ -29,6 +30,10 @@ pub(crate) struct StateSnapshot {
     pub(super) transaction: ReadTransaction,
     /// The earliest deadline of any row.
     pub(crate) earliest_deadline: Option<u64>,
+    /// The number of rows, if so few are left that the file should be compacted.
+    pub(crate) sparse_rows: Option<u64>,
+    /// It is dropped last, because it may close the file.
+    pub(super) _replaced: ReplacedFile,
 }
 
 pub(super) struct Tables {
@@ -60,7 +65,9 @@ impl StateSnapshot {
             tables: open_if_present(&transaction, ITEMS)?.map(tables).transpose()?,
             builds: Builds::read(&transaction)?,
             earliest_deadline: deadlines::earliest(&transaction, 0)?,
+            sparse_rows: compaction::sparse_rows(&transaction)?,
             transaction,
+            _replaced: ReplacedFile::default(),
         })
     }
 
@@ -76,7 +83,7 @@ impl StateSnapshot {
     pub(crate) fn scan(
         &self,
         range: &ByteRange,
-    ) -> Result<impl Iterator<Item = ScanEntry> + use<>, StorageError> {
+    ) -> Result<impl Iterator<Item = ScanEntry> + use<'_>, StorageError> {
         self.rows(range, decode)
     }
 
@@ -84,7 +91,7 @@ impl StateSnapshot {
     pub(super) fn row_sizes(
         &self,
         range: &ByteRange,
-    ) -> Result<impl Iterator<Item = Row<usize>> + use<>, StorageError> {
+    ) -> Result<impl Iterator<Item = Row<usize>> + use<'_>, StorageError> {
         self.rows(range, |_, row| Ok(row.len()))
     }
 
@@ -92,7 +99,7 @@ impl StateSnapshot {
         &self,
         range: &ByteRange,
         read: fn(&RowReplicas, &[u8]) -> Result<T, StorageError>,
-    ) -> Result<impl Iterator<Item = Row<T>> + use<T>, StorageError> {
+    ) -> Result<impl Iterator<Item = Row<T>> + use<'_, T>, StorageError> {
         let Some(Tables { items, replicas, .. }) = &self.tables else {
             return Ok(guard_scan(None));
         };
@@ -117,7 +124,7 @@ impl StateSnapshot {
     pub(crate) fn requests(
         &self,
         after: Option<RecordPosition>,
-    ) -> Result<impl Iterator<Item = Result<LedgerRecord, StorageError>> + use<>, StorageError>
+    ) -> Result<impl Iterator<Item = Result<LedgerRecord, StorageError>> + use<'_>, StorageError>
     {
         let records = self.tables.as_ref().and_then(|tables| tables.requests.as_ref());
         let found =
@@ -129,7 +136,7 @@ impl StateSnapshot {
     pub(crate) fn contested(
         &self,
         from: Bound<&[u8]>,
-    ) -> Result<impl Iterator<Item = Result<Box<[u8]>, StorageError>> + use<>, StorageError> {
+    ) -> Result<impl Iterator<Item = Result<Box<[u8]>, StorageError>> + use<'_>, StorageError> {
         let Some(Tables { contested, .. }) = &self.tables else { return Ok(guard_scan(None)) };
         let range = catch_damage(|| Ok(contested.range::<&[u8]>((from, Bound::Unbounded))?))?;
         Ok(guard_scan(Some(range.map(|entry| Ok(entry?.0.value().into())))))

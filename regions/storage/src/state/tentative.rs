@@ -16,7 +16,7 @@ use crate::item_bytes::{key_of, table_bytes};
 /// The keys of the rows that have an undo log.
 pub(super) const TENTATIVE: TableDefinition<'static, &[u8], ()> = TableDefinition::new("tentative");
 /// The key is [`void_key`].
-const VOID: TableDefinition<'static, &[u8], &[u8]> = TableDefinition::new("void");
+pub(super) const VOID: TableDefinition<'static, &[u8], &[u8]> = TableDefinition::new("void");
 
 /// The two tables. A file of an earlier release has neither.
 pub(super) struct TentativeTables {

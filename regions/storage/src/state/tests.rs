@@ -93,25 +93,6 @@ fn repeated_overwrites_use_the_space_of_two_states() {
 }
 
 #[test]
-fn a_start_returns_the_space_of_a_file_that_has_lost_most_rows() {
-    let mut region = TestStore::new(NEVER_SEALS);
-    let [kept, gone] = ["kept", "gone"].map(|name| region.define(name, DataType::Register));
-    for key in 0..10_000 {
-        region.put(&item(gone, &format!("{key:0500}")), 1);
-    }
-    materialize(&mut region);
-    let full = region.used_bytes(FILE);
-    region.put(&item(kept, "a"), 7);
-    region.drop_table("gone");
-    materialize(&mut region);
-    let region = region.reopen(NEVER_SEALS);
-    let left = region.used_bytes(FILE);
-    assert!(left * 4 < full, "{left} of {full} bytes");
-    let region = region.reopen(NEVER_SEALS);
-    assert_eq!(crate::test_store::visible(&region.view(), &item(kept, "a")), Some(7));
-}
-
-#[test]
 fn a_scan_reports_damaged_pages_and_ends() {
     let mut region = TestStore::new(NEVER_SEALS);
     let table = region.define("notes", DataType::Register);

@@ -77,7 +77,7 @@ impl View {
     fn contested_keys(
         &self,
         from: &Bound<Box<[u8]>>,
-    ) -> Result<impl Iterator<Item = Result<Box<[u8]>, StorageError>> + use<>, StorageError> {
+    ) -> Result<impl Iterator<Item = Result<Box<[u8]>, StorageError>> + use<'_>, StorageError> {
         let layers =
             self.layers.iter().map(|it| keys(Arc::clone(it).contested(from.clone()).map(Ok)));
         let stored = keys(self.snapshot.contested(from.as_ref().map(|key| &**key))?);

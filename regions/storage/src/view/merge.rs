@@ -5,11 +5,11 @@ use tombolo_replication::index::Direction;
 use crate::StorageError;
 
 /// Entries with distinct keys, in the order of the merge.
-pub(super) type Source<T> = Box<dyn Iterator<Item = Result<(Box<[u8]>, T), StorageError>>>;
+pub(super) type Source<'a, T> = Box<dyn Iterator<Item = Result<(Box<[u8]>, T), StorageError>> + 'a>;
 
 /// Merges `sources`. If several have a key, the first of them wins.
 pub(super) fn merge<T>(
-    sources: Vec<Source<T>>,
+    sources: Vec<Source<'_, T>>,
     direction: Direction,
 ) -> impl Iterator<Item = Result<(Box<[u8]>, T), StorageError>> {
     let mut sources: Vec<_> = sources.into_iter().map(Iterator::peekable).collect();
@@ -45,8 +45,8 @@ pub(super) fn merge<T>(
 }
 
 /// Makes a source of keys without values.
-pub(super) fn keys(
-    keys: impl Iterator<Item = Result<Box<[u8]>, StorageError>> + 'static,
-) -> Source<()> {
+pub(super) fn keys<'a>(
+    keys: impl Iterator<Item = Result<Box<[u8]>, StorageError>> + 'a,
+) -> Source<'a, ()> {
     Box::new(keys.map(|key| Ok((key?, ()))))
 }
