@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use crate::{DataType, Element, JsonFault, Pointer, PointerError};
+use crate::{DataType, Element, JsonFault, JsonText, Pointer, PointerError};
 
 /// The operands by operation. Each is validated, compact JSON.
 pub type Patch<'a> = BTreeMap<&'a str, &'a str>;
@@ -44,6 +44,9 @@ pub enum PatchError {
     /// Two operations name one field, or a field and another within it.
     #[error("another operation names this field, or one above or beneath it")]
     Overlap,
+    /// A field's pointer and its value together nest too deep.
+    #[error("the document would nest deeper than {max} levels", max = JsonText::DEPTH_MAX)]
+    TooDeep,
     /// The operation on one field is invalid.
     #[error("field {pointer:?}: {error}")]
     AtField {

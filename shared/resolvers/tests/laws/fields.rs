@@ -164,6 +164,20 @@ fn a_refusal_names_the_field() {
 }
 
 #[test]
+fn a_pointer_and_its_value_nest_64_levels_together() {
+    let (state, pointer) = (after(&[]).state, "/x".repeat(61));
+    let set = |value: &str| {
+        let patch = format!(r#"{{"set":{{"{pointer}":{value}}}}}"#);
+        delta_of(&state, &patch, &ItemLimits::default()).map(drop).map_err(|it| it.to_string())
+    };
+    assert_eq!(set(r#"{"a":"[[[[","b":{"c":[1]}}"#), Ok(()));
+    let too_deep = format!("field {pointer:?}: the document would nest deeper than 64 levels");
+    for value in [r#"{"a":{"b":{"c":{"d":1}}}}"#, "[1,[[[]]]]"] {
+        assert_eq!(set(value), Err(too_deep.clone()));
+    }
+}
+
+#[test]
 fn a_document_is_no_larger_than_the_item_limit_and_stays_deletable() {
     let fields: Vec<_> = (0..10_000).map(|nth| format!(r#""f{nth:04}":1"#)).collect();
     let put = format!("PUT {{{}}}", fields.join(","));

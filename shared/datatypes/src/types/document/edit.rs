@@ -59,7 +59,11 @@ impl<'a> Edit<'a> {
             edit.insert(&pointer, Self::Increment(by))?;
         }
         for (name, value) in operand_members("set", operations.remove("set").unwrap_or("{}"))? {
-            edit.insert(&Pointer::parse_field(&name)?, Self::Put(value))?;
+            let pointer = Pointer::parse_field(&name)?;
+            if pointer.segments().count() + depth(value) > JsonText::DEPTH_MAX {
+                return Err(PatchError::TooDeep.at(&pointer));
+            }
+            edit.insert(&pointer, Self::Put(value))?;
         }
         let unset = operations.remove("unset").unwrap_or("[]");
         let wrong = || PatchError::operand("unset", "an array of JSON pointers", unset);
@@ -127,6 +131,11 @@ impl<'a> Edit<'a> {
             }
         }
     }
+}
+
+/// Returns the nesting of a value. A scalar has depth 0.
+fn depth(value: &str) -> usize {
+    value.strip_prefix(['[', '{']).map_or(0, |inside| 1 + parts(inside).map(depth).max().unwrap_or(0))
 }
 
 fn operand_members<'a>(
