@@ -140,7 +140,7 @@ fn a_hidden_increment_is_restored_as_its_region_s_share() {
 
 #[test]
 fn a_refusal_names_the_field() {
-    let state = after(&[r#"PUT {"a":{"n":1},"c":[1]}"#]).state;
+    let state = after(&[r#"PUT {"a":{"m":{"k":[1]},"n":1},"c":[1]}"#]).state;
     let overlap = "another operation names this field, or one above or beneath it";
     for (text, expected) in [
         ("PUT []", "the value of a document must be an object"),
@@ -149,6 +149,8 @@ fn a_refusal_names_the_field() {
         (r#"{"increment":{"/a/x":1}}"#, r#"field "/a/x" is not declared as a counter"#),
         (r#"{"remove":{"/b/s":[1]}}"#, r#"field "/b/s" is not declared as a set"#),
         (r#"{"unset":["/c/0"]}"#, r#"field "/c" is not an object"#),
+        (r#"{"set":{"/a/m/k/0":2}}"#, r#"field "/a/m/k" is not an object"#),
+        (r#"{"increment":{"/a/m/j":1}}"#, r#"field "/a/m/j" lies within a declared register"#),
         (r#"{"unset":["a"]}"#, r#""a" is not a JSON pointer: it must begin with /"#),
         (r#"{"merge":{"a":1},"unset":["/a/b"]}"#, &format!(r#"field "/a/b": {overlap}"#)),
         (r#"{"increment":{"/a/n":1},"unset":["/a"]}"#, &format!(r#"field "/a": {overlap}"#)),

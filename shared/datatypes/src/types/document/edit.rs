@@ -28,6 +28,21 @@ pub(super) enum Edit<'a> {
     },
 }
 
+/// An edit does not fit a member of a register's value.
+pub(super) struct Misfit<'a> {
+    /// The names on the way from the register to the member.
+    pub(super) names: Vec<&'a str>,
+    /// The rest of a message that begins with the member.
+    pub(super) cause: &'static str,
+}
+
+impl<'a> Misfit<'a> {
+    fn within(mut self, name: &'a str) -> Self {
+        self.names.insert(0, name);
+        self
+    }
+}
+
 impl<'a> Edit<'a> {
     /// Parses an object of operations.
     pub(super) fn parse(patch: &'a str) -> Result<Self, PatchError> {
@@ -111,12 +126,19 @@ impl<'a> Edit<'a> {
         }
     }
 
-    /// Applies the edit to the text of a register. The error means that it needs a counter or a set.
-    pub(super) fn apply_to(&self, text: Option<&str>) -> Result<Option<String>, ()> {
+    /// Applies the edit to the text of a register.
+    pub(super) fn apply_to(&self, text: Option<&str>) -> Result<Option<String>, Misfit<'_>> {
         match self {
             Self::Put(value) => Ok(Some((*value).to_owned())),
             Self::Unset => Ok(None),
-            Self::Increment(_) | Self::Elements { .. } => Err(()),
+            Self::Increment(_) | Self::Elements { .. } => {
+                Err(Misfit { names: Vec::new(), cause: "lies within a declared register" })
+            }
+            Self::Members { is_merge: false, .. }
+                if text.is_some_and(|it| !it.starts_with('{')) =>
+            {
+                Err(Misfit { names: Vec::new(), cause: "is not an object" })
+            }
             Self::Members { members: edits, .. } => {
                 let before = text.and_then(members);
                 let changes = before.is_some() || self.creates();
@@ -124,7 +146,8 @@ impl<'a> Edit<'a> {
                 let mut all: BTreeMap<_, _> =
                     before.map(|(name, it)| (name, it.to_owned())).collect();
                 for (name, edit) in edits {
-                    let after = edit.apply_to(all.remove(&**name).as_deref())?;
+                    let after = edit.apply_to(all.remove(&**name).as_deref());
+                    let after = after.map_err(|misfit| misfit.within(name))?;
                     all.extend(after.map(|after| (name.into(), after)));
                 }
                 Ok(if changes { Some(object(all)) } else { text.map(str::to_owned) })
@@ -135,7 +158,9 @@ impl<'a> Edit<'a> {
 
 /// Returns the nesting of a value. A scalar has depth 0.
 fn depth(value: &str) -> usize {
-    value.strip_prefix(['[', '{']).map_or(0, |inside| 1 + parts(inside).map(depth).max().unwrap_or(0))
+    value
+        .strip_prefix(['[', '{'])
+        .map_or(0, |inside| 1 + parts(inside).map(depth).max().unwrap_or(0))
 }
 
 fn operand_members<'a>(

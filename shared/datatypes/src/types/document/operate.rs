@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use super::draft::{Draft, Target};
-use super::edit::Edit;
+use super::edit::{Edit, Misfit};
 use super::field::Field;
 use super::{DocumentDelta, FieldKind, NEUTRAL, Step};
 use crate::fields::{Declaration, FieldType};
@@ -147,7 +147,11 @@ impl<'a> Draft<'a> {
                 Err(wrong("is not an object"))
             }
             (Edit::Members { .. }, Some(FieldType::Register | FieldType::Max | FieldType::Min)) => {
-                let after = edit.apply_to(text).map_err(|()| wrong("is declared as a register"))?;
+                let after = edit.apply_to(text).map_err(|Misfit { names, cause }| {
+                    let path =
+                        names.iter().fold(field.path.clone(), |path, name| path.member(name));
+                    OperationError::WrongField { pointer: named(&path), cause }
+                })?;
                 after.map_or(Ok(()), |after| self.put(target, declared, &after))
             }
         }
