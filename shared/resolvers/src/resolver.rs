@@ -96,7 +96,7 @@ pub trait Resolver: Debug + Sync {
     }
 }
 
-/// What an operation depends on, besides its item.
+/// The inputs of an operation besides its item.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Terms<'a> {
     /// The client's version. The write replaces only the writes within it, winning or not. It also replaces all

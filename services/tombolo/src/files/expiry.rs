@@ -11,7 +11,7 @@ pub(super) const EXPIRY_MEMBER: &str = "expires_at";
 /// The column that holds the deadline. A column `expires_at` belongs to the value.
 pub(super) const EXPIRY_COLUMN: &str = "expires_at:deadline";
 
-/// What a file says about an item's deadline.
+/// An item's deadline, as its file gives it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum ItemExpiry {
     /// The table's default applies.
