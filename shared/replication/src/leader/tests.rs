@@ -3,6 +3,7 @@
 mod batches;
 mod claims;
 mod definitions;
+mod documents;
 mod expiry;
 mod horizon;
 mod members;
