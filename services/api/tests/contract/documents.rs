@@ -57,3 +57,19 @@ async fn a_bad_patch_names_its_place_and_writes_nothing() {
     assert_eq!(running.get(ITEM).await.json(), before);
     running.stop().await;
 }
+
+#[actix_rt::test]
+async fn the_paths_of_conflicts_count_towards_the_size_of_a_page() {
+    let running = Running::start().await;
+    let fields = json!({"/*": {"type": "register", "resolver": "max"}});
+    running.define("docs", &json!({"type": "document", "fields": fields}).to_string()).await;
+    let name = "n".repeat(1_000_000);
+    for key in 0..5 {
+        for value in [2, 1] {
+            running.put(&format!("{ITEM}{key}"), &format!(r#"{{"{name}":{value}}}"#)).await;
+        }
+    }
+    let page = running.get("/v1/conflicts").await.json();
+    assert_eq!((page["conflicts"].as_array().unwrap().len(), page["next"].is_string()), (4, true));
+    running.stop().await;
+}

@@ -148,7 +148,10 @@ impl ConflictPage {
             if !is_selected || after.is_some_and(|after| position <= after) {
                 continue;
             }
+            // A set's element is also one of the values, but a field's path is not.
+            let field = record.element.as_ref().filter(|it| it.is_field());
             self.bytes += bytes(&record.lost) + bytes(&record.kept);
+            self.bytes += field.map_or(0, |_| record.path.len());
             let has_space = self.bytes <= BYTES_MAX || self.found.is_empty();
             if self.found.len() == query.limit || !has_space {
                 self.next = Some(ConflictCursor { item: item.item.clone(), after });
