@@ -8,6 +8,7 @@
 
 mod batch;
 mod lanes;
+mod parts;
 mod preview;
 mod progress;
 mod retry;

@@ -2,7 +2,8 @@
 //!
 //! Most tables replace the value, so a repeated write changes nothing. A counter would count twice, and a
 //! `first_write_wins` table refuses a second write, so both skip existing items. A `max` or `min` table would
-//! keep every losing value as an open conflict, so the item is read first. A large set is written in parts.
+//! keep every losing value as an open conflict, so the item is read first. A large set or document is written
+//! in parts.
 
 use core::cmp::Ordering;
 use std::time::{SystemTime, UNIX_EPOCH};
@@ -11,6 +12,7 @@ use serde::Deserialize;
 use serde_json::value::RawValue;
 use tombolo_datatypes::JsonText;
 
+use super::parts;
 use crate::cli::{Put, TimeToLive};
 use crate::client::{Address, CliClient, ProblemReply, Resource, RestCall};
 use crate::commands::tables::Definition;
@@ -20,7 +22,7 @@ use crate::files::{FileError, FileFault, FileItem, ItemContent, ItemExpiry};
 /// The longest value that the settings of any region allow.
 const VALUE_BYTES_MAX: usize = 16 << 20;
 
-/// A longer set is written in parts of this size, because a region with default settings takes no longer request.
+/// The size of the parts of a longer set or document. A region with default settings takes no longer request.
 const PART_BYTES_MAX: usize = 1 << 20;
 
 /// The way to write items, given the table's type and resolver.
@@ -29,6 +31,8 @@ pub(super) enum WriteMode {
     Replace,
     /// Replace a set, in several requests if it is large.
     ReplaceSet,
+    /// Replace a document, in several requests if the region refuses it as one.
+    ReplaceDocument,
     /// Replace all values of a table that keeps siblings.
     ReplaceSiblings,
     /// Write only if there is no item.
@@ -80,6 +84,7 @@ impl WriteMode {
         match (table.r#type.as_str(), table.resolver.as_str()) {
             ("counter", _) => Self::CreateCounter,
             ("set", _) => Self::ReplaceSet,
+            ("document", _) => Self::ReplaceDocument,
             (_, "first_write_wins") => Self::CreateOnly,
             (_, "siblings") => Self::ReplaceSiblings,
             (_, "max") => Self::Exceed(Ordering::Greater),
@@ -118,7 +123,9 @@ impl WriteMode {
             return Err(FileFault::UnsupportedSiblings.at(item.at));
         }
         let mut lengths = item.content.values().iter().map(|value| value.as_str().len());
-        if self != Self::ReplaceSet && lengths.any(|bytes| bytes > VALUE_BYTES_MAX) {
+        if !matches!(self, Self::ReplaceSet | Self::ReplaceDocument)
+            && lengths.any(|bytes| bytes > VALUE_BYTES_MAX)
+        {
             return Err(FileFault::TooLong { bytes_max: VALUE_BYTES_MAX }.at(item.at));
         }
         Ok(())
@@ -150,6 +157,9 @@ impl<'a> Writer<'a> {
             ItemContent::Value(_) if self.is_redundant(item)? => Ok(ItemOutcome::Skipped),
             ItemContent::Value(value) if self.mode == WriteMode::ReplaceSet => {
                 self.replace_set(&target, value)
+            }
+            ItemContent::Value(value) if self.mode == WriteMode::ReplaceDocument => {
+                self.replace_document(&target, value)
             }
             ItemContent::Value(value) => Ok(self.replace(&target, value, None)?.0),
             ItemContent::Siblings(values) => self.replace_siblings(&target, values),
@@ -205,14 +215,34 @@ impl<'a> Writer<'a> {
 
     /// Replaces a set with its first part, and adds the others. Readers may see it before it is complete.
     fn replace_set(&self, target: &Resource, value: &JsonText) -> Result<ItemOutcome, CliError> {
-        let mut parts = parts(value, PART_BYTES_MAX).into_iter();
+        let mut parts = parts::of_set(value, PART_BYTES_MAX).into_iter();
         let (outcome, _) = self.replace(target, parts.next().as_ref().unwrap_or(value), None)?;
-        for part in parts {
-            let minimal = vec![("prefer", "return=minimal".to_owned())];
-            let call = self.call("PATCH", target).headers(minimal);
-            self.client.send(call.json(format!("{{\"add\":{}}}", part.as_str())))?;
-        }
+        parts.try_for_each(|part| self.patch(target, format!("{{\"add\":{}}}", part.as_str())))?;
         Ok(outcome)
+    }
+
+    /// Replaces a document. One that is too long for a request is emptied and then filled, which readers may see.
+    fn replace_document(
+        &self,
+        target: &Resource,
+        value: &JsonText,
+    ) -> Result<ItemOutcome, CliError> {
+        match self.replace(target, value, None) {
+            Err(refusal @ CliError::Refused(ProblemReply { status: 413, .. }))
+                if value.as_str().len() > PART_BYTES_MAX =>
+            {
+                let patches = parts::of_document(value, PART_BYTES_MAX).ok_or(refusal)?;
+                let (outcome, _) = self.replace(target, &JsonText::from_checked("{}"), None)?;
+                patches.into_iter().try_for_each(|patch| self.patch(target, patch))?;
+                Ok(outcome)
+            }
+            replaced => Ok(replaced?.0),
+        }
+    }
+
+    fn patch(&self, target: &Resource, operations: String) -> Result<(), CliError> {
+        let minimal = vec![("prefer", "return=minimal".to_owned())];
+        self.client.send(self.call("PATCH", target).headers(minimal).json(operations)).map(drop)
     }
 
     /// Replaces the item with siblings. All of them replace one version, so that none replaces another.
@@ -227,22 +257,6 @@ impl<'a> Writer<'a> {
         }
         Ok(outcome)
     }
-}
-
-/// Splits an array that is longer than `bytes_max` into arrays that fit a patch of that size. Returns none for
-/// any other value.
-fn parts(value: &JsonText, bytes_max: usize) -> Vec<JsonText> {
-    let is_long = value.as_str().len() > bytes_max;
-    let elements = is_long.then(|| value.elements()).flatten().unwrap_or_default();
-    let room = bytes_max - r#"{"add":[]}"#.len();
-    let mut parts: Vec<String> = Vec::new();
-    for element in elements.iter().map(JsonText::as_str) {
-        match parts.last_mut() {
-            Some(part) if part.len() + 1 + element.len() <= room => part.extend([",", element]),
-            _ => parts.push(element.to_owned()),
-        }
-    }
-    parts.iter().map(|part| JsonText::from_checked(&format!("[{part}]"))).collect()
 }
 
 #[cfg(test)]
@@ -266,22 +280,6 @@ mod tests {
         assert_eq!(checked(WriteMode::Replace, value(VALUE_BYTES_MAX)), None);
         let refused = checked(WriteMode::Replace, value(VALUE_BYTES_MAX + 1)).unwrap();
         assert!(refused.starts_with("line 1, column 1: the entry exceeds 16777216 bytes"));
-    }
-
-    #[test]
-    fn only_a_long_array_is_split() {
-        let split = |text| -> Vec<_> {
-            parts(&JsonText::from_checked(text), 17)
-                .iter()
-                .map(|it| it.as_str().to_owned())
-                .collect()
-        };
-        assert_eq!(
-            split(r#"[1,2,3,4,5,"a,b,c,d,e",6]"#),
-            ["[1,2,3,4]", "[5]", r#"["a,b,c,d,e"]"#, "[6]"]
-        );
-        assert_eq!(split("[1,2,3,4,5,6,7,8]"), [""; 0]);
-        assert_eq!(split(r#""a string that is too long""#), [""; 0]);
     }
 
     #[test]

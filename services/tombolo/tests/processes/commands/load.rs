@@ -180,6 +180,21 @@ fn a_set_longer_than_a_request_loads_and_exports_unchanged() {
 }
 
 #[test]
+fn a_document_longer_than_a_request_loads_and_exports_unchanged() {
+    let cluster = Cluster::start();
+    let a = cluster.at("a");
+    let fields = r#"{"/n":{"type":"counter"},"/s":{"type":"set"}}"#;
+    CliRun::at(a, &["tables", "define", "t", "--type", "document", "--fields", fields]).expect(0);
+    let [x, y] = ["x", "y"].map(|letter| letter.repeat(530_000));
+    let value = format!(r#"{{"n":7,"o":{{"a":"{x}","b":"{y}","c":null}},"s":["{x}","{y}"]}}"#);
+    let line = format!("{{\"key\":\"k\",\"value\":{value}}}\n");
+    for _ in 0..2 {
+        CliRun::with_input(a, &["put", "t", "--from", "-"], &line).expect(0);
+        assert!(CliRun::at(a, &["export", "t"]).expect(0).out == line);
+    }
+}
+
+#[test]
 fn an_export_for_excel_begins_with_a_mark_and_loads_unchanged() {
     let cluster = Cluster::start();
     let a = cluster.at("a");
