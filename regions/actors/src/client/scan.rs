@@ -4,8 +4,11 @@
 //! or when it has examined enough, so only a missing cursor marks the last page. A cursor is just a position:
 //! the region keeps no state between pages, and each page reads the current view.
 
+mod search;
+
 use std::sync::Arc;
 
+use tokio::time::Instant;
 use tombolo_datatypes::ItemState;
 use tombolo_protocol::{
     IndexQuery, ItemRequest, ItemResponse, Page, ScanCursor, ScanOrder, ScanRange,
@@ -24,8 +27,6 @@ use crate::host::permits::run_blocking;
 const PAGE_BYTES_MAX: usize = 4 << 20;
 /// The most rows that one call examines, including tombstones.
 const ROWS_MAX: usize = 4_096;
-/// The most data that one query of an index examines, including the items that it does not list.
-const SEARCH_BYTES_MAX: usize = 32 << 20;
 /// The size that an item adds to a page beside its key and value: its version, time and region.
 const ITEM_BYTES: usize = 256;
 
@@ -147,20 +148,10 @@ impl Scan<'_> {
     ) -> Result<Option<ScanCursor>, RequestError> {
         let (table, index) = (self.table.id, Some(search.index().id()));
         let order = ScanOrder { table, index, direction: search.direction() };
-        let (mut last, mut examined_bytes) = (None::<Box<[u8]>>, 0);
-        for row in self.view.search(table, search, self.granted, position(self.range, &order)?)? {
-            let row = row?;
-            if examined_bytes >= SEARCH_BYTES_MAX
-                || row
-                    .item
-                    .is_some_and(|(key, state)| keys.contains(&key) && !self.try_add(key, &state))
-            {
-                return Ok(last.map(|last| ScanCursor::after(&order, &last)));
-            }
-            examined_bytes += row.cost_bytes;
-            last = Some(row.entry);
-        }
-        Ok(None)
+        let rows = self.view.search(table, search, self.granted, position(self.range, &order)?)?;
+        let add = |key, state: &ItemState| !keys.contains(&key) || self.try_add(key, state);
+        let last = search::examine(rows, Instant::now() + search::SKIPPING_MAX, add)?;
+        Ok(last.map(|last| ScanCursor::after(&order, &last)))
     }
 
     /// Adds an item unless it is deleted or has expired. Returns false if the page has no room for it.

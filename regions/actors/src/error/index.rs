@@ -28,6 +28,11 @@ pub enum IndexError {
         /// The number of its fields.
         fields: usize,
     },
+    /// The query has not reached an entry of the token's keys in time.
+    #[error(
+        "the range has too many entries outside the token's `key_prefix`; narrow it with `equal`, `from` or `to`"
+    )]
+    TooBroad,
 }
 
 impl IndexError {
@@ -35,7 +40,7 @@ impl IndexError {
         match self {
             Self::NotFound { .. } => ErrorCode::NoSuchIndex,
             Self::Building { .. } => ErrorCode::IndexBuilding,
-            Self::TooManyValues { .. } => ErrorCode::BadParameter,
+            Self::TooManyValues { .. } | Self::TooBroad => ErrorCode::BadParameter,
         }
     }
 }

@@ -47,7 +47,7 @@ pub(crate) fn check(
     let search = IndexSearch::new(index, &[], [None, None], Direction::Ascending).unwrap();
     let rows: Vec<_> =
         view.search(table.id, &search, &KeyRange::all(), None)?.collect::<Result<_, _>>()?;
-    let found: Vec<_> = rows.into_iter().filter_map(|row| Some(row.item?.0)).collect();
+    let found: Vec<_> = rows.into_iter().filter_map(|row| Some(row?.item?.0)).collect();
     Failure::unless(found == expected, || {
         format!("the index lists {found:?} instead of {expected:?}")
     })

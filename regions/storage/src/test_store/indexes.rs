@@ -79,7 +79,7 @@ impl View {
         let index = Index::named(self.catalog.by_id(&table).unwrap(), "i").unwrap();
         let search = IndexSearch::new(index, &[], [None, None], Direction::Ascending).unwrap();
         let rows = self.search(table, &search, within, None).unwrap();
-        rows.map(|row| Some(row.unwrap().item?.0.as_str().to_owned())).collect()
+        rows.filter_map(Result::unwrap).map(|row| Some(row.item?.0.as_str().to_owned())).collect()
     }
 
     /// Returns the number of entries that the state file has in all its indexes.

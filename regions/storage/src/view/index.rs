@@ -66,14 +66,15 @@ impl View {
     /// Iterates over the entries that `search` must examine, beyond the entry `after`. The index must be
     /// [ready](Self::index_progress).
     ///
-    /// Entries of items outside `within` are skipped without a row, so a caller cannot reveal them.
+    /// An entry of an item outside `within` gives `None`, so a caller can bound its work but not reveal the entry.
     pub fn search<'a>(
         &'a self,
         table: TableId,
         search: &'a IndexSearch,
         within: &KeyRange,
         after: Option<&[u8]>,
-    ) -> Result<impl Iterator<Item = Result<IndexRow, StorageError>> + use<'a>, StorageError> {
+    ) -> Result<impl Iterator<Item = Result<Option<IndexRow>, StorageError>> + use<'a>, StorageError>
+    {
         let (index, mut sections) = (search.index().id(), Vec::new());
         for range in search.ranges() {
             let mut range = ByteRange::new(range, search.direction());
@@ -87,10 +88,10 @@ impl View {
         }
         let within = within.bytes();
         let mut check = Check { view: self, table, search, positions: BTreeMap::new() };
-        Ok(sections.into_iter().flatten().filter_map(move |entry| match entry {
-            Ok((entry, ())) if Index::key_of(&entry).is_some_and(|it| !within.contains(it)) => None,
-            Ok((entry, ())) => Some(check.row(entry)),
-            Err(error) => Some(Err(error)),
+        Ok(sections.into_iter().flatten().map(move |entry| {
+            let (entry, ()) = entry?;
+            let is_within = Index::key_of(&entry).is_none_or(|key| within.contains(key));
+            is_within.then(|| check.row(entry)).transpose()
         }))
     }
 }

@@ -104,7 +104,7 @@ impl Query {
         let (mut keys, mut after) = (Vec::new(), None::<Box<[u8]>>);
         loop {
             let rows = view.search(table, &search, &KeyRange::all(), after.as_deref()).unwrap();
-            let page: Vec<_> = rows.take(3).map(Result::unwrap).collect();
+            let page: Vec<_> = rows.take(3).filter_map(Result::unwrap).collect();
             let Some(last) = page.last() else { return keys };
             after = Some(last.entry.clone());
             keys.extend(page.into_iter().filter_map(|row| Some(row.item?.0)));
