@@ -56,9 +56,10 @@ fn texts(text: &str) {
         Err(error) => check_error(&error),
     }
     match decode_cursor(text) {
-        Ok(cursor) => {
-            assert_eq!(encode_cursor(&cursor), text, "two texts for one cursor");
+        Ok(cursor) if cursor.required().is_empty() => {
+            assert_eq!(encode_cursor(&cursor).as_deref(), Ok(text), "two texts for one cursor");
         }
+        Ok(cursor) => check_round_trip(&cursor, encode_cursor, |text| decode_cursor(text)),
         Err(error) => check_error(&error),
     }
     match decode_conflict_cursor(text) {

@@ -149,7 +149,7 @@ impl ForwardedRequest {
                 guarantees,
             ),
             ItemRequest::Scan { table, range, guarantees } => {
-                (encode_scan(table, range), guarantees)
+                (encode_scan(table, range)?, guarantees)
             }
             ItemRequest::Write { writes, options } => {
                 (RequestV1::Write(encode_writes(writes, options)?), &options.guarantees)
@@ -237,23 +237,23 @@ pub(crate) fn decode_key(text: &str) -> Result<Key, DecodeError> {
     Key::new(text).map_err(|_| DecodeError::Malformed { what: "key" })
 }
 
-fn encode_scan<'a>(table: &'a str, range: &'a ScanRange) -> RequestV1<'a> {
+fn encode_scan<'a>(table: &'a str, range: &'a ScanRange) -> Result<RequestV1<'a>, EncodeError> {
     let ScanRange { prefix, from, to, cursor, limit, is_reverse, returns, index } = range;
     let bound = |bound: &'a Option<JsonText>| bound.as_ref().map(JsonText::as_str);
     let index = index.as_ref().map(|IndexQuery { name, equal, from, to }| {
         (name.as_str(), equal.iter().map(JsonText::as_str).collect(), bound(from), bound(to))
     });
-    RequestV1::Scan {
+    Ok(RequestV1::Scan {
         table,
         prefix,
         from,
         to: to.as_deref(),
-        cursor: cursor.as_ref().map(encode_cursor),
+        cursor: cursor.as_ref().map(encode_cursor).transpose()?,
         limit: *limit,
         is_reverse: *is_reverse,
         returns_value: *returns == Returns::Value,
         index,
-    }
+    })
 }
 
 fn decode_index((name, equal, from, to): IndexQueryV1<'_>) -> Result<IndexQuery, DecodeError> {

@@ -136,7 +136,8 @@ impl ForwardedResponse {
             }
             Ok(ItemResponse::Page(Page { items, next, position })) => {
                 let items = collect_exact(items.iter().map(encode_item))?;
-                ResultV1::Page(items, next.as_ref().map(encode_cursor), encode_vector(position)?)
+                let next = next.as_ref().map(encode_cursor).transpose()?;
+                ResultV1::Page(items, next, encode_vector(position)?)
             }
             Ok(ItemResponse::Results(results)) => {
                 let results = results.iter().map(|result| match result {

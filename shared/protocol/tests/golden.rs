@@ -314,17 +314,20 @@ fn cursors() {
     let table = TableId(Dot::new(changes::us(), 300));
     for (name, next) in [("cursor-in-place", &next), ("cursor-beside", &adjacent)] {
         let cursor = ScanCursor::between(&table, &last, next);
-        let bytes = golden(name, encode_cursor(&cursor).as_bytes());
+        let bytes = golden(name, encode_cursor(&cursor).unwrap().as_bytes());
         assert_eq!(decode_cursor(core::str::from_utf8(&bytes).unwrap()), Ok(cursor));
     }
     // Earlier releases wrote cursors without a table tag.
     let text = unhex(&fs::read_to_string(folder().join("cursor.hex")).unwrap());
     let cursor = decode_cursor(core::str::from_utf8(&text).unwrap()).unwrap();
-    assert_eq!(encode_cursor(&cursor).as_bytes(), text);
+    assert_eq!(encode_cursor(&cursor).unwrap().as_bytes(), text);
     assert_eq!(cursor.position_in(&ScanOrder::by_key(table)), Some(last.as_str().as_bytes()));
     let (index, direction) = (Some(IndexId([7; 16])), Direction::Descending);
     let cursor = ScanCursor::after(&ScanOrder { table, index, direction }, b"\x04\0a");
-    let bytes = golden("cursor-of-index", encode_cursor(&cursor).as_bytes());
+    let bytes = golden("cursor-of-index", encode_cursor(&cursor).unwrap().as_bytes());
+    assert_eq!(decode_cursor(core::str::from_utf8(&bytes).unwrap()).as_ref(), Ok(&cursor));
+    let cursor = cursor.requiring(changes::vector());
+    let bytes = golden("cursor-with-changes", encode_cursor(&cursor).unwrap().as_bytes());
     assert_eq!(decode_cursor(core::str::from_utf8(&bytes).unwrap()), Ok(cursor));
 }
 
@@ -359,6 +362,7 @@ fn every_golden_file_is_checked() {
         "cursor-in-place",
         "cursor-beside",
         "cursor-of-index",
+        "cursor-with-changes",
         "request-record",
         "stored-row",
         "stored-row-replicas",

@@ -1,21 +1,25 @@
 //! A scan lists a table's items in the order of their keys or of an index, a page at a time.
 //!
 //! A page is read from one view on a blocking thread. It ends at the requested limit, at [`PAGE_BYTES_MAX`],
-//! or when it has examined enough, so only a missing cursor marks the last page. A cursor is just a position:
-//! the region keeps no state between pages, and each page reads the current view.
+//! or when it has examined enough, so only a missing cursor marks the last page. The region keeps no state
+//! between pages, and each page reads the current view.
+//!
+//! A cursor carries the first page's changes that some region may lack, and later pages wait for them. Otherwise
+//! a page could miss an item that the feed from the first page's position has passed.
 
 mod search;
 
 use std::sync::Arc;
 
 use tokio::time::Instant;
+use tombolo_causality::VersionVector;
 use tombolo_datatypes::ItemState;
 use tombolo_protocol::{
     IndexQuery, ItemRequest, ItemResponse, Page, ScanCursor, ScanOrder, ScanRange,
 };
 use tombolo_replication::index::{Direction, Index, IndexSearch};
 use tombolo_replication::request::{Guarantees, Item, ItemValue, Returns};
-use tombolo_replication::{ItemKey, Key, TableDefinition, TableName};
+use tombolo_replication::{Consistency, ItemKey, Key, TableDefinition, TableName};
 use tombolo_storage::{KeyRange, View};
 
 use super::call::Served;
@@ -41,20 +45,31 @@ impl Client<'_> {
         let range = &self.authorize_scan(table, range)?;
         let typed =
             || ItemRequest::Scan { table: table.to_owned(), range: range.clone(), guarantees };
-        let view = match self.call(guarantees, Some(&typed))?.read(Some(table), None, None).await? {
-            Served::Here(view) => view,
-            Served::Elsewhere(reply) => {
-                return self.receive(reply, |it| match it {
-                    ItemResponse::Page(page) => Some(page),
-                    _ => None,
-                });
-            }
-        };
+        let first = range.cursor.as_ref().map(ScanCursor::required);
+        let is_eventual = guarantees.consistency == Some(Consistency::Eventual);
+        let awaited = first.filter(|first| !first.is_empty() && !is_eventual);
+        let view =
+            match self.call(guarantees, Some(&typed))?.read(Some(table), None, awaited).await? {
+                Served::Here(view) => view,
+                Served::Elsewhere(reply) => {
+                    return self.receive(reply, |it| match it {
+                        ItemResponse::Page(page) => Some(page),
+                        _ => None,
+                    });
+                }
+            };
         self.check_caught_up()?;
         let table = Arc::clone(find_table(&view, table)?);
         let permit = self.region.0.scan_permits.acquire().await?;
         // The session records the whole view, so that deleted items cannot reappear.
         self.context.session.record_read(view.vector());
+        let mut required = VersionVector::new();
+        if view.catalog().gate().allows(ScanCursor::REQUIRING_PROTOCOL_MIN) {
+            let (first, everywhere) =
+                (first.unwrap_or(view.vector()), self.region.applied_everywhere());
+            required =
+                first.iter().filter(|(replica, seq)| *seq > everywhere.get(replica)).collect();
+        }
         let (range, now_ms) = (range.clone(), self.region.expiry_ms());
         let granted = KeyRange::all().with_prefix(&self.context.grant().key_prefix);
         run_blocking(permit, move || {
@@ -67,7 +82,7 @@ impl Client<'_> {
                 items: Vec::new(),
                 bytes: 0,
             }
-            .page()
+            .page(required)
         })
         .await?
     }
@@ -86,7 +101,7 @@ struct Scan<'a> {
 }
 
 impl Scan<'_> {
-    fn page(mut self) -> Result<Page, RequestError> {
+    fn page(mut self, required: VersionVector) -> Result<Page, RequestError> {
         let ScanRange { prefix, from, to, is_reverse, index, .. } = self.range;
         let direction = if *is_reverse { Direction::Descending } else { Direction::Ascending };
         let mut keys = KeyRange::all().with_prefix(prefix).starting_at(from);
@@ -97,6 +112,7 @@ impl Scan<'_> {
             None => self.read_keys(keys, direction)?,
             Some(query) => self.read_index(&self.search(query, direction)?, &keys)?,
         };
+        let next = next.map(|next| next.requiring(required));
         Ok(Page { items: self.items, next, position: (**self.view.vector()).clone() })
     }
 

@@ -53,8 +53,8 @@ async fn answer(
         item_json::add_read(out, item, &encode_version(&item.version)?);
         Ok(())
     })?;
-    let next =
-        next.map_or_else(|| "null".to_owned(), |next| format!("\"{}\"", encode_cursor(&next)));
+    let next = next.as_ref().map(encode_cursor).transpose()?;
+    let next = next.map_or_else(|| "null".to_owned(), |next| format!("\"{next}\""));
     let position = encode_version(&position)?;
     body.extend_from_slice(format!(",\"next\":{next},\"position\":\"{position}\"}}").as_bytes());
     Ok(cx.responses.json(StatusCode::OK, body))

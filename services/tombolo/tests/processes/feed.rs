@@ -10,7 +10,7 @@ use tombolo_causality::{Incarnation, RegionId, ReplicaId, VersionVector};
 use tombolo_protocol::{decode_version, encode_version};
 use tombolo_topology::Settings;
 
-use crate::strategies::isolate;
+use crate::strategies::{isolate, reconnect};
 use crate::support::{Cluster, Consumer, Distance, Region, Reply, eventually, item};
 
 /// Starts `a` as a cluster of its own, with the register table `notes`.
@@ -155,6 +155,29 @@ fn a_consumer_hops_between_regions_through_a_cut_and_a_crash() {
     let c = cluster.at("c");
     assert_eq!(consumer.catch_up(c, "wait_ms=9000&limit=1")[..2], ["notes/of_c", "notes/both"]);
     assert_eq!(json!(consumer.items), json!({"notes/of_a": 1, "notes/of_c": 1, "notes/both": "a"}));
+}
+
+#[test]
+fn no_page_of_a_scan_is_behind_the_position_of_the_first() {
+    let cluster = Cluster::start();
+    let [a, b, c] = cluster.all();
+    a.define("notes", "register");
+    // This waits for protocol 4, which the cursors need.
+    a.define("pages", "document");
+    transact(a, &["1", "2", "4"]);
+    cluster.converge();
+    let scan = |region: &Region, page: &Value, query: &str| {
+        let cursor = page["next"].as_str().unwrap_or_default();
+        region.call("GET", &format!("/v1/tables/notes/items?limit=1&cursor={cursor}&{query}"), None)
+    };
+    isolate(&cluster, "c");
+    a.put("notes", "3", 1);
+    let first = scan(a, &Value::Null, "").expect(200);
+    let second = scan(b, &first, "").expect(200);
+    assert_eq!(scan(c, &second, "wait_ms=50").expect(503)["code"], "stale_replica");
+    assert_eq!(scan(c, &second, "consistency=eventual").expect(200)["items"][0]["key"], "4");
+    reconnect(&cluster, "c");
+    assert_eq!(scan(c, &second, "wait_ms=9000").expect(200)["items"][0]["key"], "3");
 }
 
 #[test]

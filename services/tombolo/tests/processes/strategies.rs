@@ -62,7 +62,7 @@ pub(crate) fn isolate(cluster: &Cluster, name: &str) {
     }
 }
 
-fn reconnect(cluster: &Cluster, name: &str) {
+pub(crate) fn reconnect(cluster: &Cluster, name: &str) {
     control_links(cluster, name, "resume", "up");
 }
 
