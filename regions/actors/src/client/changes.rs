@@ -75,7 +75,7 @@ impl Client<'_> {
             }
             pacer.ready().await;
             pacer.record_send(Instant::now());
-            batch = region.read_feed(Since::After(batch.next), &filter, query.limit).await?;
+            batch = read_batch(region, Since::After(batch.next), &filter, query.limit).await?;
             reads += 1;
         }
         let (entries, next) = if batch.changes.is_empty() {
@@ -115,15 +115,8 @@ impl Client<'_> {
         }
         self.meet_guarantees(name, guarantees).await?;
         let filter = FeedFilter { table: query.table.clone(), prefix: query.prefix.clone(), grant };
-        let (filter, view) = (Arc::new(filter), self.region.view());
-        let (known, table) =
-            (Arc::clone(view.vector()), name.map(|it| find_table(&view, it).map(drop)));
-        drop(view);
-        let batch = self.region.read_feed(query.since.clone(), &filter, query.limit).await?;
-        // The consumer of a dropped table first gets the entry that tells it so.
-        if batch.changes.is_empty() && batch.next.descends(&known) {
-            table.transpose()?;
-        }
+        let filter = Arc::new(filter);
+        let batch = read_batch(self.region, query.since.clone(), &filter, query.limit).await?;
         Ok((filter, batch))
     }
 
@@ -150,6 +143,25 @@ impl Client<'_> {
             Served::Elsewhere(_) => Err(RouteError::Stale.into()),
         }
     }
+}
+
+/// Reads the next changes. Refuses a missing table once no entry is left: its consumer first gets that of the drop.
+async fn read_batch(
+    region: &Region,
+    since: Since,
+    filter: &Arc<FeedFilter>,
+    limit: usize,
+) -> Result<FeedBatch, RequestError> {
+    let (known, table) = {
+        let view = region.view();
+        let table = filter.table.as_ref().map(|name| find_table(&view, name).map(drop));
+        (Arc::clone(view.vector()), table)
+    };
+    let batch = region.read_feed(since, filter, limit).await?;
+    if batch.changes.is_empty() && batch.next.descends(&known) {
+        table.transpose()?;
+    }
+    Ok(batch)
 }
 
 /// Waits until `region` has every write that the home of `table` acknowledged before now.

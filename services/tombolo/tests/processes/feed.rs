@@ -110,6 +110,9 @@ fn a_page_of_large_items_ends_at_its_size() {
     let page = consumer.page(a, "");
     assert_eq!((members(&page, "key"), &page["more"]), (json!(["0", "1", "2", "3"]), &json!(true)));
     assert_eq!(consumer.catch_up(a, ""), ["notes/4"]);
+    // The search for this table takes several reads of the journal.
+    a.put("notes", "5", 1);
+    assert_refused(a, "table=nothing", 404, "no_such_table");
 }
 
 #[test]
