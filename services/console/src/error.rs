@@ -40,8 +40,6 @@ pub(crate) struct Problem {
     /// `not_applied`, `applied_locally` or `unknown`.
     #[serde(default)]
     pub(crate) outcome: String,
-    /// The refused entry of a transaction, from 0.
-    pub(crate) index: Option<u64>,
 }
 
 impl Problem {

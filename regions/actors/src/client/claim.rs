@@ -21,7 +21,9 @@ use super::forwarding::{ForwardOutcome, misdirected};
 use crate::cluster::replicas::RETRY;
 use crate::error::{RequestError, Shortfall, SubmitError, TableError};
 
-pub(super) const ONLY_CREATION: &str =
+pub(super) const ONLY_SINGLE: &str =
+    "without a leader_follower table, `scope=global` supports only a single write";
+const ONLY_CREATION: &str =
     "without a leader_follower table, `scope=global` supports only `If-None-Match: *`";
 const NO_MAJORITY: &str = "a majority of the regions is unreachable";
 
@@ -30,10 +32,11 @@ impl Call<'_> {
         &mut self,
         command: WriteCommand,
     ) -> Result<Served<ConfirmedWrite>, RequestError> {
-        let claimed = command.only_item().filter(|it| it.condition == Some(Condition::Absent));
-        let Some(item) = claimed.map(|it| it.item.clone()) else {
+        let claimed = command.only_item().ok_or(RequestError::Unsupported(ONLY_SINGLE))?;
+        if claimed.condition != Some(Condition::Absent) {
             return Err(RequestError::Unsupported(ONLY_CREATION));
-        };
+        }
+        let item = claimed.item.clone();
         let deadline = Instant::now() + self.guarantees.timeout;
         let _permit = self.wait_permit()?;
         let catalog_order = &self.region.0.tables.catalog_order;

@@ -66,7 +66,6 @@ impl Problem {
                 "already_written"
                 | "bad_pointer"
                 | "counter_overflow"
-                | "duplicate_key"
                 | "expiry_unsupported"
                 | "immutable"
                 | "too_many_siblings"

@@ -22,8 +22,6 @@ struct Details {
     code: String,
     detail: String,
     outcome: String,
-    /// The refused entry of a call on several items, from 0.
-    index: Option<u64>,
 }
 
 impl ProblemReply {
@@ -57,7 +55,7 @@ impl ProblemReply {
 /// Shows the detail, which stands alone, and then the code. The title would only repeat the detail.
 impl fmt::Display for ProblemReply {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Some(Details { code, detail, outcome, index }) = self.details.as_deref() else {
+        let Some(Details { code, detail, outcome }) = self.details.as_deref() else {
             let status = self.status;
             return write!(
                 f,
@@ -69,9 +67,6 @@ impl fmt::Display for ProblemReply {
             "unknown" if !detail.contains("outcome is unknown") => "; the outcome is unknown",
             _ => "",
         };
-        if let Some(index) = index {
-            write!(f, "entry {index} (from 0): ")?;
-        }
         write!(f, "{}{outcome} ({})", plain(detail), plain(code))
     }
 }

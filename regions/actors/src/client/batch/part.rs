@@ -15,7 +15,7 @@ use tombolo_replication::{Strategy, TableDefinition};
 
 use super::{Route, in_order};
 use crate::client::call::{Call, Served};
-use crate::client::claim::ONLY_CREATION;
+use crate::client::claim::ONLY_SINGLE;
 use crate::client::find_table;
 use crate::client::home::{MOVING, survives_failover};
 use crate::client::response::respond;
@@ -118,7 +118,7 @@ impl Call<'_> {
                 }
             }
             Route::Here(_) if self.guarantees.is_global => {
-                return Err(RequestError::Unsupported(ONLY_CREATION));
+                return Err(RequestError::Unsupported(ONLY_SINGLE));
             }
             Route::Here(Strategy::Quorum(quorum)) => {
                 self.read_before_write(items, None, quorum, deadline).await?;

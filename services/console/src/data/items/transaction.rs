@@ -7,7 +7,6 @@ use crate::command::Command;
 use crate::context::Context;
 use crate::data::json::Json;
 use crate::data::paging::with_filled;
-use crate::error::{Error, Problem};
 use crate::view::{NavSection, PageResult, Rendered};
 
 #[derive(Template)]
@@ -33,11 +32,6 @@ pub(in crate::data) async fn commit(cx: &Context) -> PageResult {
     let items = with_filled("items", &[("table", cx.param("table").unwrap_or_default())]);
     match sent.await {
         Ok(_) => Rendered::done(items, "The transaction was committed."),
-        Err(mut error) => {
-            if let Error::Refused(Problem { index: Some(index), detail, .. }) = &mut error {
-                *detail = format!("Entry {index} (from 0): {detail}");
-            }
-            Rendered::refused(form(cx), error)
-        }
+        Err(error) => Rendered::refused(form(cx), error),
     }
 }

@@ -128,7 +128,7 @@ fn a_transaction_writes_all_of_its_items_or_none() {
     let writes = json!({"writes": [entry("t", "new"), entry("u", "y")]});
     let refused = run(a, &format!("transact {writes}")).expect(4).errors;
     assert!(
-        refused.to_lowercase().contains("entry 1") && refused.ends_with("(version_mismatch)\n"),
+        refused.starts_with("tombolo: Entry 1: Key ") && refused.ends_with("(version_mismatch)\n"),
         "{refused}"
     );
     assert_eq!(keys(run(a, "get t z x -o json")), "z x");
