@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 use tempfile::TempDir;
 
 use crate::support::{
-    CliRun, Cluster, DataSummary, Distance, Load, Region, Tally, eventually, tombolo,
+    CliRun, Cluster, Consumer, DataSummary, Distance, Load, Region, Tally, eventually, tombolo,
 };
 
 /// A cluster whose regions may write backups below a directory.
@@ -71,6 +71,29 @@ fn a_restored_region_receives_the_writes_since_its_backup() {
     assert_eq!(cluster.converge().replicas("b").len(), 2);
     tally.check(&cluster);
     check(&cluster, 1);
+}
+
+#[test]
+fn a_restore_ends_the_positions_of_the_feed_before_its_backup() {
+    let (mut cluster, root) = cluster_with_backups();
+    let a = cluster.at("a");
+    a.define("notes", "register");
+    let mut before = Consumer::from_now(a);
+    a.put("notes", "saved", 1);
+    cluster.converge();
+    back_up(cluster.at("b"), &root.path().join("b"));
+    let mut after = Consumer::from_now(cluster.at("b"));
+    a.put("notes", "later", 1);
+    lose(&mut cluster, "b");
+    restore(cluster.at("b"), &root.path().join("b")).expect(0);
+    cluster.at_mut("b").start_and_catch_up();
+    cluster.converge();
+
+    let [a, b, _] = cluster.all();
+    let refused = b.call("GET", &format!("/v1/changes?since={}", before.position), None);
+    assert_eq!(refused.expect(410)["code"], "position_expired");
+    assert_eq!(before.catch_up(a, ""), ["notes/saved", "notes/later"]);
+    assert_eq!(after.catch_up(b, ""), ["notes/later"]);
 }
 
 /// Writes one round in every region. Each counter equals the number of rounds.

@@ -1,7 +1,10 @@
 //! A token confines the change feed, and its end is the end of its streams.
 
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
+
 use serde_json::json;
 
+use super::provider::Provider;
 use super::{issue, revoke, start_alone};
 use crate::support::{Consumer, Events};
 
@@ -39,4 +42,22 @@ fn the_feed_shows_a_token_its_own_items_until_it_is_revoked_or_expires() {
     for stream in [&mut busy, &mut idle, &mut Events::open(a, "since=now", "")] {
         assert_eq!((stream.entry(), stream.comment.as_str()), (None, "unauthenticated"));
     }
+}
+
+#[test]
+fn a_stream_shows_a_jwt_its_own_keys_until_it_expires() {
+    let provider = Provider::new(1);
+    let mut cluster = start_alone(&|settings| provider.configure(settings));
+    let a = cluster.at_mut("a");
+    a.define("notes", "register");
+    a.put("notes", "bo-1", 1);
+    a.put("notes", "al-1", 1);
+    let now = || SystemTime::now().duration_since(UNIX_EPOCH).unwrap();
+    let expiry_s = now().as_secs() + 4;
+    a.credentials.token = Some(provider.sign("exp", expiry_s));
+    let mut stream = Events::open(a, "", "");
+    assert_eq!(stream.keys(1), ["al-1"]);
+    assert_eq!((stream.entry(), stream.comment.as_str()), (None, "unauthenticated"));
+    assert!(now() >= Duration::from_secs(expiry_s));
+    assert_eq!(Events::open(a, "", "").status(), 401);
 }
