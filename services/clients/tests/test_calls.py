@@ -104,7 +104,7 @@ class Calls(unittest.TestCase):
 
     def test_a_scan_pages(self):
         table = self.define(type="register")
-        self.db.batch([{"table": table, "key": key, "put": 1} for key in "abcde"])
+        self.db.batch({"table": table, "key": key, "put": 1} for key in "abcde")
         self.assertEqual([item["key"] for item in self.db.scan(table, limit=2)], list("abcde"))
         items = list(self.db.scan(table, from_="b", to="e", reverse=True, keys_only=True, limit=2))
         self.assertEqual([(item["key"], "value" in item) for item in items], [(key, False) for key in "dcb"])
@@ -138,7 +138,8 @@ class Calls(unittest.TestCase):
     def test_a_token_confines_a_client(self):
         table = self.define(type="register")
         token = tombolo(self.cluster, "tokens", "create", "ann", "--scopes", "read,write", "--key-prefix", "ann:")
-        with Client(self.cluster.urls[0], token=token.strip, ca=self.cluster.ca, session=self.db.session) as ann:
+        url = self.cluster.urls[0]
+        with Client(url, token=lambda: f"{token}\n", ca=self.cluster.ca, session=self.db.session) as ann:
             ann.put(table, "ann:1", 1)
             self.assertEqual(self.refusal(ann.put, table, "bob:1", 1).code, "forbidden")
         with Client(self.cluster.urls, ca=self.cluster.ca) as nobody:

@@ -1,6 +1,6 @@
 // This module reads a stream of server-sent events. `EventSource` cannot send a token, and Node 20 lacks it.
 
-/** A region sends something at least every 15 s. A longer silence means that the connection is lost. */
+/** A region sends something at least every 5 s. A much longer silence means that the connection is lost. */
 const SILENCE_MS_MAX = 45_000;
 
 /** An event. One without `data` only moves the position. */

@@ -139,11 +139,11 @@ class Client:
         """Deletes an item, if it exists."""
         self._write_item("DELETE", table, key, None, options)
 
-    def transact(self, writes: Sequence[Write], **options: Unpack[WriteOptions]) -> list[Written]:
+    def transact(self, writes: Iterable[Write], **options: Unpack[WriteOptions]) -> list[Written]:
         """Applies all writes or none. A refusal names the entry in `index`."""
         return cast("list[Written]", self._write_many("/v1/transactions", writes, options))
 
-    def batch(self, writes: Sequence[Write], **options: Unpack[WriteOptions]) -> list[BatchResult]:
+    def batch(self, writes: Iterable[Write], **options: Unpack[WriteOptions]) -> list[BatchResult]:
         """Applies each write alone. A failed entry raises nothing: check the `status` of each result."""
         return cast("list[BatchResult]", self._write_many("/v1/batch", writes, options))
 
@@ -209,9 +209,10 @@ class Client:
     def _write_item(self, method: str, table: str, key: str, body: bytes | None, options: ItemWriteOptions) -> Any:
         return self._write(method, table_path(table, "item"), body, {**options, "key": key}, [table])
 
-    def _write_many(self, path: str, writes: Sequence[Write], options: WriteOptions) -> Any:
-        tables = [write["table"] for write in writes]
-        return self._write("POST", path, _json({"writes": list(writes)}), options, tables, "results")
+    def _write_many(self, path: str, writes: Iterable[Write], options: WriteOptions) -> Any:
+        entries = list(writes)
+        tables = [entry["table"] for entry in entries]
+        return self._write("POST", path, _json({"writes": entries}), options, tables, "results")
 
     def _write(
         self,

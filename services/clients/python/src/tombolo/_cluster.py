@@ -123,7 +123,9 @@ class Cluster:
         if session:
             headers["Tombolo-Session"] = session
         if self.token:
-            headers["Authorization"] = f"Bearer {self.token() if callable(self.token) else self.token}"
+            # A token from a file ends with a line break. `http.client` would refuse it, and quote it in the error.
+            token = self.token() if callable(self.token) else self.token
+            headers["Authorization"] = f"Bearer {token.strip()}"
         try:
             answer = region.send(call.method, call.target, headers, call.body, self.timeout_s + call.waits_s)
         except NoAnswer as error:
