@@ -17,7 +17,7 @@ use core::iter::zip;
 
 use futures_util::future::join_all;
 use tokio::time::{Instant, sleep};
-use tombolo_causality::{RegionId, Session};
+use tombolo_causality::RegionId;
 use tombolo_protocol::{ItemRequest, ItemResponse};
 use tombolo_replication::Strategy;
 use tombolo_replication::read_router::Hop;
@@ -177,10 +177,7 @@ impl Client<'_> {
 impl ClientContext {
     /// Joins the states that two parts of one request have left.
     fn join(mut self, other: Self) -> Self {
-        let (mut written, mut read) = (self.session.written().clone(), self.session.read().clone());
-        written.join(other.session.written());
-        read.join(other.session.read());
-        self.session = Session::from_parts(written, read);
+        self.session.join(&other.session);
         self.lost.extend(other.lost);
         self.session.truncate(&self.lost);
         Self {
