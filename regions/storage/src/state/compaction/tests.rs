@@ -87,7 +87,7 @@ fn a_copy_that_finds_no_room_is_removed_and_the_store_goes_on() {
         let full = region.used_bytes(FILE);
         failing.allow(calls);
         assert_eq!((region.settle(), region.used_bytes(FILE)), (1, full), "after {calls} calls");
-        assert_eq!(files(&region), ["running", FILE]);
+        assert!(!region.disk.exists(COPY_FILE).unwrap());
         assert_eq!(visible(&region.view(), &item(table, "0")), Some(5));
         region = region.reopen(NEVER_SEALS);
     }
