@@ -26,6 +26,9 @@ use crate::wire::Wire;
 /// The thread that moves layers into the state: in production it blocks while the disk is full.
 const MATERIALIZER: &str = "materializer";
 
+/// The longest time that a layer takes. A slow disk must not delay it long past its repair.
+const MATERIALIZE_MAX: Duration = Duration::from_secs(10);
+
 /// A thread pauses briefly once in this many wake-ups.
 const STALL_ONE_IN: u64 = 16;
 
@@ -145,7 +148,7 @@ impl Machine {
         }
         if thread == MATERIALIZER {
             let takes_us = self.materialize_us * self.hardware.disk_slowness.get();
-            return Some(Instant::now() + Duration::from_micros(takes_us));
+            return Some(Instant::now() + Duration::from_micros(takes_us).min(MATERIALIZE_MAX));
         }
         let mut random = self.random.borrow_mut();
         let stalls = self.has_stalls && random.one_in(STALL_ONE_IN);
