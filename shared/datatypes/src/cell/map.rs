@@ -10,7 +10,6 @@ mod tombstones;
 use core::cmp::Ordering;
 use core::fmt;
 use core::iter::Peekable;
-use core::ops::RangeBounds;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -18,6 +17,7 @@ use immutable_chunkmap::map::Map;
 use immutable_chunkmap::set::Set;
 use tombolo_causality::{Dot, HybridTimestamp, VersionVector};
 
+use super::seek::seek;
 use crate::{Content, DeltaHeader, Entry, Live, Path, Presence, StoredDecision};
 
 /// The entries per node. A change copies one node's entries, and the smallest map reserves room for them.
@@ -50,8 +50,8 @@ pub struct CellMap<T> {
     cells: Map<Path, Arc<Live<T>>, CHUNK>,
     /// The cells that are contested or hold a decision.
     marked: Set<Path, CHUNK>,
-    /// The cells that hold only tombstones, by their latest change. `None` is only a bound for searches.
-    removed: Set<(Dot, Option<Path>), CHUNK>,
+    /// The cells that hold only tombstones, by their latest change.
+    removed: Set<(Dot, Path), CHUNK>,
     contested: usize,
     memory_bytes: usize,
     /// The [`Path::bytes`] and the values of the cells that have an add in effect.
@@ -78,15 +78,25 @@ impl<T: Content> CellMap<T> {
 
     /// Returns all cells in the order of their paths.
     pub fn iter(&self) -> impl DoubleEndedIterator<Item = (&Path, &Live<T>)> {
-        self.range(..)
+        self.cells.into_iter().map(|(path, cell)| (path, &**cell))
     }
 
-    /// Returns the cells within `paths`, in order.
-    pub(crate) fn range<'a>(
-        &'a self,
-        paths: impl RangeBounds<Path> + 'a,
-    ) -> impl DoubleEndedIterator<Item = (&'a Path, &'a Live<T>)> {
-        self.cells.range(paths).map(|(path, cell)| (path, &**cell))
+    /// Returns the cells in order, without the leading ones for which `is_before` holds.
+    pub(crate) fn seek(
+        &self,
+        is_before: impl Fn(&Path) -> bool,
+    ) -> impl Iterator<Item = (&Path, &Live<T>)> {
+        seek(self.cells.root(), is_before).map(|(path, cell)| (path, &**cell))
+    }
+
+    /// Returns the cells for which `is_same` holds. They must sort next to `path`, as the spellings of a number do.
+    pub(crate) fn around(
+        &self,
+        path: &Path,
+        is_same: impl Fn(&Path) -> bool + Copy,
+    ) -> impl Iterator<Item = (&Path, &Live<T>)> {
+        let cells = self.seek(move |other| other < path && !is_same(other));
+        cells.take_while(move |(other, _)| is_same(other))
     }
 
     /// Returns the cells that are contested or hold a decision, in order.
@@ -224,7 +234,7 @@ impl<T: Content> CellMap<T> {
             self.marked.insert_cow(path.clone());
         }
         if let Some(dot) = tombstones::removed_by(cell) {
-            self.removed.insert_cow((dot, Some(path.clone())));
+            self.removed.insert_cow((dot, path.clone()));
         }
         let [contested, memory_bytes, added_bytes] = totals(path, cell);
         self.contested += contested;
@@ -238,7 +248,7 @@ impl<T: Content> CellMap<T> {
             self.marked.remove_cow(path);
         }
         if let Some(dot) = tombstones::removed_by(cell) {
-            self.removed.remove_cow(&(dot, Some(path.clone())));
+            self.removed.remove_cow(&(dot, path.clone()));
         }
         let [contested, memory_bytes, added_bytes] = totals(path, cell);
         self.contested -= contested;

@@ -78,8 +78,7 @@ proptest! {
         }
         for (map, plain) in versions.into_iter().chain([(map, plain)]) {
             prop_assert!(map.iter().eq(&plain) && map.iter().rev().eq(plain.iter().rev()));
-            prop_assert!(map.range(..path(7)).rev().eq(plain.range(..path(7)).rev()));
-            prop_assert!(map.range(path(7)..).eq(plain.range(path(7)..)));
+            prop_assert!(map.seek(|it| *it < path(7)).eq(plain.range(path(7)..)));
             prop_assert!(map.marked().eq(plain.iter().filter(|(_, cell)| cell.is_marked())));
             for wins in [Presence::Added, Presence::Removed] {
                 let present = plain.iter().filter(|(_, cell)| cell.is_present(wins));

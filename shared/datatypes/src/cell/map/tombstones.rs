@@ -5,6 +5,7 @@
 use tombolo_causality::{Dot, VersionVector};
 
 use super::CellMap;
+use crate::cell::seek::seek;
 use crate::{Content, Live, Outcome, Path};
 
 impl<T: Content> CellMap<T> {
@@ -17,9 +18,8 @@ impl<T: Content> CellMap<T> {
         let removed = self.removed.clone();
         for (replica, seq) in horizon.iter() {
             let last = Dot { replica, seq };
-            let from = (Dot { replica, seq: 0 }, None);
-            let within = removed.range(from..).take_while(|(dot, _)| *dot <= last);
-            for path in within.filter_map(|(_, path)| path.as_ref()) {
+            let from = seek(removed.root(), |(dot, _)| dot.replica < replica).map(|(key, ())| key);
+            for (_, path) in from.take_while(|(dot, _)| *dot <= last) {
                 let is_due = |cell: &Live<T>| {
                     cell.write_ids().all(|written| horizon.contains(&written.dot))
                         && !is_retained(path, cell)
@@ -33,7 +33,7 @@ impl<T: Content> CellMap<T> {
 
     /// True if a cell holds only tombstones, and `other` holds one of them.
     pub(crate) fn shares_tombstones(&self, other: &Self) -> bool {
-        let mut paths = self.removed.into_iter().filter_map(|(_, path)| path.as_ref());
+        let mut paths = self.removed.into_iter().map(|(_, path)| path);
         paths.any(|path| self.get(path).is_some_and(|cell| other.holds_any(path, cell)))
     }
 

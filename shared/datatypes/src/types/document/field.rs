@@ -12,6 +12,7 @@ use tombolo_causality::Dot;
 
 use super::write::sorted;
 use super::{FieldKind, FieldWrite, Step, Tree};
+use crate::cell::seek::seek;
 use crate::{Entry, Live, Path};
 
 /// A cell with all that the fields above it decide. The cell need not exist.
@@ -46,8 +47,10 @@ impl Tree {
         &'a self,
         path: &Path,
     ) -> impl Iterator<Item = (&'a Path, &'a Live<FieldWrite>)> + use<'a> {
-        let path = path.clone();
-        self.cells.range(path.clone()..).take_while(move |(other, _)| path.contains(other))
+        let (first, path) = (path.clone(), path.clone());
+        self.cells
+            .seek(move |other| *other < first)
+            .take_while(move |(other, _)| path.contains(other))
     }
 
     /// Returns the cells at and beneath `path` that hold a hidden write.
@@ -55,8 +58,9 @@ impl Tree {
         &'a self,
         path: &Path,
     ) -> impl Iterator<Item = &'a Path> + use<'a> {
-        let path = path.clone();
-        self.hidden.range(path.clone()..).take_while(move |other| path.contains(other))
+        let (first, path) = (path.clone(), path.clone());
+        let hidden = seek(self.hidden.root(), move |other| *other < first);
+        hidden.map(|(other, ())| other).take_while(move |other| path.contains(other))
     }
 
     /// Returns the tombstones of the field at `path`, earliest first.

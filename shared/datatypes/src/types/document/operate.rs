@@ -224,11 +224,13 @@ impl Field<'_> {
         if !self.is(&FieldKind::Set) {
             return Vec::new();
         }
-        let (path, cells) = (self.path.element(element.text()), &self.tree.cells);
-        let is_same = |other: &&Path| matches!(self.path.step_to(other), Some(Step::Element(it)) if element.is_same(&Element::from_checked(it)));
-        let before = cells.range(..path.clone()).rev().map(|(path, _)| path).take_while(is_same);
-        let after = cells.range(path..).map(|(path, _)| path).take_while(is_same);
-        before.chain(after).filter(|path| self.child((*path).clone()).exists()).cloned().collect()
+        let path = self.path.element(element.text());
+        let is_same = |other: &Path| {
+            let Some(Step::Element(other)) = self.path.step_to(other) else { return false };
+            element.is_same(&Element::from_checked(other))
+        };
+        let same = self.tree.cells.around(&path, is_same).map(|(path, _)| path.clone());
+        same.filter(|path| self.child(path.clone()).exists()).collect()
     }
 }
 

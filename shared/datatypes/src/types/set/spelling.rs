@@ -68,10 +68,7 @@ impl SetState {
         if !element.text().is_number() || self.live.is_empty() {
             return Vec::new();
         }
-        let before = self.elements.range(..element.clone()).rev();
-        let before = before.take_while(|(other, _)| other.is_same(element));
-        let after = self.elements.range(element.clone()..);
-        let all = before.chain(after.take_while(|(other, _)| other.is_same(element)));
+        let all = self.elements.around(element, |other| other.is_same(element));
         let added = all.filter(|(_, live)| live.is_present(Presence::Added));
         added.map(|(element, _)| element.clone()).collect()
     }

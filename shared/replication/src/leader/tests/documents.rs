@@ -61,15 +61,17 @@ fn the_fields_of_one_write_count_as_one_conflict() {
 #[test]
 fn the_replay_of_an_undo_log_collects_the_deletions_that_the_author_had_collected() {
     let (mut state, resolver) = (hiding(&[r#"{"x":1}"#]), MERGE.resolver());
-    let horizon = state.context().clone();
+    let (horizon, mut uncollected) = (state.context().clone(), state.clone());
     // The first write closes the conflict. The tombstone then hides nothing, so the second does not list it.
     for (operation, version) in [(put("{}"), Some(&horizon)), (put(r#"{"a":{"y":2}}"#), None)] {
         state.collect_tombstones(&horizon);
         let (written, delta) = decide(&state, "a", operation, version);
         let mark = Some(TentativeItem { committed: 0, increment: 0 });
         tentative::join(resolver, &mut state, (written, &delta), mark, (&horizon).into());
+        resolver.join(&mut uncollected, written, &delta);
     }
     let shown = |state: &ItemState| resolver.visible(state).value().unwrap().to_json();
+    assert_eq!(shown(&uncollected).as_str(), "{}");
     for fate in [Fate::Committed, Fate::Tentative] {
         let (replayed, _) = tentative::resolve(resolver, &state, |_| fate, &horizon);
         assert_eq!(shown(&replayed).as_str(), r#"{"a":{"y":2}}"#, "{fate:?}");
