@@ -74,26 +74,32 @@ fn a_restored_region_receives_the_writes_since_its_backup() {
 }
 
 #[test]
-fn a_restore_ends_the_positions_of_the_feed_before_its_backup() {
-    let (mut cluster, root) = cluster_with_backups();
-    let a = cluster.at("a");
+fn a_restore_ends_the_positions_of_the_feed_before_and_after_its_backup() {
+    let root = tempfile::tempdir().unwrap();
+    let mut cluster = Cluster::unstarted(Distance::None, &|settings| {
+        settings.cluster.regions.retain(|member| member.name == settings.region.name);
+        settings.backup.directory = root.path().to_str().unwrap().parse().unwrap();
+    });
+    let (a, path) = (cluster.at_mut("a"), root.path().join("a"));
+    a.start();
     a.define("notes", "register");
-    let mut before = Consumer::from_now(a);
+    let before = Consumer::from_now(a);
     a.put("notes", "saved", 1);
-    cluster.converge();
-    back_up(cluster.at("b"), &root.path().join("b"));
-    let mut after = Consumer::from_now(cluster.at("b"));
-    a.put("notes", "later", 1);
-    lose(&mut cluster, "b");
-    restore(cluster.at("b"), &root.path().join("b")).expect(0);
-    cluster.at_mut("b").start_and_catch_up();
-    cluster.converge();
+    back_up(a, &path);
+    let mut at_backup = Consumer::from_now(a);
+    a.put("notes", "lost", 1);
+    let after = Consumer::from_now(a);
+    lose(&mut cluster, "a");
+    let a = cluster.at_mut("a");
+    restore(a, &path).expect(0);
+    a.start_and_catch_up();
+    a.put("notes", "new", 1);
 
-    let [a, b, _] = cluster.all();
-    let refused = b.call("GET", &format!("/v1/changes?since={}", before.position), None);
-    assert_eq!(refused.expect(410)["code"], "position_expired");
-    assert_eq!(before.catch_up(a, ""), ["notes/saved", "notes/later"]);
-    assert_eq!(after.catch_up(b, ""), ["notes/later"]);
+    for consumer in [before, after] {
+        let refused = a.call("GET", &format!("/v1/changes?since={}", consumer.position), None);
+        assert_eq!(refused.expect(410)["code"], "position_expired");
+    }
+    assert_eq!(at_backup.catch_up(a, ""), ["notes/new"]);
 }
 
 /// Writes one round in every region. Each counter equals the number of rounds.
