@@ -18,7 +18,7 @@ impl Call<'_> {
     /// Finds the view that answers a read of `key` in the table `name`.
     ///
     /// A read without a key covers the table, and one without a table covers everything. `version` holds the
-    /// changes that a condition or a scan's cursor names. The caller finds out from the view whether the table exists.
+    /// changes that a condition names. The caller finds out from the view whether the table exists.
     pub(super) async fn read(
         &mut self,
         name: Option<&str>,
@@ -105,9 +105,7 @@ impl Call<'_> {
         version: Option<&VersionVector>,
     ) -> Result<Served<Arc<View>>, RequestError> {
         let (level, source) = self.source(table);
-        let mut demand = self.demand_of_read(table, level, version);
-        // A scan has no mismatch with which it could answer.
-        demand.needs_version |= key.is_none();
+        let demand = self.demand_of_read(table, level, version);
         let item = || Some(ItemKey { table: table?.id, key: key?.clone() });
         if source == ReadSource::Home {
             let table = table.ok_or(SubmitError::Refused(WriteRefusal::NoHome))?;

@@ -4,8 +4,8 @@
 //! or when it has examined enough, so only a missing cursor marks the last page. The region keeps no state
 //! between pages, and each page reads the current view.
 //!
-//! A cursor carries the first page's changes that some region may lack, and later pages wait for them. Otherwise
-//! a page could miss an item that the feed from the first page's position has passed.
+//! A cursor carries the first page's changes that some region may lack, and later pages wait a while for them.
+//! Otherwise a page could miss an item that the feed from the first page's position has passed.
 
 mod search;
 
@@ -18,8 +18,9 @@ use tombolo_protocol::{
     IndexQuery, ItemRequest, ItemResponse, Page, ScanCursor, ScanOrder, ScanRange,
 };
 use tombolo_replication::index::{Direction, Index, IndexSearch};
+use tombolo_replication::read_router::Hop;
 use tombolo_replication::request::{Guarantees, Item, ItemValue, Returns};
-use tombolo_replication::{Consistency, ItemKey, Key, TableDefinition, TableName};
+use tombolo_replication::{ItemKey, Key, TableDefinition, TableName};
 use tombolo_storage::{KeyRange, View};
 
 use super::call::Served;
@@ -45,19 +46,23 @@ impl Client<'_> {
         let range = &self.authorize_scan(table, range)?;
         let typed =
             || ItemRequest::Scan { table: table.to_owned(), range: range.clone(), guarantees };
-        let first = range.cursor.as_ref().map(ScanCursor::required);
-        let is_eventual = guarantees.consistency == Some(Consistency::Eventual);
-        let awaited = first.filter(|first| !first.is_empty() && !is_eventual);
-        let view =
-            match self.call(guarantees, Some(&typed))?.read(Some(table), None, awaited).await? {
-                Served::Here(view) => view,
-                Served::Elsewhere(reply) => {
-                    return self.receive(reply, |it| match it {
-                        ItemResponse::Page(page) => Some(page),
-                        _ => None,
-                    });
-                }
-            };
+        let mut first = range.cursor.as_ref().map(|cursor| cursor.required().clone());
+        if let Some(first) = &mut first {
+            let mut router = self.region.router(first.clone(), guarantees.wait, Hop::Forwarded);
+            if self.region.route(&mut router).await.is_err() {
+                // A cursor promises no freshness, so only a session or a read level refuses the page.
+                *first = VersionVector::new();
+            }
+        }
+        let view = match self.call(guarantees, Some(&typed))?.read(Some(table), None, None).await? {
+            Served::Here(view) => view,
+            Served::Elsewhere(reply) => {
+                return self.receive(reply, |it| match it {
+                    ItemResponse::Page(page) => Some(page),
+                    _ => None,
+                });
+            }
+        };
         self.check_caught_up()?;
         let table = Arc::clone(find_table(&view, table)?);
         let permit = self.region.0.scan_permits.acquire().await?;
@@ -66,7 +71,7 @@ impl Client<'_> {
         let mut required = VersionVector::new();
         if view.catalog().gate().allows(ScanCursor::REQUIRING_PROTOCOL_MIN) {
             let (first, everywhere) =
-                (first.unwrap_or(view.vector()), self.region.applied_everywhere());
+                (first.as_ref().unwrap_or(view.vector()), self.region.applied_everywhere());
             required =
                 first.iter().filter(|(replica, seq)| *seq > everywhere.get(replica)).collect();
         }

@@ -161,7 +161,7 @@ fn a_consumer_hops_between_regions_through_a_cut_and_a_crash() {
 }
 
 #[test]
-fn no_page_of_a_scan_is_behind_the_position_of_the_first() {
+fn a_later_page_of_a_scan_waits_for_the_position_of_the_first() {
     let cluster = Cluster::start();
     let [a, b, c] = cluster.all();
     a.define("notes", "register");
@@ -177,8 +177,9 @@ fn no_page_of_a_scan_is_behind_the_position_of_the_first() {
     a.put("notes", "3", 1);
     let first = scan(a, &Value::Null, "").expect(200);
     let second = scan(b, &first, "").expect(200);
-    assert_eq!(scan(c, &second, "wait_ms=50").expect(503)["code"], "stale_replica");
-    assert_eq!(scan(c, &second, "consistency=eventual").expect(200)["items"][0]["key"], "4");
+    let waits = c.metric("tombolo_session_wait_duration_seconds_count");
+    assert_eq!(scan(c, &second, "wait_ms=50").expect(200)["items"][0]["key"], "4");
+    assert!(c.metric("tombolo_session_wait_duration_seconds_count") > waits);
     reconnect(&cluster, "c");
     assert_eq!(scan(c, &second, "wait_ms=9000").expect(200)["items"][0]["key"], "3");
 }
