@@ -177,6 +177,9 @@ pub enum OperationError {
         /// The limit.
         bytes_max: usize,
     },
+    /// The deletion of an expired item would exceed the size limit of a change.
+    #[error("the expired item is too large to delete in one write; retry after it is collected")]
+    ExpiredTooLarge,
     /// The counter would leave ± (2⁵³ − 1). The message omits the value, which a writer may not be allowed to read.
     #[error("adding {by} would exceed the counter's range of ±(2^53 - 1)")]
     CounterOverflow {

@@ -46,7 +46,8 @@ impl Leader {
                 clock_ms: *clock_ms,
                 ..deletion.into()
             };
-            let decided = self.decide(now_ms, deletion, &[Some(&state)])?;
+            let decided = self.decide(now_ms, deletion, &[Some(&state)]);
+            let decided = decided.map_err(|refusal| of_expired(refusal).among(at, items.len()))?;
             states[at] = decided.items.first().map(|it| Arc::clone(&it.state));
             deletions.push(decided);
         }
@@ -143,6 +144,16 @@ pub(super) fn is_obstacle(
             hides_value() || !resolver.all_conflicts(state).is_empty()
         }
         _ => hides_value(),
+    }
+}
+
+/// Rewords the refusal of an expired item's deletion, which no smaller write avoids.
+fn of_expired(refusal: WriteRefusal) -> WriteRefusal {
+    match refusal {
+        WriteRefusal::Operation(OperationError::TooLarge { .. }) => {
+            OperationError::ExpiredTooLarge.into()
+        }
+        other => other,
     }
 }
 

@@ -7,6 +7,9 @@ use super::expiry::is_obstacle;
 use super::{Condition, ItemCommand, Leader, WriteCommand, WriteRefusal, condition, prune};
 use crate::ItemKey;
 
+/// The size of a delta that fits a frame under any settings.
+const ALWAYS_FITTING_BYTES: usize = 1 << 20;
+
 /// An operation that its item accepts.
 pub(super) struct Prepared {
     pub(super) item: ItemKey,
@@ -68,6 +71,10 @@ impl Leader {
             resolver.operate_on(&state, self.replica, operation, terms, &limits)?
         };
         delta.deadline = deadline.map(|at_ms| state.next_deadline(at_ms));
+        // A data type limits what it writes. Replacing lost and hidden writes adds to that, and they have no limit.
+        if delta.bytes() > limits.change_bytes_max.max(ALWAYS_FITTING_BYTES) {
+            return Err(OperationError::TooLarge { bytes_max: limits.change_bytes_max }.into());
+        }
         prune::prune_conflicts(resolver, &state, &mut delta, &self.expired_conflicts, &self.limits);
         if self.applier.horizon().get(&self.replica) > 0 {
             delta.restart_unknown_tally(&state, &self.replica);

@@ -161,7 +161,7 @@ impl From<&OperationError> for ErrorCode {
             E::Unsupported { .. } | E::WrongField { .. } => Self::WrongTypeOperation,
             E::Patch(tombolo_datatypes::PatchError::BadPointer(_)) => Self::BadPointer,
             E::WrongValue { .. } | E::WrongFieldValue { .. } | E::Patch(_) => Self::WrongValue,
-            E::ItemTooLarge { .. } | E::TooLarge { .. } => Self::ValueTooLarge,
+            E::ItemTooLarge { .. } | E::TooLarge { .. } | E::ExpiredTooLarge => Self::ValueTooLarge,
             E::Immutable => Self::Immutable,
             E::AlreadyWritten => Self::AlreadyWritten,
             E::TooManySiblings { .. } | E::TooManyReplaced { .. } | E::SiblingsTooLong { .. } => {

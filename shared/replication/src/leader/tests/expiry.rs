@@ -191,3 +191,31 @@ fn an_item_is_collected_once_every_region_has_applied_the_announced_time() {
     exchange(&mut all);
     assert!(all.iter().all(|site| site.shows(200) == Some(("1".into(), Some(210)))));
 }
+
+/// A change that fits in no frame would block its stream.
+#[test]
+fn an_expired_item_that_no_change_can_delete_refuses_writes_until_it_is_collected() {
+    let limits = ItemLimits { change_bytes_max: 1 << 20, ..Default::default() };
+    let mut sites = sites(&shape(DataType::Document));
+    sites = sites.map(|site| Site { leader: site.leader.with_limits(limits), ..site });
+    sites[0].write(100, put("{}"), Ttl::After(50)).unwrap();
+    exchange(&mut sites);
+    sites[0].write(110, Operation::Delete, Ttl::Unnamed).unwrap();
+    // Each write leaves the removal of the previous member, and the deletion hides them all.
+    for nth in 0..4 {
+        let value = put(&format!(r#"{{"{nth}{}":1}}"#, "n".repeat(300_000)));
+        sites[1].write(110, value, Ttl::After(40)).unwrap();
+    }
+    exchange(&mut sites);
+    let [a, ..] = &mut sites;
+    let item = ItemCommand::new(a.item.clone(), put("{}"));
+    let command = WriteCommand { clock_ms: 150, ..item.into() };
+    let mut deletions = Vec::new();
+    let deleted = a.leader.delete_expired(150, &command, &mut [a.state.clone()], &mut deletions);
+    assert_eq!((deleted, deletions.len()), (Err(OperationError::ExpiredTooLarge.into()), 0));
+    for _ in 0..2 {
+        a.agree(a.leader.applied().clone(), Some(150));
+    }
+    a.write(160, put("{}"), Ttl::Unnamed).unwrap();
+    assert_eq!(a.shows(160), Some(("{}".into(), None)));
+}
