@@ -9,7 +9,6 @@ use tombolo_resolvers::{VisibleItem, VisibleValue};
 use super::prepare::Prepared;
 use super::write::Entry;
 use super::{Decided, DecidedItem, Effect, Leader, PerItem, WriteRefusal};
-use crate::Body;
 use crate::idempotency::{
     IdempotencyRecord, IdempotentRequest, RecordedBody, RecordedConflict, RecordedResponse,
 };
@@ -40,19 +39,16 @@ impl Leader {
         Ok(())
     }
 
-    /// Adds the response to the change and to the ledger.
+    /// Adds the response to the change and to the ledger. The entries take `entry_bytes` of the change.
     pub(super) fn record(
         &mut self,
         decided: &mut Decided,
         request: IdempotentRequest,
         returns: Returns,
+        entry_bytes: usize,
     ) {
         let (mut room, returns) = if self.may_omit_values() {
-            let deltas = match &decided.change.body {
-                Body::Items(items) => items.iter().map(|item| item.delta.bytes()).sum(),
-                _ => 0,
-            };
-            let in_change = self.change_bytes_max().saturating_sub(deltas);
+            let in_change = self.change_bytes_max().saturating_sub(entry_bytes);
             (self.applier.ledger().room_for_values().min(in_change), returns)
         } else {
             (usize::MAX, Returns::Value)

@@ -126,6 +126,7 @@ impl Leader {
         if command.request.is_some() {
             self.check_recordable(&entries)?;
         }
+        let recorded = command.request.map(|it| (it, entries.iter().map(Entry::bytes).sum()));
 
         let latest = writes.filter_map(|it| it.state.latest_stamp());
         let floor = latest.map(|stamp| stamp.in_epoch(epoch)).max();
@@ -151,8 +152,8 @@ impl Leader {
         let change = self.change(written, Body::Items(deltas));
         let mut decided =
             Decided { change: Change { span: command.span, tentative, ..change }, items };
-        if let Some(identity) = command.request {
-            self.record(&mut decided, identity.request, command.returns);
+        if let Some((identity, entry_bytes)) = recorded {
+            self.record(&mut decided, identity.request, command.returns, entry_bytes);
         }
         Ok(decided)
     }
