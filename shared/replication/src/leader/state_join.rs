@@ -137,9 +137,8 @@ impl Leader {
         self.check_seen(&theirs, authority, scope)?;
         let absent = ItemState::new(definition.shape.data_type);
         let ours = ours.unwrap_or(&absent);
-        let (base, their_base) = (ours.committed(), theirs.committed());
         let (base, has_changed) =
-            self.join_committed(definition, Some(base), their_base, authority, scope)?;
+            self.join_committed(definition, Some(ours), &theirs, authority, scope)?;
         let writes = tentative::writes_of(ours).chain(tentative::writes_of(&theirs)).collect();
         let next = tentative::replay(resolver, base, writes, horizon);
         let has_same_writes = tentative::writes_of(&next).eq(tentative::writes_of(ours));
@@ -187,7 +186,8 @@ impl Leader {
         Ok(())
     }
 
-    /// Returns the joined state without collected tombstones, and whether more than those has changed.
+    /// Joins the committed states. Returns the result without collected tombstones, and whether more than those
+    /// has changed.
     fn join_committed(
         &self,
         definition: &TableDefinition,
@@ -197,18 +197,22 @@ impl Leader {
         scope: JoinScope,
     ) -> Result<(ItemState, bool), StateJoinError> {
         let shape = &definition.shape;
-        let mut theirs = theirs.clone();
         // Neither side may bring back tombstones that the other has collected.
-        let mut next = match ours {
-            Some(ours) => ours.clone(),
-            None => ItemState::new(shape.data_type),
-        };
         let mut vector = self.catalog().horizon_in(&definition.id).vector.clone();
         if definition.collects_tombstones() {
             vector.join(&authority.horizon);
         }
         let expired_ms = self.catalog().collected().map_or(0, |it| it.expired_ms_within(&vector));
-        let horizon = Horizon { vector: &vector, expired_ms };
+        // A tentative write may have extended the deadline of the committed state.
+        let [horizon, their_horizon] = [ours, Some(theirs)].map(|state| {
+            let is_committed = state.and_then(ItemState::undo_log).is_none();
+            Horizon { vector: &vector, expired_ms: if is_committed { expired_ms } else { 0 } }
+        });
+        let mut theirs = theirs.committed().clone();
+        let mut next = match ours {
+            Some(ours) => ours.committed().clone(),
+            None => ItemState::new(shape.data_type),
+        };
         let ours = next.clone();
         next.collect_before_join(&theirs, horizon);
         let before = next.clone();
@@ -223,7 +227,7 @@ impl Leader {
             let settled = next.repair_losses(&mut theirs, |holds| authority.side_of_loss(holds));
             settled.map_err(|Disputed| StateJoinError::Disputed)?;
         }
-        if theirs.collect_before_join(&ours, horizon) {
+        if theirs.collect_before_join(&ours, their_horizon) {
             shape.resolver.resolver().join_states(&mut next, &theirs);
         }
         let has_changed = before != next;

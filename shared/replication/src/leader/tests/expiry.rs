@@ -3,8 +3,9 @@
 mod laws;
 
 use super::*;
-use crate::ExpiryTimes;
 use crate::request::{Item, ItemValue, Ttl};
+use crate::tentative::CommitPoint;
+use crate::{ExpiryTimes, Holder, Redundancy};
 
 /// A leader with the state of one item, and the changes that it has applied.
 struct Site {
@@ -27,7 +28,8 @@ fn sites(shape: &TableShape) -> [Site; 3] {
 impl Site {
     fn write(&mut self, clock_ms: u64, operation: Operation, ttl: Ttl) -> Result<(), WriteRefusal> {
         let item = ItemCommand { ttl, ..ItemCommand::new(self.item.clone(), operation) };
-        let command = WriteCommand { clock_ms, ..item.into() };
+        let commit_point = Some(CommitPoint { epoch: 1, seq: 0 });
+        let command = WriteCommand { clock_ms, commit_point, ..item.into() };
         let (mut states, mut decided) = ([self.state.clone()], Vec::new());
         self.leader.delete_expired(clock_ms, &command, &mut states, &mut decided).unwrap();
         let written = self.leader.decide(clock_ms, command, &[states[0].as_deref()]);
@@ -190,6 +192,40 @@ fn an_item_is_collected_once_every_region_has_applied_the_announced_time() {
     all[2].write(105, Operation::Increment(1), Ttl::After(10)).unwrap();
     exchange(&mut all);
     assert!(all.iter().all(|site| site.shows(200) == Some(("1".into(), Some(210)))));
+}
+
+#[test]
+fn a_state_join_keeps_an_item_whose_deadline_a_tentative_write_has_extended() {
+    let mut all = sites(&shape(DataType::Document));
+    let (replica, redundancy) = (replica("b"), Redundancy { copies: 2, members: 3 });
+    for Site { leader, item, .. } in &mut all {
+        let mut catalog = Catalog::clone(leader.catalog());
+        let mut table = TableDefinition::clone(catalog.by_id(&item.table).unwrap());
+        table.reign.epoch = 1;
+        table.reign.holder =
+            Some(Holder { replica, epoch: 1, redundancy, survives_failover: true });
+        catalog.redefine(&table);
+        leader.replace_catalog(Arc::new(catalog));
+    }
+    all[1].write(100, put(r#"{"a":1}"#), Ttl::After(10)).unwrap();
+    exchange(&mut all);
+    all[0].agree(all[0].leader.applied().clone(), None);
+    exchange(&mut all);
+    all[0].agree(all[0].leader.applied().clone(), Some(200));
+    let announced = all[0].leader.applied().clone();
+    all[1].write(105, put(r#"{"a":1,"b":2}"#), Ttl::After(895)).unwrap();
+    exchange(&mut all);
+    all[0].agree(announced, None);
+
+    let Site { leader, item, state, .. } = &all[0];
+    let state = state.as_deref().unwrap();
+    assert_eq!(leader.catalog().expiry_times().expired_ms, 200);
+    assert_eq!(state.committed().collectable_at(), Some(110));
+    let join = |ours, theirs| {
+        leader.join(item, ours, theirs, &MergeAuthority::default(), JoinScope::Applied).unwrap()
+    };
+    assert_eq!(join(None, state).as_ref(), Some(state));
+    assert_eq!(join(Some(state), &ItemState::new(DataType::Document)), None);
 }
 
 /// A change that fits in no frame would block its stream.
