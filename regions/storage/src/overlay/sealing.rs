@@ -9,10 +9,10 @@ use tombolo_causality::VersionVector;
 use tombolo_replication::Catalog;
 
 use super::{Overlay, StaleHints};
-use crate::View;
 use crate::layer::Layer;
 use crate::materializer::{MaterializedLayer, SealedLayer};
 use crate::state::Checkpoint;
+use crate::{StorageError, View};
 
 /// A materialized layer and the last view that held it. Dropping them may free many items and take a while.
 #[derive(Debug)]
@@ -124,6 +124,14 @@ impl Overlay {
             let mut earliest = recent.chain(self.snapshot.earliest_deadline);
             self.is_seal_requested |= earliest.any(|it| it <= catalog.expiry_times().expired_ms);
         }
+    }
+
+    /// Requests a seal if `catalog` has dropped a table, whose space a compaction may then return.
+    pub(super) fn follow_drops(&mut self, catalog: &Catalog) -> Result<(), StorageError> {
+        if self.catalog.iter().any(|table| catalog.by_id(&table.id).is_none()) {
+            self.is_seal_requested |= self.snapshot.has_peak()?;
+        }
+        Ok(())
     }
 
     fn has_room(&self) -> bool {

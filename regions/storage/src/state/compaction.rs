@@ -179,6 +179,16 @@ pub(super) fn sparse_rows(transaction: &ReadTransaction) -> Result<Option<u64>, 
     Ok((rows < peak(&meta)? / 4).then_some(rows))
 }
 
+impl StateSnapshot {
+    /// Returns true if the file has outgrown the cache. No other file is compacted.
+    pub(crate) fn has_peak(&self) -> Result<bool, StorageError> {
+        catch_damage(|| {
+            let Some(meta) = open_if_present(&self.transaction, META)? else { return Ok(false) };
+            Ok(peak(&meta)? > 0)
+        })
+    }
+}
+
 impl StateDatabase {
     /// Raises the recorded peak to the present number of rows. A file that fits the cache records none.
     pub(super) fn record_peak(&self, transaction: &WriteTransaction) -> Result<(), StorageError> {

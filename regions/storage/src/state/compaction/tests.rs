@@ -28,8 +28,8 @@ fn sparse(kept: usize, value: &str) -> (TestStore, TableId) {
         region.install(&rest);
     }
     region.drop_table("gone");
-    region.commit();
-    region.install_active();
+    let sealed = region.commit().expect("the drop seals the layer");
+    region.install(&sealed);
     (region, table)
 }
 
