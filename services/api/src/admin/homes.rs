@@ -147,6 +147,9 @@ struct Stranded {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Option<Value>)]
     ttl_ms: Option<serde_json::Value>,
+    /// The number of void writes of its change in all tables, if there are several. Reports may list fewer.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    change_writes: Option<usize>,
 }
 
 /// Answers `GET /v1/tables/{table}/home`.
@@ -288,7 +291,10 @@ impl Stranded {
         let ttl_ms = match write.expires_at_ms {
             _ if !matches!(body, Some(Some(_))) => None,
             Some(at_ms) => Some(at_ms.saturating_sub(write.written_at_ms).max(1).into()),
-            None => table.shape.schema.ttl_ms.map(|_| "none".into()),
+            // A `PATCH` would keep the item's deadline, and a new item would get the table's.
+            None => {
+                (write.item_expires || table.shape.schema.ttl_ms.is_some()).then(|| "none".into())
+            }
         };
         Self {
             key: write.key.as_str().to_owned(),
@@ -299,6 +305,7 @@ impl Stranded {
             method,
             value: body.flatten().and_then(|body| RawValue::from_string(body).ok()),
             ttl_ms,
+            change_writes: Some(write.change_writes).filter(|count| *count > 1),
         }
     }
 }

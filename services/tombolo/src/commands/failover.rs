@@ -58,6 +58,8 @@ struct Stranded {
     value: Option<Box<RawValue>>,
     /// The time to live that repeats the write: a number, or `"none"`.
     ttl_ms: Option<Value>,
+    /// The number of void writes of its change, if there are several.
+    change_writes: Option<usize>,
 }
 
 fn including_null<'de, D: Deserializer<'de>>(value: D) -> Result<Option<Box<RawValue>>, D::Error> {

@@ -164,8 +164,9 @@ impl Homes {
                 Some("timed out listing stranded writes; request this table alone".to_owned());
             return Ok(HomeReport { table, home, stranded: Vec::new(), incomplete, preview: None });
         }
-        let (view, log, id) = (self.replicas.views.load_full(), self.journal.log(), table.id);
-        let searched = host::blocking(move || search((&view, log), id, &ends)).await;
+        let (view, log, of) =
+            (self.replicas.views.load_full(), self.journal.log(), Arc::clone(&table));
+        let searched = host::blocking(move || search((&view, log), &of, &ends)).await;
         let (stranded, is_whole) = searched.map_err(|_| SubmitError::Stopping)??;
         let incomplete = match away {
             Some(away) => {

@@ -6,7 +6,7 @@ use tombolo_causality::Dot;
 use tombolo_datatypes::{Operation, TentativeWrite};
 use tombolo_protocol::decode_change;
 use tombolo_replication::tentative::VoidWrite;
-use tombolo_replication::{Body, Key, ReignEnd, TableId};
+use tombolo_replication::{Body, ItemKey, Key, ReignEnd, TableDefinition, TableId};
 use tombolo_storage::{LogRead, LogReader, StorageError, View};
 
 /// The most writes that one report lists.
@@ -28,6 +28,10 @@ pub struct StrandedWrite {
     pub operation: Option<Operation>,
     /// The deadline that it gave its item, in ms since 1970.
     pub expires_at_ms: Option<u64>,
+    /// True if its item has a deadline now.
+    pub item_expires: bool,
+    /// The void writes of its change that this region stores, in all tables, whether listed or not.
+    pub change_writes: usize,
     /// True if it has no effect. Otherwise it merges as a concurrent write.
     pub is_void: bool,
 }
@@ -43,15 +47,45 @@ struct Search {
 /// every such write applied here.
 pub(super) fn search(
     (view, mut log): (&View, LogReader),
-    table: TableId,
+    table: &TableDefinition,
     ends: &[ReignEnd],
 ) -> Result<(Vec<StrandedWrite>, bool), StorageError> {
     let mut search = Search::default();
-    let mut is_whole = search.read_void(view, table, ends)?;
+    let mut is_whole = search.read_void(view, table.id, ends)?;
     for end in ends.iter().rev() {
-        is_whole &= search.read_journal(&mut log, table, end)?;
+        is_whole &= search.read_journal(&mut log, table.id, end)?;
     }
-    Ok((search.writes.into_values().collect(), is_whole))
+    let mut writes: Vec<_> = search.writes.into_values().collect();
+    let counts = count_void(view, table, &writes)?;
+    for write in &mut writes {
+        let state = view.get(&ItemKey { table: table.id, key: write.key.clone() })?;
+        write.item_expires = state.is_some_and(|state| !state.deadlines().is_empty());
+        write.change_writes = counts.get(&write.change).copied().unwrap_or(0);
+    }
+    Ok((writes, is_whole))
+}
+
+/// Counts the void writes of each change in `listed`, in `table` and the rest of its group.
+fn count_void(
+    view: &View,
+    table: &TableDefinition,
+    listed: &[StrandedWrite],
+) -> Result<BTreeMap<Dot, usize>, StorageError> {
+    let mut counts: BTreeMap<_, _> =
+        listed.iter().filter(|it| it.is_void).map(|it| (it.change, 0)).collect();
+    if counts.is_empty() {
+        return Ok(counts);
+    }
+    for member in view
+        .catalog()
+        .iter()
+        .filter(|it| it.id == table.id || it.group().is_some() && it.group() == table.group())
+    {
+        for void in view.void_writes(&member.id)? {
+            counts.entry(void?.write.written.dot).and_modify(|count| *count += 1);
+        }
+    }
+    Ok(counts)
 }
 
 impl Search {
@@ -85,6 +119,8 @@ impl Search {
                 written_at_ms: written.stamp.millis(),
                 operation: delta.operation(Some(*increment)),
                 expires_at_ms: delta.deadline.as_ref().map(|it| it.at_ms),
+                item_expires: false,
+                change_writes: 0,
                 is_void: true,
             };
             bytes += delta.bytes();
@@ -124,6 +160,8 @@ impl Search {
                         written_at_ms: change.stamp.millis(),
                         operation: item.delta.operation(tentative.map(|it| it.increment)),
                         expires_at_ms: item.delta.deadline.as_ref().map(|it| it.at_ms),
+                        item_expires: false,
+                        change_writes: 0,
                         is_void: end.cut.is_some() && change.tentative.is_some(),
                     };
                     if !self.add(end.epoch, write) {

@@ -29,6 +29,7 @@ pub(super) fn run(cx: &mut CommandContext<'_>, reign: Reign, change: &str) -> Re
     }
     let table = plain(&reign.table);
     reigns.insert(0, reign);
+    check_whole(&reigns, change)?;
     let writes = void_writes(&reigns, change).unwrap_or_default();
     let call = match &writes[..] {
         [] => {
@@ -56,6 +57,21 @@ pub(super) fn run(cx: &mut CommandContext<'_>, reign: Reign, change: &str) -> Re
         })?;
     }
     Ok(())
+}
+
+/// Refuses a transaction of which `reigns` list only a part.
+fn check_whole(reigns: &[Reign], change: &str) -> Result<(), CliError> {
+    let listed = || reigns.iter().flat_map(|it| &it.stranded).filter(|it| it.change == change);
+    let (count, total) = (listed().count(), listed().find_map(|it| it.change_writes).unwrap_or(0));
+    if count >= total {
+        return Ok(());
+    }
+    let detail = format!(
+        "change {} has {total} void writes, but only {count} are listed, so nothing was restored; \
+         a list is truncated, or the token may not read them all",
+        plain(change)
+    );
+    Err(CliError::Usage { detail })
 }
 
 /// Returns the void writes of `change`, or `None` if one of them cannot be repeated.

@@ -168,6 +168,35 @@ fn an_unconfirmed_transaction_is_void_in_all_its_tables_and_can_be_replayed() {
 }
 
 #[test]
+fn a_transaction_that_is_listed_in_part_is_not_restored() {
+    let cluster = Cluster::start();
+    let [a, b, c] = cluster.all();
+    define_shop(a, &in_shop(home_at("a", "semi_sync")));
+    wait_serving(a, "orders");
+    isolate(&cluster, "a");
+    // The report of `orders` has room for ten of these transactions, and a part of the next.
+    for nth in 0..11 {
+        let orders =
+            (0..999).map(|at| json!({"table": "orders", "key": format!("{nth}-{at}"), "put": 1}));
+        let stock = json!({"table": "stock", "key": "tea", "patch": {"increment": -999}});
+        let body = json!({"writes": orders.chain([stock]).collect::<Vec<_>>()});
+        a.call("POST", "/v1/transactions?timeout_ms=1", Some(&body)).expect(504);
+    }
+    move_home(c, "orders", &json!({"region": "b", "kind": "unplanned"})).expect(200);
+    reconnect(&cluster, "a");
+    cluster.converge();
+    let listed = home(b, "stock")["stranded"].clone();
+    let restore = |nth: usize| {
+        assert_eq!(listed[nth]["change_writes"], 1_000);
+        CliRun::at(b, &["failover", "stock", "--restore", listed[nth]["change"].as_str().unwrap()])
+    };
+    let refused = restore(10);
+    assert!(refused.errors.contains("has 1000 void writes, but only 11 are listed"), "{refused:?}");
+    restore(0).expect(0);
+    assert_eq!((b.value("stock", "tea"), b.value("orders", "0-998")), (json!(-999), json!(1)));
+}
+
+#[test]
 fn a_forced_failover_merges_a_transaction_in_all_its_tables() {
     let cluster = Cluster::start();
     let [a, b, c] = cluster.all();

@@ -143,3 +143,22 @@ fn the_feed_takes_a_void_write_back_in_every_region() {
     assert_eq!(cluster.converge().replicas("a"), converged.replicas("a"));
     assert_eq!(consumer.catch_up(cluster.at("a"), ""), ["hits/later"]);
 }
+
+#[test]
+fn a_restored_write_clears_the_deadline_again() {
+    let cluster = Cluster::start();
+    let [a, b, c] = cluster.all();
+    define(a, "users", "document", &home_at("a", "semi_sync"));
+    wait_serving(a, "users");
+    let ann = item("users", "ann");
+    a.call("PUT", &format!("{ann}?ttl_ms=3600000"), Some(&json!({"paid": false}))).expect(201);
+    isolate(&cluster, "a");
+    a.call("PUT", &format!("{ann}?timeout_ms=100"), Some(&json!({"paid": true}))).expect(504);
+    move_home(c, "users", &json!({"region": "b", "kind": "unplanned"})).expect(200);
+    reconnect(&cluster, "a");
+    cluster.converge();
+    let void = home(b, "users")["stranded"][0].clone();
+    CliRun::at(b, &["failover", "users", "--restore", void["change"].as_str().unwrap()]).expect(0);
+    let restored = b.call("GET", &ann, None).expect(200);
+    assert_eq!(json!([restored["value"], restored["expires_at"]]), json!([{"paid": true}, null]));
+}
