@@ -97,7 +97,7 @@ pub(crate) const PARAMETERS: [&str; 23] = [
 pub(crate) const PROTOCOL_4_PARAMETERS: [&str; 4] = ["ttl_ms", "reverse", "keys_only", "equal"];
 
 /// The parameters that select a call's data.
-pub(crate) const SELECTORS: [&str; 6] = ["key", "table", "state", "prefix", "from", "to"];
+pub(crate) const SELECTORS: [&str; 7] = ["key", "table", "state", "prefix", "from", "to", "equal"];
 
 pub(crate) const DEFINITION_MEMBERS: [&str; 8] =
     ["type", "resolver", "strategy", "regions", "fields", "consistency", "ttl_ms", "indexes"];

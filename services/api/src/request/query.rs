@@ -2,8 +2,8 @@
 //!
 //! - A repeated parameter is refused by the call that reads it, unless it is a list ([`Query::all`]).
 //! - A parameter outside the contract is refused, not silently ignored ([`Query::unknown`]).
-//! - Another call's parameter is ignored, except a selector on a change of a table ([`Query::selector`]).
-//!   Otherwise a client that omits the end of an item's path would drop the table.
+//! - Another call's parameter is ignored, unless that does harm. A change of a table refuses a selector
+//!   ([`Query::selector`]): a client that omits the end of an item's path would drop the table.
 
 use std::borrow::Cow;
 

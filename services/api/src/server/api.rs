@@ -310,14 +310,17 @@ impl Api {
     }
 }
 
-/// Refuses unknown parameters, and selectors on a call that changes a whole table.
+/// Refuses unknown parameters, and those of other calls that would do harm if they were ignored.
 fn check_parameters(query: Query<'_>, class: RouteClass, verb: Verb) -> Result<(), Problem> {
-    let changes_table = class == RouteClass::Table && !verb.is_safe();
-    let selector = || query.selector().filter(|_| changes_table).map(Cow::Borrowed);
+    let given = |name| query.has(name).then_some(name);
+    let misplaced = match class {
+        RouteClass::Table if !verb.is_safe() => query.selector().or_else(|| given("ttl_ms")),
+        RouteClass::Items => given("equal"),
+        _ => None,
+    };
     let own: &[&str] = if class == RouteClass::Audit { &["region"] } else { &[] };
-    let unknown =
-        query.unknown(own).filter(|_| class.refuses_unknown_parameters()).or_else(selector);
-    if let Some(name) = unknown {
+    let unknown = query.unknown(own).filter(|_| class.refuses_unknown_parameters());
+    if let Some(name) = unknown.or(misplaced.map(Cow::Borrowed)) {
         let read = openapi::parameters_read(class, verb);
         return Err(Problem::UnknownParameter { name: excerpt(&name), read });
     }

@@ -138,6 +138,21 @@ async fn a_table_is_not_changed_by_a_call_that_names_an_item() {
 }
 
 #[actix_rt::test]
+async fn a_misplaced_filter_or_lifetime_is_refused() {
+    let running = Running::with_tables().await;
+    for (method, path, body) in [
+        ("DELETE", "/v1/tables/reg?equal=c7", ""),
+        ("GET", "/v1/tables/reg/items?equal=c7", ""),
+        ("PUT", "/v1/tables/new?ttl_ms=500", r#"{"type":"register"}"#),
+        ("PATCH", "/v1/tables/reg?ttl_ms=500", "{}"),
+    ] {
+        let reply = running.call(method, path, "", body).await;
+        assert_eq!(reply.refusal(), refused(400, "unknown_parameter"), "{method} {path}");
+    }
+    running.stop().await;
+}
+
+#[actix_rt::test]
 async fn a_region_reports_its_identity_and_progress() {
     let running = Running::with_tables().await;
     running.put("/v1/tables/reg/items/k", "1").await;
