@@ -25,7 +25,7 @@ use crate::request::ApiRequest;
 use crate::request::conditions;
 use crate::request::context::ApiContext;
 use crate::request::definition;
-use crate::request::definition::strategy::StrategyBody;
+use crate::request::definition::strategy::{StrategyBody, check_group};
 use crate::request::guarantees;
 use crate::request::idempotency::IDEMPOTENCY_KEY;
 
@@ -236,7 +236,12 @@ async fn read_command(
             (TableOperation::Alter(None), CallKind::Repetition)
         }
         (&Method::PUT, Some(text)) => {
-            (TableOperation::Define(definition::parse(&text, &cx.regions())?), CallKind::Complete)
+            let shape = definition::parse(&text, &cx.regions())?;
+            // A repeated definition leaves the group as it is.
+            if cx.region.view().catalog().by_name(name.as_str()).is_none() {
+                check_group(cx, request.context.grant(), shape.strategy)?;
+            }
+            (TableOperation::Define(shape), CallKind::Complete)
         }
         (&Method::PATCH, Some(text)) => (TableOperation::Alter(None), CallKind::Alteration(text)),
         _ => (TableOperation::Drop, CallKind::Complete),
