@@ -93,6 +93,16 @@ impl Access {
         Ok(rule.check(&principal.grant, table.as_deref())?)
     }
 
+    /// Counts the entries of a transaction, a batch or a read against the principal's rate.
+    pub(crate) fn admit_entries(
+        &self,
+        request: &ApiRequest<'_>,
+        count: usize,
+    ) -> Result<(), Problem> {
+        let principal = request.context.principal.as_deref();
+        principal.map_or(Ok(()), |principal| self.limits.admit_entries(principal, count))
+    }
+
     /// Returns the principal of the console's viewer, who has sent `headers`.
     pub(crate) async fn viewer(
         &self,

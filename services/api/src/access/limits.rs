@@ -1,4 +1,4 @@
-//! Each principal's requests and connections are limited in each region by itself.
+//! Each principal's requests, entries and connections are limited in each region by itself.
 //!
 //! A principal without limits costs nothing here. A connection counts for the last principal that used it.
 
@@ -10,6 +10,7 @@ use governor::clock::Clock as _;
 use governor::{DefaultDirectRateLimiter, Quota, RateLimiter};
 use lru::LruCache;
 use tombolo_replication::access::{Principal, RequestLimits};
+use tombolo_replication::request::ENTRIES_MAX;
 use tombolo_topology::settings::Security;
 
 use crate::http::connections::{ClientConnection, Connections};
@@ -27,8 +28,38 @@ pub(super) struct Limits {
 #[derive(Debug)]
 struct Usage {
     /// The requests of one second may come at once.
-    requests: Option<(NonZeroU32, DefaultDirectRateLimiter)>,
+    requests: Option<Rate>,
+    /// The entries beyond each request's first. A request with the most entries may come at once.
+    entries: Option<Rate>,
     connections: Option<Arc<Connections>>,
+}
+
+#[derive(Debug)]
+struct Rate {
+    per_s: NonZeroU32,
+    limiter: DefaultDirectRateLimiter,
+}
+
+impl Rate {
+    /// Allows `burst` at once, or one second's worth if that is more.
+    fn new(per_s: NonZeroU32, burst: usize) -> Self {
+        let burst = nonzero(burst).map_or(per_s, |burst| burst.max(per_s));
+        Self { per_s, limiter: RateLimiter::direct(Quota::per_second(per_s).allow_burst(burst)) }
+    }
+
+    /// Takes all of `count` or none. `limit` names the rate in a refusal.
+    fn take(&self, count: NonZeroU32, limit: fn(u32) -> Limit) -> Result<(), Problem> {
+        let retry_after = match self.limiter.check_n(count) {
+            Ok(Ok(())) => return Ok(()),
+            Ok(Err(until)) => until.wait_time_from(self.limiter.clock().now()),
+            Err(_) => Duration::ZERO,
+        };
+        Err(Problem::Limited { limit: limit(self.per_s.get()), retry_after })
+    }
+}
+
+fn nonzero(count: usize) -> Option<NonZeroU32> {
+    NonZeroU32::new(u32::try_from(count).unwrap_or(u32::MAX))
 }
 
 impl Limits {
@@ -56,11 +87,14 @@ impl Limits {
             let (limit, retry_after) = (Limit::Connections(connections.limit), Duration::ZERO);
             *counted = Some(connections.try_open().ok_or(Problem::Limited { limit, retry_after })?);
         }
-        let Some((per_s, limiter)) = &usage.requests else { return Ok(()) };
-        limiter.check().map_err(|until| Problem::Limited {
-            limit: Limit::Requests(per_s.get()),
-            retry_after: until.wait_time_from(limiter.clock().now()),
-        })
+        usage.requests.as_ref().map_or(Ok(()), |rate| rate.take(NonZeroU32::MIN, Limit::Requests))
+    }
+
+    /// Counts the entries of an admitted request, or refuses it. The first has counted as the request.
+    pub(super) fn admit_entries(&self, principal: &Principal, count: usize) -> Result<(), Problem> {
+        let Some(further) = nonzero(count.saturating_sub(1)) else { return Ok(()) };
+        let Some(usage) = self.usage(principal) else { return Ok(()) };
+        usage.entries.as_ref().map_or(Ok(()), |rate| rate.take(further, Limit::Entries))
     }
 
     fn usage(&self, Principal { id, limits, .. }: &Principal) -> Option<Arc<Usage>> {
@@ -69,8 +103,8 @@ impl Limits {
         requests.or(connections)?;
         let new = || {
             Arc::new(Usage {
-                requests: requests
-                    .map(|per_s| (per_s, RateLimiter::direct(Quota::per_second(per_s)))),
+                requests: requests.map(|per_s| Rate::new(per_s, 1)),
+                entries: requests.map(|per_s| Rate::new(per_s, ENTRIES_MAX)),
                 connections: connections.map(|limit| Connections::new(limit.get() as usize)),
             })
         };

@@ -10,6 +10,7 @@ use tombolo_actors::{Client, Guarantees, RequestError};
 use tombolo_protocol::encode_version;
 use tombolo_replication::request::{ItemWrite, Returns, WriteOptions, WrittenItem};
 
+use crate::access::Access;
 use crate::data::{item_json, items};
 use crate::http::reply::with_region_scope;
 use crate::problem::{Expected, Problem, Subject};
@@ -33,9 +34,11 @@ struct Refusal<'a> {
 pub(crate) async fn transact(
     cx: &ApiContext,
     request: &mut ApiRequest<'_>,
+    access: &Access,
 ) -> Result<HttpResponse, Problem> {
     let body = read_body(cx, request).await?;
     let (entries, options) = parse_writes(cx, request, &body)?;
+    access.admit_entries(request, entries.len())?;
     if entries.is_empty() {
         return Err(Problem::BadEntry { detail: "a transaction needs an entry".to_owned() });
     }
@@ -62,9 +65,11 @@ pub(crate) async fn transact(
 pub(crate) async fn batch(
     cx: &ApiContext,
     request: &mut ApiRequest<'_>,
+    access: &Access,
 ) -> Result<HttpResponse, Problem> {
     let body = read_body(cx, request).await?;
     let (entries, options) = parse_writes(cx, request, &body)?;
+    access.admit_entries(request, entries.len())?;
     let mut client = request.client(cx, &[]);
     let prepared = prepare(cx, &mut client, &entries, options.guarantees).await?;
     let mut writes = Vec::with_capacity(entries.len());
@@ -91,9 +96,11 @@ pub(crate) async fn batch(
 pub(crate) async fn read(
     cx: &ApiContext,
     request: &mut ApiRequest<'_>,
+    access: &Access,
 ) -> Result<HttpResponse, Problem> {
     let guarantees = request.read_guarantees(cx)?;
     let reads = entries::reads(&read_body(cx, request).await?)?;
+    access.admit_entries(request, reads.len())?;
     let subject = |at: usize| {
         let (table, key) = reads.get(at)?;
         Some(Subject::Item { table, key: key.as_str(), expected: Expected::Version })

@@ -21,6 +21,8 @@ pub(crate) enum BadCredential {
 pub(crate) enum Limit {
     #[error("the token may send {0} requests a second to this region")]
     Requests(u32),
+    #[error("the token may send {0} entries a second to this region")]
+    Entries(u32),
     #[error("the token may hold {0} connections to this region")]
     Connections(usize),
     #[error("too many logins from this address have failed; wait a moment")]

@@ -167,7 +167,9 @@ impl Problem {
 
 fn limited(limit: Limit) -> ProblemEntry {
     let (code, title) = match limit {
-        Limit::Requests(_) | Limit::Logins => ("rate_limited", "Too many requests"),
+        Limit::Requests(_) | Limit::Entries(_) | Limit::Logins => {
+            ("rate_limited", "Too many requests")
+        }
         Limit::Connections(_) => ("too_many_connections", "Too many connections"),
     };
     ProblemEntry { status: StatusCode::TOO_MANY_REQUESTS, ..unavailable(code, title) }

@@ -1,6 +1,6 @@
 //! These tests cover the limits of one token.
 
-use serde_json::json;
+use serde_json::{Value, json};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 
@@ -31,6 +31,29 @@ async fn a_token_over_its_rate_waits_while_others_are_served() {
     crate::openapi::check(&document, ("GET", "/v1/tables"), &reply);
     tokio::time::sleep(core::time::Duration::from_secs(1)).await;
     assert_eq!(holder.get("/v1/tables").await.status, 200);
+    secured.stop().await;
+}
+
+#[actix_rt::test]
+async fn entries_count_against_the_rate_of_a_token() {
+    let secured = Secured::start().await;
+    secured.root.define("t", r#"{"type":"register"}"#).await;
+    let entries = |name: &str, entry: fn(usize) -> Value| {
+        json!({name: (0..1_000).map(entry).collect::<Vec<_>>()}).to_string()
+    };
+    let reads = entries("reads", |key| json!({"table": "t", "key": key.to_string()}));
+    let writes = entries("writes", |key| json!({"table": "t", "key": key.to_string(), "put": 1}));
+    let grant = json!({"scopes": ["read", "write"], "requests_per_s_max": 5});
+    let holder = secured.holder(grant).await;
+    assert_eq!(holder.send("POST", "/v1/reads", &reads).await.status, 200);
+    for (path, body) in
+        [("/v1/reads", &reads), ("/v1/batch", &writes), ("/v1/transactions", &writes)]
+    {
+        let reply = holder.send("POST", path, body).await;
+        assert_eq!(reply.refusal(), refused(429, "rate_limited"), "{path}");
+        assert_eq!(reply.json()["detail"], "The token may send 5 entries a second to this region");
+    }
+    assert_eq!(holder.get("/v1/tables/t/items").await.json()["items"], json!([]));
     secured.stop().await;
 }
 

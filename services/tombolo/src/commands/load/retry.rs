@@ -11,6 +11,7 @@ const PAUSE: Duration = Duration::from_secs(1);
 
 /// Retries `write` while the region answers 429 or 503. `wait` sleeps between attempts and returns false if
 /// the load has stopped. Returns the last refusal in that case, or if the delays would exceed [`WAIT_MAX`].
+/// Delays for the token's rate do not count: a batch may need longer, and its turn will come.
 pub(super) fn with_retries<T>(
     mut write: impl FnMut() -> Result<T, CliError>,
     mut wait: impl FnMut(Duration) -> bool,
@@ -23,7 +24,9 @@ pub(super) fn with_retries<T>(
             return written;
         }
         let pause = problem.retry_after.unwrap_or(PAUSE).max(PAUSE);
-        waited = waited.saturating_add(pause);
+        if problem.code() != Some("rate_limited") {
+            waited = waited.saturating_add(pause);
+        }
         if waited > WAIT_MAX || !wait(pause) {
             return written;
         }
@@ -64,6 +67,14 @@ mod tests {
     fn the_wait_is_bounded() {
         assert_eq!(retried(503, Some(20), 9), (4, vec![20, 20, 20], false));
         assert_eq!(retried(429, Some(3_600), 9), (1, vec![], false));
+    }
+
+    #[test]
+    fn the_wait_for_the_rate_of_a_token_is_not_bounded() {
+        let body = br#"{"code":"rate_limited","detail":"","outcome":"not_applied"}"#;
+        let problem = ProblemReply::read(429, body.to_vec()).with_retry_after(Some(2 * WAIT_MAX));
+        let mut refusal = Some(CliError::Refused(problem));
+        assert!(with_retries(|| refusal.take().map_or(Ok(()), Err), |_| true).is_ok());
     }
 
     #[test]
