@@ -29,7 +29,7 @@ impl Site {
     fn write(&mut self, clock_ms: u64, operation: Operation, ttl: Ttl) -> Result<(), WriteRefusal> {
         let item = ItemCommand { ttl, ..ItemCommand::new(self.item.clone(), operation) };
         let commit_point = Some(CommitPoint { epoch: 1, seq: 0 });
-        let command = WriteCommand { clock_ms, commit_point, ..item.into() };
+        let command = WriteCommand { commit_point, clock_ms, ..item.into() };
         let (mut states, mut decided) = ([self.state.clone()], Vec::new());
         self.leader.delete_expired(clock_ms, &command, &mut states, &mut decided).unwrap();
         let written = self.leader.decide(clock_ms, command, &[states[0].as_deref()]);
