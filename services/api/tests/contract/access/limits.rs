@@ -51,7 +51,10 @@ async fn entries_count_against_the_rate_of_a_token() {
     {
         let reply = holder.send("POST", path, body).await;
         assert_eq!(reply.refusal(), refused(429, "rate_limited"), "{path}");
-        assert_eq!(reply.json()["detail"], "The token may send 5 entries a second to this region");
+        assert_eq!(
+            reply.problem()["detail"],
+            "The token may send 5 entries a second to this region"
+        );
     }
     assert_eq!(holder.get("/v1/tables/t/items").await.json()["items"], json!([]));
     secured.stop().await;

@@ -87,7 +87,7 @@ async fn a_malformed_body_or_a_condition_on_the_whole_call_is_refused() {
 async fn a_refused_transaction_names_its_entry_and_writes_nothing() {
     let running = Running::with_tables().await;
     for (entry, expected) in [
-        (FINE, r#"422 duplicate_key 1 Entry 1: Key "fine" in table "reg": "#),
+        (FINE, r#"422 duplicate_key 1 Entry 1: Key "fine" appears twice in one transaction"#),
         (r#"{"table":"reg","key":".","put":1}"#, "400 bad_key 1 Entry 1: A key cannot be"),
         (
             r#"{"table":"none","key":"k","patch":{"increment":1}}"#,
