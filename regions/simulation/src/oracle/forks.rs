@@ -5,9 +5,10 @@
 
 use std::collections::BTreeMap;
 
+use tombolo_actors::Rewritten;
 use tombolo_causality::{Dot, ReplicaId, VersionVector};
-use tombolo_replication::Change;
-use tombolo_replication::fork::ForkedReplica;
+use tombolo_replication::fork::{ForkedReplica, LeftOver};
+use tombolo_replication::{Body, Change, ItemDelta};
 
 use super::{Oracle, seen_by};
 use crate::invariant::{Invariant, Violation};
@@ -22,6 +23,8 @@ pub(super) struct Renamed {
     /// The vector that its author had seen.
     seen: VersionVector,
     incarnations: BTreeMap<ReplicaId, ForkedReplica>,
+    /// The places of the items that the recovery has reported as left over.
+    left_over: Vec<usize>,
     /// The region that must rewrite it.
     owed_by: Option<RegionIndex>,
 }
@@ -39,6 +42,20 @@ fn renamed(
         }
     }
     renamed
+}
+
+/// Returns the places of the items of `change` that `reported` names.
+fn left_over_places(change: &Change, reported: &[LeftOver]) -> Vec<usize> {
+    let Body::Items(items) = &change.body else { return Vec::new() };
+    let is_reported = |ItemDelta { table, key, .. }: &ItemDelta| {
+        reported.iter().any(|left| match left {
+            LeftOver::OfTable { dot, item } | LeftOver::Total { dot, item, .. } => {
+                *dot == change.dot && item.table == *table && item.key == *key
+            }
+            LeftOver::Table { .. } | LeftOver::Members { .. } => false,
+        })
+    };
+    (0..items.len()).filter(|at| is_reported(&items[*at])).collect()
 }
 
 impl Oracle {
@@ -65,16 +82,17 @@ impl Oracle {
         &mut self,
         region: RegionIndex,
         change: &Change,
-        incarnations: &BTreeMap<ReplicaId, ForkedReplica>,
+        Rewritten { incarnations, left_over, .. }: &Rewritten,
     ) -> bool {
         let forked = incarnations.get(&change.dot.replica);
         let forked = forked.filter(|forked| change.dot.seq > forked.common);
         if let Some(ForkedReplica { common, successor, .. }) = forked {
             let seen = renamed(&seen_by(change), incarnations);
             let now = Dot::new(*successor, change.dot.seq - common);
-            let renamed =
-                Renamed { seen, incarnations: incarnations.clone(), owed_by: Some(region) };
-            self.renamed.insert(now, renamed);
+            let (incarnations, left_over) =
+                (incarnations.clone(), left_over_places(change, left_over));
+            self.renamed
+                .insert(now, Renamed { seen, incarnations, left_over, owed_by: Some(region) });
         }
         forked.is_some()
     }
@@ -124,6 +142,11 @@ impl Oracle {
     pub(super) fn decided_on(&self, change: &Change) -> VersionVector {
         let renamed = self.renamed.get(&change.dot);
         renamed.map_or_else(|| seen_by(change), |renamed| renamed.seen.clone())
+    }
+
+    /// Returns true if the rewritten change `dot` must lack the item at `place` of its request.
+    pub(super) fn is_left_over(&self, dot: &Dot, place: usize) -> bool {
+        self.renamed.get(dot).is_some_and(|renamed| renamed.left_over.contains(&place))
     }
 
     /// Translates a client's version into the dots of the history that contains `dot`.

@@ -160,8 +160,7 @@ impl World {
         let mut count = 0;
         oracle.cancel_rewrites(region);
         store.reader.each_change(|RetainedChange { sealed, .. }| {
-            count +=
-                u64::from(oracle.expect_rewrite(region, &sealed.change, &rewritten.incarnations));
+            count += u64::from(oracle.expect_rewrite(region, &sealed.change, rewritten));
             Ok(())
         })?;
         if let Some(mut file) = ReauthoredReader::open(new)? {

@@ -172,6 +172,20 @@ fn leftovers_are_reported_and_keep_their_sequence() {
     assert_eq!(members, [LeftOver::Members { dot: dot(6) }]);
 }
 
+/// The change may be a batch, whose other entries were acknowledged by themselves.
+#[test]
+fn the_other_items_of_a_change_with_a_leftover_are_kept() {
+    let entry = |key, body| {
+        let (key, delta) = (Key::new(key).unwrap(), Delta::new(vec![], body));
+        ItemDelta { table: table(), key, delta }
+    };
+    let both = Body::Items(vec![entry("k", adjusted(5)), entry("other", register(1))]);
+    let reauthored = reauthorer(2, false).reauthor(&change(3, &[], both)).unwrap();
+    assert_eq!(reauthored.change.body, Body::Items(vec![entry("other", register(1))]));
+    let (dot, total) = (Dot::new(from(), 3), Tally { up: 5, ..Tally::default() });
+    assert_eq!(reauthored.left_over, [LeftOver::Total { dot, item: item(), total }]);
+}
+
 #[test]
 fn later_incarnations_are_reauthored_too() {
     let (later, of_later) = (replica_id("b", 3), replica_id("b", 4));
