@@ -65,6 +65,11 @@ pub trait Resolver: Debug + Sync {
         self.deadline(state).is_some_and(|at_ms| at_ms <= now_ms)
     }
 
+    /// Returns true if the item is neither deleted nor expired at `now_ms`.
+    fn exists_at(&self, state: &ItemState, now_ms: u64) -> bool {
+        !self.is_expired(state, now_ms) && self.visible(state).exists()
+    }
+
     /// Returns the side that wins in a leaf.
     fn winning_side(&self) -> Presence {
         Presence::Added

@@ -178,9 +178,7 @@ impl Scan<'_> {
     /// Adds an item unless it is deleted or has expired. Returns false if the page has no room for it.
     fn try_add(&mut self, key: Key, state: &ItemState) -> bool {
         let kind = self.table.shape.resolver;
-        if kind.resolver().is_expired(state, self.now_ms)
-            || !kind.resolver().visible(state).exists()
-        {
+        if !kind.resolver().exists_at(state, self.now_ms) {
             return true;
         }
         if self.items.len() >= self.range.limit.max(1) {

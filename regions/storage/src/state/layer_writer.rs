@@ -1,6 +1,6 @@
 //! This module writes a layer to the state, together with one slice of the background work.
 //!
-//! That work builds indexes, and removes expired items and tombstones. It all becomes durable in one commit.
+//! The slice builds indexes, and removes expired items and tombstones. One commit makes both durable.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

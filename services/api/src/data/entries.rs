@@ -37,8 +37,7 @@ pub(crate) async fn transact(
     access: &Access,
 ) -> Result<HttpResponse, Problem> {
     let body = read_body(cx, request).await?;
-    let (entries, options) = parse_writes(cx, request, &body)?;
-    access.admit_entries(request, entries.len())?;
+    let (entries, options) = admit_writes(cx, request, access, &body)?;
     if entries.is_empty() {
         return Err(Problem::BadEntry { detail: "a transaction needs an entry".to_owned() });
     }
@@ -68,8 +67,7 @@ pub(crate) async fn batch(
     access: &Access,
 ) -> Result<HttpResponse, Problem> {
     let body = read_body(cx, request).await?;
-    let (entries, options) = parse_writes(cx, request, &body)?;
-    access.admit_entries(request, entries.len())?;
+    let (entries, options) = admit_writes(cx, request, access, &body)?;
     let mut client = request.client(cx, &[]);
     let prepared = prepare(cx, &mut client, &entries, options.guarantees).await?;
     let mut writes = Vec::with_capacity(entries.len());
@@ -125,15 +123,19 @@ async fn read_body(cx: &ApiContext, request: &mut ApiRequest<'_>) -> Result<Byte
         .await
 }
 
-fn parse_writes<'b>(
+/// Parses the entries, and counts them against the principal's rate.
+fn admit_writes<'b>(
     cx: &ApiContext,
     request: &ApiRequest<'_>,
+    access: &Access,
     body: &'b [u8],
 ) -> Result<(Vec<WriteEntry<'b>>, WriteOptions), Problem> {
     let (guarantees, identity) = (request.write_guarantees(cx)?, request.identity(body)?);
     let options =
         WriteOptions { guarantees, identity, returns: Returns::Version, span: request.span };
-    Ok((entries::writes(body, ttl::read(request.query())?)?, options))
+    let entries = entries::writes(body, ttl::read(request.query())?)?;
+    access.admit_entries(request, entries.len())?;
+    Ok((entries, options))
 }
 
 /// Turns each entry into a write, or into the reason why it is none.

@@ -37,7 +37,7 @@ impl Leader {
         let horizon = self.catalog().horizon_in(&item.table);
         state.collect_tombstones(horizon);
         let now_ms = self.catalog().expiry_ms(command.clock_ms);
-        let existed = !resolver.is_expired(&state, now_ms) && resolver.visible(&state).exists();
+        let existed = resolver.exists_at(&state, now_ms);
         let settlement = match &operation {
             Operation::Settle(settlement) => Some(settlement.clone()),
             _ => None,

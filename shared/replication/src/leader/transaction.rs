@@ -93,9 +93,8 @@ impl Leader {
         let shape = &catalog.by_id(&item.table).ok_or(WriteRefusal::NoSuchTable)?.shape;
         let mut state = state.map_or_else(|| ItemState::new(shape.data_type), ItemState::clone);
         state.collect_tombstones(catalog.horizon_in(&item.table));
-        let (resolver, rules) = (shape.resolver, shape.resolver.resolver());
-        let existed = !rules.is_expired(&state, catalog.expiry_ms(clock_ms))
-            && rules.visible(&state).exists();
+        let resolver = shape.resolver;
+        let existed = resolver.resolver().exists_at(&state, catalog.expiry_ms(clock_ms));
         let (state, returns_value, settled) = (Arc::new(state), false, None);
         Ok(DecidedItem { item, effect, state, resolver, existed, returns_value, settled })
     }

@@ -4,7 +4,6 @@ use std::sync::Arc;
 
 use tombolo_datatypes::Outcome;
 use tombolo_replication::{ItemKey, Key, TableDefinition};
-use tombolo_resolvers::VisibleItem;
 use tombolo_storage::{KeyRange, StorageError, View};
 
 use crate::data::conflicts::records;
@@ -36,8 +35,7 @@ pub(super) fn items(
     let resolver = table.shape.resolver.resolver();
     sum(view.scan(&table.id, &range)?.map(|row| {
         let (key, state) = row?;
-        let is_absent = matches!(resolver.visible(&state), VisibleItem::Absent);
-        let count = u64::from(!is_absent && !resolver.is_expired(&state, expiry_ms));
+        let count = u64::from(resolver.exists_at(&state, expiry_ms));
         Ok((key, count, resolver.deadline(&state)))
     }))
 }
