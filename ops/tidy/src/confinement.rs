@@ -16,7 +16,19 @@ struct Confined {
     reason: &'static str,
 }
 
-const CONFINED: [Confined; 8] = [
+const CONFINED: [Confined; 10] = [
+    Confined {
+        family: "rquickjs",
+        allowed: &["regions/scripts"],
+        allowed_in_tests: &[],
+        reason: "the engine is behind a seam",
+    },
+    Confined {
+        family: "tombolo-scripts",
+        allowed: &["services/tombolo"],
+        allowed_in_tests: &["services/", "regions/"],
+        reason: "a region is handed its engine",
+    },
     Confined {
         family: "actix",
         allowed: &["regions/actors", "services/", "benchmarks"],

@@ -5,6 +5,7 @@ mod agreement;
 mod definitions;
 mod expiry;
 mod feed;
+mod functions;
 mod members;
 mod staleness;
 mod waits;
@@ -20,6 +21,7 @@ use tombolo_causality::{RegionId, ReplicaId};
 use tombolo_replication::clock_skew::WrongClock;
 use tombolo_replication::idempotency::RequestIdentity;
 use tombolo_replication::leader::{TableCommand, WriteCommand};
+use tombolo_resolvers::Engine;
 use tombolo_storage::disk::{Disk, RealDisk};
 use tombolo_storage::journal::JournalReader;
 use tombolo_storage::{Exhausted, StorageError, View};
@@ -32,6 +34,7 @@ use crate::cluster::catalog_order::ConfirmationScope;
 use crate::cluster::homes::Homes;
 use crate::cluster::tables::TableAnswer;
 use crate::error::{StartError, SubmitError, TableError, UnknownPeer};
+use crate::folding::NoEngine;
 use crate::host::clock;
 use crate::leader::{AnsweredRun, LeaderActor, Recall, Stop, Submit, SubmitBatch, WriteAnswer};
 use crate::peers::links::{Link, LinkStatus};
@@ -50,21 +53,34 @@ pub use self::waits::{Routed, WaitPermit};
 pub struct Region(pub(crate) Arc<RegionParts>);
 
 impl Region {
-    /// Opens the region's directory, checks its identity, and starts its actors.
+    /// Opens the region's directory, checks its identity, and starts its actors. `engine` runs the functions of
+    /// custom resolvers.
     ///
     /// Runs in an actix system, which must outlive the region.
-    pub async fn start(settings: Settings, tls: Tls) -> Result<Self, StartError> {
+    pub async fn start(
+        settings: Settings,
+        tls: Tls,
+        engine: Arc<dyn Engine>,
+    ) -> Result<Self, StartError> {
         let disk =
             boot::retry_while_exhausted(async || Ok(RealDisk::open(&settings.region.data_dir)?));
-        Box::pin(boot::start(Arc::new(disk.await?), settings, tls))
-            .await
-            .map(|running| Self(Arc::new(running)))
+        let running = Box::pin(boot::start(Arc::new(disk.await?), settings, tls, engine)).await?;
+        Ok(Self(Arc::new(running)))
     }
 
-    /// Starts a region on the given disk, such as a simulated one.
+    /// Starts a region on the given disk, such as a simulated one. It refuses every function.
     pub async fn start_on(disk: Arc<dyn Disk>, settings: Settings) -> Result<Self, StartError> {
+        Self::start_with(disk, settings, Arc::new(NoEngine)).await
+    }
+
+    /// Starts a region on the given disk and with the given engine.
+    pub async fn start_with(
+        disk: Arc<dyn Disk>,
+        settings: Settings,
+        engine: Arc<dyn Engine>,
+    ) -> Result<Self, StartError> {
         let tls = Tls::load(&settings)?;
-        Box::pin(boot::start(disk, settings, tls)).await.map(|running| Self(Arc::new(running)))
+        Ok(Self(Arc::new(Box::pin(boot::start(disk, settings, tls, engine)).await?)))
     }
 
     /// The region's name.

@@ -4,7 +4,8 @@ pub(crate) mod connections;
 pub(crate) mod entity_tags;
 pub(crate) mod percent;
 pub(crate) mod reply;
-pub(crate) mod rfc3339;
 pub(crate) mod route;
 pub(crate) mod unread;
 pub(crate) mod vocabulary;
+
+pub(crate) use tombolo_causality::rfc3339;

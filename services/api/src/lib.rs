@@ -26,9 +26,9 @@ mod request;
 mod server;
 mod telemetry;
 
-pub use http::rfc3339::text as rfc3339;
 pub use request::bodies;
 pub use server::{
     Listeners, RunningServers, StartingServers, UNAUTHENTICATED_DIVISOR, open, serve, serve_witness,
 };
 pub use telemetry::metrics::DROPPED_LOG_LINES;
+pub use tombolo_causality::rfc3339::text as rfc3339;

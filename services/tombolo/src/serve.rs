@@ -2,6 +2,7 @@
 
 use std::net::{SocketAddr, TcpListener};
 use std::path::Path;
+use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context as _, anyhow, bail};
@@ -9,6 +10,7 @@ use rustix::process::{Signal, getppid, set_parent_process_death_signal};
 use tokio::time::{sleep, timeout};
 use tombolo_actors::{Impairment, Region, StartError, Witness};
 use tombolo_api::{Listeners, UNAUTHENTICATED_DIVISOR};
+use tombolo_scripts::QuickJs;
 use tombolo_storage::{StorageError, with_causes};
 use tombolo_tls::Tls;
 use tombolo_topology::Settings;
@@ -92,7 +94,7 @@ async fn serve(settings: Settings, config: &Path) -> anyhow::Result<()> {
     let directory = settings.region.data_dir.clone();
     let gate = tombolo_api::open(&settings, &tls, listeners)?;
     let started = tokio::select! {
-        started = Region::start(settings, tls) => Some(started),
+        started = Region::start(settings, tls, Arc::new(QuickJs)) => Some(started),
         () = signals.next() => None,
     };
     let region = match started {

@@ -7,6 +7,7 @@ mod clock;
 mod dot;
 mod region;
 mod replica;
+pub mod rfc3339;
 mod session;
 mod vector;
 

@@ -5,6 +5,7 @@
 
 #![warn(clippy::wildcard_enum_match_arm)]
 
+mod engine;
 mod extreme;
 mod first_write_wins;
 mod kind;
@@ -16,6 +17,7 @@ mod settlement;
 mod siblings;
 mod visible;
 
+pub use engine::{Engine, FoldError, Input, SourceError};
 pub use kind::{ResolverKind, ResolverKindError};
 pub use resolver::{Resolver, Terms};
 pub use tombolo_datatypes::{LossReason, VisibleSet, VisibleValue, WriteId};

@@ -17,6 +17,7 @@ use crate::cluster::homes::Homes;
 use crate::cluster::members::MemberCalls;
 use crate::cluster::replicas::Replicas;
 use crate::cluster::tables::TableCalls;
+use crate::folding::Folding;
 use crate::host::Thread;
 use crate::host::permits::{CONCURRENT_PAGES, ReadPermits};
 use crate::host::supervisor::Supervisor;
@@ -63,6 +64,7 @@ pub(crate) struct RegionParts {
     pub(crate) wait_permits: Arc<Semaphore>,
     pub(crate) scan_permits: ReadPermits,
     pub(crate) feed: FeedParts,
+    pub(crate) folding: Folding,
     pub(crate) supervisor: Supervisor,
     pub(crate) threads: Vec<Thread>,
 }

@@ -1,6 +1,7 @@
 //! These tests check the limits and timeouts of connections.
 
 use std::net::TcpListener;
+use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
@@ -9,6 +10,7 @@ use tokio::time::timeout;
 use tombolo_actors::Region;
 use tombolo_api::{Listeners, open};
 use tombolo_causality::RegionId;
+use tombolo_scripts::QuickJs;
 use tombolo_topology::Settings;
 
 use crate::support::{Running, call, exchange, refused};
@@ -125,7 +127,7 @@ async fn the_startup_gate_answers_until_the_region_runs() {
             assert_eq!(starting.header("tombolo-session"), Some("abc"));
         }
     }
-    let region = Region::start(settings, tls).await.unwrap();
+    let region = Region::start(settings, tls, Arc::new(QuickJs)).await.unwrap();
     let serving = waiting.serve(region.clone()).unwrap();
     for listener in addresses {
         assert_eq!(call(listener, "GET", "/readyz", "", "").await.json()["status"], "ready");

@@ -17,6 +17,7 @@ use tombolo_api::{Listeners, RunningServers, serve};
 use tombolo_causality::{Incarnation, RegionId, ReplicaId, VersionVector};
 use tombolo_protocol::{Frame, Welcome, encode_frame};
 use tombolo_replication::StreamPosition;
+use tombolo_scripts::QuickJs;
 use tombolo_storage::disk::Disk;
 use tombolo_tls::Tls;
 use tombolo_topology::Settings;
@@ -109,7 +110,11 @@ impl Running {
         set(&mut settings);
         let region = match disk {
             Some(disk) => Region::start_on(disk, settings).await.unwrap(),
-            None => Region::start(settings.clone(), Tls::load(&settings).unwrap()).await.unwrap(),
+            None => {
+                Region::start(settings.clone(), Tls::load(&settings).unwrap(), Arc::new(QuickJs))
+                    .await
+                    .unwrap()
+            }
         };
         let bind = || TcpListener::bind("127.0.0.1:0").unwrap();
         let listeners = Listeners { api: bind(), admin: bind() };

@@ -5,10 +5,10 @@
 const DAY_MS: u64 = 86_400_000;
 
 /// The length of a formatted time.
-pub(crate) const BYTES: usize = 24;
+pub const BYTES: usize = 24;
 
 /// Formats milliseconds since 1970, clamped to the end of the year 9999.
-pub(crate) fn format(unix_ms: u64) -> [u8; BYTES] {
+pub fn format(unix_ms: u64) -> [u8; BYTES] {
     const YEAR_9999_END_MS: u64 = 253_402_300_799_999;
     let unix_ms = unix_ms.min(YEAR_9999_END_MS);
     let (year, month, day) = civil(unix_ms / DAY_MS);

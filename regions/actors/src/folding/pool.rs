@@ -1,0 +1,86 @@
+//! The pool runs each call of the engine on a thread of its own, at low priority.
+//!
+//! A call first waits in its lane, so a table full of slow items takes only a few of the threads. A simulated
+//! region makes the call in the waiting task.
+
+use std::collections::HashMap;
+use std::sync::{Arc, Mutex, PoisonError, Weak};
+use std::thread;
+
+use tokio::sync::{Semaphore, oneshot};
+use tombolo_replication::Digest;
+use tombolo_replication::TableId;
+use tombolo_resolvers::Engine;
+
+use crate::error::SubmitError;
+use crate::host;
+
+/// The most calls that run at once.
+const FOLD_THREADS_MAX: usize = 8;
+
+/// The most calls of one lane that run at once.
+const LANE_THREADS_MAX: usize = 2;
+
+/// The most calls of one lane that wait or run.
+const LANE_CALLS_MAX: usize = 1_024;
+
+const THREAD_STACK_BYTES: usize = 4 << 20;
+
+/// The calls of one function for one table, or for none. A new version never waits for its predecessor.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub(crate) struct Lane {
+    pub(crate) table: Option<TableId>,
+    pub(crate) source: Digest,
+}
+
+#[derive(Debug)]
+pub(crate) struct Pool {
+    engine: Arc<dyn Engine>,
+    threads: Arc<Semaphore>,
+    /// Each call holds one reference to its lane.
+    lanes: Mutex<HashMap<Lane, Weak<Semaphore>>>,
+}
+
+impl Pool {
+    pub(super) fn new(engine: Arc<dyn Engine>) -> Self {
+        let threads = Arc::new(Semaphore::new(FOLD_THREADS_MAX));
+        Self { engine, threads, lanes: Mutex::default() }
+    }
+
+    /// Runs `work` in its turn. Once it has begun, it runs to its end even if the caller leaves.
+    pub(crate) async fn run<T: Send + 'static>(
+        &self,
+        lane: Lane,
+        work: impl FnOnce(&dyn Engine) -> T + Send + 'static,
+    ) -> Result<T, SubmitError> {
+        if host::is_simulated() {
+            return Ok(work(&*self.engine));
+        }
+        let turn = self.enter(lane)?.acquire_owned().await;
+        let thread = Arc::clone(&self.threads).acquire_owned().await;
+        let (engine, (done, result)) = (Arc::clone(&self.engine), oneshot::channel());
+        let builder = thread::Builder::new().name("resolver".to_owned());
+        let spawned = builder.stack_size(THREAD_STACK_BYTES).spawn(move || {
+            let _permits = (turn, thread);
+            host::lower_priority("a custom resolver");
+            // The caller may have left.
+            drop(done.send(work(&*engine)));
+        });
+        if let Err(error) = spawned {
+            tracing::warn!(%error, "cannot start a thread for a custom resolver");
+        }
+        result.await.map_err(|_| SubmitError::Overloaded)
+    }
+
+    fn enter(&self, lane: Lane) -> Result<Arc<Semaphore>, SubmitError> {
+        let mut lanes = self.lanes.lock().unwrap_or_else(PoisonError::into_inner);
+        if let Some(turns) = lanes.get(&lane).and_then(Weak::upgrade) {
+            let has_room = Arc::strong_count(&turns) <= LANE_CALLS_MAX;
+            return if has_room { Ok(turns) } else { Err(SubmitError::Overloaded) };
+        }
+        lanes.retain(|_, turns| turns.strong_count() > 0);
+        let turns = Arc::new(Semaphore::new(LANE_THREADS_MAX));
+        lanes.insert(lane, Arc::downgrade(&turns));
+        Ok(turns)
+    }
+}

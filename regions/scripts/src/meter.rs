@@ -1,0 +1,58 @@
+//! The meter counts the steps of one call, and remembers the first limit that it reaches.
+//!
+//! A function can catch the error of a limit, but the call has failed all the same.
+
+use std::cell::Cell;
+use std::fmt;
+
+/// The most steps of a call. A step is a call, a jump, or an element that a built-in function passes.
+const STEPS_MAX: u32 = 5_000_000;
+
+/// The most memory of a call, including its arguments.
+pub(crate) const HEAP_BYTES_MAX: usize = 32 << 20;
+
+/// The most stack of a call.
+pub(crate) const STACK_BYTES_MAX: usize = 1 << 20;
+
+/// A limit of a call.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Limit {
+    Steps,
+    Memory,
+    Stack,
+}
+
+#[derive(Default)]
+pub(crate) struct Meter {
+    steps: Cell<u32>,
+    reached: Cell<Option<Limit>>,
+}
+
+impl Meter {
+    /// Counts `steps`. Returns true if the call must end.
+    pub(crate) fn charge(&self, steps: u32) -> bool {
+        self.steps.set(self.steps.get().saturating_add(steps));
+        if self.steps.get() > STEPS_MAX {
+            self.reach(Limit::Steps);
+        }
+        self.reached().is_some()
+    }
+
+    pub(crate) fn reach(&self, limit: Limit) {
+        self.reached.set(self.reached().or(Some(limit)));
+    }
+
+    pub(crate) fn reached(&self) -> Option<Limit> {
+        self.reached.get()
+    }
+}
+
+impl fmt::Display for Limit {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Steps => write!(f, "{STEPS_MAX} steps"),
+            Self::Memory => write!(f, "{} MiB of memory", HEAP_BYTES_MAX >> 20),
+            Self::Stack => write!(f, "{} MiB of stack", STACK_BYTES_MAX >> 20),
+        }
+    }
+}

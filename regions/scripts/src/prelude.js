@@ -1,0 +1,114 @@
+// The prelude removes the built-in functions whose results vary, and makes the others count their work.
+//
+// The engine counts only calls and jumps, so `Array(4e9).join("")` would be one step.
+// `count` adds steps, and returns true once a limit is reached. `watch` sees every error before a `catch` does.
+(count, watch) => {
+  const { apply, getPrototypeOf, ownKeys } = Reflect;
+  const { from, isArray } = Array;
+  const { isRawJSON, parse, rawJSON, stringify } = JSON;
+  const tag = Object.prototype.toString;
+  const words = (text) => text.split(" ");
+  const others = (owner, names) => ownKeys(owner).filter((name) => typeof name === "string" && !names.includes(name));
+  const remove = (owner, names) => names.forEach((name) => delete owner[name]);
+
+  const unwanted = others(globalThis, words(
+    "globalThis undefined NaN Infinity Object Array String Number Boolean Symbol Math JSON RegExp Map Set " +
+    "Error TypeError RangeError SyntaxError ReferenceError parseInt parseFloat isNaN isFinite"));
+  // The other functions of Math come from the platform's C library, and differ in their last digit.
+  remove(Math, others(Math, words("PI E abs ceil floor round trunc sign min max sqrt pow fround imul clz32")));
+  Error.prepareStackTrace = watch;
+  remove(Error, words("prepareStackTrace stackTraceLimit captureStackTrace"));
+  remove(Array, ["fromAsync"]);
+  remove(String, ["raw"]);
+  // These constructors compile text.
+  for (const kind of [() => {}, function* () {}, async () => {}, async function* () {}]) {
+    delete getPrototypeOf(kind).constructor;
+  }
+  const arrayMethods = others(Array.prototype, words("length constructor at push pop keys values entries toString"));
+  remove(globalThis, unwanted);
+
+  const size = (it) => (typeof it === "string" ? it.length / 16 : isArray(it) ? it.length : 0);
+  const charge = (steps) => {
+    if (count(steps < 1e9 ? steps | 0 : 1e9)) throw "a limit is reached";
+  };
+  const sizes = (self, args) => {
+    let sum = size(self);
+    for (let at = 0; at < args.length; at++) sum += size(args[at]);
+    return sum;
+  };
+  // A call pays `cost` first, and the size of its result afterwards.
+  const meter = (owner, names, cost, receiver) => names.forEach((name) => {
+    const builtIn = owner[name];
+    owner[name] = function (...args) {
+      const self = receiver ? receiver(this) : this;
+      if (cost) charge(cost(self, args));
+      const result = apply(builtIn, self, args);
+      if (result !== self) charge(size(result));
+      return result;
+    };
+  });
+
+  // Only an array's length can be trusted.
+  meter(Array.prototype, arrayMethods, sizes, (self) => (isArray(self) ? self : from(self)));
+  const flatten = (list, depth, into) => {
+    list.forEach((it) => (depth >= 1 && isArray(it) ? flatten(it, depth - 1, into) : into.push(it)));
+    return into;
+  };
+  Array.prototype.flat = function (depth = 1) { return flatten(this, depth, []); };
+  Array.prototype.flatMap = function (map, self) { return flatten(this.map(map, self), 1, []); };
+  meter(Array, ["from"]);
+  meter(Object, words("keys values entries getOwnPropertyNames"));
+  meter(String.prototype, words("concat padEnd padStart repeat slice substr substring"));
+  meter(String.prototype, words(
+    "isWellFormed localeCompare match matchAll normalize search toLocaleLowerCase toLocaleUpperCase " +
+    "toLowerCase toUpperCase toWellFormed trim trimEnd trimStart trimLeft trimRight"), sizes);
+  // A search may compare the whole needle at every place.
+  meter(String.prototype, words("includes indexOf lastIndexOf replace replaceAll split"),
+    (self, args) => size(self) * (1 + 4 * size(args[0])));
+  // A longer match is counted by the engine.
+  meter(RegExp.prototype, ["exec"], (_, args) => (size(args[0]) < 256 ? size(args[0]) : 256));
+  // The engine spreads a collection in one step, unless its iterator is written in JavaScript.
+  for (const kind of [[], "", new Map(), new Set()]) {
+    const iterator = getPrototypeOf(kind[Symbol.iterator]()), next = iterator.next;
+    iterator.next = function () { return apply(next, this, []); };
+  }
+  meter(JSON, ["parse", "rawJSON"], (_, args) => 4 * size(args[0]));
+  JSON.stringify = (value, replacer, space) => {
+    const text = stringify(value, function (name, it) {
+      if (typeof replacer === "function") it = apply(replacer, this, [name, it]);
+      charge(size(name) + size(it));
+      return it;
+    }, space);
+    return isArray(replacer) ? stringify(value, replacer, space) : text;
+  };
+
+  const check = (it) => {
+    const type = typeof it;
+    if (type === "string") {
+      if (!it.isWellFormed()) throw "it contains half a surrogate pair";
+    } else if (type === "number") {
+      if (it - it !== 0) throw `it contains ${it}`;
+    } else if (type === "object" && it !== null && !isArray(it) && !isRawJSON(it)) {
+      const kind = apply(tag, it, []).slice(8, -1);
+      if (kind !== "Object") throw `it contains an object of the class ${kind}`;
+    } else if (type === "function" || type === "symbol") {
+      throw `it contains a ${type}`;
+    }
+  };
+  return {
+    // arguments.rs describes the placeholders.
+    parse: (text, numbers) => parse(text, numbers.length === 0 ? undefined : (_, it) =>
+      (typeof it === "number" && it >= 2 ** 53 ? rawJSON(numbers[(it - 2 ** 53) / 2]) : it)),
+    // An empty text means that the result is too long.
+    print(result, room) {
+      const text = stringify(result, (_, it) => {
+        room -= typeof it === "string" || isArray(it) ? it.length : 0;
+        if (room < 0) return undefined;
+        check(it);
+        return it;
+      });
+      return room < 0 ? "" : text;
+    },
+    describe: (thrown) => `${thrown}`.slice(0, 200).toWellFormed(),
+  };
+};

@@ -1,0 +1,181 @@
+//! A sandbox is a runtime for one call. `prelude.js` prepares its built-in functions.
+
+use std::fmt;
+use std::rc::Rc;
+
+use rquickjs::allocator::RustAllocator;
+use rquickjs::context::{EvalOptions, intrinsic};
+use rquickjs::function::This;
+use rquickjs::{Context, Ctx, Error, Function, Object, Runtime, Value};
+
+use crate::arguments::Arguments;
+use crate::meter::{HEAP_BYTES_MAX, Limit, Meter, STACK_BYTES_MAX};
+
+/// The steps between two calls of the interrupt handler, in the interpreter and in a regular expression.
+const STEPS_PER_POLL: u32 = 10_000;
+
+/// The file name that tells the user's lines from the prelude's.
+const FILE: &str = "resolver";
+
+/// The parser accepts `async`, and the interpreter then needs promises. Nothing runs their jobs.
+type Intrinsics = (
+    intrinsic::Eval,
+    intrinsic::RegExpCompiler,
+    intrinsic::RegExp,
+    intrinsic::Json,
+    intrinsic::MapSet,
+    intrinsic::Promise,
+);
+
+/// The reason why a call has no result.
+#[derive(Debug)]
+pub(crate) enum Fault {
+    Limit(Limit),
+    NoFunction,
+    Threw { message: String, line: Option<u32> },
+    NotJson(String),
+    TooLarge { bytes_max: usize },
+    Engine(Error),
+}
+
+pub(crate) struct Sandbox<'js> {
+    ctx: Ctx<'js>,
+    /// The functions that the prelude returns.
+    prelude: Object<'js>,
+}
+
+impl<'js> Sandbox<'js> {
+    /// Runs `work` in a fresh runtime. A limit that it has reached overrules its result.
+    pub(crate) fn run<T>(work: impl FnOnce(&Sandbox<'_>) -> Result<T, Fault>) -> Result<T, Fault> {
+        // This allocator reports the sizes that were asked for. Those of `malloc` depend on its heap.
+        let runtime = Runtime::new_with_alloc(RustAllocator)?;
+        let (context, meter) =
+            (Context::custom::<Intrinsics>(&runtime)?, Rc::new(Meter::default()));
+        let polled = Rc::clone(&meter);
+        runtime.set_interrupt_handler(Some(Box::new(move || polled.charge(STEPS_PER_POLL))));
+        runtime.set_memory_limit(HEAP_BYTES_MAX);
+        runtime.set_max_stack_size(STACK_BYTES_MAX);
+        let result = context.with(|ctx| work(&Sandbox::new(ctx, &meter)?));
+        meter.reached().map_or(result, |limit| Err(Fault::Limit(limit)))
+    }
+
+    fn new(ctx: Ctx<'js>, meter: &Rc<Meter>) -> Result<Self, Error> {
+        let (charged, watched) = (Rc::clone(meter), Rc::clone(meter));
+        let count = Function::new(ctx.clone(), move |steps: u32| charged.charge(steps))?;
+        let watch = Function::new(ctx.clone(), move |error: Value<'js>, calls: Value<'js>| {
+            match limit_behind(&error) {
+                Some(limit) => watched.reach(limit),
+                None => return line(&calls),
+            }
+            Ok(None)
+        })?;
+        let prepare: Function<'js> = ctx.eval(include_str!("prelude.js"))?;
+        Ok(Self { prelude: prepare.call((count, watch))?, ctx })
+    }
+
+    /// Runs `source`, and returns its function `resolve`.
+    pub(crate) fn load(&self, source: &str) -> Result<Function<'js>, Fault> {
+        let mut options = EvalOptions::default();
+        (options.strict, options.filename) = (false, Some(FILE.to_owned()));
+        let found = self.ctx.eval_with_options::<(), _>(source, options).and_then(|()| {
+            self.ctx.eval::<Option<_>, _>("typeof resolve === 'function' ? resolve : undefined")
+        });
+        found.map_err(|error| self.fault(error))?.ok_or(Fault::NoFunction)
+    }
+
+    pub(crate) fn parse(&self, arguments: Arguments) -> Result<Value<'js>, Fault> {
+        let parse: Function<'js> = self.prelude.get("parse")?;
+        // Only the memory can run out here.
+        parse.call((arguments.json, arguments.numbers)).map_err(|_| Fault::Limit(Limit::Memory))
+    }
+
+    pub(crate) fn call(
+        &self,
+        resolve: &Function<'js>,
+        writes: Value<'js>,
+    ) -> Result<Value<'js>, Fault> {
+        resolve.call((writes,)).map_err(|error| self.fault(error))
+    }
+
+    /// Returns `result` as JSON, or `None` if it is `undefined`.
+    pub(crate) fn print(
+        &self,
+        result: Value<'js>,
+        bytes_max: usize,
+    ) -> Result<Option<String>, Fault> {
+        let print: Function<'js> = self.prelude.get("print")?;
+        match print.call::<_, Option<String>>((result, bytes_max)).map_err(|it| self.fault(it)) {
+            Ok(Some(text)) if text.is_empty() || text.len() > bytes_max => {
+                Err(Fault::TooLarge { bytes_max })
+            }
+            Err(Fault::Threw { message, .. }) => Err(Fault::NotJson(message)),
+            printed => printed,
+        }
+    }
+
+    fn fault(&self, error: Error) -> Fault {
+        if !error.is_exception() {
+            return error.into();
+        }
+        let thrown = self.ctx.catch();
+        if let Some(limit) = limit_behind(&thrown) {
+            return Fault::Limit(limit);
+        }
+        let line = thrown.as_object().and_then(|error| error.get("stack").ok());
+        let describe = self.prelude.get::<_, Function<'js>>("describe");
+        let message = describe.and_then(|describe| describe.call((thrown,)));
+        Fault::Threw { message: message.unwrap_or_else(|_| "an object".to_owned()), line }
+    }
+}
+
+/// Returns the limit that `error` reports. It calls no function, because the stack may be full.
+fn limit_behind(error: &Value<'_>) -> Option<Limit> {
+    // The engine throws `null` if it has no memory for an error.
+    if error.is_null() {
+        return Some(Limit::Memory);
+    }
+    let text = |name| error.as_exception()?.get::<_, String>(name).ok();
+    if text("name")? == "InternalError" {
+        return Some(Limit::Memory);
+    }
+    match text("message")?.as_str() {
+        "Maximum call stack size exceeded" | "stack overflow" => Some(Limit::Stack),
+        "out of memory" => Some(Limit::Memory),
+        _ => None,
+    }
+}
+
+/// Returns the innermost of the user's lines in a list of call sites. It becomes the error's `stack`.
+fn line(calls: &Value<'_>) -> Result<Option<u32>, Error> {
+    for call in calls.as_array().into_iter().flat_map(rquickjs::Array::iter::<Object<'_>>) {
+        let call = call?;
+        let method = |name| call.get::<_, Function<'_>>(name);
+        let file: Option<String> = method("getFileName")?.call((This(call.clone()),))?;
+        if file.as_deref() == Some(FILE) {
+            return method("getLineNumber")?.call((This(call.clone()),));
+        }
+    }
+    Ok(None)
+}
+
+impl From<Error> for Fault {
+    fn from(error: Error) -> Self {
+        Self::Engine(error)
+    }
+}
+
+impl fmt::Display for Fault {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Limit(limit) => write!(f, "the function needs more than {limit}"),
+            Self::NoFunction => f.write_str("the source defines no function `resolve`"),
+            Self::Threw { message, line: None } => write!(f, "the function threw: {message}"),
+            Self::Threw { message, line: Some(line) } => {
+                write!(f, "the function threw in line {line}: {message}")
+            }
+            Self::NotJson(cause) => write!(f, "the result is not JSON: {cause}"),
+            Self::TooLarge { bytes_max } => write!(f, "the result exceeds {bytes_max} bytes"),
+            Self::Engine(error) => write!(f, "the engine failed: {error}"),
+        }
+    }
+}
