@@ -1,16 +1,17 @@
-//! The stored catalog holds a region's tables, members and collection horizon.
+//! The stored catalog holds a region's tables, functions, members and collection horizon.
 //!
 //! The encoder uses the lowest version that fits: 1 for tables alone, 2 with members, 3 with a horizon, 4
-//! with a recorded protocol, 5 with a horizon that has times.
+//! with a recorded protocol, 5 with a horizon that has times, 6 with functions.
 
 use tombolo_causality::ReplicaId;
 use tombolo_replication::{AgreedHorizon, Catalog, ExpiryTimes};
 
 use crate::definition::{TableV1, decode_table, encode_table};
 use crate::envelope::{append, decode_exact, strip_version, take};
+use crate::function::{FunctionV1, decode_function, encode_function};
 use crate::members::{MembersV1, MembersV2, decode_members_v2, encode_members_v2, fits_version_1};
 use crate::replica_table::{ReplicaLookup, ReplicaTable, WireDot};
-use crate::rules::{at_most, require};
+use crate::rules::{ascending, at_most, require};
 use crate::{DecodeError, EncodeError};
 
 const VERSION: u8 = 1;
@@ -22,6 +23,8 @@ const WITH_HORIZON: u8 = 3;
 const WITH_PROTOCOL: u8 = 4;
 /// The version that appends the times of the horizon to version 4.
 const WITH_TIMES: u8 = 5;
+/// The version that appends the functions to version 5.
+const WITH_FUNCTIONS: u8 = 6;
 const WHAT: &str = "catalog";
 
 /// The replicas, and the tables that refer to them.
@@ -42,13 +45,18 @@ pub fn encode_catalog(catalog: &Catalog) -> Result<Vec<u8>, EncodeError> {
     let members = catalog.members().map(|members| encode_members_v2(members, &mut replicas));
     let members = members.transpose()?;
     let horizon = catalog.collected().map(|collected| encode_horizon(collected, &mut replicas));
+    let functions =
+        catalog.functions().map(|it| Ok((replicas.dot(it.installed_by)?, encode_function(it)?)));
+    let functions = functions.collect::<Result<Vec<_>, EncodeError>>()?;
     let (horizon, tables) = (horizon.transpose()?, (replicas.into_replicas(), tables));
-    if let ExpiryTimes { announced_ms: announced_ms @ 1.., expired_ms } = catalog.expiry_times() {
-        let wire = (tables, members, horizon, catalog.protocol(), announced_ms, expired_ms);
-        return append(WHAT, vec![WITH_TIMES], &wire);
-    }
-    if needs_version_4(catalog) {
-        return append(WHAT, vec![WITH_PROTOCOL], &(tables, members, horizon, catalog.protocol()));
+    if let Some(version) = recent_version(catalog) {
+        let ExpiryTimes { announced_ms, expired_ms } = catalog.expiry_times();
+        let (out, v4) = (vec![version], (tables, members, horizon, catalog.protocol()));
+        return match version {
+            WITH_PROTOCOL => append(WHAT, out, &v4),
+            WITH_TIMES => append(WHAT, out, &(v4, announced_ms, expired_ms)),
+            _ => append(WHAT, out, &(v4, announced_ms, expired_ms, functions)),
+        };
     }
     match (members.map(|(version_1, ..)| version_1), horizon) {
         (None, None) => append(WHAT, vec![VERSION], &tables),
@@ -57,8 +65,16 @@ pub fn encode_catalog(catalog: &Catalog) -> Result<Vec<u8>, EncodeError> {
     }
 }
 
-fn needs_version_4(catalog: &Catalog) -> bool {
-    catalog.protocol() > 0 || catalog.members().is_some_and(|members| !fits_version_1(members))
+/// Returns the lowest version that holds `catalog`, if that is 4 or later.
+fn recent_version(catalog: &Catalog) -> Option<u8> {
+    if catalog.functions().len() > 0 {
+        return Some(WITH_FUNCTIONS);
+    }
+    if catalog.expiry_times().announced_ms > 0 {
+        return Some(WITH_TIMES);
+    }
+    let has_recent_members = catalog.members().is_some_and(|members| !fits_version_1(members));
+    (catalog.protocol() > 0 || has_recent_members).then_some(WITH_PROTOCOL)
 }
 
 fn encode_horizon(
@@ -72,7 +88,7 @@ fn encode_horizon(
 /// The inverse of [`encode_catalog`].
 pub fn decode_catalog(bytes: &[u8]) -> Result<Catalog, DecodeError> {
     let version = *bytes.first().ok_or(DecodeError::EndsEarly)?;
-    let known = if matches!(version, WITH_MEMBERS..=WITH_TIMES) { version } else { VERSION };
+    let known = if matches!(version, WITH_MEMBERS..=WITH_FUNCTIONS) { version } else { VERSION };
     let bytes = strip_version(WHAT, known, bytes)?;
     let ((replicas, tables), rest) = take::<TablesV1<'_>>(WHAT, bytes)?;
     let replicas = ReplicaLookup::new(&replicas)?;
@@ -95,6 +111,20 @@ pub fn decode_catalog(bytes: &[u8]) -> Result<Catalog, DecodeError> {
             times = ExpiryTimes { announced_ms, expired_ms };
             version_4
         }
+        WITH_FUNCTIONS => {
+            let (version_4, announced_ms, expired_ms, functions): (
+                _,
+                _,
+                _,
+                Vec<(WireDot, FunctionV1<'_>)>,
+            ) = decode_exact(WHAT, rest)?;
+            times = ExpiryTimes { announced_ms, expired_ms };
+            ascending("functions", functions.iter().map(|(_, (name, ..))| name))?;
+            for (installed_by, function) in functions {
+                catalog.install(decode_function(function, replicas.dot(installed_by)?)?);
+            }
+            version_4
+        }
         _ if rest.is_empty() => (None, None, 0),
         _ => return Err(DecodeError::Trailing { what: WHAT, bytes: rest.len() }),
     };
@@ -107,9 +137,11 @@ pub fn decode_catalog(bytes: &[u8]) -> Result<Catalog, DecodeError> {
         catalog.collect(AgreedHorizon { horizon, by, times });
     }
     catalog.upgrade(protocol);
-    let has_times = catalog.expiry_times().announced_ms > 0;
-    require(WHAT, has_times == (version == WITH_TIMES))?;
-    require(WHAT, has_times || needs_version_4(&catalog) == (version == WITH_PROTOCOL))?;
+    require(
+        WHAT,
+        catalog.expiry_times() == times && (times.announced_ms > 0 || times.expired_ms == 0),
+    )?;
+    require(WHAT, recent_version(&catalog) == Some(version).filter(|it| *it >= WITH_PROTOCOL))?;
     // A duplicate id would have overwritten another table.
     require(WHAT, catalog.len() == tables.len())?;
     Ok(catalog)

@@ -120,7 +120,8 @@ fn check(change: &Change) -> Result<(), FormatViolation> {
             require("cut", !horizon.is_empty() && times.expired_ms <= times.announced_ms)
         }
         Body::Upgrade(protocol) => require("protocol", *protocol >= Gate::FIRST_RECORDED),
-        Body::Drop(_) | Body::Alter { .. } | Body::Members(_) => Ok(()),
+        Body::Install(function) => require("function", function.installed_by == change.dot),
+        Body::Drop(_) | Body::DeleteFunction(_) | Body::Alter { .. } | Body::Members(_) => Ok(()),
         Body::Announce(items) => at_most("items of a change", items.len(), ITEMS_MAX),
         Body::Stub(tables) => at_most("tables of a stub", tables.len(), ITEMS_MAX),
     }

@@ -134,10 +134,13 @@ pub(crate) fn decode_consistency(name: &str) -> Result<Consistency, DecodeError>
 }
 
 /// Rejects a resolver of another data type, which would hide every write, and a schema that does not fit.
-fn check(
-    TableDefinition { shape, created_schema, .. }: &TableDefinition,
-) -> Result<(), FormatViolation> {
+fn check(table: &TableDefinition) -> Result<(), FormatViolation> {
+    let shape = &table.shape;
     require(WHAT, ResolverKind::for_type(shape.data_type).contains(&shape.resolver))?;
-    let mut schemas = created_schema.iter().chain([&shape.schema]);
-    require(WHAT, schemas.all(|schema| schema.check(shape).is_ok()))
+    // Only a move to `custom` changes a resolver, and that changes the schema too.
+    let has_moved = |from: ResolverKind| {
+        from.takes_function() && from != shape.resolver && shape.resolver == ResolverKind::Custom
+    };
+    require(WHAT, table.created_resolver.is_none_or(has_moved))?;
+    require(WHAT, [shape, &table.original()].iter().all(|it| it.schema.check(it).is_ok()))
 }

@@ -21,6 +21,7 @@ mod envelope;
 mod error;
 mod exceptions;
 mod frame;
+mod function;
 mod handshake;
 mod item_request;
 mod item_response;

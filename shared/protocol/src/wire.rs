@@ -33,6 +33,8 @@ pub(crate) mod body_kind {
     pub(crate) const MEMBERS_V2: u8 = 13;
     pub(crate) const COLLECT_EXPIRED: u8 = 14;
     pub(crate) const ANNOUNCE: u8 = 15;
+    pub(crate) const INSTALL: u8 = 16;
+    pub(crate) const DELETE_FUNCTION: u8 = 17;
     pub(crate) const TENTATIVE_ITEMS: u8 = 20;
 }
 

@@ -1,5 +1,7 @@
-//! The catalog holds the cluster's totally ordered metadata: tables, members, the collection horizon and the
-//! protocol that all regions read.
+//! The catalog holds the cluster's totally ordered metadata: tables, functions, members, the collection
+//! horizon and the protocol that all regions read.
+
+mod functions;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -13,12 +15,13 @@ use crate::{
     TableName,
 };
 
-/// The tables, the members and the collection horizon. Clones share the definitions.
+/// The tables, the functions, the members and the collection horizon. Clones share the definitions.
 #[derive(Clone, Debug, PartialEq, Eq, Default)]
 pub struct Catalog {
     by_id: BTreeMap<TableId, Arc<TableDefinition>>,
     /// A name has several ids if two incarnations defined it concurrently. The largest id wins.
     by_name: BTreeMap<TableName, BTreeSet<TableId>>,
+    functions: functions::Functions,
     members: Option<Arc<Membership>>,
     collected: Option<Arc<AgreedHorizon>>,
     protocol: u8,
@@ -79,14 +82,14 @@ impl Catalog {
         self.dots().any(|dot| dot.replica == replica)
     }
 
-    /// The changes that have defined or last altered a table, and added or removed a member.
+    /// The changes that have defined or last altered a table, installed a function, and added or removed a member.
     pub(crate) fn dots(&self) -> impl Iterator<Item = Dot> + '_ {
         let tables = self.iter().flat_map(|table| [Some(table.id.0), table.altered]);
         let members = self.members.iter().flat_map(|list| {
             let added = list.listed().iter().map(|member| member.since);
             added.chain(list.removed().iter().map(|removed| Some(removed.by)))
         });
-        tables.chain(members).flatten()
+        tables.chain(members).flatten().chain(self.functions().map(|it| it.installed_by))
     }
 
     /// Returns the latest agreed horizon and its change, or `None` before the first.
@@ -123,25 +126,22 @@ impl Catalog {
     /// The horizon is unchanged: it advances only when the streams that agreed on it are adopted.
     #[must_use]
     pub fn joined(&self, seen: &Streams, other: &Self, other_seen: &Streams) -> Self {
-        let has = |streams: &Streams, dot: &Dot| streams.get(&dot.replica).seq >= dot.seq;
-        let is_later = |theirs: &TableDefinition, ours: &TableDefinition| {
-            let (theirs, ours) = (theirs.last_changed_by(), ours.last_changed_by());
-            match (has(seen, &theirs), has(other_seen, &ours)) {
-                (false, true) => true,
-                (true, false) => false,
-                _ => theirs > ours,
-            }
-        };
         let mut joined = Self { collected: self.collected.clone(), ..Self::default() };
         joined.protocol = self.protocol.max(other.protocol);
+        joined.functions =
+            functions::joined((&self.functions, seen), (&other.functions, other_seen));
         let ids: BTreeSet<_> = self.by_id.keys().chain(other.by_id.keys()).collect();
         for id in ids {
             let winner = match (self.by_id.get(id), other.by_id.get(id)) {
                 (Some(ours), Some(theirs)) => {
-                    Some(if is_later(theirs, ours) { theirs } else { ours })
+                    let wins = is_later(
+                        (theirs.last_changed_by(), other_seen),
+                        (ours.last_changed_by(), seen),
+                    );
+                    Some(if wins { theirs } else { ours })
                 }
-                (Some(ours), None) => Some(ours).filter(|_| !has(other_seen, &id.0)),
-                (None, theirs) => theirs.filter(|_| !has(seen, &id.0)),
+                (Some(ours), None) => Some(ours).filter(|_| !has(other_seen, id.0)),
+                (None, theirs) => theirs.filter(|_| !has(seen, id.0)),
             };
             if let Some(table) = winner {
                 joined.define(TableDefinition::clone(table));
@@ -195,12 +195,14 @@ impl Catalog {
     pub fn redefine(&mut self, next: &TableDefinition) {
         if let Some(definition) = self.by_id.get_mut(&next.id) {
             let definition = Arc::make_mut(definition);
+            definition.shape.resolver = next.shape.resolver;
             definition.shape.strategy = next.shape.strategy;
             definition.shape.consistency = next.shape.consistency;
             definition.shape.schema = Arc::clone(&next.shape.schema);
             definition.reign = next.reign.clone();
             definition.created_with = next.created_with;
             definition.created_schema.clone_from(&next.created_schema);
+            definition.created_resolver = next.created_resolver;
             definition.altered = next.altered;
         }
     }
@@ -215,6 +217,19 @@ impl Catalog {
             }
         }
         true
+    }
+}
+
+fn has(streams: &Streams, dot: Dot) -> bool {
+    streams.get(&dot.replica).seq >= dot.seq
+}
+
+/// Returns true if their version wins over ours. Each comes with the changes that its side has seen.
+fn is_later((theirs, other_seen): (Dot, &Streams), (ours, seen): (Dot, &Streams)) -> bool {
+    match (has(seen, theirs), has(other_seen, ours)) {
+        (false, true) => true,
+        (true, false) => false,
+        _ => theirs > ours,
     }
 }
 

@@ -58,6 +58,10 @@ pub enum Body {
     Redefine(Box<TableDefinition>),
     /// Changes the reigns of several tables at once: their definitions after it.
     RedefineMany(Vec<TableDefinition>),
+    /// Installs a version of a function.
+    Install(Arc<crate::Function>),
+    /// Deletes a function.
+    DeleteFunction(crate::FunctionName),
     /// Changes the members: the list after it.
     Members(Box<Membership>),
     /// Advances the collection horizon to this vector, which every member has applied.

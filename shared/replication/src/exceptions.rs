@@ -19,7 +19,7 @@ pub enum QuarantineReason {
     /// The change refers to a write that its author had not seen, so its effect would depend on arrival
     /// order.
     Unseen,
-    /// The change defines a table beyond the table limit.
+    /// The change defines a table or a function beyond their limit.
     TooManyTables,
 }
 

@@ -6,6 +6,8 @@
 
 use tombolo_causality::Epoch;
 
+use tombolo_resolvers::ResolverKind;
+
 use crate::idempotency::RecordedBody;
 use crate::leader::TableOperation;
 use crate::request::Ttl;
@@ -90,8 +92,8 @@ impl Strategy {
 impl TableShape {
     /// Returns the first protocol that reads this shape. A quorum's preset does not count: it is optional.
     pub fn protocol_min(&self) -> u8 {
-        let strategy =
-            self.strategy.protocol_min().max(needs(4, *self.schema != Schema::default()));
+        let has_schema = *self.schema != Schema::default() || self.resolver == ResolverKind::Custom;
+        let strategy = self.strategy.protocol_min().max(needs(4, has_schema));
         strategy.max(self.data_type.protocol_min()).max(self.consistency.protocol_min())
     }
 }
@@ -166,6 +168,7 @@ impl Body {
             Self::Members(members) => members.protocol_min(),
             Self::Upgrade(_) => Gate::FIRST_RECORDED,
             Self::Announce(_) => 4,
+            Self::Install(_) | Self::DeleteFunction(_) => crate::Function::PROTOCOL_MIN,
             Self::Collect(_, times) => needs(Ttl::PROTOCOL_MIN, times.announced_ms > 0),
             Self::Drop(_) | Self::Stub(_) => 1,
         }

@@ -12,6 +12,7 @@ mod condition;
 mod decision;
 mod draft;
 mod expiry;
+mod functions;
 mod horizon;
 mod members;
 mod prepare;
@@ -36,6 +37,7 @@ pub use self::decision::{
     WriteCommand, WriteRefusal,
 };
 pub use self::draft::{CatalogCommand, Draft};
+pub use self::functions::{FunctionCommand, FunctionRefusal};
 pub use self::members::MemberDecision;
 pub use self::reigns::ReignStep;
 pub use self::state_join::{JoinScope, MergeAuthority, StateJoinError};

@@ -26,6 +26,7 @@ pub mod feed;
 #[cfg(test)]
 mod fixtures;
 pub mod fork;
+mod function;
 mod gate;
 mod history;
 pub mod idempotency;
@@ -59,6 +60,7 @@ pub use conflicts::{ConflictId, ConflictIdError, ConflictRecord, RecordedWrite, 
 pub use consistency::{Consistency, UnknownConsistency};
 pub use digest::{Digest, Digester};
 pub use exceptions::{Exceptions, QuarantineReason};
+pub use function::{Function, FunctionName, FunctionNameError};
 pub use gate::Gate;
 pub use history::{HistoryWrite, WriteEffect, history};
 pub use idempotency::IdempotencyRecord;

@@ -1,4 +1,5 @@
-//! A schema holds the optional parts of a table's definition: declared fields, a lifetime and indexes.
+//! A schema holds the optional parts of a table's definition: declared fields, a lifetime, indexes and a
+//! function.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -6,7 +7,7 @@ use tombolo_datatypes::{Fields, Pointer};
 use tombolo_resolvers::ResolverKind;
 
 use crate::request::Ttl;
-use crate::{TableName, TableShape};
+use crate::{FunctionName, TableName, TableShape};
 
 /// The most indexes of a table.
 const INDEXES_MAX: usize = 16;
@@ -24,6 +25,8 @@ pub struct Schema {
     pub ttl_ms: Option<u64>,
     /// The indexes, by name.
     pub indexes: BTreeMap<String, IndexDefinition>,
+    /// The function of a `custom` table. No other table has one.
+    pub function: Option<FunctionName>,
 }
 
 /// An index orders a table's items by some of their fields.
@@ -45,6 +48,12 @@ pub enum SchemaError {
         /// The resolver.
         resolver: ResolverKind,
     },
+    /// The table has only one of a function and the resolver `custom`.
+    #[error("`function` and the resolver `custom` must be given together")]
+    Function,
+    /// The table has a function and an index.
+    #[error("a `custom` table cannot have `indexes`; drop them, or use another resolver")]
+    IndexedFunction,
     /// The table has too many indexes.
     #[error("`indexes` cannot have more than {INDEXES_MAX} entries")]
     TooManyIndexes,
@@ -86,6 +95,12 @@ impl Schema {
         }
         if self.ttl_ms.is_some() && !shape.allows_expiry() {
             return Err(SchemaError::NoExpiry { resolver: shape.resolver });
+        }
+        if self.function.is_some() != (shape.resolver == ResolverKind::Custom) {
+            return Err(SchemaError::Function);
+        }
+        if self.function.is_some() && !self.indexes.is_empty() {
+            return Err(SchemaError::IndexedFunction);
         }
         if self.indexes.len() > INDEXES_MAX {
             return Err(SchemaError::TooManyIndexes);

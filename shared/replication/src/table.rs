@@ -54,13 +54,24 @@ pub struct TableDefinition {
     pub created_with: Option<(Strategy, Consistency)>,
     /// The schema that it was created with, once that has changed.
     pub created_schema: Option<Arc<Schema>>,
+    /// The resolver that it was created with, once it has moved to `custom`.
+    pub created_resolver: Option<ResolverKind>,
 }
 
 impl TableDefinition {
     /// A table as the change `id` defines it.
     pub fn new(id: TableId, name: TableName, shape: TableShape) -> Self {
         let reign = if shape.strategy.home().is_some() { Reign::first() } else { Reign::default() };
-        Self { id, name, shape, altered: None, reign, created_with: None, created_schema: None }
+        Self {
+            id,
+            name,
+            shape,
+            altered: None,
+            reign,
+            created_with: None,
+            created_schema: None,
+            created_resolver: None,
+        }
     }
 
     /// Returns the shape that the table was created with.
@@ -78,23 +89,29 @@ impl TableDefinition {
         let (strategy, consistency) =
             self.created_with.unwrap_or((strategy, self.shape.consistency));
         let schema = Arc::clone(self.created_schema.as_ref().unwrap_or(&self.shape.schema));
-        TableShape { strategy, consistency, schema, ..self.shape.clone() }
+        let resolver = self.created_resolver.unwrap_or(self.shape.resolver);
+        TableShape { resolver, strategy, consistency, schema, ..self.shape.clone() }
     }
 
-    /// Returns the shapes that repeat the first definition. An application that has altered the schema or
-    /// the group may name the new ones, and still the first home.
-    pub fn originals(&self) -> [TableShape; 4] {
+    /// Returns the shapes that repeat the first definition. An application that has altered the schema,
+    /// the function or the group may name the new ones, and still the first home.
+    pub fn originals(&self) -> [TableShape; 6] {
         let first = self.original();
         let grouped = first.strategy.leader_follower().map_or(first.strategy, |settings| {
             Strategy::LeaderFollower(LeaderFollower { group: self.group(), ..settings })
         });
         let with = |strategy, of: &TableShape| TableShape {
             strategy,
+            resolver: of.resolver,
             schema: Arc::clone(&of.schema),
             ..first.clone()
         };
         let (before, now) = (&first, &self.shape);
-        [first.clone(), with(first.strategy, now), with(grouped, before), with(grouped, now)]
+        let unmoved =
+            Schema { function: before.schema.function.clone(), ..Schema::clone(&now.schema) };
+        let unmoved = TableShape { schema: Arc::new(unmoved), ..first.clone() };
+        let strategies = [first.strategy, grouped];
+        core::array::from_fn(|at| with(strategies[at / 3], [before, now, &unmoved][at % 3]))
     }
 
     /// Returns true if a definition with `shape` is a repetition: of the table as it is, or as it was created.

@@ -25,6 +25,8 @@ pub enum ResolverKind {
     Max,
     /// The smallest value wins.
     Min,
+    /// All concurrent writes are kept, and the table's function combines them for readers.
+    Custom,
     /// All updates are combined.
     Merge,
     /// An element that is added and removed concurrently is present.
@@ -47,12 +49,13 @@ pub struct ResolverKindError {
 
 impl ResolverKind {
     /// All resolvers.
-    pub const ALL: [Self; 10] = [
+    pub const ALL: [Self; 11] = [
         Self::LastWriteWins,
         Self::FirstWriteWins,
         Self::Siblings,
         Self::Max,
         Self::Min,
+        Self::Custom,
         Self::Merge,
         Self::AddWins,
         Self::RemoveWins,
@@ -68,6 +71,7 @@ impl ResolverKind {
             Self::Siblings => "siblings",
             Self::Max => "max",
             Self::Min => "min",
+            Self::Custom => "custom",
             Self::Merge => "merge",
             Self::AddWins => "add_wins",
             Self::RemoveWins => "remove_wins",
@@ -86,6 +90,7 @@ impl ResolverKind {
             Self::Siblings => "All concurrent values are kept until a write replaces them.",
             Self::Max => "The largest value since the last deletion wins.",
             Self::Min => "The smallest value since the last deletion wins.",
+            Self::Custom => "The table's function combines concurrent writes into one value.",
             Self::Merge => "The changes of all regions are merged, and none is lost.",
             Self::AddWins => "An element that is added and removed concurrently stays.",
             Self::RemoveWins => "An element that is added and removed concurrently is removed.",
@@ -99,12 +104,27 @@ impl ResolverKind {
         matches!(self, Self::Max | Self::Min)
     }
 
+    /// True if all concurrent writes stay. A version in a condition then names the writes to replace.
+    pub fn keeps_siblings(self) -> bool {
+        matches!(self, Self::Siblings | Self::Custom)
+    }
+
+    /// True if a table in use can take a function. These resolvers all keep the same state for the same changes.
+    pub fn takes_function(self) -> bool {
+        matches!(self, Self::LastWriteWins | Self::Siblings | Self::Custom)
+    }
+
     /// Returns the resolvers of a data type, default first.
     pub fn for_type(data_type: DataType) -> &'static [Self] {
         match data_type {
-            DataType::Register => {
-                &[Self::LastWriteWins, Self::FirstWriteWins, Self::Siblings, Self::Max, Self::Min]
-            }
+            DataType::Register => &[
+                Self::LastWriteWins,
+                Self::FirstWriteWins,
+                Self::Siblings,
+                Self::Max,
+                Self::Min,
+                Self::Custom,
+            ],
             DataType::Counter | DataType::Document => &[Self::Merge],
             DataType::Set => &[Self::AddWins, Self::RemoveWins],
             DataType::Flag => &[Self::EnableWins, Self::DisableWins],
@@ -116,7 +136,7 @@ impl ResolverKind {
         match self {
             Self::LastWriteWins => &LastWriteWins,
             Self::FirstWriteWins => &FirstWriteWins,
-            Self::Siblings => &KeepSiblings,
+            Self::Siblings | Self::Custom => &KeepSiblings,
             Self::Max => &Extreme::Max,
             Self::Min => &Extreme::Min,
             Self::Merge | Self::AddWins | Self::EnableWins => &Merge { wins: Presence::Added },

@@ -33,6 +33,11 @@ pub trait Resolver: Debug + Sync {
     /// removed. These are dots of the root cell; the delta lists those of each leaf separately.
     fn replaces(&self, state: &ItemState) -> Vec<Dot>;
 
+    /// Extends the `delta` of a write to replace the settled writes that can no longer be reinstated.
+    fn supersede_settled(&self, state: &ItemState, delta: &mut Delta) {
+        settlement::supersede_covered(state, delta);
+    }
+
     /// Returns all conflicts, open and settled, in (stamp, dot) order within the item or each element.
     fn all_conflicts<'a>(&self, state: &'a ItemState) -> Vec<LostWrite<'a>>;
 
@@ -139,7 +144,7 @@ impl dyn Resolver + '_ {
             settlement::settle(self, state, author, &settlement, limits)?
         } else {
             let mut delta = self.write(state, author, state.respell(operation), terms, limits)?;
-            settlement::supersede_covered(state, &mut delta);
+            self.supersede_settled(state, &mut delta);
             delta
         };
         if let Some(document) = state.document() {

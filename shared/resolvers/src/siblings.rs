@@ -1,17 +1,33 @@
 //! All concurrent values stay visible until a write that has seen them replaces them.
 //!
 //! A deletion concurrent with a value is hidden, and the next write removes it.
+//!
+//! `custom` tables keep their state in the same way. No function runs here: it combines the [inputs](Siblings::inputs)
+//! for readers. Such a table may hold the settled writes of its time as `last_write_wins`. They are no inputs,
+//! and the next write removes them too.
 
 use tombolo_causality::Dot;
-use tombolo_datatypes::{Basis, ItemLimits, ItemState, JsonText, Operation, OperationError};
+use tombolo_datatypes::{Basis, Delta, ItemLimits, ItemState, JsonText, Operation, OperationError};
 
-use crate::{LostWrite, Resolver, Siblings, VisibleItem, VisibleValue};
+use crate::{LostWrite, Resolver, Siblings, VisibleItem, VisibleValue, WriteId};
 
 #[derive(Debug)]
 pub(crate) struct KeepSiblings;
 
 fn bytes(value: &JsonText) -> usize {
     value.as_str().len()
+}
+
+impl<'a> Siblings<'a> {
+    /// Returns the writes that a function combines, oldest first. A deletion has no value.
+    ///
+    /// Regions that have applied the same changes have the same inputs, unless all are deletions. Those may be
+    /// collected at any time, so no function may see them alone.
+    pub fn inputs(
+        state: &'a ItemState,
+    ) -> impl Iterator<Item = (Option<&'a JsonText>, WriteId)> + Clone {
+        state.register().into_iter().flat_map(|register| Self(register).writes())
+    }
 }
 
 impl Resolver for KeepSiblings {
@@ -30,6 +46,13 @@ impl Resolver for KeepSiblings {
 
     fn replaces(&self, state: &ItemState) -> Vec<Dot> {
         state.register().map(|register| register.live.dots(|_| true)).unwrap_or_default()
+    }
+
+    fn supersede_settled(&self, state: &ItemState, delta: &mut Delta) {
+        let all = state.register().into_iter().flat_map(|register| register.live.all());
+        for settled in all.filter(|write| !write.is_in_effect()) {
+            delta.supersede(None, settled.dot);
+        }
     }
 
     fn all_conflicts<'a>(&self, _: &'a ItemState) -> Vec<LostWrite<'a>> {

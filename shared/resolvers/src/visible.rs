@@ -104,7 +104,13 @@ impl<'a> Siblings<'a> {
 
     /// Returns the values with their changes, earliest first.
     pub fn values(self) -> impl Iterator<Item = (&'a JsonText, WriteId)> + Clone {
-        self.0.live.iter().filter_map(|write| Some((write.value.value.as_ref()?, write.written())))
+        self.writes().filter_map(|(value, written)| Some((value?, written)))
+    }
+
+    /// Returns the values and the deletions that are not settled, earliest first.
+    pub(crate) fn writes(self) -> impl Iterator<Item = (Option<&'a JsonText>, WriteId)> + Clone {
+        let open = self.0.live.outcomes().filter(|(_, outcome)| *outcome == Outcome::Open);
+        open.map(|(write, _)| (write.value.value.as_ref(), write.written()))
     }
 }
 

@@ -8,7 +8,6 @@ use std::time::Duration;
 use tombolo_causality::{ReplicaId, VersionVector};
 use tombolo_replication::read_router::Hop;
 use tombolo_replication::{Consistency, Strategy, TableDefinition};
-use tombolo_resolvers::ResolverKind;
 
 use super::call::Call;
 use super::forwarding::{ForwardOutcome, PeerReply};
@@ -47,7 +46,7 @@ impl<'a> Demand<'a> {
 
     /// Among siblings a version names what a write replaces. An unknown table may have siblings.
     pub(super) fn needs_version(table: Option<&TableDefinition>) -> bool {
-        table.is_none_or(|table| table.shape.resolver == ResolverKind::Siblings)
+        table.is_none_or(|table| table.shape.resolver.keeps_siblings())
     }
 }
 

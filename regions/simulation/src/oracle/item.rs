@@ -46,7 +46,7 @@ impl Item {
     pub(crate) fn new(data_type: DataType, resolver: ResolverKind) -> Self {
         let rule = match resolver {
             ResolverKind::FirstWriteWins => Rule::First,
-            ResolverKind::Siblings => Rule::All,
+            ResolverKind::Siblings | ResolverKind::Custom => Rule::All,
             ResolverKind::Max => Rule::Largest,
             ResolverKind::Min => Rule::Smallest,
             ResolverKind::AddWins | ResolverKind::EnableWins => Rule::Side(true),

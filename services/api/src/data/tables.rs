@@ -15,7 +15,9 @@ use tombolo_actors::{
 use tombolo_causality::{RegionId, Session};
 use tombolo_datatypes::JsonText;
 use tombolo_replication::leader::{Condition, TableCommand, TableOperation, WriteRefusal};
-use tombolo_replication::{Consistency, Strategy, TableDefinition, TableName, Takeover};
+use tombolo_replication::{
+    Consistency, FunctionName, Strategy, TableDefinition, TableName, Takeover,
+};
 use utoipa::ToSchema;
 
 use self::tag::RegionsTag;
@@ -38,6 +40,9 @@ struct Definition<'a> {
     id: String,
     r#type: &'a str,
     resolver: &'a str,
+    /// The function of a `custom` table.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    function: Option<&'a str>,
     strategy: StrategyBody,
     regions: &'a [&'a str],
     fields: FieldsBody,
@@ -92,6 +97,7 @@ impl<'a> Definition<'a> {
             id: table.id.to_string(),
             r#type: table.shape.data_type.name(),
             resolver: table.shape.resolver.name(),
+            function: schema.function.as_ref().map(FunctionName::as_str),
             strategy: StrategyBody::new(table.shape.strategy, regions.len()),
             epoch: table.shape.strategy.home().map(|_| table.reign.epoch),
             deposed: table.reign.deposed.iter().map(ToString::to_string).collect(),

@@ -16,8 +16,7 @@ pub(crate) struct DataTypeWords {
 }
 
 /// The data types and resolvers that the contract has and this release lacks.
-const PLANNED_RESOLVERS: [(&str, &str); 3] =
-    [("register", "custom"), ("bounded_counter", "merge"), ("text", "merge")];
+const PLANNED_RESOLVERS: [(&str, &str); 2] = [("bounded_counter", "merge"), ("text", "merge")];
 
 pub(crate) static DATA_TYPES: LazyLock<Vec<DataTypeWords>> = LazyLock::new(|| {
     let built = DataType::ALL.into_iter().flat_map(|data_type| {
@@ -99,15 +98,24 @@ pub(crate) const PROTOCOL_4_PARAMETERS: [&str; 4] = ["ttl_ms", "reverse", "keys_
 /// The parameters that select a call's data.
 pub(crate) const SELECTORS: [&str; 7] = ["key", "table", "state", "prefix", "from", "to", "equal"];
 
-pub(crate) const DEFINITION_MEMBERS: [&str; 8] =
-    ["type", "resolver", "strategy", "regions", "fields", "consistency", "ttl_ms", "indexes"];
+pub(crate) const DEFINITION_MEMBERS: [&str; 9] = [
+    "type",
+    "resolver",
+    "function",
+    "strategy",
+    "regions",
+    "fields",
+    "consistency",
+    "ttl_ms",
+    "indexes",
+];
 
-/// The immutable members of a table's definition.
+/// The immutable members of a table's definition. Only the move to `custom` changes `resolver`.
 pub(crate) const FIXED_MEMBERS: [&str; 4] = ["type", "resolver", "regions", "fields"];
 
 /// The members of a table's PATCH.
-pub(crate) const ALTERATION_MEMBERS: [&str; 5] =
-    ["strategy", "resolver_version", "consistency", "ttl_ms", "indexes"];
+pub(crate) const ALTERATION_MEMBERS: [&str; 7] =
+    ["strategy", "resolver", "function", "resolver_version", "consistency", "ttl_ms", "indexes"];
 
 /// The operations that the contract has and no data type of this release.
 const PLANNED_OPERATIONS: [&str; 2] = ["insert", "delete"];

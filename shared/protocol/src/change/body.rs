@@ -10,6 +10,7 @@ use crate::definition::{
     TableV1, decode_consistency, decode_definition, decode_table, encode_definition, encode_table,
 };
 use crate::envelope::{append, collect_exact, decode_exact};
+use crate::function::{decode_function, decode_function_name, encode_function};
 use crate::members::{
     decode_members, decode_members_v2, encode_members, encode_members_v2, fits_version_1,
 };
@@ -53,6 +54,12 @@ pub(super) fn encode(
             let wire = items.iter().map(|it| Ok((replicas.dot(it.table.0)?, it.key.as_str())));
             let wire = collect_exact::<_, EncodeError>(wire)?;
             (body_kind::ANNOUNCE, append("announcement", Vec::new(), &wire)?)
+        }
+        Body::Install(function) => {
+            (body_kind::INSTALL, append("function", Vec::new(), &encode_function(function)?)?)
+        }
+        Body::DeleteFunction(name) => {
+            (body_kind::DELETE_FUNCTION, append("function", Vec::new(), &name.as_str())?)
         }
         Body::Upgrade(protocol) => (body_kind::UPGRADE, vec![*protocol]),
         Body::Collect(horizon, times) if times.announced_ms > 0 => {
@@ -115,6 +122,12 @@ pub(super) fn decode(
                 Ok(ItemKey { table: TableId(replicas.dot(table)?), key: decode_key(key)? })
             });
             collect_exact(items).map(Body::Announce)
+        }
+        body_kind::INSTALL => {
+            decode_function(decode_exact("function", bytes)?, dot).map(Body::Install)
+        }
+        body_kind::DELETE_FUNCTION => {
+            decode_function_name(decode_exact("function", bytes)?).map(Body::DeleteFunction)
         }
         body_kind::UPGRADE => Ok(Body::Upgrade(decode_exact("protocol", bytes)?)),
         body_kind::COLLECT => {

@@ -9,6 +9,7 @@ use tombolo_datatypes::{Fields, Pointer};
 use tombolo_replication::{GroupName, IndexDefinition, Schema, Strategy, TableDefinition};
 
 use crate::DecodeError;
+use crate::function::decode_function_name;
 
 const MALFORMED: DecodeError = DecodeError::Malformed { what: "schema" };
 
@@ -19,6 +20,7 @@ pub(super) struct ExtensionV4 {
     created_with: Option<AlterableV4>,
     group: Option<String>,
     created_in: Option<String>,
+    created_resolver: Option<String>,
 }
 
 /// The parts of a schema that can change.
@@ -26,6 +28,7 @@ pub(super) struct ExtensionV4 {
 struct AlterableV4 {
     ttl_ms: Option<u64>,
     indexes: Vec<(String, Vec<String>)>,
+    function: Option<String>,
 }
 
 impl ExtensionV4 {
@@ -39,6 +42,7 @@ impl ExtensionV4 {
             created_with: table.created_schema.as_deref().map(AlterableV4::of),
             group: group(table.shape.strategy),
             created_in: table.created_with.and_then(|(strategy, _)| group(strategy)),
+            created_resolver: table.created_resolver.map(|it| it.name().to_owned()),
         }
     }
 
@@ -49,6 +53,8 @@ impl ExtensionV4 {
         let fields = fields.ok_or(MALFORMED)?;
         table.shape.schema = self.present.with(&fields)?;
         table.created_schema = self.created_with.as_ref().map(|it| it.with(&fields)).transpose()?;
+        let resolver = self.created_resolver.as_deref().map(str::parse);
+        table.created_resolver = resolver.transpose().map_err(|_| MALFORMED)?;
         let created = table.created_with.as_mut().map(|(strategy, _)| strategy);
         let strategies = [Some(&mut table.shape.strategy), created];
         for (strategy, group) in strategies.into_iter().zip([&self.group, &self.created_in]) {
@@ -65,7 +71,8 @@ impl AlterableV4 {
         let indexes = schema.indexes.iter().map(|(name, index)| {
             (name.clone(), index.fields.iter().map(|field| field.as_str().to_owned()).collect())
         });
-        Self { ttl_ms: schema.ttl_ms, indexes: indexes.collect() }
+        let function = schema.function.as_ref().map(ToString::to_string);
+        Self { ttl_ms: schema.ttl_ms, indexes: indexes.collect(), function }
     }
 
     fn with(&self, fields: &Fields) -> Result<Arc<Schema>, DecodeError> {
@@ -74,6 +81,7 @@ impl AlterableV4 {
             Some((name.clone(), IndexDefinition { fields: fields.collect::<Option<_>>()? }))
         });
         let indexes = indexes.collect::<Option<_>>().ok_or(MALFORMED)?;
-        Ok(Arc::new(Schema { fields: fields.clone(), ttl_ms: self.ttl_ms, indexes }))
+        let function = self.function.as_deref().map(decode_function_name).transpose()?;
+        Ok(Arc::new(Schema { fields: fields.clone(), ttl_ms: self.ttl_ms, indexes, function }))
     }
 }

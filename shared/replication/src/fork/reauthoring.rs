@@ -95,6 +95,8 @@ impl Reauthorer {
             | Body::Redefine(_)
             | Body::RedefineMany(_)
             | Body::Drop(_)
+            | Body::Install(_)
+            | Body::DeleteFunction(_)
             | Body::Alter { .. } => {
                 left_over.push(LeftOver::Table { dot });
                 Body::Stub(Vec::new())

@@ -148,6 +148,12 @@ impl Applier {
             }
             (None, Body::Drop(table)) => self.drop_table(table),
             (None, Body::Alter { table, consistency }) => self.alter(table, *consistency, dot),
+            (None, Body::Install(function)) => {
+                Arc::make_mut(&mut self.catalog).install(Arc::clone(function));
+            }
+            (None, Body::DeleteFunction(name)) => {
+                Arc::make_mut(&mut self.catalog).remove_function(name);
+            }
             (None, Body::Members(members)) => self.update_members(members),
             (None, Body::Collect(horizon, times)) => {
                 self.collect(AgreedHorizon { horizon: horizon.clone(), by: dot, times: *times });
@@ -183,12 +189,15 @@ impl Applier {
                 let is_full = self.catalog.len() >= Catalog::TABLES_MAX;
                 is_full.then_some(QuarantineReason::TooManyTables)
             }
+            Body::Install(function) => (!self.catalog.has_room_for(&function.name))
+                .then_some(QuarantineReason::TooManyTables),
             Body::Collect(horizon, _) => {
                 (!has_seen_all(change, horizon)).then_some(QuarantineReason::Unseen)
             }
             Body::Redefine(_)
             | Body::RedefineMany(_)
             | Body::Drop(_)
+            | Body::DeleteFunction(_)
             | Body::Alter { .. }
             | Body::Members(_)
             | Body::Upgrade(_)

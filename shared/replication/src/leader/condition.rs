@@ -22,7 +22,7 @@ pub(super) fn check(
         Some(Condition::Absent) if !existed => Ok(None),
         Some(Condition::Present) if existed => Ok(None),
         Some(Condition::Versions(versions))
-            if resolver == ResolverKind::Siblings && !versions.is_empty() =>
+            if resolver.keeps_siblings() && !versions.is_empty() =>
         {
             let mut replaced = VersionVector::new();
             for version in &versions {

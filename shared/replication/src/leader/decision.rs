@@ -82,8 +82,8 @@ pub enum Condition {
     Absent,
     /// The item has a visible value.
     Present,
-    /// The item has one of these versions. A `siblings` table accepts any version, and the write replaces the
-    /// values that it covers.
+    /// The item has one of these versions. A `siblings` or `custom` table accepts any version, and the write
+    /// replaces the values that it covers.
     Versions(Vec<VersionVector>),
 }
 
@@ -268,6 +268,9 @@ pub enum WriteRefusal {
     /// The call breaks a rule of the table's group.
     #[error(transparent)]
     Group(#[from] Box<crate::GroupRefusal>),
+    /// The call breaks a rule of functions.
+    #[error(transparent)]
+    Function(#[from] super::FunctionRefusal),
     /// The data type refuses the operation.
     #[error(transparent)]
     Operation(#[from] OperationError),

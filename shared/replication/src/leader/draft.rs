@@ -15,6 +15,8 @@ use crate::{Body, Catalog, Change, MemberCommand, Membership, RunningHash};
 pub enum CatalogCommand {
     /// A call on a table.
     Table(Box<TableCommand>),
+    /// A call on a function.
+    Function(super::FunctionCommand),
     /// Steps in the reigns of tables, each table at most once.
     Reigns(Vec<ReignStep>),
     /// A call on the members.
@@ -73,6 +75,10 @@ impl Leader {
                     }
                 }
             }
+            CatalogCommand::Function(command) => match scratch.draft_function(now_ms, command)? {
+                Draft::Change(change) => change,
+                unchanged @ Draft::Unchanged(_) => return Ok(unchanged),
+            },
             CatalogCommand::Reigns(steps) => match scratch.decide_reigns(now_ms, steps)? {
                 Some(change) => Box::new(change),
                 None => return Ok(Draft::Unchanged(None)),
@@ -129,7 +135,7 @@ impl Catalog {
         changes
     }
 
-    /// A digest of the tables, the members and the first member.
+    /// A digest of the tables, the functions, the members and the first member.
     pub fn digest(&self, members: &Membership) -> u64 {
         let first = members.sequencer().map(|region| region.to_string());
         let texts = first.into_iter().chain(self.dots().map(|dot| dot.to_string()));

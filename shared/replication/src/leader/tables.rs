@@ -106,6 +106,7 @@ impl Leader {
         // The group may refuse the table, so the dot is allocated afterwards.
         let id = TableId(Dot::new(self.replica, self.applied().get(&self.replica) + 1));
         let mut definition = TableDefinition::new(id, name.clone(), shape.clone());
+        self.catalog().check_function(&definition)?;
         self.catalog().adopt_reign(&mut definition)?;
         let written = self.allocate_dot(now_ms, None)?;
         let definition = self.in_recorded_protocol(definition);
@@ -149,6 +150,7 @@ impl Leader {
     ) -> Result<Option<Change>, WriteRefusal> {
         let present = self.catalog().by_name(name).ok_or(WriteRefusal::NoSuchTable)?;
         let tables = self.changed_by(present, change)?;
+        tables.iter().try_for_each(|next| self.catalog().check_function(next))?;
         self.redefine(now_ms, tables)
     }
 

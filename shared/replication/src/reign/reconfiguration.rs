@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use tombolo_causality::{RegionId, ReplicaId};
+use tombolo_resolvers::ResolverKind;
 
 use super::{Holder, Redundancy, Reign, ReignEnd, Takeover};
 use crate::leader::WriteRefusal;
@@ -17,7 +18,7 @@ pub enum Reconfiguration {
     Strategy(Strategy, Option<Consistency>),
     /// Sets the schema, and the strategy and the default consistency if they are named.
     Schema {
-        /// The schema. Its `fields` are the table's.
+        /// The schema. Its `fields` are the table's. A function moves the table to the resolver `custom`.
         schema: Arc<Schema>,
         /// The strategy.
         strategy: Option<Strategy>,
@@ -75,6 +76,10 @@ impl TableDefinition {
             }
             Reconfiguration::Schema { schema, strategy, consistency } => {
                 table.set_strategy(strategy.unwrap_or(self.shape.strategy), consistency)?;
+                if schema.function.is_some() && self.shape.resolver != ResolverKind::Custom {
+                    table.created_resolver = Some(self.shape.resolver);
+                    table.shape.resolver = ResolverKind::Custom;
+                }
                 if schema != self.shape.schema {
                     let before = core::mem::replace(&mut table.shape.schema, schema);
                     table.created_schema.get_or_insert(before);

@@ -3,7 +3,7 @@
 use tombolo_datatypes::OperationError;
 
 use super::RequestOutcome;
-use crate::leader::WriteRefusal;
+use crate::leader::{FunctionRefusal, WriteRefusal};
 
 macro_rules! error_codes {
     ($($variant:ident = $name:literal,)*) => {
@@ -54,6 +54,7 @@ error_codes! {
     NoSuchIndex = "no_such_index",
     NoSuchItem = "no_such_item",
     NoSuchMember = "no_such_member",
+    NoSuchResolver = "no_such_resolver",
     NoSuchTable = "no_such_table",
     NotAMember = "not_a_member",
     NotSettled = "not_settled",
@@ -62,6 +63,7 @@ error_codes! {
     PositionExpired = "position_expired",
     QuorumUnavailable = "quorum_unavailable",
     Refused = "refused",
+    ResolverInUse = "resolver_in_use",
     SettingsDiffer = "settings_differ",
     StaleReplica = "stale_replica",
     Starting = "starting",
@@ -74,6 +76,7 @@ error_codes! {
     TableExists = "table_exists",
     TooManyIdempotencyKeys = "too_many_idempotency_keys",
     TooManyMembers = "too_many_members",
+    TooManyResolvers = "too_many_resolvers",
     TooManySiblings = "too_many_siblings",
     TooManyTables = "too_many_tables",
     Unauthenticated = "unauthenticated",
@@ -131,6 +134,9 @@ impl From<&WriteRefusal> for ErrorCode {
         match refusal {
             R::NoSuchTable => Self::NoSuchTable,
             R::Group(_) | R::MixedTables { .. } => Self::StrategyMismatch,
+            R::Function(FunctionRefusal::Unknown(_)) => Self::NoSuchResolver,
+            R::Function(FunctionRefusal::InUse(_)) => Self::ResolverInUse,
+            R::Function(FunctionRefusal::TooMany) => Self::TooManyResolvers,
             R::NoHome => Self::StrongNeedsHome,
             R::TableExists => Self::TableExists,
             R::TooManyTables => Self::TooManyTables,

@@ -7,6 +7,7 @@ use tombolo_causality::RegionId;
 use tombolo_datatypes::JsonText;
 use tombolo_replication::leader::TableOperation;
 use tombolo_replication::{Reconfiguration, Strategy, TableShape};
+use tombolo_resolvers::ResolverKind;
 
 use super::schema::SchemaChange;
 use super::{
@@ -32,8 +33,10 @@ pub(crate) fn parse(
     let consistency = consistency_of(members)?;
     let schema = SchemaChange::read(members)?;
 
-    let fixed = vocabulary::FIXED_MEMBERS.iter().find(|name| members.contains_key(**name));
-    if let Some(name) = fixed {
+    let moves = members.get("resolver").is_some_and(|it| it == ResolverKind::Custom.name())
+        && present.is_none_or(|shape| shape.resolver.takes_function());
+    let is_fixed = |name: &str| members.contains_key(name) && !(moves && name == "resolver");
+    if let Some(name) = vocabulary::FIXED_MEMBERS.iter().find(|name| is_fixed(name)) {
         return Err(Problem::FixedMember { name });
     }
     let unknown = |name: &&String| !vocabulary::ALTERATION_MEMBERS.contains(&name.as_str());
@@ -53,9 +56,13 @@ pub(crate) fn parse(
     if consistency.is_some_and(|level| !level.fits(strategy.unwrap_or(current))) {
         return Err(Problem::StrongNeedsHome);
     }
-    if schema != SchemaChange::default() {
+    if moves || schema != SchemaChange::default() {
         // Without a table, the caller's condition fails before the schema matters.
-        let schema = present.map(|present| schema.applied_to(present)).transpose()?;
+        let schema = present.map(|present| {
+            let resolver = if moves { ResolverKind::Custom } else { present.resolver };
+            schema.applied_to(&TableShape { resolver, ..present.clone() })
+        });
+        let schema = schema.transpose()?;
         let schema = Arc::new(schema.unwrap_or_default());
         let change = Reconfiguration::Schema { schema, strategy, consistency };
         return Ok(TableOperation::Reconfigure(Box::new(change)));

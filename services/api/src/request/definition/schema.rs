@@ -1,13 +1,15 @@
-//! This module parses a table's `fields`, `ttl_ms` and `indexes`.
+//! This module parses a table's `fields`, `ttl_ms`, `indexes` and `function`.
 
 use std::collections::BTreeMap;
 
 use serde_json::{Map, Value};
 use tombolo_datatypes::{Fields, FieldsError, Pointer};
 use tombolo_replication::request::{ErrorCode, Ttl};
-use tombolo_replication::{IndexDefinition, Schema, SchemaError, TableName, TableShape};
+use tombolo_replication::{
+    FunctionName, IndexDefinition, Schema, SchemaError, TableName, TableShape,
+};
 
-use super::{bad, object_of};
+use super::{bad, object_of, text_of};
 use crate::problem::{Problem, excerpt};
 
 /// The data types whose values an index can order.
@@ -19,6 +21,7 @@ pub(super) struct SchemaChange {
     ttl: Ttl,
     /// The indexes to set. `None` drops one.
     indexes: Option<BTreeMap<String, Option<IndexDefinition>>>,
+    function: Option<FunctionName>,
 }
 
 impl SchemaChange {
@@ -33,7 +36,9 @@ impl SchemaChange {
             indexes.iter().map(|(name, it)| Ok((name.clone(), index(name, it)?))).collect()
         });
         let indexes: Option<Result<_, Problem>> = indexes;
-        Ok(Self { ttl, indexes: indexes.transpose()? })
+        let function = text_of(members, "function")?.map(FunctionName::new).transpose();
+        let function = function.map_err(|error| bad(format!("`function`: {error}")))?;
+        Ok(Self { ttl, indexes: indexes.transpose()?, function })
     }
 
     /// Returns the schema of `shape` after this change.
@@ -44,6 +49,7 @@ impl SchemaChange {
             Ttl::After(ms) => schema.ttl_ms = Some(ms),
             Ttl::Never => schema.ttl_ms = None,
         }
+        schema.function = self.function.clone().or(schema.function);
         for (name, index) in self.indexes.iter().flatten() {
             match index {
                 Some(index) => schema.indexes.insert(name.clone(), index.clone()),
@@ -97,10 +103,11 @@ impl From<SchemaError> for Problem {
     fn from(error: SchemaError) -> Self {
         let detail = error.to_string();
         match error {
-            SchemaError::Ttl | SchemaError::IndexName { .. } => bad(detail),
+            SchemaError::Ttl | SchemaError::IndexName { .. } | SchemaError::Function => bad(detail),
             SchemaError::NoExpiry { .. } => Problem::coded(ErrorCode::ExpiryUnsupported, detail),
             SchemaError::Wildcard { .. } => bad_pointer(detail),
             SchemaError::TooManyIndexes
+            | SchemaError::IndexedFunction
             | SchemaError::IndexFields { .. }
             | SchemaError::TooLarge { .. } => Self::SchemaMismatch { detail },
         }
