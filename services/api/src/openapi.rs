@@ -15,6 +15,7 @@ mod operators;
 pub(crate) mod pages;
 mod parameters;
 mod problems;
+mod resolvers;
 mod schemas;
 mod tables;
 
@@ -165,7 +166,7 @@ fn describe(operation: &OperationSpec, listener: ListenerKind) -> Operation {
     let common =
         problems::EVERY_CALL.iter().chain(contract).chain(operators).chain(access).chain(data);
     let codes = operation.problems.iter().copied().flatten().chain(common).copied();
-    for (status, meaning) in problems::by_status(codes) {
+    for (status, meaning) in problems::by_status(operation.class, codes) {
         described = described
             .response(status.to_string(), error_response(operation.verb, status, &meaning));
     }

@@ -131,6 +131,11 @@ pub(crate) enum Problem {
     /// A PATCH names an immutable member of a definition.
     #[error("a table's {name} cannot be changed")]
     FixedMember { name: &'static str },
+    /// The name or the source of a custom resolver is invalid.
+    #[error("{detail}")]
+    BadResolver { detail: String, line: Option<u32> },
+    #[error("resolver {name:?} not found; GET /v1/resolvers lists them")]
+    NoSuchResolver { name: String },
     /// A resolver of another data type.
     #[error("a {data_type} does not support resolver {resolver:?}; use one of {}", fitting.join(", "))]
     ResolverMismatch {

@@ -10,6 +10,7 @@ pub(crate) mod entries;
 pub(crate) mod forwarding;
 pub(crate) mod guarantees;
 pub(crate) mod idempotency;
+pub(crate) mod javascript;
 pub(crate) mod patch;
 pub(crate) mod preferences;
 pub(crate) mod query;
@@ -94,7 +95,7 @@ impl<'a> ApiRequest<'a> {
         }
     }
 
-    /// Decodes the name of the table, peer or member in the path.
+    /// Decodes the name of the table, resolver, peer or member in the path.
     pub(crate) fn name(&self) -> Result<Cow<'a, str>, Problem> {
         let (raw, what) =
             self.route.and_then(Route::name).ok_or(Problem::NoSuchRoute { escaped: None })?;

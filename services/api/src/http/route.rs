@@ -77,6 +77,10 @@ pub(crate) enum Route<'a> {
     Member {
         region: &'a str,
     },
+    Resolvers,
+    Resolver {
+        name: &'a str,
+    },
     Promotion,
     Failover,
     Settings,
@@ -243,6 +247,8 @@ impl<'a> Route<'a> {
             ("verifications", None, None, None) => Self::Verifications,
             ("tokens", None, None, None) => Self::Tokens,
             ("tokens", Some(id), None, None) => Self::Token { id },
+            ("resolvers", None, None, None) => Self::Resolvers,
+            ("resolvers", Some(name), None, None) => Self::Resolver { name },
             ("audit", None, None, None) => Self::Audit,
             ("members", None, None, None) => Self::Members,
             ("members", Some(region), None, None) => Self::Member { region },
@@ -261,6 +267,7 @@ impl<'a> Route<'a> {
             | Self::Indexes { table }
             | Self::Index { table, .. }
             | Self::Home { table } => Some((table, "table name")),
+            Self::Resolver { name } => Some((name, "resolver name")),
             Self::Link { peer, .. } => Some((peer, "peer name")),
             Self::Member { region } => Some((region, "member name")),
             _ => None,
@@ -284,6 +291,8 @@ impl<'a> Route<'a> {
             | Self::Changes
             | Self::Conflicts
             | Self::Conflict { .. }
+            | Self::Resolvers
+            | Self::Resolver { .. }
             | Self::Digests
             | Self::Verify
             | Self::Backups => true,
@@ -330,6 +339,7 @@ impl<'a> Route<'a> {
                 matches!(verb, Verb::Get | Verb::Post)
             }
             Self::Member { .. } | Self::Token { .. } => verb == Verb::Delete,
+            Self::Resolver { .. } => matches!(verb, Verb::Get | Verb::Put | Verb::Delete),
             _ => verb == Verb::Get,
         }
     }
@@ -351,6 +361,7 @@ impl<'a> Route<'a> {
                 "GET, HEAD, POST"
             }
             Self::Member { .. } | Self::Token { .. } => "DELETE",
+            Self::Resolver { .. } => "GET, HEAD, PUT, DELETE",
             _ => "GET, HEAD",
         }
     }

@@ -5,6 +5,7 @@
 use super::operations::{JSON, OperationSpec};
 use super::parameters::{Param, ParamLocation};
 use crate::http::route::{ListenerKind, RouteClass, Verb};
+use crate::request::javascript::JAVASCRIPT;
 
 /// Returns the shell commands that show `operation`, one a line.
 pub(super) fn curl(operation: &OperationSpec, listener: ListenerKind) -> String {
@@ -28,8 +29,14 @@ pub(super) fn curl(operation: &OperationSpec, listener: ListenerKind) -> String 
     if operation.class == RouteClass::Index {
         url.push_str("?equal=Oslo");
     }
-    let body = operation.body.and_then(|it| Some((*it.media.first()?, body(it.schema))));
+    let body = operation.body.and_then(|it| Some((*it.media.first()?, body_of(it.schema))));
     let call = command(operation.verb, &url, body);
+    if operation.class == RouteClass::Resolver && operation.verb != Verb::Put {
+        return format!(
+            "{}\n{call}",
+            command(Verb::Put, &url, Some((JAVASCRIPT, body_of("Text"))))
+        );
+    }
     let Some(definition) = definition else { return call };
     let define = command(Verb::Put, &format!("{base}/v1/tables/{table}"), Some((JSON, definition)));
     format!("{define}\n{call}")
@@ -55,6 +62,7 @@ fn value(parameter: &str, operation: &OperationSpec) -> &'static str {
         "key" => "alice",
         "id" if operation.class == RouteClass::Token => "TOKEN_ID",
         "id" => "CONFLICT_ID",
+        "name" if operation.class == RouteClass::Resolver => "oldest",
         "name" => "by_city",
         "peer" => "eu-west",
         "region" => "sa-east",
@@ -64,9 +72,10 @@ fn value(parameter: &str, operation: &OperationSpec) -> &'static str {
     }
 }
 
-fn body(schema: &str) -> &'static str {
+fn body_of(schema: &str) -> &'static str {
     match schema {
         "Value" => r#"{"name":"Alice"}"#,
+        "Text" => "function resolve(writes) { return writes.find(w => !w.deleted).value; }",
         "Operations" => r#"{"increment":1}"#,
         "Writes" => {
             r#"{"writes":[{"table":"users","key":"bob","put":{"name":"Bob"}},{"table":"users","key":"eve","put":{"name":"Eve"}}]}"#
@@ -88,7 +97,9 @@ fn command(verb: Verb, url: &str, body: Option<(&str, &str)>) -> String {
     let method = if verb == Verb::Get { String::new() } else { format!(" -X {}", verb.name()) };
     let body = match body {
         None => String::new(),
-        Some((JSON, text)) => format!(" -H 'Content-Type: {JSON}' -d '{text}'"),
+        Some((media @ (JSON | JAVASCRIPT), text)) => {
+            format!(" -H 'Content-Type: {media}' -d '{text}'")
+        }
         // Only the console takes another media type: a form, which is curl's default.
         Some(_) => " -d 'peer=eu-west'".to_owned(),
     };

@@ -65,6 +65,7 @@ pub(super) fn for_class(class: RouteClass) -> impl Iterator<Item = &'static Oper
     let applications = tables::OPERATIONS.iter().chain(items).chain(&conflicts::OPERATIONS);
     let all = applications
         .chain(&operators::OPERATIONS)
+        .chain(&super::resolvers::OPERATIONS)
         .chain(&access::OPERATIONS)
         .chain(&console::OPERATIONS);
     all.filter(move |operation| operation.class == class)

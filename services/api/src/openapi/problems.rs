@@ -17,6 +17,7 @@ use tombolo_replication::request::ErrorCode;
 use tombolo_storage::backup::BackupTargetError;
 
 use crate::http::percent::{Plus, decode};
+use crate::http::route::RouteClass;
 use crate::problem::{BadCredential, Limit, Problem, ProblemEntry};
 
 type Codes = &'static [&'static str];
@@ -65,6 +66,13 @@ pub(super) const JSON_BODY: Codes = &[
     "body_incomplete",
     "malformed_json",
 ];
+pub(super) const SOURCE_BODY: Codes = &[
+    "unsupported_media_type",
+    "value_too_large",
+    "body_timeout",
+    "body_incomplete",
+    "bad_resolver",
+];
 pub(super) const WRITE_ITEM: Codes = &[
     "claim_undecided",
     "strategy_mismatch",
@@ -112,6 +120,7 @@ pub(super) const DEFINE: Codes = &[
     "not_supported_yet",
     "unknown_member",
     "resolver_mismatch",
+    "no_such_resolver",
     "fields_mismatch",
     "schema_mismatch",
     "bad_pointer",
@@ -127,6 +136,7 @@ pub(super) const ALTER: Codes = &[
     "not_supported_yet",
     "unknown_member",
     "fixed_member",
+    "no_such_resolver",
     "schema_mismatch",
     "bad_pointer",
     "expiry_unsupported",
@@ -177,9 +187,15 @@ pub(super) const LINK_ACTION: &[Codes] =
     &[&["bad_path", "no_such_peer", "stopping", "storage_failed"]];
 
 /// Groups `codes` by status, and describes each status.
-pub(super) fn by_status(codes: impl Iterator<Item = &'static str>) -> BTreeMap<u16, String> {
+pub(super) fn by_status(
+    class: RouteClass,
+    codes: impl Iterator<Item = &'static str>,
+) -> BTreeMap<u16, String> {
     let mut grouped = BTreeMap::<u16, Vec<String>>::new();
-    let entries = entries();
+    let mut entries = entries();
+    // An unknown resolver is 404 in a path, and 422 in a table's definition.
+    let fits = |it: &ProblemEntry| (it.status == 404) == (class == RouteClass::Resolver);
+    entries.retain(|it| it.code != ErrorCode::NoSuchResolver.name() || fits(it));
     for code in codes {
         let Some(entry) = entries.iter().find(|entry| entry.code == code) else { continue };
         let words = grouped.entry(entry.status.as_u16()).or_default();
@@ -231,6 +247,8 @@ fn request_samples() -> Vec<Problem> {
         Problem::UnknownMember { name: String::new() },
         Problem::FixedMember { name: "none" },
         Problem::ResolverMismatch { data_type: "none", resolver: String::new(), fitting: &[] },
+        Problem::BadResolver { detail: String::new(), line: None },
+        Problem::NoSuchResolver { name: String::new() },
         Problem::FieldsMismatch { data_type: "none" },
         Problem::SchemaMismatch { detail: String::new() },
         Problem::RegionsMismatch { detail: String::new() },
@@ -274,6 +292,9 @@ fn item_samples() -> Vec<Problem> {
         ErrorCode::ExpiryUnsupported,
         ErrorCode::IndexBuilding,
         ErrorCode::NoSuchIndex,
+        ErrorCode::NoSuchResolver,
+        ErrorCode::ResolverInUse,
+        ErrorCode::TooManyResolvers,
         ErrorCode::BadPosition,
         ErrorCode::PositionExpired,
     ];

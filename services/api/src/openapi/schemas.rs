@@ -51,6 +51,9 @@ struct TableDefinition {
     /// The rule that picks the winner of concurrent writes. The default is the type's first resolver.
     #[schema(required = false, schema_with = resolver)]
     resolver: String,
+    /// The installed resolver that a `custom` table runs.
+    #[schema(required = false)]
+    function: String,
     #[schema(required = false)]
     strategy: Strategy,
     /// The regions that hold the table. The default is all of them.
@@ -73,6 +76,12 @@ struct TableDefinition {
 /// The changeable fields of a table's definition.
 #[derive(Serialize, ToSchema)]
 struct TableAlteration {
+    /// Only `custom`: it moves a `last_write_wins` or `siblings` table to `function`.
+    #[schema(required = false, schema_with = custom)]
+    resolver: String,
+    /// The installed resolver that a `custom` table runs.
+    #[schema(required = false)]
+    function: String,
     /// Omitted fields keep their values.
     #[schema(required = false)]
     strategy: Strategy,
@@ -142,6 +151,10 @@ fn resolver() -> Schema {
     parameters::words(ResolverKind::ALL.map(ResolverKind::name))
 }
 
+fn custom() -> Schema {
+    parameters::words([ResolverKind::Custom.name()])
+}
+
 fn mode() -> Schema {
     parameters::words(vocabulary::STRATEGY_MODES)
 }
@@ -191,6 +204,7 @@ pub(super) fn all() -> Vec<(String, RefOr<Schema>)> {
     add::<tokens::NewTokenBody>(&mut all);
     add::<tokens::TokensBody<'_>>(&mut all);
     add::<audit::AuditBody>(&mut all);
+    add::<crate::admin::resolvers::ResolversBody<'_>>(&mut all);
     add::<NewMember>(&mut all);
     add::<problem::ProblemBody<'_>>(&mut all);
     all

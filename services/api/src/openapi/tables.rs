@@ -117,7 +117,7 @@ pub(super) static OPERATIONS: [OperationSpec; 8] = [
         verb: Verb::Patch,
         id: "change_table",
         tag: "tables",
-        summary: "Change a table's strategy, default consistency, lifetime or indexes in all regions",
+        summary: "Change a table's strategy, default consistency, lifetime, indexes or function in all regions",
         parameters: &[&[&TABLE], &WRITE, &WRITE_CONDITIONS],
         body: Some(json_body("One or more fields to change.", "TableAlteration")),
         replies: &[ResponseSpec {

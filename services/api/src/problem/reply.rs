@@ -36,6 +36,9 @@ pub(crate) struct ProblemBody<'a> {
     /// The error's position in the body, in bytes.
     #[serde(skip_serializing_if = "Option::is_none")]
     offset: Option<usize>,
+    /// The error's line in a resolver's source, from 1.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    line: Option<u32>,
     /// The position of the refused entry in a call on several items, from 0.
     #[serde(skip_serializing_if = "Option::is_none")]
     index: Option<usize>,
@@ -84,6 +87,7 @@ impl Problem {
                 Self::Json(error) => Some(error.offset),
                 _ => None,
             },
+            line: if let Self::BadResolver { line, .. } = cause { *line } else { None },
             index,
             regions: (regions.or_else(|| self.members()))
                 .map(|all| all.iter().map(RegionId::as_str).collect()),

@@ -110,6 +110,10 @@ impl Problem {
             Self::ResolverMismatch { .. } => {
                 unfit("resolver_mismatch", "The table's type does not support the resolver")
             }
+            Self::BadResolver { .. } => unfit("bad_resolver", "Invalid resolver"),
+            Self::NoSuchResolver { .. } => {
+                ProblemEntry { status: S::NOT_FOUND, ..usual(ErrorCode::NoSuchResolver) }
+            }
             Self::FieldsMismatch { .. } => {
                 unfit("fields_mismatch", "The table's type does not support fields")
             }

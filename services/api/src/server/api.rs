@@ -32,6 +32,7 @@ use crate::admin::homes;
 use crate::admin::links;
 use crate::admin::members;
 use crate::admin::region;
+use crate::admin::resolvers;
 use crate::admin::settings;
 use crate::admin::tokens;
 use crate::admin::verify;
@@ -282,6 +283,12 @@ impl Api {
             Route::Members if is_read => Ok(members::list(cx)),
             Route::Members => Box::pin(members::add(cx, request)).await,
             Route::Member { .. } => Box::pin(members::remove(cx, request)).await,
+            Route::Resolvers => Ok(resolvers::list(cx)),
+            Route::Resolver { .. } if is_read => resolvers::get(cx, request),
+            Route::Resolver { .. } if verb == Verb::Put => {
+                Box::pin(resolvers::install(cx, request)).await
+            }
+            Route::Resolver { .. } => Box::pin(resolvers::delete(cx, request)).await,
             Route::Tokens if is_read => Ok(tokens::list(cx)),
             Route::Tokens => Box::pin(tokens::create(cx, request)).await,
             Route::Token { id } => Box::pin(tokens::revoke(cx, request, id)).await,

@@ -25,6 +25,8 @@ pub(crate) enum RouteClass {
     Live,
     Ready,
     Home,
+    Resolvers,
+    Resolver,
     Digests,
     Verify,
     Backups,
@@ -55,7 +57,7 @@ pub(crate) enum RouteClass {
 
 impl RouteClass {
     /// All classes, in the order of the documentation and of their discriminants.
-    pub(crate) const ALL: [Self; 47] = [
+    pub(crate) const ALL: [Self; 49] = [
         Self::Tables,
         Self::Table,
         Self::Item,
@@ -77,6 +79,8 @@ impl RouteClass {
         Self::Live,
         Self::Ready,
         Self::Home,
+        Self::Resolvers,
+        Self::Resolver,
         Self::Digests,
         Self::Verify,
         Self::Backups,
@@ -129,6 +133,8 @@ impl RouteClass {
             Self::Live => "/livez",
             Self::Ready => "/readyz",
             Self::Home => "/v1/tables/{table}/home",
+            Self::Resolvers => "/v1/resolvers",
+            Self::Resolver => "/v1/resolvers/{name}",
             Self::Digests => "/v1/digests",
             Self::Verify => "/v1/verify",
             Self::Backups => "/v1/backups",
@@ -197,6 +203,8 @@ impl RouteClass {
         match self {
             Self::Digests
             | Self::Home
+            | Self::Resolvers
+            | Self::Resolver
             | Self::Verify
             | Self::Backups
             | Self::Links
@@ -277,6 +285,8 @@ impl Route<'_> {
             Self::Live => RouteClass::Live,
             Self::Ready => RouteClass::Ready,
             Self::Home { .. } => RouteClass::Home,
+            Self::Resolvers => RouteClass::Resolvers,
+            Self::Resolver { .. } => RouteClass::Resolver,
             Self::Digests => RouteClass::Digests,
             Self::Verify => RouteClass::Verify,
             Self::Backups => RouteClass::Backups,

@@ -66,7 +66,9 @@ impl RouteClass {
             | Self::Promotion
             | Self::Failover => Rule::Cluster(Scope::Operate),
             Self::Members | Self::Member => either(Rule::State, administer),
-            Self::Tokens | Self::Token | Self::Audit => administer,
+            Self::Resolvers | Self::Resolver | Self::Tokens | Self::Token | Self::Audit => {
+                administer
+            }
         }
     }
 

@@ -36,7 +36,9 @@ fn only_the_type_is_needed() {
 fn every_resolver_that_is_built_can_be_asked_for() {
     for data_type in DataType::ALL {
         for resolver in ResolverKind::for_type(data_type) {
-            let text = format!(r#"{{"type":"{data_type}","resolver":"{resolver}"}}"#);
+            let function =
+                if *resolver == ResolverKind::Custom { r#","function":"f""# } else { "" };
+            let text = format!(r#"{{"type":"{data_type}","resolver":"{resolver}"{function}}}"#);
             let shape = parsed(&text).unwrap();
             assert_eq!((shape.data_type, shape.resolver), (data_type, *resolver));
         }
@@ -93,7 +95,6 @@ fn unbuilt_features_are_not_supported_yet() {
     for text in [
         r#"{"type":"text"}"#,
         r#"{"type":"bounded_counter"}"#,
-        r#"{"type":"register","resolver":"custom"}"#,
         r#"{"type":"register","regions":["us-east"]}"#,
     ] {
         assert_eq!(code(text), "not_supported_yet", "{text}");

@@ -1,0 +1,106 @@
+//! These handlers install, read, list and delete the functions of `custom` tables.
+
+use actix_web::HttpResponse;
+use actix_web::http::{StatusCode, header};
+use serde::Serialize;
+use tombolo_actors::{SubmitError, TableError};
+use tombolo_replication::leader::{FunctionRefusal, WriteRefusal};
+use tombolo_replication::{Catalog, Function, FunctionName, TableName};
+use utoipa::ToSchema;
+
+use crate::problem::{Problem, excerpt};
+use crate::request::ApiRequest;
+use crate::request::context::ApiContext;
+
+/// The latest version of a custom resolver.
+#[derive(Serialize, ToSchema)]
+#[schema(as = Resolver)]
+struct ResolverBody<'a> {
+    name: &'a str,
+    /// It starts at 1, and rises with each new source.
+    version: u64,
+    /// The JavaScript. A list leaves it out.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    source: Option<&'a str>,
+    /// The tables that use it.
+    tables: Vec<&'a str>,
+}
+
+/// All custom resolvers, by name.
+#[derive(Serialize, ToSchema)]
+#[schema(as = Resolvers)]
+pub(crate) struct ResolversBody<'a> {
+    resolvers: Vec<ResolverBody<'a>>,
+}
+
+impl<'a> ResolverBody<'a> {
+    fn new(catalog: &'a Catalog, function: &'a Function) -> Self {
+        Self {
+            name: function.name.as_str(),
+            version: function.version,
+            source: Some(&function.source),
+            tables: catalog.users_of(&function.name).map(TableName::as_str).collect(),
+        }
+    }
+}
+
+/// Answers `GET /v1/resolvers`.
+pub(crate) fn list(cx: &ApiContext) -> HttpResponse {
+    let view = cx.region.view();
+    let all = view.catalog().functions().map(|it| ResolverBody::new(view.catalog(), it));
+    let resolvers = all.map(|it| ResolverBody { source: None, ..it }).collect();
+    cx.responses.serialize(StatusCode::OK, &ResolversBody { resolvers })
+}
+
+/// Answers `GET /v1/resolvers/{name}`.
+pub(crate) fn get(cx: &ApiContext, request: &ApiRequest<'_>) -> Result<HttpResponse, Problem> {
+    let (view, name) = (cx.region.view(), request.name()?);
+    let function = view.catalog().function(&name).ok_or_else(|| unknown(&name))?;
+    Ok(cx.responses.serialize(StatusCode::OK, &ResolverBody::new(view.catalog(), function)))
+}
+
+/// Answers `PUT /v1/resolvers/{name}`.
+pub(crate) async fn install(
+    cx: &ApiContext,
+    request: &mut ApiRequest<'_>,
+) -> Result<HttpResponse, Problem> {
+    refuse_conditions(request)?;
+    let name = FunctionName::new(&request.name()?);
+    let name =
+        name.map_err(|error| Problem::BadResolver { detail: error.to_string(), line: None })?;
+    let source = request.javascript(cx).await?;
+    let (function, is_new) = cx.region.install_function(name, source).await?;
+    request.note("version", &function.version.to_string());
+    let status = if is_new { StatusCode::CREATED } else { StatusCode::OK };
+    Ok(cx.responses.serialize(status, &ResolverBody::new(cx.region.view().catalog(), &function)))
+}
+
+/// Answers `DELETE /v1/resolvers/{name}`.
+pub(crate) async fn delete(
+    cx: &ApiContext,
+    request: &ApiRequest<'_>,
+) -> Result<HttpResponse, Problem> {
+    refuse_conditions(request)?;
+    let text = request.name()?;
+    let name = FunctionName::new(&text).map_err(|_| unknown(&text))?;
+    match cx.region.delete_function(name).await {
+        Ok(()) => Ok(cx.responses.no_content()),
+        Err(TableError::Submit(SubmitError::Refused(WriteRefusal::Function(
+            FunctionRefusal::Unknown(_),
+        )))) => Err(unknown(&text)),
+        Err(error) => Err(error.into()),
+    }
+}
+
+fn unknown(name: &str) -> Problem {
+    Problem::NoSuchResolver { name: excerpt(name) }
+}
+
+/// A client that sends a condition relies on it, so none is ignored.
+fn refuse_conditions(request: &ApiRequest<'_>) -> Result<(), Problem> {
+    let conditions = [header::IF_MATCH, header::IF_NONE_MATCH];
+    if conditions.iter().any(|name| request.headers.contains_key(name)) {
+        return Err(Problem::NotSupportedYet { what: "a condition on a resolver".to_owned() });
+    }
+    Ok(())
+}

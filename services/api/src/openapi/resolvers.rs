@@ -1,0 +1,71 @@
+//! This module describes the calls on custom resolvers.
+
+use super::operations::{BodySpec, OperationSpec, ResponseSpec, json, read};
+use super::parameters::RESOLVER;
+use super::problems::{SOURCE_BODY, TABLE_CHANGE};
+use crate::http::route::{RouteClass, Verb};
+use crate::request::javascript::JAVASCRIPT;
+
+pub(super) const SOURCE: BodySpec = BodySpec {
+    meaning: "JavaScript that defines `function resolve(writes)`.",
+    media: &[JAVASCRIPT],
+    schema: "Text",
+};
+
+const CHANGE: &[&str] = &["bad_path", "not_supported_yet", "upgrade_needed"];
+
+pub(super) static OPERATIONS: [OperationSpec; 4] = [
+    read(
+        RouteClass::Resolvers,
+        "list_resolvers",
+        "conflicts",
+        "List the custom resolvers by name",
+        &[json(200, "The resolvers, without their sources.", "Resolvers")],
+        &[],
+    ),
+    OperationSpec {
+        parameters: &[&[&RESOLVER]],
+        ..read(
+            RouteClass::Resolver,
+            "get_resolver",
+            "conflicts",
+            "Get a custom resolver with its source",
+            &[json(200, "The latest version.", "Resolver")],
+            &[&["bad_path", "no_such_resolver"]],
+        )
+    },
+    OperationSpec {
+        class: RouteClass::Resolver,
+        verb: Verb::Put,
+        id: "install_resolver",
+        tag: "conflicts",
+        summary: "Install a custom resolver, or its next version, in all regions",
+        parameters: &[&[&RESOLVER]],
+        body: Some(SOURCE),
+        replies: &[
+            json(
+                200,
+                "Every region has this source. An equal source keeps its version.",
+                "Resolver",
+            ),
+            json(201, "The resolver is created in every region.", "Resolver"),
+        ],
+        problems: &[CHANGE, SOURCE_BODY, TABLE_CHANGE, &["too_many_resolvers"]],
+    },
+    OperationSpec {
+        class: RouteClass::Resolver,
+        verb: Verb::Delete,
+        id: "delete_resolver",
+        tag: "conflicts",
+        summary: "Delete a custom resolver that no table uses",
+        parameters: &[&[&RESOLVER]],
+        body: None,
+        replies: &[ResponseSpec {
+            status: 204,
+            meaning: "Every region has deleted it.",
+            body: None,
+            headers: &[],
+        }],
+        problems: &[CHANGE, TABLE_CHANGE, &["no_such_resolver", "resolver_in_use"]],
+    },
+];
