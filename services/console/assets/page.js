@@ -67,6 +67,15 @@ function keepWordsWhole(root) {
   }
 }
 
+// An editor has no line numbers, so the line of a syntax error is selected.
+function selectFaultyLine(editor) {
+  const lines = editor.value.split("\n");
+  const before = lines.slice(0, editor.dataset.line - 1);
+  const start = before.reduce((length, line) => length + line.length + 1, 0);
+  editor.setSelectionRange(start, start + (lines[before.length]?.length ?? 0));
+  editor.focus();
+}
+
 // Finishes HTML that came from the server.
 function decorate(root) {
   showTimes(root);
@@ -134,6 +143,7 @@ onReady(() => {
   }
   // On a narrow screen the navigation is one scrolling row.
   byId("nav").scrollLeft = (byId("nav").querySelector("[aria-current]")?.offsetLeft ?? 0) - 120;
+  document.querySelectorAll("textarea[data-line]").forEach(selectFaultyLine);
   decorate(document);
   setInterval(() => showTimes(document), 1000);
 });

@@ -3,8 +3,8 @@
 use std::fmt;
 
 /// Commands that need `--admin-url`. The others take the admin listener as their `--url`.
-const ADMIN_COMMANDS: [&str; 7] =
-    ["audit", "failover", "links", "members", "settings", "tokens", "verify"];
+const ADMIN_COMMANDS: [&str; 8] =
+    ["audit", "failover", "links", "members", "resolvers", "settings", "tokens", "verify"];
 
 /// A `tombolo` command. Its `Display` is safe to paste, whatever the arguments hold.
 #[derive(Clone, Debug)]

@@ -1,4 +1,4 @@
-//! The pages about stored data: tables, items, conflicts, changes, failover and convergence.
+//! The pages about stored data: tables, items, conflicts, resolvers, changes, failover and convergence.
 //!
 //! A page reads only this region's copy. Fragments that the page loads later ask peers and walk data.
 
@@ -7,13 +7,15 @@ pub(crate) mod choice;
 mod condition;
 mod conflicts;
 mod convergence;
-mod difference;
+pub(crate) mod difference;
 mod failover;
 mod items;
 mod json;
-mod key;
+pub(crate) mod key;
 mod model;
 pub(crate) mod paging;
+pub(crate) mod rehearsal;
+mod resolvers;
 mod tables;
 #[cfg(test)]
 mod tests;
@@ -57,6 +59,11 @@ pub(crate) async fn route(cx: &Context, method: Method, path: &str) -> Option<Pa
         (Get, "conflicts") => conflicts::list(cx).await,
         (_, "conflicts/review") => conflicts::review::show(cx).await,
         (Post, "conflicts/settle") => conflicts::settle::run(cx).await,
+        (Get, "resolvers") => resolvers::list(cx).await,
+        (Get, "resolvers/edit") => resolvers::editor::show(cx).await,
+        (Post, "resolvers/edit") => resolvers::editor::submit(cx).await,
+        (Get, "resolvers/delete") => resolvers::delete_form(cx).await,
+        (Post, "resolvers/delete") => resolvers::delete(cx).await,
         (Get, "failover") => failover::show(cx).await,
         (Post, "failover") => failover::run(cx).await,
         (Get, "failover/stranded") => fragment(failover::stranded(cx).await),

@@ -40,6 +40,8 @@ pub(crate) struct Problem {
     /// `not_applied`, `applied_locally` or `unknown`.
     #[serde(default)]
     pub(crate) outcome: String,
+    /// The line of a syntax error in a function, from 1.
+    pub(crate) line: Option<usize>,
 }
 
 impl Problem {

@@ -15,6 +15,7 @@ pub(crate) enum NavSection {
     Tables,
     Items,
     Conflicts,
+    Resolvers,
     Changes,
     Failover,
     Convergence,
@@ -26,7 +27,16 @@ pub(crate) enum NavSection {
 
 const NAVIGATION: [(&str, &[NavSection]); 4] = [
     ("Monitor", &[NavSection::Overview, NavSection::Map, NavSection::Links, NavSection::Latency]),
-    ("Data", &[NavSection::Tables, NavSection::Items, NavSection::Conflicts, NavSection::Changes]),
+    (
+        "Data",
+        &[
+            NavSection::Tables,
+            NavSection::Items,
+            NavSection::Conflicts,
+            NavSection::Resolvers,
+            NavSection::Changes,
+        ],
+    ),
     (
         "Cluster",
         &[NavSection::Failover, NavSection::Convergence, NavSection::Members, NavSection::Settings],
@@ -60,7 +70,7 @@ impl NavSection {
             Self::Tables => true,
             Self::Items => cx.may_read_items() || cx.may_write_items(),
             Self::Conflicts | Self::Changes => cx.may_read_items(),
-            Self::Tokens | Self::Audit => cx.may_administer_cluster(),
+            Self::Resolvers | Self::Tokens | Self::Audit => cx.may_administer_cluster(),
         }
     }
 
@@ -73,6 +83,7 @@ impl NavSection {
             Self::Tables => "Tables",
             Self::Items => "Items",
             Self::Conflicts => "Conflicts",
+            Self::Resolvers => "Resolvers",
             Self::Changes => "Changes",
             Self::Failover => "Failover",
             Self::Convergence => "Convergence",

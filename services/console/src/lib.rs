@@ -30,4 +30,6 @@ mod view;
 
 pub use backend::{AdminCall, AdminReply, Backend};
 pub use console::{Access, Console};
+pub use data::difference::{Difference, FieldDifference};
+pub use data::rehearsal::{Rehearsal, RehearsedItem};
 pub use http::{Request, Response, ResponseBody};

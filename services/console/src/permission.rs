@@ -35,7 +35,7 @@ impl Context {
         self.grant().check(Scope::Operate, table, "").is_ok()
     }
 
-    /// Changes of members, tokens and the audit log.
+    /// Changes of members, resolvers, tokens and the audit log.
     pub(crate) fn may_administer_cluster(&self) -> bool {
         self.grant().check_unconfined(Scope::Administer).is_ok()
     }

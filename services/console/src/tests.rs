@@ -3,8 +3,10 @@
 mod alarms;
 mod changes;
 mod documents;
+mod floors;
 mod pages;
 mod permissions;
+mod resolvers;
 mod routing;
 mod security;
 mod sessions;
@@ -113,6 +115,13 @@ impl Mock {
         let calls = self.calls.lock().unwrap();
         let changes = calls.iter().filter(|call| call.method != "GET");
         changes.map(|call| format!("{} {}", call.method, call.target)).collect()
+    }
+
+    /// The body of every call but `GET`.
+    fn bodies(&self) -> Vec<String> {
+        let calls = self.calls.lock().unwrap();
+        let changes = calls.iter().filter(|call| call.method != "GET");
+        changes.map(|call| String::from_utf8_lossy(&call.body).into_owned()).collect()
     }
 }
 

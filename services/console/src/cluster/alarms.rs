@@ -2,6 +2,7 @@
 //!
 //! Alarms are derived from the present status on every rendering. Nothing is stored.
 
+mod items;
 mod link;
 mod security;
 
@@ -63,6 +64,7 @@ pub(super) fn all(
             report.region.iter().flat_map(|it| security::alarms(&report.name, &it.security)),
         );
     }
+    alarms.extend(items::alarms(cx, status));
     alarms.extend(of_agreement(cx, agreement));
     alarms.extend(of_copies(tables, status.reports.len()));
     alarms.extend(of_clocks(status));

@@ -20,6 +20,36 @@ pub(crate) struct Region {
     /// Earlier releases lack it.
     #[serde(default)]
     pub(super) security: Security,
+    #[serde(default)]
+    pub(super) deficits: Deficits,
+    #[serde(default)]
+    pub(super) resolver_failures: Vec<ResolverFailure>,
+}
+
+/// The bounded counters that are below their floor.
+#[derive(Debug, Default, Deserialize)]
+pub(super) struct Deficits {
+    pub(super) count: u64,
+    /// The first of them that the viewer may read.
+    pub(super) items: Vec<Deficit>,
+}
+
+#[derive(Debug, Deserialize)]
+pub(super) struct Deficit {
+    pub(super) table: String,
+    pub(super) key: String,
+    pub(super) amount: u64,
+}
+
+/// An item for which a custom resolver's function failed.
+#[derive(Debug, Deserialize)]
+pub(super) struct ResolverFailure {
+    pub(super) table: String,
+    pub(super) function: String,
+    pub(super) version: u64,
+    /// Key and error are missing if the viewer may not read the item.
+    pub(super) key: Option<String>,
+    pub(super) error: Option<String>,
 }
 
 #[derive(Debug, Default, Deserialize)]

@@ -12,21 +12,24 @@ const LEVELS: usize = 8;
 /// The equal characters that stay in front of a difference in a long value.
 const CONTEXT_CHARS: usize = 40;
 
+/// The fields in which two values differ.
 #[derive(Debug, Default)]
-pub(super) struct Difference {
+pub struct Difference {
     /// The first fields that differ.
-    pub(super) fields: Vec<FieldDifference>,
+    pub fields: Vec<FieldDifference>,
     /// The number of further fields that differ.
-    pub(super) more: u64,
+    pub more: u64,
 }
 
 /// Excerpts of both sides of a field. A side that lacks the field has none.
 #[derive(Debug)]
-pub(super) struct FieldDifference {
+pub struct FieldDifference {
     /// A JSON pointer (RFC 6901); empty for the whole value.
-    pub(super) path: String,
-    pub(super) left: Option<String>,
-    pub(super) right: Option<String>,
+    pub path: String,
+    /// The field in the first value.
+    pub left: Option<String>,
+    /// The field in the second value.
+    pub right: Option<String>,
 }
 
 impl Difference {

@@ -6,7 +6,7 @@
 use crate::url::with_query;
 
 /// The key as a page shows it. [`typed`] reads it back.
-pub(super) fn shown(key: &str) -> String {
+pub(crate) fn shown(key: &str) -> String {
     if key.trim() == key && !key.starts_with('"') && !key.chars().any(is_invisible) {
         return key.to_owned();
     }
@@ -22,7 +22,7 @@ pub(super) fn typed(text: &str) -> String {
 }
 
 /// The link to an item's page.
-pub(super) fn link(table: &str, key: &str) -> String {
+pub(crate) fn link(table: &str, key: &str) -> String {
     with_query("items/item", &[("table", table), ("key", key)])
 }
 

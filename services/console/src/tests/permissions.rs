@@ -20,6 +20,7 @@ fn cluster(grant: &Grant) -> Arc<Mock> {
         "resolver": "last_write_wins", "reason": "concurrent", "kept": side, "lost": side,
     });
     let home = json!({"home": OWN, "epoch": 1, "state": "", "deposed": [], "stranded": []});
+    let function = json!({"name": "f", "version": 1, "source": "", "tables": []});
     let mut resources = json!({
         "conflicts": {"conflicts": [conflict]},
         "verifications": {"running": false, "verifications": []},
@@ -27,6 +28,8 @@ fn cluster(grant: &Grant) -> Arc<Mock> {
         "changes": {"changes": [], "next": "p"},
         "audit": {"entries": [], "unreachable": []},
         "tables/accounts/home": home,
+        "resolvers": {"resolvers": [function]},
+        "resolvers/f": function,
     });
     for table in ["accounts", "users"] {
         resources[format!("tables/{table}/items")] = json!({"items": [item]});
@@ -43,6 +46,11 @@ fn cluster(grant: &Grant) -> Arc<Mock> {
             mock.edit(region, name, |it| *it = body.clone());
         }
     }
+    mock.edit(OWN, "region", |it| {
+        it["deficits"] =
+            json!({"count": 1, "items": [{"table": "users", "key": "k", "amount": 1}]});
+        it["resolver_failures"] = json!([{"table": "accounts", "function": "f", "version": 1}]);
+    });
     mock.set_link(OWN, "eu-west", "paused", "paused here");
     mock.set_link(OWN, "ap-southeast", "down", "silence");
     mock.edit(OWN, "members", |it| it["agreement"]["silent"] = json!(["ap-southeast"]));
@@ -71,7 +79,7 @@ fn allows_action(grant: &Grant, link: &str) -> bool {
     match link.split_once('/') {
         Some(("links", _) | ("convergence", "verify")) => has(Operate),
         Some(("members", "promote")) => grant.check_unconfined(Operate).is_ok(),
-        Some(("members" | "tokens", _)) => grant.check_unconfined(Administer).is_ok(),
+        Some(("members" | "resolvers" | "tokens", _)) => grant.check_unconfined(Administer).is_ok(),
         Some(("tables", _)) => has(Administer) && grant.key_prefix.is_empty(),
         Some(("items", rest))
             if ["new", "delete", "transaction"].iter().any(|it| rest.starts_with(it)) =>
@@ -131,7 +139,7 @@ fn each_scope_is_offered_only_what_it_may_do() {
                 Write => "tables items",
                 Monitor => &CLUSTER.replace(" items conflicts changes", ""),
                 Operate => "map links tables failover convergence members",
-                Administer => &format!("{CLUSTER} tokens audit"),
+                Administer => &(CLUSTER.replace("changes", "resolvers changes") + " tokens audit"),
             };
             assert_eq!(walk(&grant(&[scope])).await, expected);
         }

@@ -97,7 +97,7 @@ pub(in crate::data) async fn show(cx: &Context) -> PageResult {
         let refused = ItemForm::submitted(cx, &table);
         if refused.patch.is_empty() {
             has_changed = cx.param("version").is_some_and(|version| version != draft.version);
-            (draft.text, draft.ttl) = (refused.text, refused.ttl);
+            (draft.text, draft.floor, draft.ttl) = (refused.text, refused.floor, refused.ttl);
         } else {
             patch = Some(refused);
         }

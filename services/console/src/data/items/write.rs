@@ -24,6 +24,8 @@ pub(super) struct ItemForm<'a> {
     pub(super) key: String,
     /// The new value, a patch, or the amount to add to a counter.
     pub(super) text: String,
+    /// The floor of a new bounded counter; empty for the default.
+    pub(super) floor: &'a str,
     /// The version that was shown; empty if there was no item.
     pub(super) version: &'a str,
     /// The time to live; empty for the default.
@@ -53,19 +55,34 @@ impl<'a> ItemForm<'a> {
         let value = item.and_then(|item| item.values().pop()).filter(|_| !table.takes_increments());
         let text = value.map(Json::pretty).unwrap_or_default();
         let version = item.map_or("", |item| &item.version);
-        Self { table, key: key.to_owned(), text, version, ttl: "", patch: "" }
+        Self { table, key: key.to_owned(), text, floor: "", version, ttl: "", patch: "" }
     }
 
     /// The form of a new item has a typed key and no `version`. Other forms have the key in their URL.
     pub(super) fn submitted(cx: &'a Context, table: &'a Table) -> Self {
-        let [key, text, version, ttl, patch] = ["key", "value", "version", "ttl_ms", "patch"]
-            .map(|name| cx.param(name).unwrap_or_default());
+        let [key, text, floor, version, ttl, patch] =
+            ["key", "value", "floor", "version", "ttl_ms", "patch"]
+                .map(|name| cx.param(name).unwrap_or_default());
         let key = if cx.param("version").is_some() { key.to_owned() } else { key::typed(key) };
-        Self { table, key, text: text.to_owned(), version, ttl: ttl.trim(), patch }
+        Self {
+            table,
+            key,
+            text: text.to_owned(),
+            floor: floor.trim(),
+            version,
+            ttl: ttl.trim(),
+            patch,
+        }
     }
 
+    /// True if the write creates a bounded counter.
+    pub(super) fn creates_floor(&self) -> bool {
+        self.table.has_floors() && self.version.is_empty()
+    }
+
+    /// True if the write adds an amount.
     pub(super) fn is_counter(&self) -> bool {
-        self.table.takes_increments()
+        self.table.takes_increments() && !self.creates_floor()
     }
 
     fn is_patch(&self) -> bool {
@@ -82,6 +99,7 @@ impl<'a> ItemForm<'a> {
             Ok(body) if body.len() <= INLINE_BYTES => body,
             Ok(_) => "@value.json".to_owned(),
             Err(_) if self.is_counter() => r#"{"increment":AMOUNT}"#.to_owned(),
+            Err(_) if self.creates_floor() => r#"{"floor":FLOOR,"value":VALUE}"#.to_owned(),
             Err(_) if self.is_patch() => "PATCH".to_owned(),
             Err(_) => "VALUE".to_owned(),
         };
@@ -98,12 +116,18 @@ impl<'a> ItemForm<'a> {
     }
 
     fn body(&self) -> Result<String, Error> {
-        if !self.is_counter() {
-            return Ok(Json::parse(&self.text)?.as_str().to_owned());
+        let integer = |name: &str, text: &str| {
+            let refused = |_| Error::Input(format!("The {name} must be a 64-bit integer."));
+            text.trim().parse::<i64>().map_err(refused)
+        };
+        if self.creates_floor() {
+            let floor = if self.floor.is_empty() { 0 } else { integer("floor", self.floor)? };
+            Ok(format!(r#"{{"floor":{floor},"value":{}}}"#, integer("value", &self.text)?))
+        } else if self.is_counter() {
+            Ok(format!(r#"{{"increment":{}}}"#, integer("amount", &self.text)?))
+        } else {
+            Ok(Json::parse(&self.text)?.as_str().to_owned())
         }
-        let refused = |_| Error::Input("The amount must be a 64-bit integer.".to_owned());
-        let amount: i64 = self.text.trim().parse().map_err(refused)?;
-        Ok(format!(r#"{{"increment":{amount}}}"#))
     }
 
     fn call(&self) -> Result<AdminCall, Error> {

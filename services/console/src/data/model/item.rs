@@ -30,6 +30,11 @@ pub(in crate::data) struct Item {
     /// True if a counter has left its range.
     #[serde(default)]
     pub(crate) clamped: bool,
+    /// The floor of a bounded counter.
+    pub(crate) floor: Option<i64>,
+    /// The part of a bounded counter that each region may take.
+    #[serde(default)]
+    pub(crate) shares: BTreeMap<String, i64>,
 }
 
 #[derive(Debug, Deserialize)]
@@ -47,6 +52,15 @@ pub(in crate::data) struct History {
     pub(crate) conflicts: Vec<Conflict>,
     #[serde(default)]
     pub(crate) replaced: Vec<Replaced>,
+    pub(crate) resolution: Option<Resolution>,
+}
+
+/// The run of a custom resolver's function over the writes that stand.
+#[derive(Debug, Deserialize)]
+pub(in crate::data) struct Resolution {
+    pub(crate) function: String,
+    pub(crate) version: u64,
+    pub(crate) error: Option<String>,
 }
 
 /// A write of a register that comes back if the restore of `conflict` is undone.
@@ -107,6 +121,12 @@ impl Item {
     ) -> Result<Option<Self>, Error> {
         let call = own_copy(&Self::target(table, key));
         optional(cx, if region == cx.region() { call } else { call.at(region) }).await
+    }
+
+    /// The amount by which a bounded counter is below its floor, if it is.
+    pub(crate) fn deficit(&self) -> Option<u64> {
+        let (floor, value) = (self.floor?, self.value.as_ref()?.as_str().parse::<i64>().ok()?);
+        (value < floor).then(|| floor.abs_diff(value))
     }
 
     /// The value, or all siblings.

@@ -20,6 +20,8 @@ pub(in crate::data) struct Table {
     #[serde(rename = "type")]
     pub(crate) data_type: String,
     pub(crate) resolver: String,
+    /// The function of a custom resolver.
+    pub(crate) function: Option<String>,
     pub(crate) strategy: Strategy,
     pub(crate) consistency: String,
     pub(crate) regions: Vec<String>,
@@ -123,6 +125,16 @@ impl Table {
     /// True if an item is changed by an amount instead of being put.
     pub(crate) fn takes_increments(&self) -> bool {
         self.has_operation("increment") && !self.has_fields()
+    }
+
+    /// True if an item is created with a floor, and has no deadline.
+    pub(crate) fn has_floors(&self) -> bool {
+        self.data_type == "bounded_counter"
+    }
+
+    /// True if the table has a custom resolver, or can move to one.
+    pub(crate) fn takes_function(&self) -> bool {
+        self.resolver.parse().is_ok_and(ResolverKind::takes_function) && self.indexes.is_empty()
     }
 
     /// True if the items are documents, whose paths name fields.

@@ -13,7 +13,7 @@ use crate::data::model::{Strategy, Table};
 use crate::data::ttl;
 use crate::error::Error;
 
-const DEFINITION: [&str; 3] = ["type", "resolver", "consistency"];
+const DEFINITION: [&str; 4] = ["type", "resolver", "function", "consistency"];
 const LEADER_FOLLOWER: [&str; 5] = ["home", "group", "acks", "followers", "failover_after_ms"];
 const QUORUM: [&str; 4] = ["preset", "w", "r", "ordered"];
 
@@ -60,6 +60,7 @@ impl Form {
             (Some(value), _) => value,
             (None, "mode") => "multi_leader",
             (None, "type") if !self.0.contains_key("table") => "register",
+            (None, "resolver") if self.0.contains_key("function") => "custom",
             (None, _) => "",
         }
     }
@@ -216,6 +217,13 @@ mod tests {
         let changed = form("table=t ttl_ms=none mode=leader_follower former_group=g");
         let strategy = json!({"mode": "leader_follower", "group": null});
         assert_eq!(changed.body().unwrap(), json!({"ttl_ms": null, "strategy": strategy}));
+    }
+
+    #[test]
+    fn a_function_implies_the_custom_resolver() {
+        let strategy = json!({"mode": "multi_leader"});
+        let body = json!({"resolver": "custom", "function": "f", "strategy": strategy});
+        assert_eq!(form("table=t function=f").body().unwrap(), body);
     }
 
     #[test]
