@@ -7,6 +7,7 @@ mod client_args;
 mod forks;
 mod items;
 mod operators;
+mod resolvers;
 mod simulate;
 mod strategy;
 mod tables;
@@ -36,6 +37,7 @@ pub(crate) use self::operators::{
     ConflictsArgs, ConflictsSubcommand, LinksArgs, LinksSubcommand, MembersArgs, MembersSubcommand,
     RegionsArgs, Watch,
 };
+pub(crate) use self::resolvers::{Install, ResolversArgs, ResolversSubcommand};
 pub(crate) use self::simulate::Simulate;
 pub(crate) use self::strategy::{Failover, StrategyArgs};
 pub(crate) use self::tables::{Alter, Define, SchemaArgs, TablesArgs, TablesSubcommand};
@@ -94,6 +96,8 @@ pub(crate) enum CliCommand {
     Regions(RegionsArgs),
     /// List and resolve conflicts between concurrent writes.
     Conflicts(ConflictsArgs),
+    /// List, rehearse, install and delete the JavaScript functions of custom resolvers.
+    Resolvers(ResolversArgs),
     /// Compare the region's data with every other region, and repair differences.
     ///
     /// Exits with 4 if anything differed, and with 1 if a region could not be compared.

@@ -74,7 +74,7 @@ impl<'a> RestCall<'a> {
     ) -> Self {
         let reads: Vec<_> = keys.map(|key| json!({"table": table, "key": key})).collect();
         let call = Self::new("POST", address, Resource::at("/v1/reads").with_all(parameters));
-        Self { is_read: true, ..call }.json(json!({"reads": reads}).to_string())
+        call.read_only().json(json!({"reads": reads}).to_string())
     }
 
     #[must_use]
@@ -92,6 +92,12 @@ impl<'a> RestCall<'a> {
     pub(crate) fn body(mut self, media: &str, body: impl Into<Vec<u8>>) -> Self {
         self.headers.push(("content-type", media.to_owned()));
         Self { body: Some(body.into()), ..self }
+    }
+
+    /// Marks a request that changes nothing, although it is no `GET`.
+    #[must_use]
+    pub(crate) fn read_only(self) -> Self {
+        Self { is_read: true, ..self }
     }
 
     /// Removes the timeout, for requests that walk all of a region's data.

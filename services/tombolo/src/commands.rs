@@ -16,6 +16,7 @@ mod members;
 mod pages;
 mod regions;
 mod reports;
+mod resolvers;
 mod scan;
 mod tables;
 mod tokens;
@@ -71,6 +72,7 @@ fn execute(options: &ClientArgs, command: &CliCommand) -> Result<(), CliError> {
         CliCommand::Members(arguments) => members::run(&mut cx, arguments),
         CliCommand::Regions(arguments) => regions::run(&mut cx, arguments),
         CliCommand::Conflicts(arguments) => conflicts::run(&mut cx, arguments),
+        CliCommand::Resolvers(arguments) => resolvers::run(&mut cx, arguments),
         CliCommand::Verify => verify::run(&mut cx),
         CliCommand::Verifications => verify::history(&mut cx),
         CliCommand::Counts => reports::counts(&mut cx),

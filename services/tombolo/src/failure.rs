@@ -105,6 +105,9 @@ pub(crate) enum CliError {
     Different { regions: Vec<String> },
     #[error("could not compare this region's data with {}", regions.join(", "))]
     NotCompared { regions: Vec<String> },
+    /// A rehearsal found items for which the function throws or passes a limit.
+    #[error("the function fails for {items} of the contested items")]
+    FunctionFails { items: u64 },
     /// The region's settings cannot be loaded.
     #[error("{0}")]
     Settings(#[source] SettingsError),
@@ -167,7 +170,11 @@ impl CliError {
         match self {
             Self::Usage { .. } | Self::Header { .. } => 2,
             Self::Refused(ProblemReply { status: 404, .. }) | Self::Missing { .. } => 3,
-            Self::Refused(ProblemReply { status: 400..=499, .. }) | Self::Different { .. } => 4,
+            // The rest of a bounded counter is in regions that do not answer, so a later call may succeed.
+            Self::Refused(problem) if problem.code() == Some("allowance_exhausted") => 5,
+            Self::Refused(ProblemReply { status: 400..=499, .. })
+            | Self::Different { .. }
+            | Self::FunctionFails { .. } => 4,
             Self::Advised { failure, .. } => failure.code(),
             Self::Unreachable { .. } | Self::Handshake { .. } => 5,
             Self::Restore { source, .. } => match **source {

@@ -24,7 +24,7 @@ mod text;
 pub(crate) use self::columns::Columns;
 pub(crate) use self::expiry::ItemExpiry;
 pub(crate) use self::fault::{FileError, FileFault};
-pub(crate) use self::item::{FileItem, ItemContent};
+pub(crate) use self::item::{FLOOR_MEMBER, FileItem, ItemContent};
 pub(crate) use self::members::push_quoted;
 pub(crate) use self::position::TextPosition;
 pub(crate) use self::seen_keys::SeenKeys;

@@ -142,7 +142,7 @@ pub(crate) struct ConcernArgs {
     /// The number of regions that must store the write durably.
     #[arg(short, long, value_name = "N")]
     pub(crate) w: Option<u64>,
-    /// How long to wait for the regions that -w requires.
+    /// How long to wait for the regions that -w requires, or for the shares of a bounded counter.
     #[arg(long, value_name = "MS")]
     pub(crate) timeout_ms: Option<u64>,
     /// A key that makes retries safe: a write with the same key is applied only once.

@@ -29,7 +29,8 @@ pub(crate) struct Put {
     /// The item's key.
     #[arg(required_unless_present = "from", conflicts_with = "from", requires = "value")]
     pub(crate) key: Option<String>,
-    /// The value as JSON; - reads it from standard input, @FILE from a file.
+    /// The value as JSON; - reads it from standard input, @FILE from a file. A bounded counter takes
+    /// {"floor":0,"value":100}.
     #[arg(value_name = "VALUE|-|@FILE", allow_hyphen_values = true)]
     pub(crate) value: Option<String>,
     /// Store VALUE as a string instead of parsing it as JSON.

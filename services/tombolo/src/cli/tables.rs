@@ -28,7 +28,7 @@ pub(crate) enum TablesSubcommand {
     /// Create a table. Repeating the same definition changes nothing.
     #[command(visible_alias = "create")]
     Define(Define),
-    /// Change a table's strategy, indexes or defaults while it is in use.
+    /// Change a table's strategy, function, indexes or defaults while it is in use.
     Alter(Alter),
     /// Drop a table and all its items.
     Drop {
@@ -42,12 +42,9 @@ pub(crate) enum TablesSubcommand {
 pub(crate) struct Define {
     /// The table's name.
     pub(crate) name: String,
-    /// The data type of its items: register, document, counter, …
+    /// The data type of its items: register, document, counter, `bounded_counter`, …
     #[arg(long, value_name = "TYPE")]
     pub(crate) r#type: String,
-    /// The rule that resolves concurrent writes: `last_write_wins`, merge, …
-    #[arg(long, value_name = "NAME")]
-    pub(crate) resolver: Option<String>,
     /// The regions that store the table.
     #[arg(long, value_delimiter = ',', value_name = "A,B,C")]
     pub(crate) regions: Option<Vec<String>>,
@@ -83,6 +80,13 @@ pub(crate) struct Alter {
 /// The parts of a definition that both `define` and `alter` set.
 #[derive(Debug, Default, Args)]
 pub(crate) struct SchemaArgs {
+    /// The rule that resolves concurrent writes: `last_write_wins`, merge, custom, … An existing table can move
+    /// only to custom.
+    #[arg(long, value_name = "NAME")]
+    pub(crate) resolver: Option<String>,
+    /// The installed function that resolves concurrent writes. Implies --resolver custom.
+    #[arg(long, value_name = "NAME")]
+    pub(crate) function: Option<String>,
     /// The default time until a written item expires, such as 30s, 15m, 2h or 7d.
     #[arg(long, value_name = "TIME|none")]
     pub(crate) ttl: Option<TimeToLive>,

@@ -114,10 +114,11 @@ fn wait_for(cx: &CommandContext<'_>, page: &Resource) -> Result<RestReply, CliEr
 
 fn row(reply: &RestReply, entry: &str) -> Result<[String; 5], CliError> {
     let Entry { table, dropped, region, written_at } = reply.parse(entry)?;
-    let [key, .., value] = if dropped {
-        ["-", "", "", "", "(table dropped)"].map(str::to_owned)
+    let [key, value] = if dropped {
+        ["-", "(table dropped)"].map(str::to_owned)
     } else {
-        reply.parse::<ListedItem<'_>>(entry)?.row(ValueLength::Brief)
+        let [key, .., value] = reply.parse::<ListedItem<'_>>(entry)?.row(ValueLength::Brief);
+        [key, value]
     };
     Ok([plain(&table), key, plain(&written_at), plain(&region), value])
 }

@@ -1,5 +1,7 @@
 //! Formats an item as a table row.
 
+use std::collections::BTreeMap;
+
 use serde::Deserialize;
 use serde_json::value::RawValue;
 
@@ -7,6 +9,9 @@ use crate::output::{Grid, brief, plain};
 
 /// The name of a column that only items with a deadline bring.
 pub(super) const EXPIRES_AT: &str = "EXPIRES AT";
+/// The names of the columns that only bounded counters bring.
+pub(super) const FLOOR: &str = "FLOOR";
+const SHARES: &str = "SHARES";
 
 /// The displayed fields of an item.
 #[derive(Debug, Deserialize)]
@@ -19,6 +24,9 @@ pub(super) struct ListedItem<'a> {
     written_at: Option<String>,
     written_in: Option<String>,
     expires_at: Option<String>,
+    floor: Option<i64>,
+    #[serde(default)]
+    shares: BTreeMap<String, i64>,
     #[serde(default)]
     deleted: bool,
 }
@@ -31,12 +39,17 @@ pub(super) enum ValueLength {
 }
 
 /// Returns an empty table of items.
-pub(super) fn items() -> Grid<5> {
-    Grid::new(["KEY", "WRITTEN AT", "WRITTEN IN", EXPIRES_AT, "VALUE"]).optional(EXPIRES_AT)
+pub(super) fn items() -> Grid<7> {
+    grid(["KEY", "WRITTEN AT", "WRITTEN IN", EXPIRES_AT, FLOOR, SHARES, "VALUE"])
+}
+
+/// Returns an empty table that shows deadlines, floors and shares only if an item has them.
+pub(super) fn grid<const N: usize>(names: [&'static str; N]) -> Grid<N> {
+    Grid::new(names).optional(EXPIRES_AT).optional(FLOOR).optional(SHARES)
 }
 
 impl ListedItem<'_> {
-    pub(super) fn row(self, length: ValueLength) -> [String; 5] {
+    pub(super) fn row(self, length: ValueLength) -> [String; 7] {
         let value = match (self.value, self.siblings) {
             (Some(value), _) => value.get(),
             (None, Some(siblings)) => siblings.get(),
@@ -49,11 +62,14 @@ impl ListedItem<'_> {
             ValueLength::Brief => brief(value),
         };
         let or_empty = |text: Option<String>| plain(&text.unwrap_or_default());
+        let shares = self.shares.iter().map(|(region, share)| format!("{region}={share}"));
         [
             plain(&self.key),
             or_empty(self.written_at),
             or_empty(self.written_in),
             or_empty(self.expires_at),
+            or_empty(self.floor.map(|floor| floor.to_string())),
+            plain(&shares.collect::<Vec<_>>().join(",")),
             value,
         ]
     }
@@ -63,15 +79,15 @@ impl ListedItem<'_> {
 mod tests {
     use super::*;
 
-    fn row(json: &str) -> [String; 5] {
+    fn row(json: &str) -> [String; 7] {
         serde_json::from_str::<ListedItem<'_>>(json).unwrap().row(ValueLength::Whole)
     }
 
     #[test]
     fn a_value_is_shown_as_it_was_sent() {
         let item = r#"{"key":"a\nb","value":1.50,"version":"AQ","written_in":"us-east"}"#;
-        assert_eq!(row(item), ["a\\u{a}b", "", "us-east", "", "1.50"]);
-        assert_eq!(row(r#"{"key":"a","value":null}"#), ["a", "", "", "", "null"]);
-        assert_eq!(row(r#"{"key":"a","siblings":[{"value":1}]}"#)[4], r#"[{"value":1}]"#);
+        assert_eq!(row(item), ["a\\u{a}b", "", "us-east", "", "", "", "1.50"]);
+        assert_eq!(row(r#"{"key":"a","value":null}"#), ["a", "", "", "", "", "", "null"]);
+        assert_eq!(row(r#"{"key":"a","siblings":[{"value":1}]}"#)[6], r#"[{"value":1}]"#);
     }
 }

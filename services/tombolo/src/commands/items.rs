@@ -9,7 +9,7 @@ use super::{CommandContext, load};
 use crate::cli::{Delete, Format, Get, Patch, Put, TimeToLive};
 use crate::client::{Resource, RestCall};
 use crate::failure::CliError;
-use crate::output::{Grid, plain};
+use crate::output::plain;
 
 /// The response to a write.
 #[derive(Debug, Deserialize)]
@@ -94,8 +94,9 @@ pub(super) fn patch(cx: &mut CommandContext<'_>, arguments: &Patch) -> Result<()
         return Ok(cx.printer.line(&reply.body)?);
     }
     // The response to a patch omits the time and the region.
-    let [key, _, _, expires_at, value] = reply.read::<ListedItem<'_>>()?.row(ValueLength::Whole);
-    let mut grid = Grid::new(["KEY", EXPIRES_AT, "VALUE"]).optional(EXPIRES_AT);
+    let [key, _, _, expires_at, .., value] =
+        reply.read::<ListedItem<'_>>()?.row(ValueLength::Whole);
+    let mut grid = item_row::grid(["KEY", EXPIRES_AT, "VALUE"]);
     grid.row([key, expires_at, value]);
     Ok(cx.printer.grid(&mut grid)?)
 }

@@ -26,6 +26,7 @@ pub(super) struct Definition {
     name: String,
     pub(super) r#type: String,
     pub(super) resolver: String,
+    function: String,
     strategy: strategy::StrategyFields,
     regions: Vec<String>,
     consistency: String,
@@ -101,9 +102,6 @@ fn definition(define: &Define) -> Result<Value, CliError> {
     body.retain(|_, value| !value.is_null());
     let mut add = |name: &str, value: Value| body.insert(name.to_owned(), value);
     add("type", define.r#type.clone().into());
-    if let Some(resolver) = &define.resolver {
-        add("resolver", resolver.clone().into());
-    }
     if let Some(strategy) = strategy::from_options(&define.strategy)? {
         add("strategy", strategy.into());
     }
@@ -129,8 +127,8 @@ fn alteration(alter: &Alter) -> Result<Value, CliError> {
         body.insert("consistency".to_owned(), consistency.clone().into());
     }
     if body.is_empty() {
-        let detail = "nothing to alter; pass --consistency, --ttl, --index, --drop-index, --strategy or a \
-            strategy option";
+        let detail = "nothing to alter; pass --consistency, --function, --ttl, --index, --drop-index, \
+            --strategy or a strategy option";
         return Err(CliError::Usage { detail: detail.to_owned() });
     }
     Ok(body.into())
@@ -158,13 +156,14 @@ fn show(
 }
 
 fn print_rows(cx: &mut CommandContext<'_>, tables: &[Definition]) -> Result<(), CliError> {
-    let names = ["TABLE", "TYPE", "RESOLVER", "STRATEGY", "CONSISTENCY", "TTL", "REGIONS"];
-    let mut grid = Grid::new(names).optional("TTL");
+    let names =
+        ["TABLE", "TYPE", "RESOLVER", "FUNCTION", "STRATEGY", "CONSISTENCY", "TTL", "REGIONS"];
+    let mut grid = Grid::new(names).optional("FUNCTION").optional("TTL");
     for table in tables {
-        let Definition { name, r#type, resolver, consistency, .. } = table;
+        let Definition { name, r#type, resolver, function, consistency, .. } = table;
         let (strategy, regions) = (strategy::summary(&table.strategy), table.regions.join(","));
         let ttl = table.ttl_ms.map(|ms| TimeToLive::Millis(ms).to_string()).unwrap_or_default();
-        let cells = [name, r#type, resolver, &strategy, consistency, &ttl, &regions];
+        let cells = [name, r#type, resolver, function, &strategy, consistency, &ttl, &regions];
         grid.row(cells.map(|cell| plain(cell)));
     }
     Ok(cx.printer.grid(&mut grid)?)
@@ -179,7 +178,6 @@ mod tests {
         Define {
             name: "t".to_owned(),
             r#type: "register".to_owned(),
-            resolver: None,
             strategy: StrategyArgs::default(),
             regions: None,
             consistency: None,

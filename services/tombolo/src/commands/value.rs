@@ -30,10 +30,7 @@ pub(super) fn read(argument: &str, kind: ValueKind) -> Result<Vec<u8>, CliError>
     let detection = if is_text { Detection::MarkOnly } else { Detection::MarkOrContent };
     let text = match (argument, argument.strip_prefix('@')) {
         ("-", _) => read_all(io::stdin().lock(), "standard input", detection)?,
-        (_, Some(file)) => {
-            let opened = File::open(file);
-            read_all(opened.map_err(|source| input(file, source))?, file, detection)?
-        }
+        (_, Some(file)) => read_named(file, detection)?,
         _ => argument.to_owned(),
     };
     if is_text {
@@ -50,6 +47,18 @@ pub(super) fn read(argument: &str, kind: ValueKind) -> Result<Vec<u8>, CliError>
              '\"text\"'"
         ))),
     }
+}
+
+/// Reads the text of `file`, or of standard input for `-`.
+pub(super) fn read_file(file: &str) -> Result<String, CliError> {
+    match file {
+        "-" => read_all(io::stdin().lock(), "standard input", Detection::MarkOnly),
+        file => read_named(file, Detection::MarkOnly),
+    }
+}
+
+fn read_named(file: &str, detection: Detection) -> Result<String, CliError> {
+    read_all(File::open(file).map_err(|source| input(file, source))?, file, detection)
 }
 
 fn input(what: &str, source: io::Error) -> CliError {

@@ -3,7 +3,7 @@
 //! If all values are objects, each member becomes a column; otherwise there is one column, `value`.
 //! A column is plain if every cell reads back as the value it came from. If not, the column holds
 //! JSON: for texts that look like numbers or formulas, nested values, and members that some items
-//! lack. Deadlines get a last column of their own.
+//! lack. Floors and deadlines get columns of their own.
 
 use std::collections::HashMap;
 
@@ -12,7 +12,7 @@ use tombolo_datatypes::JsonText;
 use super::cell::{JSON_SUFFIX, written};
 use super::expiry::{EXPIRY_COLUMN, ItemExpiry};
 use super::formula::{escaped, has_formula};
-use super::item::{FileItem, ItemContent};
+use super::item::{FLOOR_MEMBER, FileItem, ItemContent};
 use super::members::{JsonMembers, members, quoted};
 
 /// The most members that become columns.
@@ -28,6 +28,8 @@ pub(crate) struct Columns {
     /// True if all values fit plain cells in a single column.
     has_plain_values: bool,
     has_siblings: bool,
+    /// The items that have a floor.
+    floors: u64,
     /// The items that say when they expire, or that they never do.
     named_expiries: u64,
     /// The members of all values; `None` as soon as one value cannot be a row of members.
@@ -54,6 +56,7 @@ impl Default for Columns {
             has_plain_keys: true,
             has_plain_values: true,
             has_siblings: false,
+            floors: 0,
             named_expiries: 0,
             members: Some(MemberColumns::default()),
         }
@@ -64,6 +67,7 @@ impl Columns {
     /// Counts an item that will get a row.
     pub(crate) fn observe(&mut self, item: &FileItem) {
         self.items += 1;
+        self.floors += u64::from(item.floor.is_some());
         self.named_expiries += u64::from(item.expiry != ItemExpiry::Unnamed);
         self.has_plain_keys &= is_plain_key(&item.key);
         let members = match &item.content {
@@ -89,6 +93,7 @@ impl Columns {
             names.push(named("value", self.has_plain_values && !self.has_siblings));
             names.extend(self.has_siblings.then(|| named("siblings", false)));
         }
+        names.extend((self.floors > 0).then(|| FLOOR_MEMBER.to_owned()));
         names.extend((self.named_expiries > 0).then(|| EXPIRY_COLUMN.to_owned()));
         names
     }
@@ -119,6 +124,7 @@ impl Columns {
                 row.extend([String::new(), escaped(&item.content.member().1)]);
             }
         }
+        row.extend((self.floors > 0).then(|| item.floor.unwrap_or_default().to_string()));
         row.extend((self.named_expiries > 0).then(|| item.expiry.to_cell()));
         row
     }

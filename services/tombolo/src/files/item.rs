@@ -17,6 +17,9 @@ const TIME: &str = "0000-00-00T00:00:00.000Z";
 /// The shortest version of an item in an answer.
 const VERSION_CHARS_MIN: usize = 11;
 
+/// The member and the column that hold the floor of a bounded counter.
+pub(crate) const FLOOR_MEMBER: &str = "floor";
+
 /// A key, its content, and the place of both in the file.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct FileItem {
@@ -25,6 +28,8 @@ pub(crate) struct FileItem {
     pub(crate) key: String,
     pub(crate) content: ItemContent,
     pub(crate) expiry: ItemExpiry,
+    /// The floor of a bounded counter.
+    pub(crate) floor: Option<i64>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -74,7 +79,7 @@ impl FileItem {
             Key::new(&key).map(drop).map_err(FileFault::Key)
         };
         checked.map_err(|fault| fault.at(at))?;
-        Ok(Self { at, key, content, expiry: ItemExpiry::Unnamed })
+        Ok(Self { at, key, content, expiry: ItemExpiry::Unnamed, floor: None })
     }
 
     /// Parses an item from a region's response.
@@ -91,8 +96,8 @@ impl FileItem {
         Self::from_members(at, members(json).ok_or_else(|| FileFault::NoItem.at(at))?)
     }
 
-    /// An item from the members `key`, `value` or `siblings`, and perhaps `expires_at`. Any other member
-    /// is refused, except those that a region adds to its answers.
+    /// An item from the members `key`, `value` or `siblings`, and perhaps `expires_at` or `floor`. Any other
+    /// member is refused, except those that a region adds to its answers.
     pub(super) fn from_members(
         at: TextPosition,
         mut members: JsonMembers,
@@ -105,6 +110,9 @@ impl FileItem {
         if is_answer {
             members.retain(|(name, value)| !is_metadata(name, value));
         }
+        let floor = members.iter().find(|(name, _)| name == FLOOR_MEMBER);
+        let floor = floor.and_then(|(_, floor)| floor.as_str().parse().ok());
+        members.retain(|(name, _)| floor.is_none() || name != FLOOR_MEMBER);
         let unknown = members.iter().find(|(name, _)| !is_content(name));
         if let Some((name, _)) = unknown {
             return Err(FileFault::UnknownMember { name: name.clone() }.at(at));
@@ -116,7 +124,7 @@ impl FileItem {
             None if is_answer => ItemExpiry::Never,
             None => ItemExpiry::Unnamed,
         };
-        Ok(Self { expiry, ..item })
+        Ok(Self { expiry, floor, ..item })
     }
 
     /// An item from a row: the member `key` is its key, the others are its value.
@@ -140,6 +148,7 @@ impl FileItem {
     pub(crate) fn to_json(&self) -> JsonText {
         let (name, value) = self.content.member();
         let mut members = vec![("key".to_owned(), quoted(&self.key)), (name.to_owned(), value)];
+        members.extend(self.floor.map(|floor| (FLOOR_MEMBER.to_owned(), floor.into())));
         members.extend(self.expiry.to_json().map(|time| (EXPIRY_MEMBER.to_owned(), time)));
         object(&members)
     }
@@ -205,6 +214,7 @@ fn is_metadata(name: &str, value: &JsonText) -> bool {
         }
         ("written_in", Some(text)) => RegionId::new(text).is_ok(),
         ("conflicts", None) => json.bytes().all(|byte| byte.is_ascii_digit()),
+        ("shares", None) => json.starts_with('{'),
         ("clamped", None) => json == "true",
         _ => false,
     }
@@ -249,6 +259,14 @@ mod tests {
         }
         let refused = read(r#""expires_at":17"#).unwrap_err();
         assert!(refused.starts_with("line 1, column 1: `expires_at` must be a time"), "{refused}");
+    }
+
+    #[test]
+    fn a_bounded_counter_keeps_its_floor_and_not_its_shares() {
+        assert_eq!(read(r#""floor":-5"#).unwrap(), r#"{"key":"a","value":1,"floor":-5}"#);
+        let answer = read(&format!(r#""floor":0,"shares":{{"us-east":1}},{VERSION}"#)).unwrap();
+        assert_eq!(answer, r#"{"key":"a","value":1,"floor":0,"expires_at":null}"#);
+        assert!(read(r#""floor":"oak""#).unwrap_err().contains("unknown field \"floor\""));
     }
 
     #[test]

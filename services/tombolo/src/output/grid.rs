@@ -9,8 +9,8 @@ pub(crate) struct Grid<const N: usize> {
     widths: [usize; N],
     rows: Vec<[String; N]>,
     is_header_written: bool,
-    /// A column that is left out until it has a cell.
-    hidden: Option<usize>,
+    /// The columns that are left out until they have a cell.
+    hidden: [bool; N],
 }
 
 impl<const N: usize> Grid<N> {
@@ -20,14 +20,17 @@ impl<const N: usize> Grid<N> {
             widths: names.map(width),
             rows: Vec::new(),
             is_header_written: false,
-            hidden: None,
+            hidden: [false; N],
         }
     }
 
     /// Leaves out the column `name` while all its cells are empty. Its first cell brings a new header.
     #[must_use]
-    pub(crate) fn optional(self, name: &str) -> Self {
-        Self { hidden: self.names.iter().position(|other| *other == name), ..self }
+    pub(crate) fn optional(mut self, name: &str) -> Self {
+        for (is_hidden, other) in self.hidden.iter_mut().zip(self.names) {
+            *is_hidden |= other == name;
+        }
+        self
     }
 
     /// Adds a row. The cells must already be escaped.
@@ -35,8 +38,10 @@ impl<const N: usize> Grid<N> {
         for (known, cell) in self.widths.iter_mut().zip(&cells) {
             *known = width(cell).max(*known);
         }
-        if self.hidden.take_if(|column| !cells[*column].is_empty()).is_some() {
-            self.is_header_written = false;
+        for (is_hidden, cell) in self.hidden.iter_mut().zip(&cells) {
+            if *is_hidden && !cell.is_empty() {
+                (*is_hidden, self.is_header_written) = (false, false);
+            }
         }
         self.rows.push(cells);
     }
@@ -55,7 +60,7 @@ impl<const N: usize> Grid<N> {
     fn write_row(&self, out: &mut impl Write, cells: &[impl AsRef<str>; N]) -> io::Result<()> {
         let mut line = String::new();
         let columns = cells.iter().zip(self.widths).enumerate();
-        for (_, (cell, known)) in columns.filter(|(column, _)| Some(*column) != self.hidden) {
+        for (_, (cell, known)) in columns.filter(|(column, _)| !self.hidden[*column]) {
             let cell = cell.as_ref();
             line.push_str(cell);
             line.extend(core::iter::repeat_n(' ', known - width(cell) + 2));

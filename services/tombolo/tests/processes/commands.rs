@@ -1,7 +1,9 @@
 //! Tests the output, streams and exit codes of the client commands.
 
 mod batches;
+mod floors;
 mod load;
+mod resolvers;
 mod schemas;
 mod session;
 mod simulate;

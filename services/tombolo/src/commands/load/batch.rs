@@ -34,8 +34,9 @@ struct EntryResult {
 
 impl<'a> BatchWriter<'a> {
     pub(super) fn new(single: Writer<'a>, progress: &'a LoadProgress) -> Self {
-        // The regions agree on each global claim alone.
-        let takes_batches = AtomicBool::new(!single.arguments.writing.global);
+        // The regions agree on each global claim alone, so a batch of them would outlast its timeout.
+        let are_claims = single.arguments.writing.global || single.mode == WriteMode::CreateBounded;
+        let takes_batches = AtomicBool::new(!are_claims);
         Self { single, progress, takes_batches }
     }
 

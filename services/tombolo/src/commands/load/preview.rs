@@ -3,10 +3,10 @@
 
 use crate::cli::Format;
 use crate::commands::CommandContext;
-use crate::commands::item_row::EXPIRES_AT;
+use crate::commands::item_row::{self, EXPIRES_AT, FLOOR};
 use crate::failure::CliError;
 use crate::files::ItemFile;
-use crate::output::{Grid, brief, plain, print_note};
+use crate::output::{brief, plain, print_note};
 
 /// The number of items in the preview.
 const SHOWN: usize = 10;
@@ -39,11 +39,12 @@ pub(super) fn show(cx: &mut CommandContext<'_>, source: &mut ItemFile) -> Result
         let line = format!("{{\"first\":[{first}],\"would_write\":{count}}}");
         return Ok(cx.printer.line(&line)?);
     }
-    let mut grid = Grid::new(["KEY", EXPIRES_AT, "VALUE"]).optional(EXPIRES_AT);
+    let mut grid = item_row::grid(["KEY", EXPIRES_AT, FLOOR, "VALUE"]);
     for item in &first {
         grid.row([
             plain(&item.key),
             item.expiry.to_cell(),
+            item.floor.map(|floor| floor.to_string()).unwrap_or_default(),
             brief(item.content.member().1.as_str()),
         ]);
     }

@@ -184,6 +184,7 @@ mod tests {
     fn item(key: &str) -> FileItem {
         let content = ItemContent::Value(JsonText::from(1));
         FileItem {
+            floor: None,
             at: TextPosition::START,
             key: key.to_owned(),
             content,

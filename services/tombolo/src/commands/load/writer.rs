@@ -3,7 +3,7 @@
 //! Most tables replace the value, so a repeated write changes nothing. A counter would count twice, and a
 //! `first_write_wins` table refuses a second write, so both skip existing items. A `max` or `min` table would
 //! keep every losing value as an open conflict, so the item is read first. A large set or document is written
-//! in parts.
+//! in parts. The creation of a bounded counter is a global claim, which an existing item refuses.
 
 use core::cmp::Ordering;
 use std::time::{SystemTime, UNIX_EPOCH};
@@ -17,7 +17,7 @@ use crate::cli::{Put, TimeToLive};
 use crate::client::{Address, CliClient, ProblemReply, Resource, RestCall};
 use crate::commands::tables::Definition;
 use crate::failure::CliError;
-use crate::files::{FileError, FileFault, FileItem, ItemContent, ItemExpiry};
+use crate::files::{FLOOR_MEMBER, FileError, FileFault, FileItem, ItemContent, ItemExpiry};
 
 /// The longest value that the settings of any region allow.
 const VALUE_BYTES_MAX: usize = 16 << 20;
@@ -39,6 +39,8 @@ pub(super) enum WriteMode {
     CreateOnly,
     /// Increment a counter only if it does not exist.
     CreateCounter,
+    /// Create a bounded counter with its floor, only if it does not exist.
+    CreateBounded,
     /// Write only a value that compares to the current one in this order.
     Exceed(Ordering),
 }
@@ -83,10 +85,11 @@ impl WriteMode {
     pub(super) fn of(table: &Definition) -> Self {
         match (table.r#type.as_str(), table.resolver.as_str()) {
             ("counter", _) => Self::CreateCounter,
+            ("bounded_counter", _) => Self::CreateBounded,
             ("set", _) => Self::ReplaceSet,
             ("document", _) => Self::ReplaceDocument,
             (_, "first_write_wins") => Self::CreateOnly,
-            (_, "siblings") => Self::ReplaceSiblings,
+            (_, "siblings" | "custom") => Self::ReplaceSiblings,
             (_, "max") => Self::Exceed(Ordering::Greater),
             (_, "min") => Self::Exceed(Ordering::Less),
             _ => Self::Replace,
@@ -114,13 +117,16 @@ impl WriteMode {
 
     /// Returns true if only the first entry of a key would be written.
     pub(super) fn keeps_the_first(self) -> bool {
-        matches!(self, Self::CreateOnly | Self::CreateCounter)
+        matches!(self, Self::CreateOnly | Self::CreateCounter | Self::CreateBounded)
     }
 
     /// Refuses an item that this table cannot hold.
     pub(super) fn check(self, item: &FileItem) -> Result<(), FileError> {
         if matches!(item.content, ItemContent::Siblings(_)) && self != Self::ReplaceSiblings {
             return Err(FileFault::UnsupportedSiblings.at(item.at));
+        }
+        if item.floor.is_some() && self != Self::CreateBounded {
+            return Err(FileFault::UnknownMember { name: FLOOR_MEMBER.to_owned() }.at(item.at));
         }
         let mut lengths = item.content.values().iter().map(|value| value.as_str().len());
         if !matches!(self, Self::ReplaceSet | Self::ReplaceDocument)
@@ -153,7 +159,9 @@ impl<'a> Writer<'a> {
             .with_all(&self.arguments.writing.parameters())
             .with_all(ttl.map(TimeToLive::parameter).as_slice());
         match &item.content {
-            ItemContent::Value(value) if self.mode.keeps_the_first() => self.create(&target, value),
+            ItemContent::Value(value) if self.mode.keeps_the_first() => {
+                self.create(&target, value, item.floor)
+            }
             ItemContent::Value(_) if self.is_redundant(item)? => Ok(ItemOutcome::Skipped),
             ItemContent::Value(value) if self.mode == WriteMode::ReplaceSet => {
                 self.replace_set(&target, value)
@@ -181,9 +189,19 @@ impl<'a> Writer<'a> {
         }
     }
 
-    fn create(&self, target: &Resource, value: &JsonText) -> Result<ItemOutcome, CliError> {
+    fn create(
+        &self,
+        target: &Resource,
+        value: &JsonText,
+        floor: Option<i64>,
+    ) -> Result<ItemOutcome, CliError> {
         let (method, body) = match self.mode {
             WriteMode::CreateCounter => ("PATCH", format!("{{\"increment\":{}}}", value.as_str())),
+            // A row with the columns `value` and `floor` is a definition already.
+            WriteMode::CreateBounded if floor.is_some() || !value.as_str().starts_with('{') => {
+                let (floor, value) = (floor.unwrap_or_default(), value.as_str());
+                ("PUT", format!(r#"{{"floor":{floor},"value":{value}}}"#))
+            }
             _ => ("PUT", value.as_str().to_owned()),
         };
         let only_new = vec![("if-none-match", "*".to_owned())];
@@ -270,6 +288,7 @@ mod tests {
             key: "a".to_owned(),
             content,
             expiry: ItemExpiry::Unnamed,
+            floor: None,
         };
         mode.check(&item).err().map(|error| error.to_string())
     }

@@ -1,4 +1,4 @@
-//! A table's fields, default time to live and indexes: from options to JSON, and from JSON to text.
+//! A table's resolver, fields, default time to live and indexes: from options to JSON, and from JSON to text.
 
 use serde::Deserialize;
 use serde_json::{Map, Value, json};
@@ -50,7 +50,11 @@ pub(super) fn from_options(
     }
     let ttl = options.ttl.map(|ttl| ("ttl_ms".to_owned(), ttl.millis().into()));
     let indexes = (!indexes.is_empty()).then(|| ("indexes".to_owned(), indexes.into()));
-    Ok(ttl.into_iter().chain(indexes).collect())
+    let function = options.function.as_deref();
+    let resolver = options.resolver.as_deref().or(function.map(|_| "custom"));
+    let names = [("resolver", resolver), ("function", function)].into_iter();
+    let names = names.filter_map(|(member, name)| Some((member.to_owned(), name?.into())));
+    Ok(names.chain(ttl).chain(indexes).collect())
 }
 
 /// Prints the declared fields and the indexes of `table`, each after an empty line, if it has any.
@@ -109,7 +113,8 @@ mod tests {
     #[test]
     fn an_alteration_adds_and_drops_indexes_and_removes_the_default() {
         let indexes = vec![("new".to_owned(), vec!["/a".to_owned()])];
-        let options = SchemaArgs { ttl: Some(TimeToLive::Unlimited), indexes };
+        let options =
+            SchemaArgs { ttl: Some(TimeToLive::Unlimited), indexes, ..SchemaArgs::default() };
         let body = from_options(&options, &["old".to_owned()]).unwrap();
         let expected = json!({"ttl_ms": null, "indexes": {"new": {"fields": ["/a"]}, "old": null}});
         assert_eq!(Value::from(body), expected);
