@@ -18,7 +18,7 @@ pub use tab::{ENTER, TAB, Tab};
 pub use wait::eventually;
 
 /// The pages of the navigation, as paths below `/console/`.
-pub const PAGES: [&str; 14] = [
+pub const PAGES: [&str; 15] = [
     "overview",
     "map",
     "links",
@@ -26,6 +26,7 @@ pub const PAGES: [&str; 14] = [
     "tables",
     "items",
     "conflicts",
+    "resolvers",
     "changes",
     "failover",
     "convergence",

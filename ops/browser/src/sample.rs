@@ -5,7 +5,7 @@ use serde_json::json;
 use crate::Cluster;
 
 /// The pages below those of the navigation, each with a name for its screenshot.
-pub const DETAIL_PAGES: [(&str, &str); 11] = [
+pub const DETAIL_PAGES: [(&str, &str); 12] = [
     ("table-new", "tables/new"),
     ("table-edit", "tables/edit?table=orders"),
     ("table-drop", "tables/drop?table=orders"),
@@ -13,6 +13,7 @@ pub const DETAIL_PAGES: [(&str, &str); 11] = [
     ("item-new", "items/new?table=customers"),
     ("item-delete", "items/delete?table=customers&key=alice"),
     ("transaction", "items/transaction?table=customers"),
+    ("resolver-edit", "resolvers/edit"),
     ("failover-plan", "failover?table=orders"),
     ("failover-preview", "failover?table=orders&to=eu-west&kind=unplanned"),
     ("member-remove", "members/remove?region=eu-west"),

@@ -8,5 +8,6 @@ mod failover;
 mod items;
 mod links;
 mod pages;
+mod rules;
 mod scale;
 mod tokens;

@@ -17,6 +17,7 @@ fn content(page: &str) -> (&str, &str) {
         "tables" => ("#table-customers .items", "3"),
         "items" => ("#items", "bruno@example.com"),
         "conflicts" => (".difference", "Taipei"),
+        "resolvers" => ("#resolvers", "No functions"),
         "changes" => ("#changes", "Waiting for changes"),
         "failover" => ("#home-orders", "ap-southeast"),
         "convergence" => ("#digests", "eu-west"),
@@ -57,7 +58,7 @@ fn every_page_shows_its_data_and_fits_360_px() {
     }
 }
 
-fn tab_to(tab: &Tab, selector: &str) {
+pub(crate) fn tab_to(tab: &Tab, selector: &str) {
     let is_reached = (0..60).any(|_| {
         tab.press(TAB);
         tab.count(&format!("{selector}:focus-visible")) == 1
