@@ -12,6 +12,7 @@
 mod access;
 mod answer;
 mod batch;
+mod bounded;
 mod call;
 mod changes;
 mod claim;
@@ -188,10 +189,19 @@ impl<'a> Client<'a> {
         let mut call = self.call(options.guarantees, Some(typed))?;
         match call.write_items(writes, options).await? {
             Served::Here(confirmed) => self.respond(confirmed, options.returns),
-            Served::Elsewhere(reply) => self.receive(reply, |it| match it {
-                ItemResponse::Written(written) => Some(written),
-                _ => None,
-            }),
+            Served::Elsewhere(reply) => {
+                let written = self.receive(reply, |it| match it {
+                    ItemResponse::Written(written) => Some(written),
+                    _ => None,
+                })?;
+                if bounded::is_creation(self.region, writes) {
+                    // The next request finds the counter here, even without the session.
+                    let changes = self.context.session.written();
+                    let deadline = tokio::time::Instant::now() + options.guarantees.wait;
+                    Box::pin(self.region.0.replicas.wait_until_applied(changes, deadline)).await;
+                }
+                Ok(written)
+            }
         }
     }
 

@@ -54,6 +54,7 @@ use crate::error::SubmitError;
 use crate::host::clock::instant;
 use crate::host::supervisor::Supervisor;
 use crate::host::watch;
+use crate::status::escrow_status::EscrowStatus;
 use crate::status::membership_status::MembershipStatus;
 use crate::status::membership_view::MembershipView;
 use crate::status::metrics::RegionMetrics;
@@ -118,6 +119,7 @@ pub(crate) struct LeaderActor {
     is_catching_up: bool,
     membership: Arc<MembershipView>,
     membership_status: Arc<MembershipStatus>,
+    escrow: Arc<EscrowStatus>,
 }
 
 impl core::fmt::Debug for LeaderActor {
@@ -144,6 +146,7 @@ pub(crate) struct LeaderParts {
     pub(crate) is_catching_up: bool,
     pub(crate) membership: Arc<MembershipView>,
     pub(crate) membership_status: Arc<MembershipStatus>,
+    pub(crate) escrow: Arc<EscrowStatus>,
 }
 
 impl LeaderActor {
@@ -169,6 +172,7 @@ impl LeaderActor {
             is_catching_up: parts.is_catching_up,
             membership: parts.membership,
             membership_status: parts.membership_status,
+            escrow: parts.escrow,
         };
         if let Some(sealed) = parts.sealed {
             leader.materialize(sealed, ctx);

@@ -3,6 +3,7 @@
 mod access;
 mod agreement;
 mod definitions;
+mod escrow;
 mod expiry;
 mod feed;
 mod functions;
@@ -44,6 +45,7 @@ use crate::status::health::Impairment;
 use crate::status::metrics::RegionMetrics;
 use crate::status::observer::Observer;
 
+pub use self::escrow::{Deficit, Deficits};
 pub use self::feed::ConsumerPermit;
 pub use self::members::MembershipReport;
 pub use self::waits::{Routed, WaitPermit};
@@ -65,7 +67,7 @@ impl Region {
         let disk =
             boot::retry_while_exhausted(async || Ok(RealDisk::open(&settings.region.data_dir)?));
         let running = Box::pin(boot::start(Arc::new(disk.await?), settings, tls, engine)).await?;
-        Ok(Self(Arc::new(running)))
+        Ok(Self(Arc::new(running)).with_escrow())
     }
 
     /// Starts a region on the given disk, such as a simulated one. It refuses every function.
@@ -80,7 +82,7 @@ impl Region {
         engine: Arc<dyn Engine>,
     ) -> Result<Self, StartError> {
         let tls = Tls::load(&settings)?;
-        Ok(Self(Arc::new(Box::pin(boot::start(disk, settings, tls, engine)).await?)))
+        Ok(Self(Arc::new(Box::pin(boot::start(disk, settings, tls, engine)).await?)).with_escrow())
     }
 
     /// The region's name.

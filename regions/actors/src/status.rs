@@ -1,5 +1,6 @@
 //! A region publishes these facts about itself. Any part may read them.
 
+pub(crate) mod escrow_status;
 pub(crate) mod health;
 pub(crate) mod membership_status;
 pub(crate) mod membership_view;

@@ -274,7 +274,9 @@ impl SessionClient {
                     random.below(1_000) * 1_000_000 + self.values * 100 + self.index as u64;
                 Operation::Put(json(&number.to_string()))
             }
-            DataType::Document => unreachable!("only the application writes documents"),
+            DataType::Document | DataType::BoundedCounter => {
+                unreachable!("only the application writes documents")
+            }
             DataType::Register => {
                 Operation::Put(json(&format!("\"c{}-{}\"", self.index, self.values)))
             }
@@ -289,7 +291,9 @@ mod tests {
     #[test]
     fn the_tables_have_every_type_under_every_resolver() {
         // The oracle has no model of documents. The application's worlds check them.
-        for data_type in DataType::ALL.into_iter().filter(|it| *it != DataType::Document) {
+        for data_type in
+            DataType::ALL.into_iter().filter(|it| *it != DataType::Document && !it.has_floor())
+        {
             for resolver in ResolverKind::for_type(data_type) {
                 let is_it = |table: &(_, _, _)| (table.1, table.2) == (data_type, *resolver);
                 assert!(TABLES.iter().any(is_it), "{data_type} under {resolver}");

@@ -47,6 +47,8 @@ pub struct CommitGroup {
     pub changes: usize,
     /// The number of writes that the group voids.
     pub void_writes: u64,
+    /// The bounded counters that the group changes.
+    pub bounded_counters: Vec<ItemKey>,
     before: Arc<RegionPosition>,
     position: Arc<RegionPosition>,
     catalog: Arc<Catalog>,
@@ -106,6 +108,8 @@ pub struct Overlay {
     tentative: TentativeItems,
     /// The number of writes that the open group voids.
     staged_void: u64,
+    /// The bounded counters that the open group changes.
+    staged_counters: Vec<ItemKey>,
     /// The items that have changed without a change, and are not yet announced.
     unannounced: BTreeSet<ItemKey>,
 }
@@ -141,6 +145,7 @@ impl Overlay {
                 || snapshot.sparse_rows.is_some(),
             tentative: TentativeItems::default(),
             staged_void: 0,
+            staged_counters: Vec::new(),
             unannounced: BTreeSet::new(),
             view: Arc::new(ArcSwap::from_pointee(view)),
             readers: Readers::default(),
@@ -243,6 +248,7 @@ impl Overlay {
             payload,
             changes,
             void_writes: core::mem::take(&mut self.staged_void),
+            bounded_counters: core::mem::take(&mut self.staged_counters),
             before,
             position,
             catalog,

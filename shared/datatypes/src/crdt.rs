@@ -96,6 +96,8 @@ data_types! { $
     Flag(FlagState),
     /// A JSON object, merged field by field.
     Document(DocumentState),
+    /// An integer that never goes below its floor.
+    BoundedCounter(BoundedCounterState),
 }
 
 /// The state of a data type. `clone` and [`Self::footprint`] must not grow with the item.
@@ -117,6 +119,8 @@ pub trait Crdt: Clone + Default + Eq + 'static {
     const OPERATIONS: &'static [&'static str];
     /// True if its paths name fields. Otherwise they are elements.
     const HAS_FIELDS: bool = false;
+    /// True if its items have a floor, which the regions keep by dividing the rest into shares.
+    const HAS_FLOOR: bool = false;
     /// False if the item exists only while it has leaves, whatever its root cell holds.
     const ROOT_KEEPS_ALIVE: bool = true;
 

@@ -36,6 +36,11 @@ impl DataType {
         dispatch!(self, DataType::<T> => T::HAS_FIELDS)
     }
 
+    /// True if its items have a floor and shares.
+    pub fn has_floor(self) -> bool {
+        dispatch!(self, DataType::<T> => T::HAS_FLOOR)
+    }
+
     /// True if a write to `path`, or to the item itself, can lose a conflict.
     pub fn can_lose(self, path: Option<&Path>) -> bool {
         dispatch!(self, DataType::<T> => match path {

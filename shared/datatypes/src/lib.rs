@@ -53,6 +53,9 @@ pub use operation::{ItemLimits, Operation, OperationError, SettleAction, Settlem
 pub use patch::{Patch, PatchError};
 pub use pointer::{Pointer, PointerError};
 pub use summary::Footprint;
+pub use types::bounded_counter::{
+    Account, BoundedCounterDelta, BoundedCounterState, CounterId, Demand, Ledger, Transfer,
+};
 pub use types::counter::{CounterDelta, CounterState, Tally};
 pub use types::document::{
     DocumentDelta, DocumentState, FieldConflict, FieldKind, FieldWrite, Step, VisibleField,

@@ -28,6 +28,8 @@ pub enum Operation {
     Patch(JsonText),
     /// Change nothing, and only check the write's condition. No data type receives it.
     Check,
+    /// Move shares of a bounded counter. No client can ask for it.
+    Transfer(Box<crate::Transfer>),
 }
 
 /// A request to settle a lost write, or to undo its settlement.
@@ -113,6 +115,7 @@ impl Operation {
             Self::Settle(_) => "conflict resolution",
             Self::Patch(_) => "operations on fields",
             Self::Check => "check",
+            Self::Transfer(_) => "transfer",
         }
     }
 
@@ -186,7 +189,24 @@ pub enum OperationError {
         /// The requested increment.
         by: i64,
     },
-    /// The item to delete does not exist.
+    /// The region's share of a bounded counter does not cover the decrement.
+    #[error("the decrement exceeds this region's share")]
+    ShareTooSmall,
+    /// The claim that created a bounded counter may still lose.
+    #[error("the creation of the bounded counter is not confirmed yet")]
+    NotGranted,
+    /// The creation of a bounded counter is no global claim.
+    #[error("a bounded counter cannot be created together with other writes")]
+    CreationNotAlone,
+    /// A bounded counter would begin below its floor.
+    #[error("value {value} is below the floor {floor}")]
+    CreatedBelowFloor {
+        /// The floor.
+        floor: i64,
+        /// The value.
+        value: i64,
+    },
+    /// The item does not exist.
     #[error("item not found")]
     NoSuchItem,
     /// The table's writes are permanent.

@@ -1,5 +1,6 @@
 //! Each module holds one data type: its state, its delta and its [`Crdt`](crate::Crdt) implementation.
 
+pub(crate) mod bounded_counter;
 pub(crate) mod counter;
 pub(crate) mod document;
 pub(crate) mod flag;

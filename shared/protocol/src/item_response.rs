@@ -7,8 +7,8 @@ use serde::{Deserialize, Serialize};
 use tombolo_causality::{Dot, HybridTimestamp, RegionId, ReplicaId, Session, VersionVector};
 use tombolo_datatypes::{JsonText, WriteId};
 use tombolo_replication::request::{
-    EntryResult, ErrorCode, Failure, Found, Item, ItemValue, RequestOutcome, Shortfall, Written,
-    WrittenItem,
+    Bounds, EntryResult, ErrorCode, Failure, Found, Item, ItemValue, RequestOutcome, Shortfall,
+    Written, WrittenItem,
 };
 use tombolo_replication::{ItemKey, Quorum, TableId};
 
@@ -103,10 +103,14 @@ struct FailureV1<'a> {
     regions: Option<Vec<RegionId>>,
     shortfall: Option<(usize, Vec<RegionId>, BTreeMap<RegionId, String>)>,
     index: Option<usize>,
+    shares: Option<SharesV1>,
 }
 
-/// Table, key, version, the number of conflicts, the value and the deadline.
-type ItemV1<'a> = (Dot, &'a str, VectorV1, usize, Option<ValueV1<'a>>, Option<u64>);
+type SharesV1 = BTreeMap<RegionId, i64>;
+
+/// Table, key, version, the number of conflicts, the value, the deadline, and a floor with its shares.
+type ItemV1<'a> =
+    (Dot, &'a str, VectorV1, usize, Option<ValueV1<'a>>, Option<u64>, Option<(i64, SharesV1)>);
 
 #[derive(Serialize, Deserialize)]
 enum ValueV1<'a> {
@@ -216,6 +220,7 @@ fn encode_failure(failure: &Failure) -> FailureV1<'_> {
         retry_after_ms: failure.retry_after_ms,
         regions: failure.regions.clone(),
         index: failure.index,
+        shares: failure.shares.clone(),
         shortfall: failure.shortfall.clone().map(|it| (it.needed, it.received, it.causes)),
     }
 }
@@ -232,6 +237,7 @@ fn decode_failure(wire: FailureV1<'_>) -> Failure {
         retry_after_ms: wire.retry_after_ms,
         regions: wire.regions,
         index: wire.index,
+        shares: wire.shares,
         shortfall: wire.shortfall.map(|(needed, received, causes)| Shortfall {
             needed,
             received,
@@ -241,7 +247,7 @@ fn decode_failure(wire: FailureV1<'_>) -> Failure {
 }
 
 fn encode_item(
-    Item { id, version, conflicts, value, expires_at_ms }: &Item,
+    Item { id, version, conflicts, value, expires_at_ms, bounds }: &Item,
 ) -> Result<ItemV1<'_>, EncodeError> {
     let write_id = |written: &WriteId| (written.dot, written.stamp.to_wide_bits());
     let value = value.as_ref().map(|value| match value {
@@ -251,11 +257,20 @@ fn encode_item(
             values.iter().map(|(text, written)| (text.as_str(), write_id(written))).collect(),
         ),
     });
-    Ok((id.table.0, id.key.as_str(), encode_vector(version)?, *conflicts, value, *expires_at_ms))
+    let bounds = bounds.as_ref().map(|it| (it.floor, it.shares.clone()));
+    Ok((
+        id.table.0,
+        id.key.as_str(),
+        encode_vector(version)?,
+        *conflicts,
+        value,
+        *expires_at_ms,
+        bounds,
+    ))
 }
 
 fn decode_item(
-    (table, key, version, conflicts, value, expires_at_ms): ItemV1<'_>,
+    (table, key, version, conflicts, value, expires_at_ms, bounds): ItemV1<'_>,
 ) -> Result<Item, DecodeError> {
     let write_id = |(dot, stamp)| WriteId { dot, stamp: HybridTimestamp::from_wide_bits(stamp) };
     let json = |(text, written)| decode_json(text).map(|text: JsonText| (text, write_id(written)));
@@ -272,7 +287,8 @@ fn decode_item(
         }
     };
     let id = ItemKey { table: TableId(table), key: decode_key(key)? };
-    Ok(Item { id, version: decode_vector(version)?, conflicts, value, expires_at_ms })
+    let bounds = bounds.map(|(floor, shares)| Box::new(Bounds { floor, shares }));
+    Ok(Item { id, version: decode_vector(version)?, conflicts, value, expires_at_ms, bounds })
 }
 
 fn encode_written(written: &WrittenItem) -> Result<WrittenV1<'_>, EncodeError> {

@@ -10,6 +10,7 @@
 mod access;
 mod admission;
 mod agreement;
+mod borrow;
 pub mod calls;
 mod catalog;
 mod change;
@@ -51,6 +52,7 @@ pub use access::{
 };
 pub use admission::{AdmissionPolicy, Caller, Standing};
 pub use agreement::{decode_voter_record, encode_voter_record};
+pub use borrow::BorrowRequest;
 pub use catalog::{decode_catalog, encode_catalog};
 pub use change::{change_dot, decode_change, seal};
 pub use conflict_cursor::{ConflictCursor, decode_conflict_cursor, encode_conflict_cursor};

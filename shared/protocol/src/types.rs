@@ -4,6 +4,7 @@
 
 #![warn(clippy::wildcard_enum_match_arm)]
 
+mod bounded_counter;
 mod counter;
 mod document;
 mod flag;

@@ -45,6 +45,11 @@ fn rebuilt(state: &ItemState) -> ItemState {
                 live: live(&set.live),
             })
         }
+        TypeState::BoundedCounter(counter) => tombolo_datatypes::BoundedCounterState {
+            claims: live(&counter.claims),
+            ..counter.clone()
+        }
+        .into(),
         TypeState::Document(document) => {
             let (root, cells) = tombolo_datatypes::Crdt::cells(document);
             let cells = cells.unwrap().iter().rev().map(|(path, cell)| (path.clone(), live(cell)));

@@ -190,6 +190,7 @@ impl RecordedResponse {
         let value = ItemValue::new(visible, returns);
         WrittenItem {
             item: Item {
+                bounds: None,
                 id,
                 version: self.context.clone(),
                 conflicts,

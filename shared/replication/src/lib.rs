@@ -21,6 +21,7 @@ pub mod collection;
 mod conflicts;
 mod consistency;
 mod digest;
+pub mod escrow;
 mod exceptions;
 pub mod feed;
 #[cfg(test)]

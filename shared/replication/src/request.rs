@@ -14,7 +14,7 @@ use tombolo_datatypes::Operation;
 
 pub use self::code::ErrorCode;
 pub use self::failure::{Failure, RequestOutcome, Shortfall};
-pub use self::item::{Item, ItemValue, Returns, WrittenItem};
+pub use self::item::{Bounds, Item, ItemValue, Returns, WrittenItem};
 use crate::idempotency::RequestIdentity;
 use crate::leader::Condition;
 use crate::{Consistency, Key, SpanContext};

@@ -42,11 +42,11 @@ pub enum SchemaError {
     /// The lifetime is out of range.
     #[error("`ttl_ms` must be null, or an integer from 1 to {}", Ttl::MS_MAX)]
     Ttl,
-    /// The resolver keeps its items for ever.
-    #[error("items of a `{resolver}` table cannot expire; remove `ttl_ms`")]
+    /// The table keeps its items for ever.
+    #[error("items of a `{kind}` table cannot expire; remove `ttl_ms`")]
     NoExpiry {
-        /// The resolver.
-        resolver: ResolverKind,
+        /// The resolver or the data type that keeps them.
+        kind: &'static str,
     },
     /// The table has only one of a function and the resolver `custom`.
     #[error("`function` and the resolver `custom` must be given together")]
@@ -94,7 +94,7 @@ impl Schema {
             return Err(SchemaError::Ttl);
         }
         if self.ttl_ms.is_some() && !shape.allows_expiry() {
-            return Err(SchemaError::NoExpiry { resolver: shape.resolver });
+            return Err(SchemaError::NoExpiry { kind: shape.kind() });
         }
         if self.function.is_some() != (shape.resolver == ResolverKind::Custom) {
             return Err(SchemaError::Function);

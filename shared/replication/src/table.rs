@@ -6,6 +6,7 @@ use tombolo_causality::{Dot, ReplicaId, VersionVector};
 use tombolo_datatypes::DataType;
 use tombolo_resolvers::ResolverKind;
 
+use crate::leader::WriteRefusal;
 use crate::{Consistency, LeaderFollower, Reign, Schema, Strategy, TableId, TableName};
 
 /// The settings that a client requests for a table. Repeating a definition with an equal shape changes
@@ -25,9 +26,24 @@ pub struct TableShape {
 }
 
 impl TableShape {
-    /// Returns true if its items may expire. A permanent winner could never be collected.
+    /// Returns true if its items may expire. A permanent winner could never be collected, and regions would
+    /// disagree on whether a share can still be spent.
     pub fn allows_expiry(&self) -> bool {
-        self.resolver != ResolverKind::FirstWriteWins && !self.resolver.ranks_values()
+        self.resolver != ResolverKind::FirstWriteWins
+            && !self.resolver.ranks_values()
+            && !self.data_type.has_floor()
+    }
+
+    /// Returns the word that tells its items best from others: the data type's name if it has a floor, or else
+    /// the resolver's.
+    pub(crate) fn kind(&self) -> &'static str {
+        if self.data_type.has_floor() { self.data_type.name() } else { self.resolver.name() }
+    }
+
+    /// Checks that its data type works with its strategy. A failover could void a transfer that was spent.
+    pub fn check_strategy(&self) -> Result<(), WriteRefusal> {
+        let is_unfit = self.data_type.has_floor() && self.strategy.home().is_some();
+        if is_unfit { Err(WriteRefusal::HomeUnsupported) } else { Ok(()) }
     }
 
     /// Returns true if both are equal, whether a preset or the client gave the numbers of a quorum.

@@ -27,6 +27,7 @@ use crate::peers::forwarding::ForwardHandlers;
 use crate::peers::links::Links;
 use crate::recovery::backups::Backups;
 use crate::recovery::verification::Verifier;
+use crate::status::escrow_status::EscrowStatus;
 use crate::status::membership_status::MembershipStatus;
 use crate::status::membership_view::MembershipView;
 use crate::status::metrics::RegionMetrics;
@@ -66,6 +67,9 @@ pub(crate) struct RegionParts {
     pub(crate) feed: FeedParts,
     pub(crate) folding: Folding,
     pub(crate) supervisor: Supervisor,
+    pub(crate) escrow: Arc<EscrowStatus>,
+    /// The thread for work at low priority.
+    pub(crate) background: Thread,
     pub(crate) threads: Vec<Thread>,
 }
 

@@ -12,6 +12,7 @@
 #![expect(clippy::result_large_err, reason = "an entry's failure is no larger than its item")]
 
 mod part;
+mod singly;
 
 use core::iter::zip;
 
@@ -23,6 +24,7 @@ use tombolo_replication::Strategy;
 use tombolo_replication::read_router::Hop;
 use tombolo_replication::request::{EntryResult, ItemWrite, WriteOptions};
 
+use super::bounded::is_bounded;
 use super::call::Served;
 use super::forwarding::misdirected;
 use super::{Client, ClientContext, check_entry_count};
@@ -34,6 +36,8 @@ use crate::error::{RequestError, SubmitError};
 enum Route {
     Home(RegionId),
     Here(Strategy),
+    /// Each entry is a write of its own.
+    Singly,
 }
 
 /// The entries that take one route.
@@ -118,7 +122,11 @@ impl Client<'_> {
         let mut parts: Vec<Part> = Vec::new();
         for (index, write) in entries {
             let strategy = view.catalog().by_name(&write.table).map(|table| table.shape.strategy);
-            let route = Route::new(strategy.unwrap_or_default(), members);
+            let route = if is_bounded(self.region, &write) {
+                Route::Singly
+            } else {
+                Route::new(strategy.unwrap_or_default(), members)
+            };
             match parts.iter_mut().find(|part| part.route == route) {
                 Some(part) => {
                     part.indices.push(index);
@@ -140,7 +148,7 @@ impl Client<'_> {
         let mut contexts = vec![self.context.clone(); parts.len()];
         let written = zip(parts, &mut contexts).map(|(part, context)| {
             let client = Client { region: self.region, context, http: self.http.clone() };
-            client.write_part(&part.writes, options, deadline)
+            client.write_part(part, options, deadline)
         });
         let written = join_all(written).await;
         if let Some(joined) = contexts.into_iter().reduce(ClientContext::join) {
@@ -151,15 +159,20 @@ impl Client<'_> {
 
     async fn write_part(
         mut self,
-        writes: &[ItemWrite],
+        Part { route, writes, .. }: &Part,
         options: &WriteOptions,
         deadline: Instant,
     ) -> PartResult {
-        let typed = || ItemRequest::Batch { writes: writes.to_vec(), options: *options };
+        if *route == Route::Singly {
+            return Ok(Some(Box::pin(self.write_singly(writes, options, deadline)).await));
+        }
+        let typed = || ItemRequest::Batch { writes: writes.clone(), options: *options };
         let options = &self.own_options(options);
         let mut call = self.call(options.guarantees, Some(&typed))?;
         let served = match call.prepare_writes(writes).await? {
             Some(reply) => Served::Elsewhere(reply),
+            // The session has brought the table.
+            None if writes.iter().any(|write| is_bounded(call.region, write)) => Served::Here(None),
             None => call.write_entries(writes, options, deadline).await?,
         };
         match served {

@@ -7,19 +7,17 @@
 
 use tokio::time::{Instant, sleep};
 use tombolo_agreement::Leadership;
-use tombolo_causality::{RegionId, VersionVector};
 use tombolo_datatypes::ItemState;
 use tombolo_replication::Change;
 use tombolo_replication::idempotency::LedgerRecord;
 use tombolo_replication::leader::{Condition, WriteCommand, WriteRefusal};
 use tombolo_replication::read_router::Hop;
 use tombolo_replication::{ItemKey, majority};
-use tombolo_storage::View;
 
 use super::call::{Call, ConfirmedWrite, Served};
 use super::forwarding::{ForwardOutcome, misdirected};
 use crate::cluster::replicas::RETRY;
-use crate::error::{RequestError, Shortfall, SubmitError, TableError};
+use crate::error::{RequestError, SubmitError, TableError};
 
 pub(super) const ONLY_SINGLE: &str =
     "without a leader_follower table, `scope=global` supports only a single write";
@@ -85,6 +83,9 @@ impl Call<'_> {
         let read = self.read_quorum(Some(item.clone()), majority, deadline).await;
         read.map_err(|error| RequestError::ClaimUndecided(error.to_string()))?;
         self.client.is_decided_globally = true;
+        // The balancer leaves the grant of a bounded counter to this call.
+        let mut waiting = self.region.0.escrow.wait_for(item.clone());
+        waiting.want(1);
         let is_idempotent = command.request.is_some();
         let found = self.region.view().get(&item)?;
         let submitted = self.submit(WriteCommand { claim: leadership.term, ..command }).await;
@@ -98,7 +99,8 @@ impl Call<'_> {
             Err(RequestError::Submit(SubmitError::Refused(WriteRefusal::VersionMismatch)))
                 if is_open =>
             {
-                let confirmed = self.confirm((&changes, majority), leadership, deadline).await;
+                let confirmed =
+                    self.region.confirm_claim((&changes, majority), leadership, deadline).await;
                 return Err(confirmed.map_or_else(
                     |shortfall| RequestError::ClaimUndecided(shortfall.to_string()),
                     |_| SubmitError::Refused(WriteRefusal::VersionMismatch).into(),
@@ -108,10 +110,20 @@ impl Call<'_> {
         };
         changes.learn(answer.dot);
         let holders =
-            self.confirm((&changes, w), leadership, deadline).await.map_err(|shortfall| {
-                self.region.metrics().concerns_unmet.inc();
-                RequestError::ConcernUnmet { shortfall, is_leaderless: true, is_idempotent }
-            })?;
+            self.region.confirm_claim((&changes, w), leadership, deadline).await.map_err(
+                |shortfall| {
+                    self.region.metrics().concerns_unmet.inc();
+                    RequestError::ConcernUnmet { shortfall, is_leaderless: true, is_idempotent }
+                },
+            )?;
+        if let Some(state) = &state {
+            match self.region.grant_counter((&item, state), leadership).await {
+                Ok(grant) => {
+                    grant.into_iter().for_each(|dot| self.client.session.record_write(dot))
+                }
+                Err(error) => tracing::debug!(%error, "the balancer must grant a bounded counter"),
+            }
+        }
         // This call's own rewrite raises the term, and says nothing about who has won.
         let time = |state: &ItemState| state.latest_write().map(|(latest, _)| latest.stamp.time());
         let found =
@@ -122,30 +134,6 @@ impl Call<'_> {
             return Err(SubmitError::Refused(WriteRefusal::VersionMismatch).into());
         }
         Ok(ConfirmedWrite { answer, holders: Some(holders) })
-    }
-
-    /// Waits until `copies` members hold `changes`, and a majority confirms that this region still leads.
-    async fn confirm(
-        &self,
-        (changes, copies): (&VersionVector, usize),
-        leadership: Leadership,
-        deadline: Instant,
-    ) -> Result<Vec<RegionId>, Shortfall> {
-        let replicas = &self.region.0.replicas;
-        let holders = |view: &View| replicas.holders(view, changes);
-        let is_held = |view: &View| Some(holders(view)).filter(|it| it.len() >= copies);
-        let Some(holders) = replicas.until(deadline, is_held).await else {
-            return Err(replicas.shortfall(copies, holders(&self.region.view())));
-        };
-        let confirmed =
-            self.region.0.tables.catalog_order.read_index(deadline - Instant::now()).await;
-        if confirmed.is_ok_and(|confirmed| confirmed == leadership) {
-            return Ok(holders);
-        }
-        let mut shortfall = replicas.shortfall(copies, holders);
-        let cause = "no majority confirms it as the Raft leader";
-        shortfall.causes.insert(leadership.leader, cause.to_owned());
-        Err(shortfall)
     }
 
     /// Returns true unless the recorded claim is the item's latest, or no later term has written the item.

@@ -90,6 +90,8 @@ fn concerns_item(error: &RequestError) -> bool {
     matches!(
         error,
         RequestError::Forbidden(_)
+            | RequestError::BelowFloor { .. }
+            | RequestError::AllowanceExhausted { .. }
             | RequestError::NoSuchTable { .. }
             | RequestError::BadTableName(_)
             | RequestError::Submit(SubmitError::Refused(

@@ -13,6 +13,7 @@ use tombolo_replication::{
     Change, Consistency, ItemKey, Quorum, Strategy, TableDefinition, TableId,
 };
 
+use super::bounded::{is_creation, needs_transfer};
 use super::call::{Call, ConfirmedWrite, Served};
 use super::find_table;
 use super::forwarding::PeerReply;
@@ -38,7 +39,10 @@ impl Call<'_> {
         if count > 1 && options.identity.is_some() {
             Box::pin(self.require_records()).await?;
         }
-        let mut command = self.command(writes, options)?;
+        let (mut command, mut borrower) = (self.command(writes, options)?, None);
+        if is_creation(self.region, writes) {
+            self.claim_counter(&mut command)?;
+        }
         loop {
             let (w, timeout) = (self.guarantees.w.unwrap_or(1), self.guarantees.timeout);
             let written = match self.strategy(&command)? {
@@ -59,6 +63,10 @@ impl Call<'_> {
                 // The table has changed since it was looked up.
                 Err(RequestError::Submit(SubmitError::NotHome(returned))) => {
                     command = WriteCommand { claim: 0, commit_point: None, ..*returned };
+                }
+                Err(error) if needs_transfer(&error) => {
+                    command = self.command(writes, options)?;
+                    Box::pin(self.borrow(&command, &mut borrower)).await?;
                 }
                 written => return written,
             }

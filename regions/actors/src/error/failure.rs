@@ -29,6 +29,12 @@ impl RequestError {
                 ..plain(ErrorCode::QuorumUnavailable)
             },
             Self::ClaimUndecided(_) => plain(ErrorCode::ClaimUndecided),
+            Self::BelowFloor { .. } => plain(ErrorCode::BelowFloor),
+            Self::AllowanceExhausted { shares, silent } => Failure {
+                regions: Some(silent.clone()),
+                shares: shares.clone(),
+                ..plain(ErrorCode::AllowanceExhausted)
+            },
             Self::ConcernUnmet { shortfall, is_leaderless, is_idempotent } => Failure {
                 outcome: if *is_leaderless {
                     RequestOutcome::Unknown

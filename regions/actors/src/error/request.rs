@@ -1,5 +1,7 @@
 //! A client gets these errors when a request on items fails.
 
+use std::collections::BTreeMap;
+
 use tombolo_causality::RegionId;
 use tombolo_protocol::EncodeError;
 use tombolo_replication::TableNameError;
@@ -70,6 +72,20 @@ pub enum RequestError {
     /// No majority can decide a global claim. Nothing was done.
     #[error("cannot check `scope=global`: {0}")]
     ClaimUndecided(String),
+    /// Every region has answered, and a bounded counter has too little. Nothing was done.
+    #[error("the decrement would take the counter below its floor{}", amounts(*value_and_floor))]
+    BelowFloor {
+        /// The counter's value and floor, if the client may read them.
+        value_and_floor: Option<(i128, i64)>,
+    },
+    /// A decrement needs shares of a bounded counter that are out of reach. Nothing was done.
+    #[error("{}", exhausted(shares.as_ref(), silent))]
+    AllowanceExhausted {
+        /// The last known share of each region, if the client may read them.
+        shares: Option<BTreeMap<RegionId, i64>>,
+        /// The regions that did not answer.
+        silent: Vec<RegionId>,
+    },
     /// The write is durable here, but too few regions are known to hold it. A failover may void it.
     #[error("too few regions confirmed the write: {shortfall}")]
     ConcernUnmet {
@@ -153,6 +169,26 @@ impl RequestError {
     /// Names the entry at `index`, if there are several among `count`.
     pub(crate) fn among(self, index: usize, count: usize) -> Self {
         if count > 1 { self.at_entry(index) } else { self }
+    }
+}
+
+fn amounts(value_and_floor: Option<(i128, i64)>) -> String {
+    value_and_floor
+        .map(|(value, floor)| format!(" of {floor}; its value is {value}"))
+        .unwrap_or_default()
+}
+
+fn exhausted(shares: Option<&BTreeMap<RegionId, i64>>, silent: &[RegionId]) -> String {
+    let names: Vec<_> = silent.iter().map(RegionId::as_str).collect();
+    let cause = match names.join(", ") {
+        names if names.is_empty() => "the shares did not arrive within timeout_ms".to_owned(),
+        names => format!("the reachable shares are too small, and {names} did not answer"),
+    };
+    let held =
+        shares.into_iter().flatten().map(|(region, share)| format!("{region} holds {share}"));
+    match held.collect::<Vec<_>>().join(", ") {
+        held if held.is_empty() => cause,
+        held => format!("{cause}; {held}"),
     }
 }
 

@@ -89,6 +89,9 @@ impl LeaderActor {
         for waiter in closed.waiters {
             waiter.notify(Ok(now), &self.metrics);
         }
+        if !closed.group.bounded_counters.is_empty() {
+            self.escrow.mark_changed(closed.group.bounded_counters);
+        }
         self.published.send_modify(|published| *published += 1);
         self.membership.notify_watchers();
         if let Some(sealed) = sealed {

@@ -12,7 +12,7 @@ use core::pin::Pin;
 use std::sync::{Arc, OnceLock, Weak};
 
 use tombolo_causality::RegionId;
-use tombolo_protocol::{Probe, TokenRequest};
+use tombolo_protocol::{BorrowRequest, Probe, TokenRequest};
 use tombolo_topology::Settings;
 
 pub(crate) use self::client::ForwardClient;
@@ -57,12 +57,13 @@ pub trait ForwardHandler: Debug + Send + Sync {
     fn answer(self: Arc<Self>, from: RegionId, request: ForwardRequest) -> ForwardAnswer;
 }
 
-/// Weak references to the handlers of client requests, of probes and of tokens.
+/// The handlers of client requests, probes, tokens and borrowing. None keeps its region alive.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct ForwardHandlers {
     requests: Arc<OnceLock<Weak<dyn ForwardHandler>>>,
     probes: Arc<OnceLock<Weak<dyn ForwardHandler>>>,
     tokens: Arc<OnceLock<Weak<dyn ForwardHandler>>>,
+    borrowing: Arc<OnceLock<Arc<dyn ForwardHandler>>>,
     /// Each client's request holds a weak reference until it is answered.
     running: Arc<()>,
 }
@@ -83,6 +84,11 @@ impl ForwardHandlers {
         self.tokens.get_or_init(|| handler);
     }
 
+    /// Sets the handler of borrow requests. Only the first call has an effect.
+    pub(crate) fn set_borrow_handler(&self, handler: Arc<dyn ForwardHandler>) {
+        self.borrowing.get_or_init(|| handler);
+    }
+
     /// Returns true if no forwarded request of a client is running.
     pub(crate) fn is_idle(&self) -> bool {
         Arc::weak_count(&self.running) == 0
@@ -90,6 +96,7 @@ impl ForwardHandlers {
 
     fn get(&self, method: &str) -> Option<Arc<dyn ForwardHandler>> {
         let handler = match method {
+            BorrowRequest::METHOD => return self.borrowing.get().cloned(),
             Probe::METHOD => &self.probes,
             TokenRequest::METHOD => &self.tokens,
             _ => &self.requests,

@@ -41,6 +41,12 @@ pub struct RegionMetrics {
     pub takeovers: IntCounter,
     /// Unconfirmed writes that a failover has voided.
     pub void_writes: IntCounter,
+    /// Rounds in which this region asked its peers for shares of a bounded counter.
+    pub borrow_rounds: IntCounter,
+    /// Transfers of shares by this region, counted per counter.
+    pub share_transfers: IntCounter,
+    /// Decrements that were refused because shares were out of reach.
+    pub allowances_exhausted: IntCounter,
     /// The time that requests wait for this region to be fresh enough.
     pub freshness_wait: Histogram,
     /// Requests that a peer has answered in this region's place.
@@ -100,6 +106,9 @@ impl RegionMetrics {
             homes_unavailable: counter(),
             takeovers: counter(),
             void_writes: counter(),
+            borrow_rounds: counter(),
+            share_transfers: counter(),
+            allowances_exhausted: counter(),
             freshness_wait: durations(),
             forwards_answered: counter(),
             forwards_unanswered: counter(),

@@ -138,7 +138,9 @@ impl From<&datatypes::Operation> for RecordedRequest {
             datatypes::Operation::Switch(on) => Self::Switch(*on),
             datatypes::Operation::Delete => Self::Delete,
             datatypes::Operation::Settle(_) => Self::Settle,
-            datatypes::Operation::Patch(_) | datatypes::Operation::Check => {
+            datatypes::Operation::Patch(_)
+            | datatypes::Operation::Check
+            | datatypes::Operation::Transfer(_) => {
                 unreachable!("histories have no documents and no checks")
             }
         }

@@ -92,7 +92,9 @@ impl Item {
                 winner.sort_by_key(|write| write.time);
                 winner.into_iter().filter_map(|write| text(&write.wrote)).collect()
             }
-            DataType::Counter | DataType::Set | DataType::Document => Vec::new(),
+            DataType::Counter | DataType::Set | DataType::Document | DataType::BoundedCounter => {
+                Vec::new()
+            }
         }
     }
 
@@ -131,7 +133,10 @@ impl Item {
             Operation::Put(value) => match self.data_type {
                 DataType::Set => self.put_elements(author, value),
                 DataType::Flag => self.switch(author, value.as_str() == "true"),
-                DataType::Register | DataType::Counter | DataType::Document => {
+                DataType::Register
+                | DataType::Counter
+                | DataType::Document
+                | DataType::BoundedCounter => {
                     write(&mut self.whole, author, Some(value.clone()));
                 }
             },
@@ -145,7 +150,7 @@ impl Item {
             }
             Operation::Delete => self.delete(author),
             Operation::Settle(settlement) => self.settle(author, settlement),
-            Operation::Patch(_) | Operation::Check => {
+            Operation::Patch(_) | Operation::Check | Operation::Transfer(_) => {
                 unreachable!("the oracle models no documents and no checks")
             }
         }
@@ -214,7 +219,9 @@ impl Item {
 
     fn delete(&mut self, author: &WriteContext) {
         match self.data_type {
-            DataType::Register | DataType::Document => remove(&mut self.whole, author),
+            DataType::Register | DataType::Document | DataType::BoundedCounter => {
+                remove(&mut self.whole, author)
+            }
             // Deleting a flag also removes its open and settled conflicts.
             DataType::Flag => {
                 let left = self.whole.unreplaced(&author.seen);

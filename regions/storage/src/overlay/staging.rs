@@ -105,6 +105,9 @@ impl Overlay {
 
     pub(super) fn stage_state(&mut self, item: &ItemKey, state: Arc<ItemState>) {
         self.tentative.update(item, &state);
+        if state.bounded_counter().is_some() && self.staged_counters.last() != Some(item) {
+            self.staged_counters.push(item.clone());
+        }
         let key = item_bytes(item);
         self.count_shared(&key, &state);
         self.stage_hints(&key, &state);

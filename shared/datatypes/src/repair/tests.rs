@@ -4,9 +4,9 @@ use tombolo_causality::{Dot, HybridTimestamp, Incarnation, RegionId, VersionVect
 
 use super::*;
 use crate::{
-    CellDelta, ConflictDecision, CounterDelta, DataType, Delta, DeltaBody, DocumentDelta, Element,
-    ElementDelta, FieldKind, FieldWrite, FlagDelta, JsonText, Outcome, Path, Presence,
-    RegisterDelta, SetDelta, Tally,
+    BoundedCounterDelta, CellDelta, ConflictDecision, CounterDelta, DataType, Delta, DeltaBody,
+    DocumentDelta, Element, ElementDelta, FieldKind, FieldWrite, FlagDelta, JsonText, Outcome,
+    Path, Presence, RegisterDelta, SetDelta, Tally,
 };
 
 fn replica(name: &str) -> ReplicaId {
@@ -23,6 +23,10 @@ fn state(data_type: DataType, of_a: i64, of_b: i64) -> ItemState {
             DataType::Counter => {
                 let up = value.as_str().parse().unwrap();
                 DeltaBody::Counter(CounterDelta::Adjusted(Tally { up, down: 0, restarted_at: 0 }))
+            }
+            DataType::BoundedCounter => {
+                BoundedCounterDelta::Created { floor: 0, value: value.as_str().parse().unwrap() }
+                    .into()
             }
             DataType::Flag => DeltaBody::Flag(FlagDelta(Some(value.as_str() == "1"))),
             DataType::Document => {

@@ -137,7 +137,8 @@ impl Crdt for CounterState {
             | Operation::Switch(_)
             | Operation::Settle(_)
             | Operation::Patch(_)
-            | Operation::Check => {
+            | Operation::Check
+            | Operation::Transfer(_) => {
                 return Err(operation.unsupported_by(DataType::Counter));
             }
         };

@@ -107,7 +107,8 @@ impl Crdt for FlagState {
             | Operation::Elements { .. }
             | Operation::Settle(_)
             | Operation::Patch(_)
-            | Operation::Check => {
+            | Operation::Check
+            | Operation::Transfer(_) => {
                 return Err(operation.unsupported_by(DataType::Flag));
             }
         };

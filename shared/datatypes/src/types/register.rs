@@ -160,7 +160,8 @@ impl Crdt for RegisterState {
             | Operation::Switch(_)
             | Operation::Settle(_)
             | Operation::Patch(_)
-            | Operation::Check => {
+            | Operation::Check
+            | Operation::Transfer(_) => {
                 return Err(operation.unsupported_by(DataType::Register));
             }
         };

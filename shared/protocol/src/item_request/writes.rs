@@ -76,7 +76,7 @@ pub(super) fn encode_writes<'a>(
         Ok::<_, EncodeError>((
             table.as_str(),
             key.as_str(),
-            encode_operation(operation),
+            encode_operation(operation)?,
             condition,
             ttl,
         ))
@@ -148,11 +148,11 @@ pub(super) fn decode_condition(
     wire.map(decode).transpose()
 }
 
-fn encode_operation(operation: &Operation) -> OperationV1<'_> {
+fn encode_operation(operation: &Operation) -> Result<OperationV1<'_>, EncodeError> {
     fn text(element: &Element) -> &str {
         element.text().as_str()
     }
-    match operation {
+    Ok(match operation {
         Operation::Put(value) => OperationV1::Put(value.as_str()),
         Operation::Delete => OperationV1::Delete,
         Operation::Settle(Settlement { element, dot, action }) => {
@@ -171,7 +171,8 @@ fn encode_operation(operation: &Operation) -> OperationV1<'_> {
         Operation::Switch(is_on) => OperationV1::Switch(*is_on),
         Operation::Patch(patch) => OperationV1::Patch(patch.as_str()),
         Operation::Check => OperationV1::Check,
-    }
+        Operation::Transfer(_) => return Err(EncodeError::Malformed { what: "operation" }),
+    })
 }
 
 fn decode_operation(wire: OperationV1<'_>) -> Result<Operation, DecodeError> {

@@ -138,6 +138,7 @@ pub(crate) fn responses() -> Vec<(&'static str, ForwardedResponse)> {
     let RecordedConflict { item: id, record } = conflict();
     let written = WriteId { dot: Dot::new(us(), 2), stamp: stamp(3) };
     let item = |value| Item {
+        bounds: None,
         id: ItemKey::clone(&id),
         version: vector(),
         conflicts: 1,

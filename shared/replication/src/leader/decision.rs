@@ -54,6 +54,8 @@ pub struct WriteCommand {
     pub commit_point: Option<CommitPoint>,
     /// The clock by which the region judges deadlines, in ms since 1970.
     pub clock_ms: u64,
+    /// The epoch of the members, if the command is valid only in it.
+    pub members_epoch: Option<u64>,
 }
 
 impl WriteCommand {
@@ -187,6 +189,12 @@ pub enum WriteRefusal {
         "the table has no home region; `strong` reads and failovers need a leader_follower table"
     )]
     NoHome,
+    /// The table's data type divides its items among the regions.
+    #[error("a bounded_counter table cannot be leader_follower; use multi_leader or quorum")]
+    HomeUnsupported,
+    /// The command was meant for an earlier list of members.
+    #[error("the members have changed")]
+    MembersChanged,
     /// The table limit is reached.
     #[error("the limit of {max} tables is reached; drop one first", max = crate::Catalog::TABLES_MAX)]
     TooManyTables,
@@ -259,11 +267,11 @@ pub enum WriteRefusal {
         /// Its refusal.
         refusal: Box<Self>,
     },
-    /// The table's resolver keeps a winner for ever.
-    #[error("items of a `{resolver}` table cannot expire")]
+    /// The table keeps its items for ever.
+    #[error("items of a `{kind}` table cannot expire")]
     ExpiryUnsupported {
-        /// The table's resolver.
-        resolver: ResolverKind,
+        /// The resolver or the data type that keeps them.
+        kind: &'static str,
     },
     /// The call breaks a rule of the table's group.
     #[error(transparent)]

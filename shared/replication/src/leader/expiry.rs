@@ -113,7 +113,7 @@ impl Leader {
             ) => return Ok(state.collectable_at()),
             (Operation::Settle(_), _) => return Ok(resolver.deadline(state)),
             (_, Ttl::After(_)) if !shape.allows_expiry() => {
-                return Err(WriteRefusal::ExpiryUnsupported { resolver: shape.resolver });
+                return Err(WriteRefusal::ExpiryUnsupported { kind: shape.kind() });
             }
             (_, Ttl::After(_)) if !self.catalog().gate().allows(Ttl::PROTOCOL_MIN) => {
                 return Err(WriteRefusal::UpgradeNeeded { protocol_min: Ttl::PROTOCOL_MIN });

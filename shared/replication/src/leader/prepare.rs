@@ -50,7 +50,7 @@ impl Leader {
         let version = condition::check(condition, shape.resolver, present, has_version)?;
         let is_put = matches!(operation, Operation::Put(_));
         let returns_value = match operation {
-            Operation::Put(_) => shape.resolver.ranks_values(),
+            Operation::Put(_) => shape.resolver.ranks_values() || shape.data_type.has_floor(),
             Operation::Delete | Operation::Settle(_) => false,
             _ => true,
         };

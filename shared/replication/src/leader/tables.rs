@@ -100,6 +100,7 @@ impl Leader {
                 Err(WriteRefusal::TableExists)
             };
         }
+        shape.check_strategy()?;
         if self.catalog().len() >= Catalog::TABLES_MAX {
             return Err(WriteRefusal::TooManyTables);
         }

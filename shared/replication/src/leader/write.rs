@@ -77,6 +77,10 @@ impl Leader {
         }
         let mut command = command.into();
         command.governing_table(self.catalog())?;
+        let members_epoch = self.catalog().members().map_or(0, |members| members.epoch());
+        if command.members_epoch.is_some_and(|epoch| epoch != members_epoch) {
+            return Err(WriteRefusal::MembersChanged);
+        }
         let (items, mut entries) = (core::mem::take(&mut command.items), PerItem::new());
         let count = items.len();
         for (index, (item, state)) in zip(items, states).enumerate() {
@@ -128,6 +132,8 @@ impl Leader {
         }
         let recorded = command.request.map(|it| (it, entries.iter().map(Entry::bytes).sum()));
 
+        // An adjustment competes with no write, so the rank of its counter's claim must not pass to the change.
+        let writes = writes.filter(|it| command.claim > 0 || it.state.ledger().is_none());
         let latest = writes.filter_map(|it| it.state.latest_stamp());
         let floor = latest.map(|stamp| stamp.in_epoch(epoch)).max();
         let floor = floor.unwrap_or_default().in_epoch(epoch);

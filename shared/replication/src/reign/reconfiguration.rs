@@ -120,6 +120,7 @@ impl TableDefinition {
         consistency: Option<Consistency>,
     ) -> Result<(), WriteRefusal> {
         let before = core::mem::replace(&mut self.shape.strategy, strategy);
+        self.shape.check_strategy()?;
         if self.shape.consistency == Consistency::default_of(before) {
             self.shape.consistency = Consistency::default_of(strategy);
         }

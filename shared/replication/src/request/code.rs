@@ -28,6 +28,7 @@ macro_rules! error_codes {
 }
 
 error_codes! {
+    AllowanceExhausted = "allowance_exhausted",
     AlreadySettled = "already_settled",
     AlreadyWritten = "already_written",
     BadCursor = "bad_cursor",
@@ -35,6 +36,7 @@ error_codes! {
     BadPointer = "bad_pointer",
     BadPosition = "bad_position",
     BadTableName = "bad_table_name",
+    BelowFloor = "below_floor",
     CatchingUp = "catching_up",
     ClaimUndecided = "claim_undecided",
     ClockAhead = "clock_ahead",
@@ -114,9 +116,15 @@ impl ErrorCode {
         )
     }
 
-    /// Returns true if the region's storage is the obstacle, and may cease to be.
+    /// Returns true if the region's storage or its share is the obstacle, and may cease to be.
     pub(super) fn is_transient(self) -> bool {
-        matches!(self, Self::StorageFull | Self::StorageUnreadable | Self::TooManyIdempotencyKeys)
+        matches!(
+            self,
+            Self::AllowanceExhausted
+                | Self::StorageFull
+                | Self::StorageUnreadable
+                | Self::TooManyIdempotencyKeys
+        )
     }
 
     pub(super) fn outcome(self) -> RequestOutcome {
@@ -133,14 +141,14 @@ impl From<&WriteRefusal> for ErrorCode {
         use WriteRefusal as R;
         match refusal {
             R::NoSuchTable => Self::NoSuchTable,
-            R::Group(_) | R::MixedTables { .. } => Self::StrategyMismatch,
+            R::Group(_) | R::MixedTables { .. } | R::HomeUnsupported => Self::StrategyMismatch,
             R::Function(FunctionRefusal::Unknown(_)) => Self::NoSuchResolver,
             R::Function(FunctionRefusal::InUse(_)) => Self::ResolverInUse,
             R::Function(FunctionRefusal::TooMany) => Self::TooManyResolvers,
             R::NoHome => Self::StrongNeedsHome,
             R::TableExists => Self::TableExists,
             R::TooManyTables => Self::TooManyTables,
-            R::VersionMismatch => Self::VersionMismatch,
+            R::VersionMismatch | R::MembersChanged => Self::VersionMismatch,
             R::IdempotencyKeyReused => Self::IdempotencyKeyReused,
             R::TooManyIdempotencyKeys { .. } => Self::TooManyIdempotencyKeys,
             R::MemberExists => Self::MemberExists,
@@ -164,9 +172,16 @@ impl From<&OperationError> for ErrorCode {
         match error {
             E::NoSuchItem => Self::NoSuchItem,
             E::CounterOverflow { .. } | E::FieldOverflow { .. } => Self::CounterOverflow,
-            E::Unsupported { .. } | E::WrongField { .. } => Self::WrongTypeOperation,
+            E::ShareTooSmall => Self::AllowanceExhausted,
+            E::NotGranted => Self::ClaimUndecided,
+            E::Unsupported { .. } | E::WrongField { .. } | E::CreationNotAlone => {
+                Self::WrongTypeOperation
+            }
             E::Patch(tombolo_datatypes::PatchError::BadPointer(_)) => Self::BadPointer,
-            E::WrongValue { .. } | E::WrongFieldValue { .. } | E::Patch(_) => Self::WrongValue,
+            E::WrongValue { .. }
+            | E::CreatedBelowFloor { .. }
+            | E::WrongFieldValue { .. }
+            | E::Patch(_) => Self::WrongValue,
             E::ItemTooLarge { .. } | E::TooLarge { .. } | E::ExpiredTooLarge => Self::ValueTooLarge,
             E::Immutable => Self::Immutable,
             E::AlreadyWritten => Self::AlreadyWritten,

@@ -49,6 +49,8 @@ pub struct Failure {
     pub shortfall: Option<Shortfall>,
     /// The place of the refused entry among several, from 0.
     pub index: Option<usize>,
+    /// Each region's share of a bounded counter whose allowance is exhausted.
+    pub shares: Option<BTreeMap<RegionId, i64>>,
 }
 
 impl Failure {
@@ -63,6 +65,7 @@ impl Failure {
             regions: None,
             shortfall: None,
             index: None,
+            shares: None,
         }
     }
 }

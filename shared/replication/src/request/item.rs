@@ -1,7 +1,9 @@
 //! A client sees an item as a version and a resolved value, whatever its data type.
 
-use tombolo_causality::VersionVector;
-use tombolo_datatypes::{ItemState, JsonText, WriteId};
+use std::collections::BTreeMap;
+
+use tombolo_causality::{RegionId, VersionVector};
+use tombolo_datatypes::{CounterState, ItemState, JsonText, Ledger, WriteId};
 use tombolo_resolvers::{ResolverKind, VisibleItem, VisibleValue};
 
 use crate::{ConflictRecord, ItemKey, conflicts};
@@ -30,6 +32,30 @@ pub struct Item {
     pub value: Option<ItemValue>,
     /// The time at which the item expires, in ms since 1970.
     pub expires_at_ms: Option<u64>,
+    /// The floor and the shares, if a bounded counter is read.
+    pub bounds: Option<Box<Bounds>>,
+}
+
+/// The floor of a bounded counter, and the division of the rest.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Bounds {
+    /// The least value.
+    pub floor: i64,
+    /// The share of each region that has one, with those of its earlier incarnations.
+    pub shares: BTreeMap<RegionId, i64>,
+}
+
+impl Bounds {
+    /// Describes `ledger`. A share is clamped to the range of a counter's value.
+    pub fn new(ledger: &Ledger) -> Self {
+        let max = i128::from(CounterState::VALUE_MAX);
+        let clamped = |share: i128| i64::try_from(share.clamp(-max, max)).unwrap_or_default();
+        let shares = ledger.shares_by_region().into_iter();
+        Self {
+            floor: ledger.floor,
+            shares: shares.map(|(it, share)| (it, clamped(share))).collect(),
+        }
+    }
 }
 
 /// A resolved value with the write that produced it.
@@ -64,19 +90,34 @@ impl Item {
             return Self { version: state.context().clone(), ..Self::absent(id) };
         }
         let value = ItemValue::new(resolver.resolver().visible(state), Returns::Value);
-        Self { value, ..Self::without_value(id, state, resolver) }
+        let bounds = state.ledger().map(|ledger| Box::new(Bounds::new(ledger)));
+        Self { value, bounds, ..Self::without_value(id, state, resolver) }
     }
 
     /// Describes `state`, without its value.
     pub fn without_value(id: ItemKey, state: &ItemState, resolver: ResolverKind) -> Self {
         let conflicts = resolver.resolver().conflict_count(state);
         let expires_at_ms = resolver.resolver().deadline(state);
-        Self { id, version: state.context().clone(), conflicts, value: None, expires_at_ms }
+        Self {
+            id,
+            version: state.context().clone(),
+            conflicts,
+            value: None,
+            expires_at_ms,
+            bounds: None,
+        }
     }
 
     /// Returns an item that was never written.
     pub fn absent(id: ItemKey) -> Self {
-        Self { id, version: VersionVector::new(), conflicts: 0, value: None, expires_at_ms: None }
+        Self {
+            id,
+            version: VersionVector::new(),
+            conflicts: 0,
+            value: None,
+            expires_at_ms: None,
+            bounds: None,
+        }
     }
 }
 

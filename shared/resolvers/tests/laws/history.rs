@@ -200,7 +200,9 @@ impl Region {
         }
         match (self.state.data_type(), kind) {
             (_, 0) => Operation::Delete,
-            (DataType::Counter, _) => Operation::Increment(i64::from(rest) - 15),
+            (DataType::Counter | DataType::BoundedCounter, _) => {
+                Operation::Increment(i64::from(rest) - 15)
+            }
             (DataType::Document, _) => documents::operation(choice),
             (DataType::Flag, _) => Operation::Switch(rest % 2 == 0),
             (DataType::Register, _) => Operation::Put(JsonText::from(i64::from(rest % 9))),

@@ -123,7 +123,7 @@ impl Call<'_> {
             Route::Here(Strategy::Quorum(quorum)) => {
                 self.read_before_write(items, None, quorum, deadline).await?;
             }
-            Route::Here(_) => {}
+            Route::Here(_) | Route::Singly => {}
         }
         let waits = route != Route::Here(Strategy::MultiLeader) || self.guarantees.w > Some(1);
         let _permit = waits.then(|| self.wait_permit()).transpose()?;

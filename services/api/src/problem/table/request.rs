@@ -27,6 +27,7 @@ fn row(code: ErrorCode) -> (StatusCode, &'static str) {
     let unavailable = |title| (S::SERVICE_UNAVAILABLE, title);
     let unfit = |title| (S::UNPROCESSABLE_ENTITY, title);
     match code {
+        C::AllowanceExhausted => (S::CONFLICT, "The reachable shares are too small"),
         C::AlreadySettled => (S::CONFLICT, "The conflict is already settled"),
         C::AlreadyWritten => (S::CONFLICT, "The item exists and cannot be overwritten"),
         C::BadCursor => (S::BAD_REQUEST, "Invalid cursor"),
@@ -34,6 +35,7 @@ fn row(code: ErrorCode) -> (StatusCode, &'static str) {
         C::BadPointer => unfit("Invalid JSON pointer"),
         C::BadPosition => (S::BAD_REQUEST, "Invalid position"),
         C::BadTableName => (S::BAD_REQUEST, "Invalid table name"),
+        C::BelowFloor => (S::CONFLICT, "The counter would go below its floor"),
         C::CatchingUp => unavailable("The region is copying a snapshot"),
         C::ClaimUndecided => unavailable("No majority can check the global condition"),
         C::ClockAhead => unavailable("The region's clock is too far ahead"),

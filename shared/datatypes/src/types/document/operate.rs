@@ -66,7 +66,8 @@ impl<'a> Draft<'a> {
             Operation::Increment(_)
             | Operation::Elements { .. }
             | Operation::Switch(_)
-            | Operation::Check => return Err(operation.unsupported_by(DataType::Document)),
+            | Operation::Check
+            | Operation::Transfer(_) => return Err(operation.unsupported_by(DataType::Document)),
         }
         self.finish(*operation != Operation::Delete)
     }

@@ -44,7 +44,8 @@ impl SetState {
             | Operation::Switch(_)
             | Operation::Settle(_)
             | Operation::Patch(_)
-            | Operation::Check => {
+            | Operation::Check
+            | Operation::Transfer(_) => {
                 return Err(operation.unsupported_by(DataType::Set));
             }
         })

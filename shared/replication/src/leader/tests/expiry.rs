@@ -164,7 +164,7 @@ fn permanent_winners_and_older_members_refuse_a_lifetime() {
     for resolver in [ResolverKind::FirstWriteWins, ResolverKind::Max, ResolverKind::Min] {
         let [mut a, ..] = sites(&TableShape { resolver, ..shape(DataType::Register) });
         let refused = a.write(1, put("1"), Ttl::After(1));
-        assert_eq!(refused, Err(WriteRefusal::ExpiryUnsupported { resolver }));
+        assert_eq!(refused, Err(WriteRefusal::ExpiryUnsupported { kind: resolver.name() }));
     }
     let mut old = leader("a");
     let table = TableId(define(&mut old, "t", DataType::Register).dot);

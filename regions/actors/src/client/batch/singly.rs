@@ -1,0 +1,59 @@
+//! A batch writes its entries on bounded counters one by one, because each may have to claim or to borrow.
+//!
+//! The entries on one key apply in order. Different keys run at the same time.
+
+use std::collections::BTreeMap;
+
+use futures_util::{StreamExt, stream};
+use tokio::time::Instant;
+use tombolo_replication::request::{EntryResult, Guarantees, ItemWrite, WriteOptions, WrittenItem};
+
+use super::in_order;
+use crate::client::{Client, ClientContext};
+use crate::error::{RequestError, SubmitError};
+
+/// The keys of one batch that are written at the same time.
+const CONCURRENT_KEYS: usize = 256;
+
+impl Client<'_> {
+    pub(super) async fn write_singly(
+        self,
+        writes: &[ItemWrite],
+        options: &WriteOptions,
+        deadline: Instant,
+    ) -> Vec<EntryResult> {
+        let mut by_key = BTreeMap::<_, Vec<_>>::new();
+        for (index, write) in writes.iter().enumerate() {
+            by_key.entry((&write.table, &write.key)).or_default().push(index);
+        }
+        let (region, first) = (self.region, self.context.clone());
+        let keys = stream::iter(by_key.into_values()).map(async |indices| {
+            let (mut context, mut results) = (first.clone(), Vec::new());
+            for index in indices {
+                let mut client = Client::new(region, &mut context);
+                let written = client.write_entry((index, &writes[index]), options, deadline).await;
+                results.push((index, written.map_err(|error| error.failure())));
+            }
+            (context, results)
+        });
+        let (contexts, results): (Vec<_>, Vec<_>) =
+            keys.buffer_unordered(CONCURRENT_KEYS).unzip().await;
+        *self.context = contexts.into_iter().reduce(ClientContext::join).unwrap_or(first);
+        in_order(results.into_iter().flatten().collect())
+    }
+
+    async fn write_entry(
+        &mut self,
+        (index, write): (usize, &ItemWrite),
+        options: &WriteOptions,
+        deadline: Instant,
+    ) -> Result<WrittenItem, RequestError> {
+        let identity = options
+            .identity
+            .map(|it| it.of_table(&write.table, [&write.key].into_iter()).of_run(index));
+        let guarantees = Guarantees { timeout: deadline - Instant::now(), ..options.guarantees };
+        let options = WriteOptions { guarantees, identity, ..*options };
+        let written = Box::pin(self.write(core::slice::from_ref(write), &options)).await?;
+        Ok(written.items.into_iter().next().ok_or(SubmitError::Unknown)?)
+    }
+}

@@ -1,0 +1,104 @@
+//! A write to a bounded counter may need other regions: a creation is a global claim, and a decrement borrows.
+//!
+//! A decrement within the share takes none of this. It goes to the leader as a counter's does.
+
+use futures_util::future::join_all;
+use tokio::time::Instant;
+use tombolo_datatypes::{Operation, OperationError};
+use tombolo_replication::access::Scope;
+use tombolo_replication::leader::{Condition, ItemCommand, WriteCommand, WriteRefusal};
+use tombolo_replication::request::ItemWrite;
+
+use super::call::Call;
+use crate::Region;
+use crate::error::{RequestError, SubmitError};
+use crate::status::escrow_status::Waiting;
+
+const ONLY_CREATION: &str = "a PUT can only create a bounded counter; change it with PATCH";
+
+/// The counters that one call adjusts. Their shares stay in the region until it ends.
+pub(super) struct Borrower<'a> {
+    /// The place of each adjustment among the entries, and the amount that it subtracts.
+    entries: Vec<(usize, i128, Waiting<'a>)>,
+    deadline: Instant,
+}
+
+/// Returns true if `write` goes to a table of bounded counters.
+pub(super) fn is_bounded(region: &Region, write: &ItemWrite) -> bool {
+    let view = region.0.views.load();
+    view.catalog().by_name(&write.table).is_some_and(|table| table.shape.data_type.has_floor())
+}
+
+/// Returns true if `writes` create a bounded counter.
+pub(super) fn is_creation(region: &Region, writes: &[ItemWrite]) -> bool {
+    matches!(writes, [write @ ItemWrite { operation: Operation::Put(_), .. }] if is_bounded(region, write))
+}
+
+/// Returns true if the leader has refused a write that a transfer may allow.
+pub(super) fn needs_transfer(error: &RequestError) -> bool {
+    match error {
+        RequestError::AtEntry { error, .. } => needs_transfer(error),
+        RequestError::Submit(SubmitError::Refused(WriteRefusal::Operation(error))) => {
+            matches!(error, OperationError::ShareTooSmall | OperationError::NotGranted)
+        }
+        _ => false,
+    }
+}
+
+impl<'a> Call<'a> {
+    /// Turns the creation of a bounded counter into a claim.
+    pub(super) fn claim_counter(&mut self, command: &mut WriteCommand) -> Result<(), RequestError> {
+        for ItemCommand { item, condition, .. } in &mut command.items {
+            if *condition.get_or_insert(Condition::Absent) != Condition::Absent {
+                return Err(RequestError::Unsupported(ONLY_CREATION));
+            }
+            // The Raft leader must not answer before it has a deletion that was made here.
+            if let Some(deleted) = self.region.view().get(item)?.filter(|it| it.ledger().is_none())
+            {
+                self.client.session.record_read(deleted.context());
+            }
+        }
+        self.guarantees.is_global = true;
+        Ok(())
+    }
+
+    /// Waits until this region's shares cover the decrements of `command`.
+    pub(super) async fn borrow(
+        &self,
+        command: &WriteCommand,
+        borrower: &mut Option<Borrower<'a>>,
+    ) -> Result<(), RequestError> {
+        let _permit = self.wait_permit()?;
+        if borrower.as_ref().is_some_and(|it| it.deadline <= Instant::now()) {
+            // Other calls have taken every share that arrived.
+            return Err(SubmitError::Overloaded.into());
+        }
+        let Borrower { entries, deadline } = borrower.get_or_insert_with(|| self.borrower(command));
+        let borrowed = entries.iter_mut().map(async |(index, amount, waiting)| {
+            let borrowed = self.region.borrow(waiting, *amount, *deadline).await;
+            borrowed.map_err(|error| self.hide_amounts(error).among(*index, command.items.len()))
+        });
+        join_all(borrowed).await.into_iter().collect()
+    }
+
+    fn borrower(&self, command: &WriteCommand) -> Borrower<'a> {
+        let (region, view) = (self.region, self.region.view());
+        let entries = command.items.iter().enumerate().filter_map(|(index, entry)| {
+            let Operation::Increment(by) = entry.operation else { return None };
+            view.catalog().by_id(&entry.item.table).filter(|it| it.shape.data_type.has_floor())?;
+            Some((index, -i128::from(by.min(0)), region.0.escrow.wait_for(entry.item.clone())))
+        });
+        Borrower { entries: entries.collect(), deadline: Instant::now() + self.guarantees.timeout }
+    }
+
+    /// Leaves the counter's amounts out of `error`, unless the principal may read them.
+    fn hide_amounts(&self, mut error: RequestError) -> RequestError {
+        match &mut error {
+            _ if self.client.grant().scopes.allows(Scope::Read) => {}
+            RequestError::BelowFloor { value_and_floor } => *value_and_floor = None,
+            RequestError::AllowanceExhausted { shares, .. } => *shares = None,
+            _ => {}
+        }
+        error
+    }
+}

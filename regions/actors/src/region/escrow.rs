@@ -1,0 +1,102 @@
+//! A region keeps its shares of bounded counters: it borrows, lends, balances and inherits.
+//!
+//! The [rules](tombolo_replication::escrow) decide the amounts. Each transfer is an ordinary change of its giver.
+
+mod balancer;
+mod borrowing;
+mod grant;
+mod inheritance;
+mod lending;
+
+use std::sync::Arc;
+
+use tombolo_causality::Dot;
+use tombolo_datatypes::{Ledger, Operation, Transfer};
+use tombolo_replication::escrow::Holders;
+use tombolo_replication::leader::{ItemCommand, WriteCommand};
+use tombolo_replication::{ItemKey, Key, TableName};
+use tombolo_storage::StorageError;
+
+use self::balancer::Balancer;
+use self::lending::Lender;
+use super::Region;
+use crate::error::SubmitError;
+use crate::peers::forwarding::ForwardHandler;
+
+/// The most deficits that a report lists.
+const DEFICITS_LISTED_MAX: usize = 20;
+
+/// The bounded counters that are below their floors in a region.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Deficits {
+    /// Their number.
+    pub count: usize,
+    /// The first of them.
+    pub listed: Vec<Deficit>,
+}
+
+/// A bounded counter that is below its floor, because a share was spent twice.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Deficit {
+    /// Its table.
+    pub table: TableName,
+    /// Its key.
+    pub key: Key,
+    /// The increment that would bring it back to its floor.
+    pub amount: u64,
+}
+
+impl Region {
+    /// Returns the bounded counters that are below their floors.
+    pub fn deficits(&self) -> Deficits {
+        let (view, mut deficits) = (self.view(), self.0.escrow.deficits());
+        deficits.retain(|item, _| view.catalog().by_id(&item.table).is_some());
+        let listed = deficits.iter().take(DEFICITS_LISTED_MAX).filter_map(|(item, amount)| {
+            let table = view.catalog().by_id(&item.table)?.name.clone();
+            Some(Deficit { table, key: item.key.clone(), amount: *amount })
+        });
+        Deficits { count: deficits.len(), listed: listed.collect() }
+    }
+
+    /// Starts the balancer, and answers the peers that borrow from now on.
+    pub(super) fn with_escrow(self) -> Self {
+        let lender: Arc<dyn ForwardHandler> = Arc::new(Lender(Arc::downgrade(&self.0)));
+        self.0.handlers.set_borrow_handler(lender);
+        let region = Arc::downgrade(&self.0);
+        self.0.background.run(move || Balancer::default().run(region));
+        self
+    }
+
+    /// Returns the ledger of the bounded counter `item`, if there is one.
+    pub(crate) fn ledger(&self, item: &ItemKey) -> Result<Option<Ledger>, StorageError> {
+        Ok(self.view().get(item)?.and_then(|state| state.ledger().cloned()))
+    }
+
+    pub(crate) fn holders_of_shares(&self) -> Holders {
+        let (own, members) = (self.replica(), self.members());
+        let reachable = |region| {
+            let link = self.0.links.get(&region)?;
+            let is_usable = link.is_usable(self.0.replicas.silence_ms_max);
+            link.progress().known.replica().filter(|_| is_usable)
+        };
+        let peers = members.listed().iter().map(|it| it.region).filter(|it| *it != own.region);
+        Holders { own, peers: peers.map(|region| (region, reachable(region))).collect() }
+    }
+
+    /// Submits the transfers as one change. With `members_epoch`, the members must still be those of that epoch.
+    async fn transfer(
+        &self,
+        transfers: impl IntoIterator<Item = (ItemKey, Transfer)>,
+        members_epoch: Option<u64>,
+    ) -> Result<Dot, SubmitError> {
+        let items = transfers.into_iter();
+        let items =
+            items.map(|(item, it)| ItemCommand::new(item, Operation::Transfer(Box::new(it))));
+        let command =
+            WriteCommand { items: items.collect(), members_epoch, ..WriteCommand::default() };
+        let count = command.items.len();
+        let answer = self.submit(command).await?;
+        self.metrics().share_transfers.inc_by(count as u64);
+        Ok(answer.dot)
+    }
+}

@@ -1,0 +1,179 @@
+//! The balancer looks at each bounded counter that has changed: it grants, inherits, gives, and finds deficits.
+//!
+//! It sweeps over all counters whenever something else that these steps depend on has changed. A step that
+//! fails is repeated. One that is impossible now waits for such a sweep.
+
+use std::collections::BTreeMap;
+use std::sync::Weak;
+use std::time::Duration;
+
+use futures_util::future::join_all;
+use tokio::time::{Instant, sleep};
+use tombolo_agreement::Leadership;
+use tombolo_datatypes::{Ledger, Transfer};
+use tombolo_replication::escrow::{Holders, inheritable};
+use tombolo_replication::{ItemKey, Key, TableId};
+use tombolo_storage::{KeyRange, StorageError, View};
+
+use super::inheritance::Reports;
+use crate::boot::region_parts::RegionParts;
+use crate::error::RequestError;
+use crate::region::Region;
+
+/// The time between two looks at the changed counters.
+const INTERVAL: Duration = Duration::from_millis(200);
+
+/// The pause between the pages of a sweep.
+const PAGE_PAUSE: Duration = Duration::from_millis(10);
+
+/// The counters of one page of a sweep, and of one change.
+const PAGE_ITEMS: usize = 256;
+
+/// The time for which a grant or an inheritance waits for other regions.
+const PEER_WAIT: Duration = Duration::from_secs(3);
+
+#[derive(Debug, Default)]
+pub(super) struct Balancer {
+    conditions: Option<Conditions>,
+    /// The tables that the sweep has yet to finish, each with its last visited key.
+    sweep: Vec<(TableId, Option<Key>)>,
+    is_sweep_due: bool,
+    reports: Option<Reports>,
+}
+
+/// All that the steps depend on, beside the counter.
+#[derive(Clone, Debug, PartialEq, Eq)]
+struct Conditions {
+    holders: Holders,
+    members_version: (u64, u64),
+    /// The leadership, if this region is the Raft leader.
+    leadership: Option<Leadership>,
+}
+
+impl Balancer {
+    pub(super) async fn run(mut self, region: Weak<RegionParts>) {
+        loop {
+            sleep(if self.sweep.is_empty() { INTERVAL } else { PAGE_PAUSE }).await;
+            let Some(region) = region.upgrade().map(Region) else { return };
+            if region.is_catching_up() || !region.is_member() {
+                self.conditions = None;
+            } else {
+                self.step(&region).await;
+            }
+        }
+    }
+
+    async fn step(&mut self, region: &Region) {
+        let leadership = region.0.tables.catalog_order.leadership();
+        let conditions = Conditions {
+            holders: region.holders_of_shares(),
+            members_version: region.members().version(),
+            leadership: leadership.filter(|it| it.leader == region.name()),
+        };
+        let (mut items, has_overflowed) = region.0.escrow.take_changed();
+        self.is_sweep_due |= has_overflowed || self.conditions.as_ref() != Some(&conditions);
+        match self.next_page(&region.view()) {
+            Ok(page) => items.extend(page),
+            Err(error) => tracing::error!(%error, "cannot read a table of bounded counters"),
+        }
+        let mut by_table = BTreeMap::<_, Vec<_>>::new();
+        items.into_iter().for_each(|item| by_table.entry(item.table).or_default().push(item));
+        let pages = by_table.values().flat_map(|items| items.chunks(PAGE_ITEMS));
+        // One wait for silent peers must serve all pages.
+        let deadline = Instant::now() + PEER_WAIT;
+        for page in pages {
+            if let Err(error) = self.balance(region, page, &conditions, deadline).await {
+                tracing::debug!(%error, "cannot move shares of bounded counters; retrying");
+                region.0.escrow.mark_changed(page.iter().cloned());
+            }
+            tokio::task::yield_now().await;
+        }
+        self.conditions = Some(conditions);
+    }
+
+    /// Returns the next counters of the sweep. A sweep that is due begins after the running one.
+    fn next_page(&mut self, view: &View) -> Result<Vec<ItemKey>, StorageError> {
+        if self.sweep.is_empty() && core::mem::take(&mut self.is_sweep_due) {
+            let tables = view.catalog().iter().filter(|it| it.shape.data_type.has_floor());
+            self.sweep = tables.map(|table| (table.id, None)).collect();
+        }
+        let Some((table, after)) = self.sweep.pop() else { return Ok(Vec::new()) };
+        let range = after.into_iter().fold(KeyRange::all(), KeyRange::after);
+        let page = view.scan(&table, &range)?.take(PAGE_ITEMS);
+        let page = page.map(|entry| entry.map(|(key, _)| ItemKey { table, key }));
+        let page = page.collect::<Result<Vec<_>, _>>()?;
+        self.sweep.extend(page.get(PAGE_ITEMS - 1).map(|last| (table, Some(last.key.clone()))));
+        Ok(page)
+    }
+
+    /// Takes all steps for `items`, which are of one table.
+    async fn balance(
+        &mut self,
+        region: &Region,
+        items: &[ItemKey],
+        conditions: &Conditions,
+        deadline: Instant,
+    ) -> Result<(), RequestError> {
+        let Conditions { holders, leadership, .. } = conditions;
+        let (escrow, view, members) = (&region.0.escrow, region.view(), region.members());
+        if items.iter().any(|item| view.catalog().by_id(&item.table).is_none()) {
+            return Ok(());
+        }
+        let can_inherit = holders.is_complete() && members.joining().is_empty();
+        let (mut transfers, mut claims, mut unreported) = (Vec::new(), Vec::new(), Vec::new());
+        for item in items {
+            let state = view.get(item)?;
+            let ledger = state.as_deref().and_then(|state| state.ledger());
+            record_deficit(region, &view, item, ledger);
+            let Some(ledger) = ledger else { continue };
+            let mut transfer = Transfer::new(ledger.id);
+            if escrow.wanted(item).is_some_and(|wanted| wanted > 0) {
+                // A call needs the share, or is about to grant the counter.
+                escrow.mark_changed([item.clone()]);
+            } else if ledger.is_granted() {
+                transfer.given = holders.gifts(ledger);
+            } else {
+                claims.extend(leadership.map(|it| region.complete_claim(item, it, deadline)));
+            }
+            let ended = inheritable(ledger, holders.own, &members);
+            if ledger.is_granted() && !ended.is_empty() {
+                if self
+                    .reports
+                    .as_ref()
+                    .is_some_and(|it| it.cover(&ended, members.epoch(), view.vector()))
+                {
+                    transfer.inherited = ended;
+                } else if can_inherit {
+                    unreported.push((item.clone(), ledger.id));
+                }
+            }
+            if transfer != Transfer::new(ledger.id) {
+                transfers.push((item.clone(), transfer));
+            }
+        }
+        drop(view);
+        if !transfers.is_empty() {
+            region.transfer(transfers, Some(members.epoch())).await?;
+        }
+        if let Some(first) = unreported.first() {
+            self.reports = Some(region.collect_reports(first.clone(), deadline).await?);
+            escrow.mark_changed(unreported.into_iter().map(|(item, _)| item));
+        }
+        join_all(claims).await.into_iter().collect()
+    }
+}
+
+fn record_deficit(region: &Region, view: &View, item: &ItemKey, ledger: Option<&Ledger>) {
+    let amount = ledger.map_or(0, |ledger| ledger.available().min(0).unsigned_abs());
+    let amount = u64::try_from(amount).unwrap_or(u64::MAX);
+    if region.0.escrow.record_deficit(item, amount)
+        && let Some(table) = view.catalog().by_id(&item.table)
+    {
+        let table = table.name.as_str();
+        tracing::error!(
+            table,
+            amount,
+            "a bounded counter is below its floor; a share was spent twice"
+        );
+    }
+}

@@ -1,0 +1,160 @@
+//! A region whose share is too small asks its peers for theirs.
+//!
+//! One call at a time asks for all that wait for a counter, so the requests do not grow with the buyers. A call
+//! is refused only on answers to a round that began after it.
+
+use futures_util::StreamExt;
+use futures_util::stream::FuturesUnordered;
+use tokio::time::{Instant, sleep, timeout_at};
+use tombolo_causality::{RegionId, ReplicaId};
+use tombolo_datatypes::Ledger;
+use tombolo_protocol::{BorrowRequest, ProbeReply};
+use tombolo_replication::ItemKey;
+use tombolo_replication::escrow::{Holders, Shortage};
+use tombolo_replication::request::Bounds;
+
+use super::lending::ANSWERED;
+use crate::cluster::replicas::RETRY;
+use crate::error::RequestError;
+use crate::peers::forwarding::ForwardRequest;
+use crate::region::Region;
+use crate::status::escrow_status::{Round, Waiting};
+
+const NOT_GRANTED: &str = "no majority has confirmed the creation of the bounded counter yet";
+
+impl Region {
+    /// Waits until this region may subtract `amount` from the counter, or the counter is gone.
+    pub(crate) async fn borrow(
+        &self,
+        waiting: &mut Waiting<'_>,
+        amount: i128,
+        deadline: Instant,
+    ) -> Result<(), RequestError> {
+        let mut round: Option<Round> = None;
+        loop {
+            let Some(ledger) = self.ledger(&waiting.item)? else { return Ok(()) };
+            let (holders, now) = (self.holders_of_shares(), Instant::now());
+            if !ledger.is_granted() {
+                if now >= deadline {
+                    return Err(RequestError::ClaimUndecided(NOT_GRANTED.to_owned()));
+                }
+                sleep(RETRY).await;
+                continue;
+            }
+            if amount == 0 || ledger.allowance(holders.own) >= amount {
+                waiting.want(amount);
+                return Ok(());
+            }
+            let answered = round.as_ref().map(|round| round.answered.as_slice());
+            let shortage = answered.and_then(|it| holders.shortage(&ledger, amount, it));
+            if let Some(shortage) =
+                shortage.or((now >= deadline).then_some(Shortage::AllowanceExhausted))
+            {
+                return Err(self.refusal(
+                    shortage,
+                    &ledger,
+                    &holders,
+                    answered.unwrap_or_default(),
+                ));
+            }
+            // A decrement that cannot be covered must not drain the peers.
+            waiting.want(if holders.obtainable(&ledger) >= amount { amount } else { 0 });
+            if round.is_some() {
+                sleep(RETRY).await;
+            }
+            let next = timeout_at(deadline, self.join_round(waiting, amount, deadline)).await;
+            round = next.ok().flatten().or(round);
+        }
+    }
+
+    /// Returns a round that begins from now on, or `None` if an earlier one has covered `amount`.
+    async fn join_round(
+        &self,
+        waiting: &Waiting<'_>,
+        amount: i128,
+        deadline: Instant,
+    ) -> Option<Round> {
+        let arrived = Instant::now();
+        let _turn = waiting.turn.acquire().await.ok()?;
+        if let Some(round) = waiting.round_after(arrived) {
+            return Some(round);
+        }
+        if self.lacking(&waiting.item, amount) == 0 {
+            return None;
+        }
+        let round = self.ask_peers(&waiting.item, deadline).await;
+        waiting.record(round.clone());
+        Some(round)
+    }
+
+    /// Asks all reachable peers at once, and stops waiting when the waiting calls have enough.
+    async fn ask_peers(&self, item: &ItemKey, deadline: Instant) -> Round {
+        self.metrics().borrow_rounds.inc();
+        let mut round = Round { began: Instant::now(), answered: Vec::new() };
+        let wanted = self.0.escrow.wanted(item).unwrap_or(0);
+        let (holders, amount) = (self.holders_of_shares(), self.lacking(item, wanted));
+        let request = BorrowRequest { item: item.clone(), borrower: holders.own, amount };
+        let mut asked: FuturesUnordered<_> =
+            holders.reachable().map(|peer| self.ask(peer, &request, deadline)).collect();
+        while let Some(answered) = asked.next().await {
+            round.answered.extend(answered);
+            if amount > 0 && self.lacking(item, wanted) == 0 {
+                break;
+            }
+        }
+        round
+    }
+
+    /// Returns the peer's name once it has answered, and its changes to the counter have arrived.
+    async fn ask(
+        &self,
+        peer: ReplicaId,
+        request: &BorrowRequest,
+        deadline: Instant,
+    ) -> Option<RegionId> {
+        let link = self.0.links.get(&peer.region)?;
+        let request = ForwardRequest {
+            method: BorrowRequest::METHOD.to_owned(),
+            target: String::new(),
+            headers: Vec::new(),
+            body: request.encode().ok()?,
+            timeout: deadline - Instant::now(),
+        };
+        let reply =
+            link.forwarder()?.forward(request).await.ok().filter(|it| it.status == ANSWERED)?;
+        let invalid =
+            |error: &_| tracing::warn!(%peer, %error, "invalid answer to a borrow request");
+        let reply = ProbeReply::decode(&reply.body).inspect_err(invalid).ok()?;
+        self.0.replicas.wait_until_applied(&reply.vector, deadline).await.then_some(peer.region)
+    }
+
+    /// Returns how much of `amount` this region cannot subtract. [`Self::borrow`] reports a failed read.
+    fn lacking(&self, item: &ItemKey, amount: i128) -> u64 {
+        let Ok(Some(ledger)) = self.ledger(item) else { return 0 };
+        let lacking = amount.saturating_sub(ledger.allowance(self.replica()));
+        u64::try_from(lacking.max(0)).unwrap_or(u64::MAX)
+    }
+
+    fn refusal(
+        &self,
+        shortage: Shortage,
+        ledger: &Ledger,
+        holders: &Holders,
+        answered: &[RegionId],
+    ) -> RequestError {
+        let Bounds { floor, shares } = Bounds::new(ledger);
+        match shortage {
+            Shortage::BelowFloor => {
+                RequestError::BelowFloor { value_and_floor: Some((ledger.value(), floor)) }
+            }
+            Shortage::AllowanceExhausted => {
+                self.metrics().allowances_exhausted.inc();
+                let silent = holders.peers.keys().filter(|peer| !answered.contains(peer));
+                RequestError::AllowanceExhausted {
+                    shares: Some(shares),
+                    silent: silent.copied().collect(),
+                }
+            }
+        }
+    }
+}

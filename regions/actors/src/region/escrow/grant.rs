@@ -1,0 +1,57 @@
+//! The Raft leader grants a bounded counter once its claim stands, and spreads the first shares.
+//!
+//! The call that creates the counter does that. The balancer makes up for a call that failed on the way.
+
+use tokio::time::Instant;
+use tombolo_agreement::Leadership;
+use tombolo_causality::Dot;
+use tombolo_datatypes::{ItemState, Operation, Transfer};
+use tombolo_replication::leader::{Condition, ItemCommand, WriteCommand, WriteRefusal};
+use tombolo_replication::{ItemKey, majority};
+
+use crate::error::{RequestError, SubmitError};
+use crate::region::Region;
+
+impl Region {
+    /// Grants the counter in `state`, if it needs that. A majority must hold `state`, and have confirmed
+    /// `leadership` since.
+    pub(crate) async fn grant_counter(
+        &self,
+        (item, state): (&ItemKey, &ItemState),
+        leadership: Leadership,
+    ) -> Result<Option<Dot>, SubmitError> {
+        // A deletion may have uncovered a claim of an earlier term, which a rival can still outrank.
+        let open = self.view().catalog().open_claim(state);
+        let stands = open.is_none_or(|claim| claim.stamp.epoch().claim == leadership.term);
+        let Some(ledger) = state.ledger().filter(|it| stands && !it.is_granted()) else {
+            return Ok(None);
+        };
+        let given = self.holders_of_shares().gifts(ledger);
+        let grant = Transfer { is_grant: true, given, ..Transfer::new(ledger.id) };
+        self.transfer([(item.clone(), grant)], None).await.map(Some)
+    }
+
+    /// Decides the claim on `item` again, as a rival claim would, and grants the winner.
+    pub(super) async fn complete_claim(
+        &self,
+        item: &ItemKey,
+        leadership: Leadership,
+        deadline: Instant,
+    ) -> Result<(), RequestError> {
+        let majority = majority(self.members().members().len());
+        let read = self.0.replicas.read_quorum(Some(item.clone()), majority, deadline, deadline);
+        read.await.map_err(RequestError::QuorumUnavailable)?;
+        // The leader rewrites the open claim, and then refuses this command.
+        let rival = ItemCommand::new(item.clone(), Operation::Increment(0));
+        let rival = ItemCommand { condition: Some(Condition::Absent), ..rival };
+        match self.submit(WriteCommand { claim: leadership.term, ..rival.into() }).await {
+            Err(SubmitError::Refused(WriteRefusal::VersionMismatch)) => {}
+            other => return other.map(drop).map_err(RequestError::from),
+        }
+        let Some(state) = self.view().get(item)? else { return Ok(()) };
+        let confirmed = self.confirm_claim((state.context(), majority), leadership, deadline);
+        confirmed.await.map_err(RequestError::QuorumUnavailable)?;
+        self.grant_counter((item, &state), leadership).await?;
+        Ok(())
+    }
+}

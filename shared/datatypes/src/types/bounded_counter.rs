@@ -1,0 +1,275 @@
+//! A bounded counter is an integer that never goes below its floor, whatever regions do concurrently.
+//!
+//! The amount above the floor is divided into shares, and a replica subtracts only from its own: "Extending
+//! Eventually Consistent Cloud Databases for Enforcing Numeric Invariants" (Balegas et al., 2015).
+//!
+//! A global claim creates the counter, and each claim has a ledger of its own. Nobody adjusts a ledger before
+//! its claim is granted, so a claim that loses has sold nothing. A deletion drops the ledgers that it has seen,
+//! with their concurrent adjustments: a decrement alone would leave less than the floor.
+
+mod ledger;
+mod operate;
+
+use std::collections::BTreeMap;
+
+use tombolo_causality::{Dot, ReplicaId, VersionVector};
+
+pub use self::ledger::{Account, Demand, Ledger};
+pub use self::operate::Transfer;
+use crate::{
+    Basis, CellDeltas, CellMap, Content, CounterState, Crdt, Delta, DeltaHeader, Disputed, Effect,
+    Footprint, ItemLimits, ItemState, Live, Operation, OperationError, Patch, PatchError, Path,
+    Presence, Renaming, Repair, Tally, VisibleValue, WriteId,
+};
+
+/// The change that created a counter. It names the counter through any rewrite of its claim.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct CounterId(pub Dot);
+
+/// The claims on an item and their ledgers. Each claim has a ledger, and each ledger a claim.
+#[derive(Clone, Debug, PartialEq, Eq, Default)]
+pub struct BoundedCounterState {
+    /// The claims. The latest wins.
+    pub claims: Live<CounterId>,
+    /// The ledger of each counter.
+    pub ledgers: BTreeMap<CounterId, Ledger>,
+}
+
+/// One change's effect on a bounded counter.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum BoundedCounterDelta {
+    /// A claim that creates a counter. All above the floor is the author's share.
+    Created {
+        /// The least value.
+        floor: i64,
+        /// The first value.
+        value: i64,
+    },
+    /// A rewrite of the counter's claim in a later term.
+    Reclaimed(CounterId),
+    /// Amounts, none of them zero, that the author adds to shares. Those of a transfer add up to zero.
+    Posted(CounterId, BTreeMap<ReplicaId, i64>),
+    /// A DELETE, with the counters that it has seen, ascending.
+    Deleted(Vec<CounterId>),
+}
+
+impl ItemState {
+    /// Returns the bounded counter, even a deleted one. Other data types give `None`.
+    pub fn bounded_counter(&self) -> Option<&BoundedCounterState> {
+        self.value.of()
+    }
+
+    /// Returns the ledger of the bounded counter that readers see, if there is one.
+    pub fn ledger(&self) -> Option<&Ledger> {
+        self.bounded_counter()?.ledger()
+    }
+}
+
+impl BoundedCounterState {
+    /// Returns the ledger of the winning claim.
+    pub fn ledger(&self) -> Option<&Ledger> {
+        self.ledgers.get(&self.claims.latest()?.value)
+    }
+
+    /// Drops the claims that lack a ledger, and the ledgers that lack a claim.
+    fn prune(&mut self) {
+        self.claims.retain(|claim| self.ledgers.contains_key(&claim.value));
+        self.ledgers.retain(|id, _| self.claims.all().any(|claim| claim.value == *id));
+    }
+
+    /// Takes from `other` the ledgers of the claims that a repair has restored.
+    fn restore_ledgers(&mut self, other: &Self) {
+        for id in self.claims.all().map(|claim| claim.value) {
+            if let Some(ledger) = other.ledgers.get(&id) {
+                self.ledgers.entry(id).or_insert_with(|| ledger.clone());
+            }
+        }
+    }
+}
+
+impl Content for CounterId {
+    const CAN_LOSE: bool = false;
+    const CAN_REMOVE: bool = false;
+
+    fn effect<'a>(&'a self, _: Option<&'a Path>) -> Effect<'a> {
+        Effect::Part
+    }
+
+    fn side(&self) -> Presence {
+        Presence::Added
+    }
+
+    fn operation(&self, _: Option<&Path>) -> Option<Operation> {
+        None
+    }
+
+    fn memory_bytes(&self) -> usize {
+        0
+    }
+
+    /// A claim that loses was never acknowledged, so it is no conflict.
+    fn agrees_with(&self, _: &Self) -> bool {
+        true
+    }
+}
+
+impl Crdt for BoundedCounterState {
+    type Delta = BoundedCounterDelta;
+    type Root = CounterId;
+    type Leaf = ();
+
+    const NAME: &'static str = "bounded_counter";
+    const PROTOCOL_MIN: u8 = 4;
+    const VALUES: &'static str = "an object with the integers `value` and, if it is not 0, `floor`";
+    const OPERATIONS: &'static [&'static str] = CounterState::OPERATIONS;
+    const HAS_FLOOR: bool = true;
+
+    fn cells(&self) -> (&Live<CounterId>, Option<&CellMap<()>>) {
+        (&self.claims, None)
+    }
+
+    fn cells_mut(&mut self) -> (&mut Live<CounterId>, Option<&mut CellMap<()>>) {
+        (&mut self.claims, None)
+    }
+
+    fn delta_writes(_: &Self::Delta) -> (Option<&CounterId>, Option<&CellDeltas<()>>) {
+        (None, None)
+    }
+
+    fn leaves_mut(_: &mut Self::Delta) -> Option<&mut CellDeltas<()>> {
+        None
+    }
+
+    fn empty_delta() -> Option<Self::Delta> {
+        None
+    }
+
+    fn parse_patch(patch: &Patch<'_>) -> Result<Operation, PatchError> {
+        CounterState::parse_patch(patch)
+    }
+
+    fn operate(
+        &self,
+        author: ReplicaId,
+        operation: Operation,
+        basis: Basis,
+        _: &ItemLimits,
+    ) -> Result<Delta, OperationError> {
+        let delta = self.delta(author, operation, basis.is_claim)?;
+        let ctx = match &delta {
+            BoundedCounterDelta::Created { .. } | BoundedCounterDelta::Posted(..) => Vec::new(),
+            // A rival stays until a deletion, because it may be rewritten concurrently.
+            BoundedCounterDelta::Reclaimed(id) => self.claims.dots(|claimed| claimed == id),
+            BoundedCounterDelta::Deleted(_) => self.claims.dots(|_| true),
+        };
+        Ok(Delta::new(ctx, delta.into()))
+    }
+
+    /// Only a home's writes are replayed, and a bounded counter has no home.
+    fn operation(_: &Self::Delta, _: Option<i64>, _: bool) -> Option<Operation> {
+        None
+    }
+
+    fn neutral_operation(&self) -> Option<Operation> {
+        self.ledger().map(|_| Operation::Increment(0))
+    }
+
+    fn apply(&mut self, header: &DeltaHeader<'_>, delta: &Self::Delta) {
+        let claim = match delta {
+            BoundedCounterDelta::Posted(id, amounts) => {
+                if let Some(ledger) = self.ledgers.get_mut(id) {
+                    ledger.post(header, amounts);
+                }
+                return;
+            }
+            &BoundedCounterDelta::Created { floor, value } => {
+                let id = CounterId(header.dot);
+                self.ledgers.insert(id, Ledger::new(id, floor, value));
+                Some(id)
+            }
+            BoundedCounterDelta::Reclaimed(id) => Some(*id),
+            BoundedCounterDelta::Deleted(ids) => {
+                self.ledgers.retain(|id, _| !ids.contains(id));
+                None
+            }
+        };
+        self.claims.write(header, claim);
+        self.prune();
+    }
+
+    fn value(&self, _: Presence) -> Option<(VisibleValue<'_>, WriteId)> {
+        Some((VisibleValue::of_sum(self.ledger()?.value()), self.claims.latest()?.written()))
+    }
+
+    fn digest(&self, part: &mut dyn FnMut(&[u8])) {
+        self.claims.iter().for_each(|claim| claim.written().digest(part));
+        self.ledgers.values().for_each(|ledger| ledger.digest(part));
+    }
+
+    fn footprint(&self) -> Footprint {
+        let accounts = self.ledgers.values().map(|ledger| 1 + ledger.accounts.len());
+        Footprint { bytes: 1_024 * accounts.sum::<usize>(), shared_bytes: 0 }
+    }
+
+    fn join(&mut self, seen: &VersionVector, other: &Self, other_seen: &VersionVector) {
+        // A side that has seen a creation and lacks its ledger has deleted it.
+        self.ledgers.retain(|id, _| other.ledgers.contains_key(id) || !other_seen.contains(&id.0));
+        for (id, theirs) in &other.ledgers {
+            match self.ledgers.get_mut(id) {
+                Some(ours) => ours.join(seen, theirs, other_seen),
+                None if seen.contains(&id.0) => {}
+                None => drop(self.ledgers.insert(*id, theirs.clone())),
+            }
+        }
+        self.claims.join(seen, &other.claims, other_seen);
+        self.prune();
+    }
+
+    fn repair(&mut self, other: &mut Self, rules: &Repair<'_>) -> Result<(), Disputed> {
+        let agreed = rules.cell(&mut self.claims, &mut other.claims, [None, None]);
+        self.restore_ledgers(other);
+        other.restore_ledgers(self);
+        self.prune();
+        other.prune();
+        agreed?;
+        self.ledgers.iter_mut().try_for_each(|(id, ours)| {
+            other.ledgers.get_mut(id).map_or(Ok(()), |theirs| ours.repair(theirs, rules))
+        })
+    }
+
+    /// A counter that `theirs` still has stays, even if only a rewrite of its claim is left there.
+    fn drop_removed(
+        &mut self,
+        theirs: Option<&Self>,
+        stays: &dyn Fn(&Dot) -> bool,
+        _: &dyn Fn(&ReplicaId) -> bool,
+    ) {
+        let is_theirs = |id: &CounterId| theirs.is_some_and(|it| it.ledgers.contains_key(id));
+        self.ledgers.retain(|id, _| stays(&id.0) || is_theirs(id));
+        self.claims.retain(|claim| self.ledgers.contains_key(&claim.value));
+    }
+
+    fn references_only(delta: &Self::Delta, has_seen: &dyn Fn(&Dot) -> bool) -> bool {
+        match delta {
+            BoundedCounterDelta::Created { .. } => true,
+            BoundedCounterDelta::Reclaimed(id) | BoundedCounterDelta::Posted(id, _) => {
+                has_seen(&id.0)
+            }
+            BoundedCounterDelta::Deleted(ids) => ids.iter().all(|id| has_seen(&id.0)),
+        }
+    }
+
+    /// The amounts stay with the forked replica, whose successor inherits its share.
+    fn rename(delta: &mut Self::Delta, _: ReplicaId, to: &dyn Renaming) -> Result<(), Tally> {
+        let rename = |id: &mut CounterId| id.0 = to.dot(id.0);
+        match delta {
+            BoundedCounterDelta::Created { .. } => {}
+            BoundedCounterDelta::Reclaimed(id) | BoundedCounterDelta::Posted(id, _) => rename(id),
+            BoundedCounterDelta::Deleted(ids) => {
+                ids.iter_mut().for_each(rename);
+                ids.sort_unstable();
+            }
+        }
+        Ok(())
+    }
+}

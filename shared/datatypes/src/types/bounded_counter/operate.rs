@@ -1,0 +1,121 @@
+//! An operation on a bounded counter takes only from the author's share, or from one that it inherits.
+
+use std::collections::BTreeMap;
+
+use tombolo_causality::ReplicaId;
+
+use super::ledger::sums;
+use super::{BoundedCounterDelta, BoundedCounterState, CounterId, Ledger};
+use crate::json::members;
+use crate::types::counter::{parse_integer, stays_in_range};
+use crate::{CounterState, DataType, JsonText, Operation, OperationError};
+
+/// A region's own operation on the shares of a counter. It leaves the value as it is.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Transfer {
+    /// The counter. The transfer is refused if the item has another one by now.
+    pub counter: CounterId,
+    /// True if the author has confirmed the counter's claim. Other transfers need an earlier grant.
+    pub is_grant: bool,
+    /// The ended replicas whose shares the author takes, negative ones too.
+    pub inherited: Vec<ReplicaId>,
+    /// The amounts that the author then gives, as far as its share goes.
+    pub given: Vec<(ReplicaId, i128)>,
+}
+
+impl Transfer {
+    /// Creates a transfer that moves nothing.
+    pub fn new(counter: CounterId) -> Self {
+        Self { counter, is_grant: false, inherited: Vec::new(), given: Vec::new() }
+    }
+
+    fn amounts(&self, ledger: &Ledger, author: ReplicaId) -> BTreeMap<ReplicaId, i64> {
+        // What exceeds one delta moves with the next.
+        let limit = i128::from(2 * CounterState::VALUE_MAX);
+        let mut shares = ledger.shares();
+        let (mut own, mut amounts) = (shares.remove(&author).unwrap_or(0), Vec::new());
+        for ended in &self.inherited {
+            let share = shares.remove(ended).unwrap_or(0);
+            let share = share.clamp(-limit, limit);
+            own = own.saturating_add(share);
+            amounts.extend([(*ended, -share), (author, share)]);
+        }
+        for (receiver, amount) in &self.given {
+            let amount = own.min(*amount).clamp(0, limit);
+            own -= amount;
+            amounts.extend([(author, -amount), (*receiver, amount)]);
+        }
+        let sums = sums(amounts.into_iter()).into_iter();
+        let amounts = sums.map(|(holder, sum)| Some((holder, i64::try_from(sum).ok()?)));
+        amounts.collect::<Option<_>>().unwrap_or_default()
+    }
+}
+
+impl BoundedCounterState {
+    pub(super) fn delta(
+        &self,
+        author: ReplicaId,
+        operation: Operation,
+        is_claim: bool,
+    ) -> Result<BoundedCounterDelta, OperationError> {
+        let ledger = self.ledger().ok_or(OperationError::NoSuchItem);
+        match operation {
+            Operation::Put(value) if is_claim => creation(&value),
+            Operation::Put(_) => Err(OperationError::CreationNotAlone),
+            Operation::Increment(0) if is_claim => Ok(BoundedCounterDelta::Reclaimed(ledger?.id)),
+            Operation::Increment(by) => adjustment(ledger?, author, by),
+            Operation::Transfer(transfer) => match ledger? {
+                ledger if ledger.id != transfer.counter => Err(OperationError::NoSuchItem),
+                ledger if ledger.is_granted() || transfer.is_grant => {
+                    Ok(BoundedCounterDelta::Posted(ledger.id, transfer.amounts(ledger, author)))
+                }
+                _ => Err(OperationError::NotGranted),
+            },
+            Operation::Delete => {
+                ledger.map(|_| BoundedCounterDelta::Deleted(self.ledgers.keys().copied().collect()))
+            }
+            Operation::Elements { .. }
+            | Operation::Switch(_)
+            | Operation::Settle(_)
+            | Operation::Patch(_)
+            | Operation::Check => Err(operation.unsupported_by(DataType::BoundedCounter)),
+        }
+    }
+}
+
+fn creation(object: &JsonText) -> Result<BoundedCounterDelta, OperationError> {
+    let wrong = || OperationError::WrongValue { data_type: DataType::BoundedCounter };
+    let integer = |name, text| match parse_integer(name, text)? {
+        number if number.abs() <= CounterState::VALUE_MAX => Ok(number),
+        _ => Err(crate::PatchError::NumberTooLarge),
+    };
+    let (mut floor, mut value) = (0, None);
+    for (name, text) in members(object.as_str()).ok_or_else(wrong)? {
+        match &*name {
+            "floor" => floor = integer("floor", text)?,
+            "value" => value = Some(integer("value", text)?),
+            _ => return Err(wrong()),
+        }
+    }
+    match value.ok_or_else(wrong)? {
+        value if value < floor => Err(OperationError::CreatedBelowFloor { floor, value }),
+        value => Ok(BoundedCounterDelta::Created { floor, value }),
+    }
+}
+
+fn adjustment(
+    ledger: &Ledger,
+    author: ReplicaId,
+    by: i64,
+) -> Result<BoundedCounterDelta, OperationError> {
+    if !ledger.is_granted() {
+        Err(OperationError::NotGranted)
+    } else if by < 0 && ledger.allowance(author) < -i128::from(by) {
+        Err(OperationError::ShareTooSmall)
+    } else if !stays_in_range(ledger.value(), by.into()) {
+        Err(OperationError::CounterOverflow { by })
+    } else {
+        let amounts = (by != 0).then_some((author, by));
+        Ok(BoundedCounterDelta::Posted(ledger.id, amounts.into_iter().collect()))
+    }
+}

@@ -1,0 +1,162 @@
+//! A bounded counter's delta holds a claim, amounts or a deletion, and its row lists its claims and ledgers.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde::{Deserialize, Serialize};
+use tombolo_causality::ReplicaId;
+use tombolo_datatypes::{
+    Account, BoundedCounterDelta, BoundedCounterState, CounterId, CounterState, Demand, Ledger,
+};
+
+use super::{Format, RowSource};
+use crate::envelope::{append, collect_exact, decode_exact};
+use crate::live::{decode_live, encode_live};
+use crate::replica_table::{ReplicaLookup, ReplicaTable, WireDot};
+use crate::rules::{FormatViolation, ascending, require};
+use crate::wire::EntryV1;
+use crate::{DecodeError, EncodeError};
+
+const DELTA: &str = "bounded counter delta";
+const ROW: &str = "bounded counter row";
+
+/// Values by the index of their replica, ascending by replica.
+type ByReplica<T> = Vec<(u32, T)>;
+
+#[derive(Serialize, Deserialize)]
+enum DeltaV1 {
+    Created { floor: i64, value: i64 },
+    Reclaimed(WireDot),
+    Posted(WireDot, ByReplica<i64>),
+    Deleted(Vec<WireDot>),
+}
+
+/// The amounts, and the demand with its period.
+type AccountV1 = (ByReplica<i128>, u64, u64);
+
+/// The counter, its floor, its first value and its accounts.
+type LedgerV1 = (WireDot, i64, i64, ByReplica<AccountV1>);
+
+type RowV1 = (Vec<EntryV1<WireDot>>, Vec<LedgerV1>);
+
+impl Format for BoundedCounterState {
+    const KIND: u8 = 6;
+
+    fn encode_delta(
+        delta: &BoundedCounterDelta,
+        replicas: &mut ReplicaTable,
+    ) -> Result<Vec<u8>, EncodeError> {
+        check_delta(delta)?;
+        let wire = match delta {
+            &BoundedCounterDelta::Created { floor, value } => DeltaV1::Created { floor, value },
+            BoundedCounterDelta::Reclaimed(id) => DeltaV1::Reclaimed(replicas.dot(id.0)?),
+            BoundedCounterDelta::Posted(id, amounts) => DeltaV1::Posted(
+                replicas.dot(id.0)?,
+                encode_map(amounts, replicas, |it, _| Ok(*it))?,
+            ),
+            BoundedCounterDelta::Deleted(ids) => {
+                DeltaV1::Deleted(collect_exact(ids.iter().map(|id| replicas.dot(id.0)))?)
+            }
+        };
+        append(DELTA, Vec::new(), &wire)
+    }
+
+    fn decode_delta(
+        bytes: &[u8],
+        replicas: ReplicaLookup<'_>,
+    ) -> Result<BoundedCounterDelta, DecodeError> {
+        let id = |dot| replicas.dot(dot).map(CounterId);
+        let delta = match decode_exact(DELTA, bytes)? {
+            DeltaV1::Created { floor, value } => BoundedCounterDelta::Created { floor, value },
+            DeltaV1::Reclaimed(dot) => BoundedCounterDelta::Reclaimed(id(dot)?),
+            DeltaV1::Posted(dot, amounts) => {
+                BoundedCounterDelta::Posted(id(dot)?, decode_map(amounts, replicas, Ok)?)
+            }
+            DeltaV1::Deleted(dots) => {
+                BoundedCounterDelta::Deleted(collect_exact(dots.into_iter().map(id))?)
+            }
+        };
+        check_delta(&delta)?;
+        Ok(delta)
+    }
+
+    fn encode_row(&self, replicas: &mut ReplicaTable) -> Result<Vec<u8>, EncodeError> {
+        let claims = encode_live(&self.claims, replicas, |id, replicas| replicas.dot(id.0))?;
+        let ledgers = self.ledgers.values().map(|ledger| {
+            let accounts = encode_map(&ledger.accounts, replicas, |account, replicas| {
+                let posted = encode_map(&account.posted, replicas, |it, _| Ok(*it))?;
+                Ok((posted, account.demand.amount, account.demand.period))
+            })?;
+            Ok::<_, EncodeError>((
+                replicas.dot(ledger.id.0)?,
+                ledger.floor,
+                ledger.first_value,
+                accounts,
+            ))
+        });
+        let row: RowV1 = (claims, collect_exact(ledgers)?);
+        append(ROW, Vec::new(), &row)
+    }
+
+    fn decode_row(
+        bytes: &[u8],
+        replicas: ReplicaLookup<'_>,
+        _: RowSource,
+    ) -> Result<Self, DecodeError> {
+        let (claims, ledgers): RowV1 = decode_exact(ROW, bytes)?;
+        let id = |dot| replicas.dot(dot).map(CounterId);
+        let ledgers = ledgers.into_iter().map(|(dot, floor, first_value, accounts)| {
+            let accounts = decode_map(accounts, replicas, |(posted, amount, period)| {
+                let posted = decode_map(posted, replicas, Ok)?;
+                Ok(Account { posted, demand: Demand { amount, period } })
+            })?;
+            Ok::<_, DecodeError>(Ledger { id: id(dot)?, floor, first_value, accounts })
+        });
+        let ledgers = collect_exact(ledgers)?;
+        ascending(ROW, ledgers.iter().map(|ledger| ledger.id))?;
+        let ledgers = ledgers.into_iter().map(|ledger| (ledger.id, ledger)).collect();
+        Ok(Self { claims: decode_live(claims, replicas, id)?, ledgers })
+    }
+
+    fn check_row(&self) -> Result<(), FormatViolation> {
+        let claimed: BTreeSet<_> = self.claims.all().map(|claim| &claim.value).collect();
+        require(ROW, claimed.into_iter().eq(self.ledgers.keys()))?;
+        self.ledgers.values().try_for_each(|ledger| {
+            let mut sums = ledger.accounts.values().flat_map(|account| account.posted.values());
+            require(ROW, is_creation(ledger.floor, ledger.first_value) && sums.all(|it| *it != 0))
+        })
+    }
+}
+
+fn is_creation(floor: i64, value: i64) -> bool {
+    [-CounterState::VALUE_MAX, floor, value, CounterState::VALUE_MAX].is_sorted()
+}
+
+fn check_delta(delta: &BoundedCounterDelta) -> Result<(), FormatViolation> {
+    match delta {
+        &BoundedCounterDelta::Created { floor, value } => require(DELTA, is_creation(floor, value)),
+        BoundedCounterDelta::Reclaimed(_) => Ok(()),
+        BoundedCounterDelta::Posted(_, amounts) => {
+            require(DELTA, amounts.values().all(|amount| *amount != 0))
+        }
+        BoundedCounterDelta::Deleted(ids) => ascending(DELTA, ids.iter()),
+    }
+}
+
+fn encode_map<T, W>(
+    map: &BTreeMap<ReplicaId, T>,
+    replicas: &mut ReplicaTable,
+    value: impl Fn(&T, &mut ReplicaTable) -> Result<W, EncodeError>,
+) -> Result<ByReplica<W>, EncodeError> {
+    collect_exact(map.iter().map(|(key, it)| Ok((replicas.index(*key)?, value(it, replicas)?))))
+}
+
+fn decode_map<T, W>(
+    wire: ByReplica<W>,
+    replicas: ReplicaLookup<'_>,
+    value: impl Fn(W) -> Result<T, DecodeError>,
+) -> Result<BTreeMap<ReplicaId, T>, DecodeError> {
+    let entries = wire.into_iter().map(|(index, it)| Ok((replicas.get(index)?, value(it)?)));
+    let entries = collect_exact::<_, DecodeError>(entries)?;
+    ascending("replicas of a bounded counter", entries.iter().map(|(replica, _)| *replica))?;
+    Ok(entries.into_iter().collect())
+}
