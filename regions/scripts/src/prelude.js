@@ -15,7 +15,8 @@
     "globalThis undefined NaN Infinity Object Array String Number Boolean Symbol Math JSON RegExp Map Set " +
     "Error TypeError RangeError SyntaxError ReferenceError parseInt parseFloat isNaN isFinite"));
   // The other functions of Math come from the platform's C library, and differ in their last digit.
-  remove(Math, others(Math, words("PI E abs ceil floor round trunc sign min max sqrt pow fround imul clz32")));
+  const exact = words("abs ceil floor round trunc sign min max sqrt pow fround imul clz32");
+  remove(Math, others(Math, exact).filter((name) => typeof Math[name] === "function"));
   Error.prepareStackTrace = watch;
   remove(Error, words("prepareStackTrace stackTraceLimit captureStackTrace"));
   remove(Array, ["fromAsync"]);
