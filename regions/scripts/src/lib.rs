@@ -4,9 +4,9 @@
 //! equal inputs give equal results. Only the binary and tests name this crate.
 
 mod arguments;
-mod big_ints;
 mod meter;
 mod sandbox;
+mod syntax;
 
 use tombolo_datatypes::JsonText;
 use tombolo_resolvers::{Engine, FoldError, Input, SourceError};
@@ -20,7 +20,7 @@ pub struct QuickJs;
 
 impl Engine for QuickJs {
     fn check(&self, source: &str) -> Result<(), SourceError> {
-        big_ints::refuse(source)?;
+        syntax::check(source)?;
         Ok(Sandbox::run(|sandbox| sandbox.load(source).map(drop))?)
     }
 

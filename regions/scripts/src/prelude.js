@@ -22,7 +22,7 @@
   remove(Array, ["fromAsync"]);
   remove(String, ["raw"]);
   // These constructors compile text.
-  for (const kind of [() => {}, function* () {}, async () => {}, async function* () {}]) {
+  for (const kind of [() => {}, function* () {}]) {
     delete getPrototypeOf(kind).constructor;
   }
   const arrayMethods = others(Array.prototype, words("length constructor at push pop keys values entries toString"));

@@ -17,7 +17,7 @@ const STEPS_PER_POLL: u32 = 10_000;
 /// The file name that tells the user's lines from the prelude's.
 const FILE: &str = "resolver";
 
-/// The parser accepts `async`, and the interpreter then needs promises. Nothing runs their jobs.
+/// The parser accepts `import()`, and the interpreter then needs promises. Nothing runs their jobs.
 type Intrinsics = (
     intrinsic::Eval,
     intrinsic::RegExpCompiler,

@@ -136,13 +136,13 @@ fn a_function_cannot_go_on_without_memory_or_stack() {
             ("let list; try { for (;;) list = { list } } catch { list = 0; return 1 }", MEMORY),
             ("for (const list = []; ; ) list.push([list.length + 'a'])", MEMORY),
             ("for (const map = new Map(); ; ) map.set({}, () => {})", MEMORY),
-            ("return Array.prototype.join.call({ length: 2 ** 53 - 1 }, '')", MEMORY),
+            ("return Array.prototype.join.call({ length: 4e9 }, '')", MEMORY),
             ("return resolve(w) + 1", STACK),
             (
                 "const depth = n => { try { return depth(n + 1) } catch { return n } }; return depth(0)",
                 STACK,
             ),
-            ("const deep = async () => { deep() }; deep(); return 1", STACK),
+            ("function* deep() { yield* deep() } try { [...deep()] } catch { return 1 }", STACK),
             ("const deep = () => [1].map(deep); try { deep() } finally { return 1 }", STACK),
             ("try { JSON.parse('['.repeat(1e6)) } catch { return 1 }", STACK),
             ("try { RegExp('('.repeat(1e6).replaceAll('(', '(?:')) } catch { return 1 }", STACK),
@@ -153,7 +153,7 @@ fn a_function_cannot_go_on_without_memory_or_stack() {
 #[test]
 fn a_result_must_be_a_value() {
     let cases = [
-        ("return (async () => 1)()", "it contains an object of the class Promise"),
+        ("return import('a')", "it contains an object of the class Promise"),
         ("return [new Set()]", "it contains an object of the class Set"),
         ("return { a: NaN }", "it contains NaN"),
         ("return -1 / 0", "it contains -Infinity"),
@@ -194,6 +194,8 @@ fn a_source_is_refused_with_its_line() {
         refused(None, "the source defines no function `resolve`")
     );
     assert_eq!(check("\n\nDate.now()"), refused(Some(3), "ReferenceError: Date is not defined"));
+    assert_eq!(check("const resolve = w => w.async"), Ok(()));
+    assert_eq!(check("async function resolve() {}"), refused(Some(1), "async is not available"));
     assert_eq!(check("for (;;);"), refused(None, STEPS));
     assert_eq!(check("function resolve() {\n  return 1 +; }").unwrap_err().0, Some(2));
     assert_eq!(check("import a from 'a'").unwrap_err().0, Some(1));
