@@ -16,10 +16,12 @@ mod bounded;
 mod call;
 mod changes;
 mod claim;
+mod folds;
 mod forwarding;
 mod home;
 mod read;
 mod reads;
+mod rehearsal;
 mod response;
 mod scan;
 mod session;
@@ -47,7 +49,9 @@ use tombolo_storage::View;
 pub use self::answer::Answered;
 use self::call::{Call, ConfirmedWrite, Served};
 pub use self::changes::Subscription;
+pub use self::rehearsal::{Rehearsal, Rehearsed};
 use crate::error::{RequestError, SubmitError};
+use crate::folding::Fold;
 use crate::peers::forwarding::ForwardRequest;
 use crate::region::Region;
 use crate::status::metrics::WriteTimes;
@@ -157,12 +161,18 @@ impl<'a> Client<'a> {
         };
         // The session records deletions too, so that the item cannot reappear.
         self.context.session.record_read(state.context());
-        let item = Item::at(id, &state, table.shape.resolver, self.region.expiry_ms_for(&state));
+        let mut item =
+            Item::at(id, &state, table.shape.resolver, self.region.expiry_ms_for(&state));
         if let (Some(Condition::Versions(versions)), Some(_)) = (condition, &item.value) {
             let horizon = view.catalog().horizon_in(&table.id);
             if !versions.iter().any(|version| state.has_version(version, horizon)) {
                 return Err(SubmitError::Refused(WriteRefusal::VersionMismatch).into());
             }
+        }
+        if let Some(fold) = Fold::of(view.catalog(), table, &item, &state) {
+            // A view would keep old state from being freed during the wait.
+            drop(view);
+            self.region.resolve(&mut item, &fold).await?;
         }
         Ok(Found { item, applied })
     }
@@ -188,7 +198,11 @@ impl<'a> Client<'a> {
         let options = &self.authorize_write(writes, options)?;
         let mut call = self.call(options.guarantees, Some(typed))?;
         match call.write_items(writes, options).await? {
-            Served::Here(confirmed) => self.respond(confirmed, options.returns),
+            Served::Here(confirmed) => {
+                let mut written = self.respond(confirmed, options.returns)?;
+                folds::resolve_written(self.region, written.items.iter_mut()).await;
+                Ok(written)
+            }
             Served::Elsewhere(reply) => {
                 let written = self.receive(reply, |it| match it {
                     ItemResponse::Written(written) => Some(written),

@@ -26,6 +26,7 @@ pub(crate) enum Limit {
 pub(crate) struct Meter {
     steps: Cell<u32>,
     reached: Cell<Option<Limit>>,
+    tosses: Cell<u32>,
 }
 
 impl Meter {
@@ -36,6 +37,12 @@ impl Meter {
             self.reach(Limit::Steps);
         }
         self.reached().is_some()
+    }
+
+    /// Returns the next bit of a fixed, irregular sequence.
+    pub(crate) fn toss(&self) -> bool {
+        self.tosses.set(self.tosses.get().wrapping_mul(1_664_525).wrapping_add(1_013_904_223));
+        self.tosses.get() >> 31 == 1
     }
 
     pub(crate) fn reach(&self, limit: Limit) {

@@ -14,6 +14,8 @@ use crate::meter::{HEAP_BYTES_MAX, Limit, Meter, STACK_BYTES_MAX};
 /// The steps between two calls of the interrupt handler, in the interpreter and in a regular expression.
 const STEPS_PER_POLL: u32 = 10_000;
 
+const STEPS_PER_ERROR: u32 = 200;
+
 /// The file name that tells the user's lines from the prelude's.
 const FILE: &str = "resolver";
 
@@ -62,12 +64,9 @@ impl<'js> Sandbox<'js> {
     fn new(ctx: Ctx<'js>, meter: &Rc<Meter>) -> Result<Self, Error> {
         let (charged, watched) = (Rc::clone(meter), Rc::clone(meter));
         let count = Function::new(ctx.clone(), move |steps: u32| charged.charge(steps))?;
+        ctx.store_userdata(count.clone()).map_err(|_| Error::Unknown)?;
         let watch = Function::new(ctx.clone(), move |error: Value<'js>, calls: Value<'js>| {
-            match limit_behind(&error) {
-                Some(limit) => watched.reach(limit),
-                None => return line(&calls),
-            }
-            Ok(None)
+            watch(&watched, &error, &calls)
         })?;
         let prepare: Function<'js> = ctx.eval(include_str!("prelude.js"))?;
         Ok(Self { prelude: prepare.call((count, watch))?, ctx })
@@ -125,6 +124,21 @@ impl<'js> Sandbox<'js> {
         let describe = self.prelude.get::<_, Function<'js>>("describe");
         let message = describe.and_then(|describe| describe.call((thrown,)));
         Fault::Threw { message: message.unwrap_or_else(|_| "an object".to_owned()), line }
+    }
+}
+
+/// Looks at an error before a `catch` does, and returns its line.
+fn watch<'js>(meter: &Meter, error: &Value<'js>, calls: &Value<'js>) -> Result<Option<u32>, Error> {
+    if let Some(limit) = limit_behind(error) {
+        meter.reach(limit);
+    }
+    if !meter.charge(STEPS_PER_ERROR) {
+        return line(calls);
+    }
+    // The engine drops an interrupt that falls on this call. Extra calls keep a loop from falling into that step.
+    match error.ctx().userdata::<Function<'js>>() {
+        Some(count) if meter.toss() => count.call::<_, bool>((0,)).map(|_| None),
+        _ => Ok(None),
     }
 }
 

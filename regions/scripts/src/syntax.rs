@@ -10,7 +10,8 @@ use crate::sandbox::{Fault, Sandbox};
 /// Refuses a source that is valid and has such syntax.
 pub(crate) fn check(source: &str) -> Result<(), SourceError> {
     refuse(source, "BigInt is not available", |word| {
-        let digits = word.strip_suffix('n').filter(|it| it.starts_with(|it: char| it.is_ascii_digit()));
+        let digits =
+            word.strip_suffix('n').filter(|it| it.starts_with(|it: char| it.is_ascii_digit()));
         digits.map(|digits| format!("{digits}@"))
     })?;
     refuse(source, "async is not available", |word| (word == "async").then(|| "async$".to_owned()))

@@ -107,6 +107,9 @@ fn endless_work_ends_at_the_step_limit() {
     let bodies = [
         "for (;;);",
         "for (;;) try { for (;;); } catch {}",
+        "for (;;) try { null.a } catch {}",
+        "for (;;) { try { null.a } catch {} try { null.a } catch {} try { null.a } catch {} }",
+        "for (;;) new Error('a')",
         "try { Array(4e9).join('') } finally { return 1 }",
         "return /(a*)*b/.test('a'.repeat(40))",
         "return Array(4e9).sort()",

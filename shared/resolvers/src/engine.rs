@@ -4,6 +4,8 @@ use core::fmt::Debug;
 
 use tombolo_datatypes::{ItemState, JsonText, WriteId};
 
+use crate::Siblings;
+
 /// Runs functions. Its answers depend on its arguments alone.
 ///
 /// A call may block, and may need 2 MiB of stack.
@@ -48,11 +50,10 @@ impl Input {
     /// Returns the writes in effect, oldest first, if they need a function: there are several, and not all
     /// are deletions.
     pub fn contested(state: &ItemState) -> Option<Vec<Self>> {
-        let live = state.register()?.live.iter();
-        live.clone().nth(1)?;
-        live.clone().find(|write| write.value.value.is_some())?;
-        let writes = live.map(|it| Self { value: it.value.value.clone(), written: it.written() });
-        Some(writes.collect())
+        let writes = Siblings::inputs(state);
+        writes.clone().nth(1)?;
+        writes.clone().find(|(value, _)| value.is_some())?;
+        Some(writes.map(|(value, written)| Self { value: value.cloned(), written }).collect())
     }
 }
 

@@ -26,6 +26,7 @@ use tombolo_replication::request::{EntryResult, ItemWrite, WriteOptions};
 
 use super::bounded::is_bounded;
 use super::call::Served;
+use super::folds::resolve_written;
 use super::forwarding::misdirected;
 use super::{Client, ClientContext, check_entry_count};
 use crate::cluster::replicas::RETRY;
@@ -176,7 +177,10 @@ impl Client<'_> {
             None => call.write_entries(writes, options, deadline).await?,
         };
         match served {
-            Served::Here(results) => Ok(results),
+            Served::Here(mut results) => {
+                resolve_written(self.region, results.iter_mut().flatten().flatten()).await;
+                Ok(results)
+            }
             Served::Elsewhere(reply) => self.receive(reply, |it| match it {
                 ItemResponse::Results(results) if results.len() == writes.len() => {
                     Some(Some(results))

@@ -18,6 +18,7 @@ use tombolo_replication::{Consistency, TableDefinition};
 use tombolo_storage::View;
 
 use super::call::Served;
+use super::folds::Folds;
 use super::{Client, find_table};
 use crate::error::{RequestError, RouteError};
 use crate::host::pacer::FramePacer;
@@ -84,7 +85,13 @@ impl Client<'_> {
             let permit = region.0.feed.read_permits.acquire().await?;
             let (view, handle) = (region.feed_view()?, region.clone());
             self.context.session.record_read(view.vector());
-            run_blocking(permit, move || entries(&handle, &view, batch)).await??
+            let (mut entries, next, folds) = run_blocking(permit, move || {
+                let mut folds = Folds::default();
+                entries(&handle, &view, batch, &mut folds).map(|(list, next)| (list, next, folds))
+            })
+            .await??;
+            let next = resolve(region, &mut entries, folds).await?.unwrap_or(next);
+            (entries, next)
         };
         region.metrics().feed_entries.inc_by(entries.len() as u64);
         Ok(FeedPage { entries, has_more: !next.descends(&known), next })
@@ -193,6 +200,7 @@ fn entries(
     region: &Region,
     view: &View,
     batch: FeedBatch,
+    folds: &mut Folds,
 ) -> Result<(Vec<FeedEntry>, VersionVector), RequestError> {
     let (mut entries, mut bytes) = (Vec::new(), 0);
     for change in batch.changes {
@@ -201,7 +209,11 @@ fn entries(
             let item = match item.map(|id| region.feed_item(view, &id)).transpose()? {
                 // The entry of the table's drop follows.
                 Some(None) => continue,
-                item => item.flatten(),
+                Some(Some((item, fold))) => {
+                    folds.add(entries.len(), fold);
+                    Some(item)
+                }
+                None => None,
             };
             bytes += ENTRY_BYTES
                 + item.as_ref().map_or(0, |item| {
@@ -222,4 +234,21 @@ fn entries(
         }
     }
     Ok((entries, batch.next))
+}
+
+/// Resolves the items of `entries`. Returns the position after them if it had to leave changes out.
+async fn resolve(
+    region: &Region,
+    entries: &mut Vec<FeedEntry>,
+    folds: Folds,
+) -> Result<Option<VersionVector>, RequestError> {
+    let first = entries.chunk_by(|a, b| a.written == b.written).next().map_or(0, <[_]>::len);
+    let items = entries.iter_mut().enumerate().filter_map(|(at, it)| Some((at, it.item.as_mut()?)));
+    let Some(end) = folds.resolve(region, items, first, FEED_CHANGE_BYTES_MAX).await? else {
+        return Ok(None);
+    };
+    let last = entries[..end].iter().rposition(|entry| entry.written != entries[end].written);
+    let last = last.ok_or(RequestError::ChangeTooLarge { bytes_max: FEED_CHANGE_BYTES_MAX })?;
+    entries.truncate(last + 1);
+    Ok(Some(entries[last].position.clone()))
 }

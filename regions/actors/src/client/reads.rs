@@ -17,9 +17,11 @@ use tombolo_replication::{ItemKey, Key, TableDefinition};
 use tombolo_storage::View;
 
 use super::call::{Call, Served};
+use super::folds::Folds;
 use super::session::Demand;
 use super::{Client, check_entry_count, find_table};
 use crate::error::{RequestError, SubmitError};
+use crate::folding::{Fold, in_time};
 use crate::host::permits::run_blocking;
 
 /// The most bytes of values that one read returns, unless it has only one value.
@@ -53,8 +55,14 @@ impl Client<'_> {
         self.check_caught_up()?;
         let permit = self.region.0.scan_permits.acquire().await?;
         let (reads, now_ms) = (reads.to_vec(), self.region.expiry_ms());
-        let (items, read) = run_blocking(permit, move || items(&view, reads, now_ms)).await??;
+        let (mut items, folds, read) =
+            run_blocking(permit, move || items(&view, reads, now_ms)).await??;
         self.context.session.record_read(&read);
+        let resolved =
+            folds.resolve(self.region, items.iter_mut().enumerate(), usize::MAX, READ_BYTES_MAX);
+        if let Some(index) = in_time(resolved).await? {
+            return Err(RequestError::ReadTooLarge { bytes_max: READ_BYTES_MAX }.at_entry(index));
+        }
         Ok(items)
     }
 }
@@ -136,15 +144,15 @@ fn tables(
     Ok(tables)
 }
 
-/// Returns the items, and the changes that have touched them. Those include deletions, so that a session never
+/// Returns the items, their folds, and the changes that have touched them. Those include deletions, so that a session never
 /// sees an item reappear.
 fn items(
     view: &View,
     reads: Vec<(String, Key)>,
     now_ms: u64,
-) -> Result<(Vec<Item>, VersionVector), RequestError> {
+) -> Result<(Vec<Item>, Folds, VersionVector), RequestError> {
     let (mut items, mut read) = (Vec::with_capacity(reads.len()), VersionVector::new());
-    let mut bytes = 0;
+    let (mut bytes, mut folds) = (0, Folds::default());
     for (index, (name, key)) in reads.into_iter().enumerate() {
         let table = find_table(view, &name).map_err(|error| error.at_entry(index))?;
         let id = ItemKey { table: table.id, key };
@@ -159,7 +167,8 @@ fn items(
             return Err(RequestError::ReadTooLarge { bytes_max: READ_BYTES_MAX }.at_entry(index));
         }
         bytes += added;
+        folds.add(index, Fold::of(view.catalog(), table, &item, &state));
         items.push(item);
     }
-    Ok((items, read))
+    Ok((items, folds, read))
 }

@@ -24,8 +24,10 @@ use tombolo_replication::{ItemKey, Key, TableDefinition, TableName};
 use tombolo_storage::{KeyRange, View};
 
 use super::call::Served;
+use super::folds::Folds;
 use super::{Client, find_table};
 use crate::error::{IndexError, RequestError};
+use crate::folding::Fold;
 use crate::host::permits::run_blocking;
 
 /// The largest page, unless its first item alone is larger.
@@ -77,7 +79,9 @@ impl Client<'_> {
         }
         let (range, now_ms) = (range.clone(), self.region.expiry_ms());
         let granted = KeyRange::all().with_prefix(&self.context.grant().key_prefix);
-        run_blocking(permit, move || {
+        let direction = if range.is_reverse { Direction::Descending } else { Direction::Ascending };
+        let order = ScanOrder { direction, ..ScanOrder::by_key(table.id) };
+        let (mut page, folds) = run_blocking(permit, move || {
             Scan {
                 view: &view,
                 table: &table,
@@ -85,11 +89,20 @@ impl Client<'_> {
                 granted: &granted,
                 now_ms,
                 items: Vec::new(),
+                folds: Folds::default(),
                 bytes: 0,
             }
-            .page(required)
+            .page(direction)
         })
-        .await?
+        .await??;
+        let items = page.items.iter_mut().enumerate();
+        if let Some(end) = folds.resolve(self.region, items, 1, usize::MAX).await? {
+            // A table with a function has no index, so the page is in key order.
+            page.items.truncate(end);
+            let last = page.items.last().map(|item| item.id.key.as_str().as_bytes());
+            page.next = last.map(|last| ScanCursor::after(&order, last));
+        }
+        Ok(Page { next: page.next.map(|next| next.requiring(required)), ..page })
     }
 }
 
@@ -102,13 +115,13 @@ struct Scan<'a> {
     granted: &'a KeyRange,
     now_ms: u64,
     items: Vec<Item>,
+    folds: Folds,
     bytes: usize,
 }
 
 impl Scan<'_> {
-    fn page(mut self, required: VersionVector) -> Result<Page, RequestError> {
-        let ScanRange { prefix, from, to, is_reverse, index, .. } = self.range;
-        let direction = if *is_reverse { Direction::Descending } else { Direction::Ascending };
+    fn page(mut self, direction: Direction) -> Result<(Page, Folds), RequestError> {
+        let ScanRange { prefix, from, to, index, .. } = self.range;
         let mut keys = KeyRange::all().with_prefix(prefix).starting_at(from);
         if let Some(to) = to {
             keys = keys.before(to);
@@ -117,8 +130,8 @@ impl Scan<'_> {
             None => self.read_keys(keys, direction)?,
             Some(query) => self.read_index(&self.search(query, direction)?, &keys)?,
         };
-        let next = next.map(|next| next.requiring(required));
-        Ok(Page { items: self.items, next, position: (**self.view.vector()).clone() })
+        let position = (**self.view.vector()).clone();
+        Ok((Page { items: self.items, next, position }, self.folds))
     }
 
     /// Fills the page in key order. Returns the cursor of the next page.
@@ -194,6 +207,8 @@ impl Scan<'_> {
             + item.value.as_ref().map_or(0, ItemValue::bytes);
         let has_room = self.items.is_empty() || self.bytes <= PAGE_BYTES_MAX;
         if has_room {
+            let fold = Fold::of(self.view.catalog(), self.table, &item, state);
+            self.folds.add(self.items.len(), fold);
             self.items.push(item);
         }
         has_room

@@ -1,11 +1,12 @@
 //! These calls run the functions of custom resolvers. They check no grant.
 
 use tombolo_replication::Digest;
+use tombolo_replication::request::Item;
 use tombolo_resolvers::SourceError;
 
 use crate::Region;
-use crate::error::SubmitError;
-use crate::folding::{Lane, in_time};
+use crate::error::{RequestError, SubmitError};
+use crate::folding::{Fold, FoldMetrics, Folded, Lane, ResolverFailure, in_time};
 
 impl Region {
     /// Checks that `source` defines a function that can be run. The outer error means that it was not checked.
@@ -16,5 +17,31 @@ impl Region {
         let lane = Lane { table: None, source: Digest::of_row(source.as_bytes()) };
         let source = source.to_owned();
         in_time(self.0.folding.pool.run(lane, move |engine| engine.check(&source))).await
+    }
+
+    /// Returns the result of `fold`, or `overloaded` if it takes too long to get one.
+    pub async fn fold(&self, fold: &Fold) -> Result<Folded, SubmitError> {
+        in_time(self.0.folding.fold(fold, self.settings().http.value_bytes_max)).await
+    }
+
+    /// Gives `item` the result of `fold` as its value. Without a result it keeps its siblings.
+    pub async fn resolve(&self, item: &mut Item, fold: &Fold) -> Result<(), SubmitError> {
+        // The future is boxed, so that the reads that need no function do not carry it.
+        item.value = fold.value(Box::pin(self.fold(fold)).await?).or(item.value.take());
+        Ok(())
+    }
+
+    /// Lists the items whose function has failed for a reader, and would fail again.
+    pub fn resolver_failures(&self) -> Vec<ResolverFailure> {
+        let view = self.view();
+        self.0
+            .folding
+            .failures
+            .list(|id| Ok::<_, RequestError>(self.feed_item(&view, id)?.and_then(|(_, fold)| fold)))
+    }
+
+    /// The instruments of custom resolvers.
+    pub fn fold_metrics(&self) -> &FoldMetrics {
+        &self.0.folding.metrics
     }
 }

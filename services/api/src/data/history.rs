@@ -6,13 +6,15 @@ use actix_web::HttpResponse;
 use actix_web::http::StatusCode;
 use serde::Serialize;
 use serde_json::value::RawValue;
-use tombolo_actors::find_table;
+use tombolo_actors::{Fold, Folded, find_table};
 use tombolo_datatypes::{ItemState, Outcome};
 use tombolo_protocol::encode_version;
+use tombolo_replication::request::Item;
 use tombolo_replication::{
     ConflictId, ConflictRecord, HistoryWrite, ItemKey, RecordedWrite, WriteEffect, conflicts,
     history,
 };
+use utoipa::ToSchema;
 
 use crate::data::conflicts::{ConflictBody, ConflictSideBody, raw};
 use crate::http::reply::with_etag;
@@ -35,6 +37,21 @@ struct Body<'a> {
     conflicts: Vec<ConflictBody<'a>>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     replaced: Vec<Replaced<'a>>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    resolution: Option<Resolution<'a>>,
+}
+
+/// What a custom resolver has made of the writes. It has neither a value nor an error if it left them to people.
+#[derive(Serialize, ToSchema)]
+pub(crate) struct Resolution<'a> {
+    function: &'a str,
+    version: u64,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Value, required = false)]
+    value: Option<&'a RawValue>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    error: Option<&'a str>,
 }
 
 #[derive(Serialize)]
@@ -74,9 +91,17 @@ pub(crate) async fn get(
     let state = state.ok_or(Problem::NoSuchItem)?;
     request.context.session.record_read(state.context());
     let resolver = table.shape.resolver;
-    if resolver.resolver().is_expired(&state, cx.region.expiry_ms_for(&state)) {
+    let now_ms = cx.region.expiry_ms_for(&state);
+    if resolver.resolver().is_expired(&state, now_ms) {
         return Err(Problem::NoSuchItem);
     }
+    let fold = view.catalog().function_of(table).and_then(|_| {
+        Fold::of(view.catalog(), table, &Item::at(item.clone(), &state, resolver, now_ms), &state)
+    });
+    let folded = match fold {
+        Some(fold) => Some((cx.region.fold(&fold).await?, fold)),
+        None => None,
+    };
     let writes = history(&state, resolver, WRITES_MAX);
     let mut records = conflicts(&table.id, &item.key, &state, resolver);
     records.truncate(WRITES_MAX);
@@ -94,8 +119,20 @@ pub(crate) async fn get(
         totals: totals(&state),
         conflicts: records.iter().map(|record| ConflictBody::new(name, key, record)).collect(),
         replaced: replaced.collect(),
+        resolution: folded.as_ref().map(|(folded, fold)| Resolution::new(fold, folded)),
     };
     Ok(with_etag(cx.responses.serialize(StatusCode::OK, &body), &version))
+}
+
+impl<'a> Resolution<'a> {
+    fn new(fold: &'a Fold, folded: &'a Folded) -> Self {
+        Self {
+            function: fold.function().name.as_str(),
+            version: fold.function().version,
+            value: folded.as_ref().ok().and_then(Option::as_ref).and_then(raw),
+            error: folded.as_ref().err().map(|error| error.0.as_str()),
+        }
+    }
 }
 
 impl<'a> Write<'a> {

@@ -71,7 +71,7 @@ impl SharedChange {
 
 impl SharedEntry {
     /// Returns the entry's JSON, and keeps it if `cache` has space. Returns `None` if the item's table is dropped.
-    pub(super) fn render(
+    pub(super) async fn render(
         &self,
         region: &Region,
         written: WriteId,
@@ -80,10 +80,18 @@ impl SharedEntry {
         if let Some((json, _)) = self.cached.get() {
             return Ok(Some(Rendered { json: json.clone(), is_cached: true }));
         }
-        let (Changed { table, item }, view) = (&self.changed, region.feed_view()?);
-        let item = match item.as_ref().map(|id| region.feed_item(&view, id)).transpose()? {
+        let Changed { table, item } = &self.changed;
+        let found = {
+            let view = region.feed_view()?;
+            item.as_ref().map(|id| region.feed_item(&view, id)).transpose()?
+        };
+        let item = match found {
             Some(None) => return Ok(None),
-            item => item.flatten(),
+            Some(Some((mut item, Some(fold)))) => {
+                region.resolve(&mut item, &fold).await?;
+                Some(item)
+            }
+            found => found.flatten().map(|(item, _)| item),
         };
         let mut json = Vec::new();
         entry_json::finish(&mut json, table, written, item.as_ref())?;

@@ -115,7 +115,7 @@ impl EventStream {
         }
         while self.chunk.len() < CHUNK_BYTES && self.large.is_none() {
             if let Some(sending) = self.sending.take() {
-                self.send(sending)?;
+                self.send(sending).await?;
                 continue;
             }
             let next = self.tail.recent.borrow_and_update().after(&self.position);
@@ -166,7 +166,7 @@ impl EventStream {
     }
 
     /// Adds the entries of `sending` to the chunk until that is full. Keeps the rest.
-    fn send(&mut self, mut sending: Sending) -> Result<(), Problem> {
+    async fn send(&mut self, mut sending: Sending) -> Result<(), Problem> {
         while let Some(change) = sending.batch.changes.get(sending.change) {
             let is_new = !self.position.contains(&change.written.dot);
             let entries = change.entries.iter().enumerate().skip(sending.entry);
@@ -177,7 +177,7 @@ impl EventStream {
             };
             let position = if wanted.next().is_some() { &change.before } else { &change.after };
             let cache = Some(&self.tail.cache).filter(|_| sending.is_shared);
-            if let Some(rendered) = entry.render(&self.region, change.written, cache)? {
+            if let Some(rendered) = entry.render(&self.region, change.written, cache).await? {
                 self.add_event(position, rendered)?;
             }
             sending.entry = nth + 1;

@@ -5,6 +5,7 @@ mod feed;
 mod links;
 mod region;
 mod requests;
+mod resolvers;
 mod security;
 
 use core::sync::atomic::Ordering;
@@ -40,7 +41,8 @@ pub(super) static PROCESS: [ProcessMetric; 6] = [
 /// The metrics of a region with data, in the order of the page.
 pub(super) fn of_region() -> impl Iterator<Item = &'static Metric> {
     let own = region::METRICS.iter().chain(&requests::METRICS).chain(&data::METRICS);
-    own.chain(&feed::METRICS).chain(&links::METRICS).chain(&security::METRICS)
+    let own = own.chain(&feed::METRICS).chain(&resolvers::METRICS);
+    own.chain(&links::METRICS).chain(&security::METRICS)
 }
 
 /// The name, type and help text of every metric, in the order of the page.

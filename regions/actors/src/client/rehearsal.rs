@@ -1,0 +1,141 @@
+//! A rehearsal shows what a function would make of a table's concurrent writes. It changes nothing.
+//!
+//! It examines every item: the index of conflicts lacks equal concurrent values, which a function may add up.
+
+use std::sync::Arc;
+
+use tokio::time::Instant;
+use tombolo_replication::access::Scope;
+use tombolo_replication::request::{Item, ItemValue};
+use tombolo_replication::{Digest, ItemKey, Key, TableDefinition};
+use tombolo_resolvers::{FoldError, Input, ResolverKind};
+use tombolo_storage::{KeyRange, View};
+
+use super::folds::{FOLDED_BYTES_MAX, FOLDING_TIME_MAX};
+use super::{Client, find_table};
+use crate::error::{RequestError, SubmitError};
+use crate::folding::{Fold, Lane, in_time};
+use crate::host::permits::run_blocking;
+use crate::region::Region;
+
+const NO_FUNCTION: &str =
+    "only a `last_write_wins`, `siblings` or `custom` table can take a function";
+
+/// One page of a rehearsal.
+#[derive(Debug)]
+pub struct Rehearsal {
+    /// The items with concurrent writes, in key order. A page may have none.
+    pub items: Vec<Rehearsed>,
+    /// The key after which the next page begins, or `None` at the end.
+    pub next: Option<Key>,
+}
+
+/// An item before and after a function is installed. A deleted or expired one has no value.
+#[derive(Debug)]
+pub struct Rehearsed {
+    /// The item's key.
+    pub key: Key,
+    /// What readers see now.
+    pub now: Option<ItemValue>,
+    /// What they would see, unless the function fails.
+    pub would_be: Result<Option<ItemValue>, FoldError>,
+}
+
+/// An item whose functions have not run yet.
+struct Contested {
+    now: Item,
+    fold: Option<Fold>,
+    /// The value in a `custom` table whose function has no result.
+    unresolved: Option<ItemValue>,
+    writes: Vec<Input>,
+}
+
+impl Client<'_> {
+    /// Runs `source`, which has passed [`Region::check_function`], on this region's items after the key `after`.
+    pub async fn rehearse(
+        &mut self,
+        table: &str,
+        source: &Arc<str>,
+        after: Option<Key>,
+        limit: usize,
+    ) -> Result<Rehearsal, RequestError> {
+        self.grant()?.check(Scope::Administer, table, "")?;
+        self.grant()?.check_scope(Scope::Read)?;
+        let (region, permit) = (self.region, self.region.0.scan_permits.acquire().await?);
+        let (view, now_ms) = (region.view(), region.expiry_ms());
+        self.check_caught_up()?;
+        let table = Arc::clone(find_table(&view, table)?);
+        if !table.shape.resolver.takes_function() {
+            return Err(RequestError::Unsupported(NO_FUNCTION));
+        }
+        let keys = after.map_or_else(KeyRange::all, |key| KeyRange::all().after(key));
+        let (contested, next) =
+            run_blocking(permit, move || find(&view, &table, &keys, limit, now_ms)).await??;
+        let (until, mut bytes) = (Instant::now() + FOLDING_TIME_MAX, 0);
+        let mut items: Vec<Rehearsed> = Vec::new();
+        for item in contested {
+            if let Some(last) = items.last()
+                && (bytes > FOLDED_BYTES_MAX || Instant::now() >= until)
+            {
+                return Ok(Rehearsal { next: Some(last.key.clone()), items });
+            }
+            let item = item.rehearse(region, Arc::clone(source)).await?;
+            let values = item.now.iter().chain(item.would_be.iter().flatten());
+            bytes += values.map(ItemValue::bytes).sum::<usize>();
+            items.push(item);
+        }
+        Ok(Rehearsal { items, next })
+    }
+}
+
+/// Finds a page of contested items. Returns the last key that it has examined too, unless no key is left.
+fn find(
+    view: &View,
+    table: &TableDefinition,
+    keys: &KeyRange,
+    limit: usize,
+    now_ms: u64,
+) -> Result<(Vec<Contested>, Option<Key>), RequestError> {
+    let (until, mut bytes) = (Instant::now() + FOLDING_TIME_MAX, 0);
+    let (mut found, mut last) = (Vec::new(), None);
+    for row in view.scan(&table.id, keys)? {
+        let (key, state) = row?;
+        let writes = Input::contested(&state);
+        let is_full = writes.is_some() && (found.len() >= limit || bytes > FOLDED_BYTES_MAX);
+        if last.is_some() && (is_full || Instant::now() >= until) {
+            return Ok((found, last));
+        }
+        last = Some(key.clone());
+        let Some(writes) = writes else { continue };
+        let id = ItemKey { table: table.id, key };
+        let unresolved = Item::at(id.clone(), &state, ResolverKind::Custom, now_ms).value;
+        let now = Item::at(id, &state, table.shape.resolver, now_ms);
+        if now.value.is_some() || unresolved.is_some() {
+            bytes +=
+                writes.iter().flat_map(|it| &it.value).map(|it| it.as_str().len()).sum::<usize>();
+            let fold = Fold::of(view.catalog(), table, &now, &state);
+            found.push(Contested { now, fold, unresolved, writes });
+        }
+    }
+    Ok((found, None))
+}
+
+impl Contested {
+    async fn rehearse(self, region: &Region, source: Arc<str>) -> Result<Rehearsed, SubmitError> {
+        let Self { mut now, fold, unresolved, writes } = self;
+        if let Some(fold) = fold {
+            region.resolve(&mut now, &fold).await?;
+        }
+        let lane = Lane { table: None, source: Digest::of_row(source.as_bytes()) };
+        let (latest, bytes_max) =
+            (writes.last().map(|it| it.written), region.settings().http.value_bytes_max);
+        let run = region.0.folding.pool.run(lane, move |it| it.fold(&source, &writes, bytes_max));
+        let would_be = match unresolved {
+            None => Ok(None),
+            Some(siblings) => in_time(run).await?.map(|value| {
+                Some(value.zip(latest).map_or(siblings, |(value, at)| ItemValue::Json(value, at)))
+            }),
+        };
+        Ok(Rehearsed { key: now.id.key, now: now.value, would_be })
+    }
+}

@@ -1,0 +1,70 @@
+//! The cache keeps the results that were used last, failures included.
+//!
+//! A slot exists before its result. The reader that fills it holds its lock, and the others wait for that.
+
+use std::sync::{Arc, Mutex, PoisonError};
+
+use lru::LruCache;
+
+use super::fold::{FoldId, Folded};
+
+/// The memory of all results.
+const FOLD_CACHE_BYTES_MAX: usize = 32 << 20;
+
+/// The memory of a slot, beside its id and its result.
+const SLOT_BYTES: usize = 256;
+
+type Slot = Arc<tokio::sync::Mutex<Option<Folded>>>;
+
+#[derive(Debug)]
+pub(super) struct Cache(Mutex<Slots>);
+
+#[derive(Debug)]
+struct Slots {
+    /// Each slot with its size.
+    by_use: LruCache<FoldId, (Slot, usize)>,
+    bytes: usize,
+}
+
+impl Default for Cache {
+    fn default() -> Self {
+        Self(Mutex::new(Slots { by_use: LruCache::unbounded(), bytes: 0 }))
+    }
+}
+
+impl Cache {
+    /// Returns the slot of `id`, which is empty if it is new.
+    pub(super) fn slot(&self, id: &FoldId) -> Slot {
+        let mut slots = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        if let Some((slot, _)) = slots.by_use.get(id) {
+            return Arc::clone(slot);
+        }
+        let slot = Slot::default();
+        slots.by_use.put(id.clone(), (Arc::clone(&slot), 0));
+        slots.grow(id, SLOT_BYTES + size_of_val(id.writes.as_slice()));
+        slot
+    }
+
+    /// Counts the result with which the slot of `id` is filled.
+    pub(super) fn weigh(&self, id: &FoldId, folded: &Folded) {
+        let bytes = match folded {
+            Ok(value) => value.as_ref().map_or(0, |value| value.as_str().len()),
+            Err(error) => error.0.len(),
+        };
+        self.0.lock().unwrap_or_else(PoisonError::into_inner).grow(id, bytes);
+    }
+}
+
+impl Slots {
+    fn grow(&mut self, id: &FoldId, added: usize) {
+        if let Some((_, bytes)) = self.by_use.get_mut(id) {
+            *bytes += added;
+            self.bytes += added;
+        }
+        while self.bytes > FOLD_CACHE_BYTES_MAX
+            && let Some((_, (_, bytes))) = self.by_use.pop_lru()
+        {
+            self.bytes -= bytes;
+        }
+    }
+}
