@@ -58,6 +58,7 @@
   Array.prototype.flat = function (depth = 1) { return flatten(this, depth, []); };
   Array.prototype.flatMap = function (map, self) { return flatten(this.map(map, self), 1, []); };
   meter(Array, ["from"]);
+  meter(Object, ["assign"], (_, args) => sizes(undefined, args.slice(1).map((it) => ownKeys(Object(it)))));
   meter(Object, words("keys values entries getOwnPropertyNames"));
   meter(String.prototype, words("concat padEnd padStart repeat slice substr substring"));
   meter(String.prototype, words(

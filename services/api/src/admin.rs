@@ -10,6 +10,7 @@ pub(crate) mod homes;
 pub(crate) mod links;
 pub(crate) mod members;
 pub(crate) mod region;
+pub(crate) mod rehearsal;
 pub(crate) mod resolvers;
 pub(crate) mod settings;
 pub(crate) mod tokens;

@@ -128,6 +128,7 @@ impl<'a> ApiRequest<'a> {
                     | Route::Items { .. }
                     | Route::Indexes { .. }
                     | Route::Index { .. }
+                    | Route::Rehearsal { .. }
                     | Route::Home { .. },
                 ),
                 Some(table),

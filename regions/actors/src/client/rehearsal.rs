@@ -60,7 +60,6 @@ impl Client<'_> {
         limit: usize,
     ) -> Result<Rehearsal, RequestError> {
         self.grant()?.check(Scope::Administer, table, "")?;
-        self.grant()?.check_scope(Scope::Read)?;
         let (region, permit) = (self.region, self.region.0.scan_permits.acquire().await?);
         let (view, now_ms) = (region.view(), region.expiry_ms());
         self.check_caught_up()?;

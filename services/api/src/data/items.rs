@@ -30,7 +30,12 @@ pub(crate) async fn get(
     }
 
     let version = encode_version(&item.version)?;
-    let is_cached = conditions::is_not_modified(request.headers, &version);
+    // A new function changes a value and leaves its version.
+    let has_function = || {
+        let view = cx.region.view();
+        view.catalog().by_name(&name).is_some_and(|it| it.shape.schema.function.is_some())
+    };
+    let is_cached = conditions::is_not_modified(request.headers, &version) && !has_function();
     let reply = if is_cached {
         cx.responses.not_modified()
     } else {

@@ -78,6 +78,9 @@ pub(crate) enum Route<'a> {
         region: &'a str,
     },
     Resolvers,
+    Rehearsal {
+        table: &'a str,
+    },
     Resolver {
         name: &'a str,
     },
@@ -221,6 +224,7 @@ impl<'a> Route<'a> {
                 Some(_) => return None,
             },
             ("tables", Some(table), Some("home"), None) => Self::Home { table },
+            ("tables", Some(table), Some("rehearsal"), None) => Self::Rehearsal { table },
             ("tables", Some(table), Some("indexes"), None) => Self::Indexes { table },
             ("tables", Some(table), Some("indexes"), Some(name)) => Self::Index { table, name },
             ("transactions", None, None, None) => Self::Transactions,
@@ -266,6 +270,7 @@ impl<'a> Route<'a> {
             | Self::History { table, .. }
             | Self::Indexes { table }
             | Self::Index { table, .. }
+            | Self::Rehearsal { table }
             | Self::Home { table } => Some((table, "table name")),
             Self::Resolver { name } => Some((name, "resolver name")),
             Self::Link { peer, .. } => Some((peer, "peer name")),
@@ -291,6 +296,7 @@ impl<'a> Route<'a> {
             | Self::Changes
             | Self::Conflicts
             | Self::Conflict { .. }
+            | Self::Rehearsal { .. }
             | Self::Resolvers
             | Self::Resolver { .. }
             | Self::Digests
@@ -331,6 +337,7 @@ impl<'a> Route<'a> {
             | Self::Transactions
             | Self::Batch
             | Self::Reads
+            | Self::Rehearsal { .. }
             | Self::Verify
             | Self::Backups
             | Self::Failover
@@ -353,6 +360,7 @@ impl<'a> Route<'a> {
             | Self::Transactions
             | Self::Batch
             | Self::Reads
+            | Self::Rehearsal { .. }
             | Self::Verify
             | Self::Backups
             | Self::Failover

@@ -1,8 +1,8 @@
 //! This module describes the calls on custom resolvers.
 
 use super::operations::{BodySpec, OperationSpec, ResponseSpec, json, read};
-use super::parameters::RESOLVER;
-use super::problems::{SOURCE_BODY, TABLE_CHANGE};
+use super::parameters::{LIMIT, Param, RESOLVER, TABLE, in_query, text};
+use super::problems::{SOURCE_BODY, TABLE_CHANGE, TABLE_PATH, TABLE_QUERY};
 use crate::http::route::{RouteClass, Verb};
 use crate::request::javascript::JAVASCRIPT;
 
@@ -12,9 +12,11 @@ pub(super) const SOURCE: BodySpec = BodySpec {
     schema: "Text",
 };
 
+static AFTER: Param = in_query("after", "The `next` value of the previous page.", text);
+
 const CHANGE: &[&str] = &["bad_path", "not_supported_yet", "upgrade_needed"];
 
-pub(super) static OPERATIONS: [OperationSpec; 4] = [
+pub(super) static OPERATIONS: [OperationSpec; 5] = [
     read(
         RouteClass::Resolvers,
         "list_resolvers",
@@ -67,5 +69,16 @@ pub(super) static OPERATIONS: [OperationSpec; 4] = [
             headers: &[],
         }],
         problems: &[CHANGE, TABLE_CHANGE, &["no_such_resolver", "resolver_in_use"]],
+    },
+    OperationSpec {
+        class: RouteClass::Rehearsal,
+        verb: Verb::Post,
+        id: "rehearse_resolver",
+        tag: "conflicts",
+        summary: "Show what a function would make of a table's concurrent writes",
+        parameters: &[&[&TABLE, &AFTER, &LIMIT]],
+        body: Some(SOURCE),
+        replies: &[json(200, "A page of this region's items. Nothing has changed.", "Rehearsal")],
+        problems: &[TABLE_PATH, TABLE_QUERY, SOURCE_BODY, &["bad_key", "strategy_mismatch"]],
     },
 ];

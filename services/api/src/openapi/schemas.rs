@@ -205,6 +205,7 @@ pub(super) fn all() -> Vec<(String, RefOr<Schema>)> {
     add::<tokens::TokensBody<'_>>(&mut all);
     add::<audit::AuditBody>(&mut all);
     add::<crate::admin::resolvers::ResolversBody<'_>>(&mut all);
+    add::<crate::admin::rehearsal::RehearsalBody<'_>>(&mut all);
     add::<NewMember>(&mut all);
     add::<problem::ProblemBody<'_>>(&mut all);
     all

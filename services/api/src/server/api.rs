@@ -283,6 +283,7 @@ impl Api {
             Route::Members if is_read => Ok(members::list(cx)),
             Route::Members => Box::pin(members::add(cx, request)).await,
             Route::Member { .. } => Box::pin(members::remove(cx, request)).await,
+            Route::Rehearsal { .. } => Box::pin(rehearsal::post(cx, request)).await,
             Route::Resolvers => Ok(resolvers::list(cx)),
             Route::Resolver { .. } if is_read => resolvers::get(cx, request),
             Route::Resolver { .. } if verb == Verb::Put => {

@@ -27,6 +27,7 @@ pub(crate) enum RouteClass {
     Home,
     Resolvers,
     Resolver,
+    Rehearsal,
     Digests,
     Verify,
     Backups,
@@ -57,7 +58,7 @@ pub(crate) enum RouteClass {
 
 impl RouteClass {
     /// All classes, in the order of the documentation and of their discriminants.
-    pub(crate) const ALL: [Self; 49] = [
+    pub(crate) const ALL: [Self; 50] = [
         Self::Tables,
         Self::Table,
         Self::Item,
@@ -81,6 +82,7 @@ impl RouteClass {
         Self::Home,
         Self::Resolvers,
         Self::Resolver,
+        Self::Rehearsal,
         Self::Digests,
         Self::Verify,
         Self::Backups,
@@ -133,6 +135,7 @@ impl RouteClass {
             Self::Live => "/livez",
             Self::Ready => "/readyz",
             Self::Home => "/v1/tables/{table}/home",
+            Self::Rehearsal => "/v1/tables/{table}/rehearsal",
             Self::Resolvers => "/v1/resolvers",
             Self::Resolver => "/v1/resolvers/{name}",
             Self::Digests => "/v1/digests",
@@ -175,9 +178,9 @@ impl RouteClass {
         self.template().starts_with("/v1/")
     }
 
-    /// Returns true if the call changes nothing. A read of several items is a POST only because it has a body.
+    /// Returns true if the call changes nothing. Some reads are a POST only because they have a body.
     pub(crate) fn is_read(self, verb: Verb) -> bool {
-        verb.is_safe() || self == Self::Reads
+        verb.is_safe() || matches!(self, Self::Reads | Self::Rehearsal)
     }
 
     /// Returns true if a peer may forward the request. Peers' consoles may read some admin routes, and may
@@ -205,6 +208,7 @@ impl RouteClass {
             | Self::Home
             | Self::Resolvers
             | Self::Resolver
+            | Self::Rehearsal
             | Self::Verify
             | Self::Backups
             | Self::Links
@@ -285,6 +289,7 @@ impl Route<'_> {
             Self::Live => RouteClass::Live,
             Self::Ready => RouteClass::Ready,
             Self::Home { .. } => RouteClass::Home,
+            Self::Rehearsal { .. } => RouteClass::Rehearsal,
             Self::Resolvers => RouteClass::Resolvers,
             Self::Resolver { .. } => RouteClass::Resolver,
             Self::Digests => RouteClass::Digests,

@@ -45,6 +45,7 @@ impl RouteClass {
             Self::Item | Self::ItemByQuery => either(read, Rule::Scope(Scope::Write)),
             Self::Transactions | Self::Batch => Rule::Scope(Scope::Write),
             Self::Indexes => Rule::Any,
+            Self::Rehearsal => Rule::Table(Scope::Administer),
             Self::Items
             | Self::Index
             | Self::Reads

@@ -9,6 +9,7 @@ use utoipa::ToSchema;
 use utoipa::openapi::schema::Schema;
 
 use super::super::parameters::{record_state, words};
+use crate::data::history::Resolution;
 
 /// A page of conflicts.
 #[derive(Serialize, ToSchema)]
@@ -73,6 +74,9 @@ pub(super) struct History {
     /// For a register: the writes that undoing a restored conflict would bring back, if any.
     #[schema(required = false, max_items = 1000)]
     replaced: Vec<ReplacedWrite>,
+    /// For concurrent writes in a `custom` table: what its function has made of them.
+    #[schema(required = false)]
+    resolution: Resolution<'static>,
 }
 
 /// A write that a restored value has replaced.

@@ -102,10 +102,15 @@ async fn call_local(api: Api, request: ForwardRequest) -> Result<ForwardReply, C
     timeout(wait, change).await.ok().and_then(Result::ok).ok_or(CallError::OutcomeUnknown)
 }
 
-/// Returns true if the request only previews a failover.
+/// Returns true if the request only previews a failover or a function.
 fn is_dry_run(request: &ForwardRequest) -> bool {
-    matches!(Route::parse(&request.target, ListenerKind::Admin), Some(Route::Home { .. }))
-        && serde_json::from_slice(&request.body).is_ok_and(|body: Value| body["dry_run"] == true)
+    let path = request.target.split('?').next().unwrap_or_default();
+    match Route::parse(path, ListenerKind::Admin) {
+        Some(Route::Home { .. }) => {
+            serde_json::from_slice(&request.body).is_ok_and(|body: Value| body["dry_run"] == true)
+        }
+        route => matches!(route, Some(Route::Rehearsal { .. })),
+    }
 }
 
 async fn call_peer(

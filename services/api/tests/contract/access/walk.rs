@@ -14,7 +14,7 @@ const STATE: &str = "monitor operate";
 const OPEN: &str = "nobody read write monitor operate";
 
 /// Methods, a path, and the callers beside `administer` who may make the call.
-const RULES: [(&str, &str, &str); 54] = [
+const RULES: [(&str, &str, &str); 55] = [
     ("GET", "/livez", OPEN),
     ("GET", "/readyz", OPEN),
     ("GET", "/", ANY),
@@ -65,6 +65,7 @@ const RULES: [(&str, &str, &str); 54] = [
     ("POST", "/v1/verify", "operate"),
     ("GET", "/v1/audit", ""),
     ("GET", "/v1/resolvers", ""),
+    ("POST", "/v1/tables/{table}/rehearsal", ""),
     ("GET PUT DELETE", "/v1/resolvers/{name}", ""),
     ("POST", "/v1/members", ""),
     ("DELETE", "/v1/members/{region}", ""),

@@ -1,0 +1,143 @@
+//! A custom resolver gives every reader in every region the same merged value.
+
+mod limits;
+mod rehearsal;
+
+use serde_json::{Value, json};
+
+use crate::conflict::control_links_of_c;
+use crate::support::{CliRun, Client, Cluster, Consumer, Events, Region, Reply, item};
+
+const FURTHEST: &str = r#"
+function resolve(writes) {   // [{value, deleted, region, written_at}], oldest first
+  const rank = ["new", "paid", "shipped"];
+  return writes.filter(w => !w.deleted).map(w => w.value)
+    .reduce((a, b) => rank.indexOf(b.state) >= rank.indexOf(a.state) ? b : a);
+}"#;
+
+const SUM: &str = "const resolve = writes => writes.reduce((sum, it) => sum + it.value, 0)";
+
+pub(crate) fn send_source(region: &Region, method: &str, path: &str, source: &str) -> Reply {
+    let mut admin = Client::with(region.admin, region.credentials.clone());
+    admin.send(method, path, &[("Content-Type", "text/javascript")], source.as_bytes()).unwrap()
+}
+
+/// Installs the function `f`, and defines the table `t` with it.
+pub(crate) fn define(region: &Region, source: &str, strategy: &Value) {
+    send_source(region, "PUT", "/v1/resolvers/f", source).expect(201);
+    let table =
+        json!({"type": "register", "resolver": "custom", "function": "f", "strategy": strategy});
+    region.call("PUT", "/v1/tables/t", Some(&table)).expect(201);
+}
+
+fn start(source: &str) -> Cluster {
+    let cluster = Cluster::start();
+    define(cluster.at("a"), source, &json!({"mode": "multi_leader"}));
+    cluster
+}
+
+/// Gives each key of `t` a value in `a`, and a later concurrent one in `c`. Null stands for a deletion.
+fn contest(cluster: &Cluster, writes: &[(&str, Value, Value)]) {
+    let [a, _, c] = cluster.all();
+    for (key, ..) in writes {
+        a.put("t", key, 0);
+    }
+    cluster.converge();
+    control_links_of_c(cluster, "pause");
+    for (key, first, _) in writes {
+        a.put("t", key, first.clone());
+    }
+    for (key, _, second) in writes {
+        match second {
+            Value::Null => drop(c.call("DELETE", &item("t", key), None).expect(204)),
+            value => c.put("t", key, value.clone()),
+        }
+    }
+    control_links_of_c(cluster, "resume");
+    cluster.converge();
+}
+
+fn get(region: &Region, path: &str) -> Value {
+    region.call("GET", path, None).expect(200)
+}
+
+/// Returns one member of each element of a list.
+fn column(list: &Value, name: &str) -> Value {
+    list.as_array().unwrap().iter().map(|it| it[name].clone()).collect()
+}
+
+#[test]
+fn every_kind_of_read_shows_the_merged_value_until_a_write_replaces_its_inputs() {
+    let cluster = start(FURTHEST);
+    let [a, b, c] = cluster.all();
+    let (paid, shipped) = (json!({"state": "paid"}), json!({"state": "shipped"}));
+    let mut consumer = Consumer::from_now(b);
+    contest(&cluster, &[("1", shipped.clone(), paid.clone()), ("2", paid.clone(), Value::Null)]);
+    let both = json!([shipped, paid]);
+    let reads = json!({"reads": [{"table": "t", "key": "1"}, {"table": "t", "key": "2"}]});
+    for region in cluster.all() {
+        assert_eq!(get(region, &item("t", "1")), get(a, &item("t", "1")));
+        assert_eq!(json!([region.value("t", "1"), region.value("t", "2")]), both);
+        assert_eq!(column(&get(region, "/v1/tables/t/items")["items"], "value"), both);
+        let read = region.call("POST", "/v1/reads", Some(&reads)).expect(200);
+        assert_eq!(column(&read["items"], "value"), both);
+        assert_eq!(region.metric("tombolo_resolver_run_seconds_count").to_string(), "2");
+    }
+    let mut events = Events::open(b, &format!("table=t&since={}", consumer.position), "");
+    assert_eq!(events.entry().unwrap()["value"], shipped);
+    consumer.catch_up(b, "table=t");
+    assert_eq!(consumer.items.values().cloned().collect::<Value>(), both);
+    let exported = CliRun::at(c, &["export", "t"]).expect(0).out;
+    assert!(exported.contains("shipped") && !exported.contains("siblings"), "{exported}");
+
+    let history = get(c, "/v1/tables/t/items/1/history");
+    assert_eq!(column(&history["writes"], "value"), both);
+    assert_eq!(history["resolution"], json!({"function": "f", "version": 1, "value": shipped}));
+    b.put("t", "1", json!({"state": "new"}));
+    cluster.converge();
+    let history = get(c, "/v1/tables/t/items/1/history");
+    assert_eq!(column(&history["writes"], "value"), json!([{"state": "new"}]));
+    assert_eq!(history.get("resolution"), None);
+}
+
+/// Writes `value` beside the writes after `version`, and returns the answer.
+pub(crate) fn put_beside(region: &Region, key: &str, version: &Value, value: &str) -> Value {
+    let tag = version.to_string();
+    let headers = [("If-Match", tag.as_str()), ("Idempotency-Key", &format!("{key}-{value}"))];
+    region.client().send("PUT", &item("t", key), &headers, value.as_bytes()).unwrap().expect(200)
+}
+
+#[test]
+fn answers_to_writes_and_a_stream_that_is_up_to_date_show_the_merged_value() {
+    let cluster = start(SUM);
+    let a = cluster.at("a");
+    let version = a.call("PUT", &item("t", "k"), Some(&json!(0))).expect(201)["version"].clone();
+    a.put("t", "k", 1);
+    let mut events = Events::open(a, "table=t&since=now", "");
+    assert_eq!(put_beside(a, "k", &version, "10")["value"], 11);
+    assert_eq!(events.entry().unwrap()["value"], 11);
+    let writes = json!({"writes": [{"table": "t", "key": "k", "put": 100, "if_match": version}]});
+    let batch = a.call("POST", "/v1/batch", Some(&writes)).expect(200);
+    assert_eq!(batch["results"][0]["value"], 111, "{batch}");
+    assert_eq!(put_beside(a, "k", &version, "10")["value"], 11, "a repetition");
+}
+
+#[test]
+fn a_new_version_changes_values_for_cached_and_forwarded_reads() {
+    let cluster = start(SUM);
+    let [a, b, _] = cluster.all();
+    contest(&cluster, &[("k", json!(2), json!(3))]);
+    let before = get(b, &item("t", "k"));
+    assert_eq!(before["value"], 5);
+    let product = "const resolve = writes => writes[0].value * writes[1].value";
+    send_source(a, "PUT", "/v1/resolvers/f", product).expect(200);
+    let tag = before["version"].to_string();
+    let again = b.client().send("GET", &item("t", "k"), &[("If-None-Match", &tag)], b"").unwrap();
+    assert_eq!(again.expect(200)["value"], 6);
+
+    let led = json!({"strategy": {"mode": "leader_follower", "home": "a"}});
+    a.call("PATCH", "/v1/tables/t", Some(&led)).expect(200);
+    let forwarded = b.call("GET", "/v1/tables/t/items/k?consistency=strong", None);
+    assert_eq!(forwarded.header("tombolo-served-by"), Some("a"));
+    assert_eq!(forwarded.expect(200)["value"], 6);
+}
