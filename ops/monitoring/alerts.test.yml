@@ -314,6 +314,19 @@ tests:
           - exp_labels: { severity: warning, instance: a }
             exp_annotations: { summary: "Requests at a reach too few regions", runbook: docs/alerts/quorum-unmet.md }
 
+  - name: TomboloResolverFailing
+    interval: 1m
+    input_series:
+      - { series: 'tombolo_resolver_failing_items{instance="a"}', values: 1x90 }
+      - { series: 'tombolo_resolver_failing_items{instance="quiet"}', values: 1 0x89 }
+    alert_rule_test:
+      - { alertname: TomboloResolverFailing, eval_time: 0m, exp_alerts: [] }
+      - alertname: TomboloResolverFailing
+        eval_time: 1m
+        exp_alerts:
+          - exp_labels: { severity: warning, instance: a }
+            exp_annotations: { summary: "A custom resolver fails for items of a", runbook: docs/alerts/resolver-failing.md }
+
   - name: TomboloConnectionsNearLimit
     interval: 1m
     input_series:

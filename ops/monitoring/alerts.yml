@@ -188,6 +188,14 @@ groups:
           summary: "Requests at {{ $labels.instance }} reach too few regions"
           runbook: docs/alerts/quorum-unmet.md
 
+      - alert: TomboloResolverFailing
+        expr: tombolo_resolver_failing_items > 0
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: "A custom resolver fails for items of {{ $labels.instance }}"
+          runbook: docs/alerts/resolver-failing.md
+
       - alert: TomboloConnectionsNearLimit
         expr: tombolo_http_connections / tombolo_http_connections_max > 0.9
         for: 5m

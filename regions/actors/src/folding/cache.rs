@@ -68,3 +68,24 @@ impl Slots {
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use tombolo_causality::Dot;
+    use tombolo_resolvers::FoldError;
+
+    use super::*;
+
+    #[test]
+    fn the_least_recently_used_results_give_way() {
+        let replica = "a:0000000000000001:0".parse().unwrap();
+        let id = |seq| FoldId { function: Dot::new(replica, seq), writes: Vec::new() };
+        let (cache, result) = (Cache::default(), Err(FoldError("x".repeat(12 << 20))));
+        let slots = [1, 2, 3].map(|seq| cache.slot(&id(seq)));
+        for seq in [2, 1, 3] {
+            cache.weigh(&id(seq), &result);
+        }
+        let is_kept = |(seq, slot)| Arc::ptr_eq(&cache.slot(&id(seq)), slot);
+        assert_eq!((1..).zip(&slots).map(is_kept).collect::<Vec<_>>(), [true, false, true]);
+    }
+}

@@ -23,7 +23,7 @@ pub struct Fold {
 /// Folds with equal ids have equal results. It covers the values, because a repair can change one under its dot.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(super) struct FoldId {
-    function: Dot,
+    pub(super) function: Dot,
     pub(super) writes: Vec<(Dot, Option<Digest>)>,
 }
 

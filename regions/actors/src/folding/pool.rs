@@ -84,3 +84,42 @@ impl Pool {
         Ok(turns)
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use futures_util::FutureExt as _;
+
+    use super::*;
+    use crate::folding::{NoEngine, in_time};
+
+    fn lane(nth: u8) -> Lane {
+        Lane { table: None, source: Digest([nth; 16]) }
+    }
+
+    #[tokio::test]
+    async fn a_full_lane_refuses_its_own_calls_and_delays_no_other() {
+        let (pool, gate) = (Pool::new(Arc::new(NoEngine)), Arc::new(tokio::sync::RwLock::new(())));
+        let closed = gate.write().await;
+        let mut calls = Vec::new();
+        for _ in 0..LANE_CALLS_MAX {
+            let gate = Arc::clone(&gate);
+            let call = pool.run(lane(1), move |_| drop(gate.blocking_read()));
+            let mut call = Box::pin(tokio::task::unconstrained(call));
+            assert!((&mut call).now_or_never().is_none());
+            calls.push(call);
+        }
+        assert!(matches!(pool.run(lane(1), |_| ()).await, Err(SubmitError::Overloaded)));
+        assert_eq!(pool.run(lane(2), |_| 7).await.unwrap(), 7);
+        drop(closed);
+        for call in calls {
+            call.await.unwrap();
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_wait_for_a_thread_ends() {
+        let pool = Pool::new(Arc::new(NoEngine));
+        let _all = pool.threads.acquire_many(FOLD_THREADS_MAX.try_into().unwrap()).await;
+        assert!(matches!(in_time(pool.run(lane(1), |_| ())).await, Err(SubmitError::Overloaded)));
+    }
+}

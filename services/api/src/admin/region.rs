@@ -7,10 +7,12 @@ use actix_web::http::StatusCode;
 use serde::Serialize;
 use tombolo_actors::Impairment;
 use tombolo_causality::VersionVector;
+use tombolo_replication::access::Grant;
 use tombolo_storage::View;
 use tombolo_topology::settings::Listener;
 use utoipa::ToSchema;
 
+use crate::admin::resolvers::{self, ResolverFailureBody};
 use crate::http::reply::ResponseHeaders;
 use crate::http::rfc3339;
 use crate::problem::Problem;
@@ -57,6 +59,10 @@ pub(crate) struct RegionBody<'a> {
     #[schema(required)]
     impairment: Option<&'static str>,
     security: Security,
+    /// The items that were read and have no merged value, because their function fails. The list is confined to
+    /// the token's tables and keys.
+    #[schema(max_items = 100)]
+    resolver_failures: Vec<ResolverFailureBody>,
 }
 
 /// The protection of a region's listeners.
@@ -104,7 +110,7 @@ pub(crate) fn vector_object(vector: &VersionVector) -> BTreeMap<String, u64> {
 }
 
 /// Answers `GET /v1/region`.
-pub(crate) fn get(cx: &ApiContext) -> HttpResponse {
+pub(crate) fn get(cx: &ApiContext, grant: &Grant) -> HttpResponse {
     let region = &cx.region;
     let (name, view) = (region.name(), region.view());
     let (members, tls) = (region.members(), region.tls());
@@ -126,6 +132,7 @@ pub(crate) fn get(cx: &ApiContext) -> HttpResponse {
         storage_full: region.is_storage_full(),
         catching_up: region.is_catching_up(),
         impairment: region.impairment().map(Impairment::name),
+        resolver_failures: resolvers::failures(region, grant),
         security: Security {
             tokens: region.settings().security.tokens,
             unprotected: tls.unprotected().into_iter().map(Listener::name).collect(),

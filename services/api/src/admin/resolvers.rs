@@ -3,7 +3,8 @@
 use actix_web::HttpResponse;
 use actix_web::http::{StatusCode, header};
 use serde::Serialize;
-use tombolo_actors::{SubmitError, TableError};
+use tombolo_actors::{Region, SubmitError, TableError};
+use tombolo_replication::access::{Grant, Scope};
 use tombolo_replication::leader::{FunctionRefusal, WriteRefusal};
 use tombolo_replication::{Catalog, Function, FunctionName, TableName};
 use utoipa::ToSchema;
@@ -31,6 +32,38 @@ struct ResolverBody<'a> {
 #[schema(as = Resolvers)]
 pub(crate) struct ResolversBody<'a> {
     resolvers: Vec<ResolverBody<'a>>,
+}
+
+/// An item whose function throws or passes a limit.
+#[derive(Serialize, ToSchema)]
+#[schema(as = ResolverFailure)]
+pub(crate) struct ResolverFailureBody {
+    table: String,
+    function: String,
+    /// The function's version.
+    version: u64,
+    key: String,
+    /// Without the scope `read`, it lacks what the function has said.
+    error: String,
+    /// The number of reads that have met the failure.
+    count: u64,
+}
+
+/// Lists the failures within `grant`.
+pub(crate) fn failures(region: &Region, grant: &Grant) -> Vec<ResolverFailureBody> {
+    let may_read = grant.scopes.allows(Scope::Read);
+    let granted = region.resolver_failures().into_iter().filter(|it| {
+        grant.covers_table(it.table.as_str()) && it.key.as_str().starts_with(&grant.key_prefix)
+    });
+    let bodies = granted.map(|it| ResolverFailureBody {
+        table: it.table.to_string(),
+        function: it.function.to_string(),
+        version: it.version,
+        key: it.key.as_str().to_owned(),
+        error: if may_read { &it.error.0 } else { it.error.summary() }.to_owned(),
+        count: it.count,
+    });
+    bodies.collect()
 }
 
 impl<'a> ResolverBody<'a> {

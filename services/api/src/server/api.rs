@@ -32,6 +32,7 @@ use crate::admin::homes;
 use crate::admin::links;
 use crate::admin::members;
 use crate::admin::region;
+use crate::admin::rehearsal;
 use crate::admin::resolvers;
 use crate::admin::settings;
 use crate::admin::tokens;
@@ -256,7 +257,7 @@ impl Api {
             Route::Conflict { id, action } => {
                 Box::pin(conflicts::settle(cx, request, id, action)).await
             }
-            Route::Region => Ok(region::get(cx)),
+            Route::Region => Ok(region::get(cx, request.context.grant())),
             Route::Live => Ok(region::live(&cx.responses)),
             Route::Ready => region::ready(cx),
             Route::OpenApi => Ok(openapi::get(cx, request)),

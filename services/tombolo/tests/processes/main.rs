@@ -19,6 +19,7 @@ mod compatibility;
 mod conflict;
 mod conflict_log;
 mod connection_limits;
+mod custom_resolvers;
 mod demo;
 mod disks;
 mod documents;

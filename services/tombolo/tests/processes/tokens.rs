@@ -2,6 +2,7 @@
 
 mod audit;
 mod commands;
+mod custom_resolvers;
 mod entries;
 mod feed;
 mod forwarding;

@@ -34,7 +34,10 @@ fn assert_faults(region: &Region) {
     assert_eq!(failures(region), json!([]));
     for key in FAULTS.map(|(key, _)| key).into_iter().chain(["people"]) {
         assert_eq!(column(&get(region, &item("t", key))["siblings"], "value"), json!([1, key]));
-        assert_eq!((region.value("t", "fine"), region.value("t", "plain")), (json!("merged"), json!(1)));
+        assert_eq!(
+            (region.value("t", "fine"), region.value("t", "plain")),
+            (json!("merged"), json!(1))
+        );
         let history = get(region, &format!("/v1/tables/t/items/{key}/history"));
         let error = FAULTS.iter().find(|(known, _)| *known == key).map(|(_, error)| *error);
         assert_eq!(history["resolution"]["error"].as_str(), error);
@@ -44,7 +47,8 @@ fn assert_faults(region: &Region) {
     });
     assert_eq!(failures(region), json!(expected));
     let metrics = ["failing_items", "failures_total", "run_seconds_count"];
-    let metrics = metrics.map(|name| region.metric(&format!("tombolo_resolver_{name}")).to_string());
+    let metrics =
+        metrics.map(|name| region.metric(&format!("tombolo_resolver_{name}")).to_string());
     assert_eq!(metrics, ["5", "5", "7"]);
 }
 
@@ -105,7 +109,8 @@ fn large_results_end_a_page() {
         assert!(pages.iter().all(|page| page.len() <= 4), "{pages:?}");
         assert_eq!(pages.concat(), order);
     }
-    let mut entries = column(&consumer.page(a, "table=t")["changes"], "key").as_array().unwrap().len();
+    let mut entries =
+        column(&consumer.page(a, "table=t")["changes"], "key").as_array().unwrap().len();
     assert!((1..=4).contains(&entries), "{entries}");
     entries += consumer.catch_up(a, "table=t").len();
     assert_eq!(entries, 15);

@@ -25,8 +25,9 @@ fn a_rehearsal_changes_nothing_and_shows_what_the_move_does() {
     contest(&cluster, &writes);
     a.put("t", "plain", 1);
     let before = cluster.converge();
-    let rehearse =
-        |query: &str, source| send_source(c, "POST", &format!("/v1/tables/t/rehearsal{query}"), source);
+    let rehearse = |query: &str, source| {
+        send_source(c, "POST", &format!("/v1/tables/t/rehearsal{query}"), source)
+    };
     let items = [
         json!({"key": "bad", "now": "bad", "error": "the function threw: no rule"}),
         json!({"key": "deleted", "now_deleted": true, "would_be": 7}),
@@ -40,10 +41,14 @@ fn a_rehearsal_changes_nothing_and_shows_what_the_move_does() {
     let refused = rehearse("", "function resolve() {\n  return 1 +; }").expect(422);
     assert_eq!((&refused["code"], &refused["line"]), (&json!("bad_resolver"), &json!(2)));
     assert_eq!(rehearse("", "let merge").expect(422)["code"], "bad_resolver");
-    assert_eq!((cluster.converge(), c.describe()["resolver_failures"].clone()), (before, json!([])));
+    assert_eq!(
+        (cluster.converge(), c.describe()["resolver_failures"].clone()),
+        (before, json!([]))
+    );
 
     send_source(a, "PUT", "/v1/resolvers/f", SOURCE).expect(201);
-    a.call("PATCH", "/v1/tables/t", Some(&json!({"resolver": "custom", "function": "f"}))).expect(200);
+    a.call("PATCH", "/v1/tables/t", Some(&json!({"resolver": "custom", "function": "f"})))
+        .expect(200);
     let values = column(&get(c, "/v1/tables/t/items")["items"], "value");
     assert_eq!(values, json!([null, 7, 4, null, 1, 3]));
     let page = rehearse("?after=equal", "const resolve = () => null").expect(200);

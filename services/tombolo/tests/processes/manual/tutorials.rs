@@ -71,6 +71,11 @@ fn the_concepts_page_works_as_written() {
 }
 
 #[test]
+fn the_custom_resolvers_page_works_as_written() {
+    follow("docs/custom-resolvers.md");
+}
+
+#[test]
 fn the_indexes_page_works_as_written() {
     follow("docs/indexes.md");
 }
