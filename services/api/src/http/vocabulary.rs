@@ -66,7 +66,7 @@ pub(crate) const CONSISTENCIES: [&str; 7] =
     ["eventual", "read_your_writes", "monotonic_reads", "session", "bounded", "quorum", "strong"];
 
 /// The query parameters of all calls.
-pub(crate) const PARAMETERS: [&str; 23] = [
+pub(crate) const PARAMETERS: [&str; 24] = [
     "session",
     "consistency",
     "wait_ms",
@@ -81,6 +81,7 @@ pub(crate) const PARAMETERS: [&str; 23] = [
     "from",
     "to",
     "cursor",
+    "after",
     "limit",
     "since",
     "lost",
