@@ -1,8 +1,10 @@
-//! The `application` benchmark measures loading, updates of documents, the change feed and expiry.
+//! The `application` benchmark measures loading, updates of documents, the change feed, expiry and bounded
+//! counters.
 
 mod expiry;
 mod fields;
 mod loading;
+mod stock;
 mod streams;
 
 use std::net::SocketAddr;
@@ -23,7 +25,7 @@ const TIMEOUT: Duration = Duration::from_mins(1);
 #[derive(Debug, Args, Serialize)]
 pub(crate) struct Options {
     /// The parts to run.
-    #[arg(long, default_value = "loading,fields,streams,expiry", value_delimiter = ',')]
+    #[arg(long, default_value = "loading,fields,streams,expiry,stock", value_delimiter = ',')]
     parts: Vec<Part>,
     /// The number of rounds. Expiry has one.
     #[arg(long, default_value_t = 4, value_parser = clap::value_parser!(u32).range(1..=99))]
@@ -40,13 +42,14 @@ enum Part {
     Fields,
     Streams,
     Expiry,
+    Stock,
 }
 
 impl Benchmark for Options {
     const NAME: &'static str = "application";
 
     fn title(&self) -> String {
-        "Tombolo, loading, documents, the change feed and expiry".to_owned()
+        "Tombolo, loading, documents, the change feed, expiry and bounded counters".to_owned()
     }
 
     async fn measure(&self, run: &mut BenchRun) -> anyhow::Result<()> {
@@ -57,6 +60,7 @@ impl Benchmark for Options {
                 Part::Fields => fields::measure(run, self.rounds).await?,
                 Part::Streams => streams::measure(run, self.rounds).await?,
                 Part::Expiry => expiry::measure(run, self.expired).await?,
+                Part::Stock => stock::measure(run, self.rounds).await?,
             }
         }
         run.report.surroundings.sample().await

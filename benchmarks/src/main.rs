@@ -77,7 +77,7 @@ enum Measure {
     Growth(BenchCommand<growth::Options>),
     /// The cost of an add to a set of 100 and of 100,000 elements, in the writer and in a peer.
     Sets(BenchCommand<sets::Options>),
-    /// Loading a file, updates of documents, streams of the change feed, and the space of expired items.
+    /// Loading a file, updates of documents, streams of the change feed, expiry, and bounded counters.
     Application(BenchCommand<application::Options>),
     /// Durable PUTs, compared with those of another binary.
     Versus(BenchCommand<versus::Options>),

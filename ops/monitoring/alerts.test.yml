@@ -169,6 +169,20 @@ tests:
           - exp_labels: { severity: critical, instance: a }
             exp_annotations: { summary: "a could not apply changes of another region", runbook: docs/alerts/changes-set-aside.md }
 
+  - name: TomboloCounterDeficit
+    interval: 1m
+    input_series:
+      - { series: 'tombolo_counters_in_deficit{instance="a"}', values: 0 1x4 0x85 }
+      - { series: 'tombolo_counters_in_deficit{instance="quiet"}', values: 0x90 }
+    alert_rule_test:
+      - { alertname: TomboloCounterDeficit, eval_time: 0m, exp_alerts: [] }
+      - alertname: TomboloCounterDeficit
+        eval_time: 1m
+        exp_alerts:
+          - exp_labels: { severity: critical, instance: a }
+            exp_annotations: { summary: "a knows bounded counters that are oversold", runbook: docs/alerts/counter-deficit.md }
+      - { alertname: TomboloCounterDeficit, eval_time: 7m, exp_alerts: [] }
+
   - name: TomboloStorageFull
     interval: 1m
     input_series:

@@ -100,6 +100,13 @@ groups:
           summary: "{{ $labels.instance }} could not apply changes of another region"
           runbook: docs/alerts/changes-set-aside.md
 
+      - alert: TomboloCounterDeficit
+        expr: tombolo_counters_in_deficit > 0
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.instance }} knows bounded counters that are oversold"
+          runbook: docs/alerts/counter-deficit.md
+
   - name: tombolo-storage
     rules:
       - alert: TomboloStorageFull

@@ -24,6 +24,25 @@ void test("a table is defined, altered and dropped", async () => {
     await assert.rejects(db.dropTable(".."), TypeError);
 });
 
+void test("a bounded counter stops at its floor", async () => {
+    const table = await define({ type: "bounded_counter" });
+    await db.put(table, "tea", { floor: 1, value: 10 });
+    await assert.rejects(db.put(table, "tea", { value: 99 }), ConditionFailed);
+    assert.equal((await db.patch(table, "tea", { decrement: 9 }, { timeout_ms: 10_000 })).value, 1);
+    const item = await db.get(table, "tea");
+    assert.deepEqual([item?.value, item?.floor, item?.shares?.["us-east"] ?? 0], [1, 1, 0]);
+    const writes: Write[] = [{ table, key: "tea", patch: { decrement: 1 } }];
+    await assert.rejects(db.transact(writes, { timeout_ms: 10_000 }), { code: "below_floor", index: 0 });
+});
+
+void test("a table names its custom resolver", async () => {
+    const source = { method: "PUT", headers: { "Content-Type": "text/javascript" }, body: "function resolve() {}" };
+    const admin = new URL("/v1/resolvers/none", /admin=(\S+)/.exec(cluster.said("us-east "))?.[1]);
+    assert.equal((await fetch(admin, source)).status, 201);
+    const table = await define({ type: "register" });
+    assert.equal((await db.alterTable(table, { resolver: "custom", function: "none" })).function, "none");
+});
+
 void test("keys and values stay as they are", async () => {
     const table = await define({ type: "register" });
     for (const key of ["7", "007", "a b+c", "a/b//c", "50%", "%2F", "?x=1&y#z", "../up", "ü€😀", '"quoted"']) {

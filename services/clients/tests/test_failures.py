@@ -56,6 +56,30 @@ class LostAnswers(unittest.TestCase):
         writes = [{"table": "hits", "key": "absent", "patch": ONE, "if_match": "*"}]
         self.assertEqual([db.batch(writes)[0]["outcome"] for _ in range(2)], ["unknown", "not_applied"])
 
+    def test_the_last_unit_is_sold_once_although_answers_are_lost(self):
+        self.db.define_table("stock", {"type": "bounded_counter"})
+        db, _, _ = self.behind("lose")
+        db.put("stock", "pot", {"floor": 2, "value": 3})
+        db, _, second = self.behind("lose")
+        sold = db.patch("stock", "pot", {"decrement": 1}, timeout_ms=10_000)
+        self.assertEqual((sold["value"], second.keys), (2, []))
+        item = self.db.get("stock", "pot")
+        self.assertEqual((item["value"], item["floor"], sum(item["shares"].values())), (2, 2, 0))
+        with self.assertRaises(Refused) as caught:
+            self.db.patch("stock", "pot", {"decrement": 1}, timeout_ms=10_000)
+        self.assertEqual(caught.exception.code, "below_floor")
+
+    def test_an_exhausted_allowance_is_not_repeated(self):
+        exhausted = {"status": 409, "code": "allowance_exhausted", "shares": {"eu-west": 4}}
+        db, first, second = self.behind(exhausted)
+        with self.assertRaises(Refused) as caught:
+            db.patch("stock", "tea", {"decrement": 1})
+        self.assertEqual((caught.exception.problem["shares"], len(first.keys), second.keys), ({"eu-west": 4}, 1, []))
+        # The lost attempt may still be borrowing, so the refusal of its repetition decides nothing.
+        db, first, second = self.behind("lose", exhausted)
+        self.assertRaises(OutcomeUnknown, db.patch, "hits", "exhausted", ONE)
+        self.assertEqual((len(first.keys), second.keys), (2, []))
+
     def test_a_write_without_a_key_is_not_repeated(self):
         db, first, second = self.behind("lose")
         self.assertRaises(OutcomeUnknown, db.patch, "hits", "keyless", ONE, idempotency_key=None)

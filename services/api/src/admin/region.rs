@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use actix_web::HttpResponse;
 use actix_web::http::StatusCode;
 use serde::Serialize;
-use tombolo_actors::Impairment;
+use tombolo_actors::{Deficit, Deficits, Impairment};
 use tombolo_causality::VersionVector;
 use tombolo_replication::access::Grant;
 use tombolo_storage::View;
@@ -38,6 +38,7 @@ pub(crate) struct RegionBody<'a> {
     /// The quarantined (set aside) changes.
     #[schema(max_items = 1000)]
     exceptions: Vec<ExceptionBody>,
+    deficits: DeficitsBody,
     /// The time of its hybrid clock.
     #[schema(format = DateTime)]
     clock: String,
@@ -63,6 +64,39 @@ pub(crate) struct RegionBody<'a> {
     /// the token's tables and keys.
     #[schema(max_items = 100)]
     resolver_failures: Vec<ResolverFailureBody>,
+}
+
+/// The bounded counters that are below their floors, because a share was spent twice.
+#[derive(Serialize, ToSchema)]
+#[schema(as = Deficits)]
+struct DeficitsBody {
+    /// Their number, in all tables.
+    count: usize,
+    /// The first of them, as far as the token may read them.
+    items: Vec<DeficitBody>,
+}
+
+/// A bounded counter that is below its floor.
+#[derive(Serialize, ToSchema)]
+#[schema(as = Deficit)]
+struct DeficitBody {
+    table: String,
+    key: String,
+    /// The increment that would bring it back to its floor.
+    amount: u64,
+}
+
+impl DeficitsBody {
+    fn new(Deficits { count, listed }: &Deficits, grant: &Grant) -> Self {
+        let readable =
+            listed.iter().filter(|it| grant.may_read(it.table.as_str(), it.key.as_str()));
+        let items = readable.map(|Deficit { table, key, amount }| DeficitBody {
+            table: table.to_string(),
+            key: key.as_str().to_owned(),
+            amount: *amount,
+        });
+        Self { count: *count, items: items.collect() }
+    }
 }
 
 /// The protection of a region's listeners.
@@ -124,6 +158,7 @@ pub(crate) fn get(cx: &ApiContext, grant: &Grant) -> HttpResponse {
         pid: std::process::id(),
         version_vector: vector_object(view.vector()),
         exceptions: exceptions(&view),
+        deficits: DeficitsBody::new(&region.deficits(), grant),
         clock: rfc3339::text(region.hybrid_clock_ms()),
         started_at: rfc3339::text(region.started_at_ms()),
         version: env!("CARGO_PKG_VERSION"),
@@ -154,5 +189,34 @@ pub(crate) fn ready(cx: &ApiContext) -> Result<HttpResponse, Problem> {
         Ok(cx.responses.serialize(StatusCode::OK, &Health { status: "ready" }))
     } else {
         Err(Problem::NotReady { region: cx.region.name(), cause: cx.region.impairment() })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use tombolo_replication::access::{Scope, Scopes};
+    use tombolo_replication::{Key, TableName};
+
+    use super::*;
+
+    #[test]
+    fn all_deficits_are_counted_and_only_readable_ones_are_named() {
+        let listed =
+            [("stock", "eu:tea"), ("stock", "us:tea"), ("seats", "eu:1")].map(|(table, key)| {
+                Deficit {
+                    table: TableName::new(table).unwrap(),
+                    key: Key::new(key).unwrap(),
+                    amount: 2,
+                }
+            });
+        let deficits = Deficits { count: 3, listed: listed.into() };
+        let shown = |grant| serde_json::to_string(&DeficitsBody::new(&deficits, &grant)).unwrap();
+        let tables = Some(vec!["stock".parse().unwrap()]);
+        assert_eq!(
+            shown(Grant { tables, key_prefix: "eu:".to_owned(), ..Grant::ALL }),
+            r#"{"count":3,"items":[{"table":"stock","key":"eu:tea","amount":2}]}"#
+        );
+        let monitor = Grant { scopes: Scopes::of(Scope::Monitor), ..Grant::ALL };
+        assert_eq!(shown(monitor), r#"{"count":3,"items":[]}"#);
     }
 }

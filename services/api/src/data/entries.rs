@@ -1,6 +1,7 @@
 //! These handlers serve several items in one request: transactions, batches and reads.
 
 use core::iter::zip;
+use std::collections::BTreeMap;
 
 use actix_web::HttpResponse;
 use actix_web::http::StatusCode;
@@ -28,6 +29,8 @@ struct Refusal<'a> {
     detail: String,
     outcome: &'static str,
     retryable: bool,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    shares: Option<BTreeMap<String, i64>>,
 }
 
 /// Answers `POST /v1/transactions`.
@@ -218,6 +221,7 @@ fn add_refusal(out: &mut Vec<u8>, entry: &WriteEntry<'_>, problem: &Problem) {
         detail: problem.detail(entry.subject()),
         outcome: row.outcome.name(),
         retryable: row.is_retryable(),
+        shares: problem.shares(),
     };
     // Writing to memory cannot fail.
     drop(serde_json::to_writer(out, &refusal));

@@ -9,7 +9,7 @@ use serde_json::value::RawValue;
 use tombolo_actors::{Fold, Folded, find_table};
 use tombolo_datatypes::{ItemState, Outcome};
 use tombolo_protocol::encode_version;
-use tombolo_replication::request::Item;
+use tombolo_replication::request::{Bounds, Item};
 use tombolo_replication::{
     ConflictId, ConflictRecord, HistoryWrite, ItemKey, RecordedWrite, WriteEffect, conflicts,
     history,
@@ -34,6 +34,10 @@ struct Body<'a> {
     /// Each replica's contribution to a counter since a deletion last covered it.
     #[serde(skip_serializing_if = "Option::is_none")]
     totals: Option<BTreeMap<String, String>>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    floor: Option<i64>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    shares: Option<BTreeMap<&'a str, i64>>,
     conflicts: Vec<ConflictBody<'a>>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     replaced: Vec<Replaced<'a>>,
@@ -112,11 +116,15 @@ pub(crate) async fn get(
         conflict: id.to_string(),
         write: ConflictSideBody::new(write),
     });
+    let bounds = state.ledger().map(Bounds::new);
     let body = Body {
         key,
         version: &version,
         writes: writes.iter().map(Write::new).collect(),
         totals: totals(&state),
+        floor: bounds.as_ref().map(|it| it.floor),
+        shares: (bounds.as_ref())
+            .map(|it| it.shares.iter().map(|(region, share)| (region.as_str(), *share)).collect()),
         conflicts: records.iter().map(|record| ConflictBody::new(name, key, record)).collect(),
         replaced: replaced.collect(),
         resolution: folded.as_ref().map(|(folded, fold)| Resolution::new(fold, folded)),

@@ -1,7 +1,7 @@
 //! This module writes items as JSON. It copies values as they were sent, without parsing them.
 
 use actix_web::http::StatusCode;
-use tombolo_replication::request::{Item, ItemValue};
+use tombolo_replication::request::{Bounds, Item, ItemValue};
 use tombolo_resolvers::WriteId;
 
 use crate::http::rfc3339;
@@ -11,7 +11,7 @@ use crate::problem::Problem;
 const OVERHEAD_BYTES: usize = 256;
 
 /// Writes `{"key":…,"value":…,"version":…,"written_at":…,"written_in":…}` for a read. `"siblings":[…]` may
-/// replace the value.
+/// replace the value, and a bounded counter adds `floor` and `shares`.
 pub(crate) fn read(item: &Item, version: &str) -> Vec<u8> {
     let mut out = buffer(item);
     add_read(&mut out, item, version);
@@ -89,6 +89,9 @@ fn add_key(out: &mut Vec<u8>, item: &Item) {
 
 fn add_content(out: &mut Vec<u8>, item: &Item, version: &str) -> Option<WriteId> {
     let latest = item.value.as_ref().and_then(|value| add_value(out, value));
+    if let (Some(_), Some(bounds)) = (&item.value, &item.bounds) {
+        add_bounds(out, bounds);
+    }
     add_text(out, "version", version.as_bytes());
     latest
 }
@@ -128,6 +131,13 @@ fn add_value(out: &mut Vec<u8>, value: &ItemValue) -> Option<WriteId> {
             values.last().map(|(_, written)| *written)
         }
     }
+}
+
+fn add_bounds(out: &mut Vec<u8>, Bounds { floor, shares }: &Bounds) {
+    // A region's name needs no escapes.
+    let shares = shares.iter().map(|(region, share)| format!("\"{region}\":{share}"));
+    let shares = shares.collect::<Vec<_>>().join(",");
+    out.extend_from_slice(format!(",\"floor\":{floor},\"shares\":{{{shares}}}").as_bytes());
 }
 
 /// Adds the time and the region of a write.

@@ -16,7 +16,7 @@ pub(crate) struct DataTypeWords {
 }
 
 /// The data types and resolvers that the contract has and this release lacks.
-const PLANNED_RESOLVERS: [(&str, &str); 2] = [("bounded_counter", "merge"), ("text", "merge")];
+const PLANNED_RESOLVERS: [(&str, &str); 1] = [("text", "merge")];
 
 pub(crate) static DATA_TYPES: LazyLock<Vec<DataTypeWords>> = LazyLock::new(|| {
     let built = DataType::ALL.into_iter().flat_map(|data_type| {

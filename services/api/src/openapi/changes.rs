@@ -1,5 +1,7 @@
 //! This module describes the change feed: its call and its bodies.
 
+use std::collections::BTreeMap;
+
 use serde::Serialize;
 use serde_json::Value as Json;
 use utoipa::ToSchema;
@@ -92,6 +94,12 @@ struct ChangeEntry {
     /// True if concurrent increments have taken a counter out of range.
     #[schema(required = false, schema_with = yes)]
     clamped: bool,
+    /// For a bounded counter: its lowest value.
+    #[schema(required = false)]
+    floor: i64,
+    /// For a bounded counter: the amount that each region may take. A region without a share is left out.
+    #[schema(required = false)]
+    shares: BTreeMap<String, i64>,
     /// The number of open conflicts, if there are any.
     #[schema(required = false, minimum = 1)]
     conflicts: u64,

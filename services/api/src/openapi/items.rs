@@ -65,7 +65,10 @@ macro_rules! items {
                 tag: "items",
                 summary: "Set an item's value",
                 parameters: &[&[&TABLE, &$key, &PREFER, &TTL], &WRITE, &ORDERED, &WRITE_CONDITIONS],
-                body: Some(json_body("Any JSON value that the table's type accepts.", "Value")),
+                body: Some(json_body(
+                    "Any JSON value that the table's type accepts. `{\"floor\":0,\"value\":100}` creates a bounded counter.",
+                    "Value",
+                )),
                 replies: &[
                     written(
                         200,
@@ -93,7 +96,7 @@ macro_rules! items {
                 verb: Verb::Patch,
                 id: $patch,
                 tag: "items",
-                summary: "Update a counter, set, flag or document atomically, creating it if it is absent",
+                summary: "Update a counter, set, flag or document atomically. All but a bounded counter are created if absent",
                 parameters: &[&[&TABLE, &$key, &PREFER, &TTL], &WRITE, &ORDERED, &WRITE_CONDITIONS],
                 body: Some(BodySpec {
                     meaning: "The operations. A document also takes a JSON merge patch.",

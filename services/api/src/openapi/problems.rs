@@ -101,6 +101,8 @@ pub(super) const PATCH_ITEM: Codes = &[
     "wrong_type_operation",
     "wrong_value",
     "counter_overflow",
+    "below_floor",
+    "allowance_exhausted",
     "no_such_item",
     "expiry_unsupported",
 ];
@@ -287,6 +289,8 @@ fn request_samples() -> Vec<Problem> {
 
 fn item_samples() -> Vec<Problem> {
     let codes = [
+        ErrorCode::AllowanceExhausted,
+        ErrorCode::BelowFloor,
         ErrorCode::BadPointer,
         ErrorCode::DuplicateKey,
         ErrorCode::ExpiryUnsupported,

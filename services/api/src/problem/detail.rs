@@ -63,8 +63,10 @@ impl Problem {
                 format!("Key {} has changed since that version", quoted(key))
             }
             (
-                "already_written"
+                "allowance_exhausted"
+                | "already_written"
                 | "bad_pointer"
+                | "below_floor"
                 | "counter_overflow"
                 | "expiry_unsupported"
                 | "immutable"

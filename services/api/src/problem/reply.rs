@@ -54,6 +54,9 @@ pub(crate) struct ProblemBody<'a> {
     /// The cause for each region that did not.
     #[serde(skip_serializing_if = "Option::is_none")]
     causes: Option<BTreeMap<&'a str, &'a str>>,
+    /// For `allowance_exhausted`: each region's share of the bounded counter, if the client may read it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    shares: Option<BTreeMap<String, i64>>,
 }
 
 impl Problem {
@@ -96,6 +99,7 @@ impl Problem {
             causes: shortfall.map(|it| {
                 it.causes.iter().map(|(region, cause)| (region.as_str(), &**cause)).collect()
             }),
+            shares: cause.shares(),
         };
         let body = serde_json::to_vec(&body).unwrap_or_default();
         let content_type = HeaderValue::from_static("application/problem+json");
@@ -125,6 +129,12 @@ impl Problem {
             (Some(ErrorCode::VersionMismatch), _) => with_region_scope(reply),
             _ => reply,
         }
+    }
+
+    /// Returns the shares that a refused decrement has found.
+    pub(crate) fn shares(&self) -> Option<BTreeMap<String, i64>> {
+        let shares = self.failure()?.shares?.into_iter();
+        Some(shares.map(|(region, share)| (region.to_string(), share)).collect())
     }
 
     /// Returns the region's own description, if the problem comes from there.

@@ -4,6 +4,7 @@
 mod access;
 mod backups;
 mod bodies;
+mod bounded_counters;
 mod caching;
 mod conditions;
 mod conflicts;

@@ -58,7 +58,7 @@ export class Client {
         return (await this.#write("PUT", tablePath(name), json(definition), { repeat_anywhere: true })) as Table;
     }
 
-    /** Changes a table's strategy, read level, indexes or default lifetime. */
+    /** Changes a table's strategy, read level, custom resolver, indexes or default lifetime. */
     async alterTable(name: string, changes: Alteration): Promise<Table> {
         return (await this.#write("PATCH", tablePath(name), json(changes), { repeat_anywhere: true })) as Table;
     }
@@ -92,7 +92,7 @@ export class Client {
         return ((await this.#read("/v1/reads", options, {}, post)) as { items: (Item<T> | null)[] }).items;
     }
 
-    /** Writes a whole value. */
+    /** Writes a whole value. `{ floor: 0, value: 100 }` creates a bounded counter. */
     async put(table: string, key: string, value: unknown, options: ItemWriteOptions = {}): Promise<Written> {
         return (await this.#write("PUT", tablePath(table, "item"), json(value), { ...options, key }, [
             table,

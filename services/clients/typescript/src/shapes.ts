@@ -23,6 +23,10 @@ export interface Item<T = Json> {
     key: string;
     version: string;
     value?: T;
+    /** The lowest value of a bounded counter. */
+    floor?: number;
+    /** The amount that each region may take from a bounded counter. */
+    shares?: Record<string, number>;
     siblings?: Json[];
     written_at?: string;
     written_in?: string;
@@ -30,7 +34,7 @@ export interface Item<T = Json> {
 }
 
 /** The answer to a write. A patch adds the new value. */
-export type Written<T = Json> = Omit<Item<T>, "written_at" | "written_in">;
+export type Written<T = Json> = Omit<Item<T>, "written_at" | "written_in" | "floor" | "shares">;
 
 /** The result of one entry of a transaction. An absent item has no version. */
 export interface TransactionResult {
@@ -50,7 +54,7 @@ export interface Page<T = Json> {
 }
 
 /** An entry of the change feed. That of a dropped table has no key and no version. */
-export interface Change<T = Json> extends Partial<Written<T>> {
+export interface Change<T = Json> extends Partial<Omit<Item<T>, "written_in">> {
     position: string;
     table: string;
     region: string;
@@ -79,6 +83,10 @@ export type Strategy =
 
 /** The parts of a table that can change. `null` removes an index or the default lifetime. */
 export interface Alteration {
+    /** An alteration takes only "custom". */
+    resolver?: string;
+    /** The name of the function of the resolver "custom". */
+    function?: string;
     strategy?: Strategy;
     consistency?: Consistency;
     indexes?: Record<string, { fields: string[] } | null>;
@@ -86,8 +94,7 @@ export interface Alteration {
 }
 
 export interface Definition extends Alteration {
-    type: "register" | "counter" | "set" | "flag" | "document";
-    resolver?: string;
+    type: "register" | "counter" | "bounded_counter" | "set" | "flag" | "document";
     fields?: Record<string, { type: string; resolver?: string }>;
 }
 
@@ -116,6 +123,8 @@ export interface Problem {
     outcome: Outcome;
     retryable: boolean;
     index?: number;
+    /** For `allowance_exhausted`: the share of each region. */
+    shares?: Record<string, number>;
 }
 
 /** The condition and the lifetime of one write. */

@@ -15,7 +15,7 @@ use self::world::World;
 use crate::support::Seed;
 
 /// The tables in which nothing is ever discarded.
-const MERGING: [&str; 2] = ["siblings", "counter"];
+const MERGING: [&str; 3] = ["siblings", "counter", "bounded_counter"];
 
 #[test]
 fn concurrent_writes_resolve_identically_in_all_regions() {

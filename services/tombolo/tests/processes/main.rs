@@ -10,6 +10,7 @@ mod agreement;
 mod alter_table;
 mod backups;
 mod bounded;
+mod bounded_counters;
 mod breakers;
 mod clock_skew;
 mod clocks;

@@ -1,6 +1,7 @@
 //! Tests tokens, JWTs and the audit log. The listeners use plain text, except in the secure demo.
 
 mod audit;
+mod bounded_counters;
 mod commands;
 mod custom_resolvers;
 mod entries;

@@ -69,6 +69,12 @@ pub(super) struct History {
     /// For a counter: each replica's contribution since a deletion last covered it, in decimal digits.
     #[schema(required = false)]
     totals: BTreeMap<String, String>,
+    /// For a bounded counter: its lowest value.
+    #[schema(required = false)]
+    floor: i64,
+    /// For a bounded counter: the amount that each region may take. A region without a share is left out.
+    #[schema(required = false)]
+    shares: BTreeMap<String, i64>,
     #[schema(max_items = 1000)]
     conflicts: Vec<Conflict>,
     /// For a register: the writes that undoing a restored conflict would bring back, if any.

@@ -1,5 +1,7 @@
 //! These schemas describe transactions, batches and reads of several items.
 
+use std::collections::BTreeMap;
+
 use serde::Serialize;
 use serde_json::Value as Json;
 use utoipa::ToSchema;
@@ -101,6 +103,9 @@ struct BatchResult {
     outcome: String,
     #[schema(required = false)]
     retryable: bool,
+    /// For `allowance_exhausted`: each region's share.
+    #[schema(required = false)]
+    shares: BTreeMap<String, i64>,
 }
 
 /// The items to read.

@@ -1,5 +1,7 @@
 //! These schemas describe items and their operations.
 
+use std::collections::BTreeMap;
+
 use serde::Serialize;
 use serde_json::Value as Json;
 use utoipa::ToSchema;
@@ -26,6 +28,12 @@ pub(super) struct ItemWithValue {
     /// True if concurrent increments have taken a counter out of range. The value is then the nearest limit.
     #[schema(required = false, schema_with = yes)]
     clamped: bool,
+    /// For a bounded counter: its lowest value.
+    #[schema(required = false)]
+    floor: i64,
+    /// For a bounded counter: the amount that each region may take. A region without a share is left out.
+    #[schema(required = false)]
+    shares: BTreeMap<String, i64>,
     /// The version for conditions.
     version: String,
     /// The time of the winning write, by its author's hybrid clock: RFC 3339 with milliseconds.
@@ -156,7 +164,7 @@ pub(super) struct Operations {
     /// The amount to add to a counter. For a document: the amounts, by the JSON pointer of each counter.
     #[schema(required = false, schema_with = amounts)]
     increment: Json,
-    /// The amount to subtract from a counter.
+    /// The amount to subtract from a counter. A bounded counter refuses to go below its floor.
     #[schema(required = false)]
     decrement: i64,
     /// The elements to add to a set. They must not be in `remove`. For a document: by JSON pointer.

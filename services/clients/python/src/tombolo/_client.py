@@ -96,7 +96,7 @@ class Client:
         return cast("Table", self._write("PUT", table_path(name), _json(definition), {"repeat_anywhere": True}))
 
     def alter_table(self, name: str, changes: Definition) -> Table:
-        """Changes a table's strategy, read level, indexes or default lifetime."""
+        """Changes a table's strategy, read level, custom resolver, indexes or default lifetime."""
         return cast("Table", self._write("PATCH", table_path(name), _json(changes), {"repeat_anywhere": True}))
 
     def drop_table(self, name: str) -> None:
@@ -122,7 +122,7 @@ class Client:
         return cast("list[Item | None]", self._read("/v1/reads", options, body)["items"])
 
     def put(self, table: str, key: str, value: Any, **options: Unpack[ItemWriteOptions]) -> Written:
-        """Writes a whole value."""
+        """Writes a whole value. `{"floor": 0, "value": 100}` creates a bounded counter."""
         return cast("Written", self._write_item("PUT", table, key, _json(value), options))
 
     def patch(

@@ -8,11 +8,16 @@ Outcome = Literal["not_applied", "applied_locally", "unknown"]
 
 
 class Item(TypedDict, total=False):
-    """An item. It has `siblings` in place of `value` after concurrent writes, and neither under `keys_only`."""
+    """An item. It has `siblings` in place of `value` after concurrent writes, and neither under `keys_only`.
+
+    A bounded counter has `floor` and `shares` wherever it has `value`.
+    """
 
     key: Required[str]
     version: Required[str]
     value: Any
+    floor: int
+    shares: dict[str, int]
     siblings: list[Any]
     written_at: str
     written_in: str
@@ -40,6 +45,7 @@ class BatchResult(TypedDict, total=False):
     detail: str
     outcome: Outcome
     retryable: bool
+    shares: dict[str, int]
 
 
 class Page(TypedDict):
@@ -60,6 +66,8 @@ class Change(TypedDict):
     key: NotRequired[str]
     version: NotRequired[str]
     value: NotRequired[Any]
+    floor: NotRequired[int]
+    shares: NotRequired[dict[str, int]]
     siblings: NotRequired[list[Any]]
     deleted: NotRequired[Literal[True]]
     dropped: NotRequired[Literal[True]]
@@ -76,8 +84,10 @@ class Changes(TypedDict):
 class Definition(TypedDict, total=False):
     """A table's definition, or the parts of it that an alteration changes."""
 
-    type: Literal["register", "counter", "set", "flag", "document"]
+    type: Literal["register", "counter", "bounded_counter", "set", "flag", "document"]
     resolver: str
+    # The name of the function of the resolver "custom".
+    function: str
     strategy: Mapping[str, Any]
     consistency: Consistency
     fields: Mapping[str, Mapping[str, str]]
@@ -112,6 +122,8 @@ class Problem(TypedDict):
     outcome: Outcome
     retryable: bool
     index: NotRequired[int]
+    # For `allowance_exhausted`: the share of each region.
+    shares: NotRequired[dict[str, int]]
 
 
 class ItemOptions(TypedDict, total=False):

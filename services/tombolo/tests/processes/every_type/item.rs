@@ -17,10 +17,14 @@ pub(super) const ELEMENTS: [(&str, &str); 5] = [
 /// The indexes of the elements that are numerically equal, and so count as one.
 pub(super) const NUMBER: [usize; 2] = [1, 2];
 
+/// The first value of a bounded counter. No region runs out of its share.
+pub(super) const STOCK: i64 = 1_000_000_000;
+
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Type {
     Register,
     Counter,
+    BoundedCounter,
     Set,
     Flag,
 }
@@ -109,7 +113,7 @@ impl Item {
     pub(super) fn new(data_type: Type, rule: Rule) -> Self {
         let paths: &[_] = match data_type {
             Type::Register | Type::Flag => &[""],
-            Type::Counter => &[],
+            Type::Counter | Type::BoundedCounter => &[],
             Type::Set => &ELEMENTS.map(|(_, path)| path),
         };
         let cells = paths.iter().map(|path| (*path, Cell::new(rule))).collect();
@@ -122,6 +126,9 @@ impl Item {
         let exists = !self.exists.live(seen).is_empty();
         match self.data_type {
             Type::Counter if exists => vec![self.sum(seen).to_string()],
+            Type::BoundedCounter if !self.resets.iter().any(|(it, _)| seen.contains(it)) => {
+                vec![(STOCK + self.sum(seen)).to_string()]
+            }
             Type::Set if exists => {
                 let present = 0..ELEMENTS.len();
                 let present = present.filter(|nth| self.has(ELEMENTS[*nth].1, seen)).collect();
@@ -129,7 +136,7 @@ impl Item {
                     deduplicate(present).into_iter().map(|nth| ELEMENTS[nth].0).collect();
                 vec![format!("[{}]", elements.join(","))]
             }
-            Type::Counter | Type::Set => Vec::new(),
+            Type::Counter | Type::BoundedCounter | Type::Set => Vec::new(),
             Type::Register | Type::Flag => {
                 let cell = &self.cells[""];
                 let winners = match cell.rule {
@@ -189,6 +196,9 @@ impl Item {
                 return Answer::Refused(422, "immutable");
             }
             Operation::Delete if !is_visible => return Answer::Refused(404, "no_such_item"),
+            Operation::Increment(_) if self.data_type == Type::BoundedCounter && !is_visible => {
+                return Answer::Refused(404, "no_such_item");
+            }
             Operation::Put(value) => self.write(author, "", Some(value.clone())),
             Operation::PutSet(listed) => {
                 let listed = deduplicate(listed.clone());
@@ -249,7 +259,9 @@ impl Item {
                 let live = live.into_iter().map(|write| write.change).collect();
                 self.cells.get_mut("").unwrap().writes.push(author.replace_only(live));
             }
-            Type::Counter => self.resets.push((author.change, author.seen.clone())),
+            Type::Counter | Type::BoundedCounter => {
+                self.resets.push((author.change, author.seen.clone()));
+            }
             Type::Set => {
                 let shown = ELEMENTS.iter().filter(|(_, path)| self.has(path, author.seen));
                 let shown: Vec<_> = shown.map(|(_, path)| *path).collect();

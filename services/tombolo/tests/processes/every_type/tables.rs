@@ -15,7 +15,7 @@ pub(super) struct Table {
     pub(super) operation: fn(&mut Random, Change) -> Operation,
 }
 
-pub(super) const TABLES: [Table; 10] = [
+pub(super) const TABLES: [Table; 11] = [
     Table {
         name: "last",
         definition: r#"{"type":"register","resolver":"last_write_wins"}"#,
@@ -59,6 +59,13 @@ pub(super) const TABLES: [Table; 10] = [
         operation: counter_operation,
     },
     Table {
+        name: "bounded_counter",
+        definition: r#"{"type":"bounded_counter","resolver":"merge"}"#,
+        data_type: Type::BoundedCounter,
+        rule: Rule::All,
+        operation: bounded_counter_operation,
+    },
+    Table {
         name: "add_wins",
         definition: r#"{"type":"set","resolver":"add_wins"}"#,
         data_type: Type::Set,
@@ -100,6 +107,12 @@ fn ranked(random: &mut Random, _: Change) -> Operation {
 fn counter_operation(random: &mut Random, _: Change) -> Operation {
     let by = i64::try_from(random.below(2_001)).unwrap() - 1_000;
     if random.one_in(8) { Operation::Delete } else { Operation::Increment(by) }
+}
+
+/// Deletes seldom, because no operation creates the counter again.
+fn bounded_counter_operation(random: &mut Random, _: Change) -> Operation {
+    let by = i64::try_from(random.below(2_001)).unwrap() - 1_000;
+    if random.one_in(30) { Operation::Delete } else { Operation::Increment(by) }
 }
 
 fn set_operation(random: &mut Random, _: Change) -> Operation {

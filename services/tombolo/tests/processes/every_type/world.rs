@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 use tombolo_simulation::Random;
 
 use super::cell::{Change, Seen};
-use super::item::{Answer, Author, ELEMENTS, Item, Operation};
+use super::item::{Answer, Author, ELEMENTS, Item, Operation, STOCK, Type};
 use super::settlement::{Action, Settlement};
 use super::tables::{TABLES, Table};
 use crate::support::{Cluster, NAMES, Region, eventually, item};
@@ -44,6 +44,15 @@ impl World {
             let definition: Value = serde_json::from_str(definition).unwrap();
             let path = format!("/v1/tables/{name}");
             cluster.at("a").call("PUT", &path, Some(&definition)).expect(201);
+        }
+        for key in KEYS {
+            cluster.at("a").put("bounded_counter", key, json!({"value": STOCK}));
+        }
+        for (region, key) in cluster.all().into_iter().flat_map(|it| KEYS.map(|key| (it, key))) {
+            eventually("each region has a share", || {
+                let shown = region.call("GET", &item("bounded_counter", key), None).body;
+                shown["shares"][&region.name].as_i64() > Some(STOCK / 10)
+            });
         }
         let items = TABLES.iter().flat_map(|table| {
             KEYS.map(|key| ((table.name, key), Item::new(table.data_type, table.rule)))
@@ -211,6 +220,9 @@ impl World {
         let text = String::from_utf8(reply.bytes).unwrap();
         let begins = match &*expected {
             [] => "{\"type\":".to_owned(),
+            [value] if self.items[&of].data_type == Type::BoundedCounter => {
+                format!("{{\"key\":\"{}\",\"value\":{value},\"floor\":0,", of.1)
+            }
             [value] => format!("{{\"key\":\"{}\",\"value\":{value},\"version\":", of.1),
             [first, ..] => format!("{{\"key\":\"{}\",\"siblings\":[{{\"value\":{first},", of.1),
         };

@@ -66,8 +66,13 @@ fn the_readme_works_as_written() {
 }
 
 #[test]
-fn the_concepts_page_works_as_written() {
-    follow("docs/concepts.md");
+fn the_conflicts_page_works_as_written() {
+    follow("docs/conflicts.md");
+}
+
+#[test]
+fn the_bounded_counters_page_works_as_written() {
+    follow("docs/bounded-counters.md");
 }
 
 #[test]

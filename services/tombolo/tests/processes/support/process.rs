@@ -4,6 +4,7 @@ use std::fs::{self, File, OpenOptions};
 use std::io::{BufRead as _, BufReader};
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, ExitStatus, Stdio};
+use std::sync::Mutex;
 use std::sync::mpsc::{Receiver, channel};
 use std::thread;
 
@@ -15,7 +16,8 @@ use super::{WAIT_TIMEOUT, until};
 #[derive(Debug)]
 pub(crate) struct Process {
     child: Child,
-    lines: Receiver<String>,
+    /// The lock lets threads share a region.
+    lines: Mutex<Receiver<String>>,
     log: PathBuf,
 }
 
@@ -50,24 +52,24 @@ impl Process {
                 }
             }
         });
-        Self { child, lines, log: log.to_owned() }
+        Self { child, lines: lines.into(), log: log.to_owned() }
     }
 
     /// Starts `command` with the outputs that the caller has set. It has neither lines nor a log.
     pub(crate) fn start_unobserved(command: &mut Command) -> Self {
         let child = command.stdin(Stdio::null()).spawn().unwrap();
-        Self { child, lines: channel().1, log: PathBuf::new() }
+        Self { child, lines: channel().1.into(), log: PathBuf::new() }
     }
 
     /// Returns the next line of output, or panics with the log.
     pub(crate) fn line(&mut self) -> String {
-        self.lines.recv_timeout(WAIT_TIMEOUT).unwrap_or_else(|_| {
+        self.lines.get_mut().unwrap().recv_timeout(WAIT_TIMEOUT).unwrap_or_else(|_| {
             panic!("{} prints no more, {:?}:\n{}", self.pid(), self.child.try_wait(), self.log())
         })
     }
 
     pub(crate) fn remaining_lines(&mut self) -> Vec<String> {
-        self.lines.iter().collect()
+        self.lines.get_mut().unwrap().iter().collect()
     }
 
     pub(crate) fn pid(&self) -> u32 {

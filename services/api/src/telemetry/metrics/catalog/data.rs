@@ -5,7 +5,7 @@ use prometheus::proto::MetricType::{COUNTER, GAUGE, HISTOGRAM};
 use super::super::Metric;
 use super::metric;
 
-pub(super) static METRICS: [Metric; 20] = [
+pub(super) static METRICS: [Metric; 24] = [
     metric(
         "tombolo_group_changes",
         HISTOGRAM,
@@ -93,6 +93,30 @@ pub(super) static METRICS: [Metric; 20] = [
         COUNTER,
         "Writes that lost to a concurrent write and became open conflicts here.",
         |scrape, out| out.value(&[], scrape.region.metrics().conflicts.get()),
+    ),
+    metric(
+        "tombolo_borrow_rounds_total",
+        COUNTER,
+        "Rounds in which this region asked its peers for shares of a bounded counter.",
+        |scrape, out| out.value(&[], scrape.region.metrics().borrow_rounds.get()),
+    ),
+    metric(
+        "tombolo_share_transfers_total",
+        COUNTER,
+        "Transfers of a bounded counter's shares that this region has made.",
+        |scrape, out| out.value(&[], scrape.region.metrics().share_transfers.get()),
+    ),
+    metric(
+        "tombolo_allowances_exhausted_total",
+        COUNTER,
+        "Decrements that got 409 allowance_exhausted.",
+        |scrape, out| out.value(&[], scrape.region.metrics().allowances_exhausted.get()),
+    ),
+    metric(
+        "tombolo_counters_in_deficit",
+        GAUGE,
+        "Bounded counters that are below their floors, because a share was spent twice.",
+        |scrape, out| out.value(&[], scrape.region.deficits().count),
     ),
     metric(
         "tombolo_uncollected_changes",
