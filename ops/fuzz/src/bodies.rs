@@ -12,6 +12,7 @@ use tombolo_datatypes::{DataType, JsonFault, JsonText, Operation};
 use tombolo_replication::request::ItemWrite;
 use tombolo_resolvers::ResolverKind;
 
+use crate::bounded::check_creation;
 use crate::documents::check_document;
 use crate::property::check_error;
 
@@ -76,6 +77,7 @@ fn value(bytes: &[u8]) {
             }
             check_value(&text);
             check_document(&text);
+            check_creation(&text);
         }
         (Err(error), oracle) => {
             check_error(&error);

@@ -4,9 +4,10 @@ use core::num::NonZeroUsize;
 
 use tombolo_causality::{Incarnation, RegionId, ReplicaId};
 use tombolo_protocol::{
-    BatchFrame, DecodeError, FRAME_HEADER_BYTES, ForwardedRequest, ForwardedResponse, Frame,
-    FrameAssembler, FrameError, FrameHeader, Probe, ProbeReply, TokenReply, TokenRequest,
-    change_dot, decode_change, decode_frame, encode_frame, seal, split_frame,
+    BatchFrame, BorrowRequest, DecodeError, FRAME_HEADER_BYTES, ForwardedRequest,
+    ForwardedResponse, Frame, FrameAssembler, FrameError, FrameHeader, Probe, ProbeReply,
+    TokenReply, TokenRequest, change_dot, decode_change, decode_frame, encode_frame, seal,
+    split_frame,
 };
 use tombolo_replication::RunningHash;
 
@@ -50,6 +51,10 @@ fn forwarded(bytes: &[u8]) {
         Ok(reply) => {
             check_round_trip(&reply, ProbeReply::encode, |bytes| ProbeReply::decode(bytes));
         }
+        Err(error) => check_error(&error),
+    }
+    match BorrowRequest::decode(bytes) {
+        Ok(it) => check_round_trip(&it, BorrowRequest::encode, |it| BorrowRequest::decode(it)),
         Err(error) => check_error(&error),
     }
     match TokenRequest::decode(bytes) {

@@ -11,6 +11,7 @@
 
 mod applied;
 mod bodies;
+mod bounded;
 mod corpus;
 mod documents;
 mod frames;

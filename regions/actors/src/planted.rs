@@ -6,9 +6,10 @@
 use core::cell::Cell;
 use std::sync::Arc;
 
-use tombolo_causality::{HybridTimestamp, RegionId, VersionVector};
-use tombolo_datatypes::{DeltaBody, ItemState, RegisterDelta};
+use tombolo_causality::{HybridTimestamp, RegionId, ReplicaId, VersionVector};
+use tombolo_datatypes::{DeltaBody, ItemState, Ledger, RegisterDelta};
 use tombolo_protocol::decode_change;
+use tombolo_replication::escrow::Holders;
 use tombolo_replication::incarnation::IncarnationVerdict;
 use tombolo_replication::intake::Input;
 use tombolo_replication::reconciler::{Compare, Output, Span};
@@ -41,11 +42,15 @@ pub enum Bug {
     DuplicateAdmitted,
     /// A region takes other regions' tentative writes for committed ones, so a void write shows.
     VoidWriteShown,
+    /// A region takes the share of a peer that it cannot reach, and that goes on selling.
+    ShareSpentTwice,
+    /// A region inherits a share without the members' reports.
+    InheritedUnreported,
 }
 
 impl Bug {
     /// All bugs.
-    pub const ALL: [Self; 10] = [
+    pub const ALL: [Self; 12] = [
         Self::AcknowledgedEarly,
         Self::TieToTheLatecomer,
         Self::IncarnationReused,
@@ -56,6 +61,8 @@ impl Bug {
         Self::XorDigests,
         Self::DuplicateAdmitted,
         Self::VoidWriteShown,
+        Self::ShareSpentTwice,
+        Self::InheritedUnreported,
     ];
 
     /// Its name on the page of findings.
@@ -71,6 +78,8 @@ impl Bug {
             Self::XorDigests => "XOR digests",
             Self::DuplicateAdmitted => "second process admitted",
             Self::VoidWriteShown => "void write shown",
+            Self::ShareSpentTwice => "share spent twice",
+            Self::InheritedUnreported => "share inherited without reports",
         }
     }
 }
@@ -182,6 +191,16 @@ pub(crate) fn announced(
     move |peer| {
         if is_planted(Bug::CollectedEarly) { Some(visible.clone()) } else { announced(peer) }
     }
+}
+
+/// Returns the replicas whose shares a region takes at once. `ended` are those that it may inherit.
+pub(crate) fn seized(ledger: &Ledger, holders: &Holders, ended: &[ReplicaId]) -> Vec<ReplicaId> {
+    let is_seized = |holder: &ReplicaId| match PLANTED.get() {
+        Some(Bug::ShareSpentTwice) => holders.peers.get(&holder.region) == Some(&None),
+        Some(Bug::InheritedUnreported) => ended.contains(holder),
+        _ => false,
+    };
+    ledger.shares().into_keys().filter(|holder| ledger.is_granted() && is_seized(holder)).collect()
 }
 
 /// Hides the agreed list of members, so that the founding one applies.

@@ -43,7 +43,7 @@ fn value_texts(value: Option<&ItemValue>) -> Vec<String> {
 }
 
 /// Encodes a request's identity as a span. Its change carries the span, so the oracle can attribute it.
-fn span(client: usize, number: u64) -> SpanContext {
+pub(crate) fn span(client: usize, number: u64) -> SpanContext {
     let mut trace = [0; 16];
     trace[..8].copy_from_slice(&(client as u64).to_le_bytes());
     trace[8..].copy_from_slice(&number.to_le_bytes());
@@ -145,7 +145,9 @@ impl SimulatedApi {
         let by = (request.client, request.number);
         match request.kind {
             ClientOperation::ClusterCommand(
-                ClusterCommand::Table(_) | ClusterCommand::Home { .. },
+                ClusterCommand::Table(_)
+                | ClusterCommand::Install(..)
+                | ClusterCommand::Home { .. },
             ) if self.region.is_catching_up() => Ok(SimulatedReply::CatchingUp),
             ClientOperation::ClusterCommand(order) => Ok(self.run_command(order).await),
             ClientOperation::Task(task) => {
@@ -209,6 +211,10 @@ impl SimulatedApi {
                     Err(TableError::Submit(error)) => failed(error.failure()),
                     Err(_) => SimulatedReply::Unreachable,
                 }
+            }
+            ClusterCommand::Install(name, source) => {
+                let installed = self.region.install_function(name, source.into()).await;
+                installed.map_or(SimulatedReply::Unreachable, |_| SimulatedReply::Ordered)
             }
             ClusterCommand::Home { table, to, takeover } => {
                 let table = self.region.view().catalog().by_name(table).cloned();

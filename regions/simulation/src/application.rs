@@ -8,13 +8,15 @@
 //! the digests and a final comparison of all rows.
 
 mod bank;
+mod carts;
 mod consumer;
 mod profiles;
+pub(crate) mod stock;
 
 use core::time::Duration;
 use std::sync::{Arc, mpsc};
 
-use futures_util::future::{try_join_all, try_join3};
+use futures_util::future::{try_join, try_join_all, try_join3};
 use tokio::time::sleep;
 use tombolo_actors::{Client, ClientContext, RequestError};
 use tombolo_causality::Session;
@@ -25,7 +27,9 @@ use tombolo_replication::request::{Failure, Item, ItemValue, ItemWrite, Ttl};
 use tombolo_replication::{Consistency, Schema, Strategy, TableName, TableShape};
 use tombolo_resolvers::ResolverKind;
 
+use self::carts::Carts;
 use self::consumer::Consumer;
+use self::stock::Shop;
 use crate::Random;
 use crate::clients::short_key;
 use crate::invariant::Violation;
@@ -43,6 +47,10 @@ pub(crate) struct Application<'a>(pub(crate) &'a StrategiesWorkload);
 impl Application<'_> {
     pub(crate) async fn run_and_check(self) -> Result<(), Violation> {
         let plan = &self.0.plan;
+        if let Some(w) = plan.stock_w {
+            let (shop, carts) = (Shop::new(self, w), Carts::new(self, w));
+            return try_join(shop.run_and_check(), carts.run_and_check()).await.map(drop);
+        }
         let mut random = Random::new(plan.seed ^ 0xa991_1ca7);
         self.open_bank(&mut random).await?;
         self.define_profiles(&mut random).await?;
@@ -128,9 +136,19 @@ impl Application<'_> {
             schema,
         });
         let command = TableCommand { name, operation, condition: None, request: None };
+        self.order(table, &ClusterCommand::Table(command), random).await
+    }
+
+    /// Sends a command about `table` to any region, until all have it.
+    async fn order(
+        self,
+        table: &str,
+        command: &ClusterCommand,
+        random: &mut Random,
+    ) -> Result<(), Violation> {
         loop {
             let region = random.index(self.0.plan.regions);
-            let command = ClientOperation::ClusterCommand(ClusterCommand::Table(command.clone()));
+            let command = ClientOperation::ClusterCommand(command.clone());
             if matches!(self.send(region, command).await, SimulatedReply::Ordered) {
                 return Ok(());
             }

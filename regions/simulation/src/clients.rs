@@ -275,7 +275,7 @@ impl SessionClient {
                 Operation::Put(json(&number.to_string()))
             }
             DataType::Document | DataType::BoundedCounter => {
-                unreachable!("only the application writes documents")
+                unreachable!("only the application writes these types")
             }
             DataType::Register => {
                 Operation::Put(json(&format!("\"c{}-{}\"", self.index, self.values)))
@@ -290,11 +290,13 @@ mod tests {
 
     #[test]
     fn the_tables_have_every_type_under_every_resolver() {
-        // The oracle has no model of documents. The application's worlds check them.
+        // The oracle has no model of documents, floors or functions. The application's worlds check them.
         for data_type in
             DataType::ALL.into_iter().filter(|it| *it != DataType::Document && !it.has_floor())
         {
-            for resolver in ResolverKind::for_type(data_type) {
+            for resolver in
+                ResolverKind::for_type(data_type).iter().filter(|it| **it != ResolverKind::Custom)
+            {
                 let is_it = |table: &(_, _, _)| (table.1, table.2) == (data_type, *resolver);
                 assert!(TABLES.iter().any(is_it), "{data_type} under {resolver}");
             }

@@ -151,6 +151,15 @@ counted! {
         IndexCompared => "index compared with a scan",
         ChangeConsumed => "entry of the change feed consumed",
         PositionExpired => "consumer scanned again",
+        Sold => "stock sold",
+        CheckedOut => "stock sold in a transaction",
+        BelowFloor => "sale refused as below the floor",
+        AllowanceExhausted => "sale refused for unreachable shares",
+        StockDeleted => "bounded counter deleted",
+        SoldOut => "remaining stock sold in one region",
+        DeficitReported => "deficit reported",
+        Resolved => "conflict resolved by a function",
+        LeftUnresolved => "conflict left unresolved by a function",
         HomeMoved => "home moved by an operator",
         FailoverSeen => "unplanned failover seen by a region",
         Promoted => "survivor promoted",
@@ -177,7 +186,8 @@ impl PathKind {
         self >= Self::HomeMoved
     }
 
-    /// Returns true if only the worlds of [`crate::WorldPlan::application`] take this path.
+    /// Returns true if only the worlds of [`crate::WorldPlan::application`] or [`crate::WorldPlan::stock`]
+    /// take this path.
     pub fn is_application_only(self) -> bool {
         (Self::Transferred..Self::HomeMoved).contains(&self)
     }

@@ -17,6 +17,7 @@ use crate::network::RegionIndex;
 use crate::opened_region::OpenedRegion;
 use crate::oracle::Submission;
 use crate::request::{Request, SimulatedReply};
+use crate::survey::Survey;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct ProcessId {
@@ -43,6 +44,10 @@ pub(crate) enum ObservedEvent {
     SessionTruncated { client: usize, ends: BTreeMap<ReplicaId, u64> },
     /// The strategies workload sends a request to a region.
     WorkloadRequest(RegionIndex, Box<Request>, oneshot::Sender<SimulatedReply>),
+    /// The workload asks for a survey.
+    SurveyDue(oneshot::Sender<Survey>),
+    /// The workload adds a line to the event log.
+    Noted(String),
     /// The strategies workload is ready for the outage of its plan.
     OutageDue,
     /// The strategies workload ended with this verdict.
@@ -84,7 +89,7 @@ impl Events {
 
     pub(crate) fn push(&self, event: ObservedEvent) {
         // Logging is optional, so a log line must not wake the world.
-        let wakes = !matches!(event, ObservedEvent::Logged(..));
+        let wakes = !matches!(event, ObservedEvent::Logged(..) | ObservedEvent::Noted(_));
         self.lock().push_back(event);
         if wakes {
             self.0.arrived.notify_one();

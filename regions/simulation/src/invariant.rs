@@ -41,6 +41,12 @@ pub enum Invariant {
     Indexed,
     /// A consumer of the change feed misses nothing.
     Fed,
+    /// No bounded counter goes below its floor, unless a fault excuses it and the deficit is reported.
+    Floor,
+    /// Every unit above a floor can be sold, and `below_floor` means that too few are left.
+    Sellable,
+    /// Regions with the same changes resolve a conflict alike.
+    Resolved,
     /// After healing every table serves in every region.
     Available,
     /// A majority agrees, and so does a promoted survivor. The others follow when they return.
@@ -71,6 +77,9 @@ impl Invariant {
             Self::Atomic => "no reader sees part of a transaction",
             Self::Indexed => "an index equals a filtered scan",
             Self::Fed => "a consumer of the change feed misses nothing",
+            Self::Floor => "no bounded counter goes below its floor",
+            Self::Sellable => "every unit above the floor can be sold",
+            Self::Resolved => "regions with the same changes show the same resolved value",
             Self::Available => "every table serves after the faults end",
             Self::Majority => "a majority can decide, and so can a promoted survivor",
             Self::Alive => "a region keeps running as long as its disk works",

@@ -18,12 +18,12 @@ use tombolo_causality::{Dot, RegionId, ReplicaId, VersionVector};
 use tombolo_datatypes::DataType;
 use tombolo_protocol::{JournalFrame, JournalRecord, decode_change, decode_position};
 use tombolo_replication::idempotency::IdempotencyKeyHash;
-use tombolo_replication::{Body, Change, ItemKey, Membership, SpanContext, TableId};
+use tombolo_replication::{Body, Change, ItemKey, Membership, TableId};
 use tombolo_resolvers::ResolverKind;
 use tombolo_storage::View;
 
 pub(crate) use self::authors::{Submission, seen_by};
-use self::authors::{SubmittedWrite, rewritten_claim};
+use self::authors::{SubmittedWrite, requested_by, rewritten_claim};
 use self::cuts::Cuts;
 pub(crate) use self::forks::ForkPoints;
 use self::forks::Renamed;
@@ -136,12 +136,7 @@ impl Oracle {
             self.reused.insert(dot);
         }
         self.assigned.push(dot);
-        let by = change.span.map(|SpanContext { trace, .. }| {
-            let number = |bytes: &[u8]| {
-                bytes.iter().rev().fold(0, |number, byte| (number << 8) | u64::from(*byte))
-            };
-            (usize::try_from(number(&trace[..8])).unwrap_or(usize::MAX), number(&trace[8..]))
-        });
+        let by = requested_by(change);
         let submission = match by.and_then(|by| self.submissions.get(&by)) {
             Some(submission) => self.attribute(change, submission),
             None => rewritten_claim(change),

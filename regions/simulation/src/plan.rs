@@ -1,5 +1,6 @@
 //! A plan derives a world's size, faults and region settings from a seed.
 
+mod stock;
 mod strategies;
 
 use crate::Random;
@@ -66,6 +67,8 @@ pub struct WorldPlan {
     pub(crate) has_strategies: bool,
     /// True if the application runs in the place of the strategies workload.
     pub(crate) has_application: bool,
+    /// The write concern of the stock workload, if that takes the application's place.
+    pub(crate) stock_w: Option<usize>,
     /// The one lasting fault of a world that has no others.
     pub(crate) outage: Option<Outage>,
     /// True if a witness votes beside the regions. Such a world changes no members.
@@ -159,6 +162,7 @@ impl WorldPlan {
             weakening: None,
             has_strategies: false,
             has_application: false,
+            stock_w: None,
             outage: None,
             has_witness: false,
             scenario: None,

@@ -17,6 +17,7 @@ use tombolo_storage::{StorageError, View, with_causes};
 
 use crate::api::SimulatedApi;
 use crate::disk::{DiskFault, Lie, SimulatedDisk};
+use crate::engine::SimulatedEngine;
 use crate::env::WorldEnv;
 use crate::events::{Events, ObservedEvent, ProcessId};
 use crate::machine::{Hardware, Machine};
@@ -151,9 +152,9 @@ impl SimulatedRegion {
         let on = (&self.hardware, &handles.wire);
         let machine = Machine::new(process, on, &handles.tasks, &env.plan, seed);
         let (disk, settings) = (self.disk(), settings(env, self.name));
-        let events = handles.events.clone();
+        let (events, engine) = (handles.events.clone(), Arc::new(SimulatedEngine));
         machine.run(async move {
-            let region = match tombolo_actors::Region::start_on(disk, settings).await {
+            let region = match tombolo_actors::Region::start_with(disk, settings, engine).await {
                 Ok(region) => region,
                 Err(error) => return events.push(ObservedEvent::Started(process, Err(error))),
             };

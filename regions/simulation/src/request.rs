@@ -10,13 +10,15 @@ use tombolo_datatypes::SettleAction;
 use tombolo_replication::idempotency::IdempotentRequest;
 use tombolo_replication::leader::TableCommand;
 use tombolo_replication::request::{ErrorCode, ItemWrite, Returns};
-use tombolo_replication::{Consistency, Key, MemberCommand, Takeover};
+use tombolo_replication::{Consistency, FunctionName, Key, MemberCommand, Takeover};
 
 /// A command that is sequenced for the whole cluster.
 #[derive(Clone, Debug)]
 pub(crate) enum ClusterCommand {
     /// Defines, changes or drops a table.
     Table(TableCommand),
+    /// Installs a function with this source.
+    Install(FunctionName, &'static str),
     /// Moves the home of a table.
     Home { table: &'static str, to: RegionId, takeover: Takeover },
     /// Adds or removes a member.

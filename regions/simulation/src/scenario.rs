@@ -8,6 +8,7 @@ mod cluster;
 mod disks;
 mod links;
 mod step;
+mod stock;
 mod strategies;
 
 pub(crate) use self::step::{ItemCall, Step};
@@ -32,7 +33,7 @@ const RUN_MS_MAX: u64 = 60_000;
 impl Scenario {
     /// Returns all scenarios.
     pub fn all() -> impl Iterator<Item = &'static Self> {
-        [disks::ALL, links::ALL, cluster::ALL, strategies::ALL].into_iter().flatten()
+        [disks::ALL, links::ALL, cluster::ALL, strategies::ALL, stock::ALL].into_iter().flatten()
     }
 
     /// Returns the scenario of that name.

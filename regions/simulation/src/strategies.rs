@@ -33,6 +33,7 @@ use crate::invariant::{Invariant, Violation};
 use crate::network::RegionIndex;
 use crate::plan::WorldPlan;
 use crate::request::{ClientOperation, Request, SimulatedReply};
+use crate::survey::Survey;
 use crate::timeline::{Call, KeyTimeline};
 use crate::wire::Wire;
 
@@ -44,6 +45,8 @@ const REPLY_TIMEOUT: Duration = Duration::from_secs(12);
 const RETRY: Duration = Duration::from_millis(500);
 /// The time after healing by which every table must serve. Stopped processes take up to 20 s of it.
 const RECOVERY_MS_MAX: u64 = 90_000;
+/// The time without a change after which regions count as quiet. It outlasts every call.
+const QUIET: Duration = Duration::from_secs(6);
 
 /// The state that the workload's clients and operator share.
 pub(crate) struct StrategiesWorkload {
@@ -129,6 +132,32 @@ impl StrategiesWorkload {
         self.events.push(ObservedEvent::PathTaken(0, path));
     }
 
+    pub(crate) fn log(&self, line: String) {
+        self.events.push(ObservedEvent::Noted(line));
+    }
+
+    pub(crate) async fn survey(&self) -> Survey {
+        let (sender, survey) = oneshot::channel();
+        self.events.push(ObservedEvent::SurveyDue(sender));
+        survey.await.unwrap_or_default()
+    }
+
+    /// Waits until the healed members are equal and make no more changes.
+    pub(crate) async fn wait_until_quiet(&self) -> Result<Survey, Violation> {
+        let mut before = None;
+        loop {
+            let survey = self.survey().await;
+            if survey.vector.is_some() && survey.vector == before {
+                return Ok(survey);
+            }
+            if self.wire.now_us() > (self.plan.run_ms + self.plan.settle_ms_max) * 1_000 {
+                return Err(Invariant::I11.violated(format!("changes go on: {}", survey.status)));
+            }
+            sleep(if survey.vector.is_some() { QUIET } else { RETRY }).await;
+            before = survey.vector;
+        }
+    }
+
     pub(crate) async fn send(
         &self,
         region: RegionIndex,
@@ -155,7 +184,8 @@ impl StrategiesWorkload {
         region: RegionIndex,
     ) -> Result<(), Violation> {
         if self.wire.now_us() > (self.plan.run_ms + RECOVERY_MS_MAX) * 1_000 {
-            let detail = format!("table {table} is unavailable in {}", self.names[region]);
+            let name = self.names.get(region).map_or("an added region", RegionId::as_str);
+            let detail = format!("table {table} is unavailable in {name}");
             return Err(Invariant::Available.violated(detail));
         }
         sleep(RETRY).await;

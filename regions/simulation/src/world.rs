@@ -17,6 +17,7 @@ mod processes;
 mod promotion;
 mod recorder;
 mod requests;
+mod stock;
 mod verification;
 mod witness;
 mod workload;
@@ -87,8 +88,8 @@ pub(crate) struct World {
     witness: Option<witness::SimulatedWitness>,
     /// The sites whose process must not start.
     kept_down: BTreeSet<RegionIndex>,
-    /// True once a region has started on a disk that may have lost data.
-    has_lost_data: bool,
+    /// The regions that have started on a disk that may have lost data.
+    regions_with_lost_data: BTreeSet<RegionIndex>,
     promotion: Option<promotion::Promotion>,
     director: director::Director,
     clients: Vec<SessionClient>,
@@ -231,7 +232,7 @@ impl World {
             images: vec![None; env.plan.regions],
             witness: witness.map(|name| witness::SimulatedWitness::new(name, &env.plan)),
             kept_down: BTreeSet::new(),
-            has_lost_data: false,
+            regions_with_lost_data: BTreeSet::new(),
             promotion: None,
             director: director::Director::default(),
             backups: BTreeMap::new(),

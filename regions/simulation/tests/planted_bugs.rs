@@ -79,3 +79,13 @@ fn a_second_process_that_is_admitted_is_found() {
 fn a_void_write_that_shows_is_found() {
     assert_found(Bug::VoidWriteShown, "a home that is cut off");
 }
+
+#[test]
+fn a_share_that_is_spent_twice_is_found() {
+    assert_found(Bug::ShareSpentTwice, "sales on both sides of a cut");
+}
+
+#[test]
+fn a_share_that_is_inherited_without_reports_is_found() {
+    assert_found(Bug::InheritedUnreported, "a share on an old copy");
+}

@@ -67,6 +67,8 @@ pub(crate) fn run(arguments: &Simulate) -> ExitCode {
             WorldPlan::swarm(seed)
         } else if arguments.application {
             WorldPlan::application(seed)
+        } else if arguments.stock {
+            WorldPlan::stock(seed)
         } else if arguments.strategies {
             WorldPlan::occasional_outage(seed).unwrap_or_else(|| WorldPlan::strategies(seed))
         } else {
@@ -255,6 +257,8 @@ fn explain(arguments: &Simulate, plan: &WorldPlan, failed: &FailedWorld) -> io::
         format!("--swarm --run-ms {}", smallest.run_ms)
     } else if arguments.application {
         format!("--application --run-ms {}", smallest.run_ms)
+    } else if arguments.stock {
+        format!("--stock --run-ms {}", smallest.run_ms)
     } else if arguments.strategies {
         format!("--strategies --run-ms {}", smallest.run_ms)
     } else {

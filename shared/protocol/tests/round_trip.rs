@@ -2,6 +2,8 @@
 
 #![expect(clippy::unwrap_used, reason = "a failed unwrap fails the test, and says where")]
 
+#[path = "arbitrary/bounded.rs"]
+mod bounded;
 #[path = "arbitrary/documents.rs"]
 mod documents;
 #[path = "arbitrary/frames.rs"]

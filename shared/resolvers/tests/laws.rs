@@ -6,8 +6,12 @@
 
 #![expect(clippy::unwrap_used, reason = "a failed unwrap fails the test, and says where")]
 
+#[path = "laws/bounded.rs"]
+mod bounded;
 #[path = "laws/bugs.rs"]
 mod bugs;
+#[path = "laws/custom.rs"]
+mod custom;
 #[path = "laws/documents.rs"]
 mod documents;
 #[path = "laws/fields.rs"]

@@ -1,11 +1,13 @@
 //! The oracle derives what the author of a change had seen, and what it meant to write.
 
+use std::collections::BTreeMap;
+
 use tombolo_causality::{Dot, VersionVector};
 use tombolo_datatypes::Operation;
 use tombolo_replication::idempotency::IdempotencyKeyHash;
 use tombolo_replication::leader::Condition;
 use tombolo_replication::request::ItemWrite;
-use tombolo_replication::{Body, Change, ItemDelta, ItemKey};
+use tombolo_replication::{Body, Change, ItemDelta, ItemKey, Key};
 use tombolo_resolvers::ResolverKind;
 
 use super::Oracle;
@@ -29,7 +31,29 @@ pub(super) struct SubmittedWrite {
     if_match: Option<Vec<VersionVector>>,
 }
 
+/// Returns the client and the number of the request that `change` names in its span.
+pub(super) fn requested_by(change: &Change) -> Option<(usize, u64)> {
+    let trace = change.span?.trace;
+    let number =
+        |bytes: &[u8]| bytes.iter().rev().fold(0, |number, byte| (number << 8) | u64::from(*byte));
+    Some((usize::try_from(number(&trace[..8])).unwrap_or(usize::MAX), number(&trace[8..])))
+}
+
 impl Oracle {
+    /// Counts the changes within `vector`, by the number of their request and the key of each item.
+    pub(crate) fn calls_within(&self, vector: &VersionVector) -> BTreeMap<(u64, Key), usize> {
+        let mut calls = BTreeMap::new();
+        let changes = self.streams.values().flatten().map(|known| &known.change);
+        for change in changes.filter(|change| vector.contains(&change.dot)) {
+            if let (Some((_, number)), Body::Items(items)) = (requested_by(change), &change.body) {
+                for item in items {
+                    *calls.entry((number, item.key.clone())).or_default() += 1;
+                }
+            }
+        }
+        calls
+    }
+
     /// Pairs the items of `change` with those of its request. Returns `None` unless it has exactly those,
     /// less any that the recovery of a fork has reported as left over.
     pub(super) fn attribute(

@@ -145,7 +145,7 @@ impl World {
     }
 
     /// Returns the first member's applied vector.
-    fn applied(&self) -> Option<VersionVector> {
+    pub(super) fn applied(&self) -> Option<VersionVector> {
         Some(self.members().next()?.view()?.vector().as_ref().clone())
     }
 

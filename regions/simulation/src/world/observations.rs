@@ -81,6 +81,8 @@ impl World {
             ObservedEvent::WorkloadRequest(region, request, client) => {
                 self.on_workload_request(region, *request, client);
             }
+            ObservedEvent::SurveyDue(workload) => drop(workload.send(self.survey())),
+            ObservedEvent::Noted(line) => self.env.log(|| line),
             ObservedEvent::OutageDue => self.begin_outage(),
             ObservedEvent::WorkloadEnded(verdict) => {
                 self.workload = None;
@@ -107,6 +109,7 @@ impl World {
     /// Checks a group that became durable and visible.
     fn on_committed(&mut self, region: RegionIndex, payload: &[u8]) {
         self.check_quarantined(region);
+        self.check_floors(region);
         let Self { regions, env, handles, .. } = self;
         let committing = &regions[region];
         let Some(open) = committing.handle() else { return };

@@ -149,7 +149,7 @@ impl World {
         if self.regions[region].disk_is_excused {
             self.recorder.record_data_loss(self.regions[region].name);
             self.record_data_loss(region);
-            self.has_lost_data = true;
+            self.regions_with_lost_data.insert(region);
         }
         if !self.healed
             && self.env.plan.allows(FaultKind::CrashInRecovery)
@@ -279,7 +279,7 @@ impl World {
     pub(super) fn reset_outdated_region(&mut self, sender: RegionId) {
         let Some(region) = self.env.index_of(sender) else { return };
         // The horizon waits for every member. Only lost data, another process or other members get around it.
-        let has_cause = self.has_lost_data
+        let has_cause = !self.regions_with_lost_data.is_empty()
             || self.duplicates.started > 0
             || self.env.oracle.forged() > 0
             || self.member_command_count > 0;

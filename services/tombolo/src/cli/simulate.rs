@@ -26,6 +26,9 @@ pub(crate) struct Simulate {
     /// Test documents, transactions, expiry, indexes and the change feed in random worlds.
     #[arg(long, group = "drawn")]
     pub(crate) application: bool,
+    /// Test bounded counters and a custom resolver in random worlds.
+    #[arg(long, group = "drawn")]
+    pub(crate) stock: bool,
     /// Run a scripted scenario, such as "a fork", to reach a state that random worlds seldom do.
     #[arg(long, value_name = "NAME", conflicts_with_all = ["drawn", "mutants"])]
     pub(crate) scenario: Option<String>,

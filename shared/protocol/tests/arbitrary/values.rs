@@ -131,6 +131,7 @@ fn delta() -> impl Strategy<Value = Delta> {
     let body = prop_oneof![
         option::of(write()).prop_map(|write| DeltaBody::Register(RegisterDelta(write))),
         set_delta().prop_map(DeltaBody::Set),
+        super::bounded::delta().prop_map(DeltaBody::BoundedCounter),
         super::documents::delta().prop_map(DeltaBody::Document),
         option::of(any::<bool>()).prop_map(|to| DeltaBody::Flag(FlagDelta(to))),
         tally().prop_map(|tally| DeltaBody::Counter(CounterDelta::Adjusted(tally))),
@@ -146,7 +147,8 @@ fn delta() -> impl Strategy<Value = Delta> {
         |(ctx, body, settled, deadline)| {
             let mut delta = Delta { deadline, ..Delta::new(ctx, body) };
             let data_type = delta.body.data_type();
-            let settled = settled.filter(|_| data_type != DataType::Counter);
+            let settled = settled
+                .filter(|_| !matches!(data_type, DataType::Counter | DataType::BoundedCounter));
             if let Some((element, outcomes)) = settled {
                 let element = match data_type {
                     DataType::Document => {
@@ -359,7 +361,8 @@ pub(crate) fn state() -> impl Strategy<Value = ItemState> {
     let counter = (tallies(), tallies(), live(Just(())))
         .prop_map(|(totals, bases, live)| TypeState::Counter(CounterState { totals, bases, live }));
     let document = super::documents::state().prop_map(TypeState::Document);
-    let value = prop_oneof![register, counter, set, flag, document];
+    let bounded = super::bounded::state().prop_map(TypeState::BoundedCounter);
+    let value = prop_oneof![register, counter, set, flag, document, bounded];
     (vector(), value).prop_map(|(context, value)| ItemState::from_parts(context, value))
 }
 

@@ -9,7 +9,7 @@ use crate::every_pair;
 use crate::history::{Change, HorizonChange, all_changes, join, run_with_gc, steps_with_gc};
 
 /// Joins `changes` in causal order. `picks` chooses the order and the moments of collection.
-fn deliver(
+pub(crate) fn deliver(
     (data_type, kind): (DataType, ResolverKind),
     changes: &[Change],
     horizons: &[HorizonChange],

@@ -10,7 +10,7 @@ use tombolo_datatypes::{
 };
 use tombolo_resolvers::{ResolverKind, Terms, WriteId};
 
-use crate::documents;
+use crate::{bounded, documents};
 
 const REGIONS: usize = 3;
 
@@ -27,6 +27,8 @@ pub(crate) enum Step {
     Agree,
     /// A region learns the horizons whose dependencies it has applied.
     LearnHorizons(usize),
+    /// A region learns that the table has moved to the resolver `custom`.
+    MoveToCustom(usize),
 }
 
 fn step() -> impl Strategy<Value = Step> {
@@ -128,7 +130,8 @@ impl Region {
         let limits = ItemLimits::default();
         let resolver = self.kind.resolver();
         self.state.collect_tombstones(&self.horizon);
-        let terms = Terms { version, fields: Some(&documents::FIELDS), is_claim: false };
+        let is_claim = self.state.bounded_counter().is_some() && bounded::is_claim(&operation);
+        let terms = Terms { version, fields: Some(&documents::FIELDS), is_claim };
         let delta =
             resolver.operate_on(&self.state, self.replica, operation.clone(), terms, &limits);
         let mut delta = delta.ok()?;
@@ -199,10 +202,9 @@ impl Region {
             }
         }
         match (self.state.data_type(), kind) {
+            (DataType::BoundedCounter, _) => bounded::operation(self, choice),
             (_, 0) => Operation::Delete,
-            (DataType::Counter | DataType::BoundedCounter, _) => {
-                Operation::Increment(i64::from(rest) - 15)
-            }
+            (DataType::Counter, _) => Operation::Increment(i64::from(rest) - 15),
             (DataType::Document, _) => documents::operation(choice),
             (DataType::Flag, _) => Operation::Switch(rest % 2 == 0),
             (DataType::Register, _) => Operation::Put(JsonText::from(i64::from(rest % 9))),
@@ -253,8 +255,8 @@ pub(crate) fn run_with_gc(
             Step::OperateOn(at, choice, nth) => {
                 let region = &mut regions[at];
                 let snapshot = region.snapshots.iter().rev().cycle().nth(nth.into());
-                let version = match (kind, snapshot) {
-                    (ResolverKind::Siblings, Some(snapshot)) => snapshot.context().clone(),
+                let version = match snapshot {
+                    Some(snapshot) if region.kind.keeps_siblings() => snapshot.context().clone(),
                     _ => region.state.context().clone(),
                 };
                 let operation = region.operation(choice);
@@ -262,6 +264,7 @@ pub(crate) fn run_with_gc(
             }
             // Registers with generations are never collected.
             Step::Agree if kind.ranks_values() => {}
+            Step::MoveToCustom(at) => regions[at].kind = ResolverKind::Custom,
             Step::Agree => horizons.extend(agree(&regions)),
             Step::LearnHorizons(at) => regions[at].learn_horizons(&horizons),
         }

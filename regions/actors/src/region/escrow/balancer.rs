@@ -136,6 +136,8 @@ impl Balancer {
                 claims.extend(leadership.map(|it| region.complete_claim(item, it, deadline)));
             }
             let ended = inheritable(ledger, holders.own, &members);
+            #[cfg(feature = "planted-bugs")]
+            transfer.inherited.extend(crate::planted::seized(ledger, holders, &ended));
             if ledger.is_granted() && !ended.is_empty() {
                 if self
                     .reports

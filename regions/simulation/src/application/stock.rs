@@ -1,0 +1,218 @@
+//! Buyers and restockers adjust bounded counters in all regions. Merchants create and delete them.
+//!
+//! ```text
+//! define ─▶ calls, through faults ─▶ regions agree ─▶ check the book ─▶ one region sells the rest
+//! ```
+//!
+//! Each creation has a floor of its own, so an answer names the creation that it belongs to.
+
+mod book;
+mod closing;
+
+use core::cell::{Cell, RefCell};
+use core::time::Duration;
+use std::iter::zip;
+
+use futures_util::future::{join, join_all};
+use tokio::time::sleep;
+use tombolo_datatypes::{DataType, Operation};
+use tombolo_replication::request::{ErrorCode, Failure, Guarantees, Item, ItemWrite, WriteOptions};
+use tombolo_replication::{Quorum, Schema, Strategy};
+use tombolo_resolvers::ResolverKind;
+
+use self::book::{Action, Book, Entry, Reply};
+use super::{Answer, Application, json, write};
+use crate::Random;
+use crate::api::span;
+use crate::coverage::PathKind;
+use crate::invariant::Violation;
+use crate::network::RegionIndex;
+use crate::strategies::CLIENT;
+
+/// The bounded counters.
+pub(crate) const STOCK: &str = "stock";
+/// The registers that a checkout writes.
+const ORDERS: &str = "orders";
+/// The number of counters.
+pub(crate) const KEYS: u64 = 3;
+/// The only counter that is deleted.
+const SEASONAL: u64 = KEYS - 1;
+
+/// The way in which a call sends its writes.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Form {
+    Single,
+    /// A transaction that also writes an order.
+    Checkout,
+    Batch,
+}
+
+/// The state that the clients of a stock world share.
+pub(super) struct Shop<'a> {
+    application: Application<'a>,
+    /// The number of regions that must hold a write.
+    w: usize,
+    /// The number of regions, with added and removed ones.
+    regions: Cell<usize>,
+    book: RefCell<Book>,
+}
+
+impl<'a> Shop<'a> {
+    pub(super) fn new(application: Application<'a>, w: usize) -> Self {
+        let regions = Cell::new(application.0.plan.regions);
+        Self { application, w, regions, book: RefCell::default() }
+    }
+
+    pub(super) async fn run_and_check(&self) -> Result<(), Violation> {
+        let plan = &self.application.0.plan;
+        let mut random = Random::new(plan.seed ^ 0x570c_4ed0);
+        self.define(&mut random).await?;
+        // Without restocking the counters run out early, and with much of it they never do.
+        let restock_max = random.pick([1, 10, 30]);
+        let count = plan.regions * plan.clients_per_region;
+        let clients = (0..count).map(|nth| self.client(nth, restock_max, random.next_u64()));
+        join(join_all(clients), self.count_regions()).await;
+        self.close(&mut random).await
+    }
+
+    async fn define(&self, random: &mut Random) -> Result<(), Violation> {
+        let n = self.application.0.plan.regions;
+        let quorum = Quorum { n, w: 2, r: n - 1, is_ordered: true, preset: None };
+        let strategy = if self.w > 1 && random.one_in(3) {
+            Strategy::Quorum(quorum)
+        } else {
+            Strategy::MultiLeader
+        };
+        for (table, data_type) in [(STOCK, DataType::BoundedCounter), (ORDERS, DataType::Register)]
+        {
+            let kind = (data_type, ResolverKind::for_type(data_type)[0]);
+            self.application.define(table, kind, (strategy, Schema::default()), random).await?;
+        }
+        Ok(())
+    }
+
+    /// Lets the clients find added regions.
+    async fn count_regions(&self) {
+        while !self.application.0.is_healed() {
+            self.regions.set(self.application.0.survey().await.regions);
+            sleep(Duration::from_secs(1)).await;
+        }
+    }
+
+    /// Races the other clients for a creation, and then makes calls until the world heals.
+    async fn client(&self, nth: usize, restock_max: u64, seed: u64) {
+        let (plan, mut random) = (&self.application.0.plan, Random::new(seed));
+        let mut region = nth % plan.regions;
+        self.create(region, random.below(KEYS), &mut random).await;
+        while !self.application.0.is_healed() {
+            if random.one_in(plan.moves_one_in) {
+                region = random.index(self.regions.get());
+            }
+            let key = random.below(KEYS);
+            let mut sale = || Action::Adjust(-random.pick([1, 1, 1, 2, 3, 12]));
+            let (first, second) = ((key, sale()), ((key + 1) % KEYS, sale()));
+            let restock = (key, Action::Adjust(1 + random.below(restock_max).cast_signed()));
+            let (form, actions) = match random.below(32) {
+                0 => (Form::Single, vec![(SEASONAL, Action::Delete)]),
+                1..5 => (Form::Single, vec![restock]),
+                5 => (Form::Batch, vec![restock, second]),
+                6 => (Form::Checkout, vec![restock, second]),
+                7..10 => (Form::Batch, vec![first, second]),
+                10..13 => (Form::Checkout, vec![first, second]),
+                13..17 => (Form::Checkout, vec![first]),
+                _ => (Form::Single, vec![first]),
+            };
+            let timeout = Duration::from_millis(random.pick([300, 1_000, 3_000]));
+            let guarantees = Guarantees { w: Some(self.w), timeout, ..Guarantees::default() };
+            let replies = self.send(region, form, &actions, guarantees).await;
+            if replies[0] == Reply::Refused(ErrorCode::NoSuchItem) || random.one_in(50) {
+                self.create(region, actions[0].0, &mut random).await;
+            }
+            sleep(Duration::from_millis(1 + random.below(plan.think_ms))).await;
+        }
+    }
+
+    async fn create(&self, region: RegionIndex, key: u64, random: &mut Random) {
+        let floor = self.application.0.next_number().cast_signed() * random.pick([-1_000, 1_000]);
+        let action = Action::Create { floor, stock: random.pick([0, 7, 40, 100]) };
+        self.send(region, Form::Single, &[(key, action)], Guarantees::default()).await;
+    }
+
+    /// Sends actions on distinct keys, and records their replies.
+    async fn send(
+        &self,
+        region: RegionIndex,
+        form: Form,
+        actions: &[(u64, Action)],
+        guarantees: Guarantees,
+    ) -> Vec<Reply> {
+        let workload = self.application.0;
+        let number = workload.next_number();
+        let stock = actions.iter().map(|(key, action)| write(STOCK, *key, action.operation()));
+        let order = write(ORDERS, KEYS + number, Operation::Put(json("true")));
+        let writes: Vec<_> = stock.chain((form == Form::Checkout).then_some(order)).collect();
+        let options = WriteOptions {
+            guarantees,
+            span: Some(span(CLIENT, number)),
+            ..WriteOptions::default()
+        };
+        let answer = self.call(region, form, writes, options).await;
+        let replies: Vec<_> = (0..actions.len()).map(|at| reply(&answer, at)).collect();
+        let ended = workload.next_number();
+        for ((key, action), reply) in zip(actions.iter().copied(), replies.iter().copied()) {
+            let entry = Entry { number, ended, key, action, reply };
+            workload.log(format!("region {region} answers {entry:?}"));
+            path_of(&entry, form).into_iter().for_each(|path| workload.record_path(path));
+            self.book.borrow_mut().record(entry);
+        }
+        replies
+    }
+
+    async fn call(
+        &self,
+        region: RegionIndex,
+        form: Form,
+        writes: Vec<ItemWrite>,
+        options: WriteOptions,
+    ) -> Answer<Vec<Result<Item, Failure>>> {
+        let call = self.application.call(region, async move |client| {
+            let results = match form {
+                Form::Single => {
+                    client.write(&writes, &options).await?.items.into_iter().map(Ok).collect()
+                }
+                Form::Checkout => {
+                    client.transact(&writes, &options).await?.items.into_iter().map(Ok).collect()
+                }
+                Form::Batch => client.batch(&writes, &options).await?,
+            };
+            Ok(results.into_iter().map(|result| result.map(|written| written.item)).collect())
+        });
+        call.await
+    }
+}
+
+/// Returns the reply to the entry at place `at` of a call.
+fn reply(answer: &Answer<Vec<Result<Item, Failure>>>, at: usize) -> Reply {
+    let result = match answer {
+        None => return Reply::Unknown,
+        Some(Ok(results)) => results[at].as_ref(),
+        Some(Err(failure)) => Err(failure),
+    };
+    match result {
+        Ok(item) => Reply::Done(item.bounds.as_ref().map(|bounds| bounds.floor)),
+        Err(failure) => Reply::failed(failure, at),
+    }
+}
+
+fn path_of(entry: &Entry, form: Form) -> Option<PathKind> {
+    match (entry.action, entry.reply) {
+        (Action::Adjust(..0), Reply::Done(_)) if form == Form::Checkout => {
+            Some(PathKind::CheckedOut)
+        }
+        (Action::Adjust(..0), Reply::Done(_)) => Some(PathKind::Sold),
+        (Action::Delete, Reply::Done(_)) => Some(PathKind::StockDeleted),
+        (_, Reply::Refused(ErrorCode::BelowFloor)) => Some(PathKind::BelowFloor),
+        (_, Reply::Refused(ErrorCode::AllowanceExhausted)) => Some(PathKind::AllowanceExhausted),
+        _ => None,
+    }
+}

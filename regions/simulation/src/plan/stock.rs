@@ -1,0 +1,49 @@
+//! This module plans worlds with bounded counters and a custom resolver.
+
+use super::WorldPlan;
+use crate::Random;
+use crate::coverage::FaultKind;
+
+/// The faults that lose no data, besides those of [`WorldPlan::strategies`].
+const HARMLESS: [FaultKind; 5] = [
+    FaultKind::CrashInRecovery,
+    FaultKind::SyncFailed,
+    FaultKind::ClockSkewed,
+    FaultKind::ClockDrifted,
+    FaultKind::RegionAdded,
+];
+
+/// The faults that lose a region's unreplicated writes.
+const LOSSES: [FaultKind; 7] = [
+    FaultKind::DirectoryLost,
+    FaultKind::BackupRestored,
+    FaultKind::ImageRestored,
+    FaultKind::DirectoryCloned,
+    FaultKind::DiskLied,
+    FaultKind::RegionRemoved,
+    FaultKind::OrdererRemoved,
+];
+
+impl WorldPlan {
+    /// Plans three or five regions that sell stock and merge carts. Of four consecutive seeds, two lose no
+    /// data, one loses data with `w=2`, and one loses data and forks with `w=1`.
+    pub fn stock(seed: u64) -> Self {
+        let mut random = Random::new(seed ^ 0x570c_0f7a);
+        let mut plan = Self::application(seed);
+        plan.faults.retain(|fault| !LOSSES.contains(fault));
+        plan.faults.extend(HARMLESS.into_iter().filter(|_| random.one_in(3)));
+        (plan.fault_every_ms, plan.think_ms) =
+            (random.pick([1_000, 3_000]), random.pick([200, 600]));
+        plan.stock_w = Some(if seed % 4 == 2 { 2 } else { 1 });
+        if seed % 4 >= 2 {
+            let losses = [random.pick(LOSSES), random.pick(LOSSES)];
+            plan.faults.extend(losses);
+            plan.faults.extend(random.one_in(2).then_some(FaultKind::RegionReturned));
+        }
+        if seed % 4 == 3 {
+            plan.faults.extend([FaultKind::HistoryForked; 2]);
+            plan.faults.extend(random.one_in(3).then_some(FaultKind::StartedTwice));
+        }
+        plan
+    }
+}

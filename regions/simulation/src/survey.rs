@@ -1,0 +1,29 @@
+//! A survey tells a workload what only the world knows: which calls took effect, and what faults excuse.
+
+use std::collections::BTreeMap;
+
+use tombolo_causality::VersionVector;
+use tombolo_replication::Key;
+
+use crate::network::RegionIndex;
+
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Survey {
+    /// The number of regions, with added and removed ones.
+    pub(crate) regions: usize,
+    pub(crate) members: Vec<RegionIndex>,
+    /// The members' common vector, once the world has healed and they are equal.
+    pub(crate) vector: Option<VersionVector>,
+    /// The number of changes within that vector, by the number of their call and the key of their item.
+    pub(crate) applied: BTreeMap<(u64, Key), usize>,
+    /// The units that each member reports as lacking in a counter.
+    pub(crate) deficits: BTreeMap<(RegionIndex, Key), u64>,
+    /// The number of regions that have lost data or were removed. A write with more copies survives.
+    pub(crate) regions_with_losses: usize,
+    /// True if a copied directory may have spent a share again.
+    pub(crate) may_have_deficits: bool,
+    /// True after a fork, or after streams were given up. The items then need not match `applied`.
+    pub(crate) is_history_rewritten: bool,
+    /// The status of the regions, for a failure report.
+    pub(crate) status: String,
+}

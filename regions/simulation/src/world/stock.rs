@@ -1,0 +1,78 @@
+//! The world checks the floors of bounded counters after every commit, and answers surveys.
+
+use tombolo_datatypes::Ledger;
+use tombolo_replication::ItemKey;
+
+use super::World;
+use crate::application::stock::{KEYS, STOCK};
+use crate::clients::short_key;
+use crate::coverage::{FaultKind, PathKind};
+use crate::invariant::Invariant;
+use crate::network::RegionIndex;
+use crate::survey::Survey;
+
+/// The faults that put a copy of a directory back.
+const RESTORES: [FaultKind; 3] =
+    [FaultKind::ImageRestored, FaultKind::DirectoryCloned, FaultKind::BackupRestored];
+
+impl World {
+    /// Checks that a member shows no share below 0, and so no value below its floor.
+    pub(super) fn check_floors(&mut self, region: RegionIndex) {
+        let checked = &self.regions[region];
+        let is_member = self.env.oracle.members().contains(checked.name);
+        let Some(view) = checked.view().filter(|_| is_member && checked.is_serving()) else {
+            return;
+        };
+        let Some(table) = view.catalog().by_name(STOCK) else { return };
+        for key in 0..KEYS {
+            let id = ItemKey { table: table.id, key: short_key(&key.to_string()) };
+            // The region will hit any read error itself.
+            let Ok(Some(state)) = view.get(&id) else { continue };
+            let shares = state.ledger().map(Ledger::shares).unwrap_or_default();
+            if shares.values().any(|share| *share < 0) && !self.may_have_deficits() {
+                let detail = format!("{} shows stock {key} with {shares:?}", checked.name);
+                self.env.log(|| format!("{state:#?}"));
+                return self.env.violations.push(Invariant::Floor.violated(detail));
+            }
+        }
+    }
+
+    fn is_history_rewritten(&self) -> bool {
+        self.env.oracle.has_partial_streams || self.env.coverage.has_fault(FaultKind::HistoryForked)
+    }
+
+    /// Returns true if a copy has run beside its original, or may have brought lost changes back.
+    fn may_have_deficits(&self) -> bool {
+        let (coverage, oracle) = (&self.env.coverage, &self.env.oracle);
+        let is_restored = RESTORES.into_iter().any(|fault| coverage.has_fault(fault));
+        self.is_history_rewritten()
+            || coverage.has_path(PathKind::SecondLetIn)
+            || is_restored && oracle.once_lost.len() > oracle.lost.len() + oracle.reused.len()
+    }
+
+    pub(super) fn survey(&mut self) -> Survey {
+        let mut survey = Survey { regions: self.regions.len(), ..Survey::default() };
+        if !self.healed {
+            return survey;
+        }
+        self.repair_joining_regions();
+        survey.status = self.describe_regions();
+        let Some(vector) = self.applied().filter(|_| self.are_equal()) else { return survey };
+        for member in self.members() {
+            survey.members.push(member.index);
+            let listed = member.open().into_iter().flat_map(|open| open.deficits().listed);
+            survey.deficits.extend(listed.map(|it| ((member.index, it.key), it.amount)));
+        }
+        let has_loss = |index: &RegionIndex| {
+            self.regions_with_lost_data.contains(index) || !survey.members.contains(index)
+        };
+        Survey {
+            applied: self.env.oracle.calls_within(&vector),
+            vector: Some(vector),
+            regions_with_losses: (0..self.regions.len()).filter(has_loss).count(),
+            may_have_deficits: self.may_have_deficits(),
+            is_history_rewritten: self.is_history_rewritten(),
+            ..survey
+        }
+    }
+}
