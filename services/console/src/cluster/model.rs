@@ -47,9 +47,8 @@ pub(super) struct ResolverFailure {
     pub(super) table: String,
     pub(super) function: String,
     pub(super) version: u64,
-    /// Key and error are missing if the viewer may not read the item.
-    pub(super) key: Option<String>,
-    pub(super) error: Option<String>,
+    pub(super) key: String,
+    pub(super) error: String,
 }
 
 #[derive(Debug, Default, Deserialize)]

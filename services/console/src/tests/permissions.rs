@@ -49,7 +49,8 @@ fn cluster(grant: &Grant) -> Arc<Mock> {
     mock.edit(OWN, "region", |it| {
         it["deficits"] =
             json!({"count": 1, "items": [{"table": "users", "key": "k", "amount": 1}]});
-        it["resolver_failures"] = json!([{"table": "accounts", "function": "f", "version": 1}]);
+        it["resolver_failures"] =
+            json!([{"table": "accounts", "function": "f", "version": 1, "key": "k", "error": ""}]);
     });
     mock.set_link(OWN, "eu-west", "paused", "paused here");
     mock.set_link(OWN, "ap-southeast", "down", "silence");

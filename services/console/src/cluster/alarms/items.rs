@@ -65,13 +65,10 @@ fn of_deficits(cx: &Context, Deficits { count, items }: &Deficits) -> Alarm {
 /// The alarm for the `failures` of one table, which are not empty.
 fn of_failures(cx: &Context, failures: &[&ResolverFailure]) -> Alarm {
     let ResolverFailure { table, function, version, key, error } = failures[0];
-    let keys: BTreeSet<_> = failures.iter().filter_map(|it| it.key.as_ref()).collect();
-    let why = match (key, error, keys.len()) {
-        (Some(key), Some(error), ..=1) => format!("Key {}: {error}", key::shown(key)),
-        (Some(key), Some(error), items) => {
-            format!("It fails for at least {items} items. Key {}: {error}", key::shown(key))
-        }
-        _ => "It throws an error or passes a limit. Your token may not read the items.".to_owned(),
+    let first = format!("Key {}: {error}", key::shown(key));
+    let why = match failures.iter().map(|it| &it.key).collect::<BTreeSet<_>>().len() {
+        1 => first,
+        items => format!("It fails for at least {items} items. {first}"),
     };
     Alarm {
         id: format!("resolver-{table}"),
