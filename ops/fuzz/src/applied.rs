@@ -9,8 +9,8 @@ use tombolo_datatypes::JsonText;
 use tombolo_protocol::{decode_row, encode_catalog, encode_exceptions, encode_row};
 use tombolo_replication::leader::Applier;
 use tombolo_replication::{
-    Body, Catalog, Change, Consistency, Exceptions, Strategy, TableDefinition, TableName,
-    TableShape,
+    Body, Catalog, Change, Consistency, Exceptions, FunctionName, Schema, Strategy,
+    TableDefinition, TableName, TableShape,
 };
 use tombolo_resolvers::ResolverKind;
 
@@ -82,12 +82,13 @@ fn tables(change: &Change, resolver: usize) -> Catalog {
         let Some(resolver) = fitting.get(resolver % fitting.len()).copied() else { continue };
         let Ok(name) = TableName::new(&format!("t{nth}")) else { continue };
         let (strategy, consistency) = (Strategy::MultiLeader, Consistency::Eventual);
+        let function = FunctionName::new("f").ok().filter(|_| resolver == ResolverKind::Custom);
         let shape = TableShape {
             data_type,
             resolver,
             strategy,
             consistency,
-            schema: std::sync::Arc::default(),
+            schema: Schema { function, ..Schema::default() }.into(),
         };
         catalog.define(TableDefinition::new(item.table, name, shape));
     }

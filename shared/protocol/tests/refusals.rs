@@ -83,8 +83,8 @@ fn an_unknown_version_or_kind_is_reported() {
     assert_eq!(change_dot(&[2]), Err(unknown("change")));
     assert_eq!(decode_row(&[2]), Err(unknown("row")));
     assert_eq!(decode_position(&[2]), Err(unknown("region position")));
-    let later = DecodeError::UnknownVersion { what: "catalog", version: 6 };
-    assert_eq!(decode_catalog(&[6]), Err(later));
+    let later = DecodeError::UnknownVersion { what: "catalog", version: 7 };
+    assert_eq!(decode_catalog(&[7]), Err(later));
     assert_eq!(JournalFrame::decode(&[2]).unwrap_err(), unknown("journal frame"));
 
     let unknown = |what, kind| DecodeError::UnknownKind { what, kind };
@@ -191,7 +191,7 @@ fn a_definition_needs_its_own_dot_and_known_names() {
     };
     let unknown = |what| Err(DecodeError::UnknownName { what });
     assert!(decode("register", "last_write_wins", "multi_leader", &[]).is_ok());
-    let resolver = decode("register", "custom", "multi_leader", &[]);
+    let resolver = decode("register", "newest", "multi_leader", &[]);
     assert_eq!(resolver, unknown("resolver"));
     let data_type = decode("text", "merge", "multi_leader", &[]);
     assert_eq!(data_type, unknown("data type"));

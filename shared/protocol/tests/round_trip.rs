@@ -237,6 +237,7 @@ proptest! {
     ) {
         let bytes = encode_catalog(&catalog).unwrap();
         let mut other = Catalog::default();
+        catalog.functions().for_each(|function| other.install(function.clone()));
         let tables: Vec<_> = catalog.iter().cloned().collect();
         for table in tables.into_iter().rev() {
             other.define((*table).clone());

@@ -193,7 +193,10 @@ impl Catalog {
 
     /// Takes all that can change from `next`, if the table is still there.
     pub fn redefine(&mut self, next: &TableDefinition) {
-        if let Some(definition) = self.by_id.get_mut(&next.id) {
+        // The resolver of another data type could not be stored.
+        if let Some(definition) = self.by_id.get_mut(&next.id)
+            && definition.shape.data_type == next.shape.data_type
+        {
             let definition = Arc::make_mut(definition);
             definition.shape.resolver = next.shape.resolver;
             definition.shape.strategy = next.shape.strategy;

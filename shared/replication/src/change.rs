@@ -68,8 +68,8 @@ pub enum Body {
     Collect(VersionVector, crate::ExpiryTimes),
     /// Records that all members and witnesses read this protocol.
     Upgrade(u8),
-    /// Names items whose values a repair or a rollback has changed at the author. It has no effect on them, and
-    /// serves only the change feed.
+    /// Names items whose values a repair, a rollback or another function has changed at the author. It has no
+    /// effect on them, and serves only the change feed.
     Announce(Vec<ItemKey>),
     /// Wrote items of tables that the receiver does not hold: no keys, no values.
     Stub(Vec<TableId>),

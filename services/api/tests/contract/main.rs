@@ -33,6 +33,7 @@ mod overload;
 mod peers;
 mod reports;
 mod requests;
+mod resolvers;
 mod retries;
 mod scan;
 mod sessions;

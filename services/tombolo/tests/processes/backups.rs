@@ -12,7 +12,7 @@ use crate::support::{
 };
 
 /// A cluster whose regions may write backups below a directory.
-fn cluster_with_backups() -> (Cluster, TempDir) {
+pub(crate) fn cluster_with_backups() -> (Cluster, TempDir) {
     let root = tempfile::tempdir().unwrap();
     let path = root.path().to_str().unwrap().to_owned();
     let cluster = Cluster::start_with(Distance::None, &|settings| {
@@ -22,18 +22,18 @@ fn cluster_with_backups() -> (Cluster, TempDir) {
 }
 
 /// Backs up `region` and returns the command's report.
-fn back_up(region: &Region, path: &Path) -> Value {
+pub(crate) fn back_up(region: &Region, path: &Path) -> Value {
     let run = CliRun::at(region, &["backup", path.to_str().unwrap(), "-o", "json"]);
     run.expect(0).json()
 }
 
 /// Restores the lost directory of `region`, which must be stopped.
-fn restore(region: &Region, backup: &Path) -> CliRun {
+pub(crate) fn restore(region: &Region, backup: &Path) -> CliRun {
     let [backup, settings] = [backup, &region.settings_file].map(|path| path.to_str().unwrap());
     CliRun::standalone(&["restore", "--from", backup, "--config", settings, "-o", "json"])
 }
 
-fn lose(cluster: &mut Cluster, name: &str) {
+pub(crate) fn lose(cluster: &mut Cluster, name: &str) {
     cluster.at_mut(name).kill();
     fs::remove_dir_all(&cluster.at(name).data_dir).unwrap();
 }

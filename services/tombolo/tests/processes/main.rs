@@ -28,6 +28,7 @@ mod every_type;
 mod expiry;
 mod feed;
 mod forks;
+mod functions;
 mod getting_started;
 mod hostile;
 mod idempotency;

@@ -21,9 +21,9 @@ use tombolo_replication::idempotency::{
 use tombolo_replication::tentative::Tentative;
 use tombolo_replication::{
     AgreedHorizon, Body, Catalog, Change, ConflictRecord, Consistency, Exceptions, ExpiryTimes,
-    IdempotencyRecord, ItemDelta, ItemKey, Key, Member, MemberAddress, Membership,
-    QuarantineReason, RecordedWrite, Removed, RunningHash, SpanContext, Strategy as Replication,
-    StreamPosition, TableDefinition, TableId, TableName, TableShape,
+    Function, FunctionName, IdempotencyRecord, ItemDelta, ItemKey, Key, Member, MemberAddress,
+    Membership, QuarantineReason, RecordedWrite, Removed, RunningHash, Schema, SpanContext,
+    Strategy as Replication, StreamPosition, TableDefinition, TableId, TableName, TableShape,
 };
 use tombolo_resolvers::{LossReason, ResolverKind};
 
@@ -219,9 +219,22 @@ fn definition() -> impl Strategy<Value = (TableName, TableShape)> {
         ResolverKind::for_type(data_type).iter().map(move |r| (data_type, *r))
     });
     let pair = prop::sample::select(pairs.collect::<Vec<_>>());
-    (name, pair, consistency()).prop_map(|(name, (data_type, resolver), consistency)| {
+    let parts = (name, pair, consistency(), function_name());
+    parts.prop_map(|(name, (data_type, resolver), consistency, function)| {
+        let function = (resolver == ResolverKind::Custom).then_some(function);
+        let schema = Arc::new(Schema { function, ..Schema::default() });
         let strategy = Replication::MultiLeader;
-        (name, TableShape { data_type, resolver, strategy, consistency, schema: Arc::default() })
+        (name, TableShape { data_type, resolver, strategy, consistency, schema })
+    })
+}
+
+fn function_name() -> impl Strategy<Value = FunctionName> {
+    "[a-z][a-z0-9_-]{0,62}".prop_map(|name| FunctionName::new(&name).unwrap())
+}
+
+fn function(installed_by: Dot) -> impl Strategy<Value = Arc<Function>> {
+    (function_name(), 1_u64.., ".{0,20}").prop_map(move |(name, version, source)| {
+        Arc::new(Function { name, version, source: source.into(), installed_by })
     })
 }
 
@@ -262,6 +275,7 @@ fn body(dot: Dot) -> impl Strategy<Value = Body> {
         1 => define,
         1 => table().prop_map(Body::Drop),
         1 => alter,
+        1 => prop_oneof![function(dot).prop_map(Body::Install), function_name().prop_map(Body::DeleteFunction)],
         1 => vec(table(), 0..4).prop_map(Body::Stub),
         1 => members().prop_map(|members| Body::Members(Box::new(members))),
         1 => (horizon(), expiry_times()).prop_map(|(horizon, times)| Body::Collect(horizon, times)),
@@ -383,8 +397,12 @@ pub(crate) fn catalog() -> impl Strategy<Value = Catalog> {
     let collected = (horizon(), dot(), expiry_times())
         .prop_map(|(horizon, by, times)| AgreedHorizon { horizon, by, times });
     let parts = (vec(defined(), 0..5), option::of(members()), option::of(collected));
-    parts.prop_map(|(tables, members, collected)| {
+    let functions = vec(dot().prop_flat_map(function), 0..2);
+    (parts, functions).prop_map(|((tables, members, collected), functions)| {
         let mut catalog = Catalog::default();
+        for function in functions {
+            catalog.install(function);
+        }
         for table in tables {
             catalog.define(table);
         }

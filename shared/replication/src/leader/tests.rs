@@ -5,6 +5,7 @@ mod claims;
 mod definitions;
 mod documents;
 mod expiry;
+mod functions;
 mod horizon;
 mod members;
 mod several;

@@ -184,6 +184,8 @@ fn a_cut_restores_the_state_before_it_under_every_type_and_resolver() {
     for data_type in DataType::ALL.into_iter().filter(|it| !it.has_floor()) {
         for (resolver, kept) in ResolverKind::for_type(data_type)
             .iter()
+            // It shares the implementation of `siblings`.
+            .filter(|it| **it != ResolverKind::Custom)
             .flat_map(|it| (0..5).map(move |kept| (*it, kept)))
         {
             let options = if kept % 2 == 0 { NEVER_SEALS } else { SEALS_EACH_GROUP };

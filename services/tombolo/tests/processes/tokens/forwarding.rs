@@ -92,5 +92,7 @@ fn no_token_is_issued_while_a_member_runs_an_earlier_release() {
     assert_eq!(refused.body["detail"], "Tokens need a newer release in b");
     assert_eq!(refused.body["regions"], json!(["b"]));
     assert!(!a.call_admin("GET", "/v1/tokens").text().contains("early"));
+    let refused = crate::functions::install(a, "early", "function resolve() {}");
+    assert_refused(&refused, 503, "upgrade_needed");
     drop((old, link));
 }

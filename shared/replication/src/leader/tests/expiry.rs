@@ -1,6 +1,7 @@
 //! These tests check deadlines, writes to expired items, and their collection.
 
 mod laws;
+mod moves;
 
 use super::*;
 use crate::request::{Item, ItemValue, Ttl};

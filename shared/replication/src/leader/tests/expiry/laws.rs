@@ -7,7 +7,7 @@ use tombolo_datatypes::{Element, SettleAction, Settlement};
 use super::*;
 
 /// The kind of a step, the region that takes it, and two numbers that vary it.
-type Step = (u8, usize, u8, u8);
+pub(super) type Step = (u8, usize, u8, u8);
 
 fn operation(site: &Site, shape: &TableShape, choice: u8) -> Operation {
     let json = |text: String| JsonText::parse(text.as_bytes()).unwrap();
@@ -42,9 +42,14 @@ fn horizon(all: &[Site; 3]) -> Option<VersionVector> {
     has_all.then_some(horizon)
 }
 
-fn run(shape: &TableShape, steps: &[Step]) -> [Site; 3] {
-    let mut all = sites(shape);
-    for (now_ms, &(kind, at, one, other)) in (100..).zip(steps) {
+/// Takes `steps`, one each millisecond from `from_ms` on.
+pub(super) fn run(
+    mut all: [Site; 3],
+    shape: &TableShape,
+    steps: &[Step],
+    from_ms: u64,
+) -> [Site; 3] {
+    for (now_ms, &(kind, at, one, other)) in (from_ms..).zip(steps) {
         match kind {
             0..5 => {
                 let ttl =
@@ -90,18 +95,18 @@ proptest! {
             for resolver in ResolverKind::for_type(data_type) {
                 let shape = TableShape { resolver: *resolver, ..shape(data_type) };
                 if shape.allows_expiry() {
-                    check(&shape, &steps)?;
+                    check(&shape, &mut run(sites(&shape), &shape, &steps, 100))?;
                 }
             }
         }
     }
 }
 
-fn check(shape: &TableShape, steps: &[Step]) -> Result<(), TestCaseError> {
-    let mut all = run(shape, steps);
+/// Lets the regions exchange their changes, and checks that they then agree.
+pub(super) fn check(shape: &TableShape, all: &mut [Site; 3]) -> Result<(), TestCaseError> {
     let before: Vec<_> = all.iter().filter_map(|site| site.state.clone()).collect();
-    exchange(&mut all);
-    let [a, others @ ..] = &all;
+    exchange(all);
+    let [a, others @ ..] = &*all;
     for other in others {
         prop_assert_eq!(compared(a), compared(other), "{:?}", shape);
         let shown = |site: &Site| {
