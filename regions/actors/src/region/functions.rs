@@ -4,7 +4,7 @@ use tombolo_replication::Digest;
 use tombolo_replication::request::Item;
 use tombolo_resolvers::SourceError;
 
-use crate::Region;
+use super::Region;
 use crate::error::{RequestError, SubmitError};
 use crate::folding::{Fold, FoldMetrics, Folded, Lane, ResolverFailure, in_time};
 

@@ -327,6 +327,8 @@ fn check_parameters(query: Query<'_>, class: RouteClass, verb: Verb) -> Result<(
         RouteClass::Items => given("equal"),
         _ => None,
     };
+    let takes_after = class == RouteClass::Rehearsal || !class.refuses_unknown_parameters();
+    let misplaced = misplaced.or_else(|| given("after").filter(|_| !takes_after));
     let own: &[&str] = if class == RouteClass::Audit { &["region"] } else { &[] };
     let unknown = query.unknown(own).filter(|_| class.refuses_unknown_parameters());
     if let Some(name) = unknown.or(misplaced.map(Cow::Borrowed)) {

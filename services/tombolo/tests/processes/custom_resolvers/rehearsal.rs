@@ -38,6 +38,8 @@ fn a_rehearsal_changes_nothing_and_shows_what_the_move_does() {
     assert_eq!(rehearse("", SOURCE).expect(200), json!({"items": items, "next": null}));
     let page = rehearse("?after=bad&limit=2", SOURCE).expect(200);
     assert_eq!(page, json!({"items": items[1..3], "next": "equal"}));
+    let misplaced = a.call("GET", "/v1/tables/t/items?after=bad", None).expect(400);
+    assert_eq!(misplaced["code"], "unknown_parameter");
     let refused = rehearse("", "function resolve() {\n  return 1 +; }").expect(422);
     assert_eq!((&refused["code"], &refused["line"]), (&json!("bad_resolver"), &json!(2)));
     assert_eq!(rehearse("", "let merge").expect(422)["code"], "bad_resolver");
