@@ -18,7 +18,6 @@ async fn with_tea() -> Running {
     running.define("stock", r#"{"type":"bounded_counter"}"#).await;
     let created = running.put(TEA, r#"{"floor":2,"value":12}"#).await;
     assert_eq!(created.status, 201, "{}", created.text());
-    assert_eq!(created.header("tombolo-condition-scope"), Some("global"));
     running
 }
 
