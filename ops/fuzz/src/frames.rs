@@ -47,6 +47,10 @@ fn forwarded(bytes: &[u8]) {
         Ok(probe) => check_round_trip(&probe, Probe::encode, |bytes| Probe::decode(bytes)),
         Err(error) => check_error(&error),
     }
+    match BorrowRequest::decode(bytes) {
+        Ok(it) => check_round_trip(&it, BorrowRequest::encode, |it| BorrowRequest::decode(it)),
+        Err(error) => check_error(&error),
+    }
     match ProbeReply::decode(bytes) {
         Ok(reply) => {
             check_round_trip(&reply, ProbeReply::encode, |bytes| ProbeReply::decode(bytes));

@@ -8,6 +8,8 @@
 mod access;
 #[path = "golden/agreement.rs"]
 mod agreement;
+#[path = "golden/bounded_counters.rs"]
+mod bounded_counters;
 #[path = "golden/changes.rs"]
 mod changes;
 #[path = "golden/documents.rs"]
@@ -388,6 +390,7 @@ fn every_golden_file_is_checked() {
     ]);
     let names = names.chain(requests::requests().into_iter().map(|(name, _)| name));
     let names = names.chain(requests::responses().into_iter().map(|(name, _)| name));
+    let names = names.chain(bounded_counters::NAMES);
     let names: BTreeSet<_> = names.map(|name| format!("{name}.hex")).collect();
     let files = fs::read_dir(folder()).unwrap().map(|file| file.unwrap().file_name());
     let files = files.map(|name| name.into_string().unwrap()).filter(|name| name != "README.md");

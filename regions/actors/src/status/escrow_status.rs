@@ -144,3 +144,51 @@ impl Drop for Waiting<'_> {
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use tombolo_causality::{Dot, Incarnation, ReplicaId};
+    use tombolo_replication::{Key, TableId};
+
+    use super::*;
+
+    fn item(nth: usize) -> ItemKey {
+        let replica = ReplicaId::new(RegionId::new("a").unwrap(), Incarnation(1));
+        ItemKey { table: TableId(Dot::new(replica, 1)), key: Key::new(&nth.to_string()).unwrap() }
+    }
+
+    #[test]
+    fn counters_beyond_the_limit_call_for_a_sweep() {
+        let status = EscrowStatus::default();
+        for (count, has_overflowed) in
+            [(CHANGED_COUNTERS_MAX + 1, true), (CHANGED_COUNTERS_MAX, false)]
+        {
+            status.mark_changed((0..count).chain([0]).map(item));
+            let (items, is_missing) = status.take_changed();
+            assert_eq!((items.len(), is_missing), (CHANGED_COUNTERS_MAX, has_overflowed));
+        }
+    }
+
+    #[test]
+    fn deficits_beyond_the_limit_are_not_tracked() {
+        let status = EscrowStatus::default();
+        let tracked = (0..=DEFICITS_MAX).filter(|nth| status.record_deficit(&item(*nth), 1));
+        assert_eq!(tracked.count(), DEFICITS_MAX);
+        status.record_deficit(&item(0), 0);
+        assert!(status.record_deficit(&item(DEFICITS_MAX), 1));
+    }
+
+    #[test]
+    fn a_call_that_leaves_takes_its_demand_along() {
+        let status = EscrowStatus::default();
+        let [mut first, mut second] = [0, 0].map(|nth| status.wait_for(item(nth)));
+        first.want(3);
+        second.want(9);
+        second.want(4);
+        assert_eq!(status.wanted(&item(0)), Some(7));
+        drop(first);
+        assert_eq!(status.wanted(&item(0)), Some(4));
+        drop(second);
+        assert_eq!(status.wanted(&item(0)), None);
+    }
+}

@@ -1,6 +1,7 @@
 //! These fixtures cover forwarded requests on items, their responses, and records without values.
 
 use core::time::Duration;
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use tombolo_causality::{Dot, Session};
@@ -13,7 +14,7 @@ use tombolo_replication::idempotency::{
 };
 use tombolo_replication::leader::Condition;
 use tombolo_replication::request::{
-    ErrorCode, Failure, Found, Guarantees, Item, ItemValue, ItemWrite, Returns, Shortfall,
+    Bounds, ErrorCode, Failure, Found, Guarantees, Item, ItemValue, ItemWrite, Returns, Shortfall,
     WriteOptions, Written, WrittenItem,
 };
 use tombolo_replication::{Change, Consistency, ItemKey, Key, Quorum, SpanContext};
@@ -138,19 +139,22 @@ pub(crate) fn responses() -> Vec<(&'static str, ForwardedResponse)> {
     let RecordedConflict { item: id, record } = conflict();
     let written = WriteId { dot: Dot::new(us(), 2), stamp: stamp(3) };
     let item = |value| Item {
-        bounds: None,
         id: ItemKey::clone(&id),
         version: vector(),
         conflicts: 1,
         value,
         expires_at_ms: None,
+        bounds: None,
     };
+    let shares = BTreeMap::from([(eu().region, 7)]);
+    let bounds = Some(Box::new(Bounds { floor: -16, shares: shares.clone() }));
     let found = Found {
         item: item(Some(ItemValue::Json(json("1.0"), written))),
         applied: Arc::new(vector()),
     };
     let siblings = ItemValue::Siblings(vec![(json("1"), written), (json("2"), written)]);
-    let items = vec![item(Some(siblings)), item(Some(ItemValue::Clamped(-9, written)))];
+    let items =
+        vec![item(Some(siblings)), Item { bounds, ..item(Some(ItemValue::Clamped(-9, written))) }];
     let settled = Some(Box::new(record));
     let written = Written {
         dot: Some(written.dot),
@@ -166,6 +170,7 @@ pub(crate) fn responses() -> Vec<(&'static str, ForwardedResponse)> {
     let causes = [(eu().region, "the link is paused".to_owned())].into();
     let failure = Failure {
         retry_after_ms: 1_500,
+        shares: Some(shares),
         regions: Some(vec![eu().region]),
         shortfall: Some(Shortfall { needed: 2, received: vec![us().region], causes }),
         ..Failure::new(ErrorCode::WriteConcernUnmet, "too few".to_owned())

@@ -118,7 +118,8 @@ impl Region {
             target: String::new(),
             headers: Vec::new(),
             body: request.encode().ok()?,
-            timeout: deadline - Instant::now(),
+            // A client's short timeout must not count against the peer.
+            timeout: self.settings().replication.forward_timeout,
         };
         let reply =
             link.forwarder()?.forward(request).await.ok().filter(|it| it.status == ANSWERED)?;
