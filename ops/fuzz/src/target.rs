@@ -29,6 +29,7 @@ impl Target {
                 "frame-",
                 "change-",
                 "probe",
+                "borrow",
                 "item-",
                 "token-pull",
                 "token-push",

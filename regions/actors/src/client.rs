@@ -203,19 +203,10 @@ impl<'a> Client<'a> {
                 folds::resolve_written(self.region, written.items.iter_mut()).await;
                 Ok(written)
             }
-            Served::Elsewhere(reply) => {
-                let written = self.receive(reply, |it| match it {
-                    ItemResponse::Written(written) => Some(written),
-                    _ => None,
-                })?;
-                if bounded::is_creation(self.region, writes) {
-                    // The next request finds the counter here, even without the session.
-                    let changes = self.context.session.written();
-                    let deadline = tokio::time::Instant::now() + options.guarantees.wait;
-                    Box::pin(self.region.0.replicas.wait_until_applied(changes, deadline)).await;
-                }
-                Ok(written)
-            }
+            Served::Elsewhere(reply) => self.receive(reply, |it| match it {
+                ItemResponse::Written(written) => Some(written),
+                _ => None,
+            }),
         }
     }
 

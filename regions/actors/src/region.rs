@@ -381,9 +381,7 @@ impl Region {
         if self.0.leader.send(Stop { done }).await.is_ok() {
             stopped.await.ok();
         }
-        for thread in &self.0.threads {
-            thread.stop();
-        }
+        self.0.threads.stop();
     }
 }
 

@@ -11,6 +11,7 @@ use tombolo_storage::journal::JournalReader;
 use tombolo_storage::{DiskSpace, FeedReader, Identity, View};
 use tombolo_topology::Settings;
 
+use super::threads::Threads;
 use crate::access::audit::Audit;
 use crate::access::tokens::Tokens;
 use crate::cluster::homes::Homes;
@@ -18,7 +19,6 @@ use crate::cluster::members::MemberCalls;
 use crate::cluster::replicas::Replicas;
 use crate::cluster::tables::TableCalls;
 use crate::folding::Folding;
-use crate::host::Thread;
 use crate::host::permits::{CONCURRENT_PAGES, ReadPermits};
 use crate::host::supervisor::Supervisor;
 use crate::host::watch;
@@ -68,9 +68,7 @@ pub(crate) struct RegionParts {
     pub(crate) folding: Folding,
     pub(crate) supervisor: Supervisor,
     pub(crate) escrow: Arc<EscrowStatus>,
-    /// The thread for work at low priority.
-    pub(crate) background: Thread,
-    pub(crate) threads: Vec<Thread>,
+    pub(crate) threads: Threads,
 }
 
 /// The reader of the change feed, and the permits of its consumers.

@@ -4,10 +4,13 @@
 
 use futures_util::future::join_all;
 use tokio::time::Instant;
-use tombolo_datatypes::{Operation, OperationError};
+use tombolo_agreement::Leadership;
+use tombolo_datatypes::{ItemState, Operation, OperationError};
+use tombolo_replication::ItemKey;
 use tombolo_replication::access::Scope;
 use tombolo_replication::leader::{Condition, ItemCommand, WriteCommand, WriteRefusal};
 use tombolo_replication::request::ItemWrite;
+use tombolo_storage::View;
 
 use super::call::Call;
 use crate::Region;
@@ -62,6 +65,31 @@ impl<'a> Call<'a> {
         Ok(())
     }
 
+    /// Grants the counter that a confirmed claim has created, and gives the reachable regions time to get their
+    /// shares. The claim stands even if that fails.
+    pub(super) async fn grant_counter(
+        &mut self,
+        claimed: (&ItemKey, &ItemState),
+        leadership: Leadership,
+        deadline: Instant,
+    ) {
+        let grant = match self.region.grant_counter(claimed, leadership).await {
+            Ok(Some(grant)) => grant,
+            Ok(None) => return,
+            Err(error) => {
+                return tracing::debug!(%error, "the balancer must grant a bounded counter");
+            }
+        };
+        self.client.session.record_write(grant);
+        let is_everywhere = |_: &View| {
+            let peers = self.region.holders_of_shares();
+            let mut links = peers.reachable().filter_map(|it| self.region.0.links.get(&it.region));
+            links.all(|link| link.progress().known.contains(&grant)).then_some(())
+        };
+        let deadline = deadline.min(Instant::now() + self.guarantees.wait);
+        self.region.0.replicas.until(deadline, is_everywhere).await;
+    }
+
     /// Waits until this region's shares cover the decrements of `command`.
     pub(super) async fn borrow(
         &self,
@@ -74,11 +102,11 @@ impl<'a> Call<'a> {
             return Err(SubmitError::Overloaded.into());
         }
         let Borrower { entries, deadline } = borrower.get_or_insert_with(|| self.borrower(command));
-        let borrowed = entries.iter_mut().map(async |(index, amount, waiting)| {
-            let borrowed = self.region.borrow(waiting, *amount, *deadline).await;
-            borrowed.map_err(|error| self.hide_amounts(error).among(*index, command.items.len()))
+        let loans = entries.iter_mut().map(async |(index, amount, waiting)| {
+            let covered = self.region.borrow(waiting, *amount, *deadline).await;
+            covered.map_err(|error| self.hide_amounts(error).among(*index, command.items.len()))
         });
-        join_all(borrowed).await.into_iter().collect()
+        join_all(loans).await.into_iter().collect()
     }
 
     fn borrower(&self, command: &WriteCommand) -> Borrower<'a> {

@@ -117,12 +117,7 @@ impl Call<'_> {
                 },
             )?;
         if let Some(state) = &state {
-            match self.region.grant_counter((&item, state), leadership).await {
-                Ok(grant) => {
-                    grant.into_iter().for_each(|dot| self.client.session.record_write(dot))
-                }
-                Err(error) => tracing::debug!(%error, "the balancer must grant a bounded counter"),
-            }
+            self.grant_counter((&item, state), leadership, deadline).await;
         }
         // This call's own rewrite raises the term, and says nothing about who has won.
         let time = |state: &ItemState| state.latest_write().map(|(latest, _)| latest.stamp.time());

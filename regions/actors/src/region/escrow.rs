@@ -63,7 +63,7 @@ impl Region {
         let lender: Arc<dyn ForwardHandler> = Arc::new(Lender(Arc::downgrade(&self.0)));
         self.0.handlers.set_borrow_handler(lender);
         let region = Arc::downgrade(&self.0);
-        self.0.background.run(move || Balancer::default().run(region));
+        self.0.threads.background.run(move || Balancer::default().run(region));
         self
     }
 

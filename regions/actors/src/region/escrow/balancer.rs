@@ -77,14 +77,17 @@ impl Balancer {
             Err(error) => tracing::error!(%error, "cannot read a table of bounded counters"),
         }
         let mut by_table = BTreeMap::<_, Vec<_>>::new();
-        items.into_iter().for_each(|item| by_table.entry(item.table).or_default().push(item));
+        for item in items {
+            by_table.entry(item.table).or_default().push(item);
+        }
         let pages = by_table.values().flat_map(|items| items.chunks(PAGE_ITEMS));
-        // One wait for silent peers must serve all pages.
-        let deadline = Instant::now() + PEER_WAIT;
+        // After a failure no page waits for peers, so that a silent one delays this step only once.
+        let mut peer_wait = Some(PEER_WAIT);
         for page in pages {
-            if let Err(error) = self.balance(region, page, &conditions, deadline).await {
+            if let Err(error) = self.balance(region, page, &conditions, peer_wait).await {
                 tracing::debug!(%error, "cannot move shares of bounded counters; retrying");
                 region.0.escrow.mark_changed(page.iter().cloned());
+                peer_wait = None;
             }
             tokio::task::yield_now().await;
         }
@@ -112,7 +115,7 @@ impl Balancer {
         region: &Region,
         items: &[ItemKey],
         conditions: &Conditions,
-        deadline: Instant,
+        peer_wait: Option<Duration>,
     ) -> Result<(), RequestError> {
         let Conditions { holders, leadership, .. } = conditions;
         let (escrow, view, members) = (&region.0.escrow, region.view(), region.members());
@@ -120,7 +123,7 @@ impl Balancer {
             return Ok(());
         }
         let can_inherit = holders.is_complete() && members.joining().is_empty();
-        let (mut transfers, mut claims, mut unreported) = (Vec::new(), Vec::new(), Vec::new());
+        let (mut transfers, mut ungranted, mut unreported) = (Vec::new(), Vec::new(), Vec::new());
         for item in items {
             let state = view.get(item)?;
             let ledger = state.as_deref().and_then(|state| state.ledger());
@@ -133,7 +136,7 @@ impl Balancer {
             } else if ledger.is_granted() {
                 transfer.given = holders.gifts(ledger);
             } else {
-                claims.extend(leadership.map(|it| region.complete_claim(item, it, deadline)));
+                ungranted.extend(leadership.map(|leadership| (item, leadership)));
             }
             let ended = inheritable(ledger, holders.own, &members);
             #[cfg(feature = "planted-bugs")]
@@ -157,11 +160,19 @@ impl Balancer {
         if !transfers.is_empty() {
             region.transfer(transfers, Some(members.epoch())).await?;
         }
-        if let Some(first) = unreported.first() {
-            self.reports = Some(region.collect_reports(first.clone(), deadline).await?);
-            escrow.mark_changed(unreported.into_iter().map(|(item, _)| item));
+        escrow.mark_changed(unreported.iter().map(|(item, _)| item.clone()));
+        let Some(peer_wait) = peer_wait else {
+            escrow.mark_changed(ungranted.into_iter().map(|(item, _)| item.clone()));
+            return Ok(());
+        };
+        let deadline = Instant::now() + peer_wait;
+        let claims =
+            ungranted.into_iter().map(|(item, it)| region.complete_claim(item, it, deadline));
+        let claims = join_all(claims).await;
+        if let Some(first) = unreported.into_iter().next() {
+            self.reports = Some(region.collect_reports(first, Instant::now() + peer_wait).await?);
         }
-        join_all(claims).await.into_iter().collect()
+        claims.into_iter().collect()
     }
 }
 

@@ -3,7 +3,7 @@
 use std::sync::{Arc, Weak};
 
 use tombolo_causality::RegionId;
-use tombolo_datatypes::Transfer;
+use tombolo_datatypes::{Ledger, Transfer};
 use tombolo_protocol::{BorrowRequest, ProbeReply};
 use tombolo_replication::escrow::loan;
 
@@ -31,7 +31,7 @@ impl Lender {
         if borrower.region != from {
             return Err("the request names another region".into());
         }
-        if let Some(ledger) = region.ledger(&item)?.filter(|it| it.is_granted()) {
+        if let Some(ledger) = region.ledger(&item)?.filter(Ledger::is_granted) {
             let wanted = region.0.escrow.wanted(&item).unwrap_or(0);
             let lent = loan(&ledger, (region.replica(), wanted), (borrower, amount.into()));
             if lent > 0 {
