@@ -140,7 +140,13 @@ impl<'a> Carts<'a> {
         let written = self.observe(region, async move |client| {
             let options = WriteOptions { guarantees, ..WriteOptions::default() };
             let written = client.write(&writes, &options).await?;
-            Ok(written.items.into_iter().map(|written| written.item).collect())
+            // The answer omits a value that is the written one.
+            Ok(written
+                .items
+                .into_iter()
+                .map(|it| it.item)
+                .filter(|it| it.value.is_some())
+                .collect())
         });
         if written.await.is_some() && key < DELETED_FROM {
             self.added.borrow_mut().entry(item.id.key.clone()).or_default().insert(number);
@@ -172,7 +178,7 @@ impl<'a> Carts<'a> {
             let sighting = Sighting { source, version: item.version.clone(), values: values(item) };
             match &sighting.values[..] {
                 [one] if one.get("source").is_some() => {
-                    self.application.0.record_path(PathKind::Resolved)
+                    self.application.0.record_path(PathKind::Resolved);
                 }
                 [_, _, ..] => self.application.0.record_path(PathKind::LeftUnresolved),
                 _ => {}

@@ -6,6 +6,8 @@
 //!
 //! Each creation has a floor of its own, so an answer names the creation that it belongs to.
 
+#![expect(clippy::result_large_err, reason = "an entry's failure is no larger than its item")]
+
 mod book;
 mod closing;
 
@@ -21,7 +23,7 @@ use tombolo_replication::{Quorum, Schema, Strategy};
 use tombolo_resolvers::ResolverKind;
 
 use self::book::{Action, Book, Entry, Reply};
-use super::{Answer, Application, json, write};
+use super::{Answer, Application, json, values, write};
 use crate::Random;
 use crate::api::span;
 use crate::coverage::PathKind;
@@ -37,6 +39,11 @@ const ORDERS: &str = "orders";
 pub(crate) const KEYS: u64 = 3;
 /// The only counter that is deleted.
 const SEASONAL: u64 = KEYS - 1;
+/// The least distance between two floors. No stock comes near it, so a value shows its floor.
+const FLOOR_STEP: i64 = 1_000_000;
+
+/// The results of a call's entries.
+type Results = Vec<Result<Item, Failure>>;
 
 /// The way in which a call sends its writes.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -133,7 +140,8 @@ impl<'a> Shop<'a> {
     }
 
     async fn create(&self, region: RegionIndex, key: u64, random: &mut Random) {
-        let floor = self.application.0.next_number().cast_signed() * random.pick([-1_000, 1_000]);
+        let floor =
+            self.application.0.next_number().cast_signed() * random.pick([-FLOOR_STEP, FLOOR_STEP]);
         let action = Action::Create { floor, stock: random.pick([0, 7, 40, 100]) };
         self.send(region, Form::Single, &[(key, action)], Guarantees::default()).await;
     }
@@ -157,12 +165,15 @@ impl<'a> Shop<'a> {
             ..WriteOptions::default()
         };
         let answer = self.call(region, form, writes, options).await;
-        let replies: Vec<_> = (0..actions.len()).map(|at| reply(&answer, at)).collect();
+        let replies: Vec<_> =
+            zip(0.., actions).map(|(at, it)| reply(answer.as_ref(), at, it.1)).collect();
         let ended = workload.next_number();
         for ((key, action), reply) in zip(actions.iter().copied(), replies.iter().copied()) {
             let entry = Entry { number, ended, key, action, reply };
             workload.log(format!("region {region} answers {entry:?}"));
-            path_of(&entry, form).into_iter().for_each(|path| workload.record_path(path));
+            if let Some(path) = path_of(&entry, form) {
+                workload.record_path(path);
+            }
             self.book.borrow_mut().record(entry);
         }
         replies
@@ -174,7 +185,7 @@ impl<'a> Shop<'a> {
         form: Form,
         writes: Vec<ItemWrite>,
         options: WriteOptions,
-    ) -> Answer<Vec<Result<Item, Failure>>> {
+    ) -> Answer<Results> {
         let call = self.application.call(region, async move |client| {
             let results = match form {
                 Form::Single => {
@@ -191,17 +202,26 @@ impl<'a> Shop<'a> {
     }
 }
 
-/// Returns the reply to the entry at place `at` of a call.
-fn reply(answer: &Answer<Vec<Result<Item, Failure>>>, at: usize) -> Reply {
+/// Returns the reply to `action`, the entry at place `at` of a call.
+fn reply(answer: Option<&Result<Results, Failure>>, at: usize, action: Action) -> Reply {
     let result = match answer {
         None => return Reply::Unknown,
         Some(Ok(results)) => results[at].as_ref(),
         Some(Err(failure)) => Err(failure),
     };
-    match result {
-        Ok(item) => Reply::Done(item.bounds.as_ref().map(|bounds| bounds.floor)),
-        Err(failure) => Reply::failed(failure, at),
+    match (result, action) {
+        (Err(failure), _) => Reply::failed(failure, at),
+        (Ok(_), Action::Create { floor, .. }) => Reply::Done(Some(floor)),
+        (Ok(_), Action::Delete) => Reply::Done(None),
+        (Ok(item), Action::Adjust(_)) => {
+            let Some(value) = value_of(item) else { unreachable!("an adjustment has a value") };
+            Reply::Done(Some((value + FLOOR_STEP / 2).div_euclid(FLOOR_STEP) * FLOOR_STEP))
+        }
     }
+}
+
+fn value_of(item: &Item) -> Option<i64> {
+    values(item).first()?.as_i64()
 }
 
 fn path_of(entry: &Entry, form: Form) -> Option<PathKind> {

@@ -220,7 +220,7 @@ impl Item {
     fn delete(&mut self, author: &WriteContext) {
         match self.data_type {
             DataType::Register | DataType::Document | DataType::BoundedCounter => {
-                remove(&mut self.whole, author)
+                remove(&mut self.whole, author);
             }
             // Deleting a flag also removes its open and settled conflicts.
             DataType::Flag => {

@@ -3,9 +3,8 @@
 use tombolo_replication::request::{ErrorCode, Guarantees};
 
 use super::book::{Action, Reply};
-use super::{Form, KEYS, STOCK, Shop};
+use super::{Form, KEYS, STOCK, Shop, value_of};
 use crate::Random;
-use crate::application::values;
 use crate::clients::short_key;
 use crate::coverage::PathKind;
 use crate::invariant::{Invariant, Violation};
@@ -51,8 +50,7 @@ impl Shop<'_> {
                 _ => self.application.0.wait_to_retry(STOCK, region).await?,
             }
         };
-        let value = values(&item).first().and_then(serde_json::Value::as_i64);
-        match (value, &item.bounds) {
+        match (value_of(&item), &item.bounds) {
             (None, None) => Ok(None),
             (Some(value), Some(it)) if value == it.floor + it.shares.values().sum::<i64>() => {
                 Ok(Some(Shown { floor: it.floor, left: value - it.floor }))
