@@ -50,7 +50,10 @@ async fn a_resolver_is_installed_read_listed_and_deleted() {
 async fn a_bad_source_is_refused_with_its_line_and_installs_nothing() {
     let running = Running::start().await;
     let reply = on(&running, "PUT", "f", "function resolve(writes) {\n  return 1 +;\n}").await;
-    assert_eq!((reply.refusal(), &reply.json()["line"]), (refused(422, "bad_resolver"), &json!(2)));
+    assert_eq!(
+        (reply.refusal(), &reply.problem()["line"]),
+        (refused(422, "bad_resolver"), &json!(2))
+    );
     for (name, headers, source, status, code) in [
         ("f", JAVASCRIPT, "", 422, "bad_resolver"),
         ("f", JAVASCRIPT, "function other() {}", 422, "bad_resolver"),
