@@ -18,6 +18,8 @@ mod documents;
 mod expiry;
 #[path = "golden/frames.rs"]
 mod frames;
+#[path = "golden/functions.rs"]
+mod functions;
 #[path = "golden/protocol_4.rs"]
 mod protocol_4;
 #[path = "golden/requests.rs"]
@@ -222,6 +224,7 @@ fn catalogs() {
         ("catalog-with-reign", strategies::catalog()),
         ("catalog-with-protocol", protocol_4::catalog()),
         ("catalog-with-times", expiry::catalog()),
+        ("catalog-with-functions", functions::catalog()),
     ] {
         let bytes = golden(name, &encode_catalog(&catalog).unwrap());
         assert_eq!(decode_catalog(&bytes), Ok(catalog), "{name}");
@@ -381,6 +384,7 @@ fn every_golden_file_is_checked() {
         "row-tentative",
         "row-expiring",
         "catalog-with-times",
+        "catalog-with-functions",
         "request-record-tentative",
         "void-write",
         "catalog-with-reign",

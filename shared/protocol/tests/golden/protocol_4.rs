@@ -104,6 +104,7 @@ pub(crate) fn changes() -> Vec<(&'static str, Change)> {
     ]
     .into_iter()
     .chain(crate::expiry::changes())
+    .chain(crate::functions::changes())
     .chain(crate::requests::changes())
     .collect()
 }
