@@ -11,14 +11,14 @@ const STACK: &str = "the function needs more than 1 MiB of stack";
 
 #[cfg(test)]
 fn fold(source: &str, values: &[Option<&str>]) -> String {
-    let input = |(seq, value): (u64, &Option<&str>)| Input {
+    let input = |(seq, value): (u64, Option<&str>)| Input {
         value: value.map(|text| JsonText::parse(text.as_bytes()).unwrap()),
         written: WriteId {
             stamp: HybridTimestamp::new(seq * 1_000, 0),
             dot: Dot { replica: "eu-west:0000000000000001:0".parse().unwrap(), seq },
         },
     };
-    let writes: Vec<_> = (1..).zip(values).map(input).collect();
+    let writes: Vec<_> = (1..).zip(values.iter().copied()).map(input).collect();
     match QuickJs.fold(source, &writes, 1 << 20) {
         Ok(Some(value)) => value.as_str().to_owned(),
         Ok(None) => "undefined".to_owned(),
