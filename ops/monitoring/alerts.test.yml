@@ -172,8 +172,8 @@ tests:
   - name: TomboloCounterDeficit
     interval: 1m
     input_series:
-      - { series: 'tombolo_counters_in_deficit{instance="a"}', values: 0 1x4 0x85 }
-      - { series: 'tombolo_counters_in_deficit{instance="quiet"}', values: 0x90 }
+      - { series: 'tombolo_oversold_items{instance="a"}', values: 0 1x4 0x85 }
+      - { series: 'tombolo_oversold_items{instance="quiet"}', values: 0x90 }
     alert_rule_test:
       - { alertname: TomboloCounterDeficit, eval_time: 0m, exp_alerts: [] }
       - alertname: TomboloCounterDeficit

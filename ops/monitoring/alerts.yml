@@ -101,7 +101,7 @@ groups:
           runbook: docs/alerts/changes-set-aside.md
 
       - alert: TomboloCounterDeficit
-        expr: tombolo_counters_in_deficit > 0
+        expr: tombolo_oversold_items > 0
         labels: { severity: critical }
         annotations:
           summary: "{{ $labels.instance }} knows bounded counters that are oversold"

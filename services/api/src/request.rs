@@ -116,7 +116,8 @@ impl<'a> ApiRequest<'a> {
 
     /// Answers with `problem`, and names the request's key, table, conflict or member in its detail.
     pub(crate) fn refuse(&self, problem: &Problem, cx: &ApiContext) -> HttpResponse {
-        let expected = Expected::by(conditions::for_write(self.headers).ok().flatten().as_ref());
+        let condition = conditions::for_write(self.headers);
+        let expected = condition.map_or(Expected::Version, |it| Expected::by(it.as_ref()));
         let (name, key) = (self.name().ok(), self.key().ok());
         let subject = match (self.route, name.as_deref(), &key) {
             (Some(Route::Item { .. } | Route::History { .. }), Some(table), Some(key)) => {

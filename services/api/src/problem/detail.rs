@@ -28,9 +28,10 @@ pub(crate) enum Expected {
 impl Expected {
     pub(crate) fn by(condition: Option<&Condition>) -> Self {
         match condition {
-            Some(Condition::Absent) => Self::Absent,
+            // Only the creation of a bounded counter has a condition that the request does not name.
+            None | Some(Condition::Absent) => Self::Absent,
             Some(Condition::Present) => Self::Present,
-            _ => Self::Version,
+            Some(_) => Self::Version,
         }
     }
 }

@@ -86,6 +86,8 @@ async fn a_counter_exists_from_its_put_to_its_delete() {
     let again = running.put(TEA, r#"{"value":99}"#).await;
     assert_eq!(again.refusal(), refused(412, "version_mismatch"));
     assert_eq!(again.problem()["detail"], r#"Key "tea" already exists"#);
+    let replacing = running.call("PUT", TEA, "If-Match: *\r\n", r#"{"value":99}"#).await;
+    assert_eq!(replacing.refusal(), refused(422, "strategy_mismatch"));
     assert_eq!(running.delete(TEA).await.status, 204);
     for patch in [ONE, r#"{"increment":1}"#] {
         assert_eq!(running.patch(TEA, patch).await.refusal(), refused(404, "no_such_item"));

@@ -8,7 +8,7 @@ use super::{assert_sold_out, cluster_with_tea, deficits, refusal, sell_out, serv
 use crate::members::{add, eventually_ready, joining_region};
 use crate::support::{Cluster, WAIT_TIMEOUT, converge, eventually, until};
 
-const DEFICITS: &str = "tombolo_counters_in_deficit";
+const DEFICITS: &str = "tombolo_oversold_items";
 
 /// Pauses or resumes the links of `name` with `peers`, at the peers, which keep their directories.
 fn control_at(cluster: &Cluster, peers: &[&str], name: &str, action: &str) {

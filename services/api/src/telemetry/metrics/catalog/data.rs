@@ -113,7 +113,7 @@ pub(super) static METRICS: [Metric; 24] = [
         |scrape, out| out.value(&[], scrape.region.metrics().allowances_exhausted.get()),
     ),
     metric(
-        "tombolo_counters_in_deficit",
+        "tombolo_oversold_items",
         GAUGE,
         "Bounded counters that are below their floors, because a share was spent twice.",
         |scrape, out| out.value(&[], scrape.region.deficits().count),
