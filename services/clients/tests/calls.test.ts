@@ -37,7 +37,8 @@ void test("a bounded counter stops at its floor", async () => {
 
 void test("a table names its custom resolver", async () => {
     const source = { method: "PUT", headers: { "Content-Type": "text/javascript" }, body: "function resolve() {}" };
-    const admin = new URL("/v1/resolvers/none", /admin=(\S+)/.exec(cluster.said("us-east "))?.[1]);
+    const admin = new URL("/v1/resolvers/none", cluster.urls[0]);
+    admin.port = String(Number(admin.port) + 1);
     assert.equal((await fetch(admin, source)).status, 201);
     const table = await define({ type: "register" });
     assert.equal((await db.alterTable(table, { resolver: "custom", function: "none" })).function, "none");
