@@ -130,7 +130,7 @@ fn the_failures_of_a_table_are_one_alarm_with_cause_and_remedy() {
         let failure = |key| json!({"table": "accounts", "function": "f", "version": 3, "key": key, "error": MARKUP});
         for region in REGIONS {
             mock.edit(region, "region", |it| {
-                it["resolver_failures"] = json!([failure("a"), failure("b")])
+                it["resolver_failures"] = json!([failure("a"), failure("b")]);
             });
         }
         let page = mock.page("/console").await;

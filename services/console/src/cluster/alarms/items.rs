@@ -30,7 +30,7 @@ pub(super) fn alarms(cx: &Context, status: &ClusterStatus) -> Vec<Alarm> {
 fn of_deficits(cx: &Context, Deficits { count, items }: &Deficits) -> Alarm {
     let remedy = |Deficit { table, key, amount }: &Deficit| Remedy {
         control: Control::Review {
-            label: format!("{table} / {} lacks {}", key::shown(key), format::count(*amount)),
+            label: "Open the counter".into(),
             href: key::link(table, key),
             is_allowed: cx.may_read(table, key),
         },
@@ -40,6 +40,10 @@ fn of_deficits(cx: &Context, Deficits { count, items }: &Deficits) -> Alarm {
             .arg(key)
             .arg(format!(r#"{{"increment":{amount}}}"#)),
     };
+    let lack = |Deficit { table, key, amount }: &Deficit| {
+        format!(" Key {} in {table} lacks {}.", key::shown(key), format::count(*amount))
+    };
+    let lacks: String = items.iter().take(NAMED).map(lack).collect();
     let counters = format::counted(*count, "bounded counter");
     Alarm {
         id: "deficits".into(),
@@ -48,9 +52,10 @@ fn of_deficits(cx: &Context, Deficits { count, items }: &Deficits) -> Alarm {
             1 => format!("{counters} is below its floor"),
             _ => format!("{counters} are below their floors"),
         },
-        why: "A share was spent twice: a region lost decrements with its disk, or ran on a copied \
-              data directory."
-            .into(),
+        why: format!(
+            "A share was spent twice: a region lost decrements with its disk, or ran on a copied \
+             data directory.{lacks}"
+        ),
         effect:
             "More was taken than there was. Decrements fail until increments cover the deficit."
                 .into(),

@@ -60,6 +60,9 @@ pub(in crate::data) struct History {
 pub(in crate::data) struct Resolution {
     pub(crate) function: String,
     pub(crate) version: u64,
+    /// A function that leaves the siblings to people has neither a value nor an error.
+    #[serde(default, deserialize_with = "present")]
+    pub(crate) value: Option<Json>,
     pub(crate) error: Option<String>,
 }
 
@@ -155,6 +158,7 @@ impl Write {
         let effect = match &self.value {
             Some(value) => value.excerpt(),
             None if self.deleted => "deleted".to_owned(),
+            None if table.has_floors() => "created the counter".to_owned(),
             None => "changed the counter".to_owned(),
         };
         match element(&self.path) {

@@ -37,7 +37,7 @@ fn an_installation_shows_its_differences_and_stops_at_a_failure() {
     let wrong =
         run(a, "resolvers install f -", "function resolve(writes) {\n  return (;\n}").expect(4);
     assert!(
-        wrong.errors.contains("line 2") && wrong.errors.ends_with("(bad_resolver)\n"),
+        wrong.errors.contains("Line 2") && wrong.errors.ends_with("(bad_resolver)\n"),
         "{wrong:?}"
     );
     let preview = run(a, "resolvers install f - --table t --dry-run", LARGEST).expect(0).out;
