@@ -116,5 +116,6 @@ fn sales_that_return_after_their_share_was_inherited_raise_an_alarm_until_it_is_
         eventually("the alarm ends", || region.metric(DEFICITS) < 1.0);
     }
     assert_eq!(sell_out(cluster.at("a"), "tea"), 5);
+    eventually("the negative share is made up", || shares(cluster.at("a"), "tea") == [0; 3]);
     assert_sold_out(&cluster, "tea");
 }
