@@ -18,14 +18,14 @@ use prometheus::{Histogram, IntCounter};
 use tokio::time::timeout;
 use tombolo_datatypes::JsonText;
 use tombolo_replication::Digest;
-use tombolo_resolvers::{Engine, FoldError, Input, SourceError};
+use tombolo_resolvers::{Engine, FoldError, Input, SourceError, Watchdog};
 
-use self::cache::Cache;
+use self::cache::{Cache, Outcome};
 use self::failures::Failures;
 pub use self::failures::ResolverFailure;
 pub use self::fold::{Fold, Folded};
 pub(crate) use self::pool::Lane;
-use self::pool::Pool;
+use self::pool::{CALL_TIME_MAX, Pool};
 use crate::error::SubmitError;
 use crate::host::clock;
 use crate::status::metrics::{counter, durations};
@@ -33,11 +33,14 @@ use crate::status::metrics::{counter, durations};
 /// The longest wait for a function. It ends a request, and never decides a result.
 const FOLD_WAIT_MAX: Duration = Duration::from_secs(5);
 
+/// The time before an abandoned call is tried again.
+const ABANDONED_PAUSE: Duration = Duration::from_mins(10);
+
 #[derive(Debug)]
 pub(crate) struct Folding {
     pub(crate) pool: Pool,
     cache: Arc<Cache>,
-    pub(crate) failures: Failures,
+    pub(crate) failures: Arc<Failures>,
     pub(crate) metrics: FoldMetrics,
 }
 
@@ -46,7 +49,7 @@ pub(crate) struct Folding {
 pub struct FoldMetrics {
     /// The time of one run, in seconds.
     pub runs: Histogram,
-    /// Runs that threw or passed a limit.
+    /// Runs that threw, passed a limit or were abandoned.
     pub failures: IntCounter,
     /// Results that were taken from the cache.
     pub cached: IntCounter,
@@ -55,41 +58,51 @@ pub struct FoldMetrics {
 impl Folding {
     pub(crate) fn new(engine: Arc<dyn Engine>) -> Self {
         let metrics = FoldMetrics { runs: durations(), failures: counter(), cached: counter() };
-        Self {
-            pool: Pool::new(engine),
-            cache: Arc::default(),
-            failures: Failures::default(),
-            metrics,
-        }
+        Self { pool: Pool::new(engine), cache: Arc::default(), failures: Arc::default(), metrics }
     }
 
     /// Returns the function's result, and notes a failure. Concurrent readers share one run.
     pub(crate) async fn fold(&self, fold: &Fold, bytes_max: usize) -> Result<Folded, SubmitError> {
         let id = fold.id();
         let mut slot = self.cache.slot(&id).lock_owned().await;
-        let folded = if let Some(folded) = slot.clone() {
-            self.metrics.cached.inc();
-            folded
-        } else {
-            let (source, writes) = (Arc::clone(&fold.function.source), fold.writes.clone());
-            let lane =
-                Lane { table: Some(fold.item.table), source: Digest::of_row(source.as_bytes()) };
-            let (cache, metrics, id) = (Arc::clone(&self.cache), self.metrics.clone(), id.clone());
-            let run = self.pool.run(lane, move |engine| {
-                let began = clock::instant();
-                let folded = engine.fold(&source, &writes, bytes_max);
-                metrics.runs.observe((clock::instant() - began).as_secs_f64());
-                metrics.failures.inc_by(folded.is_err().into());
-                cache.weigh(&id, &folded);
-                slot.insert(folded).clone()
-            });
-            run.await?
-        };
-        if let Err(error) = &folded {
-            self.failures.note(fold, id, error);
+        match &*slot {
+            Some(Outcome::Folded(folded)) => {
+                self.metrics.cached.inc();
+                return Ok(folded.clone().inspect_err(|error| self.failures.note(fold, id, error)));
+            }
+            Some(Outcome::Abandoned { at }) if clock::instant() - *at < ABANDONED_PAUSE => {
+                self.failures.note(fold, id, &abandoned());
+                return Err(SubmitError::Overloaded);
+            }
+            Some(Outcome::Abandoned { .. }) | None => {}
         }
-        Ok(folded)
+        let source = Digest::of_row(fold.function.source.as_bytes());
+        let lane = Lane { table: Some(fold.item.table), source };
+        let (cache, failures) = (Arc::clone(&self.cache), Arc::clone(&self.failures));
+        let (fold, metrics) = (fold.clone(), self.metrics.clone());
+        let run = self.pool.run(lane, move |engine, watchdog| {
+            let began = clock::instant();
+            let mut folded = engine.fold(&fold.function.source, &fold.writes, bytes_max, watchdog);
+            let ended = clock::instant();
+            metrics.runs.observe((ended - began).as_secs_f64());
+            if watchdog() {
+                (*slot, folded) = (Some(Outcome::Abandoned { at: ended }), Err(abandoned()));
+            } else {
+                cache.weigh(&id, &folded);
+                *slot = Some(Outcome::Folded(folded.clone()));
+            }
+            folded.inspect_err(|error| {
+                metrics.failures.inc();
+                failures.note(&fold, id, error);
+            })
+        });
+        run.await
     }
+}
+
+fn abandoned() -> FoldError {
+    let seconds = CALL_TIME_MAX.as_secs();
+    FoldError(format!("the function was abandoned after {seconds} s of processor time"))
 }
 
 /// Waits for functions. One that has begun runs on afterwards.
@@ -106,11 +119,45 @@ pub(crate) struct NoEngine;
 const NO_ENGINE: &str = "this region runs no functions";
 
 impl Engine for NoEngine {
-    fn check(&self, _: &str) -> Result<(), SourceError> {
+    fn check(&self, _: &str, _: Watchdog) -> Result<(), SourceError> {
         Err(SourceError { line: None, message: NO_ENGINE.to_owned() })
     }
 
-    fn fold(&self, _: &str, _: &[Input], _: usize) -> Result<Option<JsonText>, FoldError> {
+    fn fold(
+        &self,
+        _: &str,
+        _: &[Input],
+        _: usize,
+        _: Watchdog,
+    ) -> Result<Option<JsonText>, FoldError> {
         Err(FoldError(NO_ENGINE.to_owned()))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use tombolo_causality::Dot;
+    use tombolo_replication::{Function, FunctionName, ItemKey, Key, TableId, TableName};
+
+    use super::*;
+
+    #[tokio::test]
+    async fn an_abandoned_call_has_no_result_is_listed_and_is_not_repeated() {
+        let dot = Dot::new("a:0000000000000001:0".parse().unwrap(), 1);
+        let name = FunctionName::new("f").unwrap();
+        let fold = Fold {
+            table: TableName::new("t").unwrap(),
+            item: ItemKey { table: TableId(dot), key: Key::new("k").unwrap() },
+            function: Arc::new(Function { name, version: 1, source: "".into(), installed_by: dot }),
+            writes: Vec::new(),
+        };
+        let mut folding = Folding::new(Arc::new(NoEngine));
+        folding.pool.watchdog = || true;
+        for _ in 0..2 {
+            assert!(matches!(folding.fold(&fold, 1).await, Err(SubmitError::Overloaded)));
+        }
+        let listed = folding.failures.list(|_| Ok::<_, ()>(Some(fold.clone())));
+        assert_eq!((&listed[0].error, listed[0].count), (&abandoned(), 2));
+        assert_eq!(folding.metrics.runs.get_sample_count(), 1);
     }
 }

@@ -9,7 +9,7 @@ mod sandbox;
 mod syntax;
 
 use tombolo_datatypes::JsonText;
-use tombolo_resolvers::{Engine, FoldError, Input, SourceError};
+use tombolo_resolvers::{Engine, FoldError, Input, SourceError, Watchdog};
 
 use self::arguments::Arguments;
 use self::sandbox::{Fault, Sandbox};
@@ -19,9 +19,9 @@ use self::sandbox::{Fault, Sandbox};
 pub struct QuickJs;
 
 impl Engine for QuickJs {
-    fn check(&self, source: &str) -> Result<(), SourceError> {
+    fn check(&self, source: &str, watchdog: Watchdog) -> Result<(), SourceError> {
         syntax::check(source)?;
-        Ok(Sandbox::run(|sandbox| sandbox.load(source).map(drop))?)
+        Ok(Sandbox::run(watchdog, |sandbox| sandbox.load(source).map(drop))?)
     }
 
     fn fold(
@@ -29,9 +29,10 @@ impl Engine for QuickJs {
         source: &str,
         writes: &[Input],
         result_bytes_max: usize,
+        watchdog: Watchdog,
     ) -> Result<Option<JsonText>, FoldError> {
         let arguments = Arguments::new(writes);
-        let text = Sandbox::run(|sandbox| {
+        let text = Sandbox::run(watchdog, |sandbox| {
             let writes = sandbox.parse(arguments)?;
             let result = sandbox.call(&sandbox.load(source)?, writes)?;
             sandbox.print(result, result_bytes_max)

@@ -7,6 +7,7 @@ use rquickjs::allocator::RustAllocator;
 use rquickjs::context::{EvalOptions, intrinsic};
 use rquickjs::function::This;
 use rquickjs::{Context, Ctx, Error, Function, Object, Runtime, Value};
+use tombolo_resolvers::Watchdog;
 
 use crate::arguments::Arguments;
 use crate::meter::{HEAP_BYTES_MAX, Limit, Meter, STACK_BYTES_MAX};
@@ -48,13 +49,21 @@ pub(crate) struct Sandbox<'js> {
 
 impl<'js> Sandbox<'js> {
     /// Runs `work` in a fresh runtime. A limit that it has reached overrules its result.
-    pub(crate) fn run<T>(work: impl FnOnce(&Sandbox<'_>) -> Result<T, Fault>) -> Result<T, Fault> {
+    pub(crate) fn run<T>(
+        watchdog: Watchdog,
+        work: impl FnOnce(&Sandbox<'_>) -> Result<T, Fault>,
+    ) -> Result<T, Fault> {
         // This allocator reports the sizes that were asked for. Those of `malloc` depend on its heap.
         let runtime = Runtime::new_with_alloc(RustAllocator)?;
         let (context, meter) =
             (Context::custom::<Intrinsics>(&runtime)?, Rc::new(Meter::default()));
         let polled = Rc::clone(&meter);
-        runtime.set_interrupt_handler(Some(Box::new(move || polled.charge(STEPS_PER_POLL))));
+        runtime.set_interrupt_handler(Some(Box::new(move || {
+            if watchdog() {
+                polled.reach(Limit::Watchdog);
+            }
+            polled.charge(STEPS_PER_POLL)
+        })));
         runtime.set_memory_limit(HEAP_BYTES_MAX);
         runtime.set_max_stack_size(STACK_BYTES_MAX);
         let result = context.with(|ctx| work(&Sandbox::new(ctx, &meter)?));

@@ -38,7 +38,7 @@ fn refuse(
 
 /// Parses `source`, and runs none of it.
 fn syntax_error(source: &str) -> Option<SourceError> {
-    match Sandbox::run(|sandbox| sandbox.load(&format!("throw 0;{source}")).map(drop)) {
+    match Sandbox::run(|| false, |sandbox| sandbox.load(&format!("throw 0;{source}")).map(drop)) {
         Err(Fault::Threw { message, line }) if message != "0" => {
             Some(SourceError { line, message })
         }

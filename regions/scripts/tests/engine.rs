@@ -19,7 +19,7 @@ fn fold(source: &str, values: &[Option<&str>]) -> String {
         },
     };
     let writes: Vec<_> = (1..).zip(values.iter().copied()).map(input).collect();
-    match QuickJs.fold(source, &writes, 1 << 20) {
+    match QuickJs.fold(source, &writes, 1 << 20, || false) {
         Ok(Some(value)) => value.as_str().to_owned(),
         Ok(None) => "undefined".to_owned(),
         Err(error) => error.to_string(),
@@ -185,7 +185,8 @@ fn a_result_must_be_a_value() {
 
 #[test]
 fn a_source_is_refused_with_its_line() {
-    let check = |source| QuickJs.check(source).map_err(|error| (error.line, error.message));
+    let check =
+        |source| QuickJs.check(source, || false).map_err(|error| (error.line, error.message));
     let refused = |line, message: &str| Err((line, message.to_owned()));
     assert_eq!(check("const resolve = w => '1n' + /2n/ // 3n"), Ok(()));
     assert_eq!(
@@ -202,4 +203,14 @@ fn a_source_is_refused_with_its_line() {
     assert_eq!(check("for (;;);"), refused(None, STEPS));
     assert_eq!(check("function resolve() {\n  return 1 +; }").unwrap_err().0, Some(2));
     assert_eq!(check("import a from 'a'").unwrap_err().0, Some(1));
+}
+
+#[test]
+fn the_watchdog_ends_a_loop_of_operators() {
+    let spin =
+        "for (let at = 0, all = {}; ; at++) try { all = { ...all, [at % 100]: at } } catch {}";
+    let ended = "the function needs more than the time that it was given";
+    let source = format!("function resolve() {{ {spin} }}");
+    assert_eq!(QuickJs.fold(&source, &[], 1, || true).unwrap_err().0, ended);
+    assert_eq!(QuickJs.check(spin, || true).unwrap_err().message, ended);
 }

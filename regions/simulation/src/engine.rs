@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use serde_json::{Value, json};
 use tombolo_datatypes::JsonText;
-use tombolo_resolvers::{Engine, FoldError, Input, SourceError};
+use tombolo_resolvers::{Engine, FoldError, Input, SourceError, Watchdog};
 
 /// The source of a function that always has a result.
 pub(crate) const TOTAL: &str = "total";
@@ -20,7 +20,7 @@ pub(crate) fn items(value: &Value) -> impl Iterator<Item = u64> {
 }
 
 impl Engine for SimulatedEngine {
-    fn check(&self, _: &str) -> Result<(), SourceError> {
+    fn check(&self, _: &str, _: Watchdog) -> Result<(), SourceError> {
         Ok(())
     }
 
@@ -30,6 +30,7 @@ impl Engine for SimulatedEngine {
         source: &str,
         writes: &[Input],
         _: usize,
+        _: Watchdog,
     ) -> Result<Option<JsonText>, FoldError> {
         let mut united = BTreeSet::new();
         for text in writes.iter().filter_map(|write| write.value.as_ref()) {

@@ -6,12 +6,15 @@ use tombolo_datatypes::{ItemState, JsonText, WriteId};
 
 use crate::Siblings;
 
+/// Returns true once the caller has given a call up. The engine then returns soon, and its answer is dropped.
+pub type Watchdog = fn() -> bool;
+
 /// Runs functions. Its answers depend on its arguments alone.
 ///
 /// A call may block, and may need 2 MiB of stack.
 pub trait Engine: Debug + Send + Sync {
     /// Checks that `source` defines a function that can be run.
-    fn check(&self, source: &str) -> Result<(), SourceError>;
+    fn check(&self, source: &str, watchdog: Watchdog) -> Result<(), SourceError>;
 
     /// Folds concurrent `writes` into one value. Returns `None` if the function leaves them to people.
     fn fold(
@@ -19,6 +22,7 @@ pub trait Engine: Debug + Send + Sync {
         source: &str,
         writes: &[Input],
         result_bytes_max: usize,
+        watchdog: Watchdog,
     ) -> Result<Option<JsonText>, FoldError>;
 }
 

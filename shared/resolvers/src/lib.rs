@@ -17,7 +17,7 @@ mod settlement;
 mod siblings;
 mod visible;
 
-pub use engine::{Engine, FoldError, Input, SourceError};
+pub use engine::{Engine, FoldError, Input, SourceError, Watchdog};
 pub use kind::{ResolverKind, ResolverKindError};
 pub use resolver::{Resolver, Terms};
 pub use tombolo_datatypes::{LossReason, VisibleSet, VisibleValue, WriteId};

@@ -128,7 +128,10 @@ impl Contested {
         let lane = Lane { table: None, source: Digest::of_row(source.as_bytes()) };
         let (latest, bytes_max) =
             (writes.last().map(|it| it.written), region.settings().http.value_bytes_max);
-        let run = region.0.folding.pool.run(lane, move |it| it.fold(&source, &writes, bytes_max));
+        let run =
+            region.0.folding.pool.run(lane, move |engine, watchdog| {
+                engine.fold(&source, &writes, bytes_max, watchdog)
+            });
         let would_be = match unresolved {
             None => Ok(None),
             Some(siblings) => in_time(run).await?.map(|value| {

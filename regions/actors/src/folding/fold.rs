@@ -12,7 +12,7 @@ use tombolo_resolvers::{FoldError, Input};
 pub type Folded = Result<Option<JsonText>, FoldError>;
 
 /// A call that a reader needs.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct Fold {
     pub(super) table: TableName,
     pub(super) item: ItemKey,

@@ -6,11 +6,13 @@
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex, PoisonError, Weak};
 use std::thread;
+use std::time::Duration;
 
+use rustix::time::{ClockId, clock_gettime};
 use tokio::sync::{Semaphore, oneshot};
 use tombolo_replication::Digest;
 use tombolo_replication::TableId;
-use tombolo_resolvers::Engine;
+use tombolo_resolvers::{Engine, Watchdog};
 
 use crate::error::SubmitError;
 use crate::host;
@@ -24,6 +26,9 @@ const LANE_THREADS_MAX: usize = 2;
 /// The most calls of one lane that wait or run.
 const LANE_CALLS_MAX: usize = 1_024;
 
+/// The processor time after which a call is abandoned. Steps miss the work of operators.
+pub(super) const CALL_TIME_MAX: Duration = Duration::from_secs(10);
+
 const THREAD_STACK_BYTES: usize = 4 << 20;
 
 /// The calls of one function for one table, or for none. A new version never waits for its predecessor.
@@ -36,6 +41,7 @@ pub(crate) struct Lane {
 #[derive(Debug)]
 pub(crate) struct Pool {
     engine: Arc<dyn Engine>,
+    pub(super) watchdog: Watchdog,
     threads: Arc<Semaphore>,
     /// Each call holds one reference to its lane.
     lanes: Mutex<HashMap<Lane, Weak<Semaphore>>>,
@@ -44,27 +50,33 @@ pub(crate) struct Pool {
 impl Pool {
     pub(super) fn new(engine: Arc<dyn Engine>) -> Self {
         let threads = Arc::new(Semaphore::new(FOLD_THREADS_MAX));
-        Self { engine, threads, lanes: Mutex::default() }
+        Self { engine, watchdog: is_overdue, threads, lanes: Mutex::default() }
     }
 
-    /// Runs `work` in its turn. Once it has begun, it runs to its end even if the caller leaves.
+    /// Runs `work` in its turn. Once it has begun, it runs on even if the caller leaves.
+    ///
+    /// The result of an abandoned call is dropped.
     pub(crate) async fn run<T: Send + 'static>(
         &self,
         lane: Lane,
-        work: impl FnOnce(&dyn Engine) -> T + Send + 'static,
+        work: impl FnOnce(&dyn Engine, Watchdog) -> T + Send + 'static,
     ) -> Result<T, SubmitError> {
         if host::is_simulated() {
-            return Ok(work(&*self.engine));
+            return Ok(work(&*self.engine, || false));
         }
         let turn = self.enter(lane)?.acquire_owned().await;
         let thread = Arc::clone(&self.threads).acquire_owned().await;
         let (engine, (done, result)) = (Arc::clone(&self.engine), oneshot::channel());
+        let watchdog = self.watchdog;
         let builder = thread::Builder::new().name("resolver".to_owned());
         let spawned = builder.stack_size(THREAD_STACK_BYTES).spawn(move || {
             let _permits = (turn, thread);
             host::lower_priority("a custom resolver");
-            // The caller may have left.
-            drop(done.send(work(&*engine)));
+            let result = work(&*engine, watchdog);
+            if !watchdog() {
+                // The caller may have left.
+                drop(done.send(result));
+            }
         });
         if let Err(error) = spawned {
             tracing::warn!(%error, "cannot start a thread for a custom resolver");
@@ -85,6 +97,12 @@ impl Pool {
     }
 }
 
+/// Returns true if this thread, which serves one call, has used up its time. Waiting for a core does not count.
+fn is_overdue() -> bool {
+    Duration::try_from(clock_gettime(ClockId::ThreadCPUTime))
+        .is_ok_and(|used| used >= CALL_TIME_MAX)
+}
+
 #[cfg(test)]
 mod tests {
     use futures_util::FutureExt as _;
@@ -103,13 +121,13 @@ mod tests {
         let mut calls = Vec::new();
         for _ in 0..LANE_CALLS_MAX {
             let gate = Arc::clone(&gate);
-            let call = pool.run(lane(1), move |_| drop(gate.blocking_read()));
+            let call = pool.run(lane(1), move |_, _| drop(gate.blocking_read()));
             let mut call = Box::pin(tokio::task::unconstrained(call));
             assert!((&mut call).now_or_never().is_none());
             calls.push(call);
         }
-        assert!(matches!(pool.run(lane(1), |_| ()).await, Err(SubmitError::Overloaded)));
-        assert_eq!(pool.run(lane(2), |_| 7).await.unwrap(), 7);
+        assert!(matches!(pool.run(lane(1), |_, _| ()).await, Err(SubmitError::Overloaded)));
+        assert_eq!(pool.run(lane(2), |_, _| 7).await.unwrap(), 7);
         drop(closed);
         for call in calls {
             call.await.unwrap();
@@ -120,6 +138,9 @@ mod tests {
     async fn a_wait_for_a_thread_ends() {
         let pool = Pool::new(Arc::new(NoEngine));
         let _all = pool.threads.acquire_many(FOLD_THREADS_MAX.try_into().unwrap()).await;
-        assert!(matches!(in_time(pool.run(lane(1), |_| ())).await, Err(SubmitError::Overloaded)));
+        assert!(matches!(
+            in_time(pool.run(lane(1), |_, _| ())).await,
+            Err(SubmitError::Overloaded)
+        ));
     }
 }

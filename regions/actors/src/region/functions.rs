@@ -16,7 +16,10 @@ impl Region {
     ) -> Result<Result<(), SourceError>, SubmitError> {
         let lane = Lane { table: None, source: Digest::of_row(source.as_bytes()) };
         let source = source.to_owned();
-        in_time(self.0.folding.pool.run(lane, move |engine| engine.check(&source))).await
+        in_time(
+            self.0.folding.pool.run(lane, move |engine, watchdog| engine.check(&source, watchdog)),
+        )
+        .await
     }
 
     /// Returns the result of `fold`, or `overloaded` if it takes too long to get one.

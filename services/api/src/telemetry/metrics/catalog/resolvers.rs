@@ -15,7 +15,7 @@ pub(super) static METRICS: [Metric; 4] = [
     metric(
         "tombolo_resolver_failures_total",
         COUNTER,
-        "Runs of a function that threw or passed a limit.",
+        "Runs of a function that threw, passed a limit or were abandoned.",
         |scrape, out| out.value(&[], scrape.region.fold_metrics().failures.get()),
     ),
     metric(
