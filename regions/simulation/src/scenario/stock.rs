@@ -21,11 +21,13 @@ pub(super) const ALL: &[Scenario] = &[
     },
     Scenario {
         name: "a share on an old copy",
-        regions: 2,
+        regions: 3,
         tune: |plan| workload(plan, 16_000),
+        // The third region's absence holds the horizon back, so that the peers accept the copy's writes.
         steps: &[
-            Ready, Copy(1), Wait(3_000), Inject(F::RegionCutOff, 1), PutBack(1), Open(1), Wait(2_000),
-            Mend, Expect(&[], &[P::IncarnationBegun]),
+            Ready, Inject(F::RegionCutOff, 2), Wait(1_000), Copy(1), Wait(3_000),
+            Inject(F::RegionCutOff, 1), PutBack(1), Open(1), Wait(1_000), Mend,
+            Expect(&[], &[P::IncarnationBegun]),
         ],
     },
     Scenario {
