@@ -22,8 +22,8 @@ pub(crate) struct Survey {
     pub(crate) regions_with_losses: usize,
     /// True if a copied directory may have spent a share again.
     pub(crate) may_have_deficits: bool,
-    /// True after a fork, or after streams were given up. The items then need not match `applied`.
-    pub(crate) is_history_rewritten: bool,
+    /// True if streams were given up. The items then need not match `applied`.
+    pub(crate) has_partial_streams: bool,
     /// The status of the regions, for a failure report.
     pub(crate) status: String,
 }

@@ -73,7 +73,7 @@ impl<'a> Carts<'a> {
         let survey = self.application.0.wait_until_quiet().await?;
         self.check_members(&survey).await?;
         // Lost changes leave their dots to others, so one version may name two states.
-        if survey.regions_with_losses == 0 && !survey.is_history_rewritten {
+        if survey.regions_with_losses == 0 && !survey.has_partial_streams {
             self.sightings.borrow().values().try_for_each(|all| check_sightings(all))?;
         }
         Ok(())
@@ -204,7 +204,7 @@ impl<'a> Carts<'a> {
         if contents.windows(2).any(|pair| pair[0] != pair[1]) {
             return Err(Invariant::Resolved.violated(format!("the members show {contents:?}")));
         }
-        if survey.regions_with_losses >= self.w || survey.is_history_rewritten {
+        if survey.regions_with_losses >= self.w || survey.has_partial_streams {
             return Ok(());
         }
         for (key, added) in self.added.borrow().iter() {

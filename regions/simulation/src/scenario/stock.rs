@@ -1,7 +1,7 @@
 //! These scenarios run the stock workload, and give regions a chance to spend a share twice.
 
 use super::Scenario;
-use super::Step::{Copy, Exchange, Expect, Inject, Mend, Open, PutBack, Ready, Until, Wait};
+use super::Step::{Copy, Exchange, Expect, Inject, Mend, Open, PutBack, Ready, Wait};
 use crate::coverage::{FaultKind as F, PathKind as P};
 use crate::plan::WorldPlan;
 
@@ -40,7 +40,7 @@ pub(super) const ALL: &[Scenario] = &[
         // The copy comes back so late that no restocking hides the deficit.
         steps: &[
             Ready, Copy(1), Inject(F::RegionCutOff, 1), Wait(4_000), Exchange(1), Ready, Wait(8_000),
-            PutBack(1), Until(&[P::ForkRewritten]), Expect(&[F::HistoryForked], &[P::DeficitReported]),
+            PutBack(1), Expect(&[F::HistoryForked], &[P::ForkRewritten, P::DeficitReported]),
         ],
     },
 ];

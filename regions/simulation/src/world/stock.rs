@@ -37,15 +37,13 @@ impl World {
         }
     }
 
-    fn is_history_rewritten(&self) -> bool {
-        self.env.oracle.has_partial_streams || self.env.coverage.has_fault(FaultKind::HistoryForked)
-    }
-
-    /// Returns true if a copy has run beside its original, or may have brought lost changes back.
+    /// Returns true if streams were given up, or a copy has forked, run beside its original or brought lost
+    /// changes back.
     fn may_have_deficits(&self) -> bool {
         let (coverage, oracle) = (&self.env.coverage, &self.env.oracle);
         let is_restored = RESTORES.into_iter().any(|fault| coverage.has_fault(fault));
-        self.is_history_rewritten()
+        oracle.has_partial_streams
+            || coverage.has_fault(FaultKind::HistoryForked)
             || coverage.has_path(PathKind::SecondLetIn)
             || is_restored && oracle.once_lost.len() > oracle.lost.len() + oracle.reused.len()
     }
@@ -71,7 +69,7 @@ impl World {
             vector: Some(vector),
             regions_with_losses: (0..self.regions.len()).filter(has_loss).count(),
             may_have_deficits: self.may_have_deficits(),
-            is_history_rewritten: self.is_history_rewritten(),
+            has_partial_streams: self.env.oracle.has_partial_streams,
             ..survey
         }
     }

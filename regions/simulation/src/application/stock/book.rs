@@ -99,7 +99,7 @@ impl Book {
 
     /// Checks the replies about `key`. Writes were acknowledged with `w` copies.
     pub(super) fn check(&self, key: u64, survey: &Survey, w: usize) -> Result<(), Violation> {
-        if survey.is_history_rewritten {
+        if survey.has_partial_streams {
             return Ok(());
         }
         let keeps_writes = survey.regions_with_losses < w;

@@ -65,7 +65,7 @@ impl Shop<'_> {
         shown: Option<Shown>,
         survey: &Survey,
     ) -> Result<(), Violation> {
-        if survey.is_history_rewritten {
+        if survey.has_partial_streams {
             return Ok(());
         }
         let book = self.book.borrow();
