@@ -53,14 +53,12 @@ fn of_deficits(cx: &Context, Deficits { count, items }: &Deficits) -> Alarm {
             _ => format!("{counters} are below their floors"),
         },
         why: format!(
-            "A share was spent twice: a region lost decrements with its disk, or ran on a copied \
-             data directory.{lacks}"
+            "Two data directories have spent one share: a region ran on a copy, or a lost \
+             directory came back.{lacks}"
         ),
-        effect:
-            "More was taken than there was. Decrements fail until increments cover the deficit."
-                .into(),
-        advice: "Cancel or supply what was oversold, then increment each counter by its deficit. \
-                 Decrement with w=2, so that a lost disk loses none."
+        effect: "More was sold than there was.".into(),
+        advice: "Stop any second process of a region. Cancel or supply the surplus sales, then \
+                 increment each counter by what it lacks."
             .into(),
         remedies: items.iter().take(NAMED).map(remedy).collect(),
         ..Alarm::default()
