@@ -19,13 +19,14 @@ pub(crate) fn check_creation(text: &JsonText) {
         return check_error(&error);
     }
     let oracle: Value = serde_json::from_str(text.as_str()).unwrap_or_default();
-    let Some(ledger) = state.ledger().cloned() else { unreachable!("a creation without a ledger") };
-    for (name, ours) in [("floor", ledger.floor), ("value", ledger.first_value)] {
+    let Some(stock) = state.stock().cloned() else { unreachable!("a creation without a stock") };
+    for (name, ours) in [("floor", stock.floor), ("value", stock.first_value)] {
         assert!(oracle[name].as_i64().is_none_or(|it| it == ours), "another {name}");
     }
-    let grant = Transfer { is_grant: true, ..Transfer::new(CounterId(Dot::new(author, 1))) };
-    let all = Operation::Increment(ledger.floor - ledger.first_value);
-    for operation in [Operation::Transfer(Box::new(grant)), all] {
+    let activation =
+        Transfer { is_activation: true, ..Transfer::new(CounterId(Dot::new(author, 1))) };
+    let all = Operation::Increment(stock.floor - stock.first_value);
+    for operation in [Operation::Transfer(Box::new(activation)), all] {
         assert_eq!(write(&mut state, author, operation), Ok(()), "the stock cannot be sold");
     }
     assert!(write(&mut state, author, Operation::Increment(-1)).is_err(), "below the floor");

@@ -7,7 +7,7 @@ use core::cell::Cell;
 use std::sync::Arc;
 
 use tombolo_causality::{HybridTimestamp, RegionId, ReplicaId, VersionVector};
-use tombolo_datatypes::{DeltaBody, ItemState, Ledger, RegisterDelta};
+use tombolo_datatypes::{DeltaBody, ItemState, RegisterDelta, Stock};
 use tombolo_protocol::decode_change;
 use tombolo_replication::escrow::Holders;
 use tombolo_replication::incarnation::IncarnationVerdict;
@@ -194,13 +194,13 @@ pub(crate) fn announced(
 }
 
 /// Returns the replicas whose shares a region takes at once. `ended` are those that it may inherit.
-pub(crate) fn seized(ledger: &Ledger, holders: &Holders, ended: &[ReplicaId]) -> Vec<ReplicaId> {
+pub(crate) fn seized(stock: &Stock, holders: &Holders, ended: &[ReplicaId]) -> Vec<ReplicaId> {
     let is_seized = |holder: &ReplicaId| match PLANTED.get() {
         Some(Bug::ShareSpentTwice) => holders.peers.get(&holder.region) == Some(&None),
         Some(Bug::InheritedUnreported) => ended.contains(holder),
         _ => false,
     };
-    ledger.shares().into_keys().filter(|holder| ledger.is_granted() && is_seized(holder)).collect()
+    stock.shares().into_keys().filter(|holder| stock.is_active() && is_seized(holder)).collect()
 }
 
 /// Hides the agreed list of members, so that the founding one applies.

@@ -54,7 +54,7 @@ pub use patch::{Patch, PatchError};
 pub use pointer::{Pointer, PointerError};
 pub use summary::Footprint;
 pub use types::bounded_counter::{
-    Account, BoundedCounterDelta, BoundedCounterState, CounterId, Demand, Ledger, Transfer,
+    Account, BoundedCounterDelta, BoundedCounterState, CounterId, Demand, Stock, Transfer,
 };
 pub use types::counter::{CounterDelta, CounterState, Tally};
 pub use types::document::{

@@ -194,7 +194,7 @@ pub enum OperationError {
     ShareTooSmall,
     /// The claim that created a bounded counter may still lose.
     #[error("the creation of the bounded counter is not confirmed yet")]
-    NotGranted,
+    NotActive,
     /// The creation of a bounded counter is no global claim.
     #[error("a bounded counter cannot be created together with other writes")]
     CreationNotAlone,

@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 
 use tombolo_causality::{RegionId, ReplicaId};
-use tombolo_datatypes::Ledger;
+use tombolo_datatypes::Stock;
 
 use crate::Membership;
 
@@ -46,26 +46,21 @@ impl Holders {
     }
 
     /// Returns the most that this region can gather. Ended replicas' shares count only if they can be inherited.
-    pub fn obtainable(&self, ledger: &Ledger) -> i128 {
+    pub fn obtainable(&self, stock: &Stock) -> i128 {
         if self.is_complete() {
-            return ledger.available();
+            return stock.available();
         }
-        let shares = self.reachable().chain([self.own]).map(|it| ledger.share(it).max(0));
-        shares.fold(0, i128::saturating_add).min(ledger.available())
+        let shares = self.reachable().chain([self.own]).map(|it| stock.share(it).max(0));
+        shares.fold(0, i128::saturating_add).min(stock.available())
     }
 
-    /// Judges a decrement by `amount`, once `ledger` holds the changes of the peers that have `answered` since
+    /// Judges a decrement by `amount`, once `stock` holds the changes of the peers that have `answered` since
     /// it was asked for. Returns `None` if borrowing may still cover it.
-    pub fn shortage(
-        &self,
-        ledger: &Ledger,
-        amount: i128,
-        answered: &[RegionId],
-    ) -> Option<Shortage> {
-        if self.obtainable(ledger) >= amount {
+    pub fn shortage(&self, stock: &Stock, amount: i128, answered: &[RegionId]) -> Option<Shortage> {
+        if self.obtainable(stock) >= amount {
             None
         } else if self.peers.keys().all(|peer| answered.contains(peer))
-            && ledger.available() < amount
+            && stock.available() < amount
         {
             Some(Shortage::BelowFloor)
         } else {
@@ -76,11 +71,11 @@ impl Holders {
 
     /// Returns what this region gives to each reachable peer that is short of its target.
     ///
-    /// Targets depend only on the ledger and the members, and a giver keeps its own. So regions never pass a
+    /// Targets depend only on the stock and the members, and a giver keeps its own. So regions never pass a
     /// share back and forth.
-    pub fn gifts(&self, ledger: &Ledger) -> Vec<(ReplicaId, i128)> {
-        let target = |holder: ReplicaId| self.target(ledger, holder.region);
-        let surplus = |holder| ledger.share(holder).saturating_sub(target(holder));
+    pub fn gifts(&self, stock: &Stock) -> Vec<(ReplicaId, i128)> {
+        let target = |holder: ReplicaId| self.target(stock, holder.region);
+        let surplus = |holder| stock.share(holder).saturating_sub(target(holder));
         let own = surplus(self.own);
         if own <= 0 {
             return Vec::new();
@@ -99,20 +94,20 @@ impl Holders {
     }
 
     /// Returns the share that `region` should hold: an even one, shifted by the recent decrements.
-    fn target(&self, ledger: &Ledger, region: RegionId) -> i128 {
+    fn target(&self, stock: &Stock, region: RegionId) -> i128 {
         let limited = |amount: i128| amount.clamp(0, i128::from(i64::MAX >> 8));
         let members = || self.peers.keys().copied().chain([self.own.region]);
-        let (total, count) = (limited(ledger.available()), members().map(|_| 1).sum::<i128>());
-        let weight = |it| total + count * DEMAND_WEIGHT * limited(ledger.demand(it).into());
+        let (total, count) = (limited(stock.available()), members().map(|_| 1).sum::<i128>());
+        let weight = |it| total + count * DEMAND_WEIGHT * limited(stock.demand(it).into());
         (total * weight(region)).checked_div(members().map(weight).sum()).unwrap_or(0)
     }
 }
 
 /// Returns the ended replicas whose shares go to `own`: its predecessors, and removed regions if it is the
 /// first member.
-pub fn inheritable(ledger: &Ledger, own: ReplicaId, members: &Membership) -> Vec<ReplicaId> {
+pub fn inheritable(stock: &Stock, own: ReplicaId, members: &Membership) -> Vec<ReplicaId> {
     let heir = |region| if members.contains(region) { Some(region) } else { members.sequencer() };
-    let others = ledger.shares().into_keys().filter(|holder| *holder != own);
+    let others = stock.shares().into_keys().filter(|holder| *holder != own);
     others.filter(|holder| heir(holder.region) == Some(own.region)).collect()
 }
 
@@ -121,12 +116,12 @@ pub fn inheritable(ledger: &Ledger, own: ReplicaId, members: &Membership) -> Vec
 /// It gives at least half, so that a run on one region needs few round trips. Its own waiting decrements want
 /// `wanted`. They yield to those of a region with a smaller name, so that two regions never just swap shares.
 pub fn loan(
-    ledger: &Ledger,
+    stock: &Stock,
     (lender, wanted): (ReplicaId, i128),
     (borrower, amount): (ReplicaId, i128),
 ) -> i128 {
     let kept = if lender.region < borrower.region { wanted } else { 0 };
-    let spare = ledger.share(lender).saturating_sub(kept).max(0);
+    let spare = stock.share(lender).saturating_sub(kept).max(0);
     if amount > 0 { amount.max(spare / 2).min(spare) } else { 0 }
 }
 

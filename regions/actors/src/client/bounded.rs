@@ -42,7 +42,7 @@ pub(super) fn needs_transfer(error: &RequestError) -> bool {
     match error {
         RequestError::AtEntry { error, .. } => needs_transfer(error),
         RequestError::Submit(SubmitError::Refused(WriteRefusal::Operation(error))) => {
-            matches!(error, OperationError::ShareTooSmall | OperationError::NotGranted)
+            matches!(error, OperationError::ShareTooSmall | OperationError::NotActive)
         }
         _ => false,
     }
@@ -56,8 +56,7 @@ impl<'a> Call<'a> {
                 return Err(RequestError::Unsupported(ONLY_CREATION));
             }
             // The Raft leader must not answer before it has a deletion that was made here.
-            if let Some(deleted) = self.region.view().get(item)?.filter(|it| it.ledger().is_none())
-            {
+            if let Some(deleted) = self.region.view().get(item)?.filter(|it| it.stock().is_none()) {
                 self.client.session.record_read(deleted.context());
             }
         }
@@ -65,26 +64,26 @@ impl<'a> Call<'a> {
         Ok(())
     }
 
-    /// Grants the counter that a confirmed claim has created, and gives the reachable regions time to get their
+    /// Activates the counter that a confirmed claim has created, and gives the reachable regions time to get their
     /// shares. The claim stands even if that fails.
-    pub(super) async fn grant_counter(
+    pub(super) async fn activate_counter(
         &mut self,
         claimed: (&ItemKey, &ItemState),
         leadership: Leadership,
         deadline: Instant,
     ) {
-        let grant = match self.region.grant_counter(claimed, leadership).await {
-            Ok(Some(grant)) => grant,
+        let activation = match self.region.activate_counter(claimed, leadership).await {
+            Ok(Some(activation)) => activation,
             Ok(None) => return,
             Err(error) => {
-                return tracing::debug!(%error, "the balancer must grant a bounded counter");
+                return tracing::debug!(%error, "the balancer must activate a bounded counter");
             }
         };
-        self.client.session.record_write(grant);
+        self.client.session.record_write(activation);
         let is_everywhere = |_: &View| {
             let peers = self.region.holders_of_shares();
             let mut links = peers.reachable().filter_map(|it| self.region.0.links.get(&it.region));
-            links.all(|link| link.progress().known.contains(&grant)).then_some(())
+            links.all(|link| link.progress().known.contains(&activation)).then_some(())
         };
         let deadline = deadline.min(Instant::now() + self.guarantees.wait);
         self.region.0.replicas.until(deadline, is_everywhere).await;

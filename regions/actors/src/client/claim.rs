@@ -83,7 +83,7 @@ impl Call<'_> {
         let read = self.read_quorum(Some(item.clone()), majority, deadline).await;
         read.map_err(|error| RequestError::ClaimUndecided(error.to_string()))?;
         self.client.is_decided_globally = true;
-        // The balancer leaves the grant of a bounded counter to this call.
+        // The balancer leaves the activation of a bounded counter to this call.
         let mut waiting = self.region.0.escrow.wait_for(item.clone());
         waiting.want(1);
         let is_idempotent = command.request.is_some();
@@ -117,7 +117,7 @@ impl Call<'_> {
                 },
             )?;
         if let Some(state) = &state {
-            self.grant_counter((&item, state), leadership, deadline).await;
+            self.activate_counter((&item, state), leadership, deadline).await;
         }
         // This call's own rewrite raises the term, and says nothing about who has won.
         let time = |state: &ItemState| state.latest_write().map(|(latest, _)| latest.stamp.time());

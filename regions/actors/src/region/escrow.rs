@@ -2,16 +2,16 @@
 //!
 //! The [rules](tombolo_replication::escrow) decide the amounts. Each transfer is an ordinary change of its giver.
 
+mod activation;
 mod balancer;
 mod borrowing;
-mod grant;
 mod inheritance;
 mod lending;
 
 use std::sync::Arc;
 
 use tombolo_causality::Dot;
-use tombolo_datatypes::{Ledger, Operation, Transfer};
+use tombolo_datatypes::{Operation, Stock, Transfer};
 use tombolo_replication::escrow::Holders;
 use tombolo_replication::leader::{ItemCommand, WriteCommand};
 use tombolo_replication::{ItemKey, Key, TableName};
@@ -67,9 +67,9 @@ impl Region {
         self
     }
 
-    /// Returns the ledger of the bounded counter `item`, if there is one.
-    pub(crate) fn ledger(&self, item: &ItemKey) -> Result<Option<Ledger>, StorageError> {
-        Ok(self.view().get(item)?.and_then(|state| state.ledger().cloned()))
+    /// Returns the stock of the bounded counter `item`, if there is one.
+    pub(crate) fn stock(&self, item: &ItemKey) -> Result<Option<Stock>, StorageError> {
+        Ok(self.view().get(item)?.and_then(|state| state.stock().cloned()))
     }
 
     pub(crate) fn holders_of_shares(&self) -> Holders {

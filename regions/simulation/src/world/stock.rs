@@ -1,6 +1,6 @@
 //! The world checks the floors of bounded counters after every commit, and answers surveys.
 
-use tombolo_datatypes::Ledger;
+use tombolo_datatypes::Stock;
 use tombolo_replication::ItemKey;
 
 use super::World;
@@ -28,7 +28,7 @@ impl World {
             let id = ItemKey { table: table.id, key: short_key(&key.to_string()) };
             // The region will hit any read error itself.
             let Ok(Some(state)) = view.get(&id) else { continue };
-            let shares = state.ledger().map(Ledger::shares).unwrap_or_default();
+            let shares = state.stock().map(Stock::shares).unwrap_or_default();
             if shares.values().any(|share| *share < 0) && !self.may_have_deficits() {
                 let detail = format!("{} shows stock {key} with {shares:?}", checked.name);
                 self.env.log(|| format!("{state:#?}"));

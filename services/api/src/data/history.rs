@@ -116,7 +116,7 @@ pub(crate) async fn get(
         conflict: id.to_string(),
         write: ConflictSideBody::new(write),
     });
-    let bounds = state.ledger().map(Bounds::new);
+    let bounds = state.stock().map(Bounds::new);
     let body = Body {
         key,
         version: &version,

@@ -3,19 +3,19 @@
 //! The amount above the floor is divided into shares, and a replica subtracts only from its own: "Extending
 //! Eventually Consistent Cloud Databases for Enforcing Numeric Invariants" (Balegas et al., 2015).
 //!
-//! A global claim creates the counter, and each claim has a ledger of its own. Nobody adjusts a ledger before
-//! its claim is granted, so a claim that loses has sold nothing. A deletion drops the ledgers that it has seen,
-//! with their concurrent adjustments: a decrement alone would leave less than the floor.
+//! A global claim creates the counter, and each claim has a stock of its own. Nobody adjusts a stock before
+//! the Raft leader has activated it, so a claim that loses has sold nothing. A deletion drops the stocks that it
+//! has seen, with their concurrent adjustments: a decrement alone would leave less than the floor.
 
-mod ledger;
 mod operate;
+mod stock;
 
 use std::collections::BTreeMap;
 
 use tombolo_causality::{Dot, ReplicaId, VersionVector};
 
-pub use self::ledger::{Account, Demand, Ledger};
 pub use self::operate::Transfer;
+pub use self::stock::{Account, Demand, Stock};
 use crate::{
     Basis, CellDeltas, CellMap, Content, CounterState, Crdt, Delta, DeltaHeader, Disputed, Effect,
     Footprint, ItemLimits, ItemState, Live, Operation, OperationError, Patch, PatchError, Path,
@@ -26,13 +26,13 @@ use crate::{
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct CounterId(pub Dot);
 
-/// The claims on an item and their ledgers. Each claim has a ledger, and each ledger a claim.
+/// The claims on an item and their stocks. Each claim has a stock, and each stock a claim.
 #[derive(Clone, Debug, PartialEq, Eq, Default)]
 pub struct BoundedCounterState {
     /// The claims. The latest wins.
     pub claims: Live<CounterId>,
-    /// The ledger of each counter.
-    pub ledgers: BTreeMap<CounterId, Ledger>,
+    /// The stock of each counter.
+    pub stocks: BTreeMap<CounterId, Stock>,
 }
 
 /// One change's effect on a bounded counter.
@@ -59,29 +59,29 @@ impl ItemState {
         self.value.of()
     }
 
-    /// Returns the ledger of the bounded counter that readers see, if there is one.
-    pub fn ledger(&self) -> Option<&Ledger> {
-        self.bounded_counter()?.ledger()
+    /// Returns the stock of the bounded counter that readers see, if there is one.
+    pub fn stock(&self) -> Option<&Stock> {
+        self.bounded_counter()?.stock()
     }
 }
 
 impl BoundedCounterState {
-    /// Returns the ledger of the winning claim.
-    pub fn ledger(&self) -> Option<&Ledger> {
-        self.ledgers.get(&self.claims.latest()?.value)
+    /// Returns the stock of the winning claim.
+    pub fn stock(&self) -> Option<&Stock> {
+        self.stocks.get(&self.claims.latest()?.value)
     }
 
-    /// Drops the claims that lack a ledger, and the ledgers that lack a claim.
+    /// Drops the claims that lack a stock, and the stocks that lack a claim.
     fn prune(&mut self) {
-        self.claims.retain(|claim| self.ledgers.contains_key(&claim.value));
-        self.ledgers.retain(|id, _| self.claims.all().any(|claim| claim.value == *id));
+        self.claims.retain(|claim| self.stocks.contains_key(&claim.value));
+        self.stocks.retain(|id, _| self.claims.all().any(|claim| claim.value == *id));
     }
 
-    /// Takes from `other` the ledgers of the claims that a repair has restored.
-    fn restore_ledgers(&mut self, other: &Self) {
+    /// Takes from `other` the stocks of the claims that a repair has restored.
+    fn restore_stocks(&mut self, other: &Self) {
         for id in self.claims.all().map(|claim| claim.value) {
-            if let Some(ledger) = other.ledgers.get(&id) {
-                self.ledgers.entry(id).or_insert_with(|| ledger.clone());
+            if let Some(stock) = other.stocks.get(&id) {
+                self.stocks.entry(id).or_insert_with(|| stock.clone());
             }
         }
     }
@@ -171,25 +171,25 @@ impl Crdt for BoundedCounterState {
     }
 
     fn neutral_operation(&self) -> Option<Operation> {
-        self.ledger().map(|_| Operation::Increment(0))
+        self.stock().map(|_| Operation::Increment(0))
     }
 
     fn apply(&mut self, header: &DeltaHeader<'_>, delta: &Self::Delta) {
         let claim = match delta {
             BoundedCounterDelta::Posted(id, amounts) => {
-                if let Some(ledger) = self.ledgers.get_mut(id) {
-                    ledger.post(header, amounts);
+                if let Some(stock) = self.stocks.get_mut(id) {
+                    stock.post(header, amounts);
                 }
                 return;
             }
             &BoundedCounterDelta::Created { floor, value } => {
                 let id = CounterId(header.dot);
-                self.ledgers.insert(id, Ledger::new(id, floor, value));
+                self.stocks.insert(id, Stock::new(id, floor, value));
                 Some(id)
             }
             BoundedCounterDelta::Reclaimed(id) => Some(*id),
             BoundedCounterDelta::Deleted(ids) => {
-                self.ledgers.retain(|id, _| !ids.contains(id));
+                self.stocks.retain(|id, _| !ids.contains(id));
                 None
             }
         };
@@ -198,27 +198,27 @@ impl Crdt for BoundedCounterState {
     }
 
     fn value(&self, _: Presence) -> Option<(VisibleValue<'_>, WriteId)> {
-        Some((VisibleValue::of_sum(self.ledger()?.value()), self.claims.latest()?.written()))
+        Some((VisibleValue::of_sum(self.stock()?.value()), self.claims.latest()?.written()))
     }
 
     fn digest(&self, part: &mut dyn FnMut(&[u8])) {
         self.claims.iter().for_each(|claim| claim.written().digest(part));
-        self.ledgers.values().for_each(|ledger| ledger.digest(part));
+        self.stocks.values().for_each(|stock| stock.digest(part));
     }
 
     fn footprint(&self) -> Footprint {
-        let accounts = self.ledgers.values().map(|ledger| 1 + ledger.accounts.len());
+        let accounts = self.stocks.values().map(|stock| 1 + stock.accounts.len());
         Footprint { bytes: 1_024 * accounts.sum::<usize>(), shared_bytes: 0 }
     }
 
     fn join(&mut self, seen: &VersionVector, other: &Self, other_seen: &VersionVector) {
-        // A side that has seen a creation and lacks its ledger has deleted it.
-        self.ledgers.retain(|id, _| other.ledgers.contains_key(id) || !other_seen.contains(&id.0));
-        for (id, theirs) in &other.ledgers {
-            match self.ledgers.get_mut(id) {
+        // A side that has seen a creation and lacks its stock has deleted it.
+        self.stocks.retain(|id, _| other.stocks.contains_key(id) || !other_seen.contains(&id.0));
+        for (id, theirs) in &other.stocks {
+            match self.stocks.get_mut(id) {
                 Some(ours) => ours.join(seen, theirs, other_seen),
                 None if seen.contains(&id.0) => {}
-                None => drop(self.ledgers.insert(*id, theirs.clone())),
+                None => drop(self.stocks.insert(*id, theirs.clone())),
             }
         }
         self.claims.join(seen, &other.claims, other_seen);
@@ -227,13 +227,13 @@ impl Crdt for BoundedCounterState {
 
     fn repair(&mut self, other: &mut Self, rules: &Repair<'_>) -> Result<(), Disputed> {
         let agreed = rules.cell(&mut self.claims, &mut other.claims, [None, None]);
-        self.restore_ledgers(other);
-        other.restore_ledgers(self);
+        self.restore_stocks(other);
+        other.restore_stocks(self);
         self.prune();
         other.prune();
         agreed?;
-        self.ledgers.iter_mut().try_for_each(|(id, ours)| {
-            other.ledgers.get_mut(id).map_or(Ok(()), |theirs| ours.repair(theirs, rules))
+        self.stocks.iter_mut().try_for_each(|(id, ours)| {
+            other.stocks.get_mut(id).map_or(Ok(()), |theirs| ours.repair(theirs, rules))
         })
     }
 
@@ -244,9 +244,9 @@ impl Crdt for BoundedCounterState {
         stays: &dyn Fn(&Dot) -> bool,
         _: &dyn Fn(&ReplicaId) -> bool,
     ) {
-        let is_theirs = |id: &CounterId| theirs.is_some_and(|it| it.ledgers.contains_key(id));
-        self.ledgers.retain(|id, _| stays(&id.0) || is_theirs(id));
-        self.claims.retain(|claim| self.ledgers.contains_key(&claim.value));
+        let is_theirs = |id: &CounterId| theirs.is_some_and(|it| it.stocks.contains_key(id));
+        self.stocks.retain(|id, _| stays(&id.0) || is_theirs(id));
+        self.claims.retain(|claim| self.stocks.contains_key(&claim.value));
     }
 
     fn references_only(delta: &Self::Delta, has_seen: &dyn Fn(&Dot) -> bool) -> bool {

@@ -1,11 +1,11 @@
-//! A bounded counter's delta holds a claim, amounts or a deletion, and its row lists its claims and ledgers.
+//! A bounded counter's delta holds a claim, amounts or a deletion, and its row lists its claims and stocks.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 use tombolo_causality::ReplicaId;
 use tombolo_datatypes::{
-    Account, BoundedCounterDelta, BoundedCounterState, CounterId, CounterState, Demand, Ledger,
+    Account, BoundedCounterDelta, BoundedCounterState, CounterId, CounterState, Demand, Stock,
 };
 
 use super::{Format, RowSource};
@@ -34,9 +34,9 @@ enum DeltaV1 {
 type AccountV1 = (ByReplica<i128>, u64, u64);
 
 /// The counter, its floor, its first value and its accounts.
-type LedgerV1 = (WireDot, i64, i64, ByReplica<AccountV1>);
+type StockV1 = (WireDot, i64, i64, ByReplica<AccountV1>);
 
-type RowV1 = (Vec<EntryV1<WireDot>>, Vec<LedgerV1>);
+type RowV1 = (Vec<EntryV1<WireDot>>, Vec<StockV1>);
 
 impl Format for BoundedCounterState {
     const KIND: u8 = 6;
@@ -81,19 +81,19 @@ impl Format for BoundedCounterState {
 
     fn encode_row(&self, replicas: &mut ReplicaTable) -> Result<Vec<u8>, EncodeError> {
         let claims = encode_live(&self.claims, replicas, |id, replicas| replicas.dot(id.0))?;
-        let ledgers = self.ledgers.values().map(|ledger| {
-            let accounts = encode_map(&ledger.accounts, replicas, |account, replicas| {
+        let stocks = self.stocks.values().map(|stock| {
+            let accounts = encode_map(&stock.accounts, replicas, |account, replicas| {
                 let posted = encode_map(&account.posted, replicas, |it, _| Ok(*it))?;
                 Ok((posted, account.demand.amount, account.demand.period))
             })?;
             Ok::<_, EncodeError>((
-                replicas.dot(ledger.id.0)?,
-                ledger.floor,
-                ledger.first_value,
+                replicas.dot(stock.id.0)?,
+                stock.floor,
+                stock.first_value,
                 accounts,
             ))
         });
-        let row: RowV1 = (claims, collect_exact(ledgers)?);
+        let row: RowV1 = (claims, collect_exact(stocks)?);
         append(ROW, Vec::new(), &row)
     }
 
@@ -102,27 +102,27 @@ impl Format for BoundedCounterState {
         replicas: ReplicaLookup<'_>,
         _: RowSource,
     ) -> Result<Self, DecodeError> {
-        let (claims, ledgers): RowV1 = decode_exact(ROW, bytes)?;
+        let (claims, stocks): RowV1 = decode_exact(ROW, bytes)?;
         let id = |dot| replicas.dot(dot).map(CounterId);
-        let ledgers = ledgers.into_iter().map(|(dot, floor, first_value, accounts)| {
+        let stocks = stocks.into_iter().map(|(dot, floor, first_value, accounts)| {
             let accounts = decode_map(accounts, replicas, |(posted, amount, period)| {
                 let posted = decode_map(posted, replicas, Ok)?;
                 Ok(Account { posted, demand: Demand { amount, period } })
             })?;
-            Ok::<_, DecodeError>(Ledger { id: id(dot)?, floor, first_value, accounts })
+            Ok::<_, DecodeError>(Stock { id: id(dot)?, floor, first_value, accounts })
         });
-        let ledgers = collect_exact(ledgers)?;
-        ascending(ROW, ledgers.iter().map(|ledger| ledger.id))?;
-        let ledgers = ledgers.into_iter().map(|ledger| (ledger.id, ledger)).collect();
-        Ok(Self { claims: decode_live(claims, replicas, id)?, ledgers })
+        let stocks = collect_exact(stocks)?;
+        ascending(ROW, stocks.iter().map(|stock| stock.id))?;
+        let stocks = stocks.into_iter().map(|stock| (stock.id, stock)).collect();
+        Ok(Self { claims: decode_live(claims, replicas, id)?, stocks })
     }
 
     fn check_row(&self) -> Result<(), FormatViolation> {
         let claimed: BTreeSet<_> = self.claims.all().map(|claim| &claim.value).collect();
-        require(ROW, claimed.into_iter().eq(self.ledgers.keys()))?;
-        self.ledgers.values().try_for_each(|ledger| {
-            let mut sums = ledger.accounts.values().flat_map(|account| account.posted.values());
-            require(ROW, is_creation(ledger.floor, ledger.first_value) && sums.all(|it| *it != 0))
+        require(ROW, claimed.into_iter().eq(self.stocks.keys()))?;
+        self.stocks.values().try_for_each(|stock| {
+            let mut sums = stock.accounts.values().flat_map(|account| account.posted.values());
+            require(ROW, is_creation(stock.floor, stock.first_value) && sums.all(|it| *it != 0))
         })
     }
 }

@@ -3,7 +3,7 @@
 use proptest::collection::{btree_map, btree_set, vec};
 use proptest::prelude::*;
 use tombolo_datatypes::{
-    Account, BoundedCounterDelta, BoundedCounterState, CounterId, CounterState, Demand, Ledger,
+    Account, BoundedCounterDelta, BoundedCounterState, CounterId, CounterState, Demand, Stock,
 };
 
 use super::values::{dot, live, number, replica};
@@ -40,10 +40,9 @@ pub(crate) fn state() -> impl Strategy<Value = BoundedCounterState> {
     let claims = vec(id(), 1..3).prop_flat_map(|ids| live(prop::sample::select(ids)));
     let contents = vec((creation(), btree_map(replica(), account(), 0..3)), 5);
     (claims, contents).prop_map(|(claims, contents)| {
-        let ledgers =
-            claims.all().zip(contents).map(|(claim, ((floor, first_value), accounts))| {
-                (claim.value, Ledger { id: claim.value, floor, first_value, accounts })
-            });
-        BoundedCounterState { ledgers: ledgers.collect(), claims }
+        let stocks = claims.all().zip(contents).map(|(claim, ((floor, first_value), accounts))| {
+            (claim.value, Stock { id: claim.value, floor, first_value, accounts })
+        });
+        BoundedCounterState { stocks: stocks.collect(), claims }
     })
 }

@@ -37,7 +37,7 @@ fn changes_rows_and_requests() {
     for (seq, delta) in (1..=4).zip(deltas()) {
         state.apply(Dot::new(us(), seq), stamp(1), &delta);
     }
-    assert_eq!(state.ledger().unwrap().value(), 98);
+    assert_eq!(state.stock().unwrap().value(), 98);
     assert_eq!(decode_row(&golden(NAMES[1], &encode_row(&state).unwrap())), Ok(state));
 
     let [key, ..] = keys;

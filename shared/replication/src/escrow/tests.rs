@@ -1,20 +1,22 @@
+//! Regions give, lend and inherit shares, and judge a shortage.
+
 use tombolo_causality::Dot;
 use tombolo_datatypes::{Account, CounterId, Demand};
 
 use super::*;
 use crate::fixtures::{founding, region, replica, replica_id};
 
-/// Builds a ledger with a floor of 0 from each replica's share and demand.
-fn ledger(holders: &[(ReplicaId, i128, u64)]) -> Ledger {
+/// Builds a stock with a floor of 0 from each replica's share and demand.
+fn stock_of(holders: &[(ReplicaId, i128, u64)]) -> Stock {
     let accounts = holders.iter().map(|&(holder, share, amount)| {
         (holder, Account { posted: [(holder, share)].into(), demand: Demand { amount, period: 1 } })
     });
     let id = CounterId(Dot::new(replica("a"), 1));
-    Ledger { id, floor: 0, first_value: 0, accounts: accounts.collect() }
+    Stock { id, floor: 0, first_value: 0, accounts: accounts.collect() }
 }
 
-fn shares([a, b, c]: [i128; 3]) -> Ledger {
-    ledger(&[(replica("a"), a, 0), (replica("b"), b, 0), (replica("c"), c, 0)])
+fn shares([a, b, c]: [i128; 3]) -> Stock {
+    stock_of(&[(replica("a"), a, 0), (replica("b"), b, 0), (replica("c"), c, 0)])
 }
 
 /// Returns the knowledge of region `own` among a, b and c, of which it cannot reach `silent`.
@@ -34,7 +36,7 @@ fn a_new_stock_spreads_evenly_among_the_reachable() {
 
 #[test]
 fn shares_follow_demand() {
-    let stock = ledger(&[(replica("a"), 4, 30), (replica("b"), 33, 0), (replica("c"), 33, 0)]);
+    let stock = stock_of(&[(replica("a"), 4, 30), (replica("b"), 33, 0), (replica("c"), 33, 0)]);
     assert_eq!(holders("b", &[]).gifts(&stock), [(replica("a"), 24)]);
     assert_eq!(holders("a", &[]).gifts(&stock), []);
 }
@@ -77,7 +79,7 @@ fn only_the_answers_of_all_prove_that_the_cluster_has_too_little() {
 #[test]
 fn each_ended_replica_has_one_heir() {
     let (earlier, removed) = (replica_id("b", 7), replica("z"));
-    let stock = ledger(&[(replica("b"), 1, 0), (earlier, 2, 0), (removed, -3, 0)]);
+    let stock = stock_of(&[(replica("b"), 1, 0), (earlier, 2, 0), (removed, -3, 0)]);
     let members = founding(&["a", "b", "c"]);
     let heirs = ["a", "b", "c"].map(|name| inheritable(&stock, replica(name), &members));
     assert_eq!(heirs, [vec![removed], vec![earlier], vec![]]);

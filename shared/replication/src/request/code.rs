@@ -173,7 +173,7 @@ impl From<&OperationError> for ErrorCode {
             E::NoSuchItem => Self::NoSuchItem,
             E::CounterOverflow { .. } | E::FieldOverflow { .. } => Self::CounterOverflow,
             E::ShareTooSmall => Self::AllowanceExhausted,
-            E::NotGranted => Self::ClaimUndecided,
+            E::NotActive => Self::ClaimUndecided,
             E::Unsupported { .. } | E::WrongField { .. } | E::CreationNotAlone => {
                 Self::WrongTypeOperation
             }

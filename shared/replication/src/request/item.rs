@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use tombolo_causality::{RegionId, VersionVector};
-use tombolo_datatypes::{CounterState, ItemState, JsonText, Ledger, WriteId};
+use tombolo_datatypes::{CounterState, ItemState, JsonText, Stock, WriteId};
 use tombolo_resolvers::{ResolverKind, VisibleItem, VisibleValue};
 
 use crate::{ConflictRecord, ItemKey, conflicts};
@@ -46,13 +46,13 @@ pub struct Bounds {
 }
 
 impl Bounds {
-    /// Describes `ledger`. A share is clamped to the range of a counter's value.
-    pub fn new(ledger: &Ledger) -> Self {
+    /// Describes `stock`. A share is clamped to the range of a counter's value.
+    pub fn new(stock: &Stock) -> Self {
         let max = i128::from(CounterState::VALUE_MAX);
         let clamped = |share: i128| i64::try_from(share.clamp(-max, max)).unwrap_or_default();
-        let shares = ledger.shares_by_region().into_iter();
+        let shares = stock.shares_by_region().into_iter();
         Self {
-            floor: ledger.floor,
+            floor: stock.floor,
             shares: shares.map(|(it, share)| (it, clamped(share))).collect(),
         }
     }
@@ -90,7 +90,7 @@ impl Item {
             return Self { version: state.context().clone(), ..Self::absent(id) };
         }
         let value = ItemValue::new(resolver.resolver().visible(state), Returns::Value);
-        let bounds = state.ledger().map(|ledger| Box::new(Bounds::new(ledger)));
+        let bounds = state.stock().map(|stock| Box::new(Bounds::new(stock)));
         Self { value, bounds, ..Self::without_value(id, state, resolver) }
     }
 

@@ -1,6 +1,6 @@
 //! A bounded counter keeps its floor in every reachable state, and matches a model of its changes.
 //!
-//! Any region may create, rewrite and grant a claim at any time, which is more than the Raft leader allows.
+//! Any region may create, rewrite and activate a counter at any time, which is more than the Raft leader allows.
 
 use proptest::prelude::*;
 use tombolo_causality::{Incarnation, ReplicaId};
@@ -19,16 +19,16 @@ const KIND: ResolverKind = ResolverKind::Merge;
 /// Returns an operation that fits the region's state. Only the first region inherits.
 pub(crate) fn operation(author: &Region, choice: u8) -> Operation {
     let (kind, rest) = (choice % 16, choice / 16);
-    let Some(ledger) = author.state.ledger() else {
+    let Some(stock) = author.state.stock() else {
         return creation(i64::from(kind) - 8, rest.into());
     };
     let replica = |n: u8| region(usize::from(n % 3), TYPE, KIND).replica;
     let ended = ReplicaId::new(replica(0).region, Incarnation(1));
-    let transfer = Transfer::new(ledger.id);
+    let transfer = Transfer::new(stock.id);
     let transfer = match kind {
         0 => return Operation::Delete,
         1..4 => return Operation::Increment(0),
-        _ if !ledger.is_granted() => Transfer { is_grant: true, ..transfer },
+        _ if !stock.is_active() => Transfer { is_activation: true, ..transfer },
         4..6 => return Operation::Increment(i64::from(rest) + 1),
         6..11 => return Operation::Increment(-i64::from(rest % 5) - 1),
         11 => Transfer { given: vec![(ended, rest.into())], ..transfer },
@@ -94,24 +94,24 @@ fn rewrites_of_rival_claims_commute() {
     a.pull(&c.log);
     c.pull(&[of_first, of_second]);
     assert_eq!(a.state, c.state);
-    assert_eq!(a.state.ledger().unwrap().value(), 2);
+    assert_eq!(a.state.stock().unwrap().value(), 2);
 }
 
 #[test]
 fn a_deletion_wins_over_a_concurrent_adjustment() {
     let [mut a, mut b] = [0, 1].map(|n| region(n, TYPE, KIND));
     let id = CounterId(a.operate(creation(0, 5), false).unwrap().written.dot);
-    assert!(a.operate(Operation::Increment(-1), false).is_none(), "the claim is not granted");
-    let grant = Transfer { is_grant: true, ..Transfer::new(id) };
-    a.operate(Operation::Transfer(Box::new(grant)), false).unwrap();
+    assert!(a.operate(Operation::Increment(-1), false).is_none(), "the claim is not activated");
+    let activation = Transfer { is_activation: true, ..Transfer::new(id) };
+    a.operate(Operation::Transfer(Box::new(activation)), false).unwrap();
     b.pull(&a.log);
     a.operate(Operation::Increment(-5), false).unwrap();
     b.operate(Operation::Delete, false).unwrap();
-    assert_eq!(joined(KIND, &a.state, &b.state).ledger(), None);
+    assert_eq!(joined(KIND, &a.state, &b.state).stock(), None);
     // The sale does not count against the next counter either.
     b.operate(creation(0, 3), false).unwrap();
     b.pull(&a.log);
-    assert_eq!(b.state.ledger().unwrap().value(), 3);
+    assert_eq!(b.state.stock().unwrap().value(), 3);
 }
 
 proptest! {
@@ -120,10 +120,10 @@ proptest! {
         let regions = run(TYPE, KIND, &steps);
         let all = deliver(KIND, &ItemState::new(TYPE), &all_changes(&regions), &[0]);
         for state in regions.iter().flat_map(|region| &region.snapshots).chain([&all]) {
-            for ledger in state.bounded_counter().unwrap().ledgers.values() {
-                let shares = ledger.shares();
-                prop_assert!(shares.values().all(|share| *share > 0), "{:?}", ledger);
-                prop_assert_eq!(ledger.value(), shares.values().sum::<i128>() + i128::from(ledger.floor));
+            for stock in state.bounded_counter().unwrap().stocks.values() {
+                let shares = stock.shares();
+                prop_assert!(shares.values().all(|share| *share > 0), "{:?}", stock);
+                prop_assert_eq!(stock.value(), shares.values().sum::<i128>() + i128::from(stock.floor));
             }
         }
     }
@@ -132,7 +132,7 @@ proptest! {
     fn a_bounded_counter_matches_the_model(steps in steps_with_gc(), picks in picks()) {
         let changes = all_changes(&run(TYPE, KIND, &steps));
         let state = deliver(KIND, &ItemState::new(TYPE), &changes, &picks);
-        prop_assert_eq!(state.ledger().map(tombolo_datatypes::Ledger::value), model(&changes));
+        prop_assert_eq!(state.stock().map(tombolo_datatypes::Stock::value), model(&changes));
     }
 
     #[test]
@@ -154,10 +154,10 @@ proptest! {
         let healthy = deliver(KIND, &ItemState::new(TYPE), &changes, &[0]);
         let damages: [fn(&mut BoundedCounterState); 4] = [
             |counter| *counter = BoundedCounterState::default(),
-            |counter| counter.ledgers.values_mut().for_each(|it| it.floor -= 1),
-            |counter| counter.ledgers.values_mut().for_each(|it| it.accounts.clear()),
+            |counter| counter.stocks.values_mut().for_each(|it| it.floor -= 1),
+            |counter| counter.stocks.values_mut().for_each(|it| it.accounts.clear()),
             |counter| {
-                let accounts = counter.ledgers.values_mut().flat_map(|it| it.accounts.values_mut());
+                let accounts = counter.stocks.values_mut().flat_map(|it| it.accounts.values_mut());
                 accounts.for_each(|account| account.posted.clear());
             },
         ];

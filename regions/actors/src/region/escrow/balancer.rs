@@ -1,4 +1,4 @@
-//! The balancer looks at each bounded counter that has changed: it grants, inherits, gives, and finds deficits.
+//! The balancer looks at each changed bounded counter: it activates, inherits, gives, and finds deficits.
 //!
 //! It sweeps over all counters whenever something else that these steps depend on has changed. A step that
 //! fails is repeated. One that is impossible now waits for such a sweep.
@@ -10,7 +10,7 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use tokio::time::{Instant, sleep};
 use tombolo_agreement::Leadership;
-use tombolo_datatypes::{Ledger, Transfer};
+use tombolo_datatypes::{Stock, Transfer};
 use tombolo_replication::escrow::{Holders, inheritable};
 use tombolo_replication::{ItemKey, Key, TableId};
 use tombolo_storage::{KeyRange, StorageError, View};
@@ -29,7 +29,7 @@ const PAGE_PAUSE: Duration = Duration::from_millis(10);
 /// The counters of one page of a sweep, and of one change.
 const PAGE_ITEMS: usize = 256;
 
-/// The time for which a grant or an inheritance waits for other regions.
+/// The time for which an activation or an inheritance waits for other regions.
 const PEER_WAIT: Duration = Duration::from_secs(3);
 
 #[derive(Debug, Default)]
@@ -123,25 +123,25 @@ impl Balancer {
             return Ok(());
         }
         let can_inherit = holders.is_complete() && members.joining().is_empty();
-        let (mut transfers, mut ungranted, mut unreported) = (Vec::new(), Vec::new(), Vec::new());
+        let (mut transfers, mut inactive, mut unreported) = (Vec::new(), Vec::new(), Vec::new());
         for item in items {
             let state = view.get(item)?;
-            let ledger = state.as_deref().and_then(|state| state.ledger());
-            record_deficit(region, &view, item, ledger);
-            let Some(ledger) = ledger else { continue };
-            let mut transfer = Transfer::new(ledger.id);
+            let stock = state.as_deref().and_then(|state| state.stock());
+            record_deficit(region, &view, item, stock);
+            let Some(stock) = stock else { continue };
+            let mut transfer = Transfer::new(stock.id);
             if escrow.wanted(item).is_some_and(|wanted| wanted > 0) {
-                // A call needs the share, or is about to grant the counter.
+                // A call needs the share, or is about to activate the counter.
                 escrow.mark_changed([item.clone()]);
-            } else if ledger.is_granted() {
-                transfer.given = holders.gifts(ledger);
+            } else if stock.is_active() {
+                transfer.given = holders.gifts(stock);
             } else {
-                ungranted.extend(leadership.map(|leadership| (item, leadership)));
+                inactive.extend(leadership.map(|leadership| (item, leadership)));
             }
-            let ended = inheritable(ledger, holders.own, &members);
+            let ended = inheritable(stock, holders.own, &members);
             #[cfg(feature = "planted-bugs")]
-            transfer.inherited.extend(crate::planted::seized(ledger, holders, &ended));
-            if ledger.is_granted() && !ended.is_empty() {
+            transfer.inherited.extend(crate::planted::seized(stock, holders, &ended));
+            if stock.is_active() && !ended.is_empty() {
                 if self
                     .reports
                     .as_ref()
@@ -149,10 +149,10 @@ impl Balancer {
                 {
                     transfer.inherited = ended;
                 } else if can_inherit {
-                    unreported.push((item.clone(), ledger.id));
+                    unreported.push((item.clone(), stock.id));
                 }
             }
-            if transfer != Transfer::new(ledger.id) {
+            if transfer != Transfer::new(stock.id) {
                 transfers.push((item.clone(), transfer));
             }
         }
@@ -162,12 +162,12 @@ impl Balancer {
         }
         escrow.mark_changed(unreported.iter().map(|(item, _)| item.clone()));
         let Some(peer_wait) = peer_wait else {
-            escrow.mark_changed(ungranted.into_iter().map(|(item, _)| item.clone()));
+            escrow.mark_changed(inactive.into_iter().map(|(item, _)| item.clone()));
             return Ok(());
         };
         let deadline = Instant::now() + peer_wait;
         let claims =
-            ungranted.into_iter().map(|(item, it)| region.complete_claim(item, it, deadline));
+            inactive.into_iter().map(|(item, it)| region.complete_claim(item, it, deadline));
         let claims = join_all(claims).await;
         if let Some(first) = unreported.into_iter().next() {
             self.reports = Some(region.collect_reports(first, Instant::now() + peer_wait).await?);
@@ -176,8 +176,8 @@ impl Balancer {
     }
 }
 
-fn record_deficit(region: &Region, view: &View, item: &ItemKey, ledger: Option<&Ledger>) {
-    let amount = ledger.map_or(0, |ledger| ledger.available().min(0).unsigned_abs());
+fn record_deficit(region: &Region, view: &View, item: &ItemKey, stock: Option<&Stock>) {
+    let amount = stock.map_or(0, |stock| stock.available().min(0).unsigned_abs());
     let amount = u64::try_from(amount).unwrap_or(u64::MAX);
     if region.0.escrow.record_deficit(item, amount)
         && let Some(table) = view.catalog().by_id(&item.table)

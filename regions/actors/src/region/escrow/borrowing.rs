@@ -7,7 +7,7 @@ use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
 use tokio::time::{Instant, sleep, timeout_at};
 use tombolo_causality::{RegionId, ReplicaId};
-use tombolo_datatypes::Ledger;
+use tombolo_datatypes::Stock;
 use tombolo_protocol::{BorrowRequest, ProbeReply};
 use tombolo_replication::ItemKey;
 use tombolo_replication::escrow::{Holders, Shortage};
@@ -20,7 +20,7 @@ use crate::peers::forwarding::ForwardRequest;
 use crate::region::Region;
 use crate::status::escrow_status::{Round, Waiting};
 
-const NOT_GRANTED: &str = "no majority has confirmed the creation of the bounded counter yet";
+const NOT_ACTIVE: &str = "no majority has confirmed the creation of the bounded counter yet";
 
 impl Region {
     /// Waits until this region may subtract `amount` from the counter, or the counter is gone.
@@ -32,33 +32,28 @@ impl Region {
     ) -> Result<(), RequestError> {
         let mut round: Option<Round> = None;
         loop {
-            let Some(ledger) = self.ledger(&waiting.item)? else { return Ok(()) };
+            let Some(stock) = self.stock(&waiting.item)? else { return Ok(()) };
             let (holders, now) = (self.holders_of_shares(), Instant::now());
-            if !ledger.is_granted() {
+            if !stock.is_active() {
                 if now >= deadline {
-                    return Err(RequestError::ClaimUndecided(NOT_GRANTED.to_owned()));
+                    return Err(RequestError::ClaimUndecided(NOT_ACTIVE.to_owned()));
                 }
                 sleep(RETRY).await;
                 continue;
             }
-            if amount == 0 || ledger.allowance(holders.own) >= amount {
+            if amount == 0 || stock.allowance(holders.own) >= amount {
                 waiting.want(amount);
                 return Ok(());
             }
             let answered = round.as_ref().map(|round| round.answered.as_slice());
-            let shortage = answered.and_then(|it| holders.shortage(&ledger, amount, it));
+            let shortage = answered.and_then(|it| holders.shortage(&stock, amount, it));
             if let Some(shortage) =
                 shortage.or((now >= deadline).then_some(Shortage::AllowanceExhausted))
             {
-                return Err(self.refusal(
-                    shortage,
-                    &ledger,
-                    &holders,
-                    answered.unwrap_or_default(),
-                ));
+                return Err(self.refusal(shortage, &stock, &holders, answered.unwrap_or_default()));
             }
             // A decrement that cannot be covered must not drain the peers.
-            waiting.want(if holders.obtainable(&ledger) >= amount { amount } else { 0 });
+            waiting.want(if holders.obtainable(&stock) >= amount { amount } else { 0 });
             if round.is_some() {
                 sleep(RETRY).await;
             }
@@ -131,22 +126,22 @@ impl Region {
 
     /// Returns how much of `amount` this region cannot subtract. [`Self::borrow`] reports a failed read.
     fn lacking(&self, item: &ItemKey, amount: i128) -> u64 {
-        let Ok(Some(ledger)) = self.ledger(item) else { return 0 };
-        let lacking = amount.saturating_sub(ledger.allowance(self.replica()));
+        let Ok(Some(stock)) = self.stock(item) else { return 0 };
+        let lacking = amount.saturating_sub(stock.allowance(self.replica()));
         u64::try_from(lacking.max(0)).unwrap_or(u64::MAX)
     }
 
     fn refusal(
         &self,
         shortage: Shortage,
-        ledger: &Ledger,
+        stock: &Stock,
         holders: &Holders,
         answered: &[RegionId],
     ) -> RequestError {
-        let Bounds { floor, shares } = Bounds::new(ledger);
+        let Bounds { floor, shares } = Bounds::new(stock);
         match shortage {
             Shortage::BelowFloor => {
-                RequestError::BelowFloor { value_and_floor: Some((ledger.value(), floor)) }
+                RequestError::BelowFloor { value_and_floor: Some((stock.value(), floor)) }
             }
             Shortage::AllowanceExhausted => {
                 self.metrics().allowances_exhausted.inc();

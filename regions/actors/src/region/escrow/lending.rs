@@ -3,7 +3,7 @@
 use std::sync::{Arc, Weak};
 
 use tombolo_causality::RegionId;
-use tombolo_datatypes::{Ledger, Transfer};
+use tombolo_datatypes::{Stock, Transfer};
 use tombolo_protocol::{BorrowRequest, ProbeReply};
 use tombolo_replication::escrow::loan;
 
@@ -31,12 +31,12 @@ impl Lender {
         if borrower.region != from {
             return Err("the request names another region".into());
         }
-        if let Some(ledger) = region.ledger(&item)?.filter(Ledger::is_granted) {
+        if let Some(stock) = region.stock(&item)?.filter(Stock::is_active) {
             let wanted = region.0.escrow.wanted(&item).unwrap_or(0);
-            let lent = loan(&ledger, (region.replica(), wanted), (borrower, amount.into()));
+            let lent = loan(&stock, (region.replica(), wanted), (borrower, amount.into()));
             if lent > 0 {
                 let transfer =
-                    Transfer { given: vec![(borrower, lent)], ..Transfer::new(ledger.id) };
+                    Transfer { given: vec![(borrower, lent)], ..Transfer::new(stock.id) };
                 region.transfer([(item.clone(), transfer)], None).await?;
             }
         }

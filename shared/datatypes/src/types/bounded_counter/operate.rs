@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 
 use tombolo_causality::ReplicaId;
 
-use super::ledger::sums;
-use super::{BoundedCounterDelta, BoundedCounterState, CounterId, Ledger};
+use super::stock::sums;
+use super::{BoundedCounterDelta, BoundedCounterState, CounterId, Stock};
 use crate::json::members;
 use crate::types::counter::{parse_integer, stays_in_range};
 use crate::{CounterState, DataType, JsonText, Operation, OperationError};
@@ -15,8 +15,8 @@ use crate::{CounterState, DataType, JsonText, Operation, OperationError};
 pub struct Transfer {
     /// The counter. The transfer is refused if the item has another one by now.
     pub counter: CounterId,
-    /// True if the author has confirmed the counter's claim. Other transfers need an earlier grant.
-    pub is_grant: bool,
+    /// True if the author has confirmed the counter's claim. Other transfers need an earlier activation.
+    pub is_activation: bool,
     /// The ended replicas whose shares the author takes, negative ones too.
     pub inherited: Vec<ReplicaId>,
     /// The amounts that the author then gives, as far as its share goes.
@@ -26,13 +26,13 @@ pub struct Transfer {
 impl Transfer {
     /// Creates a transfer that moves nothing.
     pub fn new(counter: CounterId) -> Self {
-        Self { counter, is_grant: false, inherited: Vec::new(), given: Vec::new() }
+        Self { counter, is_activation: false, inherited: Vec::new(), given: Vec::new() }
     }
 
-    fn amounts(&self, ledger: &Ledger, author: ReplicaId) -> BTreeMap<ReplicaId, i64> {
+    fn amounts(&self, stock: &Stock, author: ReplicaId) -> BTreeMap<ReplicaId, i64> {
         // What exceeds one delta moves with the next.
         let limit = i128::from(2 * CounterState::VALUE_MAX);
-        let mut shares = ledger.shares();
+        let mut shares = stock.shares();
         let (mut own, mut amounts) = (shares.remove(&author).unwrap_or(0), Vec::new());
         for ended in &self.inherited {
             let share = shares.remove(ended).unwrap_or(0);
@@ -58,21 +58,21 @@ impl BoundedCounterState {
         operation: Operation,
         is_claim: bool,
     ) -> Result<BoundedCounterDelta, OperationError> {
-        let ledger = self.ledger().ok_or(OperationError::NoSuchItem);
+        let stock = self.stock().ok_or(OperationError::NoSuchItem);
         match operation {
             Operation::Put(value) if is_claim => creation(&value),
             Operation::Put(_) => Err(OperationError::CreationNotAlone),
-            Operation::Increment(0) if is_claim => Ok(BoundedCounterDelta::Reclaimed(ledger?.id)),
-            Operation::Increment(by) => adjustment(ledger?, author, by),
-            Operation::Transfer(transfer) => match ledger? {
-                ledger if ledger.id != transfer.counter => Err(OperationError::NoSuchItem),
-                ledger if ledger.is_granted() || transfer.is_grant => {
-                    Ok(BoundedCounterDelta::Posted(ledger.id, transfer.amounts(ledger, author)))
+            Operation::Increment(0) if is_claim => Ok(BoundedCounterDelta::Reclaimed(stock?.id)),
+            Operation::Increment(by) => adjustment(stock?, author, by),
+            Operation::Transfer(transfer) => match stock? {
+                stock if stock.id != transfer.counter => Err(OperationError::NoSuchItem),
+                stock if stock.is_active() || transfer.is_activation => {
+                    Ok(BoundedCounterDelta::Posted(stock.id, transfer.amounts(stock, author)))
                 }
-                _ => Err(OperationError::NotGranted),
+                _ => Err(OperationError::NotActive),
             },
             Operation::Delete => {
-                ledger.map(|_| BoundedCounterDelta::Deleted(self.ledgers.keys().copied().collect()))
+                stock.map(|_| BoundedCounterDelta::Deleted(self.stocks.keys().copied().collect()))
             }
             Operation::Elements { .. }
             | Operation::Switch(_)
@@ -104,18 +104,18 @@ fn creation(object: &JsonText) -> Result<BoundedCounterDelta, OperationError> {
 }
 
 fn adjustment(
-    ledger: &Ledger,
+    stock: &Stock,
     author: ReplicaId,
     by: i64,
 ) -> Result<BoundedCounterDelta, OperationError> {
-    if !ledger.is_granted() {
-        Err(OperationError::NotGranted)
-    } else if by < 0 && ledger.allowance(author) < -i128::from(by) {
+    if !stock.is_active() {
+        Err(OperationError::NotActive)
+    } else if by < 0 && stock.allowance(author) < -i128::from(by) {
         Err(OperationError::ShareTooSmall)
-    } else if !stays_in_range(ledger.value(), by.into()) {
+    } else if !stays_in_range(stock.value(), by.into()) {
         Err(OperationError::CounterOverflow { by })
     } else {
         let amounts = (by != 0).then_some((author, by));
-        Ok(BoundedCounterDelta::Posted(ledger.id, amounts.into_iter().collect()))
+        Ok(BoundedCounterDelta::Posted(stock.id, amounts.into_iter().collect()))
     }
 }

@@ -1,4 +1,4 @@
-//! The Raft leader grants a bounded counter once its claim stands, and spreads the first shares.
+//! The Raft leader activates a bounded counter once its claim stands, and spreads the first shares.
 //!
 //! The call that creates the counter does that. The balancer makes up for a call that failed on the way.
 
@@ -13,9 +13,9 @@ use crate::error::{RequestError, SubmitError};
 use crate::region::Region;
 
 impl Region {
-    /// Grants the counter in `state`, if it needs that. A majority must hold `state`, and have confirmed
+    /// Activates the counter in `state`, if it needs that. A majority must hold `state`, and have confirmed
     /// `leadership` since.
-    pub(crate) async fn grant_counter(
+    pub(crate) async fn activate_counter(
         &self,
         (item, state): (&ItemKey, &ItemState),
         leadership: Leadership,
@@ -23,15 +23,15 @@ impl Region {
         // A deletion may have uncovered a claim of an earlier term, which a rival can still outrank.
         let open = self.view().catalog().open_claim(state);
         let stands = open.is_none_or(|claim| claim.stamp.epoch().claim == leadership.term);
-        let Some(ledger) = state.ledger().filter(|it| stands && !it.is_granted()) else {
+        let Some(stock) = state.stock().filter(|it| stands && !it.is_active()) else {
             return Ok(None);
         };
-        let given = self.holders_of_shares().gifts(ledger);
-        let grant = Transfer { is_grant: true, given, ..Transfer::new(ledger.id) };
-        self.transfer([(item.clone(), grant)], None).await.map(Some)
+        let given = self.holders_of_shares().gifts(stock);
+        let activation = Transfer { is_activation: true, given, ..Transfer::new(stock.id) };
+        self.transfer([(item.clone(), activation)], None).await.map(Some)
     }
 
-    /// Decides the claim on `item` again, as a rival claim would, and grants the winner.
+    /// Decides the claim on `item` again, as a rival claim would, and activates the winner.
     pub(super) async fn complete_claim(
         &self,
         item: &ItemKey,
@@ -51,7 +51,7 @@ impl Region {
         let Some(state) = self.view().get(item)? else { return Ok(()) };
         let confirmed = self.confirm_claim((state.context(), majority), leadership, deadline);
         confirmed.await.map_err(RequestError::QuorumUnavailable)?;
-        self.grant_counter((item, &state), leadership).await?;
+        self.activate_counter((item, &state), leadership).await?;
         Ok(())
     }
 }

@@ -1,4 +1,4 @@
-//! A ledger records what each replica has added to each share. The value is the floor plus all shares.
+//! A stock records what each replica has added to each share. The value is the floor plus all shares.
 //!
 //! Only its author writes an account, and its changes arrive in order. So the account of the side that has seen
 //! more of them is the later one.
@@ -15,14 +15,14 @@ const HALF_LIFE_MS: u64 = 10_000;
 
 /// The shares of one counter.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Ledger {
+pub struct Stock {
     /// The counter.
     pub id: CounterId,
     /// The least value.
     pub floor: i64,
     /// The first value. What exceeds the floor is the creator's share.
     pub first_value: i64,
-    /// The account of each replica that has written the counter. The grant opens the first.
+    /// The account of each replica that has written the counter. The activation opens the first.
     pub accounts: BTreeMap<ReplicaId, Account>,
 }
 
@@ -51,13 +51,13 @@ impl Demand {
     }
 }
 
-impl Ledger {
+impl Stock {
     pub(super) fn new(id: CounterId, floor: i64, first_value: i64) -> Self {
         Self { id, floor, first_value, accounts: BTreeMap::new() }
     }
 
     /// Returns true once its claim is known to stand.
-    pub fn is_granted(&self) -> bool {
+    pub fn is_active(&self) -> bool {
         !self.accounts.is_empty()
     }
 
