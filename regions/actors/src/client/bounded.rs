@@ -13,8 +13,8 @@ use tombolo_replication::request::ItemWrite;
 use tombolo_storage::View;
 
 use super::call::Call;
-use crate::Region;
 use crate::error::{RequestError, SubmitError};
+use crate::region::Region;
 use crate::status::escrow_status::Waiting;
 
 const ONLY_CREATION: &str = "a PUT can only create a bounded counter; change it with PATCH";
