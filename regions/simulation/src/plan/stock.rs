@@ -35,6 +35,8 @@ impl WorldPlan {
         (plan.fault_every_ms, plan.think_ms) =
             (random.pick([1_000, 3_000]), random.pick([200, 600]));
         plan.stock_w = Some(if seed % 4 == 2 { 2 } else { 1 });
+        // This makes the regions compare their rows. It damages none, because the oracle models none.
+        plan.faults.push(FaultKind::RowSetBack);
         if seed % 4 >= 2 {
             let losses = [random.pick(LOSSES), random.pick(LOSSES)];
             plan.faults.extend(losses);
