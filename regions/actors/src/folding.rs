@@ -20,21 +20,18 @@ use tombolo_datatypes::JsonText;
 use tombolo_replication::Digest;
 use tombolo_resolvers::{Engine, FoldError, Input, SourceError, Watchdog};
 
-use self::cache::{Cache, Outcome};
+use self::cache::Cache;
 use self::failures::Failures;
 pub use self::failures::ResolverFailure;
 pub use self::fold::{Fold, Folded};
 pub(crate) use self::pool::Lane;
-use self::pool::{CALL_TIME_MAX, Pool};
+use self::pool::Pool;
 use crate::error::SubmitError;
 use crate::host::clock;
 use crate::status::metrics::{counter, durations};
 
-/// The longest wait for a function. It ends a request, and never decides a result.
-const FOLD_WAIT_MAX: Duration = Duration::from_secs(5);
-
-/// The time before an abandoned call is tried again.
-const ABANDONED_PAUSE: Duration = Duration::from_mins(10);
+/// The longest wait for a function. It outlasts a call that is abandoned, so that a reader gets the siblings.
+const FOLD_WAIT_MAX: Duration = Duration::from_secs(25);
 
 #[derive(Debug)]
 pub(crate) struct Folding {
@@ -65,16 +62,9 @@ impl Folding {
     pub(crate) async fn fold(&self, fold: &Fold, bytes_max: usize) -> Result<Folded, SubmitError> {
         let id = fold.id();
         let mut slot = self.cache.slot(&id).lock_owned().await;
-        match &*slot {
-            Some(Outcome::Folded(folded)) => {
-                self.metrics.cached.inc();
-                return Ok(folded.clone().inspect_err(|error| self.failures.note(fold, id, error)));
-            }
-            Some(Outcome::Abandoned { at }) if clock::instant() - *at < ABANDONED_PAUSE => {
-                self.failures.note(fold, id, &abandoned());
-                return Err(SubmitError::Overloaded);
-            }
-            Some(Outcome::Abandoned { .. }) | None => {}
+        if let Some(folded) = &*slot {
+            self.metrics.cached.inc();
+            return Ok(folded.clone().inspect_err(|error| self.failures.note(fold, id, error)));
         }
         let source = Digest::of_row(fold.function.source.as_bytes());
         let lane = Lane { table: Some(fold.item.table), source };
@@ -82,15 +72,10 @@ impl Folding {
         let (fold, metrics) = (fold.clone(), self.metrics.clone());
         let run = self.pool.run(lane, move |engine, watchdog| {
             let began = clock::instant();
-            let mut folded = engine.fold(&fold.function.source, &fold.writes, bytes_max, watchdog);
-            let ended = clock::instant();
-            metrics.runs.observe((ended - began).as_secs_f64());
-            if watchdog() {
-                (*slot, folded) = (Some(Outcome::Abandoned { at: ended }), Err(abandoned()));
-            } else {
-                cache.weigh(&id, &folded);
-                *slot = Some(Outcome::Folded(folded.clone()));
-            }
+            let folded = engine.fold(&fold.function.source, &fold.writes, bytes_max, watchdog);
+            metrics.runs.observe((clock::instant() - began).as_secs_f64());
+            cache.weigh(&id, &folded);
+            *slot = Some(folded.clone());
             folded.inspect_err(|error| {
                 metrics.failures.inc();
                 failures.note(&fold, id, error);
@@ -98,11 +83,6 @@ impl Folding {
         });
         run.await
     }
-}
-
-fn abandoned() -> FoldError {
-    let seconds = CALL_TIME_MAX.as_secs();
-    FoldError(format!("the function was abandoned after {seconds} s of processor time"))
 }
 
 /// Waits for functions. One that has begun runs on afterwards.
@@ -142,7 +122,7 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn an_abandoned_call_has_no_result_is_listed_and_is_not_repeated() {
+    async fn an_abandoned_call_fails_like_any_other() {
         let dot = Dot::new("a:0000000000000001:0".parse().unwrap(), 1);
         let name = FunctionName::new("f").unwrap();
         let fold = Fold {
@@ -153,11 +133,12 @@ mod tests {
         };
         let mut folding = Folding::new(Arc::new(NoEngine));
         folding.pool.watchdog = || true;
+        let error = FoldError(NO_ENGINE.to_owned());
         for _ in 0..2 {
-            assert!(matches!(folding.fold(&fold, 1).await, Err(SubmitError::Overloaded)));
+            assert_eq!(folding.fold(&fold, 1).await.unwrap(), Err(error.clone()));
         }
         let listed = folding.failures.list(|_| Ok::<_, ()>(Some(fold.clone())));
-        assert_eq!((&listed[0].error, listed[0].count), (&abandoned(), 2));
+        assert_eq!((&listed[0].error, listed[0].count), (&error, 2));
         assert_eq!(folding.metrics.runs.get_sample_count(), 1);
     }
 }

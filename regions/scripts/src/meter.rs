@@ -58,7 +58,7 @@ impl Meter {
 impl fmt::Display for Limit {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Watchdog => f.write_str("the time that it was given"),
+            Self::Watchdog => f.write_str("the processor time that a call may take"),
             Self::Steps => write!(f, "{STEPS_MAX} steps"),
             Self::Memory => write!(f, "{} MiB of memory", HEAP_BYTES_MAX >> 20),
             Self::Stack => write!(f, "{} MiB of stack", STACK_BYTES_MAX >> 20),

@@ -74,6 +74,13 @@
     const iterator = getPrototypeOf(kind[Symbol.iterator]()), next = iterator.next;
     iterator.next = function () { return apply(next, this, []); };
   }
+  // These are the input's numbers that a double cannot hold. Each stays exact in a copy of a value.
+  const rawNumbers = new Set();
+  JSON.parse = (text, reviver) => parse(text, rawNumbers.size === 0 ? reviver : function (name, it, context) {
+    if (rawNumbers.has(context.source)) it = rawJSON(context.source);
+    return typeof reviver === "function" ? apply(reviver, this, [name, it, context]) : it;
+  });
+  const restore = (it) => (rawNumbers.has(it?.rawJSON) && ownKeys(it).length === 1 ? rawJSON(it.rawJSON) : it);
   meter(JSON, ["parse", "rawJSON"], (_, args) => 4 * size(args[0]));
   JSON.stringify = (value, replacer, space) => {
     const text = stringify(value, function (name, it) {
@@ -99,15 +106,19 @@
   };
   return {
     // arguments.rs describes the placeholders.
-    parse: (text, numbers) => parse(text, numbers.length === 0 ? undefined : (_, it) =>
-      (typeof it === "number" && it >= 2 ** 53 ? rawJSON(numbers[(it - 2 ** 53) / 2]) : it)),
+    parse: (text, numbers) => parse(text, numbers.length === 0 ? undefined : (_, it) => {
+      if (typeof it !== "number" || it < 2 ** 53) return it;
+      const number = numbers[(it - 2 ** 53) / 2];
+      rawNumbers.add(number);
+      return rawJSON(number);
+    }),
     // An empty text means that the result is too long.
     print(result, room) {
       const text = stringify(result, (_, it) => {
         room -= typeof it === "string" || isArray(it) ? it.length : 0;
         if (room < 0) return undefined;
         check(it);
-        return it;
+        return restore(it);
       });
       return room < 0 ? "" : text;
     },

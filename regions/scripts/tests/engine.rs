@@ -57,6 +57,10 @@ fn no_number_is_rounded() {
         &[Some(raw), Some("[9007199254740991,0.1,1.50,-2e2,0.30000000000000004,0e9]")],
         &[
             ("return w[0].value", raw),
+            ("return JSON.parse(JSON.stringify(w[0].value))", raw),
+            ("return w[0].value.map(it => ({ ...it }))", raw),
+            ("return JSON.parse('[1E21,2]', (_, it) => it === 2 ? 3 : it)", "[1E21,3]"),
+            ("return { rawJSON: '1' }", r#"{"rawJSON":"1"}"#),
             ("return w[0].value.every(JSON.isRawJSON)", "true"),
             ("return w[0].value[0].rawJSON", r#""9007199254740993""#),
             ("return w[0].value[0] + 1", threw),
@@ -209,7 +213,7 @@ fn a_source_is_refused_with_its_line() {
 fn the_watchdog_ends_a_loop_of_operators() {
     let spin =
         "for (let at = 0, all = {}; ; at++) try { all = { ...all, [at % 100]: at } } catch {}";
-    let ended = "the function needs more than the time that it was given";
+    let ended = "the function needs more than the processor time that a call may take";
     let source = format!("function resolve() {{ {spin} }}");
     assert_eq!(QuickJs.fold(&source, &[], 1, || true).unwrap_err().0, ended);
     assert_eq!(QuickJs.check(spin, || true).unwrap_err().message, ended);

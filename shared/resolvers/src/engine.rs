@@ -6,10 +6,10 @@ use tombolo_datatypes::{ItemState, JsonText, WriteId};
 
 use crate::Siblings;
 
-/// Returns true once the caller has given a call up. The engine then returns soon, and its answer is dropped.
+/// Returns true once the caller has given a call up. The engine then fails it soon.
 pub type Watchdog = fn() -> bool;
 
-/// Runs functions. Its answers depend on its arguments alone.
+/// Runs functions. Its answers depend on its arguments alone, the watchdog among them.
 ///
 /// A call may block, and may need 2 MiB of stack.
 pub trait Engine: Debug + Send + Sync {

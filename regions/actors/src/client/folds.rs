@@ -5,12 +5,12 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use tokio::time::Instant;
+use tokio::time::{Instant, timeout};
 use tombolo_replication::request::{Item, ItemValue, WrittenItem};
 use tombolo_resolvers::Input;
 
 use crate::error::SubmitError;
-use crate::folding::{Fold, in_time};
+use crate::folding::Fold;
 use crate::region::Region;
 
 /// The time after which a page ends at its next function.
@@ -18,6 +18,9 @@ pub(super) const FOLDING_TIME_MAX: Duration = Duration::from_secs(1);
 
 /// The most bytes of values in a page that functions have filled.
 pub(super) const FOLDED_BYTES_MAX: usize = 4 << 20;
+
+/// The longest time for which functions delay the response to a write.
+const WRITTEN_WAIT_MAX: Duration = Duration::from_secs(5);
 
 /// The folds that a list of items needs, by the items' places.
 #[derive(Default)]
@@ -70,7 +73,7 @@ pub(super) async fn resolve_written(
     if needed.is_empty() {
         return;
     }
-    let resolved = Box::pin(in_time(async {
+    let resolved = Box::pin(timeout(WRITTEN_WAIT_MAX, async {
         let mut bytes = 0;
         for (fold, item) in needed {
             region.resolve(item, &fold).await?;
@@ -81,7 +84,7 @@ pub(super) async fn resolve_written(
         }
         Ok::<_, SubmitError>(())
     }));
-    if let Err(error) = resolved.await {
+    if let Err(error) = resolved.await.unwrap_or(Err(SubmitError::Overloaded)) {
         tracing::debug!(%error, "the response to a write shows siblings");
     }
 }

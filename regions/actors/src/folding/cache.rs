@@ -3,7 +3,6 @@
 //! A slot exists before its result. The reader that fills it holds its lock, and the others wait for that.
 
 use std::sync::{Arc, Mutex, PoisonError};
-use std::time::Instant;
 
 use lru::LruCache;
 
@@ -15,14 +14,7 @@ const FOLD_CACHE_BYTES_MAX: usize = 32 << 20;
 /// The memory of a slot, beside its id and its result.
 const SLOT_BYTES: usize = 256;
 
-type Slot = Arc<tokio::sync::Mutex<Option<Outcome>>>;
-
-/// The end of a run.
-#[derive(Debug)]
-pub(super) enum Outcome {
-    Folded(Folded),
-    Abandoned { at: Instant },
-}
+type Slot = Arc<tokio::sync::Mutex<Option<Folded>>>;
 
 #[derive(Debug)]
 pub(super) struct Cache(Mutex<Slots>);

@@ -27,7 +27,7 @@ const LANE_THREADS_MAX: usize = 2;
 const LANE_CALLS_MAX: usize = 1_024;
 
 /// The processor time after which a call is abandoned. Steps miss the work of operators.
-pub(super) const CALL_TIME_MAX: Duration = Duration::from_secs(10);
+const CALL_TIME_MAX: Duration = Duration::from_secs(10);
 
 const THREAD_STACK_BYTES: usize = 4 << 20;
 
@@ -54,8 +54,6 @@ impl Pool {
     }
 
     /// Runs `work` in its turn. Once it has begun, it runs on even if the caller leaves.
-    ///
-    /// The result of an abandoned call is dropped.
     pub(crate) async fn run<T: Send + 'static>(
         &self,
         lane: Lane,
@@ -72,11 +70,8 @@ impl Pool {
         let spawned = builder.stack_size(THREAD_STACK_BYTES).spawn(move || {
             let _permits = (turn, thread);
             host::lower_priority("a custom resolver");
-            let result = work(&*engine, watchdog);
-            if !watchdog() {
-                // The caller may have left.
-                drop(done.send(result));
-            }
+            // The caller may have left.
+            drop(done.send(work(&*engine, watchdog)));
         });
         if let Err(error) = spawned {
             tracing::warn!(%error, "cannot start a thread for a custom resolver");
