@@ -1,6 +1,4 @@
 //! A rehearsal shows what a function would make of a table's concurrent writes. It changes nothing.
-//!
-//! It examines every item: the index of conflicts lacks equal concurrent values, which a function may add up.
 
 use std::sync::Arc;
 
@@ -9,7 +7,7 @@ use tombolo_replication::access::Scope;
 use tombolo_replication::request::{Item, ItemValue};
 use tombolo_replication::{Digest, ItemKey, Key, TableDefinition};
 use tombolo_resolvers::{FoldError, Input, ResolverKind};
-use tombolo_storage::{KeyRange, View};
+use tombolo_storage::{ContestedItem, View};
 
 use super::folds::{FOLDED_BYTES_MAX, FOLDING_TIME_MAX};
 use super::{Client, find_table};
@@ -67,9 +65,10 @@ impl Client<'_> {
         if !table.shape.resolver.takes_function() {
             return Err(RequestError::Unsupported(NO_FUNCTION));
         }
-        let keys = after.map_or_else(KeyRange::all, |key| KeyRange::all().after(key));
+        let after = after.map(|key| ItemKey { table: table.id, key });
         let (contested, next) =
-            run_blocking(permit, move || find(&view, &table, &keys, limit, now_ms)).await??;
+            run_blocking(permit, move || find(&view, &table, after.as_ref(), limit, now_ms))
+                .await??;
         let (until, mut bytes) = (Instant::now() + FOLDING_TIME_MAX, 0);
         let mut items: Vec<Rehearsed> = Vec::new();
         for item in contested {
@@ -90,23 +89,25 @@ impl Client<'_> {
 /// Finds a page of contested items. Returns the last key that it has examined too, unless no key is left.
 fn find(
     view: &View,
-    table: &TableDefinition,
-    keys: &KeyRange,
+    table: &Arc<TableDefinition>,
+    after: Option<&ItemKey>,
     limit: usize,
     now_ms: u64,
 ) -> Result<(Vec<Contested>, Option<Key>), RequestError> {
     let (until, mut bytes) = (Instant::now() + FOLDING_TIME_MAX, 0);
     let (mut found, mut last) = (Vec::new(), None);
-    for row in view.scan(&table.id, keys)? {
-        let (key, state) = row?;
-        let writes = Input::contested(&state);
+    for row in view.contested(Some(table), after)? {
+        let ContestedItem { item: id, state, .. } = row?;
+        if Some(&id) == after {
+            continue;
+        }
+        let writes = state.as_ref().and_then(|state| Input::contested(state));
         let is_full = writes.is_some() && (found.len() >= limit || bytes > FOLDED_BYTES_MAX);
         if last.is_some() && (is_full || Instant::now() >= until) {
             return Ok((found, last));
         }
-        last = Some(key.clone());
-        let Some(writes) = writes else { continue };
-        let id = ItemKey { table: table.id, key };
+        last = Some(id.key.clone());
+        let Some((state, writes)) = state.zip(writes) else { continue };
         let unresolved = Item::at(id.clone(), &state, ResolverKind::Custom, now_ms).value;
         let now = Item::at(id, &state, table.shape.resolver, now_ms);
         if now.value.is_some() || unresolved.is_some() {
