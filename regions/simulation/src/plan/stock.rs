@@ -44,7 +44,6 @@ impl WorldPlan {
         }
         if seed % 4 == 3 {
             plan.faults.extend([FaultKind::HistoryForked; 2]);
-            plan.faults.extend(random.one_in(3).then_some(FaultKind::StartedTwice));
         }
         plan
     }

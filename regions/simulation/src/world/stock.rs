@@ -6,7 +6,7 @@ use tombolo_replication::ItemKey;
 use super::World;
 use crate::application::stock::{KEYS, STOCK};
 use crate::clients::short_key;
-use crate::coverage::{FaultKind, PathKind};
+use crate::coverage::FaultKind;
 use crate::invariant::Invariant;
 use crate::network::RegionIndex;
 use crate::survey::Survey;
@@ -37,14 +37,12 @@ impl World {
         }
     }
 
-    /// Returns true if streams were given up, or a copy has forked, run beside its original or brought lost
-    /// changes back.
+    /// Returns true if streams were given up, or a copy has forked or brought lost changes back.
     fn may_have_deficits(&self) -> bool {
         let (coverage, oracle) = (&self.env.coverage, &self.env.oracle);
         let is_restored = RESTORES.into_iter().any(|fault| coverage.has_fault(fault));
         oracle.has_partial_streams
             || coverage.has_fault(FaultKind::HistoryForked)
-            || coverage.has_path(PathKind::SecondLetIn)
             || is_restored && oracle.once_lost.len() > oracle.lost.len() + oracle.reused.len()
     }
 
