@@ -24,6 +24,8 @@ pub(super) struct Borrower<'a> {
     /// The place of each adjustment among the entries, and the amount that it subtracts.
     entries: Vec<(usize, i128, Waiting<'a>)>,
     deadline: Instant,
+    /// The reason why borrowing has failed, while the leader looks for the call's idempotency key once more.
+    refusal: Option<Box<RequestError>>,
 }
 
 /// Returns true if `write` goes to a table of bounded counters.
@@ -89,23 +91,34 @@ impl<'a> Call<'a> {
         self.region.0.replicas.until(deadline, is_everywhere).await;
     }
 
-    /// Waits until this region's shares cover the decrements of `command`.
+    /// Waits until `command` is worth another try, as when this region's shares cover its decrements.
     pub(super) async fn borrow(
         &self,
         command: &WriteCommand,
         borrower: &mut Option<Borrower<'a>>,
     ) -> Result<(), RequestError> {
+        if let Some(refusal) = borrower.as_mut().and_then(|it| it.refusal.take()) {
+            return Err(*refusal);
+        }
         let _permit = self.wait_permit()?;
         if borrower.as_ref().is_some_and(|it| it.deadline <= Instant::now()) {
             // Other calls have taken every share that arrived.
             return Err(SubmitError::Overloaded.into());
         }
-        let Borrower { entries, deadline } = borrower.get_or_insert_with(|| self.borrower(command));
+        let Borrower { entries, deadline, refusal } =
+            borrower.get_or_insert_with(|| self.borrower(command));
         let loans = entries.iter_mut().map(async |(index, amount, waiting)| {
             let covered = self.region.borrow(waiting, *amount, *deadline).await;
             covered.map_err(|error| self.hide_amounts(error).among(*index, command.items.len()))
         });
-        join_all(loans).await.into_iter().collect()
+        match join_all(loans).await.into_iter().collect() {
+            // An earlier attempt of this call may have taken the last units meanwhile.
+            Err(error) if command.request.is_some() => {
+                *refusal = Some(Box::new(error));
+                Ok(())
+            }
+            covered => covered,
+        }
     }
 
     fn borrower(&self, command: &WriteCommand) -> Borrower<'a> {
@@ -115,7 +128,8 @@ impl<'a> Call<'a> {
             view.catalog().by_id(&entry.item.table).filter(|it| it.shape.data_type.has_floor())?;
             Some((index, -i128::from(by.min(0)), region.0.escrow.wait_for(entry.item.clone())))
         });
-        Borrower { entries: entries.collect(), deadline: Instant::now() + self.guarantees.timeout }
+        let deadline = Instant::now() + self.guarantees.timeout;
+        Borrower { entries: entries.collect(), deadline, refusal: None }
     }
 
     /// Leaves the counter's amounts out of `error`, unless the principal may read them.

@@ -19,6 +19,7 @@ use super::inheritance::Reports;
 use crate::boot::region_parts::RegionParts;
 use crate::error::RequestError;
 use crate::region::Region;
+use crate::status::health::Impairment;
 
 /// The time between two looks at the changed counters.
 const INTERVAL: Duration = Duration::from_millis(200);
@@ -55,7 +56,9 @@ impl Balancer {
         loop {
             sleep(if self.sweep.is_empty() { INTERVAL } else { PAGE_PAUSE }).await;
             let Some(region) = region.upgrade().map(Region) else { return };
-            if region.is_catching_up() || !region.is_member() {
+            // A stop closes the state before it ends this task.
+            let is_stopping = region.impairment() == Some(Impairment::Stopping);
+            if is_stopping || region.is_catching_up() || !region.is_member() {
                 self.conditions = None;
             } else {
                 self.step(&region).await;

@@ -47,10 +47,14 @@ impl Region {
             }
             let answered = round.as_ref().map(|round| round.answered.as_slice());
             let shortage = answered.and_then(|it| holders.shortage(&stock, amount, it));
-            if let Some(shortage) =
-                shortage.or((now >= deadline).then_some(Shortage::AllowanceExhausted))
-            {
+            if let Some(shortage) = shortage {
                 return Err(self.refusal(shortage, &stock, &holders, answered.unwrap_or_default()));
+            }
+            if now >= deadline {
+                // A reachable peer that had no time to answer is not silent.
+                let reachable: Vec<_> = holders.reachable().map(|peer| peer.region).collect();
+                let answered = answered.unwrap_or(&reachable);
+                return Err(self.refusal(Shortage::AllowanceExhausted, &stock, &holders, answered));
             }
             // A decrement that cannot be covered must not drain the peers.
             waiting.want(if holders.obtainable(&stock) >= amount { amount } else { 0 });

@@ -64,6 +64,24 @@ fn allowance_exhausted_says_how_much_is_where_and_its_key_can_be_repeated() {
 }
 
 #[test]
+fn a_call_without_time_to_borrow_blames_no_reachable_region() {
+    let cluster = cluster_with_tea(90);
+    let refused = take(cluster.at("b"), "tea?timeout_ms=0", 90);
+    assert_eq!((refusal(&refused), &refused.body["regions"]), ("allowance_exhausted", &json!([])));
+}
+
+#[test]
+fn a_repetition_that_borrows_in_vain_gets_the_answer_of_the_attempt_that_took_the_last_units() {
+    let cluster = cluster_with_tea(90);
+    let (path, key) = (item("stock", "tea?timeout_ms=8000"), [("Idempotency-Key", "order-1")]);
+    let answers = everywhere(&cluster, |region| {
+        region.client().send("PATCH", &path, &key, br#"{"decrement":90}"#).unwrap().expect(200)
+    });
+    assert!(answers.iter().all(|it| *it == answers[0]), "{answers:?}");
+    assert_sold_out(&cluster, "tea");
+}
+
+#[test]
 fn one_of_several_regions_that_each_want_more_than_half_gets_it() {
     let cluster = cluster_with_table();
     for key in ["tea", "mug", "pot"] {
