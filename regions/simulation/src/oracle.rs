@@ -378,6 +378,11 @@ impl Oracle {
         self.tables.values().filter(|other| **other == shape).count() > 1
     }
 
+    /// Returns true if the definition of a table was lost with its last disk.
+    pub(crate) fn has_lost_table(&self) -> bool {
+        self.tables.keys().any(|table| self.once_lost.contains(&table.0))
+    }
+
     /// Returns true if the change is durable somewhere.
     pub(crate) fn has(&self, dot: &Dot) -> bool {
         let stream = self.streams.get(&dot.replica);

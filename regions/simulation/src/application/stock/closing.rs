@@ -120,6 +120,10 @@ impl Shop<'_> {
             match (self.send(region, Form::Single, &sale, guarantees).await[0], left) {
                 (Reply::Done(_), 1..) => {}
                 (Reply::Refused(ErrorCode::BelowFloor), 0) => break,
+                // A counter with many accounts fills a simulated layer by itself.
+                (Reply::Refused(ErrorCode::Overloaded), _) => {
+                    self.application.0.wait_to_retry(STOCK, region).await?;
+                }
                 (reply, _) => {
                     let detail = format!(
                         "region {region} answers {reply:?} for {wanted} of {left} in {key}"
