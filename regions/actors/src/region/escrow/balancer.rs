@@ -56,9 +56,7 @@ impl Balancer {
         loop {
             sleep(if self.sweep.is_empty() { INTERVAL } else { PAGE_PAUSE }).await;
             let Some(region) = region.upgrade().map(Region) else { return };
-            // A stop closes the state before it ends this task.
-            let is_stopping = region.impairment() == Some(Impairment::Stopping);
-            if is_stopping || region.is_catching_up() || !region.is_member() {
+            if region.is_catching_up() || !region.is_member() {
                 self.conditions = None;
             } else {
                 self.step(&region).await;
@@ -77,6 +75,8 @@ impl Balancer {
         self.is_sweep_due |= has_overflowed || self.conditions.as_ref() != Some(&conditions);
         match self.next_page(&region.view()) {
             Ok(page) => items.extend(page),
+            // A stop closes the state before it ends this task.
+            Err(_) if region.impairment() == Some(Impairment::Stopping) => return,
             Err(error) => tracing::error!(%error, "cannot read a table of bounded counters"),
         }
         let mut by_table = BTreeMap::<_, Vec<_>>::new();
