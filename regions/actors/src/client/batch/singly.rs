@@ -6,7 +6,10 @@ use std::collections::BTreeMap;
 
 use futures_util::{StreamExt, stream};
 use tokio::time::Instant;
-use tombolo_replication::request::{EntryResult, Guarantees, ItemWrite, WriteOptions, WrittenItem};
+use tombolo_datatypes::Operation;
+use tombolo_replication::request::{
+    EntryResult, ErrorCode, Failure, Guarantees, ItemWrite, WriteOptions, WrittenItem,
+};
 
 use super::in_order;
 use crate::client::{Client, ClientContext};
@@ -28,18 +31,40 @@ impl Client<'_> {
         }
         let (region, first) = (self.region, self.context.clone());
         let keys = stream::iter(by_key.into_values()).map(async |indices| {
-            let (mut context, mut results) = (first.clone(), Vec::new());
-            for index in indices {
-                let mut client = Client::new(region, &mut context);
-                let written = client.write_entry((index, &writes[index]), options, deadline).await;
-                results.push((index, written.map_err(|error| error.failure())));
-            }
+            let mut context = first.clone();
+            let entries = indices.into_iter().map(|index| (index, &writes[index]));
+            let results =
+                Client::new(region, &mut context).write_key(entries, options, deadline).await;
             (context, results)
         });
         let (contexts, results): (Vec<_>, Vec<_>) =
             keys.buffer_unordered(CONCURRENT_KEYS).unzip().await;
         *self.context = contexts.into_iter().reduce(ClientContext::join).unwrap_or(first);
         in_order(results.into_iter().flatten().collect())
+    }
+
+    /// Writes the entries on one key. One `below_floor` serves the equal entries after it, which then ask no peer.
+    async fn write_key(
+        &mut self,
+        entries: impl Iterator<Item = (usize, &ItemWrite)>,
+        options: &WriteOptions,
+        deadline: Instant,
+    ) -> Vec<(usize, EntryResult)> {
+        let (mut results, mut sold_out) = (Vec::new(), None::<(&Operation, Failure)>);
+        for (index, write) in entries {
+            let known = sold_out.take().filter(|(operation, _)| **operation == write.operation);
+            // The leader still sees the entry, because an earlier attempt may have written it.
+            let deadline = if known.is_some() { Instant::now() } else { deadline };
+            let written = self.write_entry((index, write), options, deadline).await;
+            let result = written.map_err(|error| match (error, known) {
+                (RequestError::AllowanceExhausted { .. }, Some((_, below_floor))) => below_floor,
+                (error, _) => error.failure(),
+            });
+            let refusal = result.as_ref().err().filter(|it| it.code == ErrorCode::BelowFloor);
+            sold_out = refusal.map(|failure| (&write.operation, failure.clone()));
+            results.push((index, result));
+        }
+        results
     }
 
     async fn write_entry(

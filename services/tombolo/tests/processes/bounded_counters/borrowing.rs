@@ -148,6 +148,17 @@ fn each_entry_of_a_batch_borrows_for_itself() {
 }
 
 #[test]
+fn a_batch_asks_the_peers_once_about_a_sold_out_counter() {
+    let cluster = cluster_with_tea(0);
+    let entry = json!({"table": "stock", "key": "tea", "patch": {"decrement": 1}});
+    let writes = json!({"writes": vec![entry; 50]});
+    let results =
+        cluster.at("b").call("POST", "/v1/batch", Some(&writes)).expect(200)["results"].take();
+    assert!(results.as_array().unwrap().iter().all(|it| it["code"] == "below_floor"), "{results}");
+    assert!(cluster.at("b").metric(BORROW_ROUNDS) < 50.0);
+}
+
+#[test]
 fn a_quorum_table_sells_its_stock_once() {
     let cluster = Cluster::start();
     let definition = json!({"type": "bounded_counter", "strategy": {"mode": "quorum"}});
