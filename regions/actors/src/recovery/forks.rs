@@ -23,7 +23,7 @@ use tombolo_replication::fork::LeftOver;
 use tombolo_storage::StorageError;
 use tombolo_storage::disk::DiskOpenError;
 
-pub(crate) use self::history_client::{HistoryClient, StreamPositions, first_forked, incarnations};
+pub(crate) use self::history_client::{HistoryClient, incarnations, local_hashes};
 pub(crate) use self::history_server::serve_history;
 pub use self::recovery::recover_fork;
 pub(crate) use self::replay::ForkReplay;

@@ -169,14 +169,13 @@ async fn query_once(
     link: &Link,
     wait: Duration,
 ) -> Result<(PeerEvidence, Welcome), ConnectionError> {
-    let IdentityQuery { replica, local, vector, .. } = query;
-    let (welcome, diverges) = compare_history(query, link, wait, Purpose::Identify).await?;
-    // Answers name no stream, so two swapped in transit look like a fork. A fork prevents the start, so check
-    // again.
-    let diverges = diverges
-        && !matches!(compare_history(query, link, wait, Purpose::History).await, Ok((_, false)));
+    let IdentityQuery { cluster, replica, local, vector, incarnations, journal, .. } = query;
+    let hello = hello(cluster, *replica, vector.clone(), Purpose::Identify);
+    let mut client = HistoryClient::connect(&link.endpoint, hello, link.peer, wait).await?;
+    let (_, divergence) = client.find_divergence(incarnations, journal.log()).await?;
+    let welcome = client.welcome;
     let Welcome { dialer_position, vector: theirs, knows_more_members, .. } = &welcome;
-    let finding = if diverges {
+    let finding = if divergence.is_some() {
         PeerEvidence::KnowsOtherwise
     } else {
         evidence(*local, *dialer_position)
@@ -184,20 +183,6 @@ async fn query_once(
             .unless(*knows_more_members)
     };
     Ok((finding, welcome))
-}
-
-/// Returns the peer's welcome, and true if its history of this region differs.
-async fn compare_history(
-    query: &IdentityQuery,
-    link: &Link,
-    wait: Duration,
-    purpose: Purpose,
-) -> Result<(Welcome, bool), ConnectionError> {
-    let IdentityQuery { cluster, replica, vector, incarnations, journal, .. } = query;
-    let hello = hello(cluster, *replica, vector.clone(), purpose);
-    let mut client = HistoryClient::connect(&link.endpoint, hello, link.peer, wait).await?;
-    let (_, diverges) = client.find_divergence(incarnations, journal.log()).await?;
-    Ok((client.welcome, diverges.is_some()))
 }
 
 #[cfg(test)]

@@ -1,10 +1,10 @@
 //! The history client compares a peer's running hashes with the local ones.
 
+use core::cmp::Ordering;
 use core::time::Duration;
 
 use tombolo_causality::{Dot, RegionId, ReplicaId};
 use tombolo_protocol::{Frame, Hello, Welcome};
-use tombolo_replication::incarnation::is_forked;
 use tombolo_replication::{RunningHash, StreamPosition};
 use tombolo_storage::{LogReader, StorageError, View};
 
@@ -23,13 +23,6 @@ pub(crate) struct HistoryClient {
     writer: FrameWriter,
 }
 
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct StreamPositions {
-    pub(crate) replica: ReplicaId,
-    pub(crate) local: StreamPosition,
-    pub(crate) remote: StreamPosition,
-}
-
 /// Returns every incarnation of `region` in `view`, with its position.
 pub(crate) fn incarnations(view: &View, region: RegionId) -> Vec<(ReplicaId, StreamPosition)> {
     view.position().streams.iter().filter(|(replica, _)| replica.region == region).collect()
@@ -42,7 +35,11 @@ pub(crate) fn local_hash(
     local: StreamPosition,
     seq: u64,
 ) -> Result<Option<RunningHash>, StorageError> {
-    if seq == local.seq { Ok(Some(local.hash)) } else { log.hash_at(replica, seq) }
+    match seq.cmp(&local.seq) {
+        Ordering::Less => log.hash_at(replica, seq),
+        Ordering::Equal => Ok(Some(local.hash)),
+        Ordering::Greater => Ok(None),
+    }
 }
 
 impl HistoryClient {
@@ -115,35 +112,68 @@ impl HistoryClient {
             let seq = self.shared_seq(*replica, *local);
             (seq > 0).then_some((*local, Dot::new(*replica, seq)))
         };
-        let (local, up_to): (Vec<_>, Vec<_>) = incarnations.iter().filter_map(known).unzip();
+        let shared: Vec<_> = incarnations.iter().filter_map(known).collect();
+        let up_to: Vec<_> = shared.iter().map(|(_, dot)| *dot).collect();
         let theirs = self.hashes(&up_to).await?;
-        let positions =
-            local.into_iter().zip(up_to).zip(theirs).filter_map(|((local, dot), hash)| {
-                let remote = StreamPosition { seq: dot.seq, hash: hash? };
-                Some(StreamPositions { replica: dot.replica, local, remote })
-            });
-        first_forked(log, positions.collect()).await
+        let (log, ours) = local_hashes(log, shared).await?;
+        Ok((log, first_difference(&ours, &theirs)?.map(|at| up_to[at])))
     }
 }
 
-/// Finds the first stream in which the peer has a different or a longer history, and returns the peer's
-/// position.
+/// Returns the place of the first stream whose hashes differ.
+///
+/// An answer names only its sequence, so one that is repeated or reordered can pass for another stream's. No two
+/// streams share a hash, which tells that from a fork.
+fn first_difference(
+    ours: &[Option<RunningHash>],
+    theirs: &[Option<RunningHash>],
+) -> Result<Option<usize>, ConnectionError> {
+    let differs = |pair| matches!(pair, (&Some(ours), &Some(theirs)) if ours != theirs);
+    match ours.iter().zip(theirs).position(differs) {
+        Some(at) if ours.contains(&theirs[at]) => {
+            Err(ConnectionError::Unexpected { what: "received the hash of another stream" })
+        }
+        found => Ok(found),
+    }
+}
+
+/// Returns the local running hash at each dot, which comes with the end of its stream.
 ///
 /// It may scan whole segments, so it runs off the links' thread. It returns `log`, which keeps its position.
-pub(crate) async fn first_forked(
+pub(crate) async fn local_hashes(
     mut log: LogReader,
-    incarnations: Vec<StreamPositions>,
-) -> Result<(LogReader, Option<Dot>), ConnectionError> {
+    up_to: Vec<(StreamPosition, Dot)>,
+) -> Result<(LogReader, Vec<Option<RunningHash>>), ConnectionError> {
     let search = host::blocking(move || {
-        for StreamPositions { replica, local, remote } in incarnations {
-            let is_local = remote.seq <= local.seq;
-            let then =
-                if is_local { local_hash(&mut log, replica, local, remote.seq)? } else { None };
-            if is_forked(local, remote, then) {
-                return Ok((log, Some(Dot::new(replica, remote.seq))));
-            }
-        }
-        Ok::<_, StorageError>((log, None))
+        let each = up_to.iter().map(|(end, dot)| local_hash(&mut log, dot.replica, *end, dot.seq));
+        each.collect::<Result<_, _>>().map(|hashes| (log, hashes))
     });
     Ok(search.await.map_err(|_| ConnectionError::Stopped)??)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Compares two streams with the local hashes 1 and 2. A 0 is a hash that the peer no longer has.
+    fn compare(theirs: [u8; 2]) -> Result<Option<usize>, ConnectionError> {
+        let hash = |byte| (byte > 0).then_some(RunningHash([byte; 16]));
+        first_difference(&[1, 2].map(hash), &theirs.map(hash))
+    }
+
+    #[test]
+    fn only_an_unknown_hash_is_a_fork() {
+        let found = [[1, 2], [0, 2], [1, 3], [3, 0]].map(|theirs| compare(theirs).unwrap());
+        assert_eq!(found, [None, None, Some(1), Some(0)]);
+    }
+
+    #[test]
+    fn a_repeated_or_reordered_answer_fails_the_connection() {
+        for theirs in [[1, 1], [2, 1], [2, 0], [0, 1]] {
+            assert!(
+                matches!(compare(theirs), Err(ConnectionError::Unexpected { .. })),
+                "{theirs:?}"
+            );
+        }
+    }
 }

@@ -4,12 +4,13 @@
 use tokio::time::timeout;
 use tombolo_causality::Dot;
 use tombolo_protocol::{Purpose, RefusalCode, Welcome};
+use tombolo_replication::incarnation::is_forked;
 use tombolo_storage::LogReader;
 
 use super::OutboundConnection;
 use crate::peers::connection::ConnectionError;
 use crate::peers::handshake::hello;
-use crate::recovery::forks::{HistoryClient, StreamPositions, first_forked, incarnations};
+use crate::recovery::forks::{HistoryClient, incarnations, local_hashes};
 
 impl OutboundConnection {
     /// Refuses a peer that knows a different history, with advice for the operator. Otherwise returns `log`.
@@ -19,10 +20,12 @@ impl OutboundConnection {
         welcome: &Welcome,
     ) -> Result<LogReader, ConnectionError> {
         let local = self.views.load().position().streams.get(&self.own);
-        let own = StreamPositions { replica: self.own, local, remote: welcome.dialer_position };
-        let (log, forked) = match first_forked(log, vec![own]).await? {
-            (log, None) => self.find_earlier_fork(log, welcome).await?,
-            found => found,
+        let known = Dot::new(self.own, welcome.dialer_position.seq);
+        let (log, ours) = local_hashes(log, vec![(local, known)]).await?;
+        let (log, forked) = if is_forked(local, welcome.dialer_position, ours[0]) {
+            (log, Some(known))
+        } else {
+            self.find_earlier_fork(log, welcome).await?
         };
         let was_forked = core::mem::replace(&mut self.link.fork().is_forked, forked.is_some());
         let Some(Dot { replica, seq }) = forked else { return Ok(log) };
