@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use tombolo_causality::{Dot, VersionVector};
-use tombolo_datatypes::Operation;
+use tombolo_datatypes::{DataType, Operation};
 use tombolo_replication::idempotency::IdempotencyKeyHash;
 use tombolo_replication::leader::Condition;
 use tombolo_replication::request::ItemWrite;
@@ -114,9 +114,10 @@ impl Oracle {
     /// Returns the collection horizon of a region that has applied `seen`.
     pub(super) fn horizon_at(&self, seen: &VersionVector, resolver: ResolverKind) -> VersionVector {
         let mut collected = VersionVector::new();
-        // The `max` and `min` resolvers keep their tombstones.
-        let horizons =
-            self.horizons.iter().filter(|(dot, _)| !resolver.ranks_values() && seen.contains(dot));
+        // The `max` and `min` resolvers keep their tombstones. A flag has none: `false` is a value.
+        let is_flag = ResolverKind::for_type(DataType::Flag).contains(&resolver);
+        let collects = !resolver.ranks_values() && !is_flag;
+        let horizons = self.horizons.iter().filter(|(dot, _)| collects && seen.contains(dot));
         horizons.for_each(|(_, horizon)| collected.join(horizon));
         collected
     }

@@ -1,6 +1,6 @@
 //! These scenarios crash processes, and fill, damage, lose and roll back their disks.
 
-use super::ItemCall::{Delete, Enable, Put, Read};
+use super::ItemCall::{Delete, Disable, Enable, Put, Read};
 use super::Step::{
     Ask, BackUp, Compare, Copy, Corrupt, Equal, Exchange, Expect, Fill, FillDisk, Inject, Kill,
     Mend, Open, PutBack, Quiet, Ready, Restore, Start, StartAndCrash, Until, Wait,
@@ -135,6 +135,18 @@ pub(super) const ALL: &[Scenario] = &[
             Exchange(1), Ready, Ask(0, 1, Put), Equal, PutBack(1),
             Until(&[P::ForkFound, P::ForkRewritten, P::ForkRecovered]),
             Expect(&[F::HistoryForked], &[]),
+        ],
+    },
+    Scenario {
+        name: "a flag on both sides of a fork",
+        regions: 2,
+        tune: |plan| plan.faults = vec![F::HistoryForked],
+        // The horizon passes the cleared flag before the recovered write arrives.
+        steps: &[
+            Quiet, Ready, Copy(1), Inject(F::RegionCutOff, 1), Wait(SILENCE),
+            Ask(1, 1, Enable("disabled", "a")), Exchange(1), Ready, Ask(0, 1, Disable("disabled", "a")),
+            Equal, Wait(4_000), PutBack(1), Until(&[P::ForkRecovered]),
+            Expect(&[], &[P::CutAgreed, P::ConflictKept]),
         ],
     },
     Scenario {

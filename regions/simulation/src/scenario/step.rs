@@ -79,6 +79,8 @@ pub(crate) enum ItemCall {
     Settle(SettleAction),
     /// Sets the flag of this table and key.
     Enable(&'static str, &'static str),
+    /// Clears it.
+    Disable(&'static str, &'static str),
 }
 
 impl Step {

@@ -198,6 +198,7 @@ fn operation(call: ItemCall, value: u64) -> ClientOperation {
         ItemCall::Delete => vec![write(table, name, Operation::Delete)],
         ItemCall::Pair => vec![write(table, "m0", put()), write("siblings", "m1", put())],
         ItemCall::Enable(table, name) => vec![write(table, name, Operation::Switch(true))],
+        ItemCall::Disable(table, name) => vec![write(table, name, Operation::Switch(false))],
     };
     request(writes)
 }
