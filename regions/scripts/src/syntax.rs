@@ -7,7 +7,7 @@ use tombolo_resolvers::SourceError;
 
 use crate::sandbox::{Fault, Sandbox};
 
-/// Refuses a source that is valid and has such syntax.
+/// Refuses a source that has such syntax, or that cannot be shown to have none.
 pub(crate) fn check(source: &str) -> Result<(), SourceError> {
     refuse(source, "BigInt is not available", |word| {
         let digits =
@@ -17,7 +17,7 @@ pub(crate) fn check(source: &str) -> Result<(), SourceError> {
     refuse(source, "async is not available", |word| (word == "async").then(|| "async$".to_owned()))
 }
 
-/// Refuses a valid source that is invalid once its words are changed.
+/// Refuses a source that is invalid once its words are changed.
 fn refuse(
     source: &str,
     message: &str,
@@ -29,19 +29,19 @@ fn refuse(
         let word = piece.trim_end_matches(is_gap);
         changed.extend([change(word).as_deref().unwrap_or(word), &piece[word.len()..]]);
     }
-    if changed == source || syntax_error(source).is_some() {
+    if changed == source {
         return Ok(());
     }
-    let message = message.to_owned();
-    syntax_error(&changed).map_or(Ok(()), |error| Err(SourceError { message, ..error }))
+    parse(source)?;
+    parse(&changed).map_err(|error| SourceError { message: message.to_owned(), ..error })
 }
 
 /// Parses `source`, and runs none of it.
-fn syntax_error(source: &str) -> Option<SourceError> {
-    match Sandbox::run(|| false, |sandbox| sandbox.load(&format!("throw 0;{source}")).map(drop)) {
-        Err(Fault::Threw { message, line }) if message != "0" => {
-            Some(SourceError { line, message })
-        }
-        _ => None,
+fn parse(source: &str) -> Result<(), SourceError> {
+    // A hashbang is a comment only at the very start.
+    let guard = if source.starts_with("#!") { "throw 0;//" } else { "throw 0;" };
+    match Sandbox::run(|| false, |sandbox| sandbox.load(&format!("{guard}{source}")).map(drop)) {
+        Err(Fault::Threw { message, .. }) if message == "0" => Ok(()),
+        other => Ok(other?),
     }
 }

@@ -210,6 +210,17 @@ fn a_source_is_refused_with_its_line() {
 }
 
 #[test]
+fn no_first_line_hides_refused_syntax() {
+    let check = |first, body| QuickJs.check(&format!("{first}\nconst resolve = {body}"), || false);
+    for first in ["#!/usr/bin/env node", "--> a comment", "\u{feff}", "'use strict'"] {
+        for body in ["() => 2n", "async () => 2"] {
+            assert!(check(first, body).is_err(), "{first} {body}");
+        }
+    }
+    assert_eq!(check("#!/usr/bin/env node", "() => '2n async'"), Ok(()));
+}
+
+#[test]
 fn the_watchdog_ends_a_loop_of_operators() {
     let spin =
         "for (let at = 0, all = {}; ; at++) try { all = { ...all, [at % 100]: at } } catch {}";
