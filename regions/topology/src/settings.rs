@@ -14,6 +14,7 @@ mod coordinates;
 mod effective;
 mod error;
 mod field;
+mod first_token;
 mod jwt;
 mod layers;
 mod listeners;
@@ -45,6 +46,8 @@ pub use cluster::{
 pub use coordinates::{Coordinates, CoordinatesError};
 pub use effective::EffectiveSetting;
 pub use error::{Origin, SettingsError};
+pub use field::CONFIG_DIR;
+pub use first_token::FirstToken;
 pub use jwt::{Jwt, JwtAlgorithm, KeySource, PrefixTemplate};
 pub use listeners::{Http, Listen};
 pub use logging::{Log, LogFormat, LogLevel, UnknownWord};

@@ -201,6 +201,17 @@ impl Tokens {
         self.publish(Token::revocation(id)).await.map_err(|_| TokenError::NotStored)
     }
 
+    /// Adds the token of the settings, unless the region knows it or its revocation.
+    pub(crate) fn adopt(&self, first: Token) {
+        match self.get(first.id) {
+            None => self.join(&[first]),
+            Some(Token { issued: None, .. }) => tracing::warn!(
+                "the first token is revoked; delete security.first_token_hash, or a start on an empty directory would honour it until a peer answers"
+            ),
+            Some(_) => {}
+        }
+    }
+
     async fn publish(&self, token: Token) -> Result<(), SubmitError> {
         self.join(core::slice::from_ref(&token));
         tokio::join!(biased; self.stored(), self.push(token)).0

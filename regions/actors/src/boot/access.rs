@@ -51,5 +51,8 @@ pub(super) async fn catch_up(region: &RegionParts, thread: &Thread) {
         let (tokens, disk, audit) = (Arc::clone(tokens), Arc::clone(disk), Arc::clone(audit));
         thread.run_essential("pending token watcher", move || tokens.watch_pending(disk, audit));
         region.tokens.await_first_pulls(settings.replication.identity_check).await;
+        if let Some(first) = &settings.security.first_token_hash {
+            region.tokens.adopt(first.token());
+        }
     }
 }

@@ -10,12 +10,13 @@ use super::{Origin, Settings, SettingsError, Unit, facts};
 pub(super) const HIDDEN: &str = "(hidden)";
 
 /// Prefixes of the keys whose values normally differ between regions.
-const PER_REGION: [&str; 14] = [
+const PER_REGION: &[&str] = &[
     "region.",
     "listen.",
     "cluster.joins",
     // Each region may dial a peer by another address.
     "cluster.regions",
+    "security.first_token_hash",
     "tls.ca_file",
     "tls.cert_file",
     "tls.key_file",

@@ -8,8 +8,12 @@ use std::time::Duration;
 
 use tombolo_causality::RegionId;
 
+use super::Origin;
 use super::raw::RawSetting;
 use super::reference::Unit;
+
+/// At the start of a path in a settings file, this stands for the folder of that file.
+pub const CONFIG_DIR: &str = "$CONFIG_DIR";
 
 pub(super) trait Field: Sized {
     /// Parses the value, or returns `None` if its type is wrong. Does not check ranges.
@@ -62,7 +66,14 @@ impl Field for Duration {
 
 impl Field for PathBuf {
     fn parse(raw: &RawSetting<'_>, _: Unit) -> Option<Self> {
-        raw.text().filter(|path| !path.is_empty() && !path.contains('\0')).map(Self::from)
+        let path = Self::from(raw.text().filter(|path| !path.is_empty() && !path.contains('\0'))?);
+        match (path.strip_prefix(CONFIG_DIR), &raw.origin) {
+            (Ok(rest), Origin::File(file)) => {
+                Some(file.with_file_name(rest)).filter(|_| rest.file_name().is_some())
+            }
+            (Ok(_), _) => None,
+            (Err(_), _) => Some(path),
+        }
     }
 
     fn value(&self, _: Unit) -> toml::Value {

@@ -6,10 +6,12 @@ use std::path::PathBuf;
 use super::field::{words, written_as_text};
 use super::reference::Allowed;
 use super::section::{range, section};
-use super::{Settings, SettingsError};
+use super::{FirstToken, Settings, SettingsError};
 
 pub(super) const FILE: Allowed = Allowed::Form("a path, or an empty string for none");
 const FLAG: Allowed = Allowed::Form("true or false");
+const FIRST_TOKEN: Allowed =
+    Allowed::Form("the text that `tombolo init` wrote, or an empty string for none");
 const MODE: Allowed = Allowed::OneOf(TlsMode::WORDS);
 
 /// One of a region's three sockets.
@@ -45,6 +47,9 @@ section! {
         "required" required: bool [None] = false, FLAG;
         /// If true, every request but /livez and /readyz needs a token or a JWT, and the console a login.
         "tokens" tokens: bool [None] = false, FLAG;
+        /// The hash of a new cluster's first token, which may do everything. Delete it once the cluster runs:
+        /// the token stays valid until it is revoked.
+        "first_token_hash" first_token_hash: Option<FirstToken> [None] = None, FIRST_TOKEN;
         /// The most requests a second that one token may send to this region, unless it has a limit of its
         /// own. 0 means no limit.
         "token_requests_per_s_max" token_requests_per_s_max: u32 [Count] = 0, range(0, 10_000_000);
