@@ -5,6 +5,7 @@ pub(crate) mod backups;
 pub(crate) mod duplicate_process;
 pub(crate) mod forks;
 pub(crate) mod identity_check;
+pub(crate) mod inspection;
 pub(crate) mod join_check;
 pub(crate) mod state_transfer;
 pub(crate) mod transfer_check;

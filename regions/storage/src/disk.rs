@@ -9,6 +9,7 @@
 //! Names are relative: `file` or `folder/file`. Deliberately absent: permissions, links, memory maps and
 //! asynchronous I/O.
 
+mod copy_on_write;
 mod file_error;
 mod log_file;
 mod private;
@@ -16,6 +17,7 @@ mod real;
 
 use std::{fmt::Debug, io, sync::Arc};
 
+pub use copy_on_write::CopyOnWriteDisk;
 pub(crate) use file_error::{AtPath, original};
 pub(crate) use private::{create_directory, make_private};
 pub(crate) use real::LOCK_NAME;

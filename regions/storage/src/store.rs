@@ -1,5 +1,7 @@
 //! The store opens a region's state and replays the journal from the state's checkpoint.
 
+mod verification;
+
 use std::sync::Arc;
 
 use tombolo_protocol::{
@@ -10,7 +12,6 @@ use tombolo_replication::idempotency::{Ledger, LedgerLimits};
 use tombolo_replication::leader::{Applier, ApplyError};
 use tombolo_replication::{Exceptions, SealedChange};
 
-use crate::backup::is_half_restored;
 use crate::disk::Disk;
 use crate::disk_space::{DiskSpace, WaitingDisk};
 use crate::journal::segment::FOLDER;
@@ -102,9 +103,7 @@ impl Store {
         mode: OpenMode,
         options: &StoreOptions,
     ) -> Result<Self, StorageError> {
-        if is_half_restored(&**disk).map_err(StorageError::Disk)? {
-            return Err(StorageError::HalfRestored);
-        }
+        verification::refuse_half_restored(&**disk)?;
         Self::open_store(disk, mode, options)
     }
 

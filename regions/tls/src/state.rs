@@ -109,6 +109,11 @@ impl Tls {
         self.0.reload.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
+    /// Checks that a peer with the same authorities would accept this region's certificate now.
+    pub fn check_own(&self) -> Result<(), TlsError> {
+        self.0.credentials.load().check_own()
+    }
+
     /// Returns true while changed settings or files cannot be used.
     pub fn has_failed_reload(&self) -> bool {
         self.reload_state().failure.is_some()
