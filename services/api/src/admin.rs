@@ -3,6 +3,7 @@
 pub(crate) mod agreement;
 pub(crate) mod audit;
 pub(crate) mod backups;
+pub(crate) mod cluster;
 pub(crate) mod console;
 pub(crate) mod counts;
 pub(crate) mod digests;

@@ -49,15 +49,20 @@ impl AdminCall {
         Self { peer: None, method, target: target.into(), headers, body, timeout: DEFAULT_TIMEOUT }
     }
 
-    pub(crate) fn get(target: impl Into<String>) -> Self {
+    /// Makes a `GET` of this region.
+    pub fn get(target: impl Into<String>) -> Self {
         Self::new("GET", target)
     }
 
-    pub(crate) fn at(self, peer: impl Into<String>) -> Self {
+    /// Directs the call to `peer`.
+    #[must_use]
+    pub fn at(self, peer: impl Into<String>) -> Self {
         Self { peer: Some(peer.into()), ..self }
     }
 
-    pub(crate) fn timeout(self, timeout: Duration) -> Self {
+    /// Sets the longest wait.
+    #[must_use]
+    pub fn timeout(self, timeout: Duration) -> Self {
         Self { timeout, ..self }
     }
 

@@ -65,6 +65,7 @@ pub(crate) enum Route<'a> {
     Docs,
     DocsScript,
     Digests,
+    Cluster,
     Verify,
     Backups,
     Links,
@@ -236,6 +237,7 @@ impl<'a> Route<'a> {
                 Self::Conflict { id, action: ConflictAction::parse(action)? }
             }
             ("region", None, None, None) => Self::Region,
+            ("cluster", None, None, None) => Self::Cluster,
             ("digests", None, None, None) => Self::Digests,
             ("verify", None, None, None) => Self::Verify,
             ("backups", None, None, None) => Self::Backups,
@@ -320,6 +322,7 @@ impl<'a> Route<'a> {
             | Self::Tokens
             | Self::Token { .. }
             | Self::Audit
+            | Self::Cluster
             | Self::Links
             | Self::Link { .. }
             | Self::Members

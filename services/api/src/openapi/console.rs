@@ -20,7 +20,15 @@ static PAGES: &[ResponseSpec] = &[
     html(404, "The page does not exist."),
 ];
 
-pub(super) static OPERATIONS: [OperationSpec; 6] = [
+pub(super) static OPERATIONS: [OperationSpec; 7] = [
+    read(
+        RouteClass::Cluster,
+        "get_cluster",
+        "region",
+        "Get the state, links, members and settings of every region that this one reaches",
+        &[json(200, "The regions' reports.", "Cluster")],
+        &[],
+    ),
     read(
         RouteClass::Settings,
         "list_settings",

@@ -17,6 +17,7 @@ use utoipa::{PartialSchema, ToSchema};
 use super::parameters;
 use crate::admin::audit;
 use crate::admin::backups;
+use crate::admin::cluster;
 use crate::admin::counts;
 use crate::admin::digests;
 use crate::admin::homes;
@@ -184,6 +185,7 @@ pub(super) fn all() -> Vec<(String, RefOr<Schema>)> {
     add::<region::RegionBody<'_>>(&mut all);
     add::<region::Health>(&mut all);
     add::<tables::TablesBody<'_>>(&mut all);
+    add::<cluster::ClusterBody>(&mut all);
     add::<digests::DigestBody>(&mut all);
     add::<verify::VerificationBody>(&mut all);
     add::<verify::VerificationsBody>(&mut all);

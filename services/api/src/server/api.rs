@@ -25,6 +25,7 @@ use crate::access::Access;
 use crate::admin::agreement;
 use crate::admin::audit;
 use crate::admin::backups;
+use crate::admin::cluster;
 use crate::admin::console::ConsoleMount;
 use crate::admin::counts::Counts;
 use crate::admin::digests;
@@ -258,6 +259,10 @@ impl Api {
                 Box::pin(conflicts::settle(cx, request, id, action)).await
             }
             Route::Region => Ok(region::get(cx, request.context.grant())),
+            Route::Cluster => {
+                Ok(Box::pin(cluster::get(cx, ConsoleBackend::new(self.clone(), request.headers)))
+                    .await)
+            }
             Route::Live => Ok(region::live(&cx.responses)),
             Route::Ready => region::ready(cx),
             Route::OpenApi => Ok(openapi::get(cx, request)),

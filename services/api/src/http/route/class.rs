@@ -28,6 +28,7 @@ pub(crate) enum RouteClass {
     Resolvers,
     Resolver,
     Rehearsal,
+    Cluster,
     Digests,
     Verify,
     Backups,
@@ -58,7 +59,7 @@ pub(crate) enum RouteClass {
 
 impl RouteClass {
     /// All classes, in the order of the documentation and of their discriminants.
-    pub(crate) const ALL: [Self; 50] = [
+    pub(crate) const ALL: [Self; 51] = [
         Self::Tables,
         Self::Table,
         Self::Item,
@@ -83,6 +84,7 @@ impl RouteClass {
         Self::Resolvers,
         Self::Resolver,
         Self::Rehearsal,
+        Self::Cluster,
         Self::Digests,
         Self::Verify,
         Self::Backups,
@@ -138,6 +140,7 @@ impl RouteClass {
             Self::Rehearsal => "/v1/tables/{table}/rehearsal",
             Self::Resolvers => "/v1/resolvers",
             Self::Resolver => "/v1/resolvers/{name}",
+            Self::Cluster => "/v1/cluster",
             Self::Digests => "/v1/digests",
             Self::Verify => "/v1/verify",
             Self::Backups => "/v1/backups",
@@ -205,6 +208,7 @@ impl RouteClass {
     pub(crate) fn is_admin_only(self) -> bool {
         match self {
             Self::Digests
+            | Self::Cluster
             | Self::Home
             | Self::Resolvers
             | Self::Resolver
@@ -292,6 +296,7 @@ impl Route<'_> {
             Self::Rehearsal { .. } => RouteClass::Rehearsal,
             Self::Resolvers => RouteClass::Resolvers,
             Self::Resolver { .. } => RouteClass::Resolver,
+            Self::Cluster => RouteClass::Cluster,
             Self::Digests => RouteClass::Digests,
             Self::Verify => RouteClass::Verify,
             Self::Backups => RouteClass::Backups,

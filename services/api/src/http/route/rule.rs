@@ -55,9 +55,12 @@ impl RouteClass {
             | Self::Conflicts => read,
             Self::ConflictRestore | Self::ConflictDismiss | Self::ConflictUndo => Rule::Settle,
             Self::Region | Self::Links | Self::Verifications => Rule::State,
-            Self::Digests | Self::Settings | Self::Counts | Self::Series | Self::Metrics => {
-                Rule::Scope(Scope::Monitor)
-            }
+            Self::Cluster
+            | Self::Digests
+            | Self::Settings
+            | Self::Counts
+            | Self::Series
+            | Self::Metrics => Rule::Scope(Scope::Monitor),
             Self::Home => either(Rule::State, Rule::Table(Scope::Operate)),
             Self::Verify
             | Self::Backups

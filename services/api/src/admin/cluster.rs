@@ -1,0 +1,83 @@
+//! This handler gathers the reports of all regions over the replication links.
+//!
+//! Each region checks the caller's grant, as for the same calls on its own listener.
+
+use std::time::Duration;
+
+use actix_web::HttpResponse;
+use actix_web::http::StatusCode;
+use futures_util::future::{join_all, try_join4};
+use serde::Serialize;
+use serde_json::Value;
+use tombolo_causality::RegionId;
+use tombolo_console::{AdminCall, Backend};
+use utoipa::ToSchema;
+
+use crate::request::context::ApiContext;
+
+/// The time for a peer's reports.
+const PEER_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// The reports of all regions that hold data.
+#[derive(Default, Serialize, ToSchema)]
+#[schema(as = Cluster)]
+pub(crate) struct ClusterBody {
+    /// The regions that answered, this one first.
+    regions: Vec<Reports>,
+    unreachable: Vec<Unreachable>,
+}
+
+/// One region's answers, in the form of its own release.
+#[derive(Serialize, ToSchema)]
+#[schema(as = RegionReports)]
+struct Reports {
+    /// Its answer to `GET /v1/region`.
+    region: Value,
+    /// Its answer to `GET /v1/links`.
+    links: Value,
+    /// Its answer to `GET /v1/members`.
+    members: Value,
+    /// Its answer to `GET /v1/settings`.
+    settings: Value,
+}
+
+/// A region that did not answer.
+#[derive(Serialize, ToSchema)]
+#[schema(as = UnreachableRegion)]
+struct Unreachable {
+    region: String,
+    reason: String,
+}
+
+/// Answers `GET /v1/cluster`.
+pub(crate) async fn get(cx: &ApiContext, backend: impl Backend) -> HttpResponse {
+    let peers = cx.region.links().into_iter().map(|link| link.peer);
+    let regions = [cx.region.name()].into_iter().chain(peers);
+    let mut body = ClusterBody::default();
+    for gathered in join_all(regions.map(|region| gather(&backend, region))).await {
+        match gathered {
+            Ok(reports) => body.regions.push(reports),
+            Err(unreachable) => body.unreachable.push(unreachable),
+        }
+    }
+    cx.responses.serialize(StatusCode::OK, &body)
+}
+
+async fn gather(backend: &dyn Backend, name: RegionId) -> Result<Reports, Unreachable> {
+    let ask = async |path: &str| {
+        let reply =
+            backend.call(AdminCall::get(path).at(name.as_str()).timeout(PEER_TIMEOUT)).await?;
+        let body: Value = serde_json::from_slice(&reply.body).map_err(|error| error.to_string())?;
+        if reply.status == StatusCode::OK {
+            Ok(body)
+        } else {
+            Err(body["detail"].as_str().unwrap_or("the region refused the call").to_owned())
+        }
+    };
+    match try_join4(ask("/v1/region"), ask("/v1/links"), ask("/v1/members"), ask("/v1/settings"))
+        .await
+    {
+        Ok((region, links, members, settings)) => Ok(Reports { region, links, members, settings }),
+        Err(reason) => Err(Unreachable { region: name.to_string(), reason }),
+    }
+}
