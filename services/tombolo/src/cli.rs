@@ -8,6 +8,7 @@ mod forks;
 mod items;
 mod operators;
 mod resolvers;
+mod setup;
 mod simulate;
 mod strategy;
 mod tables;
@@ -38,6 +39,7 @@ pub(crate) use self::operators::{
     RegionsArgs, Watch,
 };
 pub(crate) use self::resolvers::{Install, ResolversArgs, ResolversSubcommand};
+pub(crate) use self::setup::{Doctor, Init};
 pub(crate) use self::simulate::Simulate;
 pub(crate) use self::strategy::{Failover, StrategyArgs};
 pub(crate) use self::tables::{Alter, Define, SchemaArgs, TablesArgs, TablesSubcommand};
@@ -65,6 +67,9 @@ pub(crate) enum CliCommand {
     /// Run a cluster on this machine, with realistic latency between its regions.
     #[command(args = ClientArgs::hidden_except(&[]))]
     Demo(Demo),
+    #[command(args = ClientArgs::hidden_except(&["output"]))]
+    Init(Init),
+    Doctor(Doctor),
     /// Read an item, or several from one view.
     Get(Get),
     /// Write an item, or load items from a file.

@@ -5,9 +5,11 @@ mod backups;
 mod certs;
 mod changes;
 mod conflicts;
+mod doctor;
 mod export;
 mod failover;
 mod forks;
+mod init;
 mod item_row;
 mod items;
 mod links;
@@ -30,6 +32,7 @@ use std::process::ExitCode;
 
 use tombolo_storage::with_causes;
 
+pub(crate) use self::init::Placement;
 use crate::cli::{CliCommand, ClientArgs, Format};
 use crate::client::{CliClient, CliSession};
 use crate::failure::CliError;
@@ -58,6 +61,8 @@ fn execute(options: &ClientArgs, command: &CliCommand) -> Result<(), CliError> {
     let client = CliClient::new(session, (options.ca.clone(), options.token.as_ref()), load::JOBS)?;
     let mut cx = CommandContext { options, client, printer: Printer::new(options.output) };
     let result = match command {
+        CliCommand::Init(arguments) => init::run(&mut cx, arguments),
+        CliCommand::Doctor(arguments) => doctor::run(&mut cx, arguments),
         CliCommand::Get(arguments) => items::get(&mut cx, arguments),
         CliCommand::Put(arguments) => items::put(&mut cx, arguments),
         CliCommand::Patch(arguments) => items::patch(&mut cx, arguments),

@@ -63,6 +63,13 @@ pub(crate) enum CliError {
         what: String,
         source: io::Error,
     },
+    #[error("cannot write to {}: {source}", path.display())]
+    Write { path: PathBuf, source: io::Error },
+    #[error("{} exists, so nothing was written; choose another --dir", path.display())]
+    FolderExists { path: PathBuf },
+    /// An examination has findings, which are already printed.
+    #[error("found {errors} and {warnings}")]
+    Unhealthy { errors: String, warnings: String },
     /// An export cannot keep its items until it knows their columns.
     #[error("cannot use a temporary file in {} (set TMPDIR to use another directory): {source}", folder.display())]
     Temporary { folder: PathBuf, source: io::Error },
@@ -174,6 +181,8 @@ impl CliError {
             Self::Refused(problem) if problem.code() == Some("allowance_exhausted") => 5,
             Self::Refused(ProblemReply { status: 400..=499, .. })
             | Self::Different { .. }
+            | Self::FolderExists { .. }
+            | Self::Unhealthy { .. }
             | Self::FunctionFails { .. } => 4,
             Self::Advised { failure, .. } => failure.code(),
             Self::Unreachable { .. } | Self::Handshake { .. } => 5,

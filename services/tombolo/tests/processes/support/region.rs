@@ -40,9 +40,14 @@ impl Region {
     /// Writes the settings beside the region's directory; nothing runs yet.
     pub(crate) fn new(settings: &Settings) -> Self {
         settings.check().unwrap();
-        let data_dir = settings.region.data_dir.clone();
-        let settings_file = data_dir.with_extension("toml");
+        let settings_file = settings.region.data_dir.with_extension("toml");
         fs::write(&settings_file, settings.to_toml()).unwrap();
+        Self::with_file(settings, settings_file)
+    }
+
+    /// Takes a region whose `settings` are already in `settings_file`.
+    pub(crate) fn with_file(settings: &Settings, settings_file: PathBuf) -> Self {
+        let data_dir = settings.region.data_dir.clone();
         Self {
             name: settings.region.name.to_string(),
             api: settings.listen.api,

@@ -1,0 +1,48 @@
+//! Defines the arguments of the commands that set up and examine a cluster.
+
+use std::path::PathBuf;
+
+use clap::Args;
+use tombolo_topology::settings::ClusterId;
+
+use crate::commands::Placement;
+
+/// Write the settings, certificates and first token of a new cluster.
+///
+/// Each region gets a folder to copy to its machine. The folder `admin` holds the certificate authority and the
+/// token: keep it secret. All listeners require TLS, and clients need a token. Nothing is overwritten.
+#[derive(Debug, Args)]
+pub(crate) struct Init {
+    /// The regions, each with the host name or IP address by which its peers and clients reach it.
+    ///
+    /// PORT is the replication port, 7403 by default. The API and admin ports are the two before it. Each further
+    /// region on one host adds 10.
+    #[arg(required = true, value_name = "REGION=HOST[:PORT]")]
+    pub(crate) regions: Vec<Placement>,
+    /// A voter without data. A cluster of two regions needs one to fail over.
+    #[arg(long = "witness", value_name = "NAME=HOST[:PORT]")]
+    pub(crate) witnesses: Vec<Placement>,
+    /// The cluster's id, as in the setting cluster.id.
+    #[arg(long, default_value = "tombolo", value_name = "ID")]
+    pub(crate) cluster: ClusterId,
+    /// The directory in which to write the folders.
+    #[arg(long, default_value = ".", value_name = "DIR")]
+    pub(crate) dir: PathBuf,
+    /// The data directory on each machine, such as /var/lib/tombolo. The default is `data` in the region's folder.
+    #[arg(long, value_name = "DIR")]
+    pub(crate) data_dir: Option<String>,
+}
+
+/// Examine a running cluster or a stopped region, and say what is wrong and what to do.
+///
+/// It changes nothing. Without --config and --data-dir, it examines all regions through the one at --url.
+/// Exits with 4 if it finds an error or a warning.
+#[derive(Debug, Args)]
+pub(crate) struct Doctor {
+    /// The settings file of a stopped region, to examine it with its certificates and its data directory.
+    #[arg(long, value_name = "FILE")]
+    pub(crate) config: Option<PathBuf>,
+    /// The data directory of a stopped region. It overrides that of --config.
+    #[arg(long, value_name = "DIR")]
+    pub(crate) data_dir: Option<PathBuf>,
+}

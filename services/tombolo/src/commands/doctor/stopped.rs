@@ -1,0 +1,174 @@
+//! These checks examine a region from its own machine: its settings, certificates, peers and data directory.
+
+use std::io;
+use std::net::{TcpStream, ToSocketAddrs as _};
+use std::os::unix::fs::MetadataExt as _;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use tombolo_actors::{DirectoryReport, StartError, inspect_directory};
+use tombolo_storage::disk::{CopyOnWriteDisk, DiskOpenError};
+use tombolo_storage::{StorageError, with_causes};
+use tombolo_tls::Tls;
+use tombolo_topology::Settings;
+use tombolo_topology::settings::{MemberSettings, PeerAddress};
+
+use super::finding::Finding;
+use super::{Examination, machine};
+use crate::failure::CliError;
+use crate::output::progress;
+
+const DIAL_TIMEOUT: Duration = Duration::from_secs(3);
+
+pub(super) fn examine_region(
+    config: &Path,
+    data_dir: Option<&Path>,
+) -> Result<Examination, CliError> {
+    let subject = config.display().to_string();
+    let settings = match Settings::load(config, std::env::vars_os()) {
+        Ok(settings) => settings,
+        Err(error) => {
+            let remedy = "Correct that: the region would not start. See docs/settings.md.";
+            let findings = vec![Finding::error("settings", with_causes(&error), remedy)];
+            return Ok(Examination { subject, findings });
+        }
+    };
+    let name = settings.region.name;
+    let unprotected: Vec<_> = settings.unprotected().iter().map(|it| it.name()).collect();
+    let mut findings = Vec::from_iter(certificates(&settings));
+    findings.extend(machine::listeners(name.as_str(), &unprotected));
+    let peers = settings.cluster.regions.iter().chain(&settings.cluster.witnesses);
+    findings.extend(peers.filter(|peer| peer.name != name).filter_map(reachability));
+    let directory = data_dir.unwrap_or(&settings.region.data_dir);
+    if data_dir.is_none() && matches!(directory.try_exists(), Ok(false)) {
+        let subject = format!("{subject} (the first start creates {})", directory.display());
+        return Ok(Examination { subject, findings });
+    }
+    let stored = examine_directory(directory, Some(&settings))?;
+    findings.extend(stored.findings);
+    Ok(Examination { subject: format!("{subject} and {}", stored.subject), findings })
+}
+
+fn certificates(settings: &Settings) -> Option<Finding> {
+    let unusable = |error, remedy| Finding::error("certificates", with_causes(&error), remedy);
+    let tls = match Tls::load(settings) {
+        Ok(tls) => tls,
+        Err(error) => {
+            return Some(unusable(error, "Correct the files that [tls] names; see docs/tls.md."));
+        }
+    };
+    let days_left = tls.expiries().iter().map(|it| it.days_left()).reduce(f64::min)?;
+    match tls.check_own() {
+        Err(error) if days_left >= 0.0 => Some(unusable(error, machine::RENEW)),
+        _ => machine::certificate(settings.region.name.as_str(), days_left),
+    }
+}
+
+fn reachability(MemberSettings { name, replication }: &MemberSettings) -> Option<Finding> {
+    let error = dial(replication).err()?;
+    Some(Finding::warning(
+        "reachability",
+        format!("this machine cannot reach {name} at {replication}: {error}"),
+        format!(
+            "If {name} runs, check its address, and that firewalls admit its replication port."
+        ),
+    ))
+}
+
+fn dial(address: &PeerAddress) -> io::Result<()> {
+    let mut result = Err(io::ErrorKind::NotFound.into());
+    for resolved in (address.host(), address.port()).to_socket_addrs()? {
+        result = result.or_else(|_| TcpStream::connect_timeout(&resolved, DIAL_TIMEOUT).map(drop));
+    }
+    result
+}
+
+pub(super) fn examine_directory(
+    directory: &Path,
+    settings: Option<&Settings>,
+) -> Result<Examination, CliError> {
+    let name = directory.display().to_string();
+    let unreadable = |source| CliError::Input { what: name.clone(), source };
+    let disk = rustix::fs::statvfs(directory).map_err(|error| unreadable(error.into()))?;
+    let [free, total] = [disk.f_bavail, disk.f_blocks].map(|it| it.saturating_mul(disk.f_frsize));
+    let mut findings = Vec::from_iter(machine::space(&name, free, total));
+    findings.extend(foreign_file(directory).map_err(unreadable)?.map(|file| {
+        Finding::warning(
+            "directory",
+            format!("{} has another owner than its directory", file.display()),
+            "Give all files to the region's user, with `chown -R`.",
+        )
+    }));
+    let spinner = progress(None).with_message(format!("reading {name}"));
+    spinner.enable_steady_tick(Duration::from_millis(100));
+    let inspected = CopyOnWriteDisk::open(directory).map(|disk| inspect_directory(disk, settings));
+    spinner.finish_and_clear();
+    let mut subject = name.clone();
+    match inspected {
+        Ok(Ok(Some(report))) => findings.extend(contents(&report)),
+        Ok(Ok(None)) if settings.is_some() => subject.push_str(" (it holds no items)"),
+        Ok(Ok(None)) => findings.push(Finding::error(
+            "directory",
+            format!("{name} holds no region's data"),
+            "Name the directory that region.data_dir names.",
+        )),
+        Ok(Err(error)) => findings.push(unusable(directory, &error)),
+        Err(error @ DiskOpenError::Locked { .. }) => findings.push(Finding::warning(
+            "directory",
+            format!("{error}, so its files were not read"),
+            "Stop the region first, or examine it while it runs, with --url.",
+        )),
+        Err(error) => return Err(unreadable(io::Error::other(error))),
+    }
+    Ok(Examination { subject, findings })
+}
+
+/// Finds a file that the directory's owner may be unable to open, as after a start by root.
+fn foreign_file(directory: &Path) -> io::Result<Option<PathBuf>> {
+    let owner = directory.metadata()?.uid();
+    for entry in directory.read_dir()? {
+        let (path, found) = entry.and_then(|it| Ok((it.path(), it.metadata()?)))?;
+        // A mounted volume often belongs to root, and its files to the region.
+        if found.is_file() && found.uid() != owner && owner != 0 {
+            return Ok(Some(path));
+        }
+    }
+    Ok(None)
+}
+
+fn contents(
+    DirectoryReport { region, is_removed, paused, quarantined }: &DirectoryReport,
+) -> Vec<Finding> {
+    let pause = |peer| {
+        Finding::warning(
+            "replication",
+            format!("{region} has paused its link to {peer}"),
+            format!("After its start, run `tombolo links resume {peer}` against {region}."),
+        )
+    };
+    let removed = is_removed.then(|| machine::removed(region.as_str()));
+    paused
+        .iter()
+        .map(pause)
+        .chain(removed)
+        .chain(machine::quarantine(region.as_str(), *quarantined))
+        .collect()
+}
+
+fn unusable(directory: &Path, error: &StartError) -> Finding {
+    let storage = if let StartError::Storage(error) = error { Some(error) } else { None };
+    let remedy = match storage {
+        Some(StorageError::Foreign { .. }) => "Correct region.name, region.data_dir or cluster.id.",
+        Some(StorageError::HalfRestored) => "Empty the directory, and restore again.",
+        Some(error) if error.is_newer_release() => "Run the release that wrote it, or a later one.",
+        Some(error) if error.is_damage() => {
+            "Keep the directory, and rebuild the region from a backup or from its peers; see docs/disks.md."
+        }
+        _ => {
+            "No damage was found, so do not delete the directory. Remove the cause, and try again."
+        }
+    };
+    let file = storage.and_then(StorageError::file_name).map(|name| directory.join(name));
+    let file = file.as_deref().unwrap_or(directory).display();
+    Finding::error("directory", format!("{file}: {}", with_causes(error)), remedy)
+}

@@ -1,0 +1,169 @@
+//! Each fault in a cluster's reports gives exactly one finding.
+
+use serde_json::{Value, json};
+
+use super::examine_cluster;
+use super::report::Table;
+
+const NAMES: [&str; 3] = ["a", "b", "c"];
+
+fn healthy(names: &[&str]) -> Value {
+    let link = |peer| json!({"peer": peer, "state": "up", "breaker": "closed", "last_heard_ms": 9, "inbound_lag_ms": 9, "wrong_clock": []});
+    let setting =
+        |key, value| json!({"key": key, "value": value, "source": "default", "per_region": false});
+    let members: Vec<_> =
+        names.iter().map(|it| json!({"region": it, "replication": format!("{it}:3")})).collect();
+    let report = |name| {
+        json!({
+            "region": {
+                "region": name, "is_member": true, "version": "0.3.0", "exceptions": [],
+                "clock": "2030-01-09T12:00:00.000Z", "started_at": "2030-01-09T00:00:00.000Z",
+                "storage_full": false, "catching_up": false,
+            },
+            "links": {"links": names.iter().filter(|it| *it != name).map(link).collect::<Vec<_>>()},
+            "members": {"members": members, "agreement": {"begun": true, "leader": "a", "witnesses": [], "silent": []}},
+            "settings": {"settings": [setting("replication.silence_ms_max", "1000"), setting("backup.interval_s", "0")]},
+        })
+    };
+    json!({"regions": names.iter().map(report).collect::<Vec<_>>(), "unreachable": []})
+}
+
+fn problems(cluster: Value, tables: &[Table]) -> Vec<String> {
+    let findings = examine_cluster(&serde_json::from_value(cluster).unwrap(), tables).findings;
+    findings.into_iter().map(|it| it.problem).collect()
+}
+
+/// Sets members of objects in a healthy cluster's reports.
+fn changed(changes: &[(&str, &Value)]) -> Value {
+    let mut cluster = healthy(&NAMES);
+    for (path, members) in changes {
+        let object = cluster["regions"].pointer_mut(path).unwrap().as_object_mut().unwrap();
+        object.extend(members.as_object().unwrap().clone());
+    }
+    cluster
+}
+
+fn after(changes: &[(&str, &Value)]) -> String {
+    problems(changed(changes), &[]).join("\n")
+}
+
+#[test]
+fn a_fault_of_one_region_is_named() {
+    for (members, problem) in [
+        (json!({}), ""),
+        (json!({"version": "0.2.0"}), "the releases differ: 0.2.0 in b; 0.3.0 in a and c"),
+        (
+            json!({"storage_full": true, "impairment": "disk_full"}),
+            "the disk of b is full, so it refuses writes",
+        ),
+        (json!({"impairment": "disk_stalled"}), "b has a disk that does not respond"),
+        (json!({"exceptions": [1]}), "b has set aside 1 change that it could not apply"),
+        (json!({"resources": {"disk_free_bytes": 100, "disk_total_bytes": 1000}}), ""),
+        (
+            json!({"resources": {"disk_free_bytes": 99, "disk_total_bytes": 1000}}),
+            "the disk of b has 99 B of 1000 B free",
+        ),
+        (
+            json!({"resources": {"memory_bytes": 9, "memory_bytes_max": 8}}),
+            "b uses 9 B of memory, above its bound of 8 B",
+        ),
+        (json!({"security": {"unprotected": [], "certificate_days_left": 14}}), ""),
+        (
+            json!({"security": {"unprotected": [], "certificate_days_left": -3}}),
+            "a certificate of b expired 3 days ago",
+        ),
+        (
+            json!({"security": {"unprotected": ["api"]}}),
+            "b listens beyond loopback without protection: api",
+        ),
+        (json!({"started_at": "2030-01-08T09:00:00.000Z"}), "the cluster has no backup"),
+        (json!({"last_backup_at": "2030-01-08T10:00:00.000Z"}), ""),
+        (
+            json!({"last_backup_at": "2030-01-06T12:00:00.000Z"}),
+            "the last backup of the cluster is 3 days old",
+        ),
+    ] {
+        assert_eq!(after(&[("/1/region", &members)]), problem, "{members}");
+    }
+}
+
+#[test]
+fn a_scheduled_backup_is_overdue_after_two_intervals() {
+    let hourly = ("/1/settings/settings/1", &json!({"value": "3600"}));
+    let at = |time| after(&[hourly, ("/1/region", &json!({"last_backup_at": time}))]);
+    assert_eq!(at("2030-01-09T10:00:00.000Z"), "");
+    assert_eq!(at("2030-01-09T09:00:00.000Z"), "the last backup of b is 3 hours old");
+    assert_eq!(after(&[hourly]), "b has no backup");
+}
+
+#[test]
+fn a_failing_direction_a_cut_link_and_a_dead_region_are_told_apart() {
+    let refused =
+        |ms| json!({"state": "down", "breaker": "open", "reason": "refused", "last_heard_ms": ms});
+    let (a_to_c, b_to_c, c_to_b) = ("/0/links/links/1", "/1/links/links/1", "/2/links/links/1");
+    let (heard, silent) = (&refused(9), &refused(5_000));
+    assert_eq!(
+        after(&[(b_to_c, heard), (c_to_b, &json!({"state": "down"}))]),
+        "c reaches b, but b cannot reach c at c:3: refused"
+    );
+    assert_eq!(
+        after(&[(b_to_c, silent), (c_to_b, silent)]),
+        "b cannot reach c at c:3: refused; nor can c reach b at b:3: refused"
+    );
+    let without_c = |mut cluster: Value| {
+        cluster["regions"].as_array_mut().unwrap().pop();
+        cluster["unreachable"] = json!([{"region": "c", "reason": "busy"}]);
+        problems(cluster, &[])
+    };
+    assert_eq!(
+        without_c(changed(&[(a_to_c, silent), (b_to_c, silent)])),
+        ["a and b cannot reach c at c:3: refused"]
+    );
+    assert_eq!(without_c(changed(&[])), ["c is connected, but sent no report: busy"]);
+}
+
+#[test]
+fn a_wrong_clock_is_named_once_with_its_direction() {
+    let skew = |ms, wrong: &[&str]| json!({"clock_skew_ms": ms, "wrong_clock": wrong});
+    let (at_a, at_b) = ("/0/links/links/0", "/1/links/links/0");
+    let undecided = (at_b, &skew(900, &["b", "a"]));
+    assert_eq!(after(&[undecided]), "the clocks of a and b differ by 900 ms");
+    assert_eq!(after(&[undecided, (at_a, &skew(-900, &["b"]))]), "the clock of b is 900 ms behind");
+    assert_eq!(after(&[(at_b, &skew(-900, &["b"]))]), "the clock of b is 900 ms ahead");
+}
+
+#[test]
+fn a_lasting_lag_and_a_silent_witness_are_named() {
+    let lag =
+        |ms| after(&[("/0/links/links/0", &json!({"state": "lagging", "inbound_lag_ms": ms}))]);
+    assert_eq!([lag(9_999), lag(10_000)], ["", "a is 10 seconds behind b"]);
+    let silent = json!({"witnesses": ["w"], "silent": ["w"]});
+    assert_eq!(after(&[("/0/members/agreement", &silent)]), "the witness w does not answer");
+}
+
+#[test]
+fn only_tables_that_need_one_particular_region_or_all_are_named() {
+    let home = |acks, ms: Option<u64>| json!({"mode": "leader_follower", "home": "a", "acks": acks, "failover_after_ms": ms});
+    let quorum = |w, r| json!({"mode": "quorum", "n": 3, "w": w, "r": r});
+    for (regions, strategy, problem) in [
+        (3, json!({"mode": "multi_leader"}), ""),
+        (3, home("semi_sync", Some(1_500)), ""),
+        (3, quorum(2, 2), ""),
+        (1, json!({"mode": "multi_leader"}), "a holds the only copy of all tables"),
+        (
+            2,
+            home("semi_sync", Some(1_500)),
+            "table t takes no writes if a is lost: one voter of two cannot fail it over",
+        ),
+        (3, home("async", None), "table t takes no writes if a is lost, until you fail it over"),
+        (
+            3,
+            home("sync", Some(1_500)),
+            "table t takes no writes if a follower is lost: sync waits for all",
+        ),
+        (3, quorum(1, 3), "table t fails requests if any region is lost: w=1 and r=3 need all 3"),
+    ] {
+        let table = serde_json::from_value(json!({"name": "t", "strategy": strategy})).unwrap();
+        assert_eq!(problems(healthy(&NAMES[..regions]), &[table]).join("\n"), problem);
+    }
+}

@@ -1,0 +1,163 @@
+//! `tombolo init` writes the folders of a new cluster. It calls no region.
+//!
+//! It prepares all folders in a temporary one, so a refusal leaves none behind. It overwrites nothing.
+
+mod placement;
+mod plan;
+
+use std::fs::{self, DirBuilder, File};
+use std::io::{self, Write as _};
+use std::os::unix::fs::{DirBuilderExt as _, OpenOptionsExt as _};
+use std::path::{self, Path};
+use std::slice;
+
+use serde_json::json;
+use tombolo_tls::{Authority, IssuedFiles, Validity};
+use tombolo_topology::Settings;
+use tombolo_topology::settings::Listener;
+
+pub(crate) use self::placement::Placement;
+use self::plan::Plan;
+use super::CommandContext;
+use crate::cli::{Format, Init};
+use crate::failure::CliError;
+use crate::output::Grid;
+
+/// The operator's folder, with the authority and the token.
+const ADMIN: &str = "admin";
+const SETTINGS: &str = "tombolo.toml";
+const TOKEN: &str = "token";
+/// The shell script that points the command line at the cluster.
+const ENVIRONMENT: &str = "env";
+
+pub(super) fn run(cx: &mut CommandContext<'_>, arguments: &Init) -> Result<(), CliError> {
+    let given = arguments.regions.iter().chain(&arguments.witnesses).cloned();
+    let placed = Placement::arrange(given).map_err(|error| usage(error.to_string()))?;
+    let dir = &arguments.dir;
+    let plan = Plan::new(arguments, placed).map_err(cannot_write(dir))?;
+    check(&plan)?;
+    let folders = || plan.placed.iter().map(|it| it.name.as_str()).chain([ADMIN]);
+    if let Some(path) = folders().map(|it| dir.join(it)).find(|it| it.symlink_metadata().is_ok()) {
+        return Err(CliError::FolderExists { path });
+    }
+    let staging = fs::create_dir_all(dir).and_then(|()| tempfile::tempdir_in(dir));
+    let staging = staging.map_err(cannot_write(dir))?;
+    write(&plan, staging.path())?;
+    for folder in folders() {
+        fs::rename(staging.path().join(folder), dir.join(folder)).map_err(cannot_write(dir))?;
+    }
+    Ok(print(cx, &plan)?)
+}
+
+fn usage(detail: String) -> CliError {
+    CliError::Usage { detail }
+}
+
+fn cannot_write(path: &Path) -> impl Fn(io::Error) -> CliError {
+    |source| CliError::Write { path: path.to_owned(), source }
+}
+
+/// Checks that every region would start.
+fn check(plan: &Plan<'_>) -> Result<(), CliError> {
+    for own in &plan.placed {
+        let name = own.name.as_str();
+        if name == ADMIN {
+            return Err(usage(format!(
+                "no region can be named {ADMIN}: that is the token's folder"
+            )));
+        }
+        Settings::parse(&plan.settings(own, name), Path::new(SETTINGS), [])
+            .map_err(|error| usage(error.to_string()))?;
+        let shares_host = plan.placed.iter().any(|it| it != own && it.shares_host_with(own));
+        if shares_host && plan.arguments.data_dir.is_some() {
+            return Err(usage(format!("the regions on {} cannot share one --data-dir", own.host)));
+        }
+    }
+    Ok(())
+}
+
+fn write(plan: &Plan<'_>, staging: &Path) -> Result<(), CliError> {
+    let (admin, failed) = (staging.join(ADMIN), cannot_write(&plan.arguments.dir));
+    write_admin(plan, &admin).map_err(&failed)?;
+    let authority = Authority::create(&admin, &plan.arguments.cluster, Validity::days(3_650))?;
+    let ca = Authority::files(&admin).certificate;
+    for own in &plan.placed {
+        let issued = authority.issue(own.name, slice::from_ref(&own.host), Validity::days(365))?;
+        let stem = issued.key.file_stem().unwrap_or_default().to_string_lossy();
+        let folder = staging.join(own.name.as_str());
+        write_region(&folder, &plan.settings(own, &stem), &ca, &issued).map_err(&failed)?;
+    }
+    Ok(())
+}
+
+fn write_admin(plan: &Plan<'_>, folder: &Path) -> io::Result<()> {
+    DirBuilder::new().mode(0o700).create(folder)?;
+    write_secret(&folder.join(TOKEN), &format!("{}\n", plan.token.reveal()))?;
+    let destination = path::absolute(plan.arguments.dir.join(ADMIN))?;
+    let script = format!(
+        "export TOMBOLO_URL='{}'\nexport TOMBOLO_CA={}\nexport TOMBOLO_TOKEN=@{}\n",
+        url(&plan.placed[0], Listener::Api),
+        quoted(&Authority::files(&destination).certificate),
+        quoted(&destination.join(TOKEN)),
+    );
+    write_secret(&folder.join(ENVIRONMENT), &script)
+}
+
+fn write_region(folder: &Path, settings: &str, ca: &Path, issued: &IssuedFiles) -> io::Result<()> {
+    DirBuilder::new().mode(0o700).create(folder)?;
+    fs::copy(ca, Authority::files(folder).certificate)?;
+    for file in [&issued.certificate, &issued.key] {
+        fs::rename(file, folder.join(file.file_name().unwrap_or_default()))?;
+    }
+    write_secret(&folder.join(SETTINGS), settings)
+}
+
+fn write_secret(path: &Path, text: &str) -> io::Result<()> {
+    let mut file = File::options().write(true).create_new(true).mode(0o600).open(path)?;
+    file.write_all(text.as_bytes())?;
+    file.sync_all()
+}
+
+/// Returns `path` as one word of a shell.
+fn quoted(path: &Path) -> String {
+    let text = path.to_string_lossy();
+    if text.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"/._-".contains(&byte)) {
+        text.into_owned()
+    } else {
+        format!("'{}'", text.replace('\'', r"'\''"))
+    }
+}
+
+fn url(region: &Placement, listener: Listener) -> String {
+    format!("https://{}", region.address(listener))
+}
+
+fn print(cx: &mut CommandContext<'_>, plan: &Plan<'_>) -> io::Result<()> {
+    let dir = plan.arguments.dir.strip_prefix(".").unwrap_or(&plan.arguments.dir);
+    let admin = dir.join(ADMIN);
+    let (mut grid, mut listed) = (Grid::new(["REGION", "FOLDER", "API", "CONSOLE"]), Vec::new());
+    for (nth, region) in plan.placed.iter().enumerate() {
+        let (name, has_data) = (region.name.to_string(), nth < plan.arguments.regions.len());
+        let folder = dir.join(&name);
+        let api = has_data.then(|| url(region, Listener::Api));
+        let console = has_data.then(|| url(region, Listener::Admin) + "/console");
+        listed.push(json!({"region": name, "folder": folder.to_string_lossy(), "api": api, "console": console}));
+        let [api, console] = [api, console].map(|it| it.unwrap_or("-".to_owned()));
+        grid.row([name, quoted(&folder), api, console]);
+    }
+    if cx.printer.format == Format::Json {
+        let (ca, token) = (Authority::files(&admin).certificate, admin.join(TOKEN));
+        let [ca, token] = [&ca, &token].map(|path| path.to_string_lossy());
+        return cx
+            .printer
+            .line(&json!({"regions": listed, "ca_file": ca, "token_file": token}).to_string());
+    }
+    cx.printer.grid(&mut grid)?;
+    cx.printer.line(&format!(
+        "\nCopy each folder to its machine, and run there: tombolo serve --config FOLDER/{SETTINGS}\n\
+         Then check the cluster from here: . {} && tombolo doctor\n\
+         Keep the folder {} secret: it holds the authority's key and the first token.",
+        quoted(&admin.join(ENVIRONMENT)),
+        quoted(&admin),
+    ))
+}

@@ -1,0 +1,186 @@
+//! A placement puts a region on a host, and decides its ports and listening addresses.
+
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
+use std::str::FromStr;
+
+use tombolo_causality::RegionId;
+use tombolo_topology::settings::{HostName, Listen, Listener};
+
+/// The distance between the ports of regions that share a host.
+const PORT_STRIDE: u16 = 10;
+
+/// A region and its host: `REGION=HOST` or `REGION=HOST:PORT`.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Placement {
+    pub(super) name: RegionId,
+    /// A name in lower case, or an IP address without brackets.
+    pub(super) host: String,
+    /// The replication port, if it is not the default.
+    port: Option<u16>,
+}
+
+#[derive(Debug, PartialEq, Eq, thiserror::Error)]
+pub(crate) enum PlacementError {
+    #[error("expected REGION=HOST, such as us-east=db1.example.com")]
+    Malformed,
+    #[error("{0}")]
+    Name(String),
+    #[error(
+        "expected a host name or an IP address that others can dial, without a scheme or a path"
+    )]
+    Host,
+    #[error("expected a replication port from 3 to 65535")]
+    Port,
+    #[error("{0} and {1} would use the same port on one host; give each its own, as HOST:PORT")]
+    SharedPort(RegionId, RegionId),
+    #[error("{remote} could not reach {local}, whose host is a loopback address")]
+    Loopback { local: RegionId, remote: RegionId },
+}
+
+impl FromStr for Placement {
+    type Err = PlacementError;
+
+    fn from_str(text: &str) -> Result<Self, PlacementError> {
+        let (name, address) = text.split_once('=').ok_or(PlacementError::Malformed)?;
+        let name = RegionId::new(name).map_err(|error| PlacementError::Name(error.to_string()))?;
+        let has_port = parse_ip(address).is_none() && !address.contains('/');
+        let (host, port) = match address.rsplit_once(':').filter(|_| has_port) {
+            Some((host, port)) => (
+                host,
+                Some(port.parse().ok().filter(|port| *port > 2).ok_or(PlacementError::Port)?),
+            ),
+            None => (address, None),
+        };
+        let host = match parse_ip(host) {
+            Some(ip) => (!ip.is_unspecified()).then(|| ip.to_string()),
+            None => Some(host.to_ascii_lowercase()).filter(|it| it.parse::<HostName>().is_ok()),
+        };
+        Ok(Self { name, host: host.ok_or(PlacementError::Host)?, port })
+    }
+}
+
+fn parse_ip(host: &str) -> Option<IpAddr> {
+    host.strip_prefix('[').and_then(|it| it.strip_suffix(']')).unwrap_or(host).parse().ok()
+}
+
+impl Placement {
+    /// Gives regions that share a host their own ports, and checks that all can dial each other.
+    pub(super) fn arrange(given: impl Iterator<Item = Self>) -> Result<Vec<Self>, PlacementError> {
+        let mut placed: Vec<Self> = Vec::new();
+        for mut next in given {
+            let (own, port) = (next.clone(), |it: &Self| it.port(Listener::Replication));
+            let mut neighbours = placed.iter().filter(|other| other.shares_host_with(&own));
+            let free = neighbours.clone().map(port).max().map(|it| it.saturating_add(PORT_STRIDE));
+            next.port = next.port.or(free);
+            if let Some(other) = neighbours.find(|other| port(other).abs_diff(port(&next)) < 3) {
+                return Err(PlacementError::SharedPort(other.name, next.name));
+            }
+            placed.push(next);
+        }
+        let find = |is_local| placed.iter().find(|it| it.listen_ip().is_loopback() == is_local);
+        match find(true).zip(find(false)) {
+            Some((local, remote)) => {
+                Err(PlacementError::Loopback { local: local.name, remote: remote.name })
+            }
+            None => Ok(placed),
+        }
+    }
+
+    pub(super) fn shares_host_with(&self, other: &Self) -> bool {
+        self.host == other.host
+            || self.listen_ip().is_loopback() && self.listen_ip() == other.listen_ip()
+    }
+
+    pub(super) fn has_host_name(&self) -> bool {
+        parse_ip(&self.host).is_none()
+    }
+
+    /// Returns the `host:port` that others dial.
+    pub(super) fn address(&self, listener: Listener) -> String {
+        match parse_ip(&self.host) {
+            Some(ip) => SocketAddr::new(ip, self.port(listener)).to_string(),
+            None => format!("{}:{}", self.host, self.port(listener)),
+        }
+    }
+
+    pub(super) fn listen_address(&self, listener: Listener) -> SocketAddr {
+        SocketAddr::new(self.listen_ip(), self.port(listener))
+    }
+
+    /// Returns a wildcard, unless the host is loopback. Behind NAT, a machine does not own its public address.
+    fn listen_ip(&self) -> IpAddr {
+        match parse_ip(&self.host) {
+            Some(ip) if ip.is_loopback() => ip,
+            Some(IpAddr::V6(_)) => Ipv6Addr::UNSPECIFIED.into(),
+            None if self.host == "localhost" => Ipv4Addr::LOCALHOST.into(),
+            _ => Ipv4Addr::UNSPECIFIED.into(),
+        }
+    }
+
+    fn port(&self, listener: Listener) -> u16 {
+        let replication = self.port.unwrap_or(Listen::default().replication.port());
+        match listener {
+            Listener::Api => replication - 2,
+            Listener::Admin => replication - 1,
+            Listener::Replication => replication,
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Returns each region's API as it is dialled and as it listens.
+    fn apis(text: &str) -> Result<Vec<String>, PlacementError> {
+        let given = text.split(' ').map(str::parse).collect::<Result<Vec<Placement>, _>>()?;
+        let api = |it: &Placement| {
+            format!("{} {}", it.address(Listener::Api), it.listen_address(Listener::Api))
+        };
+        Ok(Placement::arrange(given.into_iter())?.iter().map(api).collect())
+    }
+
+    #[test]
+    fn a_host_is_a_name_or_an_address_with_an_optional_port() {
+        assert_eq!(
+            apis("a=DB.example b=192.0.2.1:9003 c=2001:db8::1 d=[2001:db8::2]:3").unwrap(),
+            [
+                "db.example:7401 0.0.0.0:7401",
+                "192.0.2.1:9001 0.0.0.0:9001",
+                "[2001:db8::1]:7401 [::]:7401",
+                "[2001:db8::2]:1 [::]:1",
+            ]
+        );
+    }
+
+    #[test]
+    fn regions_on_loopback_stay_there_and_get_their_own_ports() {
+        assert_eq!(
+            apis("a=localhost b=127.0.0.1 c=127.0.0.2").unwrap(),
+            [
+                "localhost:7401 127.0.0.1:7401",
+                "127.0.0.1:7411 127.0.0.1:7411",
+                "127.0.0.2:7401 127.0.0.2:7401"
+            ]
+        );
+    }
+
+    #[test]
+    fn a_placement_that_cannot_work_is_refused() {
+        let [a, b] = ["a", "b"].map(|name| RegionId::new(name).unwrap());
+        for (text, error) in [
+            ("a", PlacementError::Malformed),
+            ("a=", PlacementError::Host),
+            ("a=0.0.0.0", PlacementError::Host),
+            ("a=https://db.example:1", PlacementError::Host),
+            ("a=db\"", PlacementError::Host),
+            ("a=db:2", PlacementError::Port),
+            ("a=db:65536", PlacementError::Port),
+            ("a=db b=db:7405", PlacementError::SharedPort(a, b)),
+            ("a=db:65535 b=db", PlacementError::SharedPort(a, b)),
+            ("a=db b=localhost", PlacementError::Loopback { local: b, remote: a }),
+        ] {
+            assert_eq!(apis(text), Err(error), "{text}");
+        }
+    }
+}
