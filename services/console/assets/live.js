@@ -7,10 +7,10 @@ const BUSY_RECONNECT_MS = 5000;
 
 const CONNECTION_STATES = {
   connecting: ["idle", "Connecting"],
-  live: ["ok", "Live"],
+  live: ["idle", "Auto-refresh"],
   paused: ["idle", "Paused"],
-  busy: ["warn", "Not live"],
-  fault: ["warn", "Not live"],
+  busy: ["warn", "No refresh"],
+  fault: ["warn", "No refresh"],
   lost: ["bad", "No answer"],
 };
 
@@ -76,6 +76,12 @@ function update(html) {
   document.dispatchEvent(new Event("console:updated"));
 }
 
+function updateAlarms(html) {
+  const next = new DOMParser().parseFromString(html, "text/html").body.firstChild;
+  patch(byId("alarms-badge"), next);
+  markFailing(document);
+}
+
 // The element that holds the stream, its source, and the timer for silence or reconnection.
 const stream = { element: null, source: null, timer: 0, heardAt: new Date() };
 
@@ -85,11 +91,12 @@ function showConnection(state, warning = "") {
   byId("connection").className = `badge ${tone}`;
   // A page without updates only watches whether its region answers.
   const isStatic = byId("connection").dataset.events === "events";
-  setText(byId("connection"), isStatic && state === "live" ? "Online" : label);
+  setText(byId("connection"), isStatic && state === "live" ? "Connected" : label);
   setText(byId("stale"), warning);
   byId("stale").hidden = !warning;
   byId("offline").hidden = state !== "lost";
   byId("content").classList.toggle("outdated", state === "lost");
+  byId("alarms-badge")?.classList.toggle("outdated", ["lost", "busy"].includes(state));
 }
 
 function schedule(action, ms) {
@@ -110,7 +117,7 @@ function connect() {
   stream.element.hidden = true;
   stream.element.setAttribute("hx-ext", "sse");
   stream.element.setAttribute("sse-connect", byId("connection").dataset.events);
-  stream.element.setAttribute("sse-swap", "page,beat,fault,busy,ended");
+  stream.element.setAttribute("sse-swap", "page,alarms,beat,fault,busy,ended");
   document.body.append(stream.element);
   htmx.process(stream.element);
   schedule(lose, SILENCE_MS);
@@ -142,6 +149,7 @@ function receive(event) {
   event.preventDefault();
   const { type, data } = event.detail;
   if (type === "ended") return showLogin();
+  if (type === "alarms") return updateAlarms(data);
   if (type === "busy") {
     disconnect();
     showConnection("busy", "Too many console tabs are open on this region. Reload to update this one.");

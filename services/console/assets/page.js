@@ -76,10 +76,27 @@ function selectFaultyLine(editor) {
   editor.focus();
 }
 
+// The badge of the alarms names the failing tables. Each mark links to its table's alarm.
+function markFailing(root) {
+  const failing = new Map(Object.entries(JSON.parse(byId("alarms-badge")?.dataset.failing ?? "{}")));
+  for (const mark of root.querySelectorAll("[data-if-failing]")) {
+    const alarm = failing.get(mark.dataset.ifFailing);
+    mark.hidden = !alarm;
+    if (!alarm) continue;
+    const link = mark.querySelector("a");
+    Object.assign(link, { href: `overview#alarm-${alarm.id}`, title: alarm.title });
+    setText(link, "cause" in link.dataset ? alarm.title : "Failing");
+  }
+  for (const option of root.querySelectorAll("select[name=table] option:not([value=''])")) {
+    setText(option, option.value + (failing.has(option.value) ? " (failing)" : ""));
+  }
+}
+
 // Finishes HTML that came from the server.
 function decorate(root) {
   showTimes(root);
   keepWordsWhole(root);
+  markFailing(root);
 }
 
 async function copyCommand(button) {
@@ -105,6 +122,15 @@ document.addEventListener("click", ({ target }) => {
       if (box.name === target.dataset.checkAll && !box.disabled) box.checked = target.checked;
     }
   }
+});
+
+// A new table is offered only the resolvers of its type.
+document.addEventListener("input", ({ target }) => {
+  if (!target.matches("#table-form [name=type]")) return;
+  const { resolver, function: name } = target.form.elements;
+  resolver.innerHTML = byId(`resolvers-${target.value}`).innerHTML;
+  resolver.selectedIndex = 0;
+  name.value = "";
 });
 
 // A double click must not act twice. The lock ends by itself, because loading can be cancelled.

@@ -85,7 +85,7 @@ impl AdminCall {
         if (200..300).contains(&reply.status) {
             Ok(reply)
         } else {
-            Err(Error::Refused(Problem::of(&reply)))
+            Err(Error::Refused(Problem::of(&reply).into()))
         }
     }
 }

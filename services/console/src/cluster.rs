@@ -1,6 +1,6 @@
 //! The pages on the cluster's health and configuration.
 
-mod alarms;
+pub(crate) mod alarms;
 mod impact;
 mod latency;
 mod links;

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use tokio::sync::Semaphore;
 
 use crate::backend::Backend;
+use crate::cluster::alarms::AlarmBadge;
 use crate::context::{Context, Method};
 use crate::error::Error;
 use crate::http::{Request, Response, ResponseBody};
@@ -81,7 +82,7 @@ impl Console {
             outcome => outcome.unwrap_or_else(|error| Rendered::error(path, &error)),
         };
         match rendered {
-            Rendered::Page(page) => self.document(&cx, &request, path, &page),
+            Rendered::Page(page) => self.document(&cx, &request, path, &page).await,
             Rendered::Fragment(html) => Response::html(200, html),
             Rendered::Json(value) => Response::new(
                 200,
@@ -95,7 +96,7 @@ impl Console {
         }
     }
 
-    fn document(&self, cx: &Context, request: &Request, path: &str, page: &Page) -> Response {
+    async fn document(&self, cx: &Context, request: &Request, path: &str, page: &Page) -> Response {
         let events = if page.refresh.is_some() && request.form.is_none() {
             format!("events?live={}&{}{}", url::encode(path), request.query, page.live_query)
         } else {
@@ -104,7 +105,8 @@ impl Console {
         let number = cx.param("notice").and_then(|number| number.parse().ok());
         let notice = number.and_then(|number| self.notices.take(cx.viewer(), number));
         let base = &url::base(&request.path);
-        let layout = Layout { cx, page, base, events, notice, version: assets::version() };
+        let alarms = AlarmBadge::read(cx).await;
+        let layout = Layout { cx, page, alarms, base, events, notice, version: assets::version() };
         Response::document(page.failure.as_ref().map_or(200, |it| it.status), &layout)
     }
 }

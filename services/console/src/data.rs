@@ -58,6 +58,8 @@ pub(crate) async fn route(cx: &Context, method: Method, path: &str) -> Option<Pa
         (Get, "changes") => changes::list(cx).await,
         (Get, "conflicts") => conflicts::list(cx).await,
         (_, "conflicts/review") => conflicts::review::show(cx).await,
+        (Get, "conflicts/pick") => conflicts::pick::show(cx).await,
+        (Post, "conflicts/pick") => conflicts::pick::write(cx).await,
         (Post, "conflicts/settle") => conflicts::settle::run(cx).await,
         (Get, "resolvers") => resolvers::list(cx).await,
         (Get, "resolvers/edit") => resolvers::editor::show(cx).await,

@@ -9,7 +9,7 @@ use crate::backend::AdminReply;
 pub(crate) enum Error {
     /// The region refused a call.
     #[error("{}", .0.detail)]
-    Refused(Problem),
+    Refused(Box<Problem>),
     /// A call got no answer.
     #[error("{0}")]
     Unreachable(String),
@@ -40,6 +40,9 @@ pub(crate) struct Problem {
     /// `not_applied`, `applied_locally` or `unknown`.
     #[serde(default)]
     pub(crate) outcome: String,
+    /// The regions that have not confirmed a change.
+    #[serde(default)]
+    pub(crate) regions: Vec<String>,
     /// The line of a syntax error in a function, from 1.
     pub(crate) line: Option<usize>,
 }

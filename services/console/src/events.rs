@@ -5,6 +5,7 @@
 //! | event | data |
 //! |---|---|
 //! | `page` | the content of the page named by `live`, if it has changed |
+//! | `alarms` | the badge with the number of alarms, if it has changed; it precedes another event |
 //! | `beat` | none: nothing has changed |
 //! | `fault` | the reason why the page cannot be rendered |
 //! | `busy` | none: too many streams are open, and this one ends |
@@ -18,6 +19,7 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::Instant;
 
 use crate::backend::AdminCall;
+use crate::cluster::alarms::AlarmBadge;
 use crate::console::route;
 use crate::context::{Context, Method};
 use crate::http::{Response, ResponseBody};
@@ -26,6 +28,7 @@ use crate::view::{Page, Rendered};
 /// Open event streams. A further page says that it is not live, and tries again.
 pub(crate) const EVENT_STREAMS_MAX: usize = 32;
 const INTERVAL: Duration = Duration::from_millis(500);
+const ALARMS_INTERVAL: Duration = Duration::from_secs(1);
 /// A page that is not live makes no calls, so its stream checks the session this often.
 const SESSION_CHECK_INTERVAL: Duration = Duration::from_secs(10);
 
@@ -36,6 +39,9 @@ struct Subscription {
     /// The earliest time for the next rendering or check of the session.
     due: Instant,
     is_live: bool,
+    /// The badge that the browser has.
+    alarms: Option<AlarmBadge>,
+    alarms_due: Instant,
     _permit: OwnedSemaphorePermit,
 }
 
@@ -47,11 +53,17 @@ pub(crate) fn respond(cx: Context, streams: Arc<Semaphore>) -> Response {
                 sent: String::new(),
                 due: Instant::now(),
                 is_live: true,
+                alarms: None,
+                alarms_due: Instant::now(),
                 _permit: permit,
             };
             stream::unfold((subscription, Duration::ZERO), |(mut subscription, wait)| async move {
                 tokio::time::sleep(wait).await;
-                Some((subscription.next().await?, (subscription, INTERVAL)))
+                let event = subscription.next().await?;
+                Some((
+                    subscription.alarms().await.unwrap_or_default() + &event,
+                    (subscription, INTERVAL),
+                ))
             })
             .chain(stream::iter([event("ended", "")]))
             .boxed_local()
@@ -88,6 +100,17 @@ impl Subscription {
             Err(error) if error.is_unauthenticated() => return None,
             Err(error) => event("fault", &error.to_string()),
         })
+    }
+
+    /// The event for the badge, if it has changed.
+    async fn alarms(&mut self) -> Option<String> {
+        if Instant::now() < self.alarms_due {
+            return None;
+        }
+        self.alarms_due = Instant::now() + ALARMS_INTERVAL;
+        let badge =
+            AlarmBadge::read(&self.cx).await.filter(|it| self.alarms.as_ref() != Some(it))?;
+        Some(event("alarms", &self.alarms.insert(badge).to_string()))
     }
 
     /// Asks with a call that every scope may make.

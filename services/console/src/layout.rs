@@ -2,7 +2,9 @@
 
 use askama::Template;
 
+use crate::cluster::alarms::AlarmBadge;
 use crate::context::Context;
+use crate::notices::Notice;
 use crate::view::Page;
 
 /// An entry of the navigation.
@@ -109,7 +111,8 @@ pub(crate) struct Layout<'a> {
     pub(crate) base: &'a str,
     /// The URL of the page's event stream.
     pub(crate) events: String,
-    pub(crate) notice: Option<String>,
+    pub(crate) notice: Option<Notice>,
+    pub(crate) alarms: Option<AlarmBadge>,
     /// The fingerprint of the embedded files.
     pub(crate) version: &'a str,
 }

@@ -9,25 +9,32 @@ use std::sync::{Mutex, PoisonError};
 /// The most notices that wait for their page. The oldest is evicted first.
 const NOTICES_MAX: usize = 64;
 
+/// The result of an action that succeeded.
+#[derive(Debug, PartialEq, Eq)]
+pub(crate) struct Notice {
+    pub(crate) text: String,
+    pub(crate) warning: Option<String>,
+}
+
 /// A number and a viewer.
 type Key = (u64, String);
 
 /// The last number given out, and the notices.
 #[derive(Debug, Default)]
-pub(crate) struct Notices(Mutex<(u64, BTreeMap<Key, String>)>);
+pub(crate) struct Notices(Mutex<(u64, BTreeMap<Key, Notice>)>);
 
 impl Notices {
-    pub(crate) fn add(&self, viewer: &str, text: String) -> u64 {
+    pub(crate) fn add(&self, viewer: &str, notice: Notice) -> u64 {
         let (last, notices) = &mut *self.0.lock().unwrap_or_else(PoisonError::into_inner);
         *last += 1;
-        notices.insert((*last, viewer.to_owned()), text);
+        notices.insert((*last, viewer.to_owned()), notice);
         if notices.len() > NOTICES_MAX {
             notices.pop_first();
         }
         *last
     }
 
-    pub(crate) fn take(&self, viewer: &str, number: u64) -> Option<String> {
+    pub(crate) fn take(&self, viewer: &str, number: u64) -> Option<Notice> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner).1.remove(&(number, viewer.to_owned()))
     }
 }
@@ -39,9 +46,10 @@ mod tests {
     #[test]
     fn a_notice_is_shown_once_and_the_oldest_is_evicted() {
         let notices = Notices::default();
-        let numbers: Vec<_> = (0..=NOTICES_MAX).map(|n| notices.add("a", n.to_string())).collect();
+        let notice = |n: usize| Notice { text: n.to_string(), warning: None };
+        let numbers: Vec<_> = (0..=NOTICES_MAX).map(|n| notices.add("a", notice(n))).collect();
         assert_eq!(notices.take("a", numbers[0]), None);
-        assert_eq!(notices.take("a", numbers[1]).as_deref(), Some("1"));
+        assert_eq!(notices.take("a", numbers[1]), Some(notice(1)));
         assert_eq!(notices.take("a", numbers[1]), None);
     }
 }

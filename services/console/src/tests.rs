@@ -1,9 +1,12 @@
 //! Tests of whole pages, against a mock of a cluster with three regions.
 
 mod alarms;
+mod causes;
 mod changes;
 mod documents;
 mod floors;
+mod forms;
+mod latency;
 mod pages;
 mod permissions;
 mod resolvers;

@@ -6,6 +6,7 @@ use askama::Template;
 
 use crate::error::Error;
 pub(crate) use crate::layout::NavSection;
+use crate::notices::Notice;
 use crate::url::encode;
 
 pub(crate) type PageResult = Result<Rendered, Error>;
@@ -21,7 +22,7 @@ pub(crate) enum Rendered {
     /// A finished action: the browser goes to `target`, which shows `notice`.
     Done {
         target: String,
-        notice: String,
+        notice: Notice,
     },
 }
 
@@ -64,7 +65,10 @@ impl Rendered {
 
     /// Redirects to `target`, which is relative to `/console/`.
     pub(crate) fn done(target: impl Into<String>, notice: impl Into<String>) -> PageResult {
-        Ok(Self::Done { target: target.into(), notice: notice.into() })
+        Ok(Self::Done {
+            target: target.into(),
+            notice: Notice { text: notice.into(), warning: None },
+        })
     }
 
     /// A page that shows only `error`, in the section of `path`.

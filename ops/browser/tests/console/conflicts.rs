@@ -49,3 +49,44 @@ fn a_conflict_is_previewed_restored_and_undone_and_the_selected_ones_are_dismiss
         assert_eq!(keys, ["alice"]);
     }
 }
+
+#[test]
+fn fields_are_picked_from_both_sides_unless_the_item_has_changed() {
+    let cluster = Cluster::start();
+    let [us, _, ap] = &cluster.regions;
+    us.define_registers("users");
+    cluster.isolate(ap);
+    let lost = json!({"name": "José", "city": "Lima", "plan": "free"});
+    ap.put("users", "jose", &lost);
+    let tab = Tab::new(us);
+    tab.open("items/new?table=users");
+    tab.fill("[name=key]", "jose");
+    tab.fill("[name=value]", r#"{"plan":"team","n\u0061me":"Jos\u00e9","city":"Bern"}"#);
+    tab.follow("#save", "");
+    cluster.reconnect(ap);
+    tab.open("conflicts");
+    assert_eq!(tab.count(".difference tbody tr"), 2, "the names are equal");
+
+    let pick_city = || {
+        tab.follow("a.pick", "");
+        tab.click("#picks label", "Lima");
+        tab.see("#result pre", "Lima");
+    };
+    pick_city();
+    let changed = json!({"name": "José", "city": "Bern", "plan": "business"});
+    us.put("users", "jose", &changed);
+    tab.follow("#submit", "");
+    tab.see("#error", "nothing was written");
+    assert_eq!(us.value("users", "jose"), changed);
+    let faults = tab.take_faults();
+    assert!(matches!(&faults[..], [refusal] if refusal.contains("status of 412")), "{faults:?}");
+
+    pick_city();
+    tab.follow("#submit", "");
+    tab.see("#conflicts", "No open conflicts");
+    cluster.wait_value(
+        "users",
+        "jose",
+        &json!({"name": "José", "city": "Lima", "plan": "business"}),
+    );
+}

@@ -2,6 +2,7 @@
 //!
 //! Every test with a browser also fails on a logged error or a request to another host.
 
+mod alarms;
 mod conflicts;
 mod documents;
 mod failover;

@@ -96,8 +96,8 @@ fn a_function_is_corrected_rehearsed_installed_and_raises_an_alarm() {
     tab.see("#function-state .version", "2");
     assert_eq!(us.value("orders", key), json!(null));
     tab.open("overview");
-    tab.see("#alarm-resolver-orders .why", "no rule");
+    tab.see("#alarm-resolver-state .why", "no rule");
     assert_readable(&tab);
-    tab.follow("#alarm-resolver-orders a", "Edit state");
+    tab.follow("#alarm-resolver-state a", "Edit state");
     tab.see("#installed", "Version 2");
 }

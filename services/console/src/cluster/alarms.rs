@@ -2,24 +2,30 @@
 //!
 //! Alarms are derived from the present status on every rendering. Nothing is stored.
 
+mod badge;
+mod cause;
 mod items;
 mod link;
 mod security;
 
 use std::collections::{BTreeMap, BTreeSet};
 
+pub(crate) use self::badge::AlarmBadge;
+use self::cause::Fault;
 use super::impact::{TableImpact, abridge};
-use super::model::{Agreement, Region, Table};
+use super::model::{Agreement, Membership, Region, Strategy, Table, Tables};
 use super::status::ClusterStatus;
 use crate::command::Command;
 use crate::context::Context;
+use crate::error::Error;
 use crate::format;
 
 /// One fault. Empty texts are not shown.
 #[derive(Debug, Default)]
 pub(super) struct Alarm {
-    /// Stable while the fault lasts.
+    /// Names the cause. It stays the same while consequences come and go.
     pub(super) id: String,
+    fault: Fault,
     pub(super) is_critical: bool,
     pub(super) title: String,
     pub(super) since: Option<String>,
@@ -31,6 +37,10 @@ pub(super) struct Alarm {
     pub(super) effect: String,
     pub(super) advice: String,
     pub(super) remedies: Vec<Remedy>,
+    /// The tables in which some requests fail.
+    failing: BTreeSet<String>,
+    /// The other faults that this one explains.
+    pub(super) consequences: Vec<Alarm>,
 }
 
 /// An action that an alarm offers.
@@ -50,7 +60,18 @@ pub(super) enum Control {
     Elsewhere(String),
 }
 
-/// All alarms, critical ones first.
+/// Reads the present alarms. It waits for no peer.
+pub(super) async fn read(cx: &Context) -> Result<Vec<Alarm>, Error> {
+    let status = ClusterStatus::read(cx).await?;
+    let Membership { agreement, .. } = cx.get("/v1/members").await?;
+    let tables = match cx.get::<Tables>("/v1/tables").await {
+        Err(error) if error.code() == Some("catching_up") => Vec::new(),
+        answer => answer?.tables,
+    };
+    Ok(all(cx, &status, &agreement, &tables))
+}
+
+/// One alarm for each cause, critical ones first.
 pub(super) fn all(
     cx: &Context,
     status: &ClusterStatus,
@@ -59,7 +80,13 @@ pub(super) fn all(
 ) -> Vec<Alarm> {
     let mut alarms = link::alarms(cx, status, agreement, tables);
     for report in &status.reports {
-        alarms.extend(report.current().map(|it| of_region(&report.name, it)).unwrap_or_default());
+        if let Some(region) = report.current() {
+            let name = &report.name;
+            let dependent = tables.iter().filter(|it| *name == status.own || needs(it, name));
+            alarms.extend(of_region(name, region, || {
+                dependent.clone().map(|it| it.name.clone()).collect()
+            }));
+        }
         alarms.extend(
             report.region.iter().flat_map(|it| security::alarms(&report.name, &it.security)),
         );
@@ -68,13 +95,26 @@ pub(super) fn all(
     alarms.extend(of_agreement(cx, agreement));
     alarms.extend(of_copies(tables, status.reports.len()));
     alarms.extend(of_clocks(status));
-    alarms.sort_by_key(|alarm| !alarm.is_critical);
-    alarms
+    cause::roots(alarms)
 }
 
-fn of_region(name: &str, region: &Region) -> Vec<Alarm> {
+/// Returns true if no write to `table` succeeds without `region`.
+fn needs(table: &Table, region: &String) -> bool {
+    match &table.strategy {
+        Strategy::MultiLeader => false,
+        Strategy::LeaderFollower { home, acks, .. } => {
+            home == region || acks == "sync" && !table.deposed.contains(region)
+        }
+        Strategy::Quorum { n, w, .. } => w == n,
+    }
+}
+
+/// `dependent` lists the tables that fail here while the region cannot write.
+fn of_region(name: &str, region: &Region, dependent: impl Fn() -> BTreeSet<String>) -> Vec<Alarm> {
     let full = region.storage_full.then(|| Alarm {
         id: format!("storage-{name}"),
+        fault: Fault::Disk(name.into()),
+        failing: dependent(),
         is_critical: true,
         title: format!("The disk of {name} is full"),
         waiting: "The other regions hold their changes until space is free.".into(),
@@ -85,7 +125,7 @@ fn of_region(name: &str, region: &Region) -> Vec<Alarm> {
         ..Alarm::default()
     });
     let stalled = (region.impairment.as_deref() == Some("disk_stalled")).then(|| Alarm {
-        id: format!("disk-{name}"),
+        id: format!("disk-{name}"),fault: Fault::Disk(name.into()), failing: dependent(),
         is_critical: true,
         title: format!("The disk of {name} does not respond"),
         effect: format!(
@@ -97,6 +137,7 @@ fn of_region(name: &str, region: &Region) -> Vec<Alarm> {
     });
     let removed = (!region.is_member).then(|| Alarm {
         id: format!("removed-{name}"),
+        failing: dependent(),
         is_critical: true,
         title: format!("{name} is not a member of the cluster"),
         effect: format!("{name} accepts no writes."),
@@ -105,6 +146,7 @@ fn of_region(name: &str, region: &Region) -> Vec<Alarm> {
     });
     let catching_up = region.catching_up.then(|| Alarm {
         id: format!("catching-up-{name}"),
+        fault: Fault::CatchingUp(name.into()),
         title: format!("{name} is catching up"),
         why: "It lacks data that other regions hold.".into(),
         effect: format!("Reads in {name} may be stale or refused."),
@@ -131,6 +173,7 @@ fn of_copies(tables: &[Table], members: usize) -> Option<Alarm> {
     let deposed: BTreeSet<_> = degraded().flat_map(|table| &table.deposed).cloned().collect();
     (!names.is_empty()).then(|| Alarm {
         id: "copies".into(),
+        fault: Fault::Absent(deposed.iter().cloned().collect()),
         title: format!("Writes to {} have fewer copies than usual", abridge(&names)),
         why: format!("Writes do not wait for {}.", format::list(&Vec::from_iter(deposed))),
         effect: "Writes continue, but the loss of another disk can lose acknowledged ones.".into(),
@@ -148,6 +191,7 @@ fn of_agreement(cx: &Context, agreement: &Agreement) -> Vec<Alarm> {
     if agreement.lacks_leader() {
         let mut alarm = Alarm {
             id: "agreement".into(),
+            fault: Fault::Absent(silent(&agreement.voters)),
             title: "The cluster has no Raft leader".into(),
             why: "A majority of the voters is reachable, but has not elected a leader yet.".into(),
             effect:
@@ -177,6 +221,7 @@ fn of_agreement(cx: &Context, agreement: &Agreement) -> Vec<Alarm> {
     }
     alarms.extend(silent(&agreement.witnesses).into_iter().map(|witness| Alarm {
         id: format!("witness-{witness}"),
+        fault: Fault::Absent(vec![witness.clone()]),
         title: format!("The witness {witness} is unreachable"),
         effect: "No effect, as long as a majority of the voters is reachable.".into(),
         advice: "Check its process and its network before another voter fails.".into(),

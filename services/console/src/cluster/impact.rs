@@ -24,6 +24,8 @@ pub(super) enum ImpactLevel {
 pub(super) struct TableImpact {
     pub(super) level: ImpactLevel,
     pub(super) tables: String,
+    /// All of them; `tables` is abridged.
+    pub(super) names: Vec<String>,
     pub(super) text: String,
 }
 
@@ -67,7 +69,12 @@ pub(super) fn effects(status: &ClusterStatus, link: &Link, tables: &[Table]) -> 
     }
     groups
         .into_iter()
-        .map(|((level, text), names)| TableImpact { level, tables: abridge(&names), text })
+        .map(|((level, text), names)| TableImpact {
+            level,
+            tables: abridge(&names),
+            names: names.into_iter().map(String::from).collect(),
+            text,
+        })
         .collect()
 }
 

@@ -1,5 +1,8 @@
 //! The Latency page, and the data of all charts.
 
+mod words;
+
+use std::cmp::Reverse;
 use std::time::Duration;
 
 use askama::Template;
@@ -49,17 +52,18 @@ struct Latency<'a> {
     cx: &'a Context,
     series: &'a Series,
     links: Vec<Link>,
-    /// The route whose charts are shown: the one asked for, or else the busiest data route.
-    chosen: String,
+    /// The route whose charts are shown: the one asked for, or else the busiest.
+    chosen: Option<&'a RouteSeries>,
 }
 
 pub(super) async fn show(cx: &Context) -> PageResult {
-    let series: Series = cx.get("/v1/series").await?;
+    let mut series: Series = cx.get("/v1/series").await?;
+    // Only the console's pages are measured. Its calls, here and to peers, never enter the series.
+    series.routes.retain(|it| !it.route.starts_with("/console"));
+    series.routes.sort_by_cached_key(|it| (!it.route.starts_with("/v1/"), Reverse(it.total())));
     let Links { links } = cx.get("/v1/links").await?;
     let asked = series.routes.iter().find(|route| cx.param("route") == Some(&route.name()));
-    let rank = |it: &&RouteSeries| (it.route.starts_with("/v1/tables"), it.total());
-    let chosen = asked.or_else(|| series.routes.iter().max_by_key(rank));
-    let chosen = chosen.map(RouteSeries::name).unwrap_or_default();
+    let chosen = asked.or(series.routes.first());
     let page = Latency { cx, series: &series, links, chosen };
     Ok(Rendered::page(NavSection::Latency, "Latency", &page)?.live_every(Duration::from_secs(2)))
 }
@@ -90,6 +94,10 @@ pub(super) async fn charts(cx: &Context) -> PageResult {
 impl RouteSeries {
     fn name(&self) -> String {
         format!("{} {}", self.method, self.route)
+    }
+
+    fn words(&self) -> String {
+        words::of(&self.method, &self.route)
     }
 
     fn href(&self) -> String {

@@ -12,6 +12,12 @@ pub(super) fn if_match(call: AdminCall, version: &str) -> Result<AdminCall, Erro
     Ok(call.header("if-match", format!("\"{version}\"")))
 }
 
+/// The error for a version that the console itself finds outdated.
+pub(super) fn changed() -> Error {
+    let problem = Problem { status: 412, code: "version_mismatch".into(), ..Problem::default() };
+    explained(Error::Refused(problem.into()))
+}
+
 /// Explains a failed condition to the operator, who never saw the condition.
 pub(super) fn explained(error: Error) -> Error {
     reworded(
@@ -24,11 +30,13 @@ pub(super) fn explained(error: Error) -> Error {
 /// Replaces the words of a failed condition. Other errors stay as they are.
 pub(super) fn reworded(error: Error, title: &str, detail: &str) -> Error {
     match error {
-        Error::Refused(problem) if problem.code == "version_mismatch" => Error::Refused(Problem {
-            title: title.to_owned(),
-            detail: detail.to_owned(),
-            ..problem
-        }),
+        Error::Refused(problem) if problem.code == "version_mismatch" => {
+            Error::Refused(Box::new(Problem {
+                title: title.to_owned(),
+                detail: detail.to_owned(),
+                ..*problem
+            }))
+        }
         error => error,
     }
 }

@@ -1,6 +1,8 @@
 //! The Conflicts page: an inbox of lost writes. Each settlement is reviewed before it is made.
 
 mod action;
+mod combination;
+pub(super) mod pick;
 pub(super) mod review;
 mod selection;
 pub(super) mod settle;
@@ -61,6 +63,10 @@ impl<'a> Filter<'a> {
             let link = Self { state, cursor: "", ..*self }.link("conflicts");
             (label, link, (state == self.state).then_some("page"))
         })
+    }
+
+    fn pick_link(&self, conflict: &Conflict) -> String {
+        with_query(&self.link("conflicts/pick"), &[("conflict", &Selected::token(conflict, ""))])
     }
 
     fn review_link(&self, conflict: &Conflict, action: &str) -> String {

@@ -1,14 +1,14 @@
-//! The difference between two values, field by field. Numbers are compared by their digits.
+//! The difference between two values, field by field. Fields are compared and shown decoded.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::value::RawValue;
 
-use super::json::{Json, excerpt};
+use super::json::{Json, decoded, excerpt};
 use super::key;
 
 /// Deeper fields are compared as a whole, because each level reads its text again.
-const LEVELS: usize = 8;
+pub(super) const LEVELS: usize = 8;
 /// The equal characters that stay in front of a difference in a long value.
 const CONTEXT_CHARS: usize = 40;
 
@@ -53,20 +53,30 @@ impl Difference {
         let both = left.zip(right).filter(|_| path.len() < LEVELS);
         if let Some(members) = both.and_then(|(left, right)| members(left, right)) {
             for (name, left, right) in members {
-                path.push(name.replace('~', "~0").replace('/', "~1"));
+                path.push(name);
                 self.add(path, left, right, rows);
                 path.pop();
             }
-        } else if self.fields.len() < rows {
-            let start = left.zip(right).map_or(0, |(left, right)| excerpt_start(left, right));
-            let ellipsis = if start > 0 { "…" } else { "" };
-            let cut = |text: &str| format!("{ellipsis}{}", excerpt(&text[start..]));
-            let path: String = path.iter().flat_map(|name| ["/", name]).collect();
-            let path = key::shown(&excerpt(&path));
-            self.fields.push(FieldDifference { path, left: left.map(cut), right: right.map(cut) });
-        } else {
-            self.more += 1;
+        } else if !left.zip(right).is_some_and(|(left, right)| decoded::equal(left, right)) {
+            if self.fields.len() < rows {
+                self.fields.push(FieldDifference::new(path, left, right));
+            } else {
+                self.more += 1;
+            }
         }
+    }
+}
+
+impl FieldDifference {
+    pub(super) fn new(path: &[String], left: Option<&str>, right: Option<&str>) -> Self {
+        let [left, right] = [left, right].map(|side| side.map(decoded::unescaped));
+        let both = left.as_ref().zip(right.as_ref());
+        let start = both.map_or(0, |(left, right)| excerpt_start(left, right));
+        let ellipsis = if start > 0 { "…" } else { "" };
+        let cut = |text: String| format!("{ellipsis}{}", excerpt(&text[start..]));
+        let step = |name: &String| format!("/{}", name.replace('~', "~0").replace('/', "~1"));
+        let path = key::shown(&excerpt(&path.iter().map(step).collect::<String>()));
+        Self { path, left: left.map(cut), right: right.map(cut) }
     }
 }
 
@@ -124,6 +134,13 @@ mod tests {
     fn digits_matter_but_order_and_spacing_do_not() {
         assert_eq!(rows(r#"{"a":1,"b":2}"#, r#"{ "b": 2, "a": 1 }"#), (vec![], 0));
         assert_eq!(rows("0.1", "0.10000000000000000001").0, ["|0.1|0.10000000000000000001"]);
+    }
+
+    #[test]
+    fn fields_are_compared_and_shown_decoded() {
+        let (fields, _) =
+            rows(r#"{"é":"José","b":"Zoe"}"#, r#"{"b":"Zo\u00eb","\u00e9":"Jos\u00e9"}"#);
+        assert_eq!(fields, [r#"/b|"Zoe"|"Zoë""#]);
     }
 
     #[test]

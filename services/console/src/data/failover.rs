@@ -142,6 +142,19 @@ impl Links {
         self.links.iter().all(|link| link.state == "up" || (link.peer != home && link.peer != to))
     }
 
+    /// The kinds of move that fit the state of `home`, the likeliest first.
+    fn kinds(&self, home: &str) -> &'static [&'static str] {
+        let is_cut = |link: &Link| !matches!(link.state.as_str(), "up" | "lagging");
+        let to_home = self.links.iter().find(|link| link.peer == home);
+        if to_home.map_or_else(|| self.links.iter().all(is_cut), is_cut) {
+            &["unplanned", "forced"]
+        } else if to_home.map_or(&self.own, |link| &link.impairment).is_some() {
+            &["unplanned", "planned", "forced"]
+        } else {
+            &["planned", "forced"]
+        }
+    }
+
     /// The impairment of the home of `table`, or the state of the link to it unless that is up.
     fn trouble(&self, table: &Table) -> Option<String> {
         let trouble = match self.links.iter().find(|link| Some(link.peer.as_str()) == table.home())
@@ -153,6 +166,12 @@ impl Links {
             None => self.own.clone(),
         };
         trouble.map(|trouble| trouble.replace('_', " "))
+    }
+}
+
+impl Planner<'_> {
+    fn offers(&self, kind: &str) -> bool {
+        kind == self.kind || self.links.kinds(self.table.home().unwrap_or_default()).contains(&kind)
     }
 }
 
@@ -175,7 +194,7 @@ pub(super) async fn show(cx: &Context) -> PageResult {
     let others = table.regions.iter().map(String::as_str).filter(|region| *region != home);
     let suggested = if cx.region() == home { "" } else { cx.region() };
     let regions = choices(others.chain([home]), plan.map_or(suggested, |plan| plan.to));
-    let kind = plan.map_or("planned", |plan| plan.kind);
+    let kind = plan.map_or(links.kinds(home)[0], |plan| plan.kind);
     let cursor = cx.param("cursor").unwrap_or_default();
     let report = with_filled(&link("failover/stranded", &table.name, plan), &[("cursor", cursor)]);
     let title = format!("Failover of {}", table.name);

@@ -1,5 +1,7 @@
 //! Stored values. They stay text, so numbers keep their digits and members their order.
 
+pub(super) mod decoded;
+
 use serde::{Deserialize, Deserializer};
 use serde_json::value::RawValue;
 

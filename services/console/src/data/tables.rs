@@ -14,6 +14,9 @@ use super::paging::{self, Paged, Pager};
 use crate::backend::AdminCall;
 use crate::command::Command;
 use crate::context::Context;
+use crate::error::{Error, Problem};
+use crate::format;
+use crate::notices::Notice;
 use crate::view::{NavSection, PageResult, Rendered};
 
 #[derive(Template)]
@@ -79,6 +82,7 @@ pub(super) async fn create(cx: &Context) -> PageResult {
             Rendered::done("tables", format!("Table {name} was created."))
         }
         Ok(_) => Rendered::done("tables", format!("Table {name} already has this definition.")),
+        Err(Error::Refused(it)) if is_pending(&it) => Ok(pending(name, "created", &it)),
         Err(error) => Rendered::refused(create_form(cx).await, error),
     }
 }
@@ -99,6 +103,7 @@ pub(super) async fn alter(cx: &Context) -> PageResult {
     let call = if_match(AdminCall::new("PATCH", Table::target(name)), cx.required("version")?)?;
     match async { cx.send(call.json(&Form::submitted(cx).body()?)).await }.await {
         Ok(_) => Rendered::done("tables", format!("Table {name} was changed.")),
+        Err(Error::Refused(it)) if is_pending(&it) => Ok(pending(name, "changed", &it)),
         Err(error) => Rendered::refused(alter_form(cx).await, explained(error)),
     }
 }
@@ -121,6 +126,21 @@ pub(super) async fn drop_table(cx: &Context) -> PageResult {
     };
     match dropped.await {
         Ok(_) => Rendered::done("tables", format!("Table {name} was dropped.")),
+        Err(Error::Refused(it)) if is_pending(&it) => Ok(pending(name, "dropped", &it)),
         Err(error) => Rendered::refused(drop_form(cx).await, explained(error)),
     }
+}
+
+/// Returns true if a change of a table is in effect, and only confirmations are missing.
+fn is_pending(problem: &Problem) -> bool {
+    problem.code == "definition_pending" && problem.outcome == "applied_locally"
+}
+
+fn pending(name: &str, done: &str, problem: &Problem) -> Rendered {
+    let warning = format!(
+        "The change is not yet confirmed by {}. A region that is away applies it when it returns.",
+        format::list(&problem.regions)
+    );
+    let notice = Notice { text: format!("Table {name} was {done}."), warning: Some(warning) };
+    Rendered::Done { target: "tables".into(), notice }
 }

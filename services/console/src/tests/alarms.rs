@@ -4,7 +4,7 @@ use serde_json::json;
 
 use super::{Mock, OWN, SINCE, assert_has, run};
 
-fn alarms(page: &str) -> Vec<&str> {
+pub(super) fn alarms(page: &str) -> Vec<&str> {
     page.split("id=\"alarm-").skip(1).filter_map(|rest| rest.split('"').next()).collect()
 }
 
@@ -83,7 +83,7 @@ fn a_sync_table_is_blocked_unless_the_lost_region_is_deposed() {
 }
 
 #[test]
-fn a_stalled_disk_and_missing_copies_raise_alarms() {
+fn missing_copies_raise_an_alarm_unless_a_stalled_disk_explains_them() {
     run(async {
         let mock = Mock::healthy();
         mock.edit("eu-west", "region", |it| it["impairment"] = json!("disk_stalled"));
@@ -91,8 +91,11 @@ fn a_stalled_disk_and_missing_copies_raise_alarms() {
         assert_eq!(alarms(&mock.page("/console").await), ["disk-eu-west"]);
         mock.edit(OWN, "tables", |it| it["tables"][0]["strategy"]["followers"] = json!(2));
         let page = mock.page("/console").await;
-        assert_eq!(alarms(&page), ["disk-eu-west", "copies"]);
-        assert_has(&page, &["Writes to accounts have fewer copies", "do not wait for eu-west"]);
+        assert_eq!(alarms(&page), ["disk-eu-west"]);
+        assert_has(&page, &["Writes to accounts have fewer copies"]);
+        mock.edit("eu-west", "region", |it| it["impairment"] = json!(null));
+        tokio::time::advance(std::time::Duration::from_secs(1)).await;
+        assert_has(&mock.page("/console").await, &["alarm-copies", "do not wait for eu-west"]);
     });
 }
 
@@ -132,12 +135,7 @@ fn faults_of_other_regions_show_once_each_and_critical_ones_first() {
         }
         assert_eq!(
             alarms(&mock.page("/console").await),
-            [
-                "storage-eu-west",
-                "link-ap-southeast_eu-west",
-                "link-eu-west_us-east",
-                "clock-us-east"
-            ]
+            ["storage-eu-west", "link-ap-southeast_eu-west", "clock-us-east"]
         );
     });
 }

@@ -87,7 +87,7 @@ fn a_look_up_carries_its_bounds_to_the_region_the_next_page_and_the_command() {
         let html = text(mock.request(page, None).await).replace("&#38;", "&").replace("&amp;", "&");
         let bounds = "equal=a%26b&from=-1&reverse=true";
         let target = format!("/v1/tables/users/indexes/by?consistency=eventual&{bounds}&limit=50");
-        assert_eq!(mock.calls.lock().unwrap().last().unwrap().target, target);
+        assert!(mock.calls.lock().unwrap().iter().any(|call| call.target == target));
         assert_has(
             &html,
             &[&format!("index=by&{bounds}&cursor=on"), "--index by --equal", "--from=-1 --reverse"],

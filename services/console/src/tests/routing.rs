@@ -73,7 +73,7 @@ fn a_read_only_console_refuses_every_form_and_still_shows_commands() {
             let response = mock.request(&format!("/console/{path}"), Some("peer=eu-west")).await;
             assert_eq!(response.status, 403, "{path}");
         }
-        assert_eq!(*mock.calls.lock().unwrap(), []);
+        assert_eq!(mock.changes(), [""; 0]);
         let page = mock.page("/console/links").await;
         assert!(page.contains("tombolo links pause") && !page.contains("id=\"pause-eu-west\""));
     });

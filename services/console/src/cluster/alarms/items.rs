@@ -5,6 +5,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::{Alarm, Control, Remedy};
+use crate::cluster::impact::abridge;
 use crate::cluster::model::{Deficit, Deficits, ResolverFailure};
 use crate::cluster::status::{ClusterStatus, Report};
 use crate::context::Context;
@@ -21,7 +22,7 @@ pub(super) fn alarms(cx: &Context, status: &ClusterStatus) -> Vec<Alarm> {
     let deficits = regions().rev().map(|it| &it.deficits).max_by_key(|it| it.count);
     let mut failures = BTreeMap::<_, Vec<_>>::new();
     for failure in regions().flat_map(|it| &it.resolver_failures) {
-        failures.entry(&failure.table).or_default().push(failure);
+        failures.entry(&failure.function).or_default().push(failure);
     }
     let deficits = deficits.filter(|it| it.count > 0).map(|it| of_deficits(cx, it));
     deficits.into_iter().chain(failures.values().map(|it| of_failures(cx, it))).collect()
@@ -65,17 +66,20 @@ fn of_deficits(cx: &Context, Deficits { count, items }: &Deficits) -> Alarm {
     }
 }
 
-/// The alarm for the `failures` of one table, which are not empty.
+/// The alarm for the `failures` of one function, which are not empty.
 fn of_failures(cx: &Context, failures: &[&ResolverFailure]) -> Alarm {
     let ResolverFailure { table, function, version, key, error } = failures[0];
     let first = format!("Key {}: {error}", key::shown(key));
-    let why = match failures.iter().map(|it| &it.key).collect::<BTreeSet<_>>().len() {
+    let why = match failures.iter().map(|it| (&it.table, &it.key)).collect::<BTreeSet<_>>().len() {
         1 => first,
         items => format!("It fails for at least {items} items. {first}"),
     };
+    let failing: BTreeSet<_> = failures.iter().map(|it| it.table.clone()).collect();
+    let tables = abridge(&failing.iter().map(String::as_str).collect::<Vec<_>>());
     Alarm {
-        id: format!("resolver-{table}"),
-        title: format!("Version {version} of the function {function} fails in {table}"),
+        id: format!("resolver-{function}"),
+        failing,
+        title: format!("Version {version} of the function {function} fails in {tables}"),
         why,
         effect: "These items read as siblings instead of one value. No write is lost.".into(),
         advice: "Correct the function and install it again, or write the items to replace their \

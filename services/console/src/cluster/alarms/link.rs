@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use super::{Alarm, Control, Remedy};
+use super::{Alarm, Control, Fault, Remedy};
 use crate::cluster::impact::{self, ImpactLevel};
 use crate::cluster::model::{Agreement, Link, State, Strategy, Table};
 use crate::cluster::status::ClusterStatus;
@@ -19,7 +19,7 @@ pub(super) fn alarms(
     agreement: &Agreement,
     tables: &[Table],
 ) -> Vec<Alarm> {
-    let mut alarms = Vec::new();
+    let mut alarms = Vec::from_iter(of_isolation(status));
     let mut reported = BTreeSet::new();
     // This region's own links come first.
     for (from, link) in status.links() {
@@ -42,6 +42,28 @@ pub(super) fn alarms(
         }
     }
     alarms
+}
+
+/// If several links are down and none is left, the likely cause is in this region.
+fn of_isolation(status: &ClusterStatus) -> Option<Alarm> {
+    let (own, links) = (&status.own, status.own_links());
+    let reason = |link: &Link| format!("The link to {} is down: {}.", link.peer, link.reason());
+    (links.len() > 1 && links.iter().all(|link| link.state == State::Down)).then(|| Alarm {
+        id: format!("isolated-{own}"),
+        fault: Fault::Isolated,
+        title: format!("{own} cannot reach any other region"),
+        since: links.iter().map(|link| link.since.clone()).max(),
+        why: links.iter().map(reason).collect::<Vec<_>>().join(" "),
+        waiting: links.iter().map(|link| waiting(status, own, link)).collect::<Vec<_>>().join("\n"),
+        advice: format!("Check the network of {own}, and that the other regions run."),
+        ..Alarm::default()
+    })
+}
+
+/// The id of a link's alarm, whichever end reports it.
+fn id(own: &str, from: &str, peer: &str) -> String {
+    let ends = BTreeSet::from([from, peer]).into_iter().filter(|end| *end != own);
+    format!("link-{}", ends.collect::<Vec<_>>().join("_"))
 }
 
 /// Returns true if a peer's report on `link` adds to this region's own, more recent knowledge.
@@ -96,7 +118,8 @@ fn describe(cx: &Context, status: &ClusterStatus, from: &str, link: &Link) -> Al
     };
     let waiting = waiting(status, from, link);
     let since = Some(link.since.clone());
-    Alarm { title, since, why, waiting, advice, remedies, ..Alarm::default() }
+    let (id, fault) = (id(&status.own, from, peer), Fault::of_link(status, from, link));
+    Alarm { id, fault, title, since, why, waiting, advice, remedies, ..Alarm::default() }
 }
 
 fn with_city(status: &ClusterStatus, region: &str) -> String {
@@ -138,10 +161,10 @@ fn resume(cx: &Context, at: &str, peer: &str) -> Remedy {
 fn of_own_link(cx: &Context, status: &ClusterStatus, link: &Link, tables: &[Table]) -> Alarm {
     let peer = &link.peer;
     let mut alarm = describe(cx, status, &status.own, link);
-    alarm.id = format!("link-{peer}");
     alarm.effects = impact::effects(status, link, tables);
-    alarm.is_critical = link.state > State::Paused
-        || alarm.effects.iter().any(|effect| effect.level == ImpactLevel::Failing);
+    let failing = alarm.effects.iter().filter(|effect| effect.level == ImpactLevel::Failing);
+    alarm.failing = failing.flat_map(|effect| effect.names.clone()).collect();
+    alarm.is_critical = link.state > State::Paused || !alarm.failing.is_empty();
     alarm.effect = if tables.is_empty() {
         "No effect yet: there are no tables.".into()
     } else {
@@ -238,7 +261,7 @@ fn of_other_link(cx: &Context, status: &ClusterStatus, from: &str, link: &Link) 
              and cannot count it towards a quorum."
         )
     };
-    Alarm { id: format!("link-{from}_{peer}"), effect, ..describe(cx, status, from, link) }
+    Alarm { effect, ..describe(cx, status, from, link) }
 }
 
 /// An alarm if changes flow over `link` but requests do not.
@@ -246,7 +269,8 @@ fn of_breakers(from: &str, link: &Link) -> Option<Alarm> {
     let breaker = link.breakers.iter().find(|breaker| breaker.state != "closed")?;
     let (peer, path) = (&link.peer, &breaker.path);
     Some(Alarm {
-        id: format!("breaker-{from}_{peer}"),
+        id: format!("breaker-{peer}"),
+        fault: Fault::Breaker(peer.clone()),
         title: format!("The {path} breaker from {from} to {peer} is open"),
         since: Some(breaker.since.clone()),
         why: breaker.reason.as_ref().map(|it| format!("{from} reports: {it}.")).unwrap_or_default(),

@@ -63,12 +63,7 @@ async fn plan(
     let refused = |reason: &str| Error::Input(reason.to_owned());
     let History { version, conflicts, replaced, .. } =
         History::read(cx, &selected.table, &selected.key).await?;
-    let is_complete = conflicts.len() < History::ENTRIES;
-    let conflict = match conflicts.into_iter().find(|conflict| conflict.id == selected.id) {
-        None if !is_complete => search(cx, selected).await?,
-        found => found,
-    };
-    let conflict = conflict.ok_or_else(|| refused("The item no longer has this conflict."))?;
+    let conflict = find(cx, selected, conflicts).await?;
     if let Some(obstacle) = action.obstacle(&conflict) {
         return Err(refused(obstacle));
     }
@@ -86,6 +81,20 @@ async fn plan(
         command: cx.command(&["conflicts", action.name()]).arg(&conflict.id),
         conflict,
     })
+}
+
+/// Finds the selected conflict, given those that its item's history lists.
+pub(super) async fn find(
+    cx: &Context,
+    selected: &Selected,
+    listed: Vec<Conflict>,
+) -> Result<Conflict, Error> {
+    let is_complete = listed.len() < History::ENTRIES;
+    let conflict = match listed.into_iter().find(|conflict| conflict.id == selected.id) {
+        None if !is_complete => search(cx, selected).await?,
+        found => found,
+    };
+    conflict.ok_or_else(|| Error::Input("The item no longer has this conflict.".to_owned()))
 }
 
 /// Finds a conflict of an item that has more of them than its history lists.

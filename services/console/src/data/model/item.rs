@@ -184,6 +184,14 @@ impl Conflict {
         shown_path(&self.path)
     }
 
+    /// True if any mix of both writes can replace the item. A document has a conflict for each field instead.
+    pub(crate) fn has_fields_to_pick(&self) -> bool {
+        let is_object =
+            |side: &Side| side.value.as_ref().is_some_and(|it| it.as_str().starts_with('{'));
+        let is_register = self.resolver == "last_write_wins" && self.path.is_empty();
+        self.is_open() && is_register && is_object(&self.kept) && is_object(&self.lost)
+    }
+
     pub(crate) fn is_open(&self) -> bool {
         self.state == "open"
     }

@@ -119,10 +119,10 @@ impl<'a> Editor<'a> {
         let (table, body) = (&self.table, json!({"resolver": "custom", "function": name}));
         match cx.send(AdminCall::new("PATCH", Table::target(table)).json(&body)).await {
             Ok(_) => Ok(format!("{installed}, and table {table} uses it.")),
-            Err(Error::Refused(problem)) => Err(Error::Refused(Problem {
+            Err(Error::Refused(problem)) => Err(Error::Refused(Box::new(Problem {
                 title: format!("{installed}, but the move of {table} failed"),
-                ..problem
-            })),
+                ..*problem
+            }))),
             Err(error) => Err(error),
         }
     }

@@ -1,0 +1,54 @@
+//! The pages and forms while a region is away.
+
+use rustix::process::Signal;
+use tombolo_browser::{Cluster, Tab, eventually};
+
+#[test]
+fn a_dead_home_is_one_alarm_on_every_page_and_the_forms_follow() {
+    let cluster =
+        Cluster::start_with("none", None, &[("TOMBOLO__REPLICATION__SILENCE_MS_MAX", "60000")]);
+    let [us, _, ap] = &cluster.regions;
+    us.define_registers("notes");
+    us.define_with_home("orders", &ap.name);
+    let tab = Tab::new(us);
+    tab.open("failover?table=orders");
+    tab.see("#alarms-badge", "0 alarms");
+    tab.see("#kind-planned:checked", "");
+    assert_eq!(tab.count("#kind-unplanned"), 0);
+
+    ap.signal(Signal::KILL);
+    tab.see("#alarms-badge.bad", "1 alarm");
+    tab.see("#table-alarm", "ap-southeast");
+    tab.see("#kind-unplanned:checked", "");
+    assert_eq!(tab.count("#kind-planned"), 0);
+    for (page, mark, text) in [
+        ("items", "[name=table]", "orders (failing)"),
+        ("failover", "#home-orders .failing", "Failing"),
+        ("tables", "#table-orders .failing", "Failing"),
+    ] {
+        tab.open(page);
+        tab.see("#alarms-badge", "1 alarm");
+        tab.see(mark, text);
+    }
+    assert_eq!(tab.count("#table-notes .failing[hidden]"), 1);
+    tab.follow("#table-orders .failing a", "");
+    tab.see("#alarm-link-ap-southeast:target", "orders");
+
+    eventually("a living region leads the agreement", || {
+        us.get("/v1/members")["agreement"]["leader"].as_str().is_some_and(|name| name != ap.name)
+    });
+    tab.open("tables/new");
+    tab.fill("[name=name]", "tags");
+    tab.fill("[name=type]", "set");
+    assert_eq!(tab.count("[name=resolver] option"), 2);
+    tab.fill("[name=resolver]", "remove_wins");
+    tab.follow("#submit", "");
+    tab.see("#notice", "Table tags was created");
+    tab.see("#warning", "ap-southeast");
+    tab.see("#table-tags", "remove_wins");
+
+    // Only the console has listed the tables.
+    tab.open("latency");
+    tab.see("#routes a", "Write a table’s definition");
+    assert_eq!(tab.count("#routes tr[id*='/console'], [id='route-GET/v1/tables']"), 0);
+}
