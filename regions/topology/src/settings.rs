@@ -8,6 +8,7 @@
 //! `[tls]` can change while a region runs.
 
 mod address;
+mod admin_url;
 mod backup;
 mod cluster;
 mod coordinates;
@@ -39,6 +40,7 @@ use std::path::{Path, PathBuf};
 use tombolo_causality::RegionId;
 
 pub use address::{PeerAddress, PeerAddressError};
+pub use admin_url::AdminUrl;
 pub use backup::{Backup, BackupDirectory, BackupDirectoryError};
 pub use cluster::{
     ClusterId, ClusterIdError, ClusterSettings, MemberSettings, SessionSecret, SessionSecretError,

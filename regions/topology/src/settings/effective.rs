@@ -23,6 +23,7 @@ const PER_REGION: &[&str] = &[
     "tls.https_",
     "jwt.ca_file",
     "telemetry.otlp_ca_file",
+    "admin.url",
     "admin.hosts_allowed",
     "admin.coordinates",
     "backup.directory",

@@ -5,6 +5,7 @@ use std::net::{Ipv4Addr, Ipv6Addr};
 use std::path::PathBuf;
 use std::str::FromStr;
 
+use super::admin_url::AdminUrl;
 use super::coordinates::Coordinates;
 use super::field::written_as_text;
 use super::reference::Allowed;
@@ -192,6 +193,10 @@ written_as_text!(OtlpEndpoint);
 section! {
     /// The admin listener and the console.
     "admin" Admin {
+        /// The URL at which operators reach the admin listener. Other regions' consoles link to it, and its
+        /// host is always allowed. If empty, it follows from the member's host, listen.admin and tls.admin.
+        "url" url: AdminUrl [None] = AdminUrl::default(),
+            Allowed::Form("an http or https URL without a path, or an empty string");
         /// Further host names of the admin listener, such as a proxy's. Its own address and loopback are
         /// always allowed. Under any other name, calls that change anything get 403. With security.tokens,
         /// reads get it too.

@@ -1,5 +1,7 @@
 //! These handlers report the region's identity, progress and health.
 
+mod resources;
+
 use std::collections::BTreeMap;
 
 use actix_web::HttpResponse;
@@ -9,14 +11,16 @@ use tombolo_actors::{Deficit, Deficits, Impairment};
 use tombolo_causality::VersionVector;
 use tombolo_replication::access::Grant;
 use tombolo_storage::View;
-use tombolo_topology::settings::Listener;
+use tombolo_topology::settings::{AdminUrl, Listener};
 use utoipa::ToSchema;
 
+use self::resources::Resources;
 use crate::admin::resolvers::{self, ResolverFailureBody};
 use crate::http::reply::ResponseHeaders;
 use crate::http::rfc3339;
 use crate::problem::Problem;
 use crate::request::context::ApiContext;
+use crate::telemetry::series::Load;
 
 /// A region and its progress.
 #[derive(Serialize, ToSchema)]
@@ -60,6 +64,13 @@ pub(crate) struct RegionBody<'a> {
     #[schema(required)]
     impairment: Option<&'static str>,
     security: Security,
+    /// The URL of its console, below `admin.url`. It is null if other machines cannot reach the admin listener.
+    #[schema(required)]
+    console_url: Option<String>,
+    /// The time of its latest successful backup.
+    #[schema(required, format = DateTime)]
+    last_backup_at: Option<String>,
+    resources: Resources,
     /// The items that were read and have no merged value, because their function fails. The list is confined to
     /// the token's tables and keys.
     #[schema(max_items = 100)]
@@ -144,8 +155,14 @@ pub(crate) fn vector_object(vector: &VersionVector) -> BTreeMap<String, u64> {
 }
 
 /// Answers `GET /v1/region`.
-pub(crate) fn get(cx: &ApiContext, grant: &Grant) -> HttpResponse {
+pub(crate) fn get(
+    cx: &ApiContext,
+    grant: &Grant,
+    admin_url: Option<AdminUrl>,
+    load: Option<Load>,
+) -> HttpResponse {
     let region = &cx.region;
+    let backup_ms = region.last_backups().succeeded_at_ms;
     let (name, view) = (region.name(), region.view());
     let (members, tls) = (region.members(), region.tls());
     let (latitude, longitude) = region.settings().coordinates().unzip();
@@ -168,6 +185,9 @@ pub(crate) fn get(cx: &ApiContext, grant: &Grant) -> HttpResponse {
         catching_up: region.is_catching_up(),
         impairment: region.impairment().map(Impairment::name),
         resolver_failures: resolvers::failures(region, grant),
+        console_url: admin_url.map(|url| format!("{url}/console")),
+        last_backup_at: (backup_ms > 0).then(|| rfc3339::text(backup_ms)),
+        resources: Resources::read(region, load),
         security: Security {
             tokens: region.settings().security.tokens,
             unprotected: tls.unprotected().into_iter().map(Listener::name).collect(),

@@ -19,6 +19,7 @@ use actix_web::http::{Method, StatusCode, Uri};
 use tombolo_actors::{ClientContext, Region, RequestError, SubmitError};
 use tombolo_causality::Session;
 use tombolo_replication::read_router::Hop;
+use tombolo_topology::settings::{AdminUrl, Listener};
 
 use self::console_backend::ConsoleBackend;
 use crate::access::Access;
@@ -258,7 +259,9 @@ impl Api {
             Route::Conflict { id, action } => {
                 Box::pin(conflicts::settle(cx, request, id, action)).await
             }
-            Route::Region => Ok(region::get(cx, request.context.grant())),
+            Route::Region => {
+                Ok(region::get(cx, request.context.grant(), self.admin_url(), series.load()))
+            }
             Route::Cluster => {
                 Ok(Box::pin(cluster::get(cx, ConsoleBackend::new(self.clone(), request.headers)))
                     .await)
@@ -309,6 +312,15 @@ impl Api {
     pub(crate) async fn gather_statistics(self) {
         let Shared { cx, counts, series, requests, .. } = &*self.0;
         tokio::join!(series.run(&cx.region, requests), counts.run(&cx.region));
+    }
+
+    /// Returns `admin.url`, or its default.
+    fn admin_url(&self) -> Option<AdminUrl> {
+        let region = &self.cx().region;
+        let (members, tls) = (region.members(), region.tls().mode(Listener::Admin));
+        let own = members.listed().iter().find(|member| member.region == region.name());
+        let address = own.map_or("", |member| member.address.as_str());
+        region.settings().admin.url.or_derived(address, self.0.admin_address, tls)
     }
 
     pub(crate) fn console(&self) -> &ConsoleMount {

@@ -4,6 +4,7 @@
 //! work. The points are kept in memory only.
 
 mod body;
+mod load;
 mod sampler;
 
 use core::time::Duration;
@@ -14,6 +15,8 @@ use tokio::time::{Instant, MissedTickBehavior, interval_at};
 use tombolo_actors::Region;
 
 pub(crate) use self::body::SeriesBody;
+pub(crate) use self::load::Load;
+use self::load::Totals;
 use self::sampler::{Point, Sampler};
 use crate::telemetry::metrics::RequestMetrics;
 
@@ -37,18 +40,26 @@ impl Series {
         let mut ticks = interval_at(Instant::now() + period, period);
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         let mut sampler = Sampler::default();
+        let mut totals = Totals::read(requests);
         loop {
             for _ in 0..SAMPLES {
                 ticks.tick().await;
                 sampler.sample(&region.links());
             }
-            self.push(sampler.finish(region.now_ms() / 1_000, requests));
+            let earlier = core::mem::replace(&mut totals, Totals::read(requests));
+            let load = Some(totals.since(earlier));
+            self.push(Point { load, ..sampler.finish(region.now_ms() / 1_000, requests) });
         }
     }
 
     /// Returns the body of `GET /v1/series`.
     pub(crate) fn body(&self) -> SeriesBody {
         SeriesBody::new(INTERVAL, self.points().make_contiguous())
+    }
+
+    /// Returns the load of the latest interval.
+    pub(crate) fn load(&self) -> Option<Load> {
+        self.points().back()?.load
     }
 
     fn push(&self, point: Point) {

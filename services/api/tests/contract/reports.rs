@@ -57,6 +57,21 @@ async fn a_region_has_the_coordinates_of_its_place_unless_others_are_set() {
 }
 
 #[actix_rt::test]
+async fn a_region_reports_its_console_and_its_resources() {
+    let running = Running::start_with(|settings| {
+        settings.admin.url = "https://ops.example".parse().unwrap();
+    })
+    .await;
+    let region = report(&running, "/v1/region", |_| true).await;
+    assert_eq!(region["console_url"], "https://ops.example/console");
+    assert_eq!(region["last_backup_at"], Value::Null);
+    let bytes = |name: &str| region["resources"][name].as_u64().unwrap();
+    assert!((1..=bytes("disk_total_bytes")).contains(&bytes("disk_free_bytes")), "{region}");
+    assert!(bytes("memory_bytes") > 1 << 20, "{region}");
+    running.stop().await;
+}
+
+#[actix_rt::test]
 async fn counts_span_slices_and_follow_deletions_and_settlements() {
     let running = Running::start().await;
     running.define("best", r#"{"type":"register","resolver":"max"}"#).await;

@@ -32,7 +32,9 @@ impl Api {
             && connection.listener == ListenerKind::Admin
             && is_checked
         {
-            host_check::check(request.headers, connection, &region.settings().admin.hosts_allowed)?;
+            let mut hosts = region.settings().admin.hosts_allowed.clone();
+            hosts.extend(self.admin_url().and_then(|url| url.host_name()));
+            host_check::check(request.headers, connection, &hosts)?;
         }
         // The console admits its requests itself, because its login and its files need no token.
         if !is_console(class) {

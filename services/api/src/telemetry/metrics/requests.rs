@@ -75,6 +75,16 @@ impl RequestMetrics {
         self.reply.observe((now - times.durable).as_secs_f64());
     }
 
+    /// Returns the number of requests for tables and items, and of their server errors.
+    pub(crate) fn of_applications(&self) -> (u64, u64) {
+        let routes = RouteClass::ALL.iter().zip(&self.endpoints);
+        let routes = routes.filter(|(class, _)| class.needs_data() && !class.is_admin_only());
+        routes.flat_map(|(_, endpoints)| endpoints).fold((0, 0), |(requests, errors), endpoint| {
+            let [.., failed] = &endpoint.by_class;
+            (requests + endpoint.durations.get_sample_count(), errors + failed.get())
+        })
+    }
+
     /// Returns the endpoints that have had a request.
     pub(crate) fn used(&self) -> impl Iterator<Item = &EndpointMetrics> {
         self.endpoints.iter().flatten().filter(|it| it.durations.get_sample_count() > 0)

@@ -8,6 +8,7 @@ use prometheus::proto::{Bucket, Histogram};
 use tombolo_actors::{LinkState, LinkStatus};
 use tombolo_causality::RegionId;
 
+use super::Load;
 use crate::telemetry::metrics::RequestMetrics;
 
 /// A route's template and a method.
@@ -18,6 +19,7 @@ pub(super) type Endpoint = (&'static str, &'static str);
 pub(super) struct Point {
     /// The end of the interval, in seconds since 1970.
     pub(super) time_s: u64,
+    pub(super) load: Option<Load>,
     pub(super) routes: BTreeMap<Endpoint, RoutePoint>,
     pub(super) links: BTreeMap<RegionId, LinkPoint>,
 }

@@ -1,0 +1,58 @@
+//! A region reports its load, and what it uses of its machine.
+
+use serde::Serialize;
+use tombolo_actors::Region;
+use utoipa::ToSchema;
+
+use crate::telemetry::series::Load;
+
+/// A figure is null if the operating system does not give it. Rates cover the latest 5 s, and are null before.
+#[derive(Serialize, ToSchema)]
+pub(super) struct Resources {
+    /// The space that the region may still use on the file system of its data directory.
+    #[schema(required)]
+    disk_free_bytes: Option<u64>,
+    #[schema(required)]
+    disk_total_bytes: Option<u64>,
+    journal_bytes: u64,
+    journal_bytes_max: u64,
+    /// The resident memory of its process.
+    #[schema(required)]
+    memory_bytes: Option<u64>,
+    /// The bound on that memory.
+    #[schema(required)]
+    memory_bytes_max: Option<u64>,
+    /// CPU time per second: 1 is one busy core.
+    #[schema(required)]
+    cpu_cores: Option<f64>,
+    /// Requests for tables and items. Health checks and the console's calls do not count.
+    #[schema(required)]
+    requests_per_s: Option<f64>,
+    /// Those of them that got a status of 500 or above.
+    #[schema(required)]
+    errors_per_s: Option<f64>,
+}
+
+impl Resources {
+    pub(super) fn read(region: &Region, load: Option<Load>) -> Self {
+        let settings = region.settings();
+        let disk = rustix::fs::statvfs(&settings.region.data_dir).ok();
+        Self {
+            disk_free_bytes: disk.as_ref().map(|it| it.f_bavail.saturating_mul(it.f_frsize)),
+            disk_total_bytes: disk.as_ref().map(|it| it.f_blocks.saturating_mul(it.f_frsize)),
+            journal_bytes: region.journal_kept_bytes(),
+            journal_bytes_max: settings.journal.journal_bytes_max,
+            memory_bytes: resident_bytes(),
+            memory_bytes_max: None,
+            cpu_cores: load.map(|it| it.cpu_cores),
+            requests_per_s: load.map(|it| it.requests_per_s),
+            errors_per_s: load.map(|it| it.errors_per_s),
+        }
+    }
+}
+
+fn resident_bytes() -> Option<u64> {
+    let status = std::fs::read_to_string("/proc/self/status").ok()?;
+    let size = status.lines().find_map(|line| line.strip_prefix("VmRSS:"))?;
+    Some(size.split_whitespace().next()?.parse::<u64>().ok()? << 10)
+}
