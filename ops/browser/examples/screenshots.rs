@@ -42,6 +42,9 @@ fn main() {
         tab.see("[data-state=down]", "");
         save(&tab, &folder, &format!("outage-{page}"));
     }
+    tab.open("event-log");
+    tab.see("[data-kind=alarm]", "Raised");
+    save(&tab, &folder, "outage-event-log");
 }
 
 fn save(tab: &Tab, folder: &Path, name: &str) {

@@ -18,11 +18,12 @@ pub use tab::{ENTER, TAB, Tab};
 pub use wait::eventually;
 
 /// The pages of the navigation, as paths below `/console/`.
-pub const PAGES: [&str; 15] = [
+pub const PAGES: [&str; 16] = [
     "overview",
     "map",
     "links",
     "latency",
+    "event-log",
     "tables",
     "items",
     "conflicts",

@@ -5,7 +5,9 @@ use serde_json::json;
 use crate::Cluster;
 
 /// The pages below those of the navigation, each with a name for its screenshot.
-pub const DETAIL_PAGES: [(&str, &str); 12] = [
+pub const DETAIL_PAGES: [(&str, &str); 14] = [
+    ("links-peer", "links?at=eu-west"),
+    ("link-pause", "links/pause?at=eu-west&peer=ap-southeast"),
     ("table-new", "tables/new"),
     ("table-edit", "tables/edit?table=orders"),
     ("table-drop", "tables/drop?table=orders"),

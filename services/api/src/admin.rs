@@ -7,6 +7,7 @@ pub(crate) mod cluster;
 pub(crate) mod console;
 pub(crate) mod counts;
 pub(crate) mod digests;
+pub(crate) mod events;
 pub(crate) mod homes;
 pub(crate) mod links;
 pub(crate) mod members;

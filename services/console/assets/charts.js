@@ -99,7 +99,8 @@ async function refreshCharts() {
   if (!chartQuery || document.hidden || !byId("offline").hidden) return;
   try {
     const signal = AbortSignal.timeout(CHART_REFRESH_MS);
-    const response = await fetch(`charts?${chartQuery}`, { signal });
+    const at = encodeURIComponent(new URLSearchParams(location.search).get("at") ?? "");
+    const response = await fetch(`charts?${chartQuery}&at=${at}`, { signal });
     if (!response.ok) throw new Error(`status ${response.status}`);
     const { times, charts } = await response.json();
     for (const node of chartElements()) drawChart(node, times, charts[node.dataset.chart]);

@@ -18,7 +18,7 @@ pub trait Backend: Send + Sync {
 /// One REST request.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct AdminCall {
-    /// The region to ask, if not this one. Peers answer only `GET`.
+    /// The region to ask, if not this one. Peers answer only `GET` and actions on links.
     pub peer: Option<String>,
     /// The HTTP method, in upper case.
     pub method: &'static str,

@@ -1,6 +1,7 @@
 //! The pages on the cluster's health and configuration.
 
 pub(crate) mod alarms;
+mod event_log;
 mod impact;
 mod latency;
 mod links;
@@ -8,11 +9,15 @@ mod map;
 mod members;
 pub(crate) mod model;
 mod overview;
+mod resources;
 mod settings;
 mod status;
 
+use self::alarms::Alarm;
 use self::links::Action;
+use crate::console::AlarmSummary;
 use crate::context::{Context, Method};
+use crate::error::Error;
 use crate::view::PageResult;
 
 /// Runs the page or action at `path`, if it is one of these.
@@ -21,9 +26,11 @@ pub(crate) async fn route(cx: &Context, method: Method, path: &str) -> Option<Pa
         (Method::Get, "overview") => overview::show(cx).await,
         (Method::Get, "map") => map::show(cx).await,
         (Method::Get, "links") => links::show(cx).await,
+        (Method::Get, "links/pause") => links::confirm_pause(cx).await,
         (Method::Post, "links/pause") => links::act(cx, Action::Pause).await,
         (Method::Post, "links/resume") => links::act(cx, Action::Resume).await,
         (Method::Post, "links/resync") => links::act(cx, Action::Resync).await,
+        (Method::Get, "event-log") => event_log::show(cx).await,
         (Method::Get, "latency") => latency::show(cx).await,
         (Method::Get, "charts") => latency::charts(cx).await,
         (Method::Get, "members" | "members/add") => members::show(cx).await,
@@ -36,4 +43,9 @@ pub(crate) async fn route(cx: &Context, method: Method, path: &str) -> Option<Pa
         (Method::Get, "settings") => settings::show(cx).await,
         _ => return None,
     })
+}
+
+pub(crate) async fn alarm_summaries(cx: &Context) -> Result<Vec<AlarmSummary>, Error> {
+    let summary = |Alarm { id, title, is_critical, .. }| AlarmSummary { id, title, is_critical };
+    Ok(alarms::read(cx).await?.into_iter().map(summary).collect())
 }

@@ -13,6 +13,8 @@ pub(crate) struct Command {
     arguments: Vec<String>,
     options: Vec<String>,
     address: Vec<String>,
+    /// The region on whose machine it must run, if it has no address.
+    machine: Option<String>,
 }
 
 impl Command {
@@ -25,7 +27,13 @@ impl Command {
             arguments: Vec::new(),
             options: Vec::new(),
             address: vec![option.to_owned(), url.to_owned()],
+            machine: None,
         }
+    }
+
+    /// The subcommand `words`, for a region whose admin listener has no known URL.
+    pub(crate) fn on_machine_of(region: &str, words: &[&str]) -> Self {
+        Self { address: Vec::new(), machine: Some(region.to_owned()), ..Self::new("", words) }
     }
 
     /// Adds a positional argument.
@@ -49,7 +57,7 @@ impl Command {
 
 impl fmt::Display for Command {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { words, arguments, options, address } = self;
+        let Self { words, arguments, options, address, machine } = self;
         let separator = vec!["--".to_owned()];
         let parts = if arguments.iter().any(|argument| argument.starts_with('-')) {
             vec![words, options, address, &separator, arguments]
@@ -57,7 +65,8 @@ impl fmt::Display for Command {
             vec![words, arguments, options, address]
         };
         f.write_str("tombolo")?;
-        parts.into_iter().flatten().try_for_each(|word| write!(f, " {}", quote(word)))
+        parts.into_iter().flatten().try_for_each(|word| write!(f, " {}", quote(word)))?;
+        machine.iter().try_for_each(|region| write!(f, " # on the machine of {}", quote(region)))
     }
 }
 

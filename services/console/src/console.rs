@@ -12,6 +12,7 @@ use crate::http::{Request, Response, ResponseBody};
 use crate::layout::{Layout, Login, NavSection};
 use crate::notices::Notices;
 use crate::peer_cache::PeerCache;
+use crate::regions::AdminUrls;
 use crate::view::{Page, PageResult, Rendered};
 use crate::{assets, cluster, data, events, security, url};
 
@@ -24,12 +25,24 @@ pub enum Access {
     ReadWrite,
 }
 
+/// An alarm without its explanation.
+#[derive(Debug)]
+pub struct AlarmSummary {
+    /// Stable while the fault lasts.
+    pub id: String,
+    /// The fault in a few words.
+    pub title: String,
+    /// False for a warning.
+    pub is_critical: bool,
+}
+
 /// The console of one region. Clones share their caches and limits.
 #[derive(Clone, Debug)]
 pub struct Console {
     pub(crate) region: Arc<str>,
     pub(crate) access: Access,
     pub(crate) peers: PeerCache,
+    pub(crate) admin_urls: AdminUrls,
     notices: Arc<Notices>,
     streams: Arc<Semaphore>,
 }
@@ -41,9 +54,24 @@ impl Console {
             region: region.into(),
             access,
             peers: PeerCache::default(),
+            admin_urls: AdminUrls::default(),
             notices: Arc::default(),
             streams: Arc::new(Semaphore::new(events::EVENT_STREAMS_MAX)),
         }
+    }
+
+    /// Remembers the `console_url` that `peer` reports, for links and commands.
+    pub fn locate(&self, peer: &str, console_url: Option<&str>) {
+        self.admin_urls.set(peer, console_url);
+    }
+
+    /// The alarms that follow from the reports of `region` alone. It must run where `spawn_local` works.
+    pub async fn alarms(
+        region: String,
+        backend: Arc<dyn Backend>,
+    ) -> Result<Vec<AlarmSummary>, String> {
+        let cx = Context::new(Self::new(region, Access::ReadOnly), backend, &Request::default());
+        cluster::alarm_summaries(&cx).await.map_err(|error| error.to_string())
     }
 
     /// The embedded file that a `GET` asks for, if any. Files hold no data and need no login.

@@ -118,6 +118,11 @@ impl Context {
         Ok(self.get::<Region>("/v1/region").await?.members)
     }
 
+    /// The last known URL of the admin listener of `peer`.
+    pub(crate) fn admin_url(&self, peer: &str) -> Option<String> {
+        self.console.admin_urls.get(peer)
+    }
+
     /// A command addressed to this region.
     pub(crate) fn command(&self, words: &[&str]) -> Command {
         Command::new(&self.url, words)

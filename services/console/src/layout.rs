@@ -14,6 +14,7 @@ pub(crate) enum NavSection {
     Map,
     Links,
     Latency,
+    Events,
     Tables,
     Items,
     Conflicts,
@@ -28,7 +29,16 @@ pub(crate) enum NavSection {
 }
 
 const NAVIGATION: [(&str, &[NavSection]); 4] = [
-    ("Monitor", &[NavSection::Overview, NavSection::Map, NavSection::Links, NavSection::Latency]),
+    (
+        "Monitor",
+        &[
+            NavSection::Overview,
+            NavSection::Map,
+            NavSection::Links,
+            NavSection::Latency,
+            NavSection::Events,
+        ],
+    ),
     (
         "Data",
         &[
@@ -69,6 +79,7 @@ impl NavSection {
             Self::Map | Self::Links | Self::Failover | Self::Convergence | Self::Members => {
                 cx.may_see_cluster()
             }
+            Self::Events => cx.may_see_events(),
             Self::Tables => true,
             Self::Items => cx.may_read_items() || cx.may_write_items(),
             Self::Conflicts | Self::Changes => cx.may_read_items(),
@@ -82,6 +93,7 @@ impl NavSection {
             Self::Map => "Map",
             Self::Links => "Links",
             Self::Latency => "Latency",
+            Self::Events => "Events",
             Self::Tables => "Tables",
             Self::Items => "Items",
             Self::Conflicts => "Conflicts",
@@ -97,7 +109,11 @@ impl NavSection {
     }
 
     pub(crate) fn path(self) -> String {
-        self.name().to_ascii_lowercase()
+        match self {
+            // `events` is the stream of live updates.
+            Self::Events => "event-log".to_owned(),
+            _ => self.name().to_ascii_lowercase(),
+        }
     }
 }
 

@@ -2,7 +2,7 @@
 //!
 //! The console is a client of the admin REST contract, which it reaches through a [`Backend`].
 //! Every action is therefore a REST call with an equal command, and none bypasses a check.
-//! All files are embedded and all links are relative. Only the audit log waits for other regions.
+//! All files are embedded and links within the console are relative.
 //!
 //! The crate has no server and no authentication: both belong to the admin listener.
 //! It offers only what the viewer may do, but the backend decides.
@@ -22,6 +22,7 @@ mod layout;
 mod notices;
 mod peer_cache;
 mod permission;
+mod regions;
 mod security;
 #[cfg(test)]
 mod tests;
@@ -29,7 +30,7 @@ mod url;
 mod view;
 
 pub use backend::{AdminCall, AdminReply, Backend};
-pub use console::{Access, Console};
+pub use console::{Access, AlarmSummary, Console};
 pub use data::difference::{Difference, FieldDifference};
 pub use data::rehearsal::{Rehearsal, RehearsedItem};
 pub use http::{Request, Response, ResponseBody};

@@ -21,6 +21,10 @@ impl Context {
         self.has(Scope::Monitor)
     }
 
+    pub(crate) fn may_see_events(&self) -> bool {
+        self.grant().check_unconfined(Scope::Monitor).is_ok()
+    }
+
     /// Actions on links, verification and promotion.
     pub(crate) fn may_operate(&self) -> bool {
         self.grant().check_unconfined(Scope::Operate).is_ok()

@@ -9,6 +9,7 @@ mod forms;
 mod latency;
 mod pages;
 mod permissions;
+mod regions;
 mod resolvers;
 mod routing;
 mod security;
@@ -188,6 +189,7 @@ fn resources(region: &str) -> Value {
             "created_at": SINCE, "created_in": OWN, "expires_at": SINCE, "expired": true,
             "requests_per_s_max": 1000, "connections_max": null,
         }]},
+        "events": {"events": [], "unreachable": []},
         "series": {"interval_s": 5, "times": [], "routes": [], "links": []},
         "settings": {"settings": settings},
     })

@@ -19,6 +19,7 @@ fn a_link_is_cut_on_its_page_and_healed_from_its_alarm() {
     tab.open("links");
     tab.see("#link-ap-southeast .command", "links pause ap-southeast");
     tab.follow("#pause-ap-southeast", "");
+    tab.follow("#submit", "");
     tab.see("#link-ap-southeast[data-state=paused]", "");
     eventually("the peer knows", || ap.link("us-east")["state"] == "paused");
     us.put("notes", "cut", &json!(1));

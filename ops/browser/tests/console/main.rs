@@ -9,6 +9,7 @@ mod failover;
 mod items;
 mod links;
 mod pages;
+mod regions;
 mod rules;
 mod scale;
 mod tokens;

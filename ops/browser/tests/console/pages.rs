@@ -14,6 +14,7 @@ fn content(page: &str) -> (&str, &str) {
         "map" => ("#cell-eu-west_ap-southeast[data-state=up]", "Round trip"),
         "links" => ("#link-eu-west[data-state=up]", "Pending"),
         "latency" => ("#latency-eu-west .chart canvas", ""),
+        "event-log" => ("[data-region=eu-west]", "eu-west started"),
         "tables" => ("#table-customers .items", "3"),
         "items" => ("#items", "bruno@example.com"),
         "conflicts" => (".difference", "Taipei"),

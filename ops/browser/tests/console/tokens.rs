@@ -3,14 +3,14 @@
 use serde_json::json;
 use tombolo_browser::{Cluster, Tab, eventually};
 
-fn sign_in(tab: &Tab, token: &str) {
+pub(crate) fn sign_in(tab: &Tab, token: &str) {
     tab.fill("#login #token", token);
     tab.follow("#login #submit", "");
 }
 
 /// Asserts that the browser has logged the refusal of a page with `status`, and nothing else.
 #[track_caller]
-fn assert_refused(tab: &Tab, status: &str) {
+pub(crate) fn assert_refused(tab: &Tab, status: &str) {
     let faults = tab.take_faults();
     let expected = format!("status of {status}");
     assert!(!faults.is_empty() && faults.iter().all(|it| it.contains(&expected)), "{faults:?}");

@@ -113,11 +113,11 @@ impl AuditBody {
 type Cursor = (u64, RegionId);
 
 /// Returns a text that sorts as the cursor does.
-fn encode_cursor((at_us, region): Cursor) -> String {
+pub(super) fn encode_cursor((at_us, region): Cursor) -> String {
     format!("{at_us:016x}-{region}")
 }
 
-fn parse_cursor(text: &str) -> Result<Cursor, Problem> {
+pub(super) fn parse_cursor(text: &str) -> Result<Cursor, Problem> {
     let parts = text.split_once('-');
     let cursor =
         parts.and_then(|(at, region)| u64::from_str_radix(at, 16).ok().zip(region.parse().ok()));

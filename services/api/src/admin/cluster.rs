@@ -7,7 +7,7 @@ use std::time::Duration;
 use actix_web::HttpResponse;
 use actix_web::http::StatusCode;
 use futures_util::future::{join_all, try_join4};
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use tombolo_causality::RegionId;
 use tombolo_console::{AdminCall, Backend};
@@ -42,11 +42,11 @@ struct Reports {
 }
 
 /// A region that did not answer.
-#[derive(Serialize, ToSchema)]
+#[derive(Serialize, Deserialize, ToSchema)]
 #[schema(as = UnreachableRegion)]
-struct Unreachable {
-    region: String,
-    reason: String,
+pub(super) struct Unreachable {
+    pub(super) region: String,
+    pub(super) reason: String,
 }
 
 /// Answers `GET /v1/cluster`.

@@ -32,7 +32,7 @@ const FIELDS_BYTES_MAX: usize = 1 << 20;
 
 #[derive(Debug)]
 pub(crate) struct ConsoleMount {
-    console: Console,
+    pub(crate) console: Console,
     streams: Arc<Semaphore>,
     is_stopping: watch::Sender<bool>,
 }

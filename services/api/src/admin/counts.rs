@@ -1,4 +1,4 @@
-//! A cache holds the number of items and open conflicts of each table.
+//! A cache holds the size of each table, and the number of its items and open conflicts.
 //!
 //! Writes maintain no counters. A request that finds the cache stale starts a count in the background.
 //! Conflicts are counted apart from items, so a large table does not delay them.
@@ -52,6 +52,10 @@ struct TableCount {
     table: String,
     #[schema(required)]
     items: Option<u64>,
+    /// The size of its keys and encoded rows, with versions, conflicts and deletions that are still kept. Indexes
+    /// and the state file's free space do not count.
+    #[schema(required)]
+    bytes: Option<u64>,
     #[schema(required)]
     open_conflicts: Option<u64>,
 }
@@ -85,8 +89,12 @@ impl Counts {
         let tables = view.catalog().iter().filter(|table| grant.covers_table(table.name.as_str()));
         let tables = tables.map(|table| TableCount {
             table: table.name.as_str().to_owned(),
-            items: items.as_ref().and_then(|count| count.for_table(&table.id)),
-            open_conflicts: conflicts.as_ref().and_then(|count| count.for_table(&table.id)),
+            items: items.as_ref().and_then(|count| count.for_table(&table.id)).map(|it| it.number),
+            bytes: items.as_ref().and_then(|count| count.for_table(&table.id)).map(|it| it.bytes),
+            open_conflicts: conflicts
+                .as_ref()
+                .and_then(|count| count.for_table(&table.id))
+                .map(|it| it.number),
         });
         let at_ms = items.iter().chain(&conflicts).map(|count| count.at_ms).min();
         let counted_at = at_ms.map(rfc3339::text);

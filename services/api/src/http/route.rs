@@ -91,6 +91,7 @@ pub(crate) enum Route<'a> {
     Counts,
     Series,
     Verifications,
+    Events,
     Tokens,
     Token {
         id: &'a str,
@@ -251,6 +252,7 @@ impl<'a> Route<'a> {
             ("counts", None, None, None) => Self::Counts,
             ("series", None, None, None) => Self::Series,
             ("verifications", None, None, None) => Self::Verifications,
+            ("events", None, None, None) => Self::Events,
             ("tokens", None, None, None) => Self::Tokens,
             ("tokens", Some(id), None, None) => Self::Token { id },
             ("resolvers", None, None, None) => Self::Resolvers,
@@ -319,6 +321,7 @@ impl<'a> Route<'a> {
             | Self::Counts
             | Self::Series
             | Self::Verifications
+            | Self::Events
             | Self::Tokens
             | Self::Token { .. }
             | Self::Audit

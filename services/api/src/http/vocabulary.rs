@@ -66,7 +66,7 @@ pub(crate) const CONSISTENCIES: [&str; 7] =
     ["eventual", "read_your_writes", "monotonic_reads", "session", "bounded", "quorum", "strong"];
 
 /// The query parameters of all calls.
-pub(crate) const PARAMETERS: [&str; 24] = [
+pub(crate) const PARAMETERS: [&str; 25] = [
     "session",
     "consistency",
     "wait_ms",
@@ -87,6 +87,7 @@ pub(crate) const PARAMETERS: [&str; 24] = [
     "lost",
     "scope",
     "region",
+    "kind",
     "ttl_ms",
     "reverse",
     "keys_only",

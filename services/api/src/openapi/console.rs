@@ -1,7 +1,7 @@
 //! This module describes the console's pages and the reports that it uses.
 
 use super::operations::{BodySpec, OperationSpec, ResponseSpec, json, read};
-use super::parameters::{LOCATION, PAGE};
+use super::parameters::{EVENTS, LOCATION, PAGE};
 use crate::admin::console::FORM;
 use crate::http::route::{RouteClass, Verb};
 
@@ -20,7 +20,7 @@ static PAGES: &[ResponseSpec] = &[
     html(404, "The page does not exist."),
 ];
 
-pub(super) static OPERATIONS: [OperationSpec; 7] = [
+pub(super) static OPERATIONS: [OperationSpec; 8] = [
     read(
         RouteClass::Cluster,
         "get_cluster",
@@ -41,7 +41,7 @@ pub(super) static OPERATIONS: [OperationSpec; 7] = [
         RouteClass::Counts,
         "get_counts",
         "tables",
-        "Get each table's cached counts of items and open conflicts",
+        "Get each table's cached size, and its counts of items and open conflicts",
         &[json(200, "The latest counts.", "Counts")],
         &[],
     ),
@@ -61,6 +61,17 @@ pub(super) static OPERATIONS: [OperationSpec; 7] = [
         &[json(200, "The verifications.", "Verifications")],
         &[],
     ),
+    OperationSpec {
+        parameters: &[&EVENTS],
+        ..read(
+            RouteClass::Events,
+            "list_events",
+            "region",
+            "List the changes of links, homes, members and alarms in all regions, newest first",
+            &[json(200, "A page of events.", "Events")],
+            &[&["bad_cursor", "no_such_member"]],
+        )
+    },
     OperationSpec {
         parameters: &[&[&PAGE]],
         ..read(

@@ -86,10 +86,16 @@ pub(super) static CONFLICT_HINTS: [&Param; 2] = [
 pub(super) static TOKEN: Param = in_path("id", "The token's id.", text);
 pub(super) static CHALLENGE: Param = required_header("WWW-Authenticate", "The scheme `Bearer`.");
 /// The parameters of the audit log.
-pub(super) static AUDIT: [&Param; 3] = [
+static REGION_OR_ALL: Param =
+    in_query("region", "Selects one region. Omitted or empty, it selects all.", text);
+pub(super) static AUDIT: [&Param; 3] = [&CURSOR, &LIMIT, &REGION_OR_ALL];
+pub(super) static EVENTS: [&Param; 4] = [
     &CURSOR,
     &LIMIT,
-    &in_query("region", "Selects one region. Omitted or empty, it selects all.", text),
+    &REGION_OR_ALL,
+    &in_query("kind", "Selects one kind. Omitted or empty, it selects all.", || {
+        words(["link", "failover", "member", "alarm", ""])
+    }),
 ];
 pub(super) static PAGE: Param = in_path("page", "The page's name.", text);
 pub(super) static LOCATION: Param =

@@ -20,6 +20,7 @@ use crate::admin::backups;
 use crate::admin::cluster;
 use crate::admin::counts;
 use crate::admin::digests;
+use crate::admin::events;
 use crate::admin::homes;
 use crate::admin::links;
 use crate::admin::members;
@@ -192,6 +193,7 @@ pub(super) fn all() -> Vec<(String, RefOr<Schema>)> {
     add::<settings::SettingsBody>(&mut all);
     add::<counts::CountsBody>(&mut all);
     add::<series::SeriesBody>(&mut all);
+    add::<events::EventsBody>(&mut all);
     add::<homes::HomeRequestBody>(&mut all);
     add::<homes::HomeBody>(&mut all);
     add::<homes::FailoverRequestBody>(&mut all);

@@ -125,6 +125,7 @@ impl Problem {
             Self::NoSuchItem => usual(ErrorCode::NoSuchItem),
             Self::NoSuchConflict => usual(ErrorCode::NoSuchConflict),
             Self::NoSuchPeer { .. } | Self::Resync(ResyncError::UnknownPeer(_)) => NO_SUCH_PEER,
+            Self::RemoteAction { .. } => usual(ErrorCode::Forbidden),
             Self::ForeignHost { .. } => refused(S::FORBIDDEN, "foreign_host", "Host not allowed"),
             Self::ForeignOrigin { .. } => {
                 refused(S::FORBIDDEN, "foreign_origin", "Origin not allowed")

@@ -6,6 +6,8 @@
 mod admission;
 mod console_backend;
 mod forwarded;
+mod peer_calls;
+mod watch;
 
 use std::borrow::Cow;
 use std::net::SocketAddr;
@@ -30,6 +32,7 @@ use crate::admin::cluster;
 use crate::admin::console::ConsoleMount;
 use crate::admin::counts::Counts;
 use crate::admin::digests;
+use crate::admin::events::{self, EventLog};
 use crate::admin::homes;
 use crate::admin::links;
 use crate::admin::members;
@@ -87,6 +90,7 @@ struct Shared {
     streams: Streams,
     console: ConsoleMount,
     counts: Counts,
+    events: EventLog,
     series: Series,
     send_budget: SendBudget,
     sessions: Sessions,
@@ -110,6 +114,7 @@ impl Api {
             access: Arc::new(access),
             streams: Streams::new(settings),
             counts: Counts::new(),
+            events: EventLog::new(region.name()),
             series: Series::default(),
             send_budget: SendBudget::new(settings.http.unsent_bytes_max),
             sessions: Sessions::new(&settings.cluster),
@@ -285,6 +290,10 @@ impl Api {
             }
             Route::Digests => Box::pin(digests::get(cx, request)).await,
             Route::Verify => Box::pin(verify::run(cx)).await,
+            Route::Events => {
+                let backend = ConsoleBackend::new(self.clone(), request.headers);
+                Box::pin(events::list(cx, request.query(), &self.0.events, backend)).await
+            }
             Route::Verifications => Ok(verify::history(cx)),
             Route::Backups => Box::pin(backups::write(cx, request)).await,
             Route::Links => Ok(links::list(cx)),
@@ -308,10 +317,16 @@ impl Api {
         }
     }
 
-    /// Samples the series and counts on demand, until the future is dropped.
+    /// Samples the series, records events and counts on demand, until the future is dropped.
     pub(crate) async fn gather_statistics(self) {
         let Shared { cx, counts, series, requests, .. } = &*self.0;
-        tokio::join!(series.run(&cx.region, requests), counts.run(&cx.region));
+        tokio::join!(
+            series.run(&cx.region, requests),
+            counts.run(&cx.region),
+            events::changes::record(&cx.region, &self.0.events),
+            self.record_alarms(),
+            self.locate_consoles()
+        );
     }
 
     /// Returns `admin.url`, or its default.
@@ -346,6 +361,8 @@ fn check_parameters(query: Query<'_>, class: RouteClass, verb: Verb) -> Result<(
     };
     let takes_after = class == RouteClass::Rehearsal || !class.refuses_unknown_parameters();
     let misplaced = misplaced.or_else(|| given("after").filter(|_| !takes_after));
+    let takes_kind = class == RouteClass::Events || !class.refuses_unknown_parameters();
+    let misplaced = misplaced.or_else(|| given("kind").filter(|_| !takes_kind));
     let own: &[&str] = if class == RouteClass::Audit { &["region"] } else { &[] };
     let unknown = query.unknown(own).filter(|_| class.refuses_unknown_parameters());
     if let Some(name) = unknown.or(misplaced.map(Cow::Borrowed)) {

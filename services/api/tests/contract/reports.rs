@@ -72,6 +72,30 @@ async fn a_region_reports_its_console_and_its_resources() {
 }
 
 #[actix_rt::test]
+async fn events_are_recorded_without_a_console_and_are_filtered_and_paged() {
+    let running = Running::start_partitioned(|_| {}).await;
+    let get = async |query: &str| {
+        call(running.admin, "GET", &format!("/v1/events?{query}"), "", "").await
+    };
+    report(&running, "/v1/events", |all| all.to_string().contains("Raised: ")).await;
+    call(running.admin, "POST", "/v1/links/eu-west/pause", "", "").await.json();
+    let all = report(&running, "/v1/events", |all| all.to_string().contains("was paused")).await;
+    assert_eq!(all["unreachable"][0]["region"], "eu-west");
+
+    let links = get("kind=link&region=us-east").await.json();
+    assert_eq!(links["events"][0]["message"], "The link to eu-west was paused here");
+    assert_eq!((&links["events"][1], &links["unreachable"]), (&Value::Null, &json!([])));
+    let events = all["events"].as_array().unwrap();
+    let page = get(&format!("limit=1&cursor={}", events[0]["id"].as_str().unwrap())).await.json();
+    assert_eq!((&page["events"], &page["next"]), (&json!([events[1]]), &events[1]["id"]));
+
+    assert_eq!(get("kind=other").await.refusal(), refused(400, "bad_parameter"));
+    assert_eq!(get("cursor=x").await.refusal(), refused(400, "bad_cursor"));
+    assert_eq!(get("region=mars").await.refusal(), refused(404, "no_such_member"));
+    running.stop().await;
+}
+
+#[actix_rt::test]
 async fn counts_span_slices_and_follow_deletions_and_settlements() {
     let running = Running::start().await;
     running.define("best", r#"{"type":"register","resolver":"max"}"#).await;
@@ -89,7 +113,10 @@ async fn counts_span_slices_and_follow_deletions_and_settlements() {
     }
     running.put("/v1/tables/best/items/extra", "1").await;
     let counts = async || {
-        report(&running, "/v1/counts", |counts| counts["counting"] == false).await["tables"].take()
+        let mut counts = report(&running, "/v1/counts", |counts| counts["counting"] == false).await;
+        let bytes = counts["tables"][0].as_object_mut().unwrap().remove("bytes").unwrap();
+        assert!((1_100 * 20..1_100 * 200).contains(&bytes.as_u64().unwrap()), "{bytes}");
+        counts["tables"].take()
     };
     assert_eq!(counts().await, json!([{"table": "best", "items": 1_101, "open_conflicts": 1_100}]));
 

@@ -52,12 +52,10 @@ pub(super) struct Remedy {
 
 #[derive(Debug)]
 pub(super) enum Control {
-    /// A button that resumes the link to a peer.
-    Resume(String),
+    /// A button that makes the region `at` resume its link to `peer`.
+    Resume { at: String, peer: String },
     /// A link to a page that asks for confirmation.
     Review { label: String, href: String, is_allowed: bool },
-    /// No control: the command must be sent to the region named.
-    Elsewhere(String),
 }
 
 /// Reads the present alarms. It waits for no peer.

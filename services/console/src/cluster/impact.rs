@@ -3,6 +3,8 @@
 //! Changes and their acknowledgements are relayed around a cut. Forwarded requests and quorum
 //! probes need a direct link (`docs/strategies.md`).
 
+pub(super) mod pause;
+
 use std::collections::BTreeMap;
 
 use super::model::{Link, Strategy, Table};

@@ -50,6 +50,7 @@ struct LinkSeries {
 #[template(path = "cluster/latency.html")]
 struct Latency<'a> {
     cx: &'a Context,
+    regions: Vec<String>,
     series: &'a Series,
     links: Vec<Link>,
     /// The route whose charts are shown: the one asked for, or else the busiest.
@@ -57,20 +58,20 @@ struct Latency<'a> {
 }
 
 pub(super) async fn show(cx: &Context) -> PageResult {
-    let mut series: Series = cx.get("/v1/series").await?;
+    let mut series: Series = cx.get_shown("/v1/series").await?;
     // Only the console's pages are measured. Its calls, here and to peers, never enter the series.
     series.routes.retain(|it| !it.route.starts_with("/console"));
     series.routes.sort_by_cached_key(|it| (!it.route.starts_with("/v1/"), Reverse(it.total())));
-    let Links { links } = cx.get("/v1/links").await?;
+    let Links { links } = cx.get_shown("/v1/links").await?;
     let asked = series.routes.iter().find(|route| cx.param("route") == Some(&route.name()));
     let chosen = asked.or(series.routes.first());
-    let page = Latency { cx, series: &series, links, chosen };
+    let page = Latency { cx, regions: cx.members().await?, series: &series, links, chosen };
     Ok(Rendered::page(NavSection::Latency, "Latency", &page)?.live_every(Duration::from_secs(2)))
 }
 
 /// The lines of the charts that the parameter `chart` names.
 pub(super) async fn charts(cx: &Context) -> PageResult {
-    let series: Series = cx.get("/v1/series").await?;
+    let series: Series = cx.get_shown("/v1/series").await?;
     let asked = cx.params("chart");
     let mut charts = Map::new();
     let mut add = |name: String, unit: &str, lines| {
@@ -100,8 +101,8 @@ impl RouteSeries {
         words::of(&self.method, &self.route)
     }
 
-    fn href(&self) -> String {
-        crate::url::with_query("latency", &[("route", &self.name())])
+    fn href(&self, cx: &Context) -> String {
+        crate::url::with_query(&cx.page_at("latency", cx.shown()), &[("route", &self.name())])
     }
 
     fn total(&self) -> u64 {

@@ -1,13 +1,17 @@
-//! The Links page: each link of this region with its breakers, history and actions.
+//! The Links page: each link of any region, with its breakers, history and actions.
 
 use std::cmp::Reverse;
+use std::time::Duration;
 
 use askama::Template;
 
-use super::model::{Link, Links, Transition};
+use super::impact::pause::PauseImpact;
+use super::model::{Link, Links, State, Tables, Transition};
+use super::status::ClusterStatus;
 use crate::backend::AdminCall;
 use crate::command::Command;
 use crate::context::Context;
+use crate::error::Error;
 use crate::url;
 use crate::view::{NavSection, PageResult, Rendered};
 
@@ -23,26 +27,69 @@ pub(super) enum Action {
 #[template(path = "cluster/links.html")]
 struct LinksPage<'a> {
     cx: &'a Context,
+    regions: Vec<String>,
     links: Vec<Link>,
+    /// The reason why the region's links are unknown.
+    fault: Option<String>,
+}
+
+#[derive(Template)]
+#[template(path = "cluster/pause.html")]
+struct PausePage<'a> {
+    cx: &'a Context,
+    control: LinkControl<'a>,
+    impact: PauseImpact<'a>,
+}
+
+/// An action that the region `at` takes on its link to `peer`.
+struct LinkControl<'a> {
+    action: Action,
+    at: &'a str,
+    peer: &'a str,
 }
 
 pub(super) async fn show(cx: &Context) -> PageResult {
-    let Links { links } = cx.get("/v1/links").await?;
-    Rendered::page(NavSection::Links, "Links", &LinksPage { cx, links }).map(Rendered::live)
+    let (links, fault) = match cx.get_shown("/v1/links").await {
+        Ok(Links { links }) => (links, None),
+        Err(Error::Unreachable(fault)) => (Vec::new(), Some(fault)),
+        Err(error) => return Err(error),
+    };
+    let page = LinksPage { cx, regions: cx.members().await?, links, fault };
+    let interval = if cx.shown() == cx.region() { Duration::ZERO } else { Duration::from_secs(1) };
+    Ok(Rendered::page(NavSection::Links, "Links", &page)?.live_every(interval))
+}
+
+pub(super) async fn confirm_pause(cx: &Context) -> PageResult {
+    let (at, peer) = (cx.shown(), cx.required("peer")?);
+    let status = ClusterStatus::read(cx).await?;
+    if status.reports.iter().filter(|it| it.name == at || it.name == peer).count() != 2 {
+        return Err(Error::Input(format!("There is no link from “{at}” to “{peer}”.")));
+    }
+    let Tables { tables } = cx.get("/v1/tables").await?;
+    let impact = PauseImpact::new(&status, [at, peer], &tables);
+    let page = PausePage { cx, control: LinkControl { action: Action::Pause, at, peer }, impact };
+    Rendered::page(NavSection::Links, format!("Pause the link from {at} to {peer}?"), &page)
+        .map(Rendered::live)
 }
 
 pub(super) async fn act(cx: &Context, action: Action) -> PageResult {
-    let peer = cx.required("peer")?;
+    let (at, peer) = (cx.shown(), cx.required("peer")?);
     let target = format!("/v1/links/{}/{}", url::encode(peer), action.word());
-    cx.send(AdminCall::new("POST", target)).await?;
+    cx.send(AdminCall::new("POST", target).at(at)).await?;
     let notice = match action {
-        Action::Pause => format!("You paused the link to {peer}."),
-        Action::Resume => format!("You resumed the link to {peer}. Reconnecting takes a moment."),
-        Action::Resync => {
-            format!("The resync with {peer} has begun. The Convergence page shows the result.")
+        Action::Pause => format!("You paused the link from {at} to {peer}."),
+        Action::Resume => {
+            format!("You resumed the link from {at} to {peer}. Reconnecting takes a moment.")
         }
+        Action::Resync => format!(
+            "The resync of {at} with {peer} has begun. The Convergence page shows the result."
+        ),
     };
-    Rendered::done(if cx.param("from") == Some("overview") { "overview" } else { "links" }, notice)
+    let back = match cx.param("from") {
+        Some("overview") => "overview".to_owned(),
+        _ => cx.page_at("links", cx.filled("shown").unwrap_or(at)),
+    };
+    Rendered::done(back, notice)
 }
 
 impl Action {
@@ -68,11 +115,24 @@ impl Action {
     }
 }
 
+impl LinkControl<'_> {
+    fn command(&self, cx: &Context) -> Command {
+        cx.command_at(self.at, &["links", &self.action.word()]).arg(self.peer)
+    }
+}
+
 impl LinksPage<'_> {
-    fn actions(&self, link: &Link) -> Vec<(Action, Command)> {
-        let toggle = if link.is_paused_here() { Action::Resume } else { Action::Pause };
-        let command = |action: Action| self.cx.command(&["links", &action.word()]).arg(&link.peer);
-        [toggle, Action::Resync].map(|action| (action, command(action))).into()
+    fn controls<'a>(&'a self, link: &'a Link) -> Vec<LinkControl<'a>> {
+        let (shown, other) = (self.cx.shown(), link.peer.as_str());
+        let near = |action| LinkControl { action, at: shown, peer: other };
+        let far = |action| LinkControl { action, at: other, peer: shown };
+        match link.state {
+            State::Paused if link.is_paused_here() => vec![near(Action::Resume)],
+            State::Paused => vec![far(Action::Resume)],
+            // This region pauses its own links, so that its console can always resume them.
+            _ if other == self.cx.region() => vec![far(Action::Pause), near(Action::Resync)],
+            _ => vec![near(Action::Pause), near(Action::Resync)],
+        }
     }
 }
 

@@ -3,6 +3,7 @@
 use serde::Deserialize;
 use serde::de::IgnoredAny;
 
+use super::resources::Resources;
 use crate::format;
 
 /// `GET /v1/region`.
@@ -24,6 +25,8 @@ pub(crate) struct Region {
     pub(super) deficits: Deficits,
     #[serde(default)]
     pub(super) resolver_failures: Vec<ResolverFailure>,
+    pub(super) resources: Option<Resources>,
+    pub(super) last_backup_at: Option<String>,
 }
 
 /// The bounded counters that are below their floor.

@@ -93,8 +93,13 @@ impl Report {
     fn of_peer(cx: &Context, link: &Link) -> Self {
         let Cached { value, age, fault } = cx.cached::<Links>(&link.peer, "/v1/links");
         let region = cx.cached::<Region>(&link.peer, "/v1/region");
+        // A report that knows of the cut has come through a third region.
+        let knows_cut = |it: &Link| it.peer == cx.region() && !it.is_connected();
+        let is_relayed = fault.is_none() && value.iter().flat_map(|it| &it.links).any(knows_cut);
         let (links, missing) = match (value, fault.or(region.fault)) {
-            _ if !link.is_connected() => (Vec::new(), Some("unreachable from this region".into())),
+            _ if !link.is_connected() && !is_relayed => {
+                (Vec::new(), Some("unreachable from this region".into()))
+            }
             (_, Some(fault)) => (Vec::new(), Some(fault)),
             (Some(Links { links }), None) if age.max(region.age) < STALE_AFTER => (links, None),
             _ => (Vec::new(), Some("waiting for its response".into())),

@@ -111,14 +111,17 @@ fn a_single_cut_link_offers_no_failover() {
 }
 
 #[test]
-fn only_the_region_that_paused_a_link_offers_to_resume_it() {
+fn a_command_for_a_region_without_a_known_url_says_where_to_run_it() {
     run(async {
         let mock = Mock::healthy();
         mock.set_link(OWN, "eu-west", "paused", "paused here");
         mock.set_link(OWN, "ap-southeast", "paused", "paused by ap-southeast");
         let page = mock.page("/console").await;
-        assert_has(&page, &["id=\"resume-eu-west\"", "links resume us-east --admin-url ADMIN_URL"]);
-        assert!(!page.contains("id=\"resume-ap-southeast\""));
+        assert_has(
+            &page,
+            &["id=\"resume-eu-west\"", "links resume us-east # on the machine of ap-southeast"],
+        );
+        assert!(page.contains("id=\"resume-ap-southeast\""));
     });
 }
 

@@ -22,7 +22,7 @@ fn the_busiest_call_leads_in_words_and_the_console_is_left_out() {
         let mock = Mock::healthy();
         mock.edit(OWN, "series", |it| it["routes"] = json!(routes));
         let page = mock.page("/console/latency").await;
-        let links = page.split("href=\"latency?").skip(1);
+        let links = page.split("href=\"latency?route=").skip(1);
         let words: Vec<_> = links.filter_map(|link| link.split(['>', '<']).nth(1)).collect();
         assert_eq!(words, ["Write a batch", "Read an item", "Readiness probe"]);
         assert_has(&page, &["<h2>Write a batch"]);

@@ -69,6 +69,7 @@ fn allows_call(grant: &Grant, method: &str, target: &str) -> bool {
         }
         ("GET", ["conflicts" | "changes"] | ["tables", ..]) => has(Read),
         ("GET", ["settings" | "counts" | "series" | "digests"]) => has(Monitor),
+        ("GET", ["events"]) => grant.check_unconfined(Monitor).is_ok(),
         ("POST", ["tables", _, "home"]) => has(Operate),
         _ => grant.check_unconfined(Administer).is_ok(),
     }
@@ -131,8 +132,8 @@ async fn walk(grant: &Grant) -> String {
 
 #[test]
 fn each_scope_is_offered_only_what_it_may_do() {
-    const CLUSTER: &str = "overview map links latency tables items conflicts changes failover \
-                           convergence members settings";
+    const CLUSTER: &str = "overview map links latency event-log tables items conflicts changes \
+                           failover convergence members settings";
     run(async {
         for scope in Scope::ALL {
             let expected = match scope {
@@ -144,7 +145,10 @@ fn each_scope_is_offered_only_what_it_may_do() {
             };
             assert_eq!(walk(&grant(&[scope])).await, expected);
         }
-        assert_eq!(walk(&Grant { key_prefix: "k".into(), ..Grant::ALL }).await, CLUSTER);
+        assert_eq!(
+            walk(&Grant { key_prefix: "k".into(), ..Grant::ALL }).await,
+            CLUSTER.replace(" event-log", "")
+        );
     });
 }
 

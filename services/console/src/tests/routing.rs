@@ -27,7 +27,7 @@ fn every_answer_has_a_strict_policy_and_no_get_acts() {
             ("/console.js", 200),
             ("/console/assets/console.css", 200),
             ("/console/assets/none.css", 404),
-            ("/console/links/pause?peer=eu-west", 404),
+            ("/console/links/resume?peer=eu-west", 404),
             ("/console/members/remove", 400),
             ("/console/members/remove?region=eu-west&confirm=eu-west", 200),
         ] {

@@ -3,6 +3,7 @@
 mod audit;
 mod bounded_counters;
 mod commands;
+mod console;
 mod custom_resolvers;
 mod entries;
 mod feed;

@@ -13,7 +13,7 @@ use tombolo_actors::Region;
 use tombolo_replication::{TableDefinition, TableId};
 use tombolo_storage::View;
 
-use super::slice::{CountSlice, Slice};
+use super::slice::{CountSlice, Slice, Tally};
 use crate::problem::Problem;
 
 /// A background count and its latest result.
@@ -34,12 +34,12 @@ pub(super) struct Count {
     view: Weak<View>,
     /// The time at which the first counted item expires.
     valid_until_ms: u64,
-    tables: BTreeMap<TableId, u64>,
+    tables: BTreeMap<TableId, Tally>,
 }
 
 impl Count {
     /// The count of `table`, unless it is newer than the pass or could not be read.
-    pub(super) fn for_table(&self, table: &TableId) -> Option<u64> {
+    pub(super) fn for_table(&self, table: &TableId) -> Option<Tally> {
         self.tables.get(table).copied()
     }
 
@@ -116,8 +116,8 @@ impl TableCounter {
         region: &Region,
         table: &Arc<TableDefinition>,
         busy: &mut Duration,
-    ) -> Result<(u64, u64), Problem> {
-        let (mut total, mut earliest_ms, mut after) = (0, u64::MAX, None);
+    ) -> Result<(Tally, u64), Problem> {
+        let (mut total, mut earliest_ms, mut after) = (Tally::default(), u64::MAX, None);
         loop {
             let (count_slice, view, table) = (self.count_slice, region.view(), Arc::clone(table));
             let expiry_ms = region.expiry_ms();

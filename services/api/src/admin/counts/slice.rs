@@ -1,8 +1,10 @@
 //! These functions count a bounded part of one table.
 
+use std::ops::AddAssign;
 use std::sync::Arc;
 
 use tombolo_datatypes::Outcome;
+use tombolo_protocol::encode_row;
 use tombolo_replication::{ItemKey, Key, TableDefinition};
 use tombolo_storage::{KeyRange, StorageError, View};
 
@@ -15,16 +17,30 @@ const ROWS_MAX: usize = 1_024;
 pub(super) type CountSlice =
     fn(&View, &Arc<TableDefinition>, Option<Key>, u64) -> Result<Slice, StorageError>;
 
+/// A number of things, and the size of their rows if it is measured.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct Tally {
+    pub(super) number: u64,
+    pub(super) bytes: u64,
+}
+
+impl AddAssign for Tally {
+    fn add_assign(&mut self, other: Self) {
+        self.number += other.number;
+        self.bytes += other.bytes;
+    }
+}
+
 #[derive(Debug)]
 pub(super) struct Slice {
-    pub(super) count: u64,
+    pub(super) count: Tally,
     /// The last key of the slice, if more rows may follow.
     pub(super) resume_after: Option<Key>,
     /// The earliest deadline among the counted rows, or `u64::MAX`.
     pub(super) valid_until_ms: u64,
 }
 
-/// Counts the items that a scan lists.
+/// Counts the items that a scan lists, and measures all rows.
 pub(super) fn items(
     view: &View,
     table: &Arc<TableDefinition>,
@@ -35,8 +51,9 @@ pub(super) fn items(
     let resolver = table.shape.resolver.resolver();
     sum(view.scan(&table.id, &range)?.map(|row| {
         let (key, state) = row?;
-        let count = u64::from(resolver.exists_at(&state, expiry_ms));
-        Ok((key, count, resolver.deadline(&state)))
+        let bytes = (key.as_str().len() + encode_row(&state)?.len()) as u64;
+        let number = u64::from(resolver.exists_at(&state, expiry_ms));
+        Ok((key, Tally { number, bytes }, resolver.deadline(&state)))
     }))
 }
 
@@ -53,18 +70,19 @@ pub(super) fn open_conflicts(
         // The index starts at the last item of the previous slice.
         let records = (counted.as_ref() != Some(&row.item)).then(|| records(&row, expiry_ms));
         let open = records.iter().flatten().filter(|record| record.outcome == Outcome::Open);
-        Ok((row.item.key, open.count() as u64, row.state.and_then(|state| state.collectable_at())))
+        let count = Tally { number: open.count() as u64, bytes: 0 };
+        Ok((row.item.key, count, row.state.and_then(|state| state.collectable_at())))
     }))
 }
 
 /// Adds up rows of a key, a count and the deadline of that count.
 fn sum(
-    rows: impl Iterator<Item = Result<(Key, u64, Option<u64>), StorageError>>,
+    rows: impl Iterator<Item = Result<(Key, Tally, Option<u64>), StorageError>>,
 ) -> Result<Slice, StorageError> {
-    let (mut count, mut valid_until_ms) = (0, u64::MAX);
+    let (mut count, mut valid_until_ms) = (Tally::default(), u64::MAX);
     for (read, row) in (1..).zip(rows) {
         let (key, row_count, deadline_ms) = row?;
-        if let Some(deadline_ms) = deadline_ms.filter(|_| row_count > 0) {
+        if let Some(deadline_ms) = deadline_ms.filter(|_| row_count.number > 0) {
             valid_until_ms = valid_until_ms.min(deadline_ms);
         }
         count += row_count;

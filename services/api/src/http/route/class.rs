@@ -44,6 +44,7 @@ pub(crate) enum RouteClass {
     Counts,
     Series,
     Verifications,
+    Events,
     Tokens,
     Token,
     Audit,
@@ -59,7 +60,7 @@ pub(crate) enum RouteClass {
 
 impl RouteClass {
     /// All classes, in the order of the documentation and of their discriminants.
-    pub(crate) const ALL: [Self; 51] = [
+    pub(crate) const ALL: [Self; 52] = [
         Self::Tables,
         Self::Table,
         Self::Item,
@@ -100,6 +101,7 @@ impl RouteClass {
         Self::Counts,
         Self::Series,
         Self::Verifications,
+        Self::Events,
         Self::Tokens,
         Self::Token,
         Self::Audit,
@@ -156,6 +158,7 @@ impl RouteClass {
             Self::Counts => "/v1/counts",
             Self::Series => "/v1/series",
             Self::Verifications => "/v1/verifications",
+            Self::Events => "/v1/events",
             Self::Tokens => "/v1/tokens",
             Self::Token => "/v1/tokens/{id}",
             Self::Audit => "/v1/audit",
@@ -187,7 +190,7 @@ impl RouteClass {
     }
 
     /// Returns true if a peer may forward the request. Peers' consoles may read some admin routes, and may
-    /// write to none.
+    /// act on links.
     pub(crate) fn is_open_to_peers(self, verb: Option<Verb>) -> bool {
         let is_report = matches!(
             self,
@@ -199,10 +202,18 @@ impl RouteClass {
                 | Self::Counts
                 | Self::Series
                 | Self::Verifications
+                | Self::Events
                 | Self::Audit
         );
         // Each region serves its own feed, and a stream would never end.
-        self != Self::Changes && !self.is_admin_only() || is_report && verb == Some(Verb::Get)
+        self != Self::Changes && !self.is_admin_only()
+            || is_report && verb == Some(Verb::Get)
+            || self.is_remote_action() && verb == Some(Verb::Post)
+    }
+
+    /// Returns true for the actions that another region's console may take here.
+    pub(crate) fn is_remote_action(self) -> bool {
+        matches!(self, Self::LinkPause | Self::LinkResume | Self::LinkResync)
     }
 
     pub(crate) fn is_admin_only(self) -> bool {
@@ -227,6 +238,7 @@ impl RouteClass {
             | Self::Counts
             | Self::Series
             | Self::Verifications
+            | Self::Events
             | Self::Tokens
             | Self::Token
             | Self::Audit
@@ -320,6 +332,7 @@ impl Route<'_> {
             Self::Counts => RouteClass::Counts,
             Self::Series => RouteClass::Series,
             Self::Verifications => RouteClass::Verifications,
+            Self::Events => RouteClass::Events,
             Self::Tokens => RouteClass::Tokens,
             Self::Token { .. } => RouteClass::Token,
             Self::Audit => RouteClass::Audit,
@@ -332,11 +345,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn peers_may_write_to_no_admin_route() {
+    fn peers_may_write_to_no_admin_route_but_those_of_links() {
         for class in RouteClass::ALL {
             for verb in Verb::ALL.into_iter().filter(|verb| !verb.is_safe()) {
                 let is_closed = class.is_admin_only() || class == RouteClass::Changes;
-                assert_eq!(class.is_open_to_peers(Some(verb)), !is_closed);
+                let is_on_link = verb == Verb::Post && class.template().starts_with("/v1/links/");
+                assert_eq!(class.is_open_to_peers(Some(verb)), !is_closed || is_on_link);
             }
         }
         assert!(RouteClass::Members.is_open_to_peers(Some(Verb::Get)));

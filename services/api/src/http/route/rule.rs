@@ -61,6 +61,8 @@ impl RouteClass {
             | Self::Counts
             | Self::Series
             | Self::Metrics => Rule::Scope(Scope::Monitor),
+            // Messages name tables.
+            Self::Events => Rule::Cluster(Scope::Monitor),
             Self::Home => either(Rule::State, Rule::Table(Scope::Operate)),
             Self::Verify
             | Self::Backups

@@ -3,6 +3,7 @@
 use actix_web::HttpResponse;
 
 use super::Api;
+use super::peer_calls::CONSOLE_HEADER;
 use crate::http::route::{ListenerKind, Route, RouteClass, Rule, Verb};
 use crate::problem::Problem;
 use crate::request::audit::AuditTrail;
@@ -19,13 +20,16 @@ impl Api {
     ) -> Result<(), Problem> {
         let (region, access, class) = (&self.cx().region, &self.0.access, route.class());
         let (rule, is_action) = (class.rule(verb), class.is_audited(verb));
+        let is_from_peer = matches!(request.source, Source::Peer);
+        let is_remote_action = is_from_peer && class.is_remote_action();
         // Reading tokens or the audit log is no action, but an attempt without the right is recorded.
-        if (is_action || matches!(rule, Rule::Cluster(_)))
-            && !matches!(request.source, Source::Peer)
-        {
+        if (is_action || matches!(rule, Rule::Cluster(_))) && !is_from_peer || is_remote_action {
             let action = format!("{} {}", verb.name(), class.template());
             request.audit =
                 Some(Box::new(AuditTrail::begin(region.audit(), action, request.uri.path())));
+        }
+        if is_remote_action && let Some(console) = request.headers.get(CONSOLE_HEADER) {
+            request.note("console", &String::from_utf8_lossy(console.as_bytes()));
         }
         let is_checked = !verb.is_safe() || access.is_on && rule != Rule::Open;
         if let Some(connection) = request.connection()
@@ -40,6 +44,9 @@ impl Api {
         if !is_console(class) {
             access.admit(region, request, rule).await?;
         }
+        if is_remote_action {
+            self.check_remote_action(request)?;
+        }
         match &mut request.audit {
             // Any writer can settle conflicts, so these entries must not push out the operators' actions.
             Some(_) if rule == Rule::Settle => {}
@@ -48,6 +55,19 @@ impl Api {
             None => {}
         }
         Ok(())
+    }
+
+    /// Lets another region's console do no more than this region's own.
+    fn check_remote_action(&self, request: &ApiRequest<'_>) -> Result<(), Problem> {
+        let region = &self.cx().region;
+        let reason = if region.settings().admin.console_read_only {
+            "its admin.console_read_only is set"
+        } else if self.0.access.is_on && request.context.principal.is_none() {
+            "it needs a token, and this console asks for none"
+        } else {
+            return Ok(());
+        };
+        Err(Problem::RemoteAction { region: region.name(), reason })
     }
 
     /// Answers with `problem`. Counts and logs it if it refuses access.

@@ -4,14 +4,15 @@
 
 use actix_web::http::header::{self, HeaderMap, HeaderName};
 use futures_util::future::LocalBoxFuture;
-use serde_json::Value;
+use serde_json::{Value, json};
 use tokio::time::timeout;
-use tombolo_actors::{ForwardError, ForwardReply, ForwardRequest};
+use tombolo_actors::{ForwardReply, ForwardRequest};
 use tombolo_causality::RegionId;
 use tombolo_console::{AdminCall, AdminReply, Backend};
 
 use super::Api;
 use super::forwarded::header_map;
+use super::peer_calls::{self, CONSOLE_HEADER, PeerError};
 use crate::http::route::{ListenerKind, Route};
 use crate::request::forwarding::to_forward_reply;
 
@@ -19,20 +20,14 @@ use crate::request::forwarding::to_forward_reply;
 enum CallError {
     #[error("the console is read-only (admin.console_read_only)")]
     ReadOnly,
-    #[error("the console can only read from other regions")]
-    WriteToPeer,
     #[error("a header has a character that HTTP does not allow")]
     BadHeader,
-    #[error("the region cannot be reached")]
-    Unreachable,
     #[error("the region did not answer in time")]
     Unanswered,
     #[error("the region did not answer in time; the change may still take effect")]
     OutcomeUnknown,
-    #[error("the region is starting or busy, or its answer is too long")]
-    Declined,
-    #[error("the region runs an earlier release")]
-    EarlierRelease,
+    #[error(transparent)]
+    Peer(#[from] PeerError),
 }
 
 /// The backend of one viewer. It has no `Debug`, because it holds a credential.
@@ -116,13 +111,14 @@ fn is_dry_run(request: &ForwardRequest) -> bool {
 async fn call_peer(
     api: &Api,
     peer: &str,
-    request: ForwardRequest,
+    mut request: ForwardRequest,
     credentials: &HeaderMap,
 ) -> Result<ForwardReply, CallError> {
-    if request.method != "GET" {
-        return Err(CallError::WriteToPeer);
+    let is_action = request.method != "GET";
+    if is_action && api.cx().region.settings().admin.console_read_only {
+        return Err(CallError::ReadOnly);
     }
-    let peer = RegionId::new(peer).map_err(|_| CallError::Unreachable)?;
+    let peer = RegionId::new(peer).map_err(|_| PeerError::Unreachable)?;
     let (region, access) = (&api.cx().region, &api.0.access);
     let principal = if access.is_on {
         match access.viewer(region, credentials).await {
@@ -132,41 +128,20 @@ async fn call_peer(
     } else {
         None
     };
-    let request = region.with_principal(peer, request, principal.as_deref());
-    let request = request.map_err(|_| CallError::EarlierRelease)?.ok_or(CallError::Unreachable)?;
-    match region.inspect(peer, request).await {
-        Ok(reply) => interpret(reply),
-        Err(ForwardError::NotSent) => Err(CallError::Unreachable),
-        Err(ForwardError::Unanswered) => Err(CallError::Unanswered),
+    request.headers.push((CONSOLE_HEADER.to_owned(), region.name().to_string()));
+    let answer =
+        timeout(request.timeout, peer_calls::call(region, peer, request, principal.as_deref()));
+    match answer.await.unwrap_or(Err(PeerError::Unanswered)) {
+        Err(PeerError::Unanswered) if is_action => Err(CallError::OutcomeUnknown),
+        Err(error) if is_action => Ok(not_applied(peer, error)),
+        result => Ok(result?),
     }
 }
 
-/// Separates a peer's answers from replies that only say that it cannot answer.
-fn interpret(reply: ForwardReply) -> Result<ForwardReply, CallError> {
-    let lacks_route = |problem: Value| problem["code"] == "no_such_route";
-    match reply.status {
-        404 if serde_json::from_slice(&reply.body).is_ok_and(lacks_route) => {
-            Err(CallError::EarlierRelease)
-        }
-        503 if reply.body.is_empty() => Err(CallError::Declined),
-        _ => Ok(reply),
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_missing_route_means_an_earlier_release_and_a_missing_item_does_not() {
-        for (status, body, expected) in [
-            (404, r#"{"code":"no_such_route"}"#, Some(CallError::EarlierRelease)),
-            (404, r#"{"code":"no_such_item","detail":"no_such_route"}"#, None),
-            (503, "", Some(CallError::Declined)),
-            (503, r#"{"code":"catching_up"}"#, None),
-        ] {
-            let reply = ForwardReply { status, headers: Vec::new(), body: body.into() };
-            assert_eq!(interpret(reply).err(), expected, "{body}");
-        }
-    }
+/// Words an action that `peer` has certainly not taken as a refusal.
+fn not_applied(peer: RegionId, error: PeerError) -> ForwardReply {
+    let detail =
+        format!("Nothing was changed in {peer}: {error}. Use its own console, or the command.");
+    let problem = json!({"status": 503, "code": "", "title": "Not applied", "detail": detail});
+    ForwardReply { status: 503, headers: Vec::new(), body: problem.to_string().into() }
 }

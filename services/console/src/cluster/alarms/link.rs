@@ -6,7 +6,6 @@ use super::{Alarm, Control, Fault, Remedy};
 use crate::cluster::impact::{self, ImpactLevel};
 use crate::cluster::model::{Agreement, Link, State, Strategy, Table};
 use crate::cluster::status::ClusterStatus;
-use crate::command::Command;
 use crate::context::Context;
 use crate::{format, url};
 
@@ -87,7 +86,7 @@ fn describe(cx: &Context, status: &ClusterStatus, from: &str, link: &Link) -> Al
             (
                 format!("The link from {from} to {named} is paused"),
                 format!("An operator paused it in {at}."),
-                format!("Resume it in {at}. Pending changes are then replicated."),
+                "Resume it. Pending changes are then replicated.".to_owned(),
             )
         }
         State::Down => (
@@ -148,14 +147,8 @@ fn waiting(status: &ClusterStatus, from: &str, link: &Link) -> String {
 }
 
 fn resume(cx: &Context, at: &str, peer: &str) -> Remedy {
-    let words = ["links", "resume"];
-    if at == cx.region() {
-        Remedy { control: Control::Resume(peer.into()), command: cx.command(&words).arg(peer) }
-    } else {
-        // Regions do not know each other's admin addresses.
-        let command = Command::new("ADMIN_URL", &words).arg(peer);
-        Remedy { control: Control::Elsewhere(at.into()), command }
-    }
+    let command = cx.command_at(at, &["links", "resume"]).arg(peer);
+    Remedy { control: Control::Resume { at: at.into(), peer: peer.into() }, command }
 }
 
 fn of_own_link(cx: &Context, status: &ClusterStatus, link: &Link, tables: &[Table]) -> Alarm {

@@ -74,6 +74,7 @@ pub(in crate::data) struct Counts {
 pub(in crate::data) struct Count {
     pub(crate) table: String,
     pub(crate) items: Option<u64>,
+    pub(crate) bytes: Option<u64>,
     pub(crate) open_conflicts: Option<u64>,
 }
 
@@ -195,6 +196,10 @@ impl Counts {
 impl Count {
     pub(crate) fn items_text(&self) -> String {
         self.items.map_or_else(|| "counting…".to_owned(), format::count)
+    }
+
+    pub(crate) fn size_text(&self) -> String {
+        self.bytes.map_or_else(|| "counting…".to_owned(), format::bytes)
     }
 
     pub(crate) fn conflicts_text(&self) -> String {

@@ -1,0 +1,68 @@
+//! The recorder turns successive lists of alarms into events.
+//!
+//! An alarm counts once two lists in a row have it with one severity, so a start or a reconnection raises none.
+
+use std::collections::BTreeMap;
+
+use tombolo_console::AlarmSummary;
+
+use super::log::{Event, Kind, Severity};
+
+#[derive(Debug, Default)]
+pub(crate) struct AlarmRecorder {
+    /// The ids in the previous list, and whether each was critical.
+    seen: BTreeMap<String, bool>,
+    raised: BTreeMap<String, AlarmSummary>,
+}
+
+impl AlarmRecorder {
+    pub(crate) fn update(&mut self, alarms: Vec<AlarmSummary>) -> Vec<Event> {
+        let ids = alarms.iter().map(|alarm| (alarm.id.clone(), alarm.is_critical)).collect();
+        let before = core::mem::replace(&mut self.seen, ids);
+        let mut events = Vec::new();
+        self.raised.retain(|id, alarm| {
+            let lasts = self.seen.contains_key(id);
+            if !lasts {
+                events.push(Kind::Alarm.event(Severity::Info, format!("Cleared: {}", alarm.title)));
+            }
+            lasts
+        });
+        for alarm in alarms.into_iter().filter(|it| before.get(&it.id) == Some(&it.is_critical)) {
+            if self.raised.get(&alarm.id).is_none_or(|it| alarm.is_critical && !it.is_critical) {
+                let severity =
+                    if alarm.is_critical { Severity::Critical } else { Severity::Warning };
+                events.push(Kind::Alarm.event(severity, format!("Raised: {}", alarm.title)));
+                self.raised.insert(alarm.id.clone(), alarm);
+            }
+        }
+        events
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_lasting_alarm_is_raised_once_and_again_if_it_becomes_critical() {
+        let mut recorder = AlarmRecorder::default();
+        for (title, expected) in [
+            (Some("brief"), ""),
+            (None, ""),
+            (Some("slow"), ""),
+            (Some("slow"), "Raised: slow"),
+            (Some("slower"), ""),
+            (Some("down"), ""),
+            (Some("down"), "Raised: down"),
+            (None, "Cleared: down"),
+        ] {
+            let alarm = title.map(|it| AlarmSummary {
+                id: "a".into(),
+                title: it.into(),
+                is_critical: it == "down",
+            });
+            let events = recorder.update(Vec::from_iter(alarm));
+            assert_eq!(events.into_iter().map(|it| it.message).collect::<String>(), expected);
+        }
+    }
+}

@@ -1,0 +1,152 @@
+//! The log keeps a region's latest events in memory.
+//!
+//! Each kind has its own limit, so a flapping link pushes out no failover.
+
+use std::collections::VecDeque;
+use std::sync::{Mutex, PoisonError};
+
+use serde::{Deserialize, Serialize};
+use tombolo_causality::RegionId;
+use utoipa::ToSchema;
+
+use crate::admin::audit::encode_cursor;
+use crate::http::rfc3339;
+use crate::problem::Problem;
+
+const EVENTS_PER_KIND_MAX: usize = 500;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Kind {
+    Link,
+    Failover,
+    Member,
+    Alarm,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(super) enum Severity {
+    Info,
+    Warning,
+    Critical,
+}
+
+#[derive(Debug)]
+pub(crate) struct Event {
+    pub(super) kind: Kind,
+    pub(super) severity: Severity,
+    pub(super) message: String,
+}
+
+/// A change that a region has seen.
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+#[schema(as = Event)]
+pub(super) struct Entry {
+    /// The event's id. As a cursor, it leads to the events before it.
+    pub(super) id: String,
+    /// The time at which the region saw it, by its own clock.
+    #[schema(format = DateTime)]
+    at: String,
+    region: String,
+    /// `link`, `failover`, `member` or `alarm`.
+    kind: String,
+    /// `info`, `warning` or `critical`.
+    #[schema(value_type = String)]
+    severity: Severity,
+    /// A sentence for people. Its wording may change.
+    message: String,
+}
+
+#[derive(Debug)]
+pub(crate) struct EventLog {
+    region: RegionId,
+    kept: Mutex<Kept>,
+}
+
+#[derive(Debug, Default)]
+struct Kept {
+    latest_us: u64,
+    /// Each kind's entries, newest first.
+    by_kind: [VecDeque<Entry>; Kind::ALL.len()],
+}
+
+impl Kind {
+    const ALL: [Self; 4] = [Self::Link, Self::Failover, Self::Member, Self::Alarm];
+
+    pub(super) fn name(self) -> &'static str {
+        match self {
+            Self::Link => "link",
+            Self::Failover => "failover",
+            Self::Member => "member",
+            Self::Alarm => "alarm",
+        }
+    }
+
+    pub(super) fn parse(name: &str) -> Result<Self, Problem> {
+        Self::ALL.into_iter().find(|kind| kind.name() == name).ok_or_else(|| {
+            Problem::BadParameter {
+                name: "kind",
+                detail: format!("expected one of {}", Self::ALL.map(Self::name).join(", ")),
+            }
+        })
+    }
+
+    pub(super) fn event(self, severity: Severity, message: String) -> Event {
+        Event { kind: self, severity, message }
+    }
+}
+
+impl EventLog {
+    pub(crate) fn new(region: RegionId) -> Self {
+        Self { region, kept: Mutex::default() }
+    }
+
+    pub(crate) fn record(&self, now_ms: u64, events: impl IntoIterator<Item = Event>) {
+        let mut kept = self.kept.lock().unwrap_or_else(PoisonError::into_inner);
+        for Event { kind, severity, message } in events {
+            // Ids must ascend, also after the clock was set back.
+            kept.latest_us = (kept.latest_us + 1).max(now_ms * 1_000);
+            let (id, at) = (encode_cursor((kept.latest_us, self.region)), rfc3339::text(now_ms));
+            let entries = &mut kept.by_kind[kind as usize];
+            let (region, kind) = (self.region.to_string(), kind.name().to_owned());
+            entries.push_front(Entry { id, at, region, kind, severity, message });
+            entries.truncate(EVENTS_PER_KIND_MAX);
+        }
+    }
+
+    /// Returns the newest `limit` entries before `cursor`, of `kind` or else of each kind.
+    pub(super) fn read(
+        &self,
+        kind: Option<Kind>,
+        cursor: Option<&str>,
+        limit: usize,
+    ) -> Vec<Entry> {
+        let kept = self.kept.lock().unwrap_or_else(PoisonError::into_inner);
+        let is_before = |entry: &&Entry| cursor.is_none_or(|cursor| entry.id.as_str() < cursor);
+        let kinds = Kind::ALL.into_iter().filter(|it| kind.is_none_or(|kind| kind == *it));
+        kinds
+            .flat_map(|it| kept.by_kind[it as usize].iter().filter(is_before).take(limit))
+            .cloned()
+            .collect()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_flood_of_events_drops_only_the_oldest_of_its_kind() {
+        let log = EventLog::new(RegionId::new("a").unwrap());
+        log.record(9, [Kind::Failover.event(Severity::Warning, "moved".into())]);
+        log.record(
+            5,
+            (0..=EVENTS_PER_KIND_MAX).map(|nth| Kind::Link.event(Severity::Info, nth.to_string())),
+        );
+        let links = log.read(Some(Kind::Link), None, usize::MAX);
+        let oldest = links.last().unwrap();
+        assert_eq!((links.len(), &*oldest.message), (EVENTS_PER_KIND_MAX, "1"));
+        let earlier = log.read(None, Some(&oldest.id), 9);
+        assert_eq!(earlier.iter().map(|it| &it.message).collect::<Vec<_>>(), ["moved"]);
+    }
+}

@@ -1,0 +1,94 @@
+//! The region watches itself through the console, also while no browser is open.
+//!
+//! It records the alarms that follow from its own reports, and learns where its peers' consoles are.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use futures_util::future::LocalBoxFuture;
+use serde_json::Value;
+use tokio::runtime::Handle;
+use tokio::task::{LocalSet, spawn_blocking};
+use tokio::time::sleep;
+use tombolo_actors::{ForwardReply, ForwardRequest, LinkState};
+use tombolo_console::{AdminCall, AdminReply, Backend, Console};
+
+use super::Api;
+use crate::admin::events::alarms::AlarmRecorder;
+use crate::request::Source;
+
+const INTERVAL: Duration = Duration::from_secs(1);
+/// With many tables the interval grows, so that the alarms take about 1/N of one core.
+const DUTY_DIVISOR: u32 = 50;
+const PEER_TIMEOUT: Duration = Duration::from_secs(3);
+
+/// The reports that this region gives to its peers. They need no token.
+struct OwnReports(Api);
+
+impl Backend for OwnReports {
+    fn call(&self, call: AdminCall) -> LocalBoxFuture<'static, Result<AdminReply, String>> {
+        let api = self.0.clone();
+        Box::pin(async move {
+            if call.peer.is_some() {
+                return Err("each region records its own alarms".to_owned());
+            }
+            let ForwardReply { status, body, .. } =
+                api.answer_message(get(call.target), Source::Peer).await;
+            Ok(AdminReply { status, etag: None, body })
+        })
+    }
+}
+
+fn get(target: String) -> ForwardRequest {
+    let (headers, body) = (Vec::new(), Vec::new());
+    ForwardRequest { method: "GET".to_owned(), target, headers, body, timeout: PEER_TIMEOUT }
+}
+
+impl Api {
+    /// Records alarms as they are raised and cleared, until the future is dropped.
+    pub(super) async fn record_alarms(&self) {
+        let (mut recorder, mut took) = (AlarmRecorder::default(), Duration::ZERO);
+        loop {
+            sleep(INTERVAL.max(took * DUTY_DIVISOR)).await;
+            let (name, reports) = (self.cx().region.name(), Arc::new(OwnReports(self.clone())));
+            let began = Instant::now();
+            // The console's futures cannot move between threads.
+            let alarms = spawn_blocking(move || {
+                let alarms = Console::alarms(name.to_string(), reports);
+                Handle::current().block_on(LocalSet::new().run_until(alarms))
+            });
+            match alarms.await.unwrap_or_else(|error| Err(error.to_string())) {
+                Ok(alarms) => {
+                    self.0.events.record(self.cx().region.now_ms(), recorder.update(alarms));
+                }
+                Err(error) => tracing::debug!(error, "cannot read the alarms; retrying"),
+            }
+            // A longer time is a stall of the machine, after which alarms matter most.
+            took = began.elapsed().min(INTERVAL / 5);
+        }
+    }
+
+    /// Asks each peer for its console's URL when its link comes up, so that the URL is known in an outage.
+    pub(super) async fn locate_consoles(&self) {
+        let (region, mut located) = (&self.cx().region, BTreeSet::new());
+        loop {
+            sleep(INTERVAL).await;
+            for link in region.links() {
+                if !matches!(link.state, LinkState::Up | LinkState::Lagging) {
+                    located.remove(&link.peer);
+                } else if !located.contains(&link.peer)
+                    && let Ok(reply) = region.inspect(link.peer, get("/v1/region".to_owned())).await
+                    && reply.status == 200
+                    && let Ok(report) = serde_json::from_slice::<Value>(&reply.body)
+                {
+                    self.0
+                        .console
+                        .console
+                        .locate(link.peer.as_str(), report["console_url"].as_str());
+                    located.insert(link.peer);
+                }
+            }
+        }
+    }
+}

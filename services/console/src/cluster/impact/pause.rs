@@ -1,0 +1,55 @@
+//! The tables that a pause would stop, judged from both ends of the link.
+
+use super::{ImpactLevel, Reachability};
+use crate::cluster::model::{Link, Table};
+use crate::cluster::status::ClusterStatus;
+
+pub(in crate::cluster) struct PauseImpact<'a> {
+    /// Each region in which tables would stop, with those tables.
+    pub(in crate::cluster) stopped: Vec<(&'a str, Vec<&'a str>)>,
+    /// True if a third region connects the two ends.
+    pub(in crate::cluster) is_relayed: bool,
+}
+
+impl<'a> PauseImpact<'a> {
+    pub(in crate::cluster) fn new(
+        status: &ClusterStatus,
+        [at, peer]: [&'a str; 2],
+        tables: &'a [Table],
+    ) -> Self {
+        let now = |one: &str, other: &str| {
+            status.link(one, other).or(status.link(other, one)).is_some_and(Link::is_connected)
+        };
+        let paused = |one: &str, other: &str| {
+            now(one, other) && ![(at, peer), (peer, at)].contains(&(one, other))
+        };
+        let stopped = [(at, peer), (peer, at)].into_iter().filter_map(|(end, other)| {
+            let (before, after) =
+                (reach(status, end, other, now), reach(status, end, other, paused));
+            let names = tables.iter().filter(|it| fails(&after, it) && !fails(&before, it));
+            let names: Vec<_> = names.map(|table| table.name.as_str()).collect();
+            (!names.is_empty()).then_some((end, names))
+        });
+        Self {
+            stopped: stopped.collect(),
+            is_relayed: reach(status, at, peer, paused).relayed.contains(&peer),
+        }
+    }
+}
+
+fn fails(reach: &Reachability<'_>, table: &Table) -> bool {
+    reach.effect(&table.strategy, &table.deposed).0 == ImpactLevel::Failing
+}
+
+fn reach<'a>(
+    status: &'a ClusterStatus,
+    from: &str,
+    peer: &'a str,
+    connects: impl Fn(&str, &str) -> bool,
+) -> Reachability<'a> {
+    let names = status.reports.iter().map(|report| report.name.as_str());
+    let (direct, mut relayed): (Vec<_>, Vec<_>) =
+        names.partition(|name| *name == from || connects(from, name));
+    relayed.retain(|name| direct.iter().any(|relay| connects(relay, name)));
+    Reachability { peer, members: status.reports.len(), direct, relayed }
+}
