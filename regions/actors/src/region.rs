@@ -23,6 +23,7 @@ use tombolo_replication::clock_skew::WrongClock;
 use tombolo_replication::idempotency::RequestIdentity;
 use tombolo_replication::leader::{TableCommand, WriteCommand};
 use tombolo_resolvers::Engine;
+use tombolo_storage::backup::LastBackups;
 use tombolo_storage::disk::{Disk, RealDisk};
 use tombolo_storage::journal::JournalReader;
 use tombolo_storage::{Exhausted, StorageError, View};
@@ -39,7 +40,7 @@ use crate::folding::NoEngine;
 use crate::host::clock;
 use crate::leader::{AnsweredRun, LeaderActor, Recall, Stop, Submit, SubmitBatch, WriteAnswer};
 use crate::peers::links::{Link, LinkStatus};
-use crate::recovery::backups::{CompletedBackup, LastBackups, RegionBackupError};
+use crate::recovery::backups::{CompletedBackup, RecordedBy, RegionBackupError};
 use crate::recovery::verification::{PeerVerification, Verification, VerifyError};
 use crate::status::health::Impairment;
 use crate::status::metrics::RegionMetrics;
@@ -323,13 +324,22 @@ impl Region {
 
     /// Backs up the current view to `path`, below the configured directory. Returns once the backup is
     /// durable. It continues if the caller leaves.
-    pub async fn back_up(&self, path: PathBuf) -> Result<CompletedBackup, RegionBackupError> {
+    pub async fn back_up(
+        &self,
+        path: PathBuf,
+        recorded_by: RecordedBy,
+    ) -> Result<CompletedBackup, RegionBackupError> {
         let view = self.view();
         // Check after loading the view: a transfer sets this flag before it joins any state.
         if self.is_catching_up() {
             return Err(RegionBackupError::CatchingUp);
         }
-        self.0.backups.write(path, view, self.0.tokens.file()).await
+        self.0.backups.write(path, view, self.0.tokens.file(), recorded_by).await
+    }
+
+    /// Changes the times of the latest backups. Blocks until they are durable.
+    pub fn record_backup(&self, change: impl FnOnce(&mut LastBackups)) {
+        self.0.backups.record(change);
     }
 
     /// Returns the times of the latest successful and failed backups.

@@ -11,6 +11,7 @@
 //! A backup deliberately has no identity. [`restore`] starts a new incarnation, because peers may have seen
 //! later writes of the old one.
 
+mod last_backups;
 mod manifest;
 mod permissions;
 mod restoring;
@@ -22,6 +23,7 @@ use tombolo_causality::{ReplicaId, VersionVector};
 use tombolo_replication::Digester;
 use tombolo_replication::state_transfer::RecordPosition;
 
+pub use self::last_backups::LastBackups;
 pub use self::manifest::{BackupManifest, ManifestError};
 pub use self::permissions::make_backups_private;
 pub(crate) use self::restoring::is_half_restored;
@@ -32,6 +34,13 @@ use crate::layer::weight;
 use crate::state::{BulkRow, Checkpoint, FILE, OpenMode, StateDatabase};
 use crate::view::ListingLimits;
 use crate::{StorageError, View};
+
+/// The file that completes a backup.
+pub const MANIFEST_FILE: &str = manifest::FILE;
+/// The file with a backup's data.
+pub const STATE_FILE: &str = FILE;
+/// The file with a backup's tokens. Not every backup has one.
+pub const TOKEN_FILE: &str = crate::token_file::FILE;
 
 /// The approximate size of one write transaction. Items are never split.
 const CHUNK_BYTES: usize = 4 << 20;

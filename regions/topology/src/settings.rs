@@ -29,6 +29,7 @@ mod region;
 mod render;
 mod replication;
 mod rules;
+mod s3;
 mod section;
 mod security;
 mod storage;
@@ -56,6 +57,7 @@ pub use logging::{Log, LogFormat, LogLevel, UnknownWord};
 pub use reference::{Allowed, SettingDoc, Unit, reference};
 pub use region::RegionSettings;
 pub use replication::Replication;
+pub use s3::{S3AddressError, S3Endpoint, S3Url};
 pub use security::{Listener, Security, TlsMode, TlsSettings};
 pub use storage::{Changes, Clock, Items, Journal, Leader, Overlay, Requests, State};
 pub use web::{Admin, HostName, OtlpEndpoint, Telemetry, WebOrigin, WebTextError};
@@ -100,7 +102,7 @@ pub struct Settings {
     pub overlay: Overlay,
     /// The state file.
     pub state: State,
-    /// The location of backups.
+    /// The location and the schedule of backups.
     pub backup: Backup,
     /// The shipping of changes between regions.
     pub replication: Replication,
@@ -191,6 +193,7 @@ impl Settings {
         }
         self.cluster.check(self.region.name)?;
         self.listen.check()?;
+        self.backup.check()?;
         self.check_security()?;
         rules::check(self)
     }

@@ -27,7 +27,7 @@ use tombolo_causality::RegionId;
 pub(crate) use self::access::{
     AuditArgs, CertsArgs, CertsSubcommand, CreateToken, TokensArgs, TokensSubcommand,
 };
-pub(crate) use self::backups::{Backup, Restore};
+pub(crate) use self::backups::{Backup, Backups, Restore};
 pub(crate) use self::changes::Changes;
 pub(crate) use self::client_args::{ClientArgs, DEFAULT_URL, Format};
 pub(crate) use self::forks::RecoverFork;
@@ -123,6 +123,7 @@ pub(crate) enum CliCommand {
     /// Back up a running region.
     Backup(Backup),
     #[command(args = ClientArgs::hidden_except(&["output"]))]
+    Backups(Backups),
     Restore(Restore),
     #[command(args = ClientArgs::hidden_except(&["output"]))]
     RecoverFork(RecoverFork),
@@ -260,7 +261,7 @@ mod tests {
             (&["demo"], false),
             (&["simulate"], false),
             (&["completions", "bash"], false),
-            (&["restore", "--from=a", "--to=b"], true),
+            (&["backups", "a"], true),
             (&["recover-fork", "--config=f"], true),
         ] {
             let help = help(command[0]);
@@ -326,6 +327,14 @@ mod tests {
         let missing = Some(ErrorKind::MissingRequiredArgument);
         assert_eq!(refused(&["restore", "--from", "b"]), missing);
         assert_eq!(refused(&["restore", "--from", "b", "--to", "d", "--foreign"]), missing);
+        assert_eq!(refused(&["restore", "--from=b", "--table=t", "--as=u"]), None);
+        assert_eq!(refused(&["restore", "--from=b", "--table=t"]), missing);
+        for option in ["--table=t", "--as=u", "--resume"] {
+            assert_eq!(
+                refused(&["restore", "--from=b", "--to=d", option]),
+                Some(ErrorKind::ArgumentConflict)
+            );
+        }
     }
 
     #[test]

@@ -86,6 +86,7 @@ fn execute(options: &ClientArgs, command: &CliCommand) -> Result<(), CliError> {
         CliCommand::Audit(arguments) => audit::run(&mut cx, arguments),
         CliCommand::Certs(arguments) => certs::run(&mut cx, arguments),
         CliCommand::Backup(arguments) => backups::back_up(&mut cx, arguments),
+        CliCommand::Backups(arguments) => backups::list(&mut cx, arguments),
         CliCommand::Restore(arguments) => backups::restore(&mut cx, arguments),
         CliCommand::RecoverFork(arguments) => forks::recover(&mut cx, arguments),
         CliCommand::Watch(arguments) => watch::run(&mut cx, arguments),

@@ -120,6 +120,21 @@ pub(crate) enum CliError {
     Settings(#[source] SettingsError),
     #[error("cannot restore {} to {}: {source}", from.display(), to.display())]
     Restore { from: PathBuf, to: PathBuf, source: Box<RegionRestoreError> },
+    /// Backups cannot be listed or read.
+    #[error(transparent)]
+    Repository(anyhow::Error),
+    #[error("{} is not a backup: it has no manifest; for a folder of backups, pass --latest", location.display())]
+    NoManifest { location: PathBuf },
+    #[error("{} holds no complete backup of {owner}", location.display())]
+    NoBackups { location: PathBuf, owner: String },
+    #[error(
+        "the backup of {taken_at} has no table {name:?}, only {tables:?}; `tombolo backups` lists older backups"
+    )]
+    TableNotInBackup { name: String, taken_at: String, tables: Vec<String> },
+    #[error(
+        "table {name:?} already exists; choose another --as, or pass --resume to finish an interrupted restore"
+    )]
+    TableExists { name: String },
     /// The runtime for contacting peers cannot start.
     #[error("cannot start the async runtime: {0}")]
     Runtime(#[source] io::Error),
@@ -176,11 +191,16 @@ impl CliError {
     pub(crate) fn code(&self) -> u8 {
         match self {
             Self::Usage { .. } | Self::Header { .. } => 2,
-            Self::Refused(ProblemReply { status: 404, .. }) | Self::Missing { .. } => 3,
+            Self::Refused(ProblemReply { status: 404, .. })
+            | Self::Missing { .. }
+            | Self::NoManifest { .. }
+            | Self::NoBackups { .. }
+            | Self::TableNotInBackup { .. } => 3,
             // The rest of a bounded counter is in regions that do not answer, so a later call may succeed.
             Self::Refused(problem) if problem.code() == Some("allowance_exhausted") => 5,
             Self::Refused(ProblemReply { status: 400..=499, .. })
             | Self::Different { .. }
+            | Self::TableExists { .. }
             | Self::FolderExists { .. }
             | Self::Unhealthy { .. }
             | Self::FunctionFails { .. } => 4,

@@ -1,6 +1,7 @@
 //! The tombolo binary: `serve` runs one region, `demo` runs a local cluster, and most other commands are
 //! clients of a running region.
 
+mod backups;
 mod cli;
 mod client;
 mod commands;

@@ -16,6 +16,7 @@ use tombolo_tls::Tls;
 use tombolo_topology::Settings;
 use tombolo_topology::settings::TlsMode;
 
+use crate::backups::Schedule;
 use crate::cli::Serve;
 use crate::logging;
 use crate::open_files;
@@ -83,6 +84,7 @@ async fn serve(settings: Settings, config: &Path) -> anyhow::Result<()> {
     if settings.is_witness() {
         return witness(bind("admin", settings.listen.admin)?, (settings, tls), signals).await;
     }
+    let backups = Schedule::new(&settings)?;
     let listeners = Listeners {
         api: bind("api", settings.listen.api)?,
         admin: bind("admin", settings.listen.admin)?,
@@ -119,6 +121,7 @@ async fn serve(settings: Settings, config: &Path) -> anyhow::Result<()> {
         () = signals.next() => None,
         part = region.failed() => Some(part),
         part = server.failed() => Some(part),
+        never = backups.run(&region) => match never {},
     };
     if failed.is_none() {
         // A second signal skips the handover.

@@ -1,9 +1,11 @@
 //! A restore creates a data directory from a backup, before a region starts on it.
 
 use std::path::Path;
+use std::sync::Arc;
 
-use tombolo_storage::Identity;
 use tombolo_storage::backup::{self, BackupManifest, RestoreError, RestoreOptions};
+use tombolo_storage::disk::{Disk, RealDisk};
+use tombolo_storage::{Identity, OpenMode, Store};
 use tombolo_topology::Settings;
 
 use crate::error::StartError;
@@ -41,4 +43,16 @@ pub fn restore(
     let store = store_options(settings.unwrap_or(&by_default))?;
     let options = RestoreOptions { region, allows_foreign, incarnation: new_incarnation()?, store };
     Ok(backup::restore(from, to, &options)?)
+}
+
+/// Opens a verified copy of the backup in `from`, made in the empty directory `scratch`. Opening a state
+/// file writes to it, so the backup itself is never opened.
+pub fn open_backup(from: &Path, scratch: &Path) -> Result<Store, RegionRestoreError> {
+    let mut settings = Settings::for_region(BackupManifest::read(from)?.author.region, scratch);
+    // The copy takes no writes, so it needs only the smallest journal.
+    settings.journal.segment_bytes = 128 << 10;
+    restore(from, scratch, Some(&settings), true)?;
+    let options = store_options(&settings)?;
+    let disk: Arc<dyn Disk> = Arc::new(RealDisk::open(scratch).map_err(RestoreError::from)?);
+    Ok(Store::open(&disk, OpenMode::Existing, &options).map_err(RestoreError::from)?)
 }

@@ -6,15 +6,16 @@
 use core::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use core::time::Duration;
 use std::path::PathBuf;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex, PoisonError};
 use std::thread;
 
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, oneshot};
 use tombolo_causality::ReplicaId;
 use tombolo_protocol::TokenFile;
 use tombolo_storage::backup::{
-    self, BackupManifest, BackupTarget, BackupTargetError, BackupWriteError,
+    self, BackupManifest, BackupTarget, BackupTargetError, BackupWriteError, LastBackups,
 };
+use tombolo_storage::disk::Disk;
 use tombolo_storage::{Exhausted, View, lower_thread_priority, token_file, with_causes};
 
 use crate::host::clock::{instant, wall_ms};
@@ -65,13 +66,20 @@ pub enum RegionBackupError {
     Stopping,
 }
 
-/// The times of the latest backups since the region started, in ms since 1970.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct LastBackups {
-    /// The latest success, or 0.
-    pub succeeded_at_ms: u64,
-    /// The latest failure, or 0.
-    pub failed_at_ms: u64,
+impl RegionBackupError {
+    /// Returns true if the region was busy or stopping, and nothing is wrong with its backups.
+    pub fn is_transient(&self) -> bool {
+        matches!(self, Self::Running | Self::CatchingUp | Self::Stopping)
+    }
+}
+
+/// The party that records a backup's outcome in [`LastBackups`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum RecordedBy {
+    /// The region, once the backup is written.
+    Region,
+    /// The caller, for whom writing is only the first step.
+    Caller,
 }
 
 /// The handle that starts and stops backups. Cloning shares it.
@@ -87,18 +95,31 @@ struct Shared {
     is_stopping: AtomicBool,
     succeeded_at_ms: AtomicU64,
     failed_at_ms: AtomicU64,
+    /// The data directory, which keeps both times. The lock orders the writers of their file.
+    disk: Mutex<Arc<dyn Disk>>,
 }
 
 impl Backups {
-    pub(crate) fn new(cluster: &str, author: ReplicaId, root: Option<PathBuf>) -> Self {
+    pub(crate) fn new(
+        cluster: &str,
+        author: ReplicaId,
+        root: Option<PathBuf>,
+        disk: &Arc<dyn Disk>,
+    ) -> Self {
+        let last = root.as_ref().map_or(Ok(LastBackups::default()), |_| LastBackups::read(&**disk));
+        let last = last.unwrap_or_else(|error| {
+            tracing::warn!(%error, "cannot read the times of the last backups");
+            LastBackups::default()
+        });
         Self(Arc::new(Shared {
             cluster: cluster.to_owned(),
             author,
             root,
             permits: Arc::new(Semaphore::new(RUNS_MAX as usize)),
             is_stopping: AtomicBool::new(false),
-            succeeded_at_ms: AtomicU64::new(0),
-            failed_at_ms: AtomicU64::new(0),
+            succeeded_at_ms: AtomicU64::new(last.succeeded_at_ms),
+            failed_at_ms: AtomicU64::new(last.failed_at_ms),
+            disk: Mutex::new(Arc::clone(disk)),
         }))
     }
 
@@ -125,20 +146,58 @@ impl Backups {
         }
     }
 
+    /// Changes the times of the latest backups. Blocks until they are durable.
+    pub(crate) fn record(&self, change: impl FnOnce(&mut LastBackups)) {
+        let disk = self.0.disk.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut last = self.last();
+        change(&mut last);
+        if let Err(error) = last.write(&**disk) {
+            tracing::warn!(%error, "cannot store the times of the last backups; a restart forgets them");
+        }
+        self.0.succeeded_at_ms.store(last.succeeded_at_ms, Ordering::Relaxed);
+        self.0.failed_at_ms.store(last.failed_at_ms, Ordering::Relaxed);
+    }
+
+    fn report(&self, written: &Result<CompletedBackup, RegionBackupError>) {
+        match written {
+            Ok(CompletedBackup { path, manifest, duration }) => {
+                self.record(|last| last.succeeded_at_ms = wall_ms());
+                let (bytes, items) = (manifest.state_bytes, manifest.items);
+                tracing::info!(path = %path.display(), bytes, items, ?duration, "backup finished");
+            }
+            // The backup never began, so it does not count as failed.
+            Err(RegionBackupError::Place(error)) => tracing::warn!(%error, "backup refused"),
+            Err(error) => {
+                self.record(|last| last.failed_at_ms = wall_ms());
+                tracing::error!(%error, "backup failed");
+            }
+        }
+    }
+
     /// Writes a backup of `view` to `path`. Returns once it is durable.
     pub(crate) async fn write(
         &self,
         path: PathBuf,
         view: Arc<View>,
         tokens: TokenFile,
+        recorded_by: RecordedBy,
     ) -> Result<CompletedBackup, RegionBackupError> {
         let permit = self.try_acquire()?;
         if self.0.root.is_none() {
             return Err(RegionBackupError::NotConfigured);
         }
         let (reply, written) = oneshot::channel();
-        let shared = Arc::clone(&self.0);
-        let work = move || shared.run(path, (&view, &tokens), permit, reply);
+        let backups = self.clone();
+        let work = move || {
+            lower_thread_priority("backup writer");
+            let written = backups.0.write(path, &view, &tokens);
+            if recorded_by == RecordedBy::Region {
+                backups.report(&written);
+            }
+            drop(permit);
+            // The caller may have left.
+            reply.send(written).ok();
+        };
         let started = thread::Builder::new().name("backup".to_owned()).spawn(work);
         started.map_err(|error| failed(&error))?;
         written.await.unwrap_or(Err(RegionBackupError::Stopping))
@@ -157,33 +216,6 @@ impl Backups {
 }
 
 impl Shared {
-    fn run(
-        &self,
-        path: PathBuf,
-        (view, tokens): (&View, &TokenFile),
-        permit: OwnedSemaphorePermit,
-        reply: oneshot::Sender<Result<CompletedBackup, RegionBackupError>>,
-    ) {
-        lower_thread_priority("backup writer");
-        let written = self.write(path, view, tokens);
-        match &written {
-            Ok(CompletedBackup { path, manifest, duration }) => {
-                self.succeeded_at_ms.store(wall_ms(), Ordering::Relaxed);
-                let (bytes, items) = (manifest.state_bytes, manifest.items);
-                tracing::info!(path = %path.display(), bytes, items, ?duration, "backup finished");
-            }
-            // The backup never began, so it does not count as failed.
-            Err(RegionBackupError::Place(error)) => tracing::warn!(%error, "backup refused"),
-            Err(error) => {
-                self.failed_at_ms.store(wall_ms(), Ordering::Relaxed);
-                tracing::error!(%error, "backup failed");
-            }
-        }
-        drop(permit);
-        // The caller may have left. The result is logged above.
-        reply.send(written).ok();
-    }
-
     fn write(
         &self,
         path: PathBuf,
@@ -225,7 +257,7 @@ fn failed(error: &(dyn std::error::Error + 'static)) -> RegionBackupError {
 #[cfg(test)]
 mod tests {
     use tombolo_causality::{Incarnation, RegionId};
-    use tombolo_storage::disk::{Disk, DiskOpenError, RealDisk};
+    use tombolo_storage::disk::{DiskOpenError, RealDisk};
     use tombolo_storage::{OpenMode, Store};
     use tombolo_topology::Settings;
 
@@ -250,7 +282,7 @@ mod tests {
 
         let path = root.join("daily");
         let held = RealDisk::open(&path).unwrap();
-        let backups = Backups::new("tombolo", author(), Some(root));
+        let backups = Backups::new("tombolo", author(), Some(root), &disk);
         let refused = backups.0.write(path.clone(), &view, &TokenFile::default());
         assert!(matches!(refused, Err(RegionBackupError::Failed { .. })), "{refused:?}");
         assert!(matches!(RealDisk::open(&path), Err(DiskOpenError::Locked { .. })));
@@ -260,7 +292,9 @@ mod tests {
 
     #[test]
     fn one_backup_is_written_at_a_time() {
-        let backups = Backups::new("tombolo", author(), None);
+        let directory = tempfile::tempdir().unwrap();
+        let disk: Arc<dyn Disk> = Arc::new(RealDisk::open(directory.path()).unwrap());
+        let backups = Backups::new("tombolo", author(), None, &disk);
         let first = backups.try_acquire().unwrap();
         assert!(matches!(backups.try_acquire(), Err(RegionBackupError::Running)));
         drop(first);

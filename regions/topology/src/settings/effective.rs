@@ -26,7 +26,7 @@ const PER_REGION: &[&str] = &[
     "admin.url",
     "admin.hosts_allowed",
     "admin.coordinates",
-    "backup.directory",
+    "backup.",
     "telemetry.otlp_endpoint",
 ];
 

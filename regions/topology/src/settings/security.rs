@@ -9,7 +9,7 @@ use super::section::{range, section};
 use super::{FirstToken, Settings, SettingsError};
 
 pub(super) const FILE: Allowed = Allowed::Form("a path, or an empty string for none");
-const FLAG: Allowed = Allowed::Form("true or false");
+pub(super) const FLAG: Allowed = Allowed::Form("true or false");
 const FIRST_TOKEN: Allowed =
     Allowed::Form("the text that `tombolo init` wrote, or an empty string for none");
 const MODE: Allowed = Allowed::OneOf(TlsMode::WORDS);

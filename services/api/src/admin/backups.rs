@@ -8,7 +8,7 @@ use std::path::PathBuf;
 use actix_web::HttpResponse;
 use actix_web::http::StatusCode;
 use serde::{Deserialize, Serialize};
-use tombolo_actors::CompletedBackup;
+use tombolo_actors::{CompletedBackup, RecordedBy};
 use tombolo_datatypes::JsonText;
 use utoipa::ToSchema;
 
@@ -66,7 +66,7 @@ pub(crate) async fn write(
 ) -> Result<HttpResponse, Problem> {
     let path = parse(&request.json(cx).await?)?;
     request.note("path", &path.to_string_lossy());
-    let body = BackupBody::from(cx.region.back_up(path).await?);
+    let body = BackupBody::from(cx.region.back_up(path, RecordedBy::Region).await?);
     Ok(cx.responses.serialize(StatusCode::CREATED, &body))
 }
 

@@ -1,16 +1,18 @@
-//! These functions give tools the server's body parsers without a server.
+//! These functions give tools the server's request bodies without a server.
 //!
 //! The caller must bound the size of a body.
 
+use serde_json::{Map, Value, json};
 use tombolo_causality::RegionId;
 use tombolo_datatypes::{DataType, JsonText, Operation};
 use tombolo_replication::leader::TableOperation;
 use tombolo_replication::request::{ItemWrite, Ttl};
-use tombolo_replication::{Key, TableShape};
+use tombolo_replication::{Key, Strategy, TableShape};
 
 use crate::problem::Problem;
 use crate::request::body::parse_json;
 use crate::request::definition;
+use crate::request::definition::strategy::StrategyBody;
 use crate::request::entries;
 use crate::request::patch;
 
@@ -51,6 +53,37 @@ pub fn parse_reads(body: &[u8]) -> Result<Vec<(String, Key)>, BodyRefusal> {
 /// Parses the body of a table's PUT, in a cluster of `regions`.
 pub fn parse_definition(body: &[u8], regions: &[RegionId]) -> Result<TableShape, BodyRefusal> {
     definition::parse(&json(body)?, regions).map_err(|problem| refusal(&problem))
+}
+
+/// Writes the body of a PUT that defines a table of `shape`. It leaves the number of regions to the cluster.
+pub fn write_definition(shape: &TableShape) -> serde_json::Result<String> {
+    let strategy = match shape.strategy {
+        Strategy::Quorum(it) => match it.preset {
+            Some(preset) => {
+                json!({"mode": "quorum", "ordered": it.is_ordered, "preset": preset.name()})
+            }
+            None => json!({"mode": "quorum", "ordered": it.is_ordered, "w": it.w, "r": it.r}),
+        },
+        other => json!(StrategyBody::new(other, 0)),
+    };
+    let schema = &shape.schema;
+    let mut body = json!({
+        "type": shape.data_type.name(),
+        "resolver": shape.resolver.name(),
+        "strategy": strategy,
+        "consistency": shape.consistency.name(),
+        "fields": serde_json::from_str::<Map<String, Value>>(schema.fields.to_json().as_str())?,
+    });
+    if let Some(function) = &schema.function {
+        body["function"] = function.as_str().into();
+    }
+    if let Some(ttl_ms) = schema.ttl_ms {
+        body["ttl_ms"] = ttl_ms.into();
+    }
+    for (name, index) in &schema.indexes {
+        body["indexes"][name]["fields"] = index.fields.iter().map(ToString::to_string).collect();
+    }
+    Ok(body.to_string())
 }
 
 /// Parses the body of a multi-leader table's PATCH, in a cluster of `regions`.

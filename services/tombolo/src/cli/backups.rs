@@ -1,4 +1,4 @@
-//! The arguments of `tombolo backup` and `tombolo restore`.
+//! The arguments of `tombolo backup`, `tombolo backups` and `tombolo restore`.
 
 use std::path::PathBuf;
 
@@ -11,23 +11,49 @@ pub(crate) struct Backup {
     pub(crate) path: String,
 }
 
-/// Restore a data directory from a backup.
+/// List the backups in a directory or in S3-compatible storage, oldest first.
+#[derive(Debug, Args)]
+pub(crate) struct Backups {
+    /// The folder that holds the backups: a directory on this machine, or `s3://BUCKET/PREFIX`.
+    #[arg(value_name = "DIR|URL")]
+    pub(crate) location: PathBuf,
+    /// A settings file with the endpoint and the credentials for S3. The default is the AWS_* variables.
+    #[arg(long, value_name = "FILE")]
+    pub(crate) config: Option<PathBuf>,
+}
+
+/// Restore a data directory, or one table, from a backup.
 ///
-/// Run this while the region is stopped. When it starts again, its peers send it the writes made since the
-/// backup. Exits with 3 if there is no backup, and with 4 if the directory is not empty or the backup is
-/// another region's.
+/// Restore a directory while its region is stopped. When it starts again, its peers send it the writes made
+/// since the backup. With --table, the items go into a new table of the running cluster at --url.
+///
+/// Exits with 3 if there is no such backup or table. Exits with 4 if the directory is not empty, the backup is
+/// another region's, or the new table exists.
 #[derive(Debug, Args)]
 pub(crate) struct Restore {
-    /// The directory of the backup.
-    #[arg(long, value_name = "DIR")]
+    /// The backup: a directory on this machine, or `s3://BUCKET/PREFIX/NAME`.
+    #[arg(long, value_name = "DIR|URL")]
     pub(crate) from: PathBuf,
+    /// Take the newest of the backups in the folder --from.
+    #[arg(long)]
+    pub(crate) latest: bool,
     /// The data directory, which must be empty or absent. Defaults to `region.data_dir` of --config.
-    #[arg(long, value_name = "DATA_DIR", required_unless_present = "config")]
+    #[arg(long, value_name = "DATA_DIR", required_unless_present_any = ["config", "table"])]
     pub(crate) to: Option<PathBuf>,
-    /// The settings file of the region to restore. A backup of another region is then refused.
+    /// The settings file of the region to restore, which also gives access to S3. Without --table, a backup of
+    /// another region is then refused.
     #[arg(long, value_name = "FILE")]
     pub(crate) config: Option<PathBuf>,
     /// Accept a backup that was taken from another region or cluster.
     #[arg(long, requires = "config")]
     pub(crate) foreign: bool,
+    /// Restore only this table of the backup, into a running cluster.
+    #[arg(long, value_name = "TABLE", requires = "new_name", conflicts_with = "to")]
+    pub(crate) table: Option<String>,
+    /// The name of the table to create. It may be the old name, if that table was dropped.
+    #[arg(long = "as", value_name = "NEW", requires = "table", conflicts_with = "to")]
+    pub(crate) new_name: Option<String>,
+    /// Load the items although NEW exists, to finish an interrupted restore. This overwrites items.
+    #[arg(long, requires = "table", conflicts_with = "to")]
+    pub(crate) resume: bool,
 }

@@ -22,7 +22,7 @@ pub(crate) struct Get {
 }
 
 /// The item or the file of items to write.
-#[derive(Debug, Args)]
+#[derive(Debug, Default, Args)]
 pub(crate) struct Put {
     /// The table's name.
     pub(crate) table: String,
@@ -51,7 +51,7 @@ pub(crate) struct Put {
 }
 
 /// The options for loading a file.
-#[derive(Debug, Args)]
+#[derive(Debug, Default, Args)]
 pub(crate) struct LoadArgs {
     /// Show what would be written, and write nothing.
     #[arg(long, requires = "from", help_heading = HEADING)]

@@ -37,6 +37,11 @@ impl ProblemReply {
         self.details.as_deref().map(|details| details.code.as_str())
     }
 
+    /// Returns true if the change is made, although not all regions have confirmed it.
+    pub(crate) fn is_applied_locally(&self) -> bool {
+        self.details.as_deref().is_some_and(|details| details.outcome == "applied_locally")
+    }
+
     /// Returns true if the request itself is at fault, and not the region's state.
     pub(crate) fn is_final(&self) -> bool {
         self.status < 500 && self.status != 429

@@ -1,16 +1,27 @@
-//! `tombolo backup` copies a region's data; `tombolo restore` creates a data directory from the copy.
+//! `tombolo backup` copies a region's data, `tombolo backups` lists the copies, and `tombolo restore` creates a
+//! data directory or a table from one.
 
-use std::path::PathBuf;
+mod source;
+mod table;
+mod table_export;
+
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
 
 use serde::Deserialize;
 use serde_json::{Map, json};
+use tempfile::TempDir;
+use tombolo_storage::Identity;
+use tombolo_storage::backup::BackupManifest;
 use tombolo_topology::Settings;
 
+use self::table::Target;
 use super::CommandContext;
-use crate::cli::{Backup, Format, Restore};
+use crate::cli::{Backup, Backups, Format, Restore};
 use crate::client::{Resource, RestCall};
 use crate::failure::CliError;
-use crate::output::{Grid, plain};
+use crate::output::{Grid, plain, progress};
 
 /// The displayed fields of a backup.
 #[derive(Debug, Deserialize)]
@@ -39,16 +50,103 @@ pub(super) fn back_up(cx: &mut CommandContext<'_>, arguments: &Backup) -> Result
     Ok(cx.printer.grid(&mut grid)?)
 }
 
+pub(super) fn list(cx: &mut CommandContext<'_>, arguments: &Backups) -> Result<(), CliError> {
+    let settings = load_settings(arguments.config.as_deref())?;
+    let mut grid = Grid::new(["TAKEN AT", "CLUSTER", "REGION", "ITEMS", "BYTES", "PATH"]);
+    let mut objects = Vec::new();
+    for (path, manifest) in source::list(&arguments.location, settings.as_ref())? {
+        let BackupManifest { cluster, author, items, state_bytes: bytes, taken_at_ms, .. } =
+            manifest;
+        let (path, region) = (path.display().to_string(), author.region.to_string());
+        let taken_at = tombolo_api::rfc3339(taken_at_ms);
+        objects.push(json!({
+            "taken_at": taken_at, "cluster": cluster, "region": region,
+            "items": items, "bytes": bytes, "path": path,
+        }));
+        grid.row([
+            taken_at,
+            plain(&cluster),
+            region,
+            items.to_string(),
+            bytes.to_string(),
+            plain(&path),
+        ]);
+    }
+    match cx.printer.format {
+        Format::Json => Ok(cx.printer.line(&json!({"backups": objects}).to_string())?),
+        Format::Table => Ok(cx.printer.grid(&mut grid)?),
+    }
+}
+
 pub(super) fn restore(cx: &mut CommandContext<'_>, arguments: &Restore) -> Result<(), CliError> {
-    let Restore { from, to, config, foreign } = arguments;
-    let settings = config.as_ref().map(|file| Settings::load(file, std::env::vars_os()));
-    let settings = settings.transpose().map_err(CliError::Settings)?;
-    let configured_dir = || settings.as_ref().map(|settings| settings.region.data_dir.clone());
-    let to: PathBuf = to.clone().or_else(configured_dir).unwrap_or_default();
-    let restored = tombolo_actors::restore(from, &to, settings.as_ref(), *foreign);
-    let failed =
-        |error| CliError::Restore { from: from.clone(), to: to.clone(), source: Box::new(error) };
-    let (manifest, identity) = restored.map_err(failed)?;
+    let Restore { from, to, config, foreign, table, new_name, .. } = arguments;
+    let settings = load_settings(config.as_deref())?;
+    let settings = settings.as_ref();
+    let target = new_name.as_ref().map(|name| Target::check(cx, name, arguments)).transpose()?;
+    let from = if arguments.latest { latest(arguments, settings)? } else { from.clone() };
+    let download = source::download(&from, settings)?;
+    let local = download.as_ref().map_or(&*from, TempDir::path);
+    if let (Some(target), Some(table)) = (target, table) {
+        return target.restore(cx, local, table);
+    }
+    let configured_dir = || settings.map(|settings| settings.region.data_dir.clone());
+    let to = to.clone().or_else(configured_dir).unwrap_or_default();
+    match with_spinner("restoring", || tombolo_actors::restore(local, &to, settings, *foreign)) {
+        Ok((manifest, identity)) => print_restored(cx, &to, &manifest, &identity),
+        Err(error) => Err(CliError::Restore { from, to, source: Box::new(error) }),
+    }
+}
+
+fn load_settings(file: Option<&Path>) -> Result<Option<Settings>, CliError> {
+    let settings = file.map(|file| Settings::load(file, std::env::vars_os()));
+    settings.transpose().map_err(CliError::Settings)
+}
+
+/// Finds the newest backup that fits. It never guesses whose backup is meant.
+fn latest(arguments: &Restore, settings: Option<&Settings>) -> Result<PathBuf, CliError> {
+    let Restore { from, table, foreign, .. } = arguments;
+    // Every region has all data, so the region matters only to a directory that keeps its name.
+    let owner = |cluster: &str, region| {
+        if table.is_some() || *foreign {
+            format!("cluster {cluster:?}")
+        } else {
+            format!("{region} in cluster {cluster:?}")
+        }
+    };
+    let owner_of = |manifest: &BackupManifest| owner(&manifest.cluster, manifest.author.region);
+    let wanted =
+        settings.filter(|_| !foreign).map(|it| owner(it.cluster.id.as_str(), it.region.name));
+    let mut backups = source::list(from, settings)?;
+    backups.retain(|(_, manifest)| wanted.as_ref().is_none_or(|it| *it == owner_of(manifest)));
+    let owners: BTreeSet<_> = backups.iter().map(|(_, manifest)| owner_of(manifest)).collect();
+    if owners.len() > 1 {
+        let owners = Vec::from_iter(owners).join(" and of ");
+        let detail = format!(
+            "{} holds backups of {owners}; name one backup, or pass --config",
+            from.display()
+        );
+        return Err(CliError::Usage { detail });
+    }
+    backups.pop().map(|(path, _)| path).ok_or_else(|| CliError::NoBackups {
+        location: from.clone(),
+        owner: wanted.unwrap_or_else(|| "any region".to_owned()),
+    })
+}
+
+fn with_spinner<T>(message: &'static str, work: impl FnOnce() -> T) -> T {
+    let spinner = progress(None).with_message(message);
+    spinner.enable_steady_tick(Duration::from_millis(100));
+    let result = work();
+    spinner.finish_and_clear();
+    result
+}
+
+fn print_restored(
+    cx: &mut CommandContext<'_>,
+    to: &Path,
+    manifest: &BackupManifest,
+    identity: &Identity,
+) -> Result<(), CliError> {
     let replica = identity.replica;
     let taken_at = tombolo_api::rfc3339(manifest.taken_at_ms);
     if cx.printer.format == Format::Json {

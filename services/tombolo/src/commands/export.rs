@@ -99,6 +99,6 @@ fn output(error: csv::Error) -> CliError {
     }
 }
 
-fn temporary(source: io::Error) -> CliError {
+pub(super) fn temporary(source: io::Error) -> CliError {
     CliError::Temporary { folder: std::env::temp_dir(), source }
 }

@@ -60,7 +60,20 @@ pub(super) fn run(cx: &mut CommandContext<'_>, arguments: &ResolversArgs) -> Res
     }
 }
 
-fn send(cx: &CommandContext<'_>, method: &'static str, name: &str) -> Result<RestReply, CliError> {
+pub(super) fn put(
+    cx: &CommandContext<'_>,
+    name: &str,
+    source: impl Into<Vec<u8>>,
+) -> Result<RestReply, CliError> {
+    let (admin, resource) = (cx.options.admin(), Resource::at(PATH).segment(name));
+    cx.client.send(RestCall::new("PUT", &admin, resource).body(MEDIA, source))
+}
+
+pub(super) fn send(
+    cx: &CommandContext<'_>,
+    method: &'static str,
+    name: &str,
+) -> Result<RestReply, CliError> {
     cx.client.send(RestCall::new(method, &cx.options.admin(), Resource::at(PATH).segment(name)))
 }
 
@@ -101,8 +114,7 @@ fn install(cx: &mut CommandContext<'_>, arguments: &Install) -> Result<(), CliEr
         return Ok(());
     }
     let admin = cx.options.admin();
-    let call = RestCall::new("PUT", &admin, Resource::at(PATH).segment(name));
-    let mut reply = cx.client.send(call.body(MEDIA, source))?;
+    let mut reply = put(cx, name, source)?;
     for table in tables {
         let body = json!({"resolver": "custom", "function": name}).to_string();
         let moved =

@@ -1,5 +1,9 @@
 //! Tests online backups and restores.
 
+mod s3;
+mod schedule;
+mod table;
+
 use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};

@@ -28,7 +28,10 @@ pub(crate) fn tombolo() -> Command {
     let binary = std::env::var_os("TOMBOLO_BIN");
     let mut command = Command::new(binary.unwrap_or_else(|| env!("CARGO_BIN_EXE_tombolo").into()));
     for (name, _) in std::env::vars_os() {
-        if ["TOMBOLO__", "OTEL_"].iter().any(|prefix| name.to_string_lossy().starts_with(prefix)) {
+        if ["TOMBOLO__", "OTEL_", "AWS_"]
+            .iter()
+            .any(|prefix| name.to_string_lossy().starts_with(prefix))
+        {
             command.env_remove(name);
         }
     }

@@ -102,13 +102,13 @@ pub(super) static METRICS: [Metric; 17] = [
     metric(
         "tombolo_backup_last_success_time_seconds",
         GAUGE,
-        "Unix time of the last successful backup. Absent if none has succeeded since the start.",
+        "Unix time of the last successful backup. Absent if none has succeeded.",
         |scrape, out| unix_time(scrape.region.last_backups().succeeded_at_ms, out),
     ),
     metric(
         "tombolo_backup_last_failure_time_seconds",
         GAUGE,
-        "Unix time of the last failed backup. Absent if none has failed since the start.",
+        "Unix time of the last failed backup or upload. Absent if none has failed.",
         |scrape, out| unix_time(scrape.region.last_backups().failed_at_ms, out),
     ),
 ];

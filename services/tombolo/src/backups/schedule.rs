@@ -1,0 +1,176 @@
+//! The schedule writes a backup when the newest is one interval old, uploads it, and prunes older ones.
+//!
+//! Its only state is the backup directory. Each round does whatever is missing there, so a restart or a
+//! retry repeats no finished step, and a long downtime causes one backup.
+
+use std::convert::Infallible;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+use std::{fs, future, thread};
+
+use anyhow::Context as _;
+use tokio::sync::oneshot;
+use tokio::time::sleep;
+use tombolo_actors::{RecordedBy, Region, RegionBackupError};
+use tombolo_storage::backup::LastBackups;
+use tombolo_storage::{lower_thread_priority, with_causes};
+use tombolo_topology::Settings;
+use tombolo_topology::settings::Backup;
+
+use super::series::{ScheduledBackup, Series};
+use super::{Bucket, Directory};
+
+/// The pause after a failure. It doubles with each further one.
+const FIRST_RETRY: Duration = Duration::from_secs(1);
+/// The longest pause between rounds. It also bounds the effect of a step of the clock.
+const PAUSE_MAX: Duration = Duration::from_mins(15);
+
+/// The file in a local backup that marks all its steps as done. It holds the URL of the upload, if any.
+const FINISHED: &str = "finished";
+
+#[derive(Clone, Debug)]
+pub(crate) struct Schedule {
+    settings: Backup,
+    directory: PathBuf,
+    series: Series,
+}
+
+impl Schedule {
+    /// Checks the credentials, without calling the bucket.
+    pub(crate) fn new(settings: &Settings) -> anyhow::Result<Self> {
+        let Settings { backup, cluster, region, .. } = settings;
+        if let Some(url) = &backup.s3_url {
+            Bucket::open(url, backup).context("cannot use backup.s3_url")?;
+        }
+        Ok(Self {
+            settings: backup.clone(),
+            directory: backup.directory.path().map(Path::to_owned).unwrap_or_default(),
+            series: Series::new(cluster.id.as_str(), region.name.as_str()),
+        })
+    }
+
+    /// Runs until it is dropped.
+    pub(crate) async fn run(&self, region: &Region) -> Infallible {
+        if self.settings.interval.is_zero() {
+            return future::pending().await;
+        }
+        let mut retry = FIRST_RETRY;
+        loop {
+            let pause = match self.round(region).await {
+                Ok(newest) => {
+                    retry = FIRST_RETRY;
+                    time_left(&newest, self.settings.interval, region.now_ms()).min(PAUSE_MAX)
+                }
+                Err(error) if error.downcast_ref().is_some_and(RegionBackupError::is_transient) => {
+                    FIRST_RETRY
+                }
+                Err(error) => {
+                    let (pause, error) = (retry, with_causes(&*error));
+                    tracing::error!(error, retry_in = ?pause, "scheduled backup failed");
+                    self.record(region, |last| &mut last.failed_at_ms).await;
+                    retry = next_retry(retry, self.settings.interval);
+                    pause
+                }
+            };
+            sleep(pause).await;
+        }
+    }
+
+    /// Ensures that a recent backup is finished, and returns it.
+    async fn round(&self, region: &Region) -> anyhow::Result<ScheduledBackup> {
+        let backups = self.in_background(|it| it.series.sweep(&Directory(&it.directory))).await?;
+        let now_ms = region.now_ms();
+        let is_recent = |it: &_| !time_left(it, self.settings.interval, now_ms).is_zero();
+        let newest = if let Some(recent) = backups.into_iter().rfind(is_recent) {
+            recent
+        } else {
+            let folder = self.series.folder_at(now_ms);
+            let written = region.back_up(self.directory.join(&folder), RecordedBy::Caller).await?;
+            ScheduledBackup { taken_at_ms: written.manifest.taken_at_ms, folder }
+        };
+        let folder = newest.folder.clone();
+        if self.in_background(move |it| it.finish(&folder)).await? {
+            tracing::info!(folder = newest.folder, "scheduled backup finished");
+            self.record(region, |last| &mut last.succeeded_at_ms).await;
+        }
+        Ok(newest)
+    }
+
+    /// Uploads a written backup and prunes the others. Returns false if that was done before.
+    fn finish(&self, folder: &str) -> anyhow::Result<bool> {
+        let Backup { s3_url, keep, .. } = &self.settings;
+        let local = self.directory.join(folder);
+        let mark = local.join(FINISHED);
+        let destination = s3_url.as_ref().map(ToString::to_string).unwrap_or_default();
+        if fs::read_to_string(&mark).is_ok_and(|marked| marked == destination) {
+            return Ok(false);
+        }
+        // This comes first, so that an outage of the bucket does not fill the disk.
+        self.series.prune(&Directory(&self.directory), folder, *keep)?;
+        if let Some(url) = s3_url {
+            // Opening it anew picks up rotated credentials.
+            let bucket = Bucket::open(url, &self.settings)?;
+            bucket.upload(&local, folder).with_context(|| format!("cannot upload to {url}"))?;
+            self.series.prune(&bucket, folder, *keep)?;
+        }
+        fs::write(&mark, destination)
+            .with_context(|| format!("cannot write {}", mark.display()))?;
+        Ok(true)
+    }
+
+    /// Sets one of the region's times to now.
+    async fn record(&self, region: &Region, time: fn(&mut LastBackups) -> &mut u64) {
+        let region = region.clone();
+        let recorded = self.in_background(move |_| {
+            region.record_backup(|last| *time(last) = region.now_ms());
+            Ok(())
+        });
+        if let Err(error) = recorded.await {
+            tracing::error!(%error, "cannot record the outcome of a backup");
+        }
+    }
+
+    /// Runs blocking work on a detached thread, so that a stop never waits for the bucket.
+    async fn in_background<T: Send + 'static>(
+        &self,
+        work: impl FnOnce(&Self) -> anyhow::Result<T> + Send + 'static,
+    ) -> anyhow::Result<T> {
+        let (schedule, (reply, result)) = (self.clone(), oneshot::channel());
+        thread::Builder::new().name("backup".to_owned()).spawn(move || {
+            lower_thread_priority("backup schedule");
+            // The region may have stopped.
+            reply.send(work(&schedule)).ok();
+        })?;
+        result.await.context("the backup's thread panicked")?
+    }
+}
+
+/// The time until `backup` needs a successor. One from the future delays nothing: the clock was wrong.
+fn time_left(backup: &ScheduledBackup, interval: Duration, now_ms: u64) -> Duration {
+    let age = now_ms.checked_sub(backup.taken_at_ms).map_or(interval, Duration::from_millis);
+    interval.saturating_sub(age)
+}
+
+fn next_retry(pause: Duration, interval: Duration) -> Duration {
+    (2 * pause).min(interval).min(PAUSE_MAX)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_backup_is_due_after_an_interval_or_a_step_back_of_the_clock() {
+        let backup = ScheduledBackup { taken_at_ms: 5_000, folder: String::new() };
+        let left = |now_ms| time_left(&backup, Duration::from_secs(10), now_ms).as_secs();
+        assert_eq!([5_000, 8_000, 15_000, 900_000, 4_000].map(left), [10, 7, 0, 0, 0]);
+    }
+
+    #[test]
+    fn retries_of_a_backup_slow_down_to_a_limit() {
+        let day = Duration::from_hours(24);
+        assert_eq!(next_retry(FIRST_RETRY, day), 2 * FIRST_RETRY);
+        assert_eq!(next_retry(PAUSE_MAX, day), PAUSE_MAX);
+        assert_eq!(next_retry(FIRST_RETRY, FIRST_RETRY), FIRST_RETRY);
+    }
+}

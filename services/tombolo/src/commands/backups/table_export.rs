@@ -1,0 +1,129 @@
+//! Writes one table of a backup as `tombolo export` would, and reports what such a file cannot hold.
+
+use std::collections::BTreeMap;
+use std::fs::File;
+use std::io::{BufWriter, Write as _};
+use std::path::Path;
+use std::sync::Arc;
+
+use tombolo_datatypes::{ItemState, JsonText};
+use tombolo_replication::request::{Item, ItemValue};
+use tombolo_replication::{Function, ItemKey, TableDefinition, TableShape};
+use tombolo_resolvers::{Engine as _, Input};
+use tombolo_scripts::QuickJs;
+use tombolo_storage::backup::BackupManifest;
+use tombolo_storage::{KeyRange, View};
+
+use super::source;
+use crate::failure::CliError;
+use crate::files::{FileItem, ItemContent, ItemExpiry, TextPosition};
+use crate::output::{plain, print_note};
+
+/// The number of keys that a note names.
+const EXAMPLES: usize = 10;
+/// The room for a function's result. A region with default settings takes no longer value.
+const RESULT_BYTES: usize = 1 << 20;
+
+/// The number and the first keys of the items that lose something, by what they lose.
+#[derive(Default)]
+struct Omissions(BTreeMap<&'static str, (usize, Vec<String>)>);
+
+impl Omissions {
+    fn add(&mut self, what: &'static str, key: &str) {
+        let (count, keys) = self.0.entry(what).or_default();
+        *count += 1;
+        keys.extend((*count <= EXAMPLES).then(|| plain(key)));
+    }
+
+    fn print(&self) {
+        for (what, (count, keys)) in &self.0 {
+            let more = if *count > EXAMPLES { ", …" } else { "" };
+            print_note(&format!("not restored: {what} ({count}): {}{more}", keys.join(", ")));
+        }
+    }
+}
+
+/// Writes the items of the table `name` to `file`. Returns the table's definition and function.
+pub(super) fn write(
+    backup: &Path,
+    name: &str,
+    file: &Path,
+) -> Result<(TableShape, Option<Arc<Function>>), CliError> {
+    let copy = source::scratch()?;
+    let failed = |error| CliError::Restore {
+        from: backup.to_owned(),
+        to: copy.path().to_owned(),
+        source: Box::new(error),
+    };
+    let taken_at_ms =
+        BackupManifest::read(backup).map_err(|error| failed(error.into()))?.taken_at_ms;
+    let store = super::with_spinner("checking the backup", || {
+        tombolo_actors::open_backup(backup, copy.path())
+    });
+    let store = store.map_err(failed)?;
+    let (view, taken_at) = (store.overlay.views().load_full(), tombolo_api::rfc3339(taken_at_ms));
+    let Some(table) = view.catalog().by_name(name) else {
+        let tables = view.catalog().iter().map(|table| table.name.as_str().to_owned()).collect();
+        return Err(CliError::TableNotInBackup { name: name.to_owned(), taken_at, tables });
+    };
+    print_note(&format!("restoring {name} as of {taken_at}"));
+    let written =
+        super::with_spinner("reading the table", || write_items(&view, table, taken_at_ms, file));
+    let failed = format!("cannot copy the table to {}", file.display());
+    written.map_err(|error| CliError::Repository(error.context(failed)))?.print();
+    Ok((table.shape.clone(), view.catalog().function_of(table).cloned()))
+}
+
+/// Writes the items that were visible at `taken_at_ms`. The load counts those that have expired since.
+fn write_items(
+    view: &View,
+    table: &TableDefinition,
+    taken_at_ms: u64,
+    file: &Path,
+) -> anyhow::Result<Omissions> {
+    let (mut out, mut omissions) = (BufWriter::new(File::create(file)?), Omissions::default());
+    let function = view.catalog().function_of(table);
+    for entry in view.scan(&table.id, &KeyRange::all())? {
+        let (key, state) = entry?;
+        let item =
+            Item::at(ItemKey { table: table.id, key }, &state, table.shape.resolver, taken_at_ms);
+        let key = item.id.key.as_str();
+        if item.conflicts > 0 {
+            omissions.add("the losing values of items with open conflicts", key);
+        }
+        let Some(value) = item.value else { continue };
+        let content = match (function.and_then(|function| fold(function, &state)), value) {
+            (Some(result), _) => {
+                omissions.add("the inputs of items that the function has resolved", key);
+                ItemContent::Value(result)
+            }
+            (None, ItemValue::Json(value, _)) => ItemContent::Value(value),
+            (None, ItemValue::Clamped(nearest, _)) => {
+                omissions.add("the excess of clamped counters", key);
+                ItemContent::Value(nearest.into())
+            }
+            (None, ItemValue::Siblings(values)) => {
+                ItemContent::Siblings(values.into_iter().map(|(value, _)| value).collect())
+            }
+        };
+        let item = FileItem {
+            at: TextPosition::START,
+            key: key.to_owned(),
+            content,
+            expiry: item.expires_at_ms.map_or(ItemExpiry::Never, ItemExpiry::At),
+            floor: item.bounds.map(|bounds| bounds.floor),
+        };
+        writeln!(out, "{}", item.to_json().as_str())?;
+    }
+    for void in view.void_writes(&table.id)? {
+        omissions.add("writes that a failover has voided", void?.item.key.as_str());
+    }
+    out.flush()?;
+    Ok(omissions)
+}
+
+/// Returns the value that readers saw. New siblings would have other regions and times, and so perhaps
+/// another result. If the function fails, readers saw the siblings.
+fn fold(function: &Function, state: &ItemState) -> Option<JsonText> {
+    QuickJs.fold(&function.source, &Input::contested(state)?, RESULT_BYTES, || false).ok()?
+}
