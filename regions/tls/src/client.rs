@@ -24,3 +24,13 @@ pub fn client_config(ca_file: Option<&Path>) -> Result<TlsConfig, TlsError> {
         .unversioned_rustls_crypto_provider(provider())
         .build())
 }
+
+/// Returns the TLS configuration for probing a listener of this machine. Send no secret with it.
+///
+/// It accepts any certificate, because one from an outside authority does not name the loopback address.
+pub fn probe_config() -> TlsConfig {
+    TlsConfig::builder()
+        .disable_verification(true)
+        .unversioned_rustls_crypto_provider(provider())
+        .build()
+}

@@ -20,7 +20,7 @@ mod state;
 mod verifier;
 
 pub use authority::{Authority, IssuedFiles, Validity};
-pub use client::client_config;
+pub use client::{client_config, probe_config};
 pub use error::{HandshakeError, TlsError};
 pub use handshake::{Accepted, PeerStream, PlainConnection, Side, TlsStream};
 pub use refusals::{Refusal, Throttle};

@@ -15,8 +15,8 @@ mod tables;
 mod ttl;
 mod version;
 
-use std::io;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
+use std::{fs, io};
 
 use anyhow::Context as _;
 use clap::error::ErrorKind;
@@ -64,6 +64,11 @@ pub(crate) enum CliCommand {
     /// Run the server of one region.
     #[command(args = ClientArgs::hidden_except(&[]))]
     Serve(Serve),
+    /// Check that the region of a settings file is ready on this machine.
+    ///
+    /// It asks /readyz, needs no token and checks no certificate. Exits with 1 unless the region is ready.
+    #[command(args = ClientArgs::hidden_except(&[]))]
+    Health(Health),
     /// Run a cluster on this machine, with realistic latency between its regions.
     #[command(args = ClientArgs::hidden_except(&[]))]
     Demo(Demo),
@@ -136,6 +141,12 @@ pub(crate) enum CliCommand {
         /// The shell to generate the script for.
         shell: Shell,
     },
+    /// Write a manual page for every command.
+    #[command(args = ClientArgs::hidden_except(&[]))]
+    Man {
+        /// The directory for the pages, such as /usr/local/share/man/man1.
+        dir: PathBuf,
+    },
 }
 
 /// The arguments of `tombolo serve`.
@@ -147,6 +158,17 @@ pub(crate) struct Serve {
     /// Exit when the parent process exits.
     #[arg(long, hide = true)]
     pub(crate) end_with_parent: bool,
+}
+
+/// The arguments of `tombolo health`.
+#[derive(Debug, Args)]
+pub(crate) struct Health {
+    /// The region's settings file.
+    #[arg(long, value_name = "FILE")]
+    pub(crate) config: PathBuf,
+    /// How long to wait for the answer.
+    #[arg(long, default_value_t = 3_000, value_name = "MS")]
+    pub(crate) timeout_ms: u32,
 }
 
 /// The arguments of `tombolo demo`.
@@ -195,6 +217,12 @@ pub(crate) fn completions(shell: Shell) -> anyhow::Result<()> {
     clap_complete::generate(shell, &mut Cli::command(), "tombolo", &mut out);
     io::Write::write_all(&mut crate::output::Report, &out)
         .context("cannot write to standard output")
+}
+
+pub(crate) fn manual_pages(dir: &Path) -> anyhow::Result<()> {
+    fs::create_dir_all(dir)
+        .and_then(|()| clap_mangen::generate_to(Cli::command(), dir))
+        .with_context(|| format!("cannot write manual pages to {}", dir.display()))
 }
 
 /// Exits with a usage error, as the parser does. Checks that need all arguments use this.

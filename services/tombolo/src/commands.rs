@@ -93,6 +93,8 @@ fn execute(options: &ClientArgs, command: &CliCommand) -> Result<(), CliError> {
         CliCommand::Serve(_)
         | CliCommand::Demo(_)
         | CliCommand::Simulate(_)
+        | CliCommand::Health(_)
+        | CliCommand::Man { .. }
         | CliCommand::Completions { .. } => Ok(()),
     };
     let flushed = cx.printer.flush().map_err(CliError::Output);

@@ -8,6 +8,7 @@ mod commands;
 mod demo;
 mod failure;
 mod files;
+mod health;
 mod logging;
 mod open_files;
 mod output;
@@ -15,6 +16,7 @@ mod reload;
 mod serve;
 mod signals;
 mod simulate;
+mod systemd;
 
 use std::process::ExitCode;
 
@@ -34,6 +36,8 @@ fn main() -> ExitCode {
         CliCommand::Demo(arguments) => demo::run(&arguments),
         CliCommand::Simulate(arguments) => return simulate::run(&arguments),
         CliCommand::Completions { shell } => cli::completions(shell),
+        CliCommand::Man { dir } => cli::manual_pages(&dir),
+        CliCommand::Health(arguments) => health::run(&arguments),
         other => return commands::run(&asking, &other),
     };
     let code = match done {

@@ -22,6 +22,7 @@ use crate::logging;
 use crate::open_files;
 use crate::reload;
 use crate::signals::Signals;
+use crate::systemd;
 
 /// The word printed before a region's addresses once it accepts requests.
 pub(crate) const READY: &str = "ready";
@@ -81,6 +82,7 @@ async fn serve(settings: Settings, config: &Path) -> anyhow::Result<()> {
         TcpListener::bind(address)
             .with_context(|| format!("cannot listen on {address} (listen.{what})"))
     };
+    systemd::starting();
     if settings.is_witness() {
         return witness(bind("admin", settings.listen.admin)?, (settings, tls), signals).await;
     }
@@ -111,7 +113,7 @@ async fn serve(settings: Settings, config: &Path) -> anyhow::Result<()> {
         }
     };
     let server = gate.serve(region.clone())?;
-    logging::print_status(&format!(
+    announce(&format!(
         "{} {READY} api={api} admin={admin} replication={} pid={}",
         region.name(),
         region.replication_address(),
@@ -123,6 +125,7 @@ async fn serve(settings: Settings, config: &Path) -> anyhow::Result<()> {
         part = server.failed() => Some(part),
         never = backups.run(&region) => match never {},
     };
+    systemd::stopping();
     if failed.is_none() {
         // A second signal skips the handover.
         tokio::select! {
@@ -153,6 +156,12 @@ async fn serve(settings: Settings, config: &Path) -> anyhow::Result<()> {
     )
 }
 
+/// Tells the user and systemd that the process accepts requests.
+fn announce(status: &str) {
+    logging::print_status(status);
+    systemd::ready(status);
+}
+
 /// Returns the URL of a listener.
 pub(crate) fn url(mode: TlsMode, address: SocketAddr) -> String {
     format!("{}://{address}", if mode == TlsMode::Off { "http" } else { "https" })
@@ -180,14 +189,17 @@ async fn witness(
         .map_err(|error| with_advice(error, &directory))?;
     let admin = url(settings.tls.admin, listener.local_addr()?);
     let server = tombolo_api::serve_witness(witness.clone(), &settings, listener)?;
-    logging::print_status(&format!(
+    announce(&format!(
         "{name} {READY} witness admin={admin} replication={} pid={}",
         witness.replication_address(),
         std::process::id(),
     ));
     tokio::select! {
         biased;
-        () = signals.next() => Ok(()),
+        () = signals.next() => {
+            systemd::stopping();
+            Ok(())
+        }
         part = witness.failed() => bail!("the witness stopped because its {part} failed"),
         ended = server => {
             ended?;

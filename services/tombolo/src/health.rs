@@ -1,0 +1,62 @@
+//! `tombolo health` probes the region of a settings file, for machines and images that have no curl.
+//!
+//! It exits with 0 or 1, as container engines expect.
+
+use std::io::Write as _;
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
+use std::time::Duration;
+
+use anyhow::{Context as _, bail};
+use tombolo_topology::Settings;
+use ureq::Agent;
+
+use crate::cli::Health;
+use crate::client::ProblemReply;
+use crate::failure::CliError;
+use crate::output::Report;
+use crate::serve::{READY, url};
+
+pub(crate) fn run(arguments: &Health) -> anyhow::Result<()> {
+    let settings = Settings::load(&arguments.config, std::env::vars_os())?;
+    let name = settings.region.name;
+    let url = url(settings.tls.admin, dialled(settings.listen.admin)) + "/readyz";
+    probe(&url, Duration::from_millis(arguments.timeout_ms.into()))
+        .with_context(|| format!("{name} is not {READY} at {url}"))?;
+    writeln!(Report, "{name} is {READY}").context("cannot write to standard output")
+}
+
+fn probe(url: &str, timeout: Duration) -> anyhow::Result<()> {
+    let config = Agent::config_builder()
+        .http_status_as_error(false)
+        .proxy(None)
+        .max_redirects(0)
+        .timeout_global(Some(timeout))
+        .tls_config(tombolo_tls::probe_config());
+    let mut response = Agent::from(config.build()).get(url).call()?;
+    let (status, body) = (response.status(), response.body_mut().read_to_vec()?);
+    if !status.is_success() {
+        bail!("{}", CliError::Refused(ProblemReply::read(status.as_u16(), body)));
+    }
+    Ok(())
+}
+
+/// Returns the address at which this machine reaches a listener.
+fn dialled(listener: SocketAddr) -> SocketAddr {
+    match listener.ip() {
+        IpAddr::V4(Ipv4Addr::UNSPECIFIED) => (Ipv4Addr::LOCALHOST, listener.port()).into(),
+        IpAddr::V6(Ipv6Addr::UNSPECIFIED) => (Ipv6Addr::LOCALHOST, listener.port()).into(),
+        _ => listener,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_wildcard_is_dialled_on_loopback() {
+        let listeners = ["0.0.0.0:1", "[::]:2", "127.0.0.3:3"];
+        let addresses = listeners.map(|it| dialled(it.parse().unwrap()).to_string());
+        assert_eq!(addresses, ["127.0.0.1:1", "[::1]:2", "127.0.0.3:3"]);
+    }
+}
