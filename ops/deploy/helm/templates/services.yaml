@@ -1,0 +1,21 @@
+{{- range $listener, $service := .Values.services }}
+---
+apiVersion: v1
+kind: Service
+metadata:
+  name: {{ $.Release.Name }}-{{ $listener }}
+  labels: {{- include "tombolo.labels" $ | nindent 4 }}
+  annotations: {{ toJson $service.annotations }}
+spec:
+  type: {{ $service.type }}
+  {{- with $service.loadBalancerSourceRanges }}
+  loadBalancerSourceRanges: {{ toJson . }}
+  {{- end }}
+  # Peers and operators must also reach a region that is not ready.
+  publishNotReadyAddresses: {{ ne $listener "api" }}
+  selector: {{- include "tombolo.selector" $ | nindent 4 }}
+  ports:
+    - name: {{ $listener }}
+      port: {{ index $.Values.ports $listener }}
+      targetPort: {{ $listener }}
+{{- end }}
