@@ -6,6 +6,7 @@ mod badge;
 mod cause;
 mod items;
 mod link;
+mod resources;
 mod security;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -80,6 +81,7 @@ pub(super) fn all(
     for report in &status.reports {
         if let Some(region) = report.current() {
             let name = &report.name;
+            alarms.extend(resources::alarms(name, region));
             let dependent = tables.iter().filter(|it| *name == status.own || needs(it, name));
             alarms.extend(of_region(name, region, || {
                 dependent.clone().map(|it| it.name.clone()).collect()

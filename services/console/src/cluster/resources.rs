@@ -11,12 +11,12 @@ const CRITICAL_PERCENT: u64 = 95;
 /// The member `resources` of `GET /v1/region`.
 #[derive(Debug, Deserialize)]
 pub(super) struct Resources {
-    disk_free_bytes: Option<u64>,
-    disk_total_bytes: Option<u64>,
+    pub(super) disk_free_bytes: Option<u64>,
+    pub(super) disk_total_bytes: Option<u64>,
     journal_bytes: Option<u64>,
     journal_bytes_max: Option<u64>,
-    memory_bytes: Option<u64>,
-    memory_bytes_max: Option<u64>,
+    pub(super) memory_bytes: Option<u64>,
+    pub(super) memory_bytes_max: Option<u64>,
     cpu_cores: Option<f64>,
     requests_per_s: Option<f64>,
     errors_per_s: Option<f64>,

@@ -176,3 +176,24 @@ fn unprotected_listeners_and_expiring_certificates_raise_alarms() {
         }
     });
 }
+
+#[test]
+fn scarce_disk_space_and_memory_above_its_bound_raise_alarms() {
+    run(async {
+        for (free, memory, expected) in [
+            (100, 500, &[][..]),
+            (99, 501, &["space-eu-west", "memory-eu-west"]),
+            (0, 500, &["storage-eu-west"]),
+        ] {
+            let mock = Mock::healthy();
+            mock.edit("eu-west", "region", |it| {
+                it["storage_full"] = json!(free == 0);
+                it["resources"] = json!({
+                    "disk_free_bytes": free, "disk_total_bytes": 1000,
+                    "memory_bytes": memory, "memory_bytes_max": 500,
+                });
+            });
+            assert_eq!(alarms(&mock.page("/console").await), expected);
+        }
+    });
+}

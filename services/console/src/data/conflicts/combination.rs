@@ -1,6 +1,6 @@
 //! A value made of fields from both writes of a conflict.
 //!
-//! Fields keep their text, and the kept write gives their order. An array is one field, because
+//! Numbers keep their digits, and the kept write orders the fields. An array is one field, because
 //! equal positions need not hold related elements.
 
 use std::collections::BTreeMap;
@@ -34,7 +34,7 @@ impl Combination {
         let mut combination = Self::default();
         let sides = [Some(kept.as_str()), Some(lost.as_str())];
         let text = combination.combine(&mut Vec::new(), sides, takes_lost);
-        Ok((combination, Json::parse(&text.unwrap_or_default())?))
+        Ok((combination, Json::parse(&decoded::unescaped(&text.unwrap_or_default()))?))
     }
 
     fn combine(
