@@ -90,7 +90,7 @@ fn examine_cluster(cluster: &Cluster, tables: &[Table]) -> Examination {
 
 fn with_advice(failure: CliError) -> CliError {
     let advice = match &failure {
-        CliError::Refused(problem) if problem.code() == Some("no_such_route") => {
+        CliError::Refused(problem) if problem.status == 404 => {
             "Ask the admin listener of a region that holds data and runs 0.3.0 or later."
         }
         CliError::Unreachable { .. } | CliError::Handshake { .. } => {

@@ -3,6 +3,7 @@
 use std::io;
 use std::net::{TcpStream, ToSocketAddrs as _};
 use std::os::unix::fs::MetadataExt as _;
+use std::panic;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -101,7 +102,11 @@ pub(super) fn examine_directory(
     }));
     let spinner = progress(None).with_message(format!("reading {name}"));
     spinner.enable_steady_tick(Duration::from_millis(100));
+    // The state engine may panic on a damaged file. That becomes a finding, and must not look like a crash.
+    let hook = panic::take_hook();
+    panic::set_hook(Box::new(|_| {}));
     let inspected = CopyOnWriteDisk::open(directory).map(|disk| inspect_directory(disk, settings));
+    panic::set_hook(hook);
     spinner.finish_and_clear();
     let mut subject = name.clone();
     match inspected {
@@ -112,6 +117,13 @@ pub(super) fn examine_directory(
             format!("{name} holds no region's data"),
             "Name the directory that region.data_dir names.",
         )),
+        Ok(Err(error @ StartError::Storage(StorageError::Lost { what: "state" })))
+            if settings.is_none() =>
+        {
+            let mut finding = unusable(directory, &error);
+            finding.remedy.push_str(" A witness has no state: examine it with --config.");
+            findings.push(finding);
+        }
         Ok(Err(error)) => findings.push(unusable(directory, &error)),
         Err(error @ DiskOpenError::Locked { .. }) => findings.push(Finding::warning(
             "directory",
