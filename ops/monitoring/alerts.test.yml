@@ -356,6 +356,23 @@ tests:
           - exp_labels: { severity: warning, instance: a, listener: api }
             exp_annotations: { summary: "The api listener of a is nearly full", runbook: docs/alerts/connections-near-limit.md }
 
+  - name: TomboloMemoryNearLimit
+    interval: 1m
+    input_series:
+      - { series: 'tombolo_memory_bytes{instance="a"}', values: 91x90 }
+      - { series: 'tombolo_memory_limit_bytes{instance="a"}', values: 100x90 }
+      - { series: 'tombolo_memory_bytes{instance="quiet"}', values: 90x90 }
+      - { series: 'tombolo_memory_limit_bytes{instance="quiet"}', values: 100x90 }
+      - { series: 'tombolo_memory_bytes{instance="unbounded"}', values: 90x90 }
+      - { series: 'tombolo_memory_limit_bytes{instance="unbounded"}', values: 0x90 }
+    alert_rule_test:
+      - { alertname: TomboloMemoryNearLimit, eval_time: 9m, exp_alerts: [] }
+      - alertname: TomboloMemoryNearLimit
+        eval_time: 10m
+        exp_alerts:
+          - exp_labels: { severity: warning, instance: a }
+            exp_annotations: { summary: "The memory of a is near its bound", runbook: docs/alerts/memory-near-limit.md }
+
   - name: TomboloSpansDropped
     interval: 1m
     input_series:

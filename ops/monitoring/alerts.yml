@@ -211,6 +211,14 @@ groups:
           summary: "The {{ $labels.listener }} listener of {{ $labels.instance }} is nearly full"
           runbook: docs/alerts/connections-near-limit.md
 
+      - alert: TomboloMemoryNearLimit
+        expr: tombolo_memory_bytes / (tombolo_memory_limit_bytes > 0) > 0.9
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "The memory of {{ $labels.instance }} is near its bound"
+          runbook: docs/alerts/memory-near-limit.md
+
       - alert: TomboloSpansDropped
         expr: rate(tombolo_trace_spans_dropped_total[5m]) > 0
         for: 15m

@@ -53,9 +53,10 @@ pub struct FoldMetrics {
 }
 
 impl Folding {
-    pub(crate) fn new(engine: Arc<dyn Engine>) -> Self {
+    pub(crate) fn new(engine: Arc<dyn Engine>, cache_bytes: usize) -> Self {
         let metrics = FoldMetrics { runs: durations(), failures: counter(), cached: counter() };
-        Self { pool: Pool::new(engine), cache: Arc::default(), failures: Arc::default(), metrics }
+        let cache = Arc::new(Cache::new(cache_bytes));
+        Self { pool: Pool::new(engine), cache, failures: Arc::default(), metrics }
     }
 
     /// Returns the function's result, and notes a failure. Concurrent readers share one run.
@@ -131,7 +132,7 @@ mod tests {
             function: Arc::new(Function { name, version: 1, source: "".into(), installed_by: dot }),
             writes: Vec::new(),
         };
-        let mut folding = Folding::new(Arc::new(NoEngine));
+        let mut folding = Folding::new(Arc::new(NoEngine), usize::MAX);
         folding.pool.watchdog = || true;
         let error = FoldError(NO_ENGINE.to_owned());
         for _ in 0..2 {

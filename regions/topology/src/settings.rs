@@ -21,6 +21,7 @@ mod layers;
 mod listeners;
 mod logging;
 mod members;
+mod memory;
 mod names;
 mod nearest;
 mod raw;
@@ -54,6 +55,7 @@ pub use first_token::FirstToken;
 pub use jwt::{Jwt, JwtAlgorithm, KeySource, PrefixTemplate};
 pub use listeners::{Http, Listen};
 pub use logging::{Log, LogFormat, LogLevel, UnknownWord};
+pub use memory::{MEMORY_BYTES_MIN, MemoryShares};
 pub use reference::{Allowed, SettingDoc, Unit, reference};
 pub use region::RegionSettings;
 pub use replication::Replication;
@@ -147,8 +149,9 @@ impl Settings {
     }
 
     fn from_layers(layers: &Layers) -> Result<Self, SettingsError> {
-        let RegionSettings { name, data_dir } = RegionSettings::load(layers)?;
+        let RegionSettings { name, data_dir, memory_bytes_max } = RegionSettings::load(layers)?;
         let mut settings = Self::for_region(name, data_dir);
+        settings.region.memory_bytes_max = memory_bytes_max;
         settings.overlay(layers)?;
         settings.origins = Origins::from_layers(layers);
         settings.check()?;
@@ -159,7 +162,7 @@ impl Settings {
     pub fn for_region(name: RegionId, data_dir: impl Into<PathBuf>) -> Self {
         let listen = Listen::default();
         Self {
-            region: RegionSettings { name, data_dir: data_dir.into() },
+            region: RegionSettings { name, data_dir: data_dir.into(), memory_bytes_max: 0 },
             cluster: ClusterSettings::single(name, listen.replication.into()),
             listen,
             security: Security::default(),
@@ -195,6 +198,7 @@ impl Settings {
         self.listen.check()?;
         self.backup.check()?;
         self.check_security()?;
+        self.check_memory()?;
         rules::check(self)
     }
 
@@ -260,7 +264,7 @@ impl Settings {
 
 fn default_sections() -> [SectionValues; 20] {
     [
-        RegionSettings::without_values(),
+        RegionSettings::default_values(),
         ClusterSettings::default_values(),
         Listen::default().values(),
         Security::default().values(),

@@ -24,13 +24,15 @@ use actix_web::dev::Payload;
 use actix_web::http::header::HeaderMap;
 use actix_web::http::uri::PathAndQuery;
 use actix_web::http::{Method, Uri};
+use actix_web::web::Bytes;
+use tokio::sync::OwnedSemaphorePermit;
 use tombolo_actors::{ClientContext, Guarantees};
 use tombolo_datatypes::JsonText;
 use tombolo_replication::idempotency::RequestIdentity;
 use tombolo_replication::{Key, SpanContext};
 
 use self::audit::AuditTrail;
-use self::body::{Media, read_json};
+use self::body::{BodyLimits, Media, parse_json};
 use self::context::ApiContext;
 use self::query::Query;
 use crate::http::connections::ClientConnection;
@@ -58,6 +60,8 @@ pub(crate) struct ApiRequest<'a> {
     pub(crate) route: Option<Route<'a>>,
     pub(crate) headers: &'a HeaderMap,
     pub(crate) payload: Payload,
+    /// The body's part of the memory for requests, once it is read.
+    pub(crate) reservation: Option<OwnedSemaphorePermit>,
     /// The session, and the guarantees that the response reports.
     pub(crate) context: ClientContext,
     /// The token that a forwarded request carries in place of several.
@@ -158,6 +162,18 @@ impl<'a> ApiRequest<'a> {
     /// Reads a JSON body. Refuses a body that is declared as another media type.
     pub(crate) async fn json(&mut self, cx: &ApiContext) -> Result<JsonText, Problem> {
         Media::check_json_or_undeclared(self.headers)?;
-        read_json(self.headers, &mut self.payload, cx.body_limits).await
+        parse_json(&self.body(cx, cx.body_limits).await?)
+    }
+
+    /// Reads the body, and reserves its memory until the request ends.
+    pub(crate) async fn body(
+        &mut self,
+        cx: &ApiContext,
+        limits: BodyLimits,
+    ) -> Result<Bytes, Problem> {
+        let (body, reservation) =
+            cx.body_budget.read(self.headers, &mut self.payload, limits).await?;
+        self.reservation = reservation;
+        Ok(body)
     }
 }

@@ -10,6 +10,7 @@ mod failure;
 mod files;
 mod health;
 mod logging;
+mod memory;
 mod open_files;
 mod output;
 mod reload;

@@ -19,6 +19,7 @@ use tombolo_topology::settings::TlsMode;
 use crate::backups::Schedule;
 use crate::cli::Serve;
 use crate::logging;
+use crate::memory;
 use crate::open_files;
 use crate::reload;
 use crate::signals::Signals;
@@ -33,6 +34,7 @@ const FAILED_STOP_TIMEOUT: Duration = Duration::from_secs(15);
 pub(crate) fn run(arguments: &Serve) -> anyhow::Result<()> {
     let mut settings = Settings::load(&arguments.config, std::env::vars_os())?;
     logging::start(&settings.log)?;
+    memory::fit(&mut settings, &arguments.config);
     open_files::raise_limit();
     // The HTTP listeners leave only this share of descriptors for unauthenticated connections.
     let unauthenticated = &mut settings.replication.unauthenticated_connections_max;

@@ -19,7 +19,7 @@ use crate::cluster::members::MemberCalls;
 use crate::cluster::replicas::Replicas;
 use crate::cluster::tables::TableCalls;
 use crate::folding::Folding;
-use crate::host::permits::{CONCURRENT_PAGES, ReadPermits};
+use crate::host::permits::ReadPermits;
 use crate::host::supervisor::Supervisor;
 use crate::host::watch;
 use crate::leader::LeaderActor;
@@ -84,7 +84,7 @@ impl FeedParts {
     pub(super) fn new(journal: JournalReader, settings: &Settings) -> Self {
         Self {
             reader: Arc::new(FeedReader::new(journal)),
-            read_permits: ReadPermits::new(CONCURRENT_PAGES),
+            read_permits: ReadPermits::for_pages(settings.memory_shares()),
             consumer_permits: Arc::new(Semaphore::new(settings.changes.streams_max)),
         }
     }

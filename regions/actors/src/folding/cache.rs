@@ -24,15 +24,16 @@ struct Slots {
     /// Each slot with its size.
     by_use: LruCache<FoldId, (Slot, usize)>,
     bytes: usize,
-}
-
-impl Default for Cache {
-    fn default() -> Self {
-        Self(Mutex::new(Slots { by_use: LruCache::unbounded(), bytes: 0 }))
-    }
+    bytes_max: usize,
 }
 
 impl Cache {
+    /// Creates a cache that stays within its share of the region's memory.
+    pub(super) fn new(share_bytes: usize) -> Self {
+        let bytes_max = share_bytes.min(FOLD_CACHE_BYTES_MAX);
+        Self(Mutex::new(Slots { by_use: LruCache::unbounded(), bytes: 0, bytes_max }))
+    }
+
     /// Returns the slot of `id`, which is empty if it is new.
     pub(super) fn slot(&self, id: &FoldId) -> Slot {
         let mut slots = self.0.lock().unwrap_or_else(PoisonError::into_inner);
@@ -61,7 +62,7 @@ impl Slots {
             *bytes += added;
             self.bytes += added;
         }
-        while self.bytes > FOLD_CACHE_BYTES_MAX
+        while self.bytes > self.bytes_max
             && let Some((_, (_, bytes))) = self.by_use.pop_lru()
         {
             self.bytes -= bytes;
@@ -80,7 +81,7 @@ mod tests {
     fn the_least_recently_used_results_give_way() {
         let replica = "a:0000000000000001:0".parse().unwrap();
         let id = |seq| FoldId { function: Dot::new(replica, seq), writes: Vec::new() };
-        let (cache, result) = (Cache::default(), Err(FoldError("x".repeat(12 << 20))));
+        let (cache, result) = (Cache::new(usize::MAX), Err(FoldError("x".repeat(12 << 20))));
         let slots = [1, 2, 3].map(|seq| cache.slot(&id(seq)));
         for seq in [2, 1, 3] {
             cache.weigh(&id(seq), &result);

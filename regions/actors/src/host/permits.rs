@@ -6,11 +6,12 @@ use std::sync::Arc;
 
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::timeout;
+use tombolo_topology::settings::MemoryShares;
 
 use crate::error::SubmitError;
 
 /// The most concurrent page reads of one kind.
-pub const CONCURRENT_PAGES: usize = 8;
+const CONCURRENT_PAGES: usize = 8;
 
 /// The longest wait for a permit.
 const WAIT_MAX: Duration = Duration::from_secs(10);
@@ -26,6 +27,11 @@ impl ReadPermits {
     /// Creates `count` permits.
     pub fn new(count: usize) -> Self {
         Self { free: Arc::new(Semaphore::new(count)), wait: WAIT_MAX }
+    }
+
+    /// Creates the permits for pages of one kind.
+    pub fn for_pages(shares: MemoryShares) -> Self {
+        Self::new(shares.pages.min(CONCURRENT_PAGES))
     }
 
     /// Waits for a permit. Fails with `overloaded` after the timeout.

@@ -57,6 +57,8 @@ pub struct RegionMetrics {
     pub forwards_not_sent: IntCounter,
     /// Requests refused at the limit of waiting requests.
     pub refused_waiting: IntCounter,
+    /// Requests refused because the memory for bodies is full.
+    pub refused_bodies: IntCounter,
     /// Commands refused because the leader's mailbox was full.
     pub refused_mailbox: IntCounter,
     /// Commands refused because the overlay waited for the materializer.
@@ -114,6 +116,7 @@ impl RegionMetrics {
             forwards_unanswered: counter(),
             forwards_not_sent: counter(),
             refused_waiting: counter(),
+            refused_bodies: counter(),
             refused_mailbox: counter(),
             refused_overlay: counter(),
             group_changes: histogram(GROUP_BOUNDS),

@@ -45,9 +45,9 @@ pub struct EffectiveSetting {
     pub meaning: &'static str,
 }
 
-/// The origins of the settings that were given.
+/// The origins of the settings that were given or derived.
 #[derive(Debug, Clone, Default)]
-pub(super) struct Origins(BTreeMap<&'static str, Origin>);
+pub(super) struct Origins(pub(super) BTreeMap<&'static str, Origin>);
 
 impl Origins {
     pub(super) fn from_layers(layers: &Layers) -> Self {
@@ -88,7 +88,8 @@ impl Settings {
                 key: fact.key,
                 value: redacted(fact.key, values.get(fact.key)?),
                 origin: self.origins.0.get(fact.key).cloned().unwrap_or(Origin::Program),
-                is_per_region: PER_REGION.iter().any(|prefix| fact.key.starts_with(prefix)),
+                is_per_region: self.origins.0.get(fact.key) == Some(&Origin::Derived)
+                    || PER_REGION.iter().any(|prefix| fact.key.starts_with(prefix)),
                 meaning: fact.meaning,
             })
         });

@@ -8,7 +8,7 @@ use std::io;
 use std::net::SocketAddr;
 use std::path::PathBuf;
 
-use super::Listener;
+use super::{Listener, MEMORY_BYTES_MIN};
 
 /// The source of a value.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -20,6 +20,8 @@ pub enum Origin {
     Environment(String),
     /// The program itself: a default, or a value set by a test or a demonstration.
     Program,
+    /// The memory that the region may use.
+    Derived,
 }
 
 impl fmt::Display for Origin {
@@ -28,6 +30,7 @@ impl fmt::Display for Origin {
             Self::File(path) => write!(f, "in {}", path.display()),
             Self::Environment(variable) => write!(f, "from the environment variable {variable}"),
             Self::Program => f.write_str("set by the program"),
+            Self::Derived => f.write_str("derived from the memory limit"),
         }
     }
 }
@@ -134,6 +137,15 @@ pub enum SettingsError {
         beside: &'static str,
         /// The reason for the rule.
         reason: &'static str,
+    },
+    /// A region cannot work within the memory bound.
+    #[error(
+        "region.memory_bytes_max = {given} is too small; a region needs at least {MEMORY_BYTES_MIN} ({} MiB)",
+        MEMORY_BYTES_MIN >> 20
+    )]
+    TooLittleMemory {
+        /// The bound, in bytes.
+        given: usize,
     },
     /// Two listeners would contend for one port.
     #[error("{first} and {second} both use port {port} on the same address; change one of them")]

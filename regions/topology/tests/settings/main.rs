@@ -3,6 +3,7 @@
 
 mod hostile;
 mod loading;
+mod memory;
 mod reference;
 mod refusals;
 

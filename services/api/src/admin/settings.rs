@@ -22,7 +22,7 @@ struct Setting {
     key: &'static str,
     /// A secret reads `(hidden)`.
     value: String,
-    /// `default`, `file` or `environment`.
+    /// `default`, `file`, `environment`, or `derived` from the memory that the region may use.
     source: &'static str,
     /// True if the value normally differs between regions.
     per_region: bool,
@@ -35,6 +35,7 @@ impl From<EffectiveSetting> for Setting {
         let source = match origin {
             Origin::File(_) => "file",
             Origin::Environment(_) => "environment",
+            Origin::Derived => "derived",
             _ => "default",
         };
         Self { key, value, source, per_region: is_per_region, meaning }

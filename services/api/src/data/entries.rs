@@ -15,7 +15,7 @@ use crate::access::Access;
 use crate::data::{item_json, items};
 use crate::http::reply::with_region_scope;
 use crate::problem::{Expected, Problem, Subject};
-use crate::request::body::{self, BodyLimits, Media};
+use crate::request::body::{BodyLimits, Media};
 use crate::request::context::ApiContext;
 use crate::request::entries::{self, Action, WriteEntry};
 use crate::request::{ApiRequest, conditions, ttl};
@@ -122,8 +122,7 @@ async fn read_body(cx: &ApiContext, request: &mut ApiRequest<'_>) -> Result<Byte
     conditions::check_absent(request.headers)?;
     Media::check_json_or_undeclared(request.headers)?;
     let bytes_max = entries::bytes_max(cx.body_limits.bytes_max);
-    body::read(request.headers, &mut request.payload, BodyLimits { bytes_max, ..cx.body_limits })
-        .await
+    request.body(cx, BodyLimits { bytes_max, ..cx.body_limits }).await
 }
 
 /// Parses the entries, and counts them against the principal's rate.

@@ -12,7 +12,7 @@ use tombolo_replication::request::{ItemWrite, Returns, Ttl, WriteOptions, Writte
 use crate::data::item_json;
 use crate::http::reply::{set_acks, set_current_value, set_minimal, with_etag, with_region_scope};
 use crate::problem::Problem;
-use crate::request::body::{Media, read_json};
+use crate::request::body::{Media, parse_json};
 use crate::request::context::ApiContext;
 use crate::request::{ApiRequest, conditions, patch, preferences, ttl};
 
@@ -95,7 +95,7 @@ async fn read_body(
         (_, Media::Json)
         | (&Method::PUT, Media::Undeclared)
         | (&Method::PATCH, Media::MergePatch) => {
-            read_json(request.headers, &mut request.payload, cx.body_limits).await.map(Some)
+            parse_json(&request.body(cx, cx.body_limits).await?).map(Some)
         }
         _ => Err(Media::refused()),
     }

@@ -1,5 +1,6 @@
 //! This module reads a request's whole body, within limits of size and time.
 
+mod budget;
 mod encoding;
 pub(crate) mod slices;
 
@@ -12,8 +13,8 @@ use actix_web::body::{BodyStream, MessageBody};
 use actix_web::dev::Payload;
 use actix_web::http::header::{self, HeaderMap};
 use actix_web::web::{Bytes, BytesMut};
-use tombolo_datatypes::JsonText;
 
+pub(crate) use self::budget::BodyBudget;
 pub(crate) use self::encoding::parse_json;
 use crate::problem::Problem;
 
@@ -61,13 +62,14 @@ impl Media {
     }
 }
 
-pub(crate) async fn read_json(
-    headers: &HeaderMap,
-    payload: &mut Payload,
-    limits: BodyLimits,
-) -> Result<JsonText, Problem> {
-    let body = read(headers, payload, limits).await?;
-    parse_json(&body)
+/// Returns `Content-Length`, or refuses it if it exceeds the limit.
+fn declared_length(headers: &HeaderMap, limits: BodyLimits) -> Result<Option<usize>, Problem> {
+    let length = headers.get(header::CONTENT_LENGTH).and_then(|length| length.to_str().ok());
+    let length = length.and_then(|length| length.trim().parse::<usize>().ok());
+    if length.is_some_and(|length| length > limits.bytes_max) {
+        return Err(Problem::TooLarge { bytes_max: limits.bytes_max });
+    }
+    Ok(length)
 }
 
 /// Reads the whole body. On success it leaves `payload` empty.
@@ -80,11 +82,7 @@ pub(crate) async fn read(
     if encoding.is_some_and(|encoding| !encoding.as_bytes().eq_ignore_ascii_case(b"identity")) {
         return Err(Problem::ContentEncoding);
     }
-    let length = headers.get(header::CONTENT_LENGTH).and_then(|length| length.to_str().ok());
-    let length = length.and_then(|length| length.trim().parse::<usize>().ok());
-    if length.is_some_and(|length| length > limits.bytes_max) {
-        return Err(Problem::TooLarge { bytes_max: limits.bytes_max });
-    }
+    declared_length(headers, limits)?;
     let collected =
         tokio::time::timeout(limits.timeout, collect_chunks(payload, limits.bytes_max)).await;
     let body = collected.map_err(|_| Problem::BodyTimeout { timeout: limits.timeout })??;

@@ -4,12 +4,12 @@ use std::sync::Arc;
 
 use tokio::sync::Semaphore;
 use tombolo_actors::Region;
-use tombolo_actors::host::permits::{CONCURRENT_PAGES, ReadPermits};
+use tombolo_actors::host::permits::ReadPermits;
 use tombolo_causality::RegionId;
 
 use crate::http::connections::Connections;
 use crate::http::reply::ResponseHeaders;
-use crate::request::body::BodyLimits;
+use crate::request::body::{BodyBudget, BodyLimits};
 use crate::request::guarantees::WaitLimits;
 use crate::telemetry::traces::Tracer;
 
@@ -19,6 +19,7 @@ pub(crate) struct ApiContext {
     pub(crate) region: Region,
     pub(crate) responses: ResponseHeaders,
     pub(crate) body_limits: BodyLimits,
+    pub(crate) body_budget: BodyBudget,
     pub(crate) wait_limits: WaitLimits,
     /// The connections of the API listener and of the admin listener.
     pub(crate) connections: [Arc<Connections>; 2],
@@ -32,14 +33,15 @@ pub(crate) struct ApiContext {
 
 impl ApiContext {
     pub(crate) fn new(region: Region, connections: [Arc<Connections>; 2]) -> Self {
-        let http = &region.settings().http;
+        let (http, shares) = (&region.settings().http, region.settings().memory_shares());
         Self {
             responses: ResponseHeaders::new(region.name()),
             body_limits: BodyLimits { bytes_max: http.value_bytes_max, timeout: http.body_timeout },
+            body_budget: BodyBudget::new(shares, &region.metrics().refused_bodies),
             wait_limits: WaitLimits { wait_max: http.wait_max, timeout_max: http.timeout_max },
             connections,
             tracer: Tracer::start(&region),
-            conflict_page_permits: ReadPermits::new(CONCURRENT_PAGES),
+            conflict_page_permits: ReadPermits::for_pages(shares),
             conflict_search_permits: ReadPermits::new(1),
             audit_permits: ReadPermits::new(1),
             digest_permits: Arc::new(Semaphore::new(1)),

@@ -147,6 +147,7 @@ impl Api {
             trace: span.as_ref(),
             joined_token: None,
             audit: None,
+            reservation: None,
         };
         let cors = (listener == ListenerKind::Api).then_some(&self.0.cors);
         let preflight = cors.and_then(|cors| cors.preflight(route, method, headers, &cx.responses));

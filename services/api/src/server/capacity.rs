@@ -53,8 +53,9 @@ impl Capacity {
         if files_max < FILES_MIN {
             return Err(io::Error::other(TooFewFiles { files_max }));
         }
+        let workers_max = settings.memory_shares().workers.min(Http::WORKERS_MAX);
         let requested = match settings.http.workers {
-            0 => available_parallelism().map_or(1, NonZero::get).min(Http::WORKERS_MAX),
+            0 => available_parallelism().map_or(1, NonZero::get).min(workers_max),
             workers => workers,
         };
         let capacity = Self::within(files_max, requested, settings);

@@ -57,7 +57,9 @@ pub(super) async fn show(cx: &Context) -> PageResult {
         let differs = others.iter().any(|other| other.is_none_or(|it| it.value != own.value));
         differs.then_some(Difference { own, others })
     });
-    let (expected, unexpected) = differences.partition(|it| it.own.per_region);
+    let (expected, unexpected) = differences.partition(|it| {
+        it.own.per_region || it.others.iter().flatten().any(|other| other.per_region)
+    });
     let filter = cx.param("filter").unwrap_or_default().trim().to_lowercase();
     let shown = settings.iter().filter(|it| it.matches(&filter)).collect();
     let peers = peers.iter().map(|(name, _)| name.as_str()).collect();

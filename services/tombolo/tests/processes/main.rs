@@ -41,6 +41,7 @@ mod linearizable;
 mod man_pages;
 mod manual;
 mod members;
+mod memory;
 mod mixed_load;
 mod partial_cut;
 mod rest;

@@ -4,6 +4,7 @@ use serde::Serialize;
 use tombolo_actors::Region;
 use utoipa::ToSchema;
 
+use crate::telemetry::memory::resident_bytes;
 use crate::telemetry::series::Load;
 
 /// A figure is null if the operating system does not give it. Rates cover the latest 5 s, and are null before.
@@ -43,16 +44,10 @@ impl Resources {
             journal_bytes: region.journal_kept_bytes(),
             journal_bytes_max: settings.journal.journal_bytes_max,
             memory_bytes: resident_bytes(),
-            memory_bytes_max: None,
+            memory_bytes_max: settings.memory_bytes_max(),
             cpu_cores: load.map(|it| it.cpu_cores),
             requests_per_s: load.map(|it| it.requests_per_s),
             errors_per_s: load.map(|it| it.errors_per_s),
         }
     }
-}
-
-fn resident_bytes() -> Option<u64> {
-    let status = std::fs::read_to_string("/proc/self/status").ok()?;
-    let size = status.lines().find_map(|line| line.strip_prefix("VmRSS:"))?;
-    Some(size.split_whitespace().next()?.parse::<u64>().ok()? << 10)
 }

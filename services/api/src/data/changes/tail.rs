@@ -46,6 +46,7 @@ pub(super) struct Recent {
     /// The position after them.
     end: VersionVector,
     cache: Arc<Semaphore>,
+    cache_bytes: usize,
 }
 
 /// The source of a stream's next changes.
@@ -62,11 +63,13 @@ impl Tail {
     pub(super) fn join(&self, region: &Region) -> TailReader {
         let mut slot = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         let running = slot.upgrade().unwrap_or_else(|| {
+            let cache_bytes = region.settings().memory_shares().cache_bytes.min(TAIL_BYTES_MAX);
             let (sender, receiver) = watch::channel(Recent {
                 batches: VecDeque::new(),
                 weight: 0,
                 end: VersionVector::clone(region.view().vector()),
-                cache: Arc::new(Semaphore::new(TAIL_BYTES_MAX)),
+                cache: Arc::new(Semaphore::new(cache_bytes)),
+                cache_bytes,
             });
             tokio::spawn(run(region.clone(), sender));
             Arc::new(receiver)
@@ -90,7 +93,7 @@ impl Recent {
 
     fn push(&mut self, batch: Arc<SharedBatch>) {
         while (self.weight + batch.weight() > TAIL_ENTRIES_MAX
-            || self.cache.available_permits() < TAIL_BYTES_MAX / 2)
+            || self.cache.available_permits() < self.cache_bytes / 2)
             && let Some(oldest) = self.batches.pop_front()
         {
             self.weight -= oldest.weight();

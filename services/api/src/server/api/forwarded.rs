@@ -120,6 +120,7 @@ impl Api {
             trace: span.as_ref(),
             joined_token: None,
             audit: None,
+            reservation: None,
         };
         let reply = self.reply(&mut request).await;
         self.record_forwarded(span.as_ref(), reply.status(), request.context.times, began);

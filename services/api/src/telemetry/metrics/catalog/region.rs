@@ -4,8 +4,9 @@ use prometheus::proto::MetricType::GAUGE;
 
 use super::super::{Metric, Samples};
 use super::metric;
+use crate::telemetry::memory::resident_bytes;
 
-pub(super) static METRICS: [Metric; 17] = [
+pub(super) static METRICS: [Metric; 19] = [
     metric(
         "tombolo_build_info",
         GAUGE,
@@ -21,6 +22,17 @@ pub(super) static METRICS: [Metric; 17] = [
         GAUGE,
         "Unix time at which the region started.",
         |scrape, out| out.millis(&[], scrape.region.started_at_ms()),
+    ),
+    metric("tombolo_memory_bytes", GAUGE, "Resident memory of the region's process.", |_, out| {
+        if let Some(bytes) = resident_bytes() {
+            out.value(&[], bytes);
+        }
+    }),
+    metric(
+        "tombolo_memory_limit_bytes",
+        GAUGE,
+        "The setting region.memory_bytes_max, as given or derived. It is 0 if there is no bound.",
+        |scrape, out| out.value(&[], scrape.region.settings().region.memory_bytes_max),
     ),
     metric("tombolo_ready", GAUGE, "1 while the region accepts writes, else 0.", |scrape, out| {
         out.value(&[], scrape.region.is_ready());

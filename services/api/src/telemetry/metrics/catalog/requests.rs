@@ -116,12 +116,13 @@ pub(super) static METRICS: [Metric; 19] = [
     metric(
         "tombolo_requests_refused_total",
         COUNTER,
-        "Requests answered 503 overloaded, by the limit reached (label full): mailbox (queued writes), overlay (changes not yet in the state file) or waiting (requests that wait for other regions).",
+        "Requests answered 503 overloaded, by the limit reached (label full): bodies (memory for requests), mailbox (queued writes), overlay (changes not yet in the state file) or waiting (requests that wait for other regions).",
         |scrape, out| {
             let metrics = scrape.region.metrics();
             out.value(&[("full", "mailbox")], metrics.refused_mailbox.get());
             out.value(&[("full", "overlay")], metrics.refused_overlay.get());
             out.value(&[("full", "waiting")], metrics.refused_waiting.get());
+            out.value(&[("full", "bodies")], metrics.refused_bodies.get());
         },
     ),
     metric(

@@ -1,0 +1,131 @@
+//! `region.memory_bytes_max` is divided among a region's caches, buffers and queues.
+//!
+//! A share only lowers a default, and never a value that was given. Nothing here asks the operating system:
+//! the binary passes in the available memory, and settings without a bound keep every default.
+
+use super::region::MEMORY;
+use super::{Origin, Settings, SettingsError};
+
+/// The smallest bound under which a region works.
+pub const MEMORY_BYTES_MIN: usize = 192 << 20;
+/// From this bound on, every default fits.
+const AMPLE_BYTES: usize = 4 << 30;
+/// The part of the bound that allows no connections.
+const BASE_BYTES: usize = 64 << 20;
+/// The part of the rest that allows one connection.
+const BYTES_PER_CONNECTION: usize = 384 << 10;
+/// The usual size of a busy connection's buffers.
+const CONNECTION_BUFFER_BYTES: usize = 64 << 10;
+
+/// The shares of the bound that have no setting. Each only lowers its consumer's own limit.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct MemoryShares {
+    /// For the bodies of requests while they arrive.
+    pub arriving_bytes: usize,
+    /// For decoded requests until they are answered.
+    pub decoded_bytes: usize,
+    /// For the results of custom resolvers, and as much for the feed's newest entries.
+    pub cache_bytes: usize,
+    /// The pages of one kind that are read at once.
+    pub pages: usize,
+    /// The threads that answer applications, unless `http.workers` is set.
+    pub workers: usize,
+}
+
+/// A setting that follows the bound.
+struct Consumer<'a> {
+    key: &'static str,
+    value: &'a mut usize,
+    share: usize,
+    /// The bytes of memory that one unit of the value can take.
+    weight: usize,
+}
+
+impl Settings {
+    /// Returns the bound on the region's resident memory, if it has one.
+    pub fn memory_bytes_max(&self) -> Option<u64> {
+        Some(self.region.memory_bytes_max as u64).filter(|bytes| *bytes > 0)
+    }
+
+    /// Returns true if the bound leaves room for every default.
+    pub fn has_ample_memory(&self) -> bool {
+        self.bound() >= AMPLE_BYTES
+    }
+
+    /// Returns the shares that have no setting.
+    pub fn memory_shares(&self) -> MemoryShares {
+        let bound = self.bound();
+        MemoryShares {
+            arriving_bytes: bound / 32,
+            decoded_bytes: bound / 16,
+            cache_bytes: bound / 64,
+            pages: (bound / (256 << 20)).max(1),
+            workers: if self.has_ample_memory() { usize::MAX } else { bound.div_ceil(64 << 20) },
+        }
+    }
+
+    /// Lowers the defaults to their shares of the bound. The bound defaults to three quarters of
+    /// `available_bytes`, which leaves the rest to the kernel's caches and sockets.
+    ///
+    /// If the settings still do not fit, returns the keys of those that exceed their shares.
+    pub fn fit_memory(&mut self, available_bytes: Option<usize>) -> Vec<&'static str> {
+        let mut origins = self.origins.clone();
+        if let (0, Some(available)) = (self.region.memory_bytes_max, available_bytes) {
+            self.region.memory_bytes_max = (available / 4 * 3).max(MEMORY_BYTES_MIN);
+            origins.0.insert(MEMORY.key, Origin::Derived);
+        }
+        let (mut total_bytes, mut excessive) = (0, Vec::new());
+        for Consumer { key, value, share, weight } in self.consumers() {
+            if *value > share && origins.0.contains_key(key) {
+                excessive.push(key);
+            } else if *value > share {
+                *value = share;
+                origins.0.insert(key, Origin::Derived);
+            }
+            total_bytes += *value * weight;
+        }
+        self.origins = origins;
+        // The program and the running requests need the last quarter.
+        if total_bytes > self.bound() / 4 * 3 { excessive } else { Vec::new() }
+    }
+
+    pub(super) fn check_memory(&self) -> Result<(), SettingsError> {
+        match self.bound() {
+            given @ ..MEMORY_BYTES_MIN => Err(SettingsError::TooLittleMemory { given }),
+            _ => Ok(()),
+        }
+    }
+
+    fn bound(&self) -> usize {
+        match self.region.memory_bytes_max {
+            0 => usize::MAX,
+            bytes => bytes,
+        }
+    }
+
+    fn consumers(&mut self) -> [Consumer<'_>; 8] {
+        let bound = self.bound();
+        let Self { changes, http, overlay, replication, requests, state, .. } = self;
+        let connections = bound.saturating_sub(BASE_BYTES) / BYTES_PER_CONNECTION;
+        // A layer grows to twice its size while the state file is behind.
+        let layers = 2 * (overlay.sealed_layers_max + 1);
+        let held_back = (bound / 16).max(replication.frame_bytes_max);
+        [
+            ("state.cache_bytes", &mut state.cache_bytes, bound / 32, 2),
+            ("overlay.seal_bytes", &mut overlay.seal_bytes, bound / 64, layers),
+            ("overlay.recent_bytes_max", &mut overlay.recent_bytes_max, bound / 32, 1),
+            ("requests.idempotency_bytes_max", &mut requests.idempotency_bytes_max, bound / 8, 1),
+            ("replication.held_back_bytes_max", &mut replication.held_back_bytes_max, held_back, 1),
+            ("http.unsent_bytes_max", &mut http.unsent_bytes_max, bound / 16, 1),
+            (
+                "http.connections_max",
+                &mut http.connections_max,
+                connections,
+                CONNECTION_BUFFER_BYTES,
+            ),
+            // A stream counts as its connection, and must leave some to other requests.
+            ("changes.streams_max", &mut changes.streams_max, connections / 2, 0),
+        ]
+        .map(|(key, value, share, weight)| Consumer { key, value, share, weight })
+    }
+}

@@ -1,0 +1,71 @@
+//! The memory bound lowers defaults, as the manual's table says, and keeps what was given.
+
+use tombolo_topology::Settings;
+use tombolo_topology::settings::{MEMORY_BYTES_MIN, Origin};
+
+use crate::load;
+
+fn fitted(more: &str, available_mib: usize) -> (Settings, Vec<&'static str>) {
+    let mut settings = load(more, &[]).unwrap();
+    let excessive = settings.fit_memory(Some(available_mib << 20));
+    settings.check().unwrap();
+    (settings, excessive)
+}
+
+fn bounded(mib: usize) -> Settings {
+    fitted(&format!("memory_bytes_max = {}", mib << 20), 1).0
+}
+
+#[test]
+fn the_default_bound_is_three_quarters_of_the_memory_and_at_least_the_minimum() {
+    assert_eq!(fitted("", 1_024).0.memory_bytes_max(), Some(768 << 20));
+    assert_eq!(fitted("", 64).0.region.memory_bytes_max, MEMORY_BYTES_MIN);
+    assert_eq!(load("", &[]).unwrap().memory_bytes_max(), None);
+}
+
+#[test]
+fn ample_memory_changes_no_default() {
+    let mut settings = bounded(4_096);
+    assert!(settings.has_ample_memory() && !bounded(4_095).has_ample_memory());
+    settings.region.memory_bytes_max = 0;
+    assert_eq!(settings, load("", &[]).unwrap());
+}
+
+#[test]
+fn a_bound_below_the_minimum_is_refused() {
+    assert_eq!(
+        load("memory_bytes_max = 512", &[]).unwrap_err().to_string(),
+        "region.memory_bytes_max = 512 is too small; a region needs at least 201326592 (192 MiB)"
+    );
+}
+
+#[test]
+fn a_given_setting_stays_and_is_named_if_it_does_not_fit() {
+    let given = "[state]\ncache_bytes = 268435456";
+    let (settings, excessive) = fitted(given, 512);
+    assert_eq!((settings.state.cache_bytes, excessive), (256 << 20, vec!["state.cache_bytes"]));
+    assert!(fitted(given, 8_192).1.is_empty());
+}
+
+#[test]
+fn the_table_for_sizing_shows_every_share() {
+    let columns = [192, 256, 512, 1_024, 2_048, 4_096].map(bounded);
+    let assert_row = |name: &str, cell: &dyn Fn(&Settings) -> usize| {
+        let row = format!(
+            "| {name} | {} |",
+            columns.each_ref().map(|it| cell(it).to_string()).join(" | ")
+        );
+        assert!(include_str!("../../../../docs/sizing.md").contains(&row), "missing row: {row}");
+    };
+    assert_row("`region.memory_bytes_max`", &|it| it.region.memory_bytes_max >> 20);
+    assert_row("bodies that are arriving", &|it| it.memory_shares().arriving_bytes >> 20);
+    assert_row("decoded requests", &|it| it.memory_shares().decoded_bytes >> 20);
+    for (index, setting) in columns[0].effective().into_iter().enumerate() {
+        if setting.origin == Origin::Derived {
+            assert!(setting.is_per_region);
+            let unit = if setting.key.contains("bytes") { 1 << 20 } else { 1 };
+            let cell = |it: &Settings| it.effective()[index].value.parse::<usize>().unwrap() / unit;
+            assert_row(&format!("`{}`", setting.key), &cell);
+        }
+    }
+}

@@ -1,0 +1,60 @@
+//! This module fits a region's settings and its allocator into the memory that the process may use.
+
+mod available;
+
+use std::os::unix::process::CommandExt as _;
+use std::path::Path;
+use std::process::Command;
+use std::{env, io};
+
+use tombolo_topology::Settings;
+
+/// By default mimalloc keeps freed memory for a second, and asks for huge pages. That is faster, but can
+/// double the size of a small region.
+const ALLOCATOR_OPTIONS: [(&str, &str); 2] =
+    [("MIMALLOC_PURGE_DELAY", "10"), ("MIMALLOC_ALLOW_THP", "0")];
+
+/// Applies the memory bound to `settings`, which were read from `config`. Call it before the region opens
+/// anything, because it may start the program again in this process.
+pub(crate) fn fit(settings: &mut Settings, config: &Path) {
+    let available = available::bytes(Path::new("/"));
+    let excessive = settings.fit_memory(available);
+    if !settings.has_ample_memory()
+        && let Err(error) = configure_allocator(config)
+    {
+        tracing::warn!(%error, "cannot configure the allocator; see docs/sizing.md");
+    }
+    let bound = settings.region.memory_bytes_max;
+    match available {
+        None if bound == 0 => {
+            tracing::warn!("cannot read the size of the memory; set region.memory_bytes_max");
+        }
+        Some(available) if available < bound => tracing::warn!(
+            "region.memory_bytes_max is {bound}, but only {available} bytes are available, so the \
+             kernel may kill the region under load; see docs/sizing.md"
+        ),
+        _ => tracing::info!(bytes_max = bound, available, "memory limit"),
+    }
+    if !excessive.is_empty() {
+        tracing::warn!(
+            "the region can exceed region.memory_bytes_max ({bound}); lower or remove {}",
+            excessive.join(", ")
+        );
+    }
+}
+
+/// Executes the program again with the options that its environment lacks. mimalloc reads them before
+/// `main`, and has no safe call to set them.
+fn configure_allocator(config: &Path) -> io::Result<()> {
+    let missing: Vec<_> =
+        ALLOCATOR_OPTIONS.into_iter().filter(|(name, _)| env::var_os(name).is_none()).collect();
+    if missing.is_empty() {
+        return Ok(());
+    }
+    if !config.is_file() {
+        return Err(io::Error::other("the settings are not in a regular file"));
+    }
+    let mut arguments = env::args_os();
+    let name = arguments.next().unwrap_or_default();
+    Err(Command::new(env::current_exe()?).arg0(name).args(arguments).envs(missing).exec())
+}
