@@ -1,4 +1,4 @@
-//! Saves every page in light and dark at 1,280 px, and in light at 360 px and 2,560 px.
+//! Saves every page in light and dark at 1,440 px, and in light at 360 px and 2,560 px.
 //!
 //! The regions run at their real distances. The last pictures show them after one was killed.
 
@@ -49,7 +49,7 @@ fn main() {
 
 fn save(tab: &Tab, folder: &Path, name: &str) {
     tab.wait_loaded();
-    for (scheme, width) in [("light", 2560), ("light", 360), ("dark", 1280), ("light", 1280)] {
+    for (scheme, width) in [("light", 2560), ("light", 360), ("dark", 1440), ("light", 1440)] {
         tab.prefer(scheme);
         tab.resize(width, HEIGHT);
         let height = tab.read("html", "scrollHeight").as_u64().unwrap();

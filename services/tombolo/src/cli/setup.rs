@@ -28,7 +28,7 @@ pub(crate) struct Init {
     /// The directory in which to write the folders.
     #[arg(long, default_value = ".", value_name = "DIR")]
     pub(crate) dir: PathBuf,
-    /// The data directory on each machine, such as /var/lib/tombolo. The default is `data` in the region's folder.
+    /// The data directory on each machine, such as /var/lib/tombolo/data. The default is `data` in the region's folder.
     #[arg(long, value_name = "DIR")]
     pub(crate) data_dir: Option<String>,
 }

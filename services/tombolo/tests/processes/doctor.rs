@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
 use serde_json::json;
 use tombolo_tls::{Authority, Validity};
@@ -72,6 +73,11 @@ fn it_names_each_fault_of_a_neglected_cluster() {
         settings.tls.cert_file = Some(short.certificate.clone());
         settings.tls.key_file = Some(short.key.clone());
     });
+    b.change_settings(&|settings| {
+        settings.backup.directory =
+            b.data_dir.with_file_name("missing").to_str().unwrap().parse().unwrap();
+        settings.backup.interval = Duration::from_secs(1);
+    });
     let disk = SmallDisk::mount(&c.data_dir);
     cluster.start();
 
@@ -81,6 +87,7 @@ fn it_names_each_fault_of_a_neglected_cluster() {
         "settings: clock.offset_ms differs: -600000 in a; 0 in b and c",
         "clocks: the clock of a is 10 minutes behind",
         "certificates: a certificate of c expires in 5 days",
+        "backups: b has no backup",
     ];
     await_findings(&cluster.regions[0], &expected);
     if let Some(disk) = &disk {

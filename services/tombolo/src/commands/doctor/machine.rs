@@ -142,7 +142,7 @@ pub(super) fn backups(cluster: &Cluster) -> Vec<Finding> {
     if !is_scheduled && cluster.unreachable.is_empty() {
         let uptime = cluster.regions.iter().filter_map(uptime).max();
         let problem = overdue("the cluster", newest_backup_age(cluster), uptime, BACKUP_OVERDUE);
-        let remedy = "Set backup.interval_s in a region; see docs/operating/backup-and-restore.md.";
+        let remedy = "Set backup.interval_s in a region; see docs/operating/scheduled-backups.md.";
         findings.extend(problem.map(|problem| Finding::warning("backups", problem, remedy)));
     }
     findings
