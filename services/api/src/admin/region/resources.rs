@@ -13,6 +13,7 @@ pub(super) struct Resources {
     /// The space that the region may still use on the file system of its data directory.
     #[schema(required)]
     disk_free_bytes: Option<u64>,
+    /// The used and the free space, without the blocks that the file system reserves.
     #[schema(required)]
     disk_total_bytes: Option<u64>,
     journal_bytes: u64,
@@ -40,7 +41,9 @@ impl Resources {
         let disk = rustix::fs::statvfs(&settings.region.data_dir).ok();
         Self {
             disk_free_bytes: disk.as_ref().map(|it| it.f_bavail.saturating_mul(it.f_frsize)),
-            disk_total_bytes: disk.as_ref().map(|it| it.f_blocks.saturating_mul(it.f_frsize)),
+            disk_total_bytes: disk.as_ref().map(|it| {
+                (it.f_blocks.saturating_sub(it.f_bfree) + it.f_bavail).saturating_mul(it.f_frsize)
+            }),
             journal_bytes: region.journal_kept_bytes(),
             journal_bytes_max: settings.journal.journal_bytes_max,
             memory_bytes: resident_bytes(),

@@ -91,7 +91,8 @@ pub(super) fn examine_directory(
     let name = directory.display().to_string();
     let unreadable = |source| CliError::Input { what: name.clone(), source };
     let disk = rustix::fs::statvfs(directory).map_err(|error| unreadable(error.into()))?;
-    let [free, total] = [disk.f_bavail, disk.f_blocks].map(|it| it.saturating_mul(disk.f_frsize));
+    let unreserved = disk.f_blocks.saturating_sub(disk.f_bfree) + disk.f_bavail;
+    let [free, total] = [disk.f_bavail, unreserved].map(|it| it.saturating_mul(disk.f_frsize));
     let mut findings = Vec::from_iter(machine::space(&name, free, total));
     findings.extend(foreign_file(directory).map_err(unreadable)?.map(|file| {
         Finding::warning(
