@@ -184,8 +184,11 @@ fn without_defaults(settings: &Settings) -> anyhow::Result<String> {
     let defaults: toml::Table = Settings::for_region(settings.region.name, "").to_toml().parse()?;
     let mut file: toml::Table = settings.to_toml().parse()?;
     file.retain(|name, section| {
-        let Some(keys) = section.as_table_mut().filter(|_| name != "region") else { return true };
-        keys.retain(|key, value| defaults.get(name).and_then(|keys| keys.get(key)) != Some(value));
+        let Some(keys) = section.as_table_mut() else { return true };
+        keys.retain(|key, value| {
+            (name, key) == ("region", "name")
+                || defaults.get(name).and_then(|keys| keys.get(key)) != Some(value)
+        });
         !keys.is_empty()
     });
     Ok(file.to_string())
