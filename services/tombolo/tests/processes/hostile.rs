@@ -10,6 +10,7 @@ use std::thread;
 use std::time::Duration;
 
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
+use serde_json::json;
 
 use crate::support::{Cluster, DataSummary, Distance, Region, WAIT_TIMEOUT, eventually};
 
@@ -129,6 +130,12 @@ fn idle_and_partial_connections_leak_nothing() {
     let before = cluster.converge();
     let a = cluster.at("a");
     let lost_before = cluster.all().map(links_lost);
+    // The first call to a peer opens a connection that stays, so make those calls before counting.
+    for region in cluster.all() {
+        eventually("the region has called its peers", || {
+            region.call_admin("GET", "/v1/cluster").expect(200)["unreachable"] == json!([])
+        });
+    }
     let descriptors = a.process().descriptors_beside_journal();
     let round = || {
         for word in [&b""[..], b"G", b"PUT /v1/tables/notes/items/k HTTP/1.1\r\nHost: a\r\n"] {
