@@ -4,6 +4,8 @@ mod cell;
 mod grid;
 
 use std::io::{self, BufWriter, IsTerminal as _, Stdout, Write as _};
+use std::path::Path;
+use std::time::Duration;
 
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
 
@@ -85,4 +87,31 @@ pub(crate) fn progress(bytes: Option<u64>) -> ProgressBar {
     let style = ProgressStyle::with_template(template);
     bar.set_draw_target(ProgressDrawTarget::stderr());
     bar.with_style(style.unwrap_or_else(|_| ProgressStyle::default_bar()))
+}
+
+/// Shows a spinner while `work` runs.
+pub(crate) fn with_spinner<T>(message: &'static str, work: impl FnOnce() -> T) -> T {
+    let spinner = progress(None).with_message(message);
+    spinner.enable_steady_tick(Duration::from_millis(100));
+    let result = work();
+    spinner.finish_and_clear();
+    result
+}
+
+/// Quotes `path` as one shell word.
+pub(crate) fn quoted(path: impl AsRef<Path>) -> String {
+    let path = path.as_ref().to_string_lossy();
+    if path.chars().all(|c| c.is_alphanumeric() || "/._-".contains(c)) {
+        return path.into_owned();
+    }
+    format!("'{}'", path.replace('\'', r"'\''"))
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn a_path_is_quoted_only_if_a_shell_needs_it() {
+        assert_eq!(super::quoted("target/release/tombolo"), "target/release/tombolo");
+        assert_eq!(super::quoted("/it's here/tombolo"), r"'/it'\''s here/tombolo'");
+    }
 }

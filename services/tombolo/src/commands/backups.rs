@@ -7,7 +7,6 @@ mod table_export;
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
-use std::time::Duration;
 
 use serde::Deserialize;
 use serde_json::{Map, json};
@@ -21,7 +20,7 @@ use super::CommandContext;
 use crate::cli::{Backup, Backups, Format, Restore};
 use crate::client::{Resource, RestCall};
 use crate::failure::CliError;
-use crate::output::{Grid, plain, progress};
+use crate::output::{Grid, plain, with_spinner};
 
 /// The displayed fields of a backup.
 #[derive(Debug, Deserialize)]
@@ -131,14 +130,6 @@ fn latest(arguments: &Restore, settings: Option<&Settings>) -> Result<PathBuf, C
         location: from.clone(),
         owner: wanted.unwrap_or_else(|| "any region".to_owned()),
     })
-}
-
-fn with_spinner<T>(message: &'static str, work: impl FnOnce() -> T) -> T {
-    let spinner = progress(None).with_message(message);
-    spinner.enable_steady_tick(Duration::from_millis(100));
-    let result = work();
-    spinner.finish_and_clear();
-    result
 }
 
 fn print_restored(

@@ -21,7 +21,7 @@ use self::plan::Plan;
 use super::CommandContext;
 use crate::cli::{Format, Init};
 use crate::failure::CliError;
-use crate::output::Grid;
+use crate::output::{Grid, quoted};
 
 /// The operator's folder, with the authority and the token.
 const ADMIN: &str = "admin";
@@ -97,8 +97,8 @@ fn write_admin(plan: &Plan<'_>, folder: &Path) -> io::Result<()> {
     let script = format!(
         "export TOMBOLO_URL='{}'\nexport TOMBOLO_CA={}\nexport TOMBOLO_TOKEN=@{}\n",
         url(&plan.placed[0], Listener::Api),
-        quoted(&Authority::files(&destination).certificate),
-        quoted(&destination.join(TOKEN)),
+        quoted(Authority::files(&destination).certificate),
+        quoted(destination.join(TOKEN)),
     );
     write_secret(&folder.join(ENVIRONMENT), &script)
 }
@@ -116,16 +116,6 @@ fn write_secret(path: &Path, text: &str) -> io::Result<()> {
     let mut file = File::options().write(true).create_new(true).mode(0o600).open(path)?;
     file.write_all(text.as_bytes())?;
     file.sync_all()
-}
-
-/// Returns `path` as one word of a shell.
-fn quoted(path: &Path) -> String {
-    let text = path.to_string_lossy();
-    if text.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"/._-".contains(&byte)) {
-        text.into_owned()
-    } else {
-        format!("'{}'", text.replace('\'', r"'\''"))
-    }
 }
 
 fn url(region: &Placement, listener: Listener) -> String {
@@ -157,7 +147,7 @@ fn print(cx: &mut CommandContext<'_>, plan: &Plan<'_>) -> io::Result<()> {
         "\nCopy each folder to its machine, and run there: tombolo serve --config FOLDER/{SETTINGS}\n\
          Then check the cluster from here: . {} && tombolo doctor\n\
          Keep the folder {} secret: it holds the authority's key and the first token.",
-        quoted(&admin.join(ENVIRONMENT)),
+        quoted(admin.join(ENVIRONMENT)),
         quoted(&admin),
     ))
 }

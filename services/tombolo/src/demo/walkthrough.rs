@@ -2,6 +2,7 @@
 
 use super::plan::DemoRegion;
 use crate::cli::DEFAULT_URL;
+use crate::output::quoted;
 
 /// The text, or `None` if the demo has too few regions for a majority to survive the loss of one.
 pub(super) fn text(regions: &[DemoRegion], pids: &[Option<u32>]) -> Option<String> {
@@ -17,21 +18,4 @@ pub(super) fn text(regions: &[DemoRegion], pids: &[Option<u32>]) -> Option<Strin
          kill -9 {pid}\n  \
          {program} failover orders --to {survivor} --unplanned{url}"
     ))
-}
-
-/// Quotes `path` as one shell word.
-fn quoted(path: &str) -> String {
-    if path.chars().all(|c| c.is_alphanumeric() || "/._-".contains(c)) {
-        return path.to_owned();
-    }
-    format!("'{}'", path.replace('\'', r"'\''"))
-}
-
-#[cfg(test)]
-mod tests {
-    #[test]
-    fn a_path_is_quoted_only_if_a_shell_needs_it() {
-        assert_eq!(super::quoted("target/release/tombolo"), "target/release/tombolo");
-        assert_eq!(super::quoted("/it's here/tombolo"), r"'/it'\''s here/tombolo'");
-    }
 }

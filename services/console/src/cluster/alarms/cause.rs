@@ -6,7 +6,7 @@ use super::Alarm;
 use crate::cluster::model::{Link, State};
 use crate::cluster::status::ClusterStatus;
 
-/// What an alarm is about. A fault can only explain faults of its own kind or of a later one.
+/// The subject of an alarm. A fault can only explain faults of its own kind or of a later one.
 #[derive(Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Fault {
     /// This region reaches no other.

@@ -17,7 +17,7 @@ use tombolo_storage::{KeyRange, View};
 use super::source;
 use crate::failure::CliError;
 use crate::files::{FileItem, ItemContent, ItemExpiry, TextPosition};
-use crate::output::{plain, print_note};
+use crate::output::{plain, print_note, with_spinner};
 
 /// The number of keys that a note names.
 const EXAMPLES: usize = 10;
@@ -57,9 +57,8 @@ pub(super) fn write(
     };
     let taken_at_ms =
         BackupManifest::read(backup).map_err(|error| failed(error.into()))?.taken_at_ms;
-    let store = super::with_spinner("checking the backup", || {
-        tombolo_actors::open_backup(backup, copy.path())
-    });
+    let store =
+        with_spinner("checking the backup", || tombolo_actors::open_backup(backup, copy.path()));
     let store = store.map_err(failed)?;
     let (view, taken_at) = (store.overlay.views().load_full(), tombolo_api::rfc3339(taken_at_ms));
     let Some(table) = view.catalog().by_name(name) else {
@@ -68,7 +67,7 @@ pub(super) fn write(
     };
     print_note(&format!("restoring {name} as of {taken_at}"));
     let written =
-        super::with_spinner("reading the table", || write_items(&view, table, taken_at_ms, file));
+        with_spinner("reading the table", || write_items(&view, table, taken_at_ms, file));
     let failed = format!("cannot copy the table to {}", file.display());
     written.map_err(|error| CliError::Repository(error.context(failed)))?.print();
     Ok((table.shape.clone(), view.catalog().function_of(table).cloned()))

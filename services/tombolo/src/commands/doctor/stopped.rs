@@ -3,7 +3,7 @@
 use std::io;
 use std::net::{TcpStream, ToSocketAddrs as _};
 use std::os::unix::fs::MetadataExt as _;
-use std::panic;
+use std::panic::{self, AssertUnwindSafe};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -17,7 +17,7 @@ use tombolo_topology::settings::{MemberSettings, PeerAddress};
 use super::finding::Finding;
 use super::{Examination, machine};
 use crate::failure::CliError;
-use crate::output::progress;
+use crate::output::with_spinner;
 
 const DIAL_TIMEOUT: Duration = Duration::from_secs(3);
 
@@ -101,16 +101,10 @@ pub(super) fn examine_directory(
             "Give all files to the region's user, with `chown -R`.",
         )
     }));
-    let spinner = progress(None).with_message(format!("reading {name}"));
-    spinner.enable_steady_tick(Duration::from_millis(100));
-    // The state engine may panic on a damaged file. That becomes a finding, and must not look like a crash.
-    let hook = panic::take_hook();
-    panic::set_hook(Box::new(|_| {}));
-    let inspected = CopyOnWriteDisk::open(directory).map(|disk| inspect_directory(disk, settings));
-    panic::set_hook(hook);
-    spinner.finish_and_clear();
+    let inspect = || CopyOnWriteDisk::open(directory).map(|disk| inspect_directory(disk, settings));
+    let inspected = with_spinner("reading the directory", || without_panic_reports(inspect));
     let mut subject = name.clone();
-    match inspected {
+    match inspected.map_err(unreadable)? {
         Ok(Ok(Some(report))) => findings.extend(contents(&report)),
         Ok(Ok(None)) if settings.is_some() => subject.push_str(" (it holds no items)"),
         Ok(Ok(None)) => findings.push(Finding::error(
@@ -134,6 +128,20 @@ pub(super) fn examine_directory(
         Err(error) => return Err(unreadable(io::Error::other(error))),
     }
     Ok(Examination { subject, findings })
+}
+
+/// The state engine may panic on a damaged file. That becomes a finding, and must not look like a crash.
+/// A panic that `work` does not catch becomes the error.
+fn without_panic_reports<T>(work: impl FnOnce() -> T) -> io::Result<T> {
+    let hook = panic::take_hook();
+    panic::set_hook(Box::new(|_| {}));
+    let result = panic::catch_unwind(AssertUnwindSafe(work));
+    panic::set_hook(hook);
+    result.map_err(|payload| {
+        let formatted = payload.downcast_ref::<String>().map(String::as_str);
+        let message = formatted.or_else(|| payload.downcast_ref().copied()).unwrap_or_default();
+        io::Error::other(format!("the examination panicked: {message}"))
+    })
 }
 
 /// Finds a file that the directory's owner may be unable to open, as after a start by root.
