@@ -34,6 +34,9 @@ fn main() {
     tab.open("conflicts");
     tab.follow("a.restore", "");
     save(&tab, &folder, "conflict-review");
+    tab.open("conflicts");
+    tab.follow("a.pick", "");
+    save(&tab, &folder, "conflict-pick");
 
     ap.signal(Signal::KILL);
     us.load("sessions", (0..240).map(|nth| (format!("guest-{nth}"), json!("active"))));
@@ -42,6 +45,9 @@ fn main() {
         tab.see("[data-state=down]", "");
         save(&tab, &folder, &format!("outage-{page}"));
     }
+    tab.open("tables");
+    tab.see("[data-if-failing]", "");
+    save(&tab, &folder, "outage-tables");
     tab.open("event-log");
     tab.see("[data-kind=alarm]", "Raised");
     save(&tab, &folder, "outage-event-log");
@@ -58,6 +64,7 @@ fn save(tab: &Tab, folder: &Path, name: &str) {
         tab.evaluate(
             "new Promise(done => requestAnimationFrame(() => requestAnimationFrame(done)))",
         );
+        tab.wait_for("!document.querySelector('.chart:empty')");
         let file = folder.join(format!("{name}-{scheme}-{width}.png"));
         std::fs::write(&file, tab.screenshot()).unwrap();
         println!("{}", file.display());

@@ -19,6 +19,7 @@ fn links_are_paused_and_resumed_in_another_region_which_audits_the_viewer() {
     sign_in(&tab, &token);
     tab.open("links");
     tab.follow("#regions a", "eu-west");
+    tab.see("#link-ap-southeast .chart canvas", "");
     tab.see("#link-ap-southeast .command", &format!("pause ap-southeast --admin-url {}", eu.admin));
     tab.follow("#pause-ap-southeast", "");
     tab.see("#pause-impact", "clients of eu-west: orders");

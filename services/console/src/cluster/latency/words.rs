@@ -15,8 +15,10 @@ pub(super) fn of(method: &str, route: &str) -> String {
     };
     let object = match path {
         "tables/{table}" => "a table’s definition",
-        "tables/{table}/items/{key}" | "tables/{table}/item" => "an item",
-        "tables/{table}/items/{key}/history" | "tables/{table}/item/history" => "an item’s history",
+        "tables/{table}/items/{key}" => "an item",
+        "tables/{table}/item" => "an item (key in the query)",
+        "tables/{table}/items/{key}/history" => "an item’s history",
+        "tables/{table}/item/history" => "an item’s history (key in the query)",
         "tables/{table}/items" => "a range of items",
         "tables/{table}/indexes" => "a table’s indexes",
         "tables/{table}/indexes/{name}" => "an index",
