@@ -1,0 +1,1 @@
+//! This crate reads, edits and compacts Yjs documents with yrs.

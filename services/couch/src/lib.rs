@@ -1,0 +1,1 @@
+//! This crate serves the replication protocol and document API of CouchDB.

@@ -1,0 +1,1 @@
+//! This crate serves y-websocket to editors.
