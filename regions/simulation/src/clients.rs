@@ -274,7 +274,7 @@ impl SessionClient {
                     random.below(1_000) * 1_000_000 + self.values * 100 + self.index as u64;
                 Operation::Put(json(&number.to_string()))
             }
-            DataType::Document | DataType::BoundedCounter => {
+            DataType::Document | DataType::Revisions | DataType::BoundedCounter => {
                 unreachable!("only the application writes these types")
             }
             DataType::Register => {
@@ -291,8 +291,9 @@ mod tests {
     #[test]
     fn the_tables_have_every_type_under_every_resolver() {
         // The oracle has no model of documents, floors or functions. The application's worlds check them.
-        for data_type in
-            DataType::ALL.into_iter().filter(|it| *it != DataType::Document && !it.has_floor())
+        for data_type in DataType::ALL
+            .into_iter()
+            .filter(|it| *it != DataType::Document && !it.has_floor() && !it.is_synced())
         {
             for resolver in
                 ResolverKind::for_type(data_type).iter().filter(|it| **it != ResolverKind::Custom)

@@ -98,6 +98,8 @@ data_types! { $
     Document(DocumentState),
     /// An integer that never goes below its floor.
     BoundedCounter(BoundedCounterState),
+    /// A JSON object with attachments, and the tree of its revisions.
+    Revisions(RevisionsState),
 }
 
 /// The state of a data type. `clone` and [`Self::footprint`] must not grow with the item.
@@ -121,6 +123,9 @@ pub trait Crdt: Clone + Default + Eq + 'static {
     const HAS_FIELDS: bool = false;
     /// True if its items have a floor, which the regions keep by dividing the rest into shares.
     const HAS_FLOOR: bool = false;
+    /// True if clients keep replicas of its items, which would bring back whatever a failover, a deadline or a
+    /// claim takes away. Its tables are `multi_leader`, and have none of these.
+    const IS_SYNCED: bool = false;
     /// False if the item exists only while it has leaves, whatever its root cell holds.
     const ROOT_KEEPS_ALIVE: bool = true;
 
@@ -166,6 +171,16 @@ pub trait Crdt: Clone + Default + Eq + 'static {
 
     /// Passes the live values and their writes to `part`. Regions of all releases compare these bytes.
     fn digest(&self, part: &mut dyn FnMut(&[u8]));
+
+    /// True if the item under `key` serves a protocol, so that the change feed leaves it out.
+    fn is_internal_key(_key: &str) -> bool {
+        false
+    }
+
+    /// Checks that `operation` may write the item under `key`.
+    fn check_key(_key: &str, _operation: &Operation) -> Result<(), OperationError> {
+        Ok(())
+    }
 
     /// Returns a winning write that the state keeps beside its root cell.
     fn kept(&self) -> Option<&Entry<Self::Root>> {

@@ -3,7 +3,7 @@
 use core::fmt;
 use core::str::FromStr;
 
-use crate::{Content, Crdt, DataType, Operation, Patch, PatchError, Path};
+use crate::{Content, Crdt, DataType, Operation, OperationError, Patch, PatchError, Path};
 
 impl DataType {
     /// Returns the name used in table definitions.
@@ -39,6 +39,21 @@ impl DataType {
     /// True if its items have a floor and shares.
     pub fn has_floor(self) -> bool {
         dispatch!(self, DataType::<T> => T::HAS_FLOOR)
+    }
+
+    /// See [`Crdt::IS_SYNCED`].
+    pub fn is_synced(self) -> bool {
+        dispatch!(self, DataType::<T> => T::IS_SYNCED)
+    }
+
+    /// See [`Crdt::is_internal_key`].
+    pub fn is_internal_key(self, key: &str) -> bool {
+        dispatch!(self, DataType::<T> => T::is_internal_key(key))
+    }
+
+    /// See [`Crdt::check_key`].
+    pub fn check_key(self, key: &str, operation: &Operation) -> Result<(), OperationError> {
+        dispatch!(self, DataType::<T> => T::check_key(key, operation))
     }
 
     /// True if a write to `path`, or to the item itself, can lose a conflict.

@@ -62,6 +62,10 @@ pub use types::document::{
 };
 pub use types::flag::{FlagDelta, FlagState};
 pub use types::register::{RegisterDelta, RegisterState, Write};
+pub use types::revisions::{
+    Attachment, Blob, Checkpoint, DraftAttachment, Leaf, Revise, Revision, RevisionBody,
+    RevisionDraft, RevisionError, RevisionId, RevisionWrite, RevisionsDelta, RevisionsState,
+};
 pub use types::set::{Element, ElementDelta, SetDelta, SetState, VisibleSet};
 pub use undo::{TentativeWrite, UndoLog};
 pub use value::VisibleValue;

@@ -26,6 +26,8 @@ pub enum Operation {
     Settle(Settlement),
     /// Apply this object of operations to a document.
     Patch(JsonText),
+    /// Write to a revision tree. No region forwards it.
+    Revise(Box<crate::Revise>),
     /// Change nothing, and only check the write's condition. No data type receives it.
     Check,
     /// Move shares of a bounded counter. No client can ask for it.
@@ -114,6 +116,7 @@ impl Operation {
             Self::Delete => "delete",
             Self::Settle(_) => "conflict resolution",
             Self::Patch(_) => "operations on fields",
+            Self::Revise(_) => "revisions",
             Self::Check => "check",
             Self::Transfer(_) => "transfer",
         }
@@ -144,6 +147,9 @@ pub enum OperationError {
     /// A document's patch is invalid.
     #[error(transparent)]
     Patch(#[from] PatchError),
+    /// A revision is invalid, or does not fit its tree.
+    #[error(transparent)]
+    Revision(#[from] crate::RevisionError),
     /// A document's field has no such operation.
     #[error("field {pointer:?} {cause}")]
     WrongField {
@@ -173,6 +179,16 @@ pub enum OperationError {
     ItemTooLarge {
         /// The limit.
         bytes_max: usize,
+    },
+    /// A part of the item would exceed its size limit.
+    #[error("{part} would exceed {bytes_max} bytes; the limit follows {setting}")]
+    PartTooLarge {
+        /// The part, in words.
+        part: &'static str,
+        /// The limit.
+        bytes_max: usize,
+        /// The setting behind the limit.
+        setting: &'static str,
     },
     /// The change would exceed its size limit.
     #[error("the write would exceed {bytes_max} bytes; split it into smaller writes")]

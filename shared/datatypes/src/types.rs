@@ -5,4 +5,5 @@ pub(crate) mod counter;
 pub(crate) mod document;
 pub(crate) mod flag;
 pub(crate) mod register;
+pub(crate) mod revisions;
 pub(crate) mod set;

@@ -9,6 +9,7 @@ mod counter;
 mod document;
 mod flag;
 mod register;
+mod revisions;
 mod set;
 
 use tombolo_datatypes::{Crdt, DataType, DeltaBody, Element, JsonText, TypeState, dispatch};

@@ -24,6 +24,8 @@ mod functions;
 mod protocol_4;
 #[path = "golden/requests.rs"]
 mod requests;
+#[path = "golden/revisions.rs"]
+mod revisions;
 #[path = "golden/rows.rs"]
 mod rows;
 #[path = "golden/stored.rs"]
@@ -394,7 +396,7 @@ fn every_golden_file_is_checked() {
     ]);
     let names = names.chain(requests::requests().into_iter().map(|(name, _)| name));
     let names = names.chain(requests::responses().into_iter().map(|(name, _)| name));
-    let names = names.chain(bounded_counters::NAMES);
+    let names = names.chain(bounded_counters::NAMES).chain(revisions::NAMES);
     let names: BTreeSet<_> = names.map(|name| format!("{name}.hex")).collect();
     let files = fs::read_dir(folder()).unwrap().map(|file| file.unwrap().file_name());
     let files = files.map(|name| name.into_string().unwrap()).filter(|name| name != "README.md");

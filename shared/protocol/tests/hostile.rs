@@ -8,6 +8,8 @@ mod bounded;
 mod documents;
 #[path = "arbitrary/frames.rs"]
 mod frames;
+#[path = "arbitrary/revisions.rs"]
+mod revisions;
 #[path = "arbitrary/values.rs"]
 mod values;
 

@@ -8,6 +8,8 @@ mod bounded;
 mod documents;
 #[path = "arbitrary/frames.rs"]
 mod frames;
+#[path = "arbitrary/revisions.rs"]
+mod revisions;
 #[path = "arbitrary/values.rs"]
 mod values;
 
@@ -52,6 +54,11 @@ fn rebuilt(state: &ItemState) -> ItemState {
             ..counter.clone()
         }
         .into(),
+        TypeState::Revisions(tree) => {
+            let (root, cells) = tombolo_datatypes::Crdt::cells(tree);
+            let cells = cells.unwrap().iter().rev().map(|(path, cell)| (path.clone(), live(cell)));
+            tombolo_datatypes::RevisionsState::from_parts(cells.collect(), live(root)).into()
+        }
         TypeState::Document(document) => {
             let (root, cells) = tombolo_datatypes::Crdt::cells(document);
             let cells = cells.unwrap().iter().rev().map(|(path, cell)| (path.clone(), live(cell)));

@@ -93,8 +93,8 @@ pub(crate) fn settled(
             SettleAction::Dismiss => Outcome::Dismissed,
             SettleAction::Undo => Outcome::Open,
         };
-        if let (None, VisibleItem::Value(value, written)) =
-            (&record.element, resolver.resolver().visible(after))
+        if (record.element.is_none() || after.revisions().is_some())
+            && let VisibleItem::Value(value, written) = resolver.resolver().visible(after)
         {
             record.kept = RecordedWrite::new(written, value);
         }

@@ -32,16 +32,25 @@ impl TableShape {
         self.resolver != ResolverKind::FirstWriteWins
             && !self.resolver.ranks_values()
             && !self.data_type.has_floor()
+            && !self.data_type.is_synced()
     }
 
-    /// Returns the word that tells its items best from others: the data type's name if it has a floor, or else
-    /// the resolver's.
+    /// Returns the word that tells its items best from others: the data type's name if it takes only `merge`,
+    /// or else the resolver's.
     pub(crate) fn kind(&self) -> &'static str {
-        if self.data_type.has_floor() { self.data_type.name() } else { self.resolver.name() }
+        if self.resolver == ResolverKind::Merge {
+            self.data_type.name()
+        } else {
+            self.resolver.name()
+        }
     }
 
     /// Checks that its data type works with its strategy. A failover could void a transfer that was spent.
     pub fn check_strategy(&self) -> Result<(), WriteRefusal> {
+        if self.data_type.is_synced() && self.strategy != Strategy::MultiLeader {
+            let feature = "strategies other than multi_leader";
+            return Err(WriteRefusal::SyncedType { data_type: self.data_type, feature });
+        }
         let is_unfit = self.data_type.has_floor() && self.strategy.home().is_some();
         if is_unfit { Err(WriteRefusal::HomeUnsupported) } else { Ok(()) }
     }

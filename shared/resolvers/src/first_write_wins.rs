@@ -60,6 +60,7 @@ impl Resolver for FirstWriteWins {
             | Operation::Elements { .. }
             | Operation::Switch(_)
             | Operation::Patch(_)
+            | Operation::Revise(_)
             | Operation::Check
             | Operation::Transfer(_)
             | Operation::Settle(_) => Ok(()),

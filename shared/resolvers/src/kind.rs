@@ -125,7 +125,10 @@ impl ResolverKind {
                 Self::Min,
                 Self::Custom,
             ],
-            DataType::Counter | DataType::Document | DataType::BoundedCounter => &[Self::Merge],
+            DataType::Counter
+            | DataType::Document
+            | DataType::Revisions
+            | DataType::BoundedCounter => &[Self::Merge],
             DataType::Set => &[Self::AddWins, Self::RemoveWins],
             DataType::Flag => &[Self::EnableWins, Self::DisableWins],
         }

@@ -4,10 +4,11 @@
 //! is present exactly if it was added and some add observed each removal. The other side's live writes are the
 //! cell's open conflicts. In a data type whose writes all take one side, no write ever loses.
 //!
-//! A document picks the winners of its fields itself, because each write carries its own rule.
+//! A document picks the winners of its fields itself, because each write carries its own rule. A revision tree
+//! picks its winning leaf, and its other live leaves are the conflicts.
 
 use tombolo_causality::Dot;
-use tombolo_datatypes::{ItemState, Presence};
+use tombolo_datatypes::{ItemState, Outcome, Presence, RevisionsState};
 
 use crate::visible::has_lost;
 use crate::{LossReason, LostWrite, Resolver, VisibleItem};
@@ -31,6 +32,9 @@ impl Resolver for Merge {
         if let Some(document) = state.document() {
             return document.conflicts().into_iter().map(LostWrite::from).collect();
         }
+        if let Some(tree) = state.revisions() {
+            return losing_leaves(tree);
+        }
         let mut conflicts = Vec::new();
         for (element, cell) in state.marked_cells() {
             let Some(winner) = cell.winning_write(element, self.wins) else { continue };
@@ -48,6 +52,16 @@ impl Resolver for Merge {
     fn winning_side(&self) -> Presence {
         self.wins
     }
+}
+
+fn losing_leaves(tree: &RevisionsState) -> Vec<LostWrite<'_>> {
+    let Some(winner) = tree.winner() else { return Vec::new() };
+    let (kept, reason, outcome) = (winner.as_write().into(), LossReason::Concurrent, Outcome::Open);
+    let losers = tree.conflicts().map(|leaf| {
+        let lost = leaf.as_write();
+        LostWrite { element: lost.path, lost: lost.into(), kept, reason, outcome }
+    });
+    losers.collect()
 }
 
 #[cfg(test)]

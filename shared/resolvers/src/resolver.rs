@@ -50,7 +50,11 @@ pub trait Resolver: Debug + Sync {
 
     /// Returns the number of open conflicts.
     fn conflict_count(&self, state: &ItemState) -> usize {
-        if state.is_contested() { self.open_conflicts(state).len() } else { 0 }
+        match state.revisions() {
+            Some(tree) => tree.conflict_count(),
+            None if state.is_contested() => self.open_conflicts(state).len(),
+            None => 0,
+        }
     }
 
     /// Returns the time at which readers cease to see the item. A register's winner has its own deadline, and a
@@ -140,8 +144,11 @@ impl dyn Resolver + '_ {
         terms: Terms<'_>,
         limits: &ItemLimits,
     ) -> Result<Delta, OperationError> {
-        let mut delta = if let Operation::Settle(settlement) = operation {
-            settlement::settle(self, state, author, &settlement, limits)?
+        // A revision tree settles a conflict by ordinary writes.
+        let mut delta = if let (Operation::Settle(settlement), None) =
+            (&operation, state.revisions())
+        {
+            settlement::settle(self, state, author, settlement, limits)?
         } else {
             let mut delta = self.write(state, author, state.respell(operation), terms, limits)?;
             self.supersede_settled(state, &mut delta);

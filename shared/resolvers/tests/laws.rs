@@ -24,6 +24,8 @@ mod history;
 mod models;
 #[path = "laws/numbers.rs"]
 mod numbers;
+#[path = "laws/revisions.rs"]
+mod revisions;
 
 use proptest::prelude::*;
 use tombolo_causality::VersionVector;

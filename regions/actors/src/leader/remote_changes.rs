@@ -166,8 +166,8 @@ impl LeaderActor {
             }
             let resolver = table.shape.resolver.resolver();
             let before = self.overlay.latest(item)?;
-            let before = before.as_deref().map_or(0, |state| resolver.open_conflicts(state).len());
-            let new = resolver.open_conflicts(state).len().saturating_sub(before);
+            let before = before.as_deref().map_or(0, |state| resolver.conflict_count(state));
+            let new = resolver.conflict_count(state).saturating_sub(before);
             self.metrics.conflicts.inc_by(new as u64);
         }
         Ok(())

@@ -92,9 +92,11 @@ impl Item {
                 winner.sort_by_key(|write| write.time);
                 winner.into_iter().filter_map(|write| text(&write.wrote)).collect()
             }
-            DataType::Counter | DataType::Set | DataType::Document | DataType::BoundedCounter => {
-                Vec::new()
-            }
+            DataType::Counter
+            | DataType::Set
+            | DataType::Document
+            | DataType::Revisions
+            | DataType::BoundedCounter => Vec::new(),
         }
     }
 
@@ -136,6 +138,7 @@ impl Item {
                 DataType::Register
                 | DataType::Counter
                 | DataType::Document
+                | DataType::Revisions
                 | DataType::BoundedCounter => {
                     write(&mut self.whole, author, Some(value.clone()));
                 }
@@ -150,7 +153,10 @@ impl Item {
             }
             Operation::Delete => self.delete(author),
             Operation::Settle(settlement) => self.settle(author, settlement),
-            Operation::Patch(_) | Operation::Check | Operation::Transfer(_) => {
+            Operation::Patch(_)
+            | Operation::Revise(_)
+            | Operation::Check
+            | Operation::Transfer(_) => {
                 unreachable!("the oracle models no documents and no checks")
             }
         }
@@ -219,7 +225,10 @@ impl Item {
 
     fn delete(&mut self, author: &WriteContext) {
         match self.data_type {
-            DataType::Register | DataType::Document | DataType::BoundedCounter => {
+            DataType::Register
+            | DataType::Document
+            | DataType::Revisions
+            | DataType::BoundedCounter => {
                 remove(&mut self.whole, author);
             }
             // Deleting a flag also removes its open and settled conflicts.

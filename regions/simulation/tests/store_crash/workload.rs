@@ -43,6 +43,7 @@ pub(crate) fn draft(random: &mut Random, catalog: &Catalog) -> Option<Draft> {
         DataType::Register => Operation::Put(value(random)),
         DataType::Set => elements(random),
         DataType::Flag => Operation::Switch(random.one_in(2)),
+        DataType::Revisions => Operation::Put(JsonText::from_checked(&format!(r#"{{"n":{by}}}"#))),
         DataType::BoundedCounter => unreachable!("the workload makes no claims"),
         DataType::Document => {
             let patch = format!(r#"{{"merge":{{"{}":{{"a":{by}}}}}}}"#, random.below(3));

@@ -27,8 +27,13 @@ impl ItemState {
         dispatch!(&self.value, TypeState(state) => marked_cells(state))
     }
 
-    /// Returns the first `max` writes in effect: those of the leaves if the data type has leaves, in order.
+    /// Returns the first `max` writes in effect: those of the leaves if the data type has leaves, in order. A
+    /// revision tree gives its winner and its conflicts.
     pub fn writes(&self, max: usize) -> Vec<CellWrite<'_>> {
+        if let Some(tree) = self.revisions() {
+            let shown = tree.winner().into_iter().chain(tree.conflicts());
+            return shown.take(max).map(crate::Leaf::as_write).collect();
+        }
         dispatch!(&self.value, TypeState(state) => writes(state, max))
     }
 

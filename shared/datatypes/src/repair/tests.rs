@@ -35,6 +35,14 @@ fn state(data_type: DataType, of_a: i64, of_b: i64) -> ItemState {
                 let touched = [(Path::from_checked(r#"["a"]"#), touch)].into();
                 DeltaBody::Document(DocumentDelta { touched, exists: true })
             }
+            DataType::Revisions => {
+                let body =
+                    crate::RevisionBody { is_deleted: false, json: value, attachments: [].into() };
+                let write = crate::RevisionWrite::Body("1-a".parse().unwrap(), body.into());
+                let touched =
+                    [(write.path(), CellDelta { replaced: vec![], content: Some(write) })];
+                crate::RevisionsDelta { touched: touched.into(), root: Some(None) }.into()
+            }
             DataType::Set => {
                 let is_added = value.as_str() == "1";
                 let presence = if is_added { Presence::Added } else { Presence::Removed };

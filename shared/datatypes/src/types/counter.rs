@@ -137,6 +137,7 @@ impl Crdt for CounterState {
             | Operation::Switch(_)
             | Operation::Settle(_)
             | Operation::Patch(_)
+            | Operation::Revise(_)
             | Operation::Check
             | Operation::Transfer(_) => {
                 return Err(operation.unsupported_by(DataType::Counter));

@@ -107,6 +107,7 @@ impl Crdt for FlagState {
             | Operation::Elements { .. }
             | Operation::Settle(_)
             | Operation::Patch(_)
+            | Operation::Revise(_)
             | Operation::Check
             | Operation::Transfer(_) => {
                 return Err(operation.unsupported_by(DataType::Flag));

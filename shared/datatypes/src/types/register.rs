@@ -160,6 +160,7 @@ impl Crdt for RegisterState {
             | Operation::Switch(_)
             | Operation::Settle(_)
             | Operation::Patch(_)
+            | Operation::Revise(_)
             | Operation::Check
             | Operation::Transfer(_) => {
                 return Err(operation.unsupported_by(DataType::Register));

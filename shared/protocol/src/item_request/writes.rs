@@ -171,7 +171,9 @@ fn encode_operation(operation: &Operation) -> Result<OperationV1<'_>, EncodeErro
         Operation::Switch(is_on) => OperationV1::Switch(*is_on),
         Operation::Patch(patch) => OperationV1::Patch(patch.as_str()),
         Operation::Check => OperationV1::Check,
-        Operation::Transfer(_) => return Err(EncodeError::Malformed { what: "operation" }),
+        Operation::Revise(_) | Operation::Transfer(_) => {
+            return Err(EncodeError::Malformed { what: "operation" });
+        }
     })
 }
 

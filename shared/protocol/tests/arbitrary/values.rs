@@ -131,6 +131,7 @@ fn delta() -> impl Strategy<Value = Delta> {
     let body = prop_oneof![
         option::of(write()).prop_map(|write| DeltaBody::Register(RegisterDelta(write))),
         set_delta().prop_map(DeltaBody::Set),
+        super::revisions::delta().prop_map(DeltaBody::Revisions),
         super::bounded::delta().prop_map(DeltaBody::BoundedCounter),
         super::documents::delta().prop_map(DeltaBody::Document),
         option::of(any::<bool>()).prop_map(|to| DeltaBody::Flag(FlagDelta(to))),
@@ -147,8 +148,12 @@ fn delta() -> impl Strategy<Value = Delta> {
         |(ctx, body, settled, deadline)| {
             let mut delta = Delta { deadline, ..Delta::new(ctx, body) };
             let data_type = delta.body.data_type();
-            let settled = settled
-                .filter(|_| !matches!(data_type, DataType::Counter | DataType::BoundedCounter));
+            let settled = settled.filter(|_| {
+                !matches!(
+                    data_type,
+                    DataType::Counter | DataType::BoundedCounter | DataType::Revisions
+                )
+            });
             if let Some((element, outcomes)) = settled {
                 let element = match data_type {
                     DataType::Document => {
@@ -376,7 +381,8 @@ pub(crate) fn state() -> impl Strategy<Value = ItemState> {
         .prop_map(|(totals, bases, live)| TypeState::Counter(CounterState { totals, bases, live }));
     let document = super::documents::state().prop_map(TypeState::Document);
     let bounded = super::bounded::state().prop_map(TypeState::BoundedCounter);
-    let value = prop_oneof![register, counter, set, flag, document, bounded];
+    let revisions = super::revisions::state().prop_map(TypeState::Revisions);
+    let value = prop_oneof![register, counter, set, flag, document, bounded, revisions];
     (vector(), value).prop_map(|(context, value)| ItemState::from_parts(context, value))
 }
 

@@ -4,7 +4,7 @@ use tombolo_causality::VersionVector;
 use tombolo_datatypes::WriteId;
 
 use super::{Changed, FeedBatch, FeedChange, FeedFilter};
-use crate::{Body, Catalog, Change, ItemKey, TableId, TableName};
+use crate::{Body, Catalog, Change, ItemKey, Key, TableId, TableName};
 
 /// The journal lacks a change that the position has not passed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -73,8 +73,10 @@ impl<'a> FeedCursor<'a> {
     }
 
     fn changed(&self, body: &Body, dropped: Option<TableName>) -> Vec<Changed> {
-        let of_item = |table: TableId, key| {
-            let name = self.catalog.by_id(&table)?.name.clone();
+        let of_item = |table: TableId, key: Key| {
+            let found = self.catalog.by_id(&table);
+            let name =
+                found.filter(|it| !it.shape.data_type.is_internal_key(key.as_str()))?.name.clone();
             Some(Changed { table: name, item: Some(ItemKey { table, key }) })
         };
         let mut changed: Vec<_> = match body {

@@ -1,7 +1,7 @@
 //! The leader decides a batch's entries of one table in runs. Each run is at most one change.
 //!
-//! A run ends before a key that it has written, before an item of another epoch, and at the size limit. It never
-//! ends early without a write. So only the last run can lack a change, and with it an idempotency record.
+//! A run ends before a key that it has written, before an item of another epoch, and at the size limit. Under an
+//! idempotency key it never ends early without a write, so only the last run can lack a change and its record.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -114,7 +114,7 @@ impl Leader {
                 Err(refusal) => self.refused(batch, at, &refusal)?,
             };
             if at > batch.decided && bytes + entry.bytes() > bytes_max {
-                if !written.is_empty() {
+                if !written.is_empty() || batch.identity.is_none() {
                     break;
                 } else if entry.prepared().is_some() {
                     let refusal = OperationError::TooLarge { bytes_max }.into();

@@ -192,6 +192,14 @@ pub enum WriteRefusal {
     /// The table's data type divides its items among the regions.
     #[error("a bounded_counter table cannot be leader_follower; use multi_leader or quorum")]
     HomeUnsupported,
+    /// Clients keep replicas of the table's items, and write them without asking a region.
+    #[error("a `{data_type}` table does not support {feature}, because its clients write offline")]
+    SyncedType {
+        /// The table's data type.
+        data_type: tombolo_datatypes::DataType,
+        /// The refused feature, in words.
+        feature: &'static str,
+    },
     /// The command was meant for an earlier list of members.
     #[error("the members have changed")]
     MembersChanged,

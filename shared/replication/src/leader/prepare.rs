@@ -32,8 +32,13 @@ impl Leader {
         command: &WriteCommand,
     ) -> Result<Prepared, WriteRefusal> {
         let shape = &self.catalog().by_id(&item.table).ok_or(WriteRefusal::NoSuchTable)?.shape;
+        let data_type = shape.data_type;
+        data_type.check_key(item.key.as_str(), &operation)?;
+        if command.claim > 0 && data_type.is_synced() {
+            return Err(WriteRefusal::SyncedType { data_type, feature: "global claims" });
+        }
         let resolver = shape.resolver.resolver();
-        let mut state = state.map_or_else(|| ItemState::new(shape.data_type), ItemState::clone);
+        let mut state = state.map_or_else(|| ItemState::new(data_type), ItemState::clone);
         let horizon = self.catalog().horizon_in(&item.table);
         state.collect_tombstones(horizon);
         let now_ms = self.catalog().expiry_ms(command.clock_ms);
@@ -50,7 +55,7 @@ impl Leader {
         let version = condition::check(condition, shape.resolver, present, has_version)?;
         let is_put = matches!(operation, Operation::Put(_));
         let returns_value = match operation {
-            Operation::Put(_) => shape.resolver.ranks_values() || shape.data_type.has_floor(),
+            Operation::Put(_) => shape.resolver.ranks_values() || data_type.has_floor(),
             Operation::Delete | Operation::Settle(_) => false,
             _ => true,
         };

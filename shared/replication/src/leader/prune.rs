@@ -37,7 +37,8 @@ pub(super) fn prune_conflicts(
     expired: &VersionVector,
     limits: &ItemLimits,
 ) {
-    if !state.is_contested() {
+    // Devices hold the leaves of a revision tree too, and would send a pruned one again.
+    if !state.is_contested() || state.revisions().is_some() {
         return;
     }
     let (marks, restorations) = (state.decisions(), state.restorations());

@@ -1,6 +1,6 @@
 //! An error code names the kind of a failure. Programs rely on codes, so none is ever renamed.
 
-use tombolo_datatypes::OperationError;
+use tombolo_datatypes::{OperationError, RevisionError};
 
 use super::RequestOutcome;
 use crate::leader::{FunctionRefusal, WriteRefusal};
@@ -141,7 +141,9 @@ impl From<&WriteRefusal> for ErrorCode {
         use WriteRefusal as R;
         match refusal {
             R::NoSuchTable => Self::NoSuchTable,
-            R::Group(_) | R::MixedTables { .. } | R::HomeUnsupported => Self::StrategyMismatch,
+            R::Group(_) | R::MixedTables { .. } | R::HomeUnsupported | R::SyncedType { .. } => {
+                Self::StrategyMismatch
+            }
             R::Function(FunctionRefusal::Unknown(_)) => Self::NoSuchResolver,
             R::Function(FunctionRefusal::InUse(_)) => Self::ResolverInUse,
             R::Function(FunctionRefusal::TooMany) => Self::TooManyResolvers,
@@ -178,13 +180,18 @@ impl From<&OperationError> for ErrorCode {
                 Self::WrongTypeOperation
             }
             E::Patch(tombolo_datatypes::PatchError::BadPointer(_)) => Self::BadPointer,
+            E::Revision(RevisionError::Conflict) => Self::VersionMismatch,
+            E::AlreadyWritten | E::Revision(RevisionError::Unchanged) => Self::AlreadyWritten,
             E::WrongValue { .. }
             | E::CreatedBelowFloor { .. }
             | E::WrongFieldValue { .. }
+            | E::Revision(_)
             | E::Patch(_) => Self::WrongValue,
-            E::ItemTooLarge { .. } | E::TooLarge { .. } | E::ExpiredTooLarge => Self::ValueTooLarge,
+            E::ItemTooLarge { .. }
+            | E::PartTooLarge { .. }
+            | E::TooLarge { .. }
+            | E::ExpiredTooLarge => Self::ValueTooLarge,
             E::Immutable => Self::Immutable,
-            E::AlreadyWritten => Self::AlreadyWritten,
             E::TooManySiblings { .. } | E::TooManyReplaced { .. } | E::SiblingsTooLong { .. } => {
                 Self::TooManySiblings
             }

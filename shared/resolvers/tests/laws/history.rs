@@ -10,7 +10,7 @@ use tombolo_datatypes::{
 };
 use tombolo_resolvers::{ResolverKind, Terms, WriteId};
 
-use crate::{bounded, documents};
+use crate::{bounded, documents, revisions};
 
 const REGIONS: usize = 3;
 
@@ -135,6 +135,7 @@ impl Region {
         let delta =
             resolver.operate_on(&self.state, self.replica, operation.clone(), terms, &limits);
         let mut delta = delta.ok()?;
+        let drops_conflict = drops_conflict && self.state.revisions().is_none();
         if let Some(lost) = resolver.all_conflicts(&self.state).first().filter(|_| drops_conflict) {
             delta.supersede(lost.element, lost.lost.written.dot);
         }
@@ -208,6 +209,9 @@ impl Region {
             (DataType::Document, _) => documents::operation(choice),
             (DataType::Flag, _) => Operation::Switch(rest % 2 == 0),
             (DataType::Register, _) => Operation::Put(JsonText::from(i64::from(rest % 9))),
+            (DataType::Revisions, _) => {
+                revisions::operation(self.state.revisions().unwrap(), choice)
+            }
             (DataType::Set, 3) => {
                 let listed = some_of(rest);
                 let listed: Vec<_> = listed.iter().map(|e| e.text().as_str()).collect();

@@ -167,7 +167,7 @@ fn operations(data_type: DataType) -> [Operation; 5] {
         DataType::Register => ["2", "3", "1", "4"].map(|text| Operation::Put(json(text))),
         DataType::Counter => [2, -3, 1, 4].map(Operation::Increment),
         DataType::Flag => [true, false, true, false].map(Operation::Switch),
-        DataType::BoundedCounter => unreachable!("it has no home"),
+        DataType::BoundedCounter | DataType::Revisions => unreachable!("it has no home"),
         DataType::Document => [r#"{"a":{"b":1}}"#, r#"{"a":2}"#, r#"{"c":3}"#, "{}"]
             .map(|it| Operation::Put(json(it))),
         DataType::Set => {
@@ -181,7 +181,7 @@ fn operations(data_type: DataType) -> [Operation; 5] {
 
 #[test]
 fn a_cut_restores_the_state_before_it_under_every_type_and_resolver() {
-    for data_type in DataType::ALL.into_iter().filter(|it| !it.has_floor()) {
+    for data_type in DataType::ALL.into_iter().filter(|it| !it.has_floor() && !it.is_synced()) {
         for (resolver, kept) in ResolverKind::for_type(data_type)
             .iter()
             // It shares the implementation of `siblings`.

@@ -171,7 +171,10 @@ impl StormClient {
                 let high = self.random.below(1_000) * 1_000_000;
                 RecordedRequest::Put((high + self.steps * 10 + self.nth as u64).to_string())
             }
-            DataType::Register | DataType::Document | DataType::BoundedCounter => {
+            DataType::Register
+            | DataType::Document
+            | DataType::Revisions
+            | DataType::BoundedCounter => {
                 RecordedRequest::Put(format!("\"{}-{}\"", self.nth, self.steps))
             }
         }

@@ -78,6 +78,7 @@ impl BoundedCounterState {
             | Operation::Switch(_)
             | Operation::Settle(_)
             | Operation::Patch(_)
+            | Operation::Revise(_)
             | Operation::Check => Err(operation.unsupported_by(DataType::BoundedCounter)),
         }
     }

@@ -66,6 +66,7 @@ impl<'a> Draft<'a> {
             Operation::Increment(_)
             | Operation::Elements { .. }
             | Operation::Switch(_)
+            | Operation::Revise(_)
             | Operation::Check
             | Operation::Transfer(_) => return Err(operation.unsupported_by(DataType::Document)),
         }

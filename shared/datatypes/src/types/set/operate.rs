@@ -44,6 +44,7 @@ impl SetState {
             | Operation::Switch(_)
             | Operation::Settle(_)
             | Operation::Patch(_)
+            | Operation::Revise(_)
             | Operation::Check
             | Operation::Transfer(_) => {
                 return Err(operation.unsupported_by(DataType::Set));

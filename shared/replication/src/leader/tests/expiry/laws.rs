@@ -91,7 +91,7 @@ proptest! {
     fn expiry_and_its_collection_commute_with_merging(
         steps in prop::collection::vec((0..11_u8, 0..3_usize, any::<u8>(), any::<u8>()), 1..40),
     ) {
-        for data_type in DataType::ALL.into_iter().filter(|it| !it.has_floor()) {
+        for data_type in DataType::ALL.into_iter().filter(|it| !it.has_floor() && !it.is_synced()) {
             for resolver in ResolverKind::for_type(data_type) {
                 let shape = TableShape { resolver: *resolver, ..shape(data_type) };
                 if shape.allows_expiry() {

@@ -1,0 +1,235 @@
+//! A revision tree keeps every branch of a document's edits, as CouchDB does.
+//!
+//! ```text
+//! 1-a ─┬─ 2-b ── 3-d    the winner: not deleted, then deepest, then the highest hash
+//!      ├─ 2-c           a conflict
+//!      └─ 2-e ── 3-f    deleted, and kept for ever
+//! ```
+//!
+//! Each link to a parent and each body is a cell, so trees merge as the union of their paths. A leaf is a body
+//! without a child. The join drops nothing: the writer names the old bodies and the deep links that it removes.
+//!
+//! An item under a [`Checkpoint`]'s key has no tree, only its root cell.
+
+mod blob;
+mod checkpoint;
+mod edit;
+mod id;
+mod index;
+mod operate;
+mod revision;
+mod tree;
+mod write;
+mod writer;
+
+use std::collections::BTreeMap;
+
+use tombolo_causality::{ReplicaId, VersionVector};
+
+pub use self::blob::Blob;
+pub use self::checkpoint::Checkpoint;
+pub use self::edit::{DraftAttachment, RevisionDraft};
+pub use self::id::RevisionId;
+use self::index::Index;
+pub use self::operate::Revise;
+pub use self::revision::{Attachment, Revision, RevisionBody, RevisionError};
+pub use self::tree::Leaf;
+pub use self::write::RevisionWrite;
+use crate::{
+    Basis, CellDeltas, CellMap, Content, Crdt, DataType, Delta, DeltaHeader, Disputed, Footprint,
+    ItemLimits, ItemState, Live, Operation, OperationError, Patch, PatchError, Path, Presence,
+    Repair, VisibleValue, WriteId,
+};
+
+/// A document's revision tree, or a checkpoint.
+#[derive(Clone, Debug, Default)]
+pub struct RevisionsState {
+    /// The latest changes. Those of a document hold `None`.
+    live: Live<Option<Checkpoint>>,
+    // The boxes keep the items of every other type small.
+    cells: Box<CellMap<RevisionWrite>>,
+    index: Box<Index>,
+}
+
+/// One change's effect on a revision tree or a checkpoint.
+#[derive(Clone, Debug, PartialEq, Eq, Default)]
+pub struct RevisionsDelta {
+    /// The effect on each touched cell. A blob is a stub if the item or an earlier cell has its bytes.
+    pub touched: CellDeltas<RevisionWrite>,
+    /// The write to the root cell. Only the deletion of a checkpoint has none.
+    pub root: Option<Option<Checkpoint>>,
+}
+
+impl ItemState {
+    /// Returns the revision tree. Other data types give `None`.
+    pub fn revisions(&self) -> Option<&RevisionsState> {
+        self.value.of()
+    }
+}
+
+impl RevisionsState {
+    /// Rebuilds a state from its stored cells.
+    pub fn from_parts(cells: CellMap<RevisionWrite>, live: Live<Option<Checkpoint>>) -> Self {
+        Self { live, index: Box::new(Index::new(&cells)), cells: Box::new(cells) }
+    }
+
+    /// Changes the cell at `path`, and the index with it.
+    fn update(&mut self, path: &Path, change: impl FnOnce(&mut Live<RevisionWrite>)) {
+        self.cells.update(path, |cell| {
+            self.index.remove(cell);
+            change(cell);
+            self.index.add(path, cell);
+        });
+    }
+
+    /// Finds the bytes of `stub`, in a body or in the tombstone that a concurrent write has left.
+    fn find_blob(&self, stub: &Blob) -> Option<&Blob> {
+        self.index.blob(stub).or_else(|| {
+            let released = self.cells.get(&stub.path())?.all();
+            released.flat_map(|entry| entry.value.blobs()).find(|blob| blob.bytes().is_some())
+        })
+    }
+}
+
+/// Leaves out the index, which derives from the cells.
+impl PartialEq for RevisionsState {
+    fn eq(&self, other: &Self) -> bool {
+        self.cells() == other.cells()
+    }
+}
+
+impl Eq for RevisionsState {}
+
+impl Crdt for RevisionsState {
+    type Delta = RevisionsDelta;
+    type Root = Option<Checkpoint>;
+    type Leaf = RevisionWrite;
+
+    const NAME: &'static str = "revisions";
+    const PROTOCOL_MIN: u8 = 4;
+    const VALUES: &'static str = "an object";
+    const OPERATIONS: &'static [&'static str] = &[];
+    const IS_SYNCED: bool = true;
+
+    fn cells(&self) -> (&Live<Self::Root>, Option<&CellMap<RevisionWrite>>) {
+        (&self.live, Some(&self.cells))
+    }
+
+    fn cells_mut(&mut self) -> (&mut Live<Self::Root>, Option<&mut CellMap<RevisionWrite>>) {
+        (&mut self.live, Some(&mut self.cells))
+    }
+
+    fn delta_writes(
+        delta: &RevisionsDelta,
+    ) -> (Option<&Self::Root>, Option<&CellDeltas<RevisionWrite>>) {
+        (delta.root.as_ref(), Some(&delta.touched))
+    }
+
+    fn leaves_mut(delta: &mut RevisionsDelta) -> Option<&mut CellDeltas<RevisionWrite>> {
+        Some(&mut delta.touched)
+    }
+
+    fn empty_delta() -> Option<RevisionsDelta> {
+        None
+    }
+
+    fn parse_patch(_: &Patch<'_>) -> Result<Operation, PatchError> {
+        Err(PatchError::Unsupported { data_type: DataType::Revisions })
+    }
+
+    fn operate(
+        &self,
+        author: ReplicaId,
+        operation: Operation,
+        basis: Basis,
+        limits: &ItemLimits,
+    ) -> Result<Delta, OperationError> {
+        let delta = self.delta_of(author, operation, &basis, limits)?;
+        Ok(Delta::new(self.live.dots(|_| true), delta.into()))
+    }
+
+    /// Only a failover asks for it, and the table has no home.
+    fn operation(_: &RevisionsDelta, _: Option<i64>, _: bool) -> Option<Operation> {
+        None
+    }
+
+    /// Only a claim asks for it, and the table takes none.
+    fn neutral_operation(&self) -> Option<Operation> {
+        None
+    }
+
+    fn apply(&mut self, header: &DeltaHeader<'_>, delta: &RevisionsDelta) {
+        // The delta may remove the last holder of a blob, so all stubs are resolved first.
+        let mut blobs = BTreeMap::new();
+        let writes = delta.touched.values().filter_map(|touch| touch.content.as_ref());
+        for blob in writes.flat_map(RevisionWrite::blobs) {
+            blobs
+                .entry(blob.hash())
+                .or_insert_with(|| self.find_blob(blob).unwrap_or(blob).clone());
+        }
+        for (path, touch) in &delta.touched {
+            let resolved = |blob: &Blob| blobs.get(blob.hash()).unwrap_or(blob).clone();
+            let write = touch.content.as_ref().map(|write| write.map_blobs(resolved));
+            let header = DeltaHeader { ctx: &touch.replaced, ..*header };
+            self.update(path, |cell| cell.write(&header, write));
+        }
+        self.live.write(header, delta.root.clone());
+    }
+
+    fn value(&self, _: Presence) -> Option<(VisibleValue<'_>, WriteId)> {
+        self.live_winner().map(|winner| (VisibleValue::Json(&winner.body.json), winner.written))
+    }
+
+    fn digest(&self, part: &mut dyn FnMut(&[u8])) {
+        for entry in self.live.iter() {
+            entry.written().digest(part);
+            if let Some(Checkpoint { number, json }) = &entry.value {
+                part(&number.to_be_bytes());
+                part(json.as_str().as_bytes());
+            }
+        }
+        for (path, cell) in self.cells.iter() {
+            for entry in cell.iter().filter(|entry| !entry.value.is_removal()) {
+                part(path.text().as_str().as_bytes());
+                entry.written().digest(part);
+                entry.value.digest(part);
+            }
+        }
+    }
+
+    fn is_internal_key(key: &str) -> bool {
+        Checkpoint::is_key(key)
+    }
+
+    fn check_key(key: &str, operation: &Operation) -> Result<(), OperationError> {
+        Ok(operate::check_key(key, operation)?)
+    }
+
+    fn hides_writes(&self) -> bool {
+        self.conflict_count() > 0
+    }
+
+    fn reindex(&mut self, _: Option<&Path>) {
+        *self.index = Index::new(&self.cells);
+    }
+
+    fn footprint(&self) -> Footprint {
+        let Footprint { bytes, shared_bytes } = Footprint::of_cells(self);
+        let blobs = self.index.blob_bytes();
+        Footprint { bytes: bytes + blobs, shared_bytes: shared_bytes + blobs }
+    }
+
+    fn join(&mut self, seen: &VersionVector, other: &Self, other_seen: &VersionVector) {
+        self.live.join(seen, &other.live, other_seen);
+        self.cells.join(seen, &other.cells, other_seen);
+        self.reindex(None);
+    }
+
+    fn repair(&mut self, other: &mut Self, rules: &Repair<'_>) -> Result<(), Disputed> {
+        rules.cell(&mut self.live, &mut other.live, [None, None])?;
+        let repaired = rules.leaves(&mut self.cells, &mut other.cells);
+        self.reindex(None);
+        other.reindex(None);
+        repaired
+    }
+}

@@ -1,0 +1,149 @@
+//! A caller builds a revision on the state that it has read, and so knows the id before it writes.
+//!
+//! The result holds the bytes of all its stubs, so it stays whole whatever the item drops meanwhile. The leader
+//! only checks the parent again.
+
+use core::cell::LazyCell;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use super::{
+    Attachment, Revise, Revision, RevisionBody, RevisionError, RevisionId, RevisionsState,
+};
+use crate::{JsonText, json};
+
+/// The most ids of a replicated path that count. Those beyond the tree's depth only find the leaf that it continues.
+const PATH_IDS_MAX: usize = 10_000;
+
+/// The content of a revision, as a client sends it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct RevisionDraft {
+    /// True if the revision ends its branch.
+    pub is_deleted: bool,
+    /// An object, none of whose names starts with an underscore.
+    pub json: JsonText,
+    /// The attachments by name.
+    pub attachments: BTreeMap<String, DraftAttachment>,
+}
+
+/// An attachment, as a client sends it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum DraftAttachment {
+    /// It comes with its bytes. A `revpos` of 0 means this revision, and a local edit ignores any other.
+    Inline(Attachment),
+    /// The nearest ancestor with a body has it under this name, or some revision has its digest.
+    Stub {
+        /// The digest, if the client names one.
+        digest: Option<String>,
+    },
+}
+
+impl RevisionDraft {
+    /// Returns a live revision without attachments.
+    pub fn new(json: JsonText) -> Self {
+        Self { is_deleted: false, json, attachments: BTreeMap::new() }
+    }
+
+    /// Returns a deletion without content.
+    pub fn deletion() -> Self {
+        Self { is_deleted: true, ..Self::new(JsonText::from_checked("{}")) }
+    }
+}
+
+impl RevisionBody {
+    /// Returns the same content for a child, with each attachment as a stub.
+    pub fn to_draft(&self) -> RevisionDraft {
+        let stub = |name: &String| (name.clone(), DraftAttachment::Stub { digest: None });
+        let attachments = self.attachments.keys().map(stub).collect();
+        RevisionDraft { is_deleted: self.is_deleted, json: self.json.clone(), attachments }
+    }
+}
+
+impl RevisionsState {
+    /// Builds a local edit of the leaf `parent`. Without one, it creates the document, or continues a deleted one.
+    pub fn edit(
+        &self,
+        parent: Option<&RevisionId>,
+        draft: RevisionDraft,
+    ) -> Result<(RevisionId, Revise), RevisionError> {
+        let (leaf, revise): (_, fn(_) -> _) = match parent {
+            Some(id) => (Some(self.leaf(id).ok_or(RevisionError::Conflict)?), Revise::Edit),
+            None if self.live_winner().is_some() => return Err(RevisionError::Conflict),
+            None => (self.winner(), Revise::Create),
+        };
+        let revision = self.child(leaf.map(|leaf| &leaf.id), draft)?;
+        Ok((revision.id.clone(), revise(revision)))
+    }
+
+    /// Builds a revision that another replica has made. `path` lists its id, then its ancestors.
+    pub fn replicated(
+        &self,
+        mut path: Vec<RevisionId>,
+        draft: RevisionDraft,
+    ) -> Result<Revision, RevisionError> {
+        path.truncate(PATH_IDS_MAX);
+        if path.is_empty() || !path.is_sorted_by(|a, b| a.generation() == b.generation() + 1) {
+            return Err(RevisionError::InvalidPath);
+        }
+        let id = path.remove(0);
+        let revpos =
+            |sent| if (1..id.generation()).contains(&sent) { sent } else { id.generation() };
+        let body = self.resolve(draft, &path, revpos)?;
+        Ok(Revision { id, ancestors: path, body })
+    }
+
+    /// Builds a local edit, without checking `parent`.
+    pub(super) fn child(
+        &self,
+        parent: Option<&RevisionId>,
+        draft: RevisionDraft,
+    ) -> Result<Revision, RevisionError> {
+        let ancestors = Vec::from_iter(parent.cloned());
+        let body = self.resolve(draft, &ancestors, |_| RevisionId::generation_after(parent))?;
+        Ok(Revision { id: RevisionId::of_edit(parent, &body)?, ancestors, body })
+    }
+
+    /// Validates a draft, and replaces its stubs. `revpos` corrects that of an attachment which is not inherited.
+    fn resolve(
+        &self,
+        RevisionDraft { is_deleted, json, attachments }: RevisionDraft,
+        ancestors: &[RevisionId],
+        revpos: impl Fn(u64) -> u64,
+    ) -> Result<Arc<RevisionBody>, RevisionError> {
+        check_fields(&json)?;
+        let base = LazyCell::new(|| ancestors.iter().find_map(|id| self.body(id)));
+        let by_digest = LazyCell::new(|| {
+            let all = self.index.bodies().flat_map(|it| it.body.attachments.values());
+            all.map(|it| (&it.digest, it)).collect::<BTreeMap<_, _>>()
+        });
+        let find = |name: &str, digest: Option<String>| {
+            let inherited = base.and_then(|body| body.attachments.get(name));
+            let inherited = inherited.filter(|it| digest.iter().all(|sent| *sent == it.digest));
+            inherited.cloned().or_else(|| {
+                let other = *by_digest.get(&digest?)?;
+                Some(Attachment { revpos: revpos(0), ..other.clone() })
+            })
+        };
+        let attachments = attachments.into_iter().map(|(name, sent)| {
+            let attachment = match sent {
+                DraftAttachment::Inline(it) => Attachment { revpos: revpos(it.revpos), ..it },
+                DraftAttachment::Stub { digest } => find(&name, digest)
+                    .ok_or_else(|| RevisionError::MissingStub { name: shortened(&name) })?,
+            };
+            Ok((name, attachment))
+        });
+        let attachments = attachments.collect::<Result<_, RevisionError>>()?;
+        Ok(Arc::new(RevisionBody { is_deleted, json, attachments }))
+    }
+}
+
+fn check_fields(json: &JsonText) -> Result<(), RevisionError> {
+    let mut fields = json::members(json.as_str()).ok_or(RevisionError::NotAnObject)?;
+    let reserved = fields.find(|(name, _)| name.starts_with('_'));
+    reserved
+        .map_or(Ok(()), |(name, _)| Err(RevisionError::ReservedField { name: shortened(&name) }))
+}
+
+fn shortened(name: &str) -> String {
+    name.chars().take(80).collect()
+}

@@ -1,0 +1,176 @@
+//! The index derives a tree's leaves and blobs from its cells, so that a write need not walk them.
+
+use std::sync::Arc;
+
+use immutable_chunkmap::map::Map;
+use immutable_chunkmap::set::Set;
+
+use super::{Blob, Leaf, RevisionId, RevisionWrite};
+use crate::cell::seek::seek;
+use crate::{CellMap, Live, Path};
+
+/// The entries per node. Most trees are small.
+const CHUNK: usize = 8;
+
+/// The place of a body in its tree. A higher one wins.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Rank {
+    Replaced,
+    DeletedLeaf,
+    LiveLeaf,
+}
+
+/// What the bodies and links of a tree imply. Tombstones have no part in it.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Index {
+    /// Each parent with each of its children.
+    links: Set<(RevisionId, RevisionId), CHUNK>,
+    /// The earliest write of each body. The last entry is the winner.
+    bodies: Map<(Rank, RevisionId), Arc<Leaf>, CHUNK>,
+    /// Each blob with the number of attachments that hold it.
+    blobs: Map<[u8; 32], (Blob, usize), CHUNK>,
+    live_leaves: usize,
+    blob_bytes: usize,
+}
+
+impl Index {
+    pub(super) fn new(cells: &CellMap<RevisionWrite>) -> Self {
+        let mut index = Self::default();
+        // Links sort after bodies. In reverse, each body is ranked once.
+        cells.iter().rev().for_each(|(path, cell)| index.add(path, cell));
+        index
+    }
+
+    /// Returns all revisions that have a body, the winner first.
+    pub(super) fn bodies(&self) -> impl Iterator<Item = &Leaf> {
+        self.bodies.into_iter().rev().map(|(_, it)| &**it)
+    }
+
+    /// Returns the leaves, the winner first.
+    pub(super) fn leaves(&self) -> impl Iterator<Item = &Leaf> {
+        let bodies = self.bodies.into_iter().rev();
+        bodies.map_while(|((rank, _), it)| (*rank > Rank::Replaced).then_some(&**it))
+    }
+
+    /// Returns the revisions that have a body and a child, in the order of their ids.
+    pub(super) fn replaced(&self) -> impl Iterator<Item = &Leaf> {
+        let bodies = self.bodies.into_iter();
+        bodies.map_while(|((rank, _), it)| (*rank == Rank::Replaced).then_some(&**it))
+    }
+
+    pub(super) fn body(&self, id: &RevisionId) -> Option<&Leaf> {
+        self.find(id).map(|(_, it)| it)
+    }
+
+    pub(super) fn leaf(&self, id: &RevisionId) -> Option<&Leaf> {
+        self.find(id).filter(|(rank, _)| *rank > Rank::Replaced).map(|(_, it)| it)
+    }
+
+    pub(super) fn children<'a>(
+        &'a self,
+        id: &'a RevisionId,
+    ) -> impl Iterator<Item = &'a RevisionId> {
+        let links = seek(self.links.root(), move |(parent, _)| parent < id);
+        links.map_while(move |((parent, child), ())| (parent == id).then_some(child))
+    }
+
+    pub(super) fn has_link(&self, id: &RevisionId, parent: &RevisionId) -> bool {
+        self.links.contains(&(parent.clone(), id.clone()))
+    }
+
+    /// Returns each parent with each of its children, the deepest first.
+    pub(super) fn links(&self) -> impl Iterator<Item = &(RevisionId, RevisionId)> {
+        self.links.into_iter().rev()
+    }
+
+    /// Returns the bytes of `stub`, if a body holds them.
+    pub(super) fn blob(&self, stub: &Blob) -> Option<&Blob> {
+        self.blobs.get(stub.hash()).map(|(blob, _)| blob)
+    }
+
+    pub(super) fn live_leaves(&self) -> usize {
+        self.live_leaves
+    }
+
+    pub(super) fn blob_bytes(&self) -> usize {
+        self.blob_bytes
+    }
+
+    pub(super) fn add(&mut self, path: &Path, cell: &Live<RevisionWrite>) {
+        for (nth, entry) in cell.all().enumerate() {
+            match &entry.value {
+                RevisionWrite::Body(id, body) => {
+                    body.blobs().for_each(|blob| self.count_holders(blob, 1));
+                    if nth == 0 {
+                        let (id, body, path) = (id.clone(), Arc::clone(body), path.clone());
+                        self.put(Arc::new(Leaf { id, body, written: entry.written(), path }));
+                    }
+                }
+                RevisionWrite::Link(id, parent) => {
+                    self.links.insert_cow((parent.clone(), id.clone()));
+                    self.rerank(parent);
+                }
+                RevisionWrite::Released(_) => {}
+            }
+        }
+    }
+
+    pub(super) fn remove(&mut self, cell: &Live<RevisionWrite>) {
+        for entry in cell.all() {
+            match &entry.value {
+                RevisionWrite::Body(id, body) => {
+                    body.blobs().for_each(|blob| self.count_holders(blob, -1));
+                    self.take(id);
+                }
+                RevisionWrite::Link(id, parent) => {
+                    self.links.remove_cow(&(parent.clone(), id.clone()));
+                    self.rerank(parent);
+                }
+                RevisionWrite::Released(_) => {}
+            }
+        }
+    }
+
+    fn find(&self, id: &RevisionId) -> Option<(Rank, &Leaf)> {
+        let mut ranks = [Rank::LiveLeaf, Rank::DeletedLeaf, Rank::Replaced].into_iter();
+        ranks.find_map(|rank| Some((rank, &**self.bodies.get(&(rank, id.clone()))?)))
+    }
+
+    fn rerank(&mut self, id: &RevisionId) {
+        if let Some(revision) = self.take(id) {
+            self.put(revision);
+        }
+    }
+
+    fn put(&mut self, revision: Arc<Leaf>) {
+        let rank = match self.children(&revision.id).next() {
+            Some(_) => Rank::Replaced,
+            None if revision.body.is_deleted => Rank::DeletedLeaf,
+            None => Rank::LiveLeaf,
+        };
+        self.live_leaves += usize::from(rank == Rank::LiveLeaf);
+        self.bodies.insert_cow((rank, revision.id.clone()), revision);
+    }
+
+    fn take(&mut self, id: &RevisionId) -> Option<Arc<Leaf>> {
+        let (rank, _) = self.find(id)?;
+        self.live_leaves -= usize::from(rank == Rank::LiveLeaf);
+        self.bodies.remove_cow(&(rank, id.clone()))
+    }
+
+    fn count_holders(&mut self, blob: &Blob, by: isize) {
+        if blob.bytes().is_none() {
+            return;
+        }
+        let mut holders = 0_usize;
+        if let Some((known, before)) = self.blobs.remove_cow(blob.hash()) {
+            self.blob_bytes -= known.length();
+            holders = before;
+        }
+        holders = holders.saturating_add_signed(by);
+        if holders > 0 {
+            self.blob_bytes += blob.length();
+            self.blobs.insert_cow(*blob.hash(), (blob.clone(), holders));
+        }
+    }
+}

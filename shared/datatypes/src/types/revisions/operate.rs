@@ -1,0 +1,155 @@
+//! Every operation on a revision tree adds ordinary revisions, which CouchDB's clients then pull.
+//!
+//! A put or a deletion continues the winner. A dismissal deletes the losing leaf. A restore also copies that
+//! leaf's content on top of the winner. Neither can be undone, because a tree never forgets a revision.
+
+use tombolo_causality::ReplicaId;
+
+use super::writer::Writer;
+use super::{
+    Checkpoint, DraftAttachment, Leaf, Revision, RevisionDraft, RevisionError, RevisionsDelta,
+    RevisionsState,
+};
+use crate::{
+    Basis, DataType, ItemLimits, JsonText, Operation, OperationError, SettleAction, Settlement,
+};
+
+/// A write of a CouchDB client. One without an effect fails with [`RevisionError::Unchanged`].
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Revise {
+    /// Add a revision, if the document is still missing or deleted.
+    Create(Revision),
+    /// Add a revision, if its parent is still a leaf.
+    Edit(Revision),
+    /// Add those of these replicated revisions that the tree lacks.
+    Merge(Vec<Revision>),
+    /// Drop the bodies of replaced revisions.
+    Compact,
+    /// Write a checkpoint with the next number.
+    Checkpoint {
+        /// The number that the stored checkpoint must have, if any. A missing checkpoint has 0.
+        replaces: Option<u64>,
+        /// The content, or `None` to delete the checkpoint.
+        json: Option<JsonText>,
+    },
+}
+
+impl From<Revise> for Operation {
+    fn from(revise: Revise) -> Self {
+        Self::Revise(Box::new(revise))
+    }
+}
+
+impl RevisionsState {
+    pub(super) fn delta_of(
+        &self,
+        author: ReplicaId,
+        operation: Operation,
+        basis: &Basis,
+        limits: &ItemLimits,
+    ) -> Result<RevisionsDelta, OperationError> {
+        let mut writer = Writer::new(self, author, limits);
+        let edits = match operation {
+            Operation::Revise(revise) => return self.revise(*revise, writer, limits),
+            Operation::Put(json) => {
+                // The client sees no attachments, so it cannot mean to drop them.
+                let kept = self.live_winner().map(|winner| winner.body.to_draft().attachments);
+                let attachments = kept.unwrap_or_default();
+                self.replace_winner(RevisionDraft { is_deleted: false, json, attachments }, basis)?
+            }
+            Operation::Delete if !basis.is_visible => return Err(OperationError::NoSuchItem),
+            Operation::Delete => self.replace_winner(RevisionDraft::deletion(), basis)?,
+            Operation::Settle(settlement) => self.settle(&settlement)?,
+            Operation::Increment(_)
+            | Operation::Elements { .. }
+            | Operation::Switch(_)
+            | Operation::Patch(_)
+            | Operation::Check
+            | Operation::Transfer(_) => return Err(operation.unsupported_by(DataType::Revisions)),
+        };
+        edits.into_iter().try_for_each(|revision| writer.add(revision))?;
+        writer.finish()
+    }
+
+    fn revise(
+        &self,
+        revise: Revise,
+        mut writer: Writer<'_>,
+        limits: &ItemLimits,
+    ) -> Result<RevisionsDelta, OperationError> {
+        match revise {
+            Revise::Create(_) if self.live_winner().is_some() => {
+                return Err(RevisionError::Conflict.into());
+            }
+            Revise::Create(revision) | Revise::Edit(revision) => {
+                let parent = revision.ancestors.first();
+                if parent.map_or(self.winner().is_some(), |id| self.leaf(id).is_none()) {
+                    return Err(RevisionError::Conflict.into());
+                }
+                writer.add(revision)?;
+            }
+            Revise::Merge(revisions) => {
+                revisions.into_iter().try_for_each(|it| writer.merge(it))?;
+            }
+            Revise::Compact => writer.keep_replaced_bodies(0),
+            Revise::Checkpoint { replaces, json } => {
+                return self.write_checkpoint(replaces, json, limits);
+            }
+        }
+        writer.finish()
+    }
+
+    /// Continues the winner. As in every data type, a write on a version also replaces the losing values.
+    fn replace_winner(
+        &self,
+        draft: RevisionDraft,
+        basis: &Basis,
+    ) -> Result<Vec<Revision>, RevisionError> {
+        let losers = basis.version.iter().flat_map(|_| self.conflicts());
+        losers.map(|leaf| self.deletion(leaf)).chain([self.on_winner(draft)]).collect()
+    }
+
+    fn settle(&self, settlement: &Settlement) -> Result<Vec<Revision>, OperationError> {
+        let lost = self.conflicts().find(|leaf| settlement.element.as_ref() == Some(&leaf.path));
+        let lost = lost.ok_or(OperationError::NoSuchConflict)?;
+        match settlement.action {
+            SettleAction::Dismiss => Ok(vec![self.deletion(lost)?]),
+            SettleAction::Restore => {
+                let attachments = lost.body.attachments.clone().into_iter();
+                let attachments = attachments.map(|(name, it)| (name, DraftAttachment::Inline(it)));
+                let mut copy = RevisionDraft::new(lost.body.json.clone());
+                copy.attachments.extend(attachments);
+                Ok(vec![self.deletion(lost)?, self.on_winner(copy)?])
+            }
+            SettleAction::Undo => Err(OperationError::NotSettled),
+        }
+    }
+
+    fn on_winner(&self, draft: RevisionDraft) -> Result<Revision, RevisionError> {
+        self.child(self.winner().map(|winner| &winner.id), draft)
+    }
+
+    fn deletion(&self, leaf: &Leaf) -> Result<Revision, RevisionError> {
+        self.child(Some(&leaf.id), RevisionDraft::deletion())
+    }
+}
+
+/// Keeps checkpoints and documents apart, and refuses the ids at which a client would stop replicating.
+pub(super) fn check_key(key: &str, operation: &Operation) -> Result<(), RevisionError> {
+    let fits = if matches!(operation, Operation::Revise(it) if matches!(**it, Revise::Checkpoint { .. }))
+    {
+        Checkpoint::is_key(key)
+    } else {
+        !Checkpoint::is_key(key) && (!key.starts_with('_') || key.starts_with("_design/"))
+    };
+    if fits { Ok(()) } else { Err(RevisionError::ReservedKey) }
+}
+
+pub(super) fn check_json_size(json: &JsonText, limits: &ItemLimits) -> Result<(), OperationError> {
+    let bytes_max = limits.value_bytes_max;
+    if json.as_str().len() > bytes_max {
+        let (part, setting) = ("the document's JSON", "http.value_bytes_max");
+        return Err(OperationError::PartTooLarge { part, bytes_max, setting });
+    }
+    Ok(())
+}

@@ -1,0 +1,173 @@
+//! A writer adds revisions to a copy of a tree, trims it, and returns the difference as a delta.
+//!
+//! The delta names a blob by a stub if a body of the tree holds it. Every receiver then finds the bytes: a change
+//! that removes a body passes each of its blobs to a new body or to a tombstone, and a tombstone outlives all
+//! concurrent changes.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use tombolo_causality::ReplicaId;
+
+use super::operate::check_json_size;
+use super::{Blob, Revision, RevisionError, RevisionWrite, RevisionsDelta, RevisionsState};
+use crate::{CellDelta, Crdt, DeltaHeader, ItemLimits, Live, OperationError, Path};
+
+/// The most bodies of replaced revisions that a write keeps.
+const REPLACED_BODIES_MAX: usize = 5;
+/// Their largest total size, with attachments.
+const REPLACED_BYTES_MAX: usize = 16 << 10;
+/// The size of one revision's attachments, in item limits.
+const ATTACHMENT_ITEMS_MAX: usize = 2;
+/// The size of a whole tree, in item limits.
+const TREE_ITEMS_MAX: usize = 16;
+/// The size of a whole tree under any settings: half of the largest item that regions transfer.
+const TREE_BYTES_MAX: usize = 256 << 20;
+/// A cut walks the tree, so a deep branch is cut only once in this many generations.
+const CUT_INTERVAL: u64 = 50;
+
+const SIZE_SETTING: &str = "items.item_bytes_max";
+
+pub(super) struct Writer<'a> {
+    before: &'a RevisionsState,
+    after: RevisionsState,
+    /// The new content of each changed cell.
+    writes: BTreeMap<Path, Option<RevisionWrite>>,
+    author: ReplicaId,
+    limits: &'a ItemLimits,
+    needs_cut: bool,
+}
+
+impl<'a> Writer<'a> {
+    pub(super) fn new(
+        before: &'a RevisionsState,
+        author: ReplicaId,
+        limits: &'a ItemLimits,
+    ) -> Self {
+        let (after, writes) = (before.clone(), BTreeMap::new());
+        Self { before, after, writes, author, limits, needs_cut: false }
+    }
+
+    /// Adds a revision, unless the tree has it.
+    pub(super) fn merge(&mut self, revision: Revision) -> Result<(), OperationError> {
+        if self.after.contains(&revision.id) { Ok(()) } else { self.add(revision) }
+    }
+
+    /// Adds a revision's body, and the links that the tree lacks.
+    pub(super) fn add(
+        &mut self,
+        Revision { id, ancestors, body }: Revision,
+    ) -> Result<(), OperationError> {
+        check_json_size(&body.json, self.limits)?;
+        let bytes_max = ATTACHMENT_ITEMS_MAX * self.limits.item_bytes_max;
+        if body.blobs().map(Blob::held_bytes).sum::<usize>() > bytes_max {
+            let part = "the revision's attachments";
+            return Err(OperationError::PartTooLarge { part, bytes_max, setting: SIZE_SETTING });
+        }
+        let is_deep = id.generation() > RevisionsState::DEPTH_MAX as u64;
+        for (child, parent) in [&id].into_iter().chain(&ancestors).zip(&ancestors) {
+            if self.after.index.has_link(child, parent) {
+                continue;
+            }
+            if *child != id && self.after.parent(child).is_some() {
+                // The path contradicts the tree from here on.
+                break;
+            }
+            self.needs_cut |= is_deep && child.generation().is_multiple_of(CUT_INTERVAL);
+            self.put(RevisionWrite::Link(child.clone(), parent.clone()));
+        }
+        self.put(RevisionWrite::Body(id, body));
+        Ok(())
+    }
+
+    /// Drops the bodies of replaced revisions, except for the deepest `count` that fit.
+    pub(super) fn keep_replaced_bodies(&mut self, mut count: usize) {
+        let replaced = self.after.index.replaced().map(|it| (it.path.clone(), it.body.bytes()));
+        let mut room = REPLACED_BYTES_MAX;
+        for (path, bytes) in replaced.collect::<Vec<_>>().into_iter().rev() {
+            if count > 0 && bytes <= room {
+                (count, room) = (count - 1, room - bytes);
+            } else {
+                self.set(path, None);
+            }
+        }
+    }
+
+    pub(super) fn finish(mut self) -> Result<RevisionsDelta, OperationError> {
+        if self.writes.is_empty() {
+            return Err(RevisionError::Unchanged.into());
+        }
+        self.keep_replaced_bodies(REPLACED_BODIES_MAX);
+        if self.needs_cut {
+            self.cut();
+        }
+        self.release_blobs();
+        self.check_size()?;
+        let (before, mut sent) = (self.before, BTreeSet::new());
+        let mut once = |blob: &Blob| {
+            let is_new = before.index.blob(blob).is_none() && sent.insert(*blob.hash());
+            if is_new { blob.clone() } else { Blob::stub(*blob.hash(), blob.length()) }
+        };
+        let touched = self.writes.into_iter().filter_map(|(path, write)| {
+            let replaced = before.cells.get(&path).map_or_else(Vec::new, |it| it.dots(|_| true));
+            let touch = CellDelta { replaced, content: write.map(|it| it.map_blobs(&mut once)) };
+            (touch != CellDelta::default()).then_some((path, touch))
+        });
+        Ok(RevisionsDelta { touched: touched.collect(), root: Some(None) })
+    }
+
+    /// Removes the links that lie too deep below every leaf.
+    fn cut(&mut self) {
+        let tree = self.after.clone();
+        let mut depths: BTreeMap<_, _> = tree.leaves().map(|leaf| (&leaf.id, 1)).collect();
+        for (parent, child) in tree.index.links() {
+            if let Some(&depth) = depths.get(child).filter(|it| **it < RevisionsState::DEPTH_MAX) {
+                let least = depths.entry(parent).or_insert(usize::MAX);
+                *least = (depth + 1).min(*least);
+            } else {
+                self.set(child.link_path(), None);
+                // With a body, the parent could become a leaf again.
+                self.set(parent.body_path(), None);
+            }
+        }
+    }
+
+    /// Writes a tombstone for each blob of a removed body that no new body holds.
+    fn release_blobs(&mut self) {
+        let held = self.writes.values().flatten().flat_map(RevisionWrite::blobs);
+        let mut held: BTreeSet<_> = held.map(|blob| *blob.hash()).collect();
+        let removed = self.writes.keys().filter_map(|path| self.before.cells.get(path));
+        let blobs = removed.flat_map(Live::all).flat_map(|entry| entry.value.blobs());
+        let released: Vec<_> = blobs.filter(|blob| held.insert(*blob.hash())).cloned().collect();
+        for blob in released {
+            self.put(RevisionWrite::Released(blob));
+        }
+    }
+
+    /// Refuses growth beyond the limit, unless the write ends a branch. So an oversized tree can be made smaller.
+    fn check_size(&self) -> Result<(), OperationError> {
+        let bytes_max = TREE_BYTES_MAX.min(TREE_ITEMS_MAX * self.limits.item_bytes_max);
+        let (before, after) = (&self.before.index, &self.after.index);
+        let ends_branch =
+            after.live_leaves() < before.live_leaves() && after.blob_bytes() <= before.blob_bytes();
+        if ends_branch
+            || self.after.footprint().bytes <= bytes_max.max(self.before.footprint().bytes)
+        {
+            return Ok(());
+        }
+        let part = "the document's revisions and attachments";
+        Err(OperationError::PartTooLarge { part, bytes_max, setting: SIZE_SETTING })
+    }
+
+    fn put(&mut self, write: RevisionWrite) {
+        self.set(write.path(), Some(write));
+    }
+
+    /// Replaces all writes of a cell.
+    fn set(&mut self, path: Path, write: Option<RevisionWrite>) {
+        self.after.update(&path, |cell| {
+            *cell = Live::default();
+            cell.write(&DeltaHeader::latest(self.author), write.clone());
+        });
+        self.writes.insert(path, write);
+    }
+}
