@@ -10,6 +10,7 @@
 mod bank;
 mod carts;
 mod consumer;
+mod devices;
 mod profiles;
 pub(crate) mod stock;
 
@@ -29,6 +30,7 @@ use tombolo_resolvers::ResolverKind;
 
 use self::carts::Carts;
 use self::consumer::Consumer;
+use self::devices::Devices;
 use self::stock::Shop;
 use crate::Random;
 use crate::clients::short_key;
@@ -47,6 +49,9 @@ pub(crate) struct Application<'a>(pub(crate) &'a StrategiesWorkload);
 impl Application<'_> {
     pub(crate) async fn run_and_check(self) -> Result<(), Violation> {
         let plan = &self.0.plan;
+        if let Some(w) = plan.devices_w {
+            return Devices::new(self, w).run_and_check().await;
+        }
         if let Some(w) = plan.stock_w {
             let (shop, carts) = (Shop::new(self, w), Carts::new(self, w));
             return try_join(shop.run_and_check(), carts.run_and_check()).await.map(drop);

@@ -160,6 +160,8 @@ counted! {
         DeficitReported => "deficit reported",
         Resolved => "conflict resolved by a function",
         LeftUnresolved => "conflict left unresolved by a function",
+        RevisionStored => "revision stored",
+        BranchesCompared => "branches of a revision tree compared",
         HomeMoved => "home moved by an operator",
         FailoverSeen => "unplanned failover seen by a region",
         Promoted => "survivor promoted",
@@ -186,8 +188,8 @@ impl PathKind {
         self >= Self::HomeMoved
     }
 
-    /// Returns true if only the worlds of [`crate::WorldPlan::application`] or [`crate::WorldPlan::stock`]
-    /// take this path.
+    /// Returns true if only the worlds of [`crate::WorldPlan::application`], [`crate::WorldPlan::stock`] or
+    /// [`crate::WorldPlan::devices`] take this path.
     pub fn is_application_only(self) -> bool {
         (Self::Transferred..Self::HomeMoved).contains(&self)
     }

@@ -69,6 +69,8 @@ pub struct WorldPlan {
     pub(crate) has_application: bool,
     /// The write concern of the stock workload, if that takes the application's place.
     pub(crate) stock_w: Option<usize>,
+    /// The write concern of the devices, if they take the application's place.
+    pub(crate) devices_w: Option<usize>,
     /// The one lasting fault of a world that has no others.
     pub(crate) outage: Option<Outage>,
     /// True if a witness votes beside the regions. Such a world changes no members.
@@ -163,6 +165,7 @@ impl WorldPlan {
             has_strategies: false,
             has_application: false,
             stock_w: None,
+            devices_w: None,
             outage: None,
             has_witness: false,
             scenario: None,

@@ -69,6 +69,8 @@ pub(crate) fn run(arguments: &Simulate) -> ExitCode {
             WorldPlan::application(seed)
         } else if arguments.stock {
             WorldPlan::stock(seed)
+        } else if arguments.devices {
+            WorldPlan::devices(seed)
         } else if arguments.strategies {
             WorldPlan::occasional_outage(seed).unwrap_or_else(|| WorldPlan::strategies(seed))
         } else {
@@ -259,6 +261,8 @@ fn explain(arguments: &Simulate, plan: &WorldPlan, failed: &FailedWorld) -> io::
         format!("--application --run-ms {}", smallest.run_ms)
     } else if arguments.stock {
         format!("--stock --run-ms {}", smallest.run_ms)
+    } else if arguments.devices {
+        format!("--devices --run-ms {}", smallest.run_ms)
     } else if arguments.strategies {
         format!("--strategies --run-ms {}", smallest.run_ms)
     } else {

@@ -1,4 +1,4 @@
-//! This module plans worlds with bounded counters and a custom resolver.
+//! This module plans worlds with bounded counters and a custom resolver, and those with devices.
 
 use super::WorldPlan;
 use crate::Random;
@@ -46,5 +46,11 @@ impl WorldPlan {
             plan.faults.extend([FaultKind::HistoryForked; 2]);
         }
         plan
+    }
+
+    /// Plans the faults of [`Self::stock`] for clients that keep replicas of their own.
+    pub fn devices(seed: u64) -> Self {
+        let plan = Self::stock(seed);
+        Self { stock_w: None, devices_w: plan.stock_w, ..plan }
     }
 }

@@ -29,6 +29,9 @@ pub(crate) struct Simulate {
     /// Test bounded counters and a custom resolver in random worlds.
     #[arg(long, group = "drawn")]
     pub(crate) stock: bool,
+    /// Test offline devices and shared text in random worlds.
+    #[arg(long, group = "drawn")]
+    pub(crate) devices: bool,
     /// Run a scripted scenario, such as "a fork", to reach a state that random worlds seldom do.
     #[arg(long, value_name = "NAME", conflicts_with_all = ["drawn", "mutants"])]
     pub(crate) scenario: Option<String>,

@@ -1,0 +1,27 @@
+//! Worlds whose clients keep replicas of their own lose nothing that was acknowledged.
+
+use tombolo_simulation::{Coverage, PathKind, WorldPlan, run};
+
+fn small(seed: u64) -> WorldPlan {
+    let mut plan = WorldPlan::devices(seed);
+    (plan.regions, plan.run_ms) = (3, 12_000);
+    plan
+}
+
+#[test]
+fn regions_keep_every_acknowledged_revision_and_pick_one_winner() {
+    let mut coverage = Coverage::default();
+    for seed in 0..2 {
+        let outcome = run(&small(seed));
+        assert_eq!(outcome.violation, None, "seed {seed}");
+        coverage.add(&outcome.coverage);
+    }
+    for goal in [PathKind::RevisionStored, PathKind::BranchesCompared] {
+        assert!(coverage.paths().any(|(path, count)| path == goal && count > 0), "{goal:?}");
+    }
+}
+
+#[test]
+fn one_seed_gives_one_world_of_devices() {
+    assert_eq!(run(&small(4)).trace, run(&small(4)).trace);
+}
