@@ -1,1 +1,8 @@
 //! This crate reads, edits and compacts Yjs documents with yrs.
+
+pub mod lib0;
+mod outline;
+mod validate;
+
+pub use outline::{Difference, Outline, merge};
+pub use validate::{InvalidUpdate, validate};

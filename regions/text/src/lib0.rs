@@ -1,0 +1,71 @@
+//! Yjs and its protocols encode integers, bytes and strings in the manner of the library lib0.
+//!
+//! The reader refuses an integer that is out of range, where that of yrs would wrap around.
+
+use crate::InvalidUpdate;
+
+/// JavaScript counts exactly below this.
+const INTEGER_END: u64 = 1 << 53;
+
+/// The bytes that are still to be read.
+#[derive(Clone, Copy, Debug)]
+pub struct Reader<'a>(pub &'a [u8]);
+
+impl<'a> Reader<'a> {
+    /// Reads an unsigned integer of up to 53 bits.
+    pub fn integer(&mut self) -> Result<u64, InvalidUpdate> {
+        let mut value = 0;
+        for place in 0..8 {
+            let byte = self.byte()?;
+            value |= u64::from(byte & 0x7f) << (7 * place);
+            if byte < 0x80 && value < INTEGER_END {
+                return Ok(value);
+            }
+        }
+        Err(InvalidUpdate::OutOfRange)
+    }
+
+    /// Reads a length and that many bytes.
+    pub fn bytes(&mut self) -> Result<&'a [u8], InvalidUpdate> {
+        let count = usize::try_from(self.integer()?).map_err(|_| InvalidUpdate::Truncated)?;
+        self.take(count)
+    }
+
+    /// Reads a length and that many bytes of UTF-8.
+    pub fn string(&mut self) -> Result<&'a str, InvalidUpdate> {
+        str::from_utf8(self.bytes()?).map_err(|_| InvalidUpdate::Utf8)
+    }
+
+    /// Checks that everything has been read.
+    pub fn finish(self) -> Result<(), InvalidUpdate> {
+        if self.0.is_empty() { Ok(()) } else { Err(InvalidUpdate::TrailingBytes) }
+    }
+
+    pub(crate) fn byte(&mut self) -> Result<u8, InvalidUpdate> {
+        let [first, rest @ ..] = self.0 else { return Err(InvalidUpdate::Truncated) };
+        self.0 = rest;
+        Ok(*first)
+    }
+
+    pub(crate) fn take(&mut self, count: usize) -> Result<&'a [u8], InvalidUpdate> {
+        self.0.split_off(..count).ok_or(InvalidUpdate::Truncated)
+    }
+
+    /// Returns the bytes that have been read since `earlier` was copied.
+    pub(crate) fn since(self, earlier: Self) -> &'a [u8] {
+        &earlier.0[..earlier.0.len() - self.0.len()]
+    }
+}
+
+/// Appends unsigned integers.
+pub fn write_integers(out: &mut Vec<u8>, values: &[u64]) {
+    for value in values {
+        yrs::encoding::write::Write::write_var(out, *value);
+    }
+}
+
+/// Appends `bytes` after their length.
+pub fn write_bytes(out: &mut Vec<u8>, bytes: &[u8]) {
+    write_integers(out, &[bytes.len() as u64]);
+    out.extend_from_slice(bytes);
+}

@@ -1,0 +1,118 @@
+//! An outline knows which insertions and deletions a document has, and the parent of each insertion.
+//!
+//! It holds no content and no order, so an edit costs the same in a document of any size. It reduces updates to
+//! what is new and can be applied at once. It also finds the blocks that are harmful only in their document:
+//! yrs fails on a parent that is no type, recurses through nested types, and corrupts its lists if a block's
+//! neighbours have different parents.
+
+mod delete_set;
+mod difference;
+#[cfg(test)]
+mod tests;
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use self::delete_set::DeleteSet;
+pub use self::difference::Difference;
+use crate::InvalidUpdate;
+use crate::lib0::{Reader, write_integers};
+use crate::validate::block::Id;
+
+/// The memory of one entry of a map, with the map's spare room.
+const ENTRY_BYTES: usize = 64;
+
+/// The structure of one document. Each client's insertions are consecutive from clock 0.
+#[derive(Debug, Default)]
+pub struct Outline {
+    /// Each span is keyed by its last insertion.
+    spans: BTreeMap<Id, Span>,
+    deleted: DeleteSet,
+    /// The memory of the spans' lists.
+    list_bytes: usize,
+}
+
+/// Consecutive insertions of one kind into one list.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+struct Span {
+    /// `None` if the list has been collected.
+    list: Option<Arc<List>>,
+    kind: u8,
+}
+
+/// The children of a shared type, or the values of one of its keys.
+#[derive(Debug, PartialEq, Eq)]
+struct List {
+    root: Option<Box<str>>,
+    parent: Option<Id>,
+    key: Option<Box<str>>,
+    depth: u8,
+}
+
+/// Merges a document's updates, in any order, into one that is safe for yrs. See [`Outline::difference`].
+pub fn merge(updates: &[&[u8]]) -> Vec<u8> {
+    Outline::default().difference(updates).update
+}
+
+impl Outline {
+    /// Decodes an editor's state vector, to find what that editor lacks. It names no deletions and no parents.
+    pub fn from_state_vector(bytes: &[u8]) -> Result<Self, InvalidUpdate> {
+        let (mut reader, mut outline) = (Reader(bytes), Self::default());
+        for _ in 0..reader.integer()? {
+            let Id { client, clock } = Id::read(&mut reader)?;
+            if let Some(clock) = clock.checked_sub(1) {
+                outline.spans.insert(Id { client, clock }, Span::default());
+            }
+        }
+        reader.finish().map(|()| outline)
+    }
+
+    /// Encodes the number of insertions of each client.
+    pub fn state_vector(&self) -> Vec<u8> {
+        let ends = core::iter::successors(self.spans.last_key_value(), |(last, _)| {
+            self.spans.range(..Id { clock: 0, ..**last }).next_back()
+        });
+        let ends: Vec<_> = ends.map(|(last, _)| [last.client, last.clock + 1]).collect();
+        let mut out = Vec::new();
+        write_integers(&mut out, &[ends.len() as u64]);
+        write_integers(&mut out, ends.as_flattened());
+        out
+    }
+
+    /// Finds what `updates` add to this outline. They may overlap, and have any order.
+    pub fn difference(&self, updates: &[&[u8]]) -> Difference {
+        Difference::new(self, updates)
+    }
+
+    /// Adds a difference that was taken from the outline as it is now. Returns its update.
+    pub fn apply(&mut self, Difference { added, update, .. }: Difference) -> Vec<u8> {
+        for (last, span) in added.spans {
+            self.push(last, span);
+        }
+        self.deleted.extend(&added.deleted);
+        self.list_bytes += added.list_bytes;
+        update
+    }
+
+    /// Estimates the outline's memory.
+    pub fn bytes(&self) -> usize {
+        (self.spans.len() + self.deleted.len()) * ENTRY_BYTES + self.list_bytes
+    }
+
+    fn span(&self, id: Id) -> Option<&Span> {
+        let (last, span) = self.spans.range(id..).next()?;
+        (last.client == id.client).then_some(span)
+    }
+
+    fn last(&self, client: u64) -> Option<(Id, &Span)> {
+        let (last, span) = self.spans.range(..Id { client, clock: u64::MAX }).next_back()?;
+        (last.client == client).then_some((*last, span))
+    }
+
+    fn push(&mut self, last: Id, span: Span) {
+        if let Some((before, _)) = self.last(last.client).filter(|(_, it)| **it == span) {
+            self.spans.remove(&before);
+        }
+        self.spans.insert(last, span);
+    }
+}
