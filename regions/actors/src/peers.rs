@@ -6,4 +6,5 @@ pub(crate) mod forwarding;
 pub(crate) mod handshake;
 pub(crate) mod lag_recorder;
 pub(crate) mod links;
+pub(crate) mod pubsub;
 pub(crate) mod quarantine_announcer;

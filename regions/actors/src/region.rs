@@ -40,6 +40,7 @@ use crate::folding::NoEngine;
 use crate::host::clock;
 use crate::leader::{AnsweredRun, LeaderActor, Recall, Stop, Submit, SubmitBatch, WriteAnswer};
 use crate::peers::links::{Link, LinkStatus};
+use crate::peers::pubsub::PubSub;
 use crate::recovery::backups::{CompletedBackup, RecordedBy, RegionBackupError};
 use crate::recovery::verification::{PeerVerification, Verification, VerifyError};
 use crate::status::health::Impairment;
@@ -263,6 +264,11 @@ impl Region {
     /// The homes of leader-follower tables.
     pub fn homes(&self) -> &Homes {
         &self.0.homes
+    }
+
+    /// The best-effort messages to and from other regions.
+    pub fn pubsub(&self) -> &PubSub {
+        &self.0.links.pubsub
     }
 
     /// All links, by peer.

@@ -152,6 +152,27 @@ pub enum Frame {
     Agreement(Box<Packet>),
     /// A piece of a larger frame, since [`Protocols::WITH_PARTS`](crate::Protocols::WITH_PARTS).
     Part(Part),
+    /// A message for subscribers, since [`Protocols::WITH_PUBSUB`](crate::Protocols::WITH_PUBSUB).
+    Publication(Publication),
+}
+
+/// A message that is never stored and may be lost.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Publication {
+    /// The name that subscribers select by.
+    pub channel: Vec<u8>,
+    /// The content.
+    pub payload: Vec<u8>,
+}
+
+impl Publication {
+    /// The largest channel and payload together.
+    pub const BYTES_MAX: usize = 64 << 10;
+
+    /// Returns the size of the channel and the payload.
+    pub fn bytes(&self) -> usize {
+        self.channel.len() + self.payload.len()
+    }
 }
 
 /// The response to a heartbeat. It reveals the round-trip time and the responder's clock.

@@ -35,6 +35,9 @@ impl Protocols {
     /// The first protocol in which large frames travel in [parts](crate::Part).
     pub const WITH_PARTS: u8 = 4;
 
+    /// The first protocol with [publications](crate::Publication).
+    pub const WITH_PUBSUB: u8 = 4;
+
     /// Refuses a region that cannot read what `gate` lets into the log.
     pub fn require(region: RegionId, protocol: u8, gate: Gate) -> Result<(), HandshakeRefusal> {
         let needed = gate.protocol();

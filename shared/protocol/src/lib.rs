@@ -62,8 +62,8 @@ pub use error::{DecodeError, EncodeError};
 pub use exceptions::{decode_exceptions, encode_exceptions};
 pub use frame::{
     BatchFrame, Echo, FRAME_HEADER_BYTES, Forward, Forwarded, Frame, FrameAssembler, FrameError,
-    FrameHeader, Hello, MemberAction, MemberReply, Part, Purpose, RefusalCode, TableAction,
-    TableReply, TableRequest, Welcome, decode_frame, encode_frame, split_frame,
+    FrameHeader, Hello, MemberAction, MemberReply, Part, Publication, Purpose, RefusalCode,
+    TableAction, TableReply, TableRequest, Welcome, decode_frame, encode_frame, split_frame,
 };
 pub use handshake::{
     HandshakeRefusal, Protocols, evidence_from_refusal, initial_donor, peer_requiring_transfer,

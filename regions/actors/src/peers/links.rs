@@ -39,6 +39,7 @@ pub use self::status::{LinkState, LinkStatus};
 use crate::host::watch;
 use crate::peers::connection::ConnectionError;
 use crate::peers::endpoint::Endpoint;
+use crate::peers::pubsub::PubSub;
 
 /// The limit of one peer's concurrent table and membership calls.
 pub(crate) const CALLS_MAX: usize = 64;
@@ -47,6 +48,7 @@ pub(crate) const CALLS_MAX: usize = 64;
 pub(crate) struct Links {
     own: RegionId,
     pub(crate) tls: Tls,
+    pub(crate) pubsub: PubSub,
     peers: ArcSwap<BTreeMap<RegionId, Arc<Link>>>,
     /// Signals when a peer's vector grows, a heartbeat is answered, or a peer is added or removed.
     acknowledged: watch::Sender<u64>,
@@ -103,6 +105,7 @@ impl Links {
         Self {
             own,
             tls,
+            pubsub: PubSub::new(own),
             peers: ArcSwap::default(),
             acknowledged: watch::Sender::new(0),
             pause_file: Mutex::default(),

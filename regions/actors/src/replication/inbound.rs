@@ -184,6 +184,10 @@ impl InboundConnection {
                 self.link.record_quarantined(self.peer_replica, &dots);
                 Ok(())
             }
+            Frame::Publication(message) => {
+                self.links.pubsub.deliver(self.link.peer, &message);
+                Ok(())
+            }
             Frame::OutOfLog { origin, after } => {
                 let end = EndOfLog { peer: self.link.peer, origin, after };
                 self.transfer.report_end_of_log(end);

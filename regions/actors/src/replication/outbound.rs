@@ -6,6 +6,7 @@
 mod fork_check;
 mod pending_calls;
 
+use core::cell::Cell;
 use core::pin::pin;
 use core::time::Duration;
 use std::sync::Arc;
@@ -27,6 +28,7 @@ use crate::host::watch;
 use crate::peers::connection::{ConnectionError, FrameReader, FrameWriter, HELLO_BYTES_MAX};
 use crate::peers::handshake::{dial, hello};
 use crate::peers::links::{CatalogCall, Link, Links};
+use crate::peers::pubsub::PeerQueue;
 use crate::peers::quarantine_announcer::QuarantineAnnouncer;
 use crate::status::membership_view::MembershipView;
 use crate::status::observer::ObserverSlot;
@@ -133,6 +135,8 @@ impl OutboundConnection {
         let (to_sender, from_reader) = mpsc::channel(INCOMING_FRAMES_MAX);
         let link = Arc::clone(&self.link);
         let silence_max = self.silence_max;
+        let answered_us = &Cell::new(0);
+        let has_pubsub = welcome.protocol >= Protocols::WITH_PUBSUB;
         let sender = SendHalf {
             shipper,
             log,
@@ -141,6 +145,8 @@ impl OutboundConnection {
             pending_calls: PendingCalls::default(),
             acknowledged: from_acknowledged,
             incoming: from_reader,
+            publications: has_pubsub.then(|| self.links.pubsub.connect()),
+            answered_us,
         };
         let peer_replica = welcome.replica;
         let views = Arc::clone(&self.views);
@@ -153,6 +159,7 @@ impl OutboundConnection {
             peer_replica,
             acknowledged,
             to_sender,
+            answered_us,
         };
         tokio::select! {
             // Sending is bounded by the peer's acknowledgements, so neither starves the other.
@@ -172,7 +179,7 @@ impl OutboundConnection {
 }
 
 /// The reading half. It never waits for the sending half, so it receives even while a large batch is sent.
-struct ReceiveHalf {
+struct ReceiveHalf<'a> {
     reader: FrameReader,
     link: Arc<Link>,
     views: Arc<ArcSwap<View>>,
@@ -181,9 +188,11 @@ struct ReceiveHalf {
     peer_replica: ReplicaId,
     acknowledged: watch::Sender<VersionVector>,
     to_sender: mpsc::Sender<Frame>,
+    /// The send time of the latest heartbeat that the peer has answered.
+    answered_us: &'a Cell<u64>,
 }
 
-impl ReceiveHalf {
+impl ReceiveHalf<'_> {
     async fn run(mut self, silence_max: Duration) -> ConnectionError {
         let (bytes_read, mut counted) = (self.reader.bytes_read(), 0);
         loop {
@@ -200,6 +209,7 @@ impl ReceiveHalf {
             match frame {
                 Frame::Acknowledge { vector, echo } => {
                     if let Some(echo) = echo {
+                        self.answered_us.set(echo.sent_us);
                         let now_us = monotonic_us();
                         let rtt_us = now_us.saturating_sub(echo.sent_us);
                         let (peer_wall_us, wall_us) = (echo.wall_us, wall_us());
@@ -245,6 +255,8 @@ struct SendHalf<'a> {
     incoming: mpsc::Receiver<Frame>,
     calls: &'a mut mpsc::Receiver<CatalogCall>,
     pending_calls: PendingCalls,
+    publications: Option<PeerQueue>,
+    answered_us: &'a Cell<u64>,
 }
 
 impl SendHalf<'_> {
@@ -277,7 +289,11 @@ impl SendHalf<'_> {
                     }
                     let watermark = (**view.vector()).clone();
                     let others = outbound.links.vectors_to_relay(outbound.link.peer);
-                    let frame = Frame::Heartbeat { sent_us: monotonic_us(), watermark, others };
+                    let sent_us = monotonic_us();
+                    if let Some(publications) = &mut self.publications {
+                        publications.record_heartbeat(sent_us, self.answered_us.get());
+                    }
+                    let frame = Frame::Heartbeat { sent_us, watermark, others };
                     self.write(outbound, &frame).await?;
                     None
                 }
@@ -299,6 +315,10 @@ impl SendHalf<'_> {
                 Some(call) = self.calls.recv() => {
                     let frame = self.pending_calls.register(call);
                     self.write(outbound, &frame).await?;
+                    None
+                }
+                Some(message) = async { self.publications.as_mut()?.next().await } => {
+                    self.write(outbound, &Frame::Publication(message)).await?;
                     None
                 }
             };

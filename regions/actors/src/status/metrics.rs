@@ -87,6 +87,24 @@ pub struct RegionMetrics {
     pub states_joined: IntCounter,
     /// Peers' states that were invalid or refused.
     pub states_refused: IntCounter,
+    /// Documents that are open for y-websocket.
+    pub yjs_rooms: GenericGauge<AtomicU64>,
+    /// Editors that are connected with y-websocket.
+    pub yjs_sockets: GenericGauge<AtomicU64>,
+    /// Memory of rooms and of editors' messages.
+    pub yjs_memory_bytes: GenericGauge<AtomicU64>,
+    /// Updates that editors have sent.
+    pub yjs_updates: IntCounter,
+    /// Writes that stored editors' updates.
+    pub yjs_writes: IntCounter,
+    /// Editors that were cut off because they sent an invalid or oversized message.
+    pub yjs_closed_invalid: IntCounter,
+    /// Editors that were cut off because they lacked a permission or a table.
+    pub yjs_closed_denied: IntCounter,
+    /// Editors that were cut off because they fell behind or silent.
+    pub yjs_closed_slow: IntCounter,
+    /// Editors that were cut off because they met a limit, a failed write or a stop.
+    pub yjs_closed_unavailable: IntCounter,
     /// Entries that the change feed has sent.
     pub feed_entries: IntCounter,
     /// Reads of the feed whose position had expired.
@@ -131,6 +149,15 @@ impl RegionMetrics {
             spans_compared: counter(),
             states_joined: counter(),
             states_refused: counter(),
+            yjs_rooms: gauge(),
+            yjs_sockets: gauge(),
+            yjs_memory_bytes: gauge(),
+            yjs_updates: counter(),
+            yjs_writes: counter(),
+            yjs_closed_invalid: counter(),
+            yjs_closed_denied: counter(),
+            yjs_closed_slow: counter(),
+            yjs_closed_unavailable: counter(),
             feed_entries: counter(),
             feed_expired: counter(),
             feed_announced: counter(),

@@ -59,7 +59,11 @@ impl Difference {
                 bytes,
                 |&Block { id: Id { client, clock }, end, bytes, .. }| {
                     if known.span(Id { client, clock: end - 1 }).is_none() {
-                        runs.entry(client).or_default().offered.push(Offered { clock, bytes, update });
+                        runs.entry(client).or_default().offered.push(Offered {
+                            clock,
+                            bytes,
+                            update,
+                        });
                     }
                 },
                 |client, range| deleted.push((update, client, range)),
@@ -108,7 +112,8 @@ impl Difference {
                 }
                 run.offered.pop();
             }
-            let taken = Id { client, clock: 0 }..Id { client, clock: self.next_clock(known, client) };
+            let taken =
+                Id { client, clock: 0 }..Id { client, clock: self.next_clock(known, client) };
             ready.extend(waiting.extract_if(taken, |_, _| true).flat_map(|(_, clients)| clients));
         }
         self.incomplete.extend(runs.values().flat_map(|run| &run.offered).map(|it| it.update));
@@ -127,7 +132,8 @@ impl Difference {
             return Ok(Some(next));
         }
         let tail;
-        let mut block = Block::read(&mut Reader(offered.bytes), Id { client, clock: offered.clock })?;
+        let mut block =
+            Block::read(&mut Reader(offered.bytes), Id { client, clock: offered.clock })?;
         if block.end <= next.clock {
             return Ok(None);
         }
@@ -136,7 +142,8 @@ impl Difference {
             block = Block::read(&mut Reader(&tail), next)?;
         }
         let find = |id| known.span(id).or_else(|| self.added.span(id)).ok_or(id);
-        let list = match [block.left, block.right, block.parent].map(|id| id.map(find).transpose()) {
+        let list = match [block.left, block.right, block.parent].map(|id| id.map(find).transpose())
+        {
             [Ok(left), Ok(right), Ok(parent)] => list_of(&block, [left, right], parent),
             [Err(id), ..] | [_, Err(id), _] | [.., Err(id)] => return Ok(Some(id)),
         };

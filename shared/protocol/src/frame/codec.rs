@@ -11,7 +11,7 @@ use super::reconcile::{
     decode_compare, decode_compared, decode_offer, decode_offered, encode_compare, encode_compared,
     encode_offer, encode_offered,
 };
-use super::{BatchFrame, Frame, Hello, Welcome, tables};
+use super::{BatchFrame, Frame, Hello, Publication, Welcome, tables};
 use crate::agreement::{decode_packet, encode_packet};
 use crate::envelope::{append, decode_exact, length, strip_version, take, to_usize};
 use crate::exceptions::{decode_dots, encode_dots};
@@ -94,6 +94,7 @@ mod kind {
     pub(super) const WELCOME_MORE_MEMBERS_WITH_HORIZON: u8 = 45;
     pub(super) const AGREEMENT: u8 = 50;
     pub(super) const PART: u8 = 51;
+    pub(super) const PUBLICATION: u8 = 52;
 }
 
 /// Encodes a frame with its header.
@@ -161,6 +162,10 @@ pub fn encode_frame(frame: &Frame) -> Result<Vec<u8>, EncodeError> {
         }
         Frame::Agreement(packet) => encode_packet(begin(kind::AGREEMENT), packet),
         Frame::Part(part) => encode_part(begin(kind::PART), part),
+        Frame::Publication(message) => {
+            at_most("bytes of a publication", message.bytes(), Publication::BYTES_MAX)?;
+            append("publication", begin(kind::PUBLICATION), &(&message.channel, &message.payload))
+        }
         Frame::Pull(pull) => encode_pull(begin(kind::PULL), pull),
         Frame::Pulled(pulled) => {
             let kind = match &pulled.content {
@@ -267,6 +272,15 @@ fn decode_content(kind: u8, body: &[u8]) -> Result<Frame, DecodeError> {
         }
         kind::AGREEMENT => Frame::Agreement(decode_packet(body)?),
         kind::PART => Frame::Part(decode_part(body)?),
+        kind::PUBLICATION => {
+            let (channel, payload): (&[u8], &[u8]) = decode_exact("publication", body)?;
+            at_most(
+                "bytes of a publication",
+                channel.len() + payload.len(),
+                Publication::BYTES_MAX,
+            )?;
+            Frame::Publication(Publication { channel: channel.to_vec(), payload: payload.to_vec() })
+        }
         kind::PULL => Frame::Pull(decode_pull(body)?),
         kind::PULLED | kind::PULLED_WITH_HORIZON => {
             Frame::Pulled(decode_pulled(body, kind == kind::PULLED_WITH_HORIZON)?)

@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use tombolo_causality::{Dot, ReplicaId, VersionVector};
 use tombolo_protocol::{
-    BatchFrame, Echo, Forward, Forwarded, Frame, Hello, MemberAction, MemberReply, Purpose,
-    RefusalCode, RegionPosition, TableAction, TableReply, TableRequest, Welcome, seal,
+    BatchFrame, Echo, Forward, Forwarded, Frame, Hello, MemberAction, MemberReply, Publication,
+    Purpose, RefusalCode, RegionPosition, TableAction, TableReply, TableRequest, Welcome, seal,
 };
 use tombolo_replication::idempotency::IdempotencyKeyHash;
 use tombolo_replication::leader::Condition;
@@ -256,6 +256,10 @@ pub(crate) fn all() -> Vec<(&'static str, Frame)> {
         (
             "frame-heartbeat-of-others",
             heartbeat(vec![(ap(), vector()), (eu(), VersionVector::new())]),
+        ),
+        (
+            "frame-publication",
+            Frame::Publication(Publication { channel: b"yjs/a/b".to_vec(), payload: vec![3] }),
         ),
         ("frame-orderer", Frame::Sequencer { region: eu().region }),
         ("frame-acknowledge", Frame::Acknowledge { vector: vector(), echo: None }),

@@ -1,6 +1,7 @@
 //! The catalog lists all metrics by topic.
 
 mod data;
+mod editors;
 mod feed;
 mod links;
 mod region;
@@ -41,7 +42,7 @@ pub(super) static PROCESS: [ProcessMetric; 6] = [
 /// The metrics of a region with data, in the order of the page.
 pub(super) fn of_region() -> impl Iterator<Item = &'static Metric> {
     let own = region::METRICS.iter().chain(&requests::METRICS).chain(&data::METRICS);
-    let own = own.chain(&feed::METRICS).chain(&resolvers::METRICS);
+    let own = own.chain(&feed::METRICS).chain(&editors::METRICS).chain(&resolvers::METRICS);
     own.chain(&links::METRICS).chain(&security::METRICS)
 }
 
