@@ -46,6 +46,11 @@ impl Difference {
         self.update == [0, 0]
     }
 
+    /// Returns true if a whole document's difference has every insertion of `outline`.
+    pub fn covers(&self, outline: &Outline) -> bool {
+        outline.spans.keys().all(|last| self.added.span(*last).is_some())
+    }
+
     /// Estimates the memory that it adds to the outline.
     pub fn outline_bytes(&self) -> usize {
         self.added.bytes()

@@ -1,0 +1,53 @@
+//! An awareness message lists clients' states. Editors parse each as JSON, so it is validated for them.
+
+use serde::de::IgnoredAny;
+
+use crate::InvalidUpdate;
+use crate::lib0::{Reader, write_bytes, write_integers};
+use crate::validate::YJS_NESTING_MAX;
+
+/// One client's entry in an awareness message.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct AwarenessState<'a> {
+    /// The client's id.
+    pub client: u64,
+    /// The number of states that the client had before.
+    pub clock: u64,
+    /// The state, or `None` if the client has left.
+    pub json: Option<&'a str>,
+}
+
+impl<'a> AwarenessState<'a> {
+    /// Decodes and validates a message's payload.
+    pub fn decode(bytes: &'a [u8]) -> Result<Vec<Self>, InvalidUpdate> {
+        let (mut reader, mut states) = (Reader(bytes), Vec::new());
+        for _ in 0..reader.integer()? {
+            let (client, clock, json) = (reader.integer()?, reader.integer()?, reader.string()?);
+            if !is_json(json) {
+                return Err(InvalidUpdate::Json);
+            }
+            states.push(Self { client, clock, json: (json.trim() != "null").then_some(json) });
+        }
+        reader.finish().map(|()| states)
+    }
+
+    /// Encodes a message's payload.
+    pub fn encode(states: &[Self]) -> Vec<u8> {
+        let mut out = Vec::new();
+        write_integers(&mut out, &[states.len() as u64]);
+        for Self { client, clock, json } in states {
+            write_integers(&mut out, &[*client, *clock]);
+            write_bytes(&mut out, json.unwrap_or("null").as_bytes());
+        }
+        out
+    }
+}
+
+/// Skipping a value allocates nothing, but only parsing it limits its depth.
+fn is_json(text: &str) -> bool {
+    if text.matches(['[', '{']).count() <= YJS_NESTING_MAX.into() {
+        serde_json::from_str::<IgnoredAny>(text).is_ok()
+    } else {
+        yrs::Any::from_json(text).is_ok()
+    }
+}
