@@ -158,6 +158,11 @@ impl Difference {
         }
         let span = match list {
             Ok(list) => {
+                // A key has one value. yrs would keep the others after it has freed their map.
+                let replaced = next.clock..block.end - 1;
+                if !replaced.is_empty() && list.as_ref().is_some_and(|it| it.key.is_some()) {
+                    self.added.deleted.insert(client, replaced);
+                }
                 run.taken.extend_from_slice(block.bytes);
                 Span { list, kind: block.kind }
             }

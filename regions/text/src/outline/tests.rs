@@ -60,6 +60,12 @@ fn a_block_with_an_invalid_parent_counts_as_collected() {
 }
 
 #[test]
+fn all_but_the_last_value_of_a_key_are_deleted() {
+    let block = [1, 1, 1, 0, 0x28, 1, 1, b'm', 1, b'k', 3, 120, 121, 126];
+    assert_eq!(merge(&[&[&block[..], &[0]].concat()]), [&block[..], &[1, 1, 1, 0, 2]].concat());
+}
+
+#[test]
 fn shared_types_nest_a_hundred_levels_across_updates() {
     let mut outline = outline_of(&[&[1, 1, 1, 0, 7, 1, 1, b't', 0, 0]]);
     for clock in 1..=101 {
