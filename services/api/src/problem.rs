@@ -118,7 +118,7 @@ pub(crate) enum Problem {
     BodyEncoding { encoding: &'static str },
     #[error("invalid patch: {detail}")]
     BadPatch { detail: String },
-    #[error("a {data_type} does not support {operation}")]
+    #[error("a {} does not support {operation}", data_type.noun())]
     WrongOperation { data_type: DataType, operation: String },
     /// An operand larger than any counter.
     #[error("the amount exceeds a counter's range of ±(2^53 - 1)")]
@@ -137,7 +137,7 @@ pub(crate) enum Problem {
     #[error("resolver {name:?} not found; GET /v1/resolvers lists them")]
     NoSuchResolver { name: String },
     /// A resolver of another data type.
-    #[error("a {data_type} does not support resolver {resolver:?}; use one of {}", fitting.join(", "))]
+    #[error("a {data_type} table does not support resolver {resolver:?}; use one of {}", fitting.join(", "))]
     ResolverMismatch {
         data_type: &'static str,
         resolver: String,

@@ -113,6 +113,8 @@ pub trait Crdt: Clone + Default + Eq + 'static {
 
     /// The name in table definitions.
     const NAME: &'static str;
+    /// The word for one item, in messages.
+    const NOUN: &'static str = Self::NAME;
     /// The first protocol that reads the data type.
     const PROTOCOL_MIN: u8;
     /// The accepted values, in words.

@@ -11,6 +11,11 @@ impl DataType {
         dispatch!(self, DataType::<T> => T::NAME)
     }
 
+    /// Returns the word for one item, in messages.
+    pub fn noun(self) -> &'static str {
+        dispatch!(self, DataType::<T> => T::NOUN)
+    }
+
     /// Returns the first protocol that reads this type. No table of it is defined until all members do.
     pub fn protocol_min(self) -> u8 {
         dispatch!(self, DataType::<T> => T::PROTOCOL_MIN)

@@ -131,7 +131,7 @@ impl Operation {
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum OperationError {
     /// The data type has no such operation.
-    #[error("a {data_type} does not support {operation}")]
+    #[error("a {} does not support {operation}", data_type.noun())]
     Unsupported {
         /// The table's data type.
         data_type: DataType,

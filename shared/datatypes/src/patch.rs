@@ -56,7 +56,7 @@ pub enum PatchError {
         error: Box<PatchError>,
     },
     /// The data type has no operations.
-    #[error("a {data_type} cannot be patched")]
+    #[error("a {} cannot be patched", data_type.noun())]
     Unsupported {
         /// The table's data type.
         data_type: DataType,

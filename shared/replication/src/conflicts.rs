@@ -6,7 +6,9 @@
 use core::fmt;
 use core::str::FromStr;
 
-use tombolo_datatypes::{Element, ItemState, JsonText, Outcome, SettleAction, Settlement, WriteId};
+use tombolo_datatypes::{
+    Element, ItemState, JsonText, Outcome, RevisionId, SettleAction, Settlement, WriteId,
+};
 use tombolo_resolvers::{LossReason, ResolverKind, VisibleItem, VisibleValue, WriteView};
 
 use crate::{ItemKey, Key, TableId};
@@ -32,7 +34,7 @@ pub struct ConflictRecord {
     /// The location in the item: a JSON pointer (RFC 6901). It is empty for the item itself, and names a
     /// set's element by its JSON text.
     pub path: String,
-    /// The cell that the path names: an element of a set, or a field of a document.
+    /// The cell that the path names: an element of a set, a field of a document, or a revision.
     pub element: Option<Element>,
     /// The losing write.
     pub lost: RecordedWrite,
@@ -121,7 +123,15 @@ impl ConflictRecord {
         // A counter and its shares have one pointer.
         let cell = element.as_ref().filter(|it| it.is_field()).map(|it| it.text().as_str());
         let id = ConflictId::of(table, key, cell.unwrap_or(&path), lost.written);
-        Self { id, path, element, lost, kept, resolver, reason, outcome }
+        let record = Self { id, path, element, lost, kept, resolver, reason, outcome };
+        // A revision is a value of the whole item.
+        if record.revision().is_some() { Self { path: String::new(), ..record } } else { record }
+    }
+
+    /// Returns the losing leaf, if the item is a revision tree. A set's element may look like one, but no set has
+    /// this resolver.
+    pub fn revision(&self) -> Option<RevisionId> {
+        RevisionId::of_path(self.element.as_ref().filter(|_| self.resolver == ResolverKind::Merge)?)
     }
 
     /// Returns the record's sort key within its item.

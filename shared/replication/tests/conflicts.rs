@@ -4,6 +4,8 @@
 
 #[path = "conflicts/pair.rs"]
 mod pair;
+#[path = "conflicts/revisions.rs"]
+mod revisions;
 #[path = "conflicts/settled.rs"]
 mod settled;
 

@@ -67,7 +67,7 @@ struct TableDefinition {
     /// The lifetime of an item whose write names none.
     #[schema(required = false, minimum = 1)]
     ttl_ms: Option<u64>,
-    /// The indexes of a register or document table, by name.
+    /// The indexes of a register, document or revisions table, by name.
     #[schema(required = false)]
     indexes: BTreeMap<String, tables::IndexBody>,
     /// The default read level.

@@ -106,6 +106,7 @@ impl Crdt for RevisionsState {
     type Leaf = RevisionWrite;
 
     const NAME: &'static str = "revisions";
+    const NOUN: &'static str = "revision tree";
     const PROTOCOL_MIN: u8 = 4;
     const VALUES: &'static str = "an object";
     const OPERATIONS: &'static [&'static str] = &[];

@@ -32,15 +32,17 @@ pub(crate) struct Pair {
     pub(crate) resolver: ResolverKind,
 }
 
-pub(crate) fn region(name: &str, limits: ItemLimits) -> Region {
+fn region(name: &str, limits: ItemLimits, catalog: Catalog) -> Region {
     let replica = ReplicaId::new(RegionId::new(name).unwrap(), Incarnation(1));
-    let nothing = Applier::resume(VersionVector::new(), HybridTimestamp::ZERO, Catalog::default());
+    let nothing = Applier::resume(VersionVector::new(), HybridTimestamp::ZERO, catalog);
     let leader = Leader::resume(replica, nothing).with_limits(limits);
     Region { leader, states: BTreeMap::new(), now_ms: 1_000 }
 }
 
 pub(crate) fn pair(data_type: DataType, resolver: ResolverKind, limits: ItemLimits) -> Pair {
-    let (mut a, mut b) = (region("a", limits), region("b", limits));
+    let mut catalog = Catalog::default();
+    catalog.upgrade(data_type.protocol_min());
+    let [mut a, mut b] = ["a", "b"].map(|name| region(name, limits, catalog.clone()));
     let (strategy, consistency) = (Strategy::MultiLeader, Consistency::Eventual);
     let shape = TableShape { data_type, resolver, strategy, consistency, schema: Arc::default() };
     let name = TableName::new("t").unwrap();

@@ -14,6 +14,8 @@ pub(crate) struct ConflictBody<'a> {
     pub(crate) table: &'a str,
     pub(crate) key: &'a str,
     pub(crate) path: &'a str,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) revision: Option<String>,
     pub(crate) kept: ConflictSideBody<'a>,
     pub(crate) lost: ConflictSideBody<'a>,
     pub(crate) resolver: &'static str,
@@ -45,6 +47,7 @@ impl<'a> ConflictBody<'a> {
             table,
             key,
             path: &record.path,
+            revision: record.revision().map(|id| id.to_string()),
             kept: ConflictSideBody::new(&record.kept),
             lost: ConflictSideBody::new(&record.lost),
             resolver: record.resolver.name(),

@@ -31,6 +31,9 @@ struct Conflict {
     /// The place in the item: empty for the item itself, the JSON pointer of a document's field, or a slash
     /// and the element of a set.
     path: String,
+    /// For a `revisions` table: the losing leaf. Settling deletes it, and cannot be undone.
+    #[schema(required = false)]
+    revision: String,
     /// The write that wins now.
     kept: ConflictSide,
     lost: ConflictSide,

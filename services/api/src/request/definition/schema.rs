@@ -13,7 +13,7 @@ use super::{bad, object_of, text_of};
 use crate::problem::{Problem, excerpt};
 
 /// The data types whose values an index can order.
-const INDEXED_TYPES: [&str; 2] = ["register", "document"];
+const INDEXED_TYPES: [&str; 3] = ["register", "document", "revisions"];
 
 /// The members of a definition or an alteration that can change a schema.
 #[derive(Debug, Default, PartialEq)]

@@ -80,6 +80,12 @@ impl Action {
         let (lost, kept) = (conflict.lost.value.as_ref(), conflict.kept.value.as_ref());
         let (is_element, is_part) = (conflict.element().is_some(), !conflict.path.is_empty());
         let (words, value) = match (self, lost) {
+            (Self::Restore, _) if conflict.revision.is_some() => {
+                ("This value will be written as a new revision. It cannot be undone:", lost)
+            }
+            (Self::Dismiss, _) if conflict.revision.is_some() => {
+                ("The losing revision will be deleted, on devices too. It cannot be undone.", None)
+            }
             (Self::Restore, Some(_)) if is_element => ("This element will be added:", lost),
             (Self::Restore, None) if is_element => ("This element will be removed:", kept),
             (Self::Restore, Some(_)) if is_part => {
@@ -133,6 +139,8 @@ mod tests {
         assert_eq!(restoring(&conflict), "Only this part of the document will be deleted.");
         conflict.resolver = "add_wins".to_owned();
         assert_eq!(restoring(&conflict), "This element will be removed:7");
+        conflict.revision = Some("2-a".to_owned());
+        assert!(restoring(&conflict).contains("cannot be undone"));
     }
 
     #[test]

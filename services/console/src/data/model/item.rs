@@ -94,6 +94,8 @@ pub(in crate::data) struct Conflict {
     pub(crate) key: String,
     /// Empty for the item itself, or a pointer to a document's field or to a set's element.
     pub(crate) path: String,
+    /// The losing leaf of a revision tree.
+    pub(crate) revision: Option<String>,
     pub(crate) kept: Side,
     pub(crate) lost: Side,
     pub(crate) resolver: String,

@@ -133,6 +133,11 @@ impl Table {
         self.data_type == "bounded_counter"
     }
 
+    /// False if no item of the data type can expire.
+    pub(crate) fn takes_deadlines(&self) -> bool {
+        !self.has_floors() && !self.data_type.parse().is_ok_and(DataType::is_synced)
+    }
+
     /// True if the table has a custom resolver, or can move to one.
     pub(crate) fn takes_function(&self) -> bool {
         self.resolver.parse().is_ok_and(ResolverKind::takes_function) && self.indexes.is_empty()

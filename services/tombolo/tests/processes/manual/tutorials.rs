@@ -76,6 +76,11 @@ fn the_bounded_counters_page_works_as_written() {
 }
 
 #[test]
+fn the_revisions_page_works_as_written() {
+    follow("docs/revisions.md");
+}
+
+#[test]
 fn the_custom_resolvers_page_works_as_written() {
     follow("docs/custom-resolvers.md");
 }

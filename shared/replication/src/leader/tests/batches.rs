@@ -76,6 +76,15 @@ fn a_run_ends_at_the_size_of_a_change() {
 }
 
 #[test]
+fn an_entry_that_fills_a_change_may_follow_a_refusal() {
+    let mut a = upgraded("a");
+    let t = TableId(define(&mut a, "t", DataType::Register).dot);
+    let large = put(&format!("\"{}\"", "x".repeat(8 << 20)));
+    let write = batch([command(t, "none", Operation::Delete), command(t, "k", large)]);
+    assert_eq!(runs(&mut a, &mut States::new(), &write, 9), "x w");
+}
+
+#[test]
 fn a_batch_passes_the_term_of_a_claim_to_no_other_item() {
     let mut a = upgraded("a");
     let t = TableId(define(&mut a, "t", DataType::Register).dot);
