@@ -9,7 +9,7 @@ use crate::{Finding, Tree};
 const ENUMS: [&str; 3] = ["DataType::", "TypeState::", "DeltaBody::"];
 
 /// The paths that may name a data type.
-const ALLOWED: [&str; 8] = [
+const ALLOWED: [&str; 10] = [
     "shared/datatypes/src/types/",
     // It lists each type's resolvers in an exhaustive `match`.
     "shared/resolvers/src/kind.rs",
@@ -22,6 +22,9 @@ const ALLOWED: [&str; 8] = [
     "regions/actors/src/planted.rs",
     // Its oracle is a second model of each type, and denies wildcard arms.
     "regions/simulation/",
+    // Each of these protocols serves one data type, and refuses all others.
+    "services/couch/",
+    "services/yjs/",
 ];
 
 /// Checks that the product names no variant of the enums over data types, apart from the allowed paths.

@@ -8,7 +8,10 @@ const ORDERS: [(&str, &str); 2] = [
         "regions/actors/src/",
         "error planted host status folding peers leader cluster access recovery replication boot region client lib",
     ),
-    ("services/api/src/", "http problem telemetry request access data admin openapi server lib"),
+    (
+        "services/api/src/",
+        "http problem telemetry request access data mount admin openapi server lib",
+    ),
 ];
 
 /// Every module has a place in its crate's order, and names no module after it.

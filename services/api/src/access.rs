@@ -8,6 +8,7 @@
 //!
 //! Without `security.tokens`, clients have no principal and their credentials are not read.
 
+pub(crate) mod credential;
 mod jwks;
 mod jwt;
 mod limits;
@@ -19,12 +20,13 @@ use core::time::Duration;
 use std::io;
 use std::sync::Arc;
 
-use actix_web::http::header::{self, HeaderMap};
+use actix_web::http::header::HeaderMap;
 use tombolo_actors::{Region, Unverified};
 use tombolo_protocol::{PRINCIPAL_HEADER, decode_principal};
 use tombolo_replication::access::{Principal, Secret, TokenRefusal};
 use tombolo_topology::Settings;
 
+pub(crate) use self::credential::bearer;
 use self::jwt::JwtVerifier;
 use self::limits::Limits;
 use self::logins::Logins;
@@ -72,14 +74,23 @@ impl Access {
             Source::Client(connection)
                 if rule != Rule::Page || connection.listener == ListenerKind::Api =>
             {
-                Some(self.verify_bearer(region, request).await?)
+                Some(self.verify_sent(region, request, bearer(request.headers)?).await?)
             }
             Source::Client(_) | Source::Console => match self.logins.credential(request.headers) {
                 Some(credential) => Some(self.verify(region, &credential).await?),
-                None => Some(self.verify_bearer(region, request).await?),
+                None => Some(self.verify_sent(region, request, bearer(request.headers)?).await?),
             },
         };
-        let Some(principal) = principal else { return Ok(()) };
+        principal.map_or(Ok(()), |principal| self.admit_principal(request, principal, rule))
+    }
+
+    /// Admits a request whose credential has proved `principal`.
+    pub(crate) fn admit_principal(
+        &self,
+        request: &mut ApiRequest<'_>,
+        principal: Arc<Principal>,
+        rule: Rule,
+    ) -> Result<(), Problem> {
         if let Some(audit) = &mut request.audit {
             audit.identify(&principal);
         }
@@ -115,12 +126,14 @@ impl Access {
         }
     }
 
-    async fn verify_bearer(
+    /// Verifies the credential that `request` has sent, and delays the answer to a guess.
+    pub(crate) async fn verify_sent(
         &self,
         region: &Region,
         request: &ApiRequest<'_>,
+        credential: &str,
     ) -> Result<Arc<Principal>, Problem> {
-        let verified = self.verify(region, bearer(request.headers)?).await;
+        let verified = self.verify(region, credential).await;
         let is_guess =
             verified.as_ref().is_err_and(|it| it.refusal() == Some(AccessRefusal::Invalid));
         if let (true, Some(connection)) = (is_guess, request.connection()) {
@@ -145,19 +158,6 @@ impl Access {
             Unverified::Refused(refusal) => BadCredential::Token(refusal).into(),
             Unverified::Outdated => Problem::TokensOutdated,
         })
-    }
-}
-
-/// Returns the credential of the one `Authorization` header (RFC 6750, section 2.1).
-pub(crate) fn bearer(headers: &HeaderMap) -> Result<&str, BadCredential> {
-    let mut values = headers.get_all(header::AUTHORIZATION);
-    let value = values.next().ok_or(BadCredential::Missing)?;
-    let text = value.to_str().ok().filter(|_| values.next().is_none());
-    match text.ok_or(TokenRefusal::Malformed)?.split_once(' ') {
-        Some((scheme, credential)) if scheme.eq_ignore_ascii_case("bearer") => {
-            Ok(credential.trim())
-        }
-        _ => Err(BadCredential::Missing),
     }
 }
 

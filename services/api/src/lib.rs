@@ -8,7 +8,7 @@
 //! ```
 //!
 //! - Each folder uses only those before it: `http`, `problem`, `telemetry`, `request`, `access`, `data`,
-//!   `admin`, `openapi`, `server`.
+//!   `mount`, `admin`, `openapi`, `server`.
 //! - `server/api.rs` dispatches. A handler takes the shared `ApiContext` and one `ApiRequest`.
 //! - All input is bounded in size and time. One table maps each error to a status, a code and an outcome.
 //! - Unimplemented parts of the contract are refused by name, never ignored.
@@ -20,6 +20,7 @@ mod access;
 mod admin;
 mod data;
 mod http;
+pub mod mount;
 mod openapi;
 mod problem;
 mod request;

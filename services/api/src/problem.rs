@@ -175,6 +175,8 @@ pub(crate) enum Problem {
     ForeignHost { host: String },
     #[error("the admin listener refuses cross-origin requests from {origin:?}")]
     ForeignOrigin { origin: String },
+    #[error("the origin {origin:?} is not in http.cors_allow_origins")]
+    UnlistedOrigin { origin: String },
     #[error("{region} refuses actions from this console: {reason}")]
     RemoteAction { region: RegionId, reason: &'static str },
     #[error("this port needs TLS; use https")]

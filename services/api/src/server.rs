@@ -31,6 +31,7 @@ use self::startup_gate::{Service, StartupGate};
 use crate::access::Access;
 use crate::http::connections::Connections;
 use crate::http::route::ListenerKind;
+use crate::mount::Mount;
 
 /// The most concurrent connections to a witness's health checks. Further ones wait.
 const WITNESS_CONNECTIONS_MAX: usize = 64;
@@ -91,7 +92,7 @@ pub fn open(settings: &Settings, tls: &Tls, listeners: Listeners) -> io::Result<
 
 /// Starts the servers for a running region.
 pub fn serve(region: Region, listeners: Listeners) -> io::Result<RunningServers> {
-    open(region.settings(), region.tls(), listeners)?.serve(region)
+    open(region.settings(), region.tls(), listeners)?.serve(region, Vec::new())
 }
 
 impl StartingServers {
@@ -102,10 +103,10 @@ impl StartingServers {
         }
     }
 
-    /// Serves `region` from now on.
-    pub fn serve(self, region: Region) -> io::Result<RunningServers> {
+    /// Serves `region` from now on, through REST and through `mounts`.
+    pub fn serve(self, region: Region, mounts: Vec<Box<dyn Mount>>) -> io::Result<RunningServers> {
         let Self { handles, tasks, gate, access, connections, admin_address, supervisor } = self;
-        let api = Api::new(region, access, connections, admin_address);
+        let api = Api::new(region, access, connections, admin_address, mounts);
         let forward_handler: Arc<dyn ForwardHandler> = Arc::new(api.clone());
         api.cx().region.set_forward_handler(&forward_handler);
         gate.open(Service::Region(api.clone()));

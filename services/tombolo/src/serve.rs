@@ -114,7 +114,8 @@ async fn serve(settings: Settings, config: &Path) -> anyhow::Result<()> {
             };
         }
     };
-    let server = gate.serve(region.clone())?;
+    let mounts: Vec<Box<dyn tombolo_api::mount::Mount>> = vec![];
+    let server = gate.serve(region.clone(), mounts)?;
     announce(&format!(
         "{} {READY} api={api} admin={admin} replication={} pid={}",
         region.name(),

@@ -6,11 +6,12 @@ use crate::Tree;
 use crate::code::{code, is_word, line_of, without_tests};
 
 /// The product's folders. Limits of tools, tests and the simulation are not listed.
-const PRODUCT: [&str; 7] = [
+const PRODUCT: [&str; 8] = [
     "shared/",
     "regions/topology/",
     "regions/tls/",
     "regions/scripts/",
+    "regions/text/",
     "regions/storage/",
     "regions/actors/",
     "services/",

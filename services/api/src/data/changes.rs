@@ -13,7 +13,7 @@ use actix_web::body::{BodyStream, BoxBody};
 use actix_web::http::header::{self, HeaderMap, HeaderName, HeaderValue};
 use actix_web::http::{Method, StatusCode};
 use tokio::sync::{Semaphore, watch};
-use tombolo_actors::{Client, Region, SubmitError};
+use tombolo_actors::{Client, SubmitError};
 use tombolo_protocol::{DecodeError, decode_version, encode_version};
 use tombolo_replication::feed::{FeedPage, FeedQuery, Since};
 use tombolo_topology::Settings;
@@ -21,6 +21,7 @@ use tombolo_topology::Settings;
 use self::stream::EventStream;
 use self::tail::Tail;
 use super::scan;
+use crate::access::credential::Credential;
 use crate::access::{Access, bearer};
 use crate::problem::Problem;
 use crate::request::ApiRequest;
@@ -37,13 +38,6 @@ pub(crate) struct Streams {
     is_stopping: watch::Sender<bool>,
 }
 
-/// The credential of a request that outlasts its admission.
-struct Credential {
-    access: Arc<Access>,
-    /// The token or JWT, if the region needs one.
-    text: Option<String>,
-}
-
 impl Streams {
     pub(crate) fn new(settings: &Settings) -> Self {
         Self {
@@ -53,17 +47,14 @@ impl Streams {
         }
     }
 
+    /// Returns a flag that [`Self::stop`] sets.
+    pub(crate) fn stop_signal(&self) -> watch::Receiver<bool> {
+        self.is_stopping.subscribe()
+    }
+
     /// Ends all streams and waiting requests, so that shutdown does not wait for them.
     pub(crate) fn stop(&self) {
         self.is_stopping.send_replace(true);
-    }
-}
-
-impl Credential {
-    /// Fails once the credential is revoked or has expired.
-    async fn check(&self, region: &Region) -> Result<(), Problem> {
-        let Some(text) = &self.text else { return Ok(()) };
-        self.access.verify(region, text).await.map(drop)
     }
 }
 
@@ -80,14 +71,14 @@ pub(crate) async fn get(
     let guarantees = request.read_guarantees(cx)?;
     let query = query(request, is_stream, guarantees.wait)?;
     let text = (access.is_on && is_connected).then(|| bearer(request.headers)).transpose()?;
-    let credential = Credential { access: Arc::clone(access), text: text.map(str::to_owned) };
+    let credential = Credential::new(access, text);
     let mut client = Client::new(&cx.region, &mut request.context);
     if is_stream {
         let subscription = client.subscribe(&query, guarantees).await?;
         let stream = EventStream::new(cx.region.clone(), subscription, credential, streams)?;
         return Ok(stream_reply(cx, request.method, stream));
     }
-    let mut is_stopping = streams.is_stopping.subscribe();
+    let mut is_stopping = streams.stop_signal();
     let page = tokio::select! {
         biased;
         page = client.changes(&query, guarantees) => page?,

@@ -91,6 +91,15 @@ impl ResponseHeaders {
         add_cache_headers(headers);
     }
 
+    /// Names the region in a mount's response, and keeps it out of shared caches unless the mount has decided.
+    pub(crate) fn complete(&self, reply: &mut HttpResponse) {
+        let headers = reply.headers_mut();
+        headers.insert(REGION.clone(), self.region.clone());
+        if !headers.contains_key(header::CACHE_CONTROL) {
+            headers.insert(header::CACHE_CONTROL, CACHE_CONTROL);
+        }
+    }
+
     fn add_to(&self, reply: &mut HttpResponse) {
         let headers = reply.headers_mut();
         headers.insert(REGION.clone(), self.region.clone());

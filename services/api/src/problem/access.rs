@@ -79,7 +79,9 @@ impl Problem {
             }
             Self::Unauthenticated(_) => AccessRefusal::Invalid,
             Self::Request(RequestError::Forbidden(_)) => AccessRefusal::Forbidden,
-            Self::ForeignHost { .. } | Self::ForeignOrigin { .. } => AccessRefusal::Foreign,
+            Self::ForeignHost { .. } | Self::ForeignOrigin { .. } | Self::UnlistedOrigin { .. } => {
+                AccessRefusal::Foreign
+            }
             Self::AtEntry { problem, .. } => return problem.refusal(),
             Self::Limited { .. } => AccessRefusal::Limited,
             _ => return None,

@@ -127,7 +127,7 @@ impl Problem {
             Self::NoSuchPeer { .. } | Self::Resync(ResyncError::UnknownPeer(_)) => NO_SUCH_PEER,
             Self::RemoteAction { .. } => usual(ErrorCode::Forbidden),
             Self::ForeignHost { .. } => refused(S::FORBIDDEN, "foreign_host", "Host not allowed"),
-            Self::ForeignOrigin { .. } => {
+            Self::ForeignOrigin { .. } | Self::UnlistedOrigin { .. } => {
                 refused(S::FORBIDDEN, "foreign_origin", "Origin not allowed")
             }
             Self::TlsRequired => malformed("tls_required", "The port needs TLS"),

@@ -6,6 +6,7 @@
 mod admission;
 mod console_backend;
 mod forwarded;
+mod mounts;
 mod peer_calls;
 mod watch;
 
@@ -54,6 +55,7 @@ use crate::http::connections::{ClientConnection, Connections};
 use crate::http::reply::{add_accept_patch, set_served_by};
 use crate::http::route::{self, ListenerKind, PATH_BYTES_MAX, Route, RouteClass, Verb};
 use crate::http::unread;
+use crate::mount::Mount;
 use crate::openapi;
 use crate::openapi::pages;
 use crate::problem::{Problem, excerpt};
@@ -79,6 +81,32 @@ pub(crate) struct RequestHead<'a> {
     pub(crate) headers: &'a HeaderMap,
 }
 
+impl<'a> RequestHead<'a> {
+    fn request(
+        self,
+        route: Option<Route<'a>>,
+        payload: Payload,
+        trace: Option<&'a RequestSpan<'a>>,
+    ) -> ApiRequest<'a> {
+        let Self { connection, method, uri, headers } = self;
+        ApiRequest {
+            source: Source::Client(connection),
+            listener: connection.listener,
+            method,
+            uri,
+            route,
+            headers,
+            payload,
+            context: ClientContext::new(Hop::First, Session::new()),
+            span: trace.and_then(RequestSpan::context),
+            trace,
+            joined_token: None,
+            audit: None,
+            reservation: None,
+        }
+    }
+}
+
 /// The REST API of one region. Cloning shares it.
 #[derive(Clone, Debug)]
 pub(crate) struct Api(Arc<Shared>);
@@ -96,6 +124,7 @@ struct Shared {
     sessions: Sessions,
     requests: RequestMetrics,
     cors: Cors,
+    mounts: Vec<Box<dyn Mount>>,
     /// The address to which the admin listener is bound.
     admin_address: SocketAddr,
 }
@@ -106,6 +135,7 @@ impl Api {
         access: Access,
         connections: [Arc<Connections>; 2],
         admin_address: SocketAddr,
+        mounts: Vec<Box<dyn Mount>>,
     ) -> Self {
         let settings = region.settings();
         let [_, admin_connections] = &connections;
@@ -118,7 +148,8 @@ impl Api {
             series: Series::default(),
             send_budget: SendBudget::new(settings.http.unsent_bytes_max),
             sessions: Sessions::new(&settings.cluster),
-            requests: RequestMetrics::new(),
+            requests: RequestMetrics::new().with_mounts(mounts.iter().map(|it| it.prefix())),
+            mounts,
             cors: Cors::new(settings.http.cors_allow_origins.clone()),
             admin_address,
             cx: ApiContext::new(region, connections),
@@ -131,26 +162,19 @@ impl Api {
         let RequestHead { connection, method, uri, headers } = head;
         let (cx, listener) = (self.cx(), connection.listener);
         let route = Route::parse(uri.path(), listener);
+        if route.is_none()
+            && let Some(mount) = self.find_mount(head)
+        {
+            return Box::pin(self.answer_mounted(mount, head, payload)).await;
+        }
         let (class, verb) = (route.map(Route::class), Verb::from_method(method));
         let span =
             cx.tracer.begin(class.zip(verb), connection.scheme(), uri, headers, Hop::First, began);
-        let mut request = ApiRequest {
-            source: Source::Client(connection),
-            listener,
-            method,
-            uri,
-            route,
-            headers,
-            payload,
-            context: ClientContext::new(Hop::First, Session::new()),
-            span: span.as_ref().and_then(RequestSpan::context),
-            trace: span.as_ref(),
-            joined_token: None,
-            audit: None,
-            reservation: None,
-        };
+        let mut request = head.request(route, payload, span.as_ref());
         let cors = (listener == ListenerKind::Api).then_some(&self.0.cors);
-        let preflight = cors.and_then(|cors| cors.preflight(route, method, headers, &cx.responses));
+        let preflight = cors.and_then(|cors| {
+            cors.preflight(route.map(Route::allow), method, headers, &cx.responses)
+        });
         let mut reply = if let Some(mut reply) = preflight {
             // A browser sends a preflight by itself, without a session.
             self.0.sessions.sign(&mut reply, &request.context, &cx.region);
@@ -223,9 +247,9 @@ impl Api {
             result => result,
         };
         // A state transfer may have begun during the read, which then saw a partial state.
-        let class = route.class();
-        self.check_caught_up(needs_data && class.is_read(verb))?;
-        if needs_data { self.0.send_budget.admit(result?, class, verb) } else { result }
+        let is_read = route.class().is_read(verb);
+        self.check_caught_up(needs_data && is_read)?;
+        if needs_data { self.0.send_budget.admit(result?, is_read) } else { result }
     }
 
     /// Refuses a request for data during a state transfer.

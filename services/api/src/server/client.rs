@@ -6,10 +6,12 @@
 //! Some clients send an empty line after a body. actix-http then stops its idle timer, so this stream takes
 //! over.
 
+use core::cell::Cell;
 use core::pin::Pin;
 use core::task::{Context, Poll, ready};
 use core::time::Duration;
 use std::io;
+use std::rc::Rc;
 
 use actix_web::rt::time::{Sleep, sleep};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
@@ -25,10 +27,14 @@ pub(super) struct Timeouts {
     pub(super) idle: Duration,
 }
 
+/// A flag that is set once the connection has left HTTP. It then has no heads.
+pub(super) type Upgraded = Rc<Cell<bool>>;
+
 #[derive(Debug)]
 pub(super) struct ClientStream<S, D> {
     /// The facts about the connection that its requests need.
     pub(super) data: D,
+    pub(super) upgraded: Upgraded,
     stream: S,
     framing: Framing,
     timeouts: Timeouts,
@@ -38,7 +44,8 @@ pub(super) struct ClientStream<S, D> {
 
 impl<S, D> ClientStream<S, D> {
     pub(super) fn new(stream: S, timeouts: Timeouts, data: D) -> Self {
-        Self { data, stream, framing: Framing::default(), timeouts, deadline: None }
+        let upgraded = Upgraded::default();
+        Self { data, upgraded, stream, framing: Framing::default(), timeouts, deadline: None }
     }
 
     /// Returns the timeout that this stream enforces at its current position.
@@ -58,6 +65,9 @@ impl<S: AsyncRead + Unpin, D: Unpin> AsyncRead for ClientStream<S, D> {
         buffer: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
         let client = &mut *self;
+        if client.upgraded.get() {
+            return Pin::new(&mut client.stream).poll_read(task, buffer);
+        }
         let before = buffer.filled().len();
         match Pin::new(&mut client.stream).poll_read(task, buffer) {
             Poll::Pending => {
@@ -144,6 +154,15 @@ mod tests {
         client.write_all(b"G").await.unwrap();
         let read = timeout(TIMEOUTS.idle / 2, server.read_to_end(&mut Vec::new())).await;
         read.expect("the connection is held").unwrap();
+    }
+
+    #[tokio::test]
+    async fn an_upgraded_connection_has_no_deadline() {
+        let (mut client, mut server) = connect();
+        server.upgraded.set(true);
+        client.write_all(b"G").await.unwrap();
+        let read = timeout(3 * HEAD_TIMEOUT, server.read_to_end(&mut Vec::new())).await;
+        assert!(read.is_err(), "the connection ended");
     }
 
     #[tokio::test]

@@ -1,6 +1,6 @@
 //! CORS lets pages of the configured origins call the API listener. It is off by default.
 //!
-//! Browsers enforce it: the server answers a request from any origin. That listener reads no cookies, so a
+//! Browsers enforce it: REST answers a request from any origin. That listener reads no cookies, so a
 //! page sends its token in a header. The admin listener is never opened to other sites ([`crate::server::host_check`]).
 
 use actix_web::HttpResponse;
@@ -9,7 +9,6 @@ use actix_web::http::header::{self, HeaderMap, HeaderName, HeaderValue};
 use tombolo_topology::settings::WebOrigin;
 
 use crate::http::reply::ResponseHeaders;
-use crate::http::route::Route;
 
 /// The extra headers that a page may send. Tracing libraries add the last three by themselves, and a browser
 /// sends no request if one of its headers is missing here.
@@ -42,10 +41,11 @@ impl Cors {
         Self { origins }
     }
 
-    /// Answers a preflight. Returns `None` for other requests, unknown routes and disallowed origins.
+    /// Answers a preflight for the methods in `allow`. Returns `None` for other requests, unknown routes and
+    /// disallowed origins.
     pub(crate) fn preflight(
         &self,
-        route: Option<Route<'_>>,
+        allow: Option<&'static str>,
         method: &Method,
         headers: &HeaderMap,
         responses: &ResponseHeaders,
@@ -55,7 +55,7 @@ impl Cors {
         }
         headers.get(header::ACCESS_CONTROL_REQUEST_METHOD)?;
         self.allowed(headers)?;
-        let allow = HeaderValue::from_static(route?.allow());
+        let allow = HeaderValue::from_static(allow?);
         let mut reply = responses.no_content();
         for (name, value) in [
             (header::ALLOW, allow.clone()),
@@ -86,6 +86,32 @@ impl Cors {
                 reply.headers_mut().insert(name, value);
             }
         }
+    }
+
+    /// Also lets a page read `reply` if it has asked to send credentials, as PouchDB always does.
+    ///
+    /// The browser has none to add: this listener sets no cookie, and never asks for a password.
+    pub(crate) fn add_headers_with_credentials(
+        &self,
+        headers: &HeaderMap,
+        reply: &mut HttpResponse,
+    ) {
+        self.add_headers(headers, reply);
+        let sent = reply.headers_mut();
+        sent.insert(header::VARY, HeaderValue::from_static("origin, accept"));
+        if let Some(origin) = self.allowed(headers).and(headers.get(header::ORIGIN)) {
+            sent.insert(header::ACCESS_CONTROL_ALLOW_ORIGIN, origin.clone());
+            sent.insert(header::ACCESS_CONTROL_ALLOW_CREDENTIALS, HeaderValue::from_static("true"));
+        }
+    }
+
+    /// Returns the calling page's origin, unless it is allowed or is the host that was called.
+    pub(crate) fn foreign_origin<'a>(&self, headers: &'a HeaderMap) -> Option<&'a str> {
+        let text = |name| headers.get(name).map(|value| value.to_str().unwrap_or_default());
+        let origin = text(header::ORIGIN)?;
+        let hosts = origin.split_once("://").zip(text(header::HOST));
+        let is_own = hosts.is_some_and(|((_, page), called)| page.eq_ignore_ascii_case(called));
+        (!is_own && self.allowed(headers).is_none()).then_some(origin)
     }
 
     /// Returns the value of `Access-Control-Allow-Origin`, if the origin is allowed.

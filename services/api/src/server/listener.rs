@@ -16,7 +16,7 @@ use actix_service::{
     IntoServiceFactory as _, Service as _, ServiceFactory, apply_fn_factory, fn_factory, map_config,
 };
 use actix_web::dev::AppConfig;
-use actix_web::http::ConnectionType;
+use actix_web::http::{ConnectionType, StatusCode};
 use actix_web::rt::net::TcpStream;
 use actix_web::{App, HttpRequest, HttpResponse, web};
 use rustix::net::listen;
@@ -26,7 +26,7 @@ use tombolo_tls::{Accepted, HandshakeError, TlsStream};
 use tombolo_topology::settings::{Http, TlsMode};
 
 use super::api::RequestHead;
-use super::client::{ClientStream, Timeouts};
+use super::client::{ClientStream, Timeouts, Upgraded};
 use super::http2;
 use super::startup_gate::StartupGate;
 use crate::http::connections::{ClientConnection, Connections};
@@ -81,7 +81,9 @@ pub(super) fn server(
             .client_disconnect_timeout(LINGER)
             // Idle connections end at once when the server is stopped.
             .graceful_shutdown_signal(stopping.clone())
-            .on_connect_ext(|stream: &Http1Stream, data| drop(data.insert(Rc::clone(&stream.data))))
+            .on_connect_ext(|stream: &Http1Stream, data| {
+                data.insert((Rc::clone(&stream.data), Rc::clone(&stream.upgraded)));
+            })
             .h1(map_config(app.into_factory(), |()| AppConfig::default()));
         apply_fn_factory(shared(http1), move |stream: TcpStream, http1| {
             set_options(&stream, stall_timeout);
@@ -149,7 +151,8 @@ async fn answer_http1(
     request: HttpRequest,
     payload: web::Payload,
 ) -> HttpResponse {
-    let Some(connection) = request.conn_data::<Rc<ClientConnection>>() else {
+    let Some((connection, upgraded)) = request.conn_data::<(Rc<ClientConnection>, Upgraded)>()
+    else {
         return HttpResponse::InternalServerError().finish();
     };
     let head = RequestHead {
@@ -159,8 +162,10 @@ async fn answer_http1(
         headers: request.headers(),
     };
     let mut reply = gate.answer(head, payload.into_inner()).await;
-    if request.head().upgrade() {
-        // Upgrades are not supported. The library closes such a connection without announcing it.
+    if reply.status() == StatusCode::SWITCHING_PROTOCOLS {
+        upgraded.set(true);
+    } else if request.head().upgrade() {
+        // After a refused upgrade, the library closes the connection without announcing it.
         reply.head_mut().set_connection_type(ConnectionType::Close);
     }
     reply

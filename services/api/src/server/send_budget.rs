@@ -14,7 +14,6 @@ use actix_web::web::Bytes;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tombolo_actors::SubmitError;
 
-use crate::http::route::{RouteClass, Verb};
 use crate::problem::Problem;
 
 /// The size of a chunk. A response that fits in one is not counted.
@@ -44,8 +43,7 @@ impl SendBudget {
     pub(crate) fn admit(
         &self,
         reply: HttpResponse,
-        class: RouteClass,
-        verb: Verb,
+        is_read: bool,
     ) -> Result<HttpResponse, Problem> {
         let bytes = match reply.body().size() {
             BodySize::Sized(bytes) => usize::try_from(bytes).unwrap_or(usize::MAX),
@@ -56,7 +54,7 @@ impl SendBudget {
         }
         let bytes = u32::try_from(bytes.min(self.bytes_max)).unwrap_or(u32::MAX);
         let space = Arc::clone(&self.space).try_acquire_many_owned(bytes).ok();
-        if space.is_none() && class.is_read(verb) {
+        if space.is_none() && is_read {
             return Err(SubmitError::Overloaded.into());
         }
         Ok(reply.map_body(|_, body| match body.try_into_bytes() {
@@ -88,6 +86,7 @@ mod tests {
     use actix_web::http::StatusCode;
 
     use super::*;
+    use crate::http::route::{RouteClass, Verb};
 
     fn reply(length: usize) -> HttpResponse {
         HttpResponse::with_body(StatusCode::OK, Bytes::from(vec![7; length]).boxed())
@@ -96,7 +95,7 @@ mod tests {
     #[actix_rt::test]
     async fn unsent_responses_are_bounded() {
         let budget = SendBudget::new(3 * CHUNK_BYTES);
-        let admit = |length, verb| budget.admit(reply(length), RouteClass::Item, verb);
+        let admit = |length, verb| budget.admit(reply(length), RouteClass::Item.is_read(verb));
         let long = 2 * CHUNK_BYTES + 1;
         let first = admit(long, Verb::Get).unwrap();
         let refused = admit(long, Verb::Get).err().unwrap();

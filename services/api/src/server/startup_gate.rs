@@ -91,7 +91,8 @@ impl StartupGate {
         let listener = connection.listener;
         let route = Route::parse(uri.path(), listener);
         let cors = (listener == ListenerKind::Api).then_some(cors);
-        let preflight = cors.and_then(|cors| cors.preflight(route, method, headers, responses));
+        let preflight = cors
+            .and_then(|cors| cors.preflight(route.map(Route::allow), method, headers, responses));
         let mut reply = preflight.unwrap_or_else(|| match route {
             Some(Route::Live) => region::live(responses),
             Some(Route::Ready) => {

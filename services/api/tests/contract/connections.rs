@@ -128,7 +128,7 @@ async fn the_startup_gate_answers_until_the_region_runs() {
         }
     }
     let region = Region::start(settings, tls, Arc::new(QuickJs)).await.unwrap();
-    let serving = waiting.serve(region.clone()).unwrap();
+    let serving = waiting.serve(region.clone(), Vec::new()).unwrap();
     for listener in addresses {
         assert_eq!(call(listener, "GET", "/readyz", "", "").await.json()["status"], "ready");
     }

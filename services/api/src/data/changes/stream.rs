@@ -83,7 +83,7 @@ impl EventStream {
             unsent: Arc::clone(&streams.unsent),
             sent_at: Instant::now(),
             checks,
-            is_stopping: streams.is_stopping.subscribe(),
+            is_stopping: streams.stop_signal(),
             _permit: permit,
         };
         stream.add_keep_alive()?;

@@ -1,11 +1,13 @@
 //! Every request with a route is admitted here before its handler runs, and every refusal is reported here.
 
+use core::fmt::Display;
+
 use actix_web::HttpResponse;
 
 use super::Api;
 use super::peer_calls::CONSOLE_HEADER;
 use crate::http::route::{ListenerKind, Route, RouteClass, Rule, Verb};
-use crate::problem::Problem;
+use crate::problem::{AccessRefusal, Problem};
 use crate::request::audit::AuditTrail;
 use crate::request::{ApiRequest, Source};
 use crate::server::host_check;
@@ -73,19 +75,29 @@ impl Api {
     /// Answers with `problem`. Counts and logs it if it refuses access.
     pub(super) fn refuse(&self, request: &ApiRequest<'_>, problem: &Problem) -> HttpResponse {
         let class = request.route.map(Route::class);
-        if let Some(refusal) = problem.refusal()
-            && let Some(total) = self.0.requests.refusals[refusal as usize].count()
-        {
-            let address = request.connection().and_then(|it| it.from).map(tracing::field::display);
-            let who = request.context.principal.as_ref().map(|principal| &*principal.name);
-            let (reason, route) = (refusal.name(), class.map(RouteClass::template));
-            tracing::warn!(address, who, route, reason, error = %problem, total, "refused a request");
+        if let Some(kind) = problem.refusal() {
+            self.record_refusal(request, class.map(RouteClass::template), kind, problem);
         }
         let reply = request.refuse(problem, self.cx());
         if class.is_some_and(is_console) {
             return self.0.console.login_page(self.cx(), request, problem, reply);
         }
         reply
+    }
+
+    pub(super) fn record_refusal(
+        &self,
+        request: &ApiRequest<'_>,
+        route: Option<&str>,
+        kind: AccessRefusal,
+        error: &dyn Display,
+    ) {
+        if let Some(total) = self.0.requests.refusals[kind as usize].count() {
+            let address = request.connection().and_then(|it| it.from).map(tracing::field::display);
+            let who = request.context.principal.as_ref().map(|principal| &*principal.name);
+            let reason = kind.name();
+            tracing::warn!(address, who, route, reason, %error, total, "refused a request");
+        }
     }
 }
 

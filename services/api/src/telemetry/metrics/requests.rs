@@ -20,7 +20,7 @@ pub(crate) struct RequestMetrics {
     pub(super) reply: Histogram,
     /// The refused requests, by kind.
     pub(crate) refusals: [Throttle; AccessRefusal::ALL.len()],
-    /// Indexed by route, then by method. Unknown ones come last.
+    /// Indexed by route, then by method. Unknown ones follow the known, and mounts come last.
     endpoints: Vec<Vec<EndpointMetrics>>,
 }
 
@@ -33,22 +33,31 @@ pub(crate) struct EndpointMetrics {
     pub(super) by_class: [IntCounter; STATUS_CLASSES.len()],
 }
 
+impl EndpointMetrics {
+    fn of_route(route: &'static str) -> Vec<Self> {
+        let endpoint = |method| {
+            let by_class = STATUS_CLASSES.map(|_| counter());
+            Self { route, method, durations: durations(), by_class }
+        };
+        Verb::ALL.map(Verb::name).into_iter().chain(["other"]).map(endpoint).collect()
+    }
+}
+
 impl RequestMetrics {
     pub(crate) fn new() -> Self {
         let routes = RouteClass::ALL.map(RouteClass::template).into_iter().chain(["none"]);
-        let endpoints = routes.map(|route| {
-            let endpoint = |method| {
-                let by_class = STATUS_CLASSES.map(|_| counter());
-                EndpointMetrics { route, method, durations: durations(), by_class }
-            };
-            Verb::ALL.map(Verb::name).into_iter().chain(["other"]).map(endpoint).collect()
-        });
         Self {
             parse: durations(),
             reply: durations(),
             refusals: Default::default(),
-            endpoints: endpoints.collect(),
+            endpoints: routes.map(EndpointMetrics::of_route).collect(),
         }
+    }
+
+    /// Adds the prefix of each mount as a route.
+    pub(crate) fn with_mounts(mut self, prefixes: impl Iterator<Item = &'static str>) -> Self {
+        self.endpoints.extend(prefixes.map(EndpointMetrics::of_route));
+        self
     }
 
     /// Records an answered request. An unknown route or method is `None`.
@@ -60,6 +69,23 @@ impl RequestMetrics {
         duration: Duration,
     ) {
         let route = class.map_or(RouteClass::ALL.len(), |class| class as usize);
+        self.record(route, verb, status, duration);
+    }
+
+    /// Records a request that the mount at `prefix` has answered.
+    pub(crate) fn record_mounted(
+        &self,
+        prefix: &str,
+        verb: Option<Verb>,
+        status: StatusCode,
+        duration: Duration,
+    ) {
+        if let Some(route) = self.endpoints.iter().rposition(|it| it[0].route == prefix) {
+            self.record(route, verb, status, duration);
+        }
+    }
+
+    fn record(&self, route: usize, verb: Option<Verb>, status: StatusCode, duration: Duration) {
         let method = verb.map_or(Verb::ALL.len(), |verb| verb as usize);
         let Some(endpoint) = self.endpoints.get(route).and_then(|it| it.get(method)) else {
             return;
@@ -79,7 +105,9 @@ impl RequestMetrics {
     pub(crate) fn of_applications(&self) -> (u64, u64) {
         let routes = RouteClass::ALL.iter().zip(&self.endpoints);
         let routes = routes.filter(|(class, _)| class.needs_data() && !class.is_admin_only());
-        routes.flat_map(|(_, endpoints)| endpoints).fold((0, 0), |(requests, errors), endpoint| {
+        let mounts = &self.endpoints[RouteClass::ALL.len() + 1..];
+        let endpoints = routes.map(|(_, endpoints)| endpoints).chain(mounts).flatten();
+        endpoints.fold((0, 0), |(requests, errors), endpoint| {
             let [.., failed] = &endpoint.by_class;
             (requests + endpoint.durations.get_sample_count(), errors + failed.get())
         })

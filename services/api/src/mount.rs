@@ -1,0 +1,54 @@
+//! A mount serves another protocol below one prefix of the API listener.
+//!
+//! It shares REST's connections, TLS, credentials, limits and memory. It does its own routing, and words its own
+//! errors. It reaches items only through [`Caller::client`], which checks the grant.
+
+mod caller;
+mod request;
+mod tables;
+mod upgrade;
+
+use core::fmt::Debug;
+
+use actix_web::HttpResponse;
+use actix_web::http::StatusCode;
+use futures_util::future::LocalBoxFuture;
+use tombolo_actors::RequestError;
+
+pub use self::caller::Caller;
+pub use self::request::MountRequest;
+use crate::problem::{Problem, Subject};
+
+/// The server of one protocol. All HTTP workers share it.
+pub trait Mount: Debug + Send + Sync {
+    /// Returns the first segment of its paths, such as `/couch`. It is also the route in metrics.
+    fn prefix(&self) -> &'static str;
+
+    /// Answers a request on an HTTP worker. The request has no principal before [`MountRequest::admit`].
+    fn answer<'a>(&'a self, request: &'a mut MountRequest<'_>) -> LocalBoxFuture<'a, HttpResponse>;
+}
+
+/// An error as REST would report it.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("{detail}")]
+pub struct Refusal {
+    /// The status.
+    pub status: StatusCode,
+    /// The stable code, in snake case.
+    pub code: &'static str,
+    /// The explanation for people.
+    pub detail: String,
+}
+
+impl From<Problem> for Refusal {
+    fn from(problem: Problem) -> Self {
+        let entry = problem.entry();
+        Self { status: entry.status, code: entry.code, detail: problem.detail(Subject::Other) }
+    }
+}
+
+impl From<RequestError> for Refusal {
+    fn from(error: RequestError) -> Self {
+        Problem::from(error).into()
+    }
+}

@@ -1,0 +1,111 @@
+//! A mount's request gives its head, admits its client and reads its body, by the rules of REST.
+
+use core::fmt;
+use std::sync::Arc;
+
+use actix_web::http::Method;
+use actix_web::http::header::HeaderMap;
+use actix_web::web::Bytes;
+use tombolo_actors::SubmitError;
+
+use super::{Caller, Refusal};
+use crate::access::Access;
+use crate::access::credential::{Credential, in_any_form};
+use crate::data::changes::Streams;
+use crate::http::route::{PATH_BYTES_MAX, Rule};
+use crate::problem::{AccessRefusal, Problem, excerpt};
+use crate::request::ApiRequest;
+use crate::request::body::BodyLimits;
+use crate::request::context::ApiContext;
+
+/// A request whose path begins with a mount's prefix.
+pub struct MountRequest<'a> {
+    pub(crate) cx: &'a ApiContext,
+    pub(crate) access: &'a Arc<Access>,
+    pub(crate) streams: &'a Streams,
+    pub(crate) inner: ApiRequest<'a>,
+    pub(crate) prefix: &'static str,
+    /// The origin of the calling page, if it is not allowed.
+    pub(crate) foreign_origin: Option<&'a str>,
+    /// The refusal of access and its cause, for the metrics and the log.
+    pub(crate) refused: Option<(AccessRefusal, String)>,
+}
+
+impl<'a> MountRequest<'a> {
+    /// Returns the method.
+    pub fn method(&self) -> &'a Method {
+        self.inner.method
+    }
+
+    /// Returns the headers.
+    pub fn headers(&self) -> &'a HeaderMap {
+        self.inner.headers
+    }
+
+    /// Returns the undecoded path after the prefix. It is empty or begins with a slash.
+    pub fn path(&self) -> &'a str {
+        &self.inner.uri.path()[self.prefix.len()..]
+    }
+
+    /// Returns the undecoded query.
+    pub fn query(&self) -> &'a str {
+        self.inner.query().0
+    }
+
+    /// Checks the request's origin, credential and limits. It refuses all clients during a state transfer.
+    pub async fn admit(&mut self) -> Result<Caller, Refusal> {
+        self.authenticate().await.map_err(|problem| self.refuse(problem))
+    }
+
+    async fn authenticate(&mut self) -> Result<Caller, Problem> {
+        let (region, access) = (&self.cx.region, self.access);
+        if self.inner.uri.path().len() > PATH_BYTES_MAX {
+            return Err(Problem::PathTooLong { bytes_max: PATH_BYTES_MAX });
+        }
+        self.check_origin()?;
+        let text = access.is_on.then(|| in_any_form(self.headers())).transpose()?;
+        if let Some(text) = &text {
+            let principal = access.verify_sent(region, &self.inner, text).await?;
+            access.admit_principal(&mut self.inner, principal, Rule::Any)?;
+        }
+        if region.is_catching_up() {
+            return Err(SubmitError::CatchingUp.into());
+        }
+        Ok(Caller {
+            region: region.clone(),
+            context: self.inner.context.clone(),
+            credential: Credential::new(access, text.as_deref()),
+            is_stopping: self.streams.stop_signal(),
+        })
+    }
+
+    /// Counts the entries of an admitted request against its principal's rate.
+    pub fn admit_entries(&self, count: usize) -> Result<(), Refusal> {
+        Ok(self.access.admit_entries(&self.inner, count)?)
+    }
+
+    /// Reads the body, and reserves its memory until the request is answered.
+    pub async fn body(&mut self, bytes_max: usize) -> Result<Bytes, Refusal> {
+        Ok(self.inner.body(self.cx, BodyLimits { bytes_max, ..self.cx.body_limits }).await?)
+    }
+
+    /// A browser opens a socket or posts a form for any site, without a preflight. So the server must refuse.
+    pub(super) fn check_origin(&self) -> Result<(), Problem> {
+        self.foreign_origin
+            .map_or(Ok(()), |it| Err(Problem::UnlistedOrigin { origin: excerpt(it) }))
+    }
+
+    pub(super) fn refuse(&mut self, problem: Problem) -> Refusal {
+        if let Some(kind) = problem.refusal() {
+            self.refused = Some((kind, problem.to_string()));
+        }
+        problem.into()
+    }
+}
+
+/// It leaves out the headers, which hold the credential.
+impl fmt::Debug for MountRequest<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{} {}", self.method(), self.inner.uri.path())
+    }
+}

@@ -1,0 +1,69 @@
+//! Requests for another protocol go to its mount. They get the headers, metrics and send budget of REST.
+
+use std::time::Instant;
+
+use actix_web::HttpResponse;
+use actix_web::dev::Payload;
+use actix_web::http::StatusCode;
+
+use super::{Api, RequestHead, Shared};
+use crate::http::route::{ListenerKind, Verb};
+use crate::http::unread;
+use crate::mount::{Mount, MountRequest};
+use crate::problem::AccessRefusal;
+
+/// The methods that a page may use below a mount.
+const METHODS: &str = "GET, HEAD, POST, PUT, DELETE";
+
+impl Api {
+    /// Returns the mount whose prefix is the first segment of the path.
+    pub(super) fn find_mount(&self, head: RequestHead<'_>) -> Option<&dyn Mount> {
+        let mount = self.0.mounts.iter().find(|mount| {
+            let rest = head.uri.path().strip_prefix(mount.prefix());
+            rest.is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
+        });
+        mount.filter(|_| head.connection.listener == ListenerKind::Api).map(AsRef::as_ref)
+    }
+
+    pub(super) async fn answer_mounted(
+        &self,
+        mount: &dyn Mount,
+        head: RequestHead<'_>,
+        payload: Payload,
+    ) -> HttpResponse {
+        let Shared { cx, access, streams, cors, requests, send_budget, .. } = &*self.0;
+        let (began, prefix) = (Instant::now(), mount.prefix());
+        let mut request = MountRequest {
+            cx,
+            access,
+            streams,
+            inner: head.request(None, payload, None),
+            prefix,
+            foreign_origin: cors.foreign_origin(head.headers),
+            refused: None,
+        };
+        let reply = match cors.preflight(Some(METHODS), head.method, head.headers, &cx.responses) {
+            Some(preflight) => preflight,
+            None => mount.answer(&mut request).await,
+        };
+        // The mount has worded these refusals itself.
+        let by_status = match reply.status() {
+            StatusCode::FORBIDDEN => Some(AccessRefusal::Forbidden),
+            StatusCode::TOO_MANY_REQUESTS => Some(AccessRefusal::Limited),
+            _ => None,
+        };
+        let by_status = by_status.map(|kind| (kind, reply.status().to_string()));
+        if let Some((kind, cause)) = request.refused.or(by_status) {
+            self.record_refusal(&request.inner, Some(prefix), kind, &cause);
+        }
+        // A read may be a POST, so the status tells whether the request has written.
+        let is_read = reply.status() == StatusCode::OK;
+        let reply = send_budget.admit(reply, is_read);
+        let mut reply = reply.unwrap_or_else(|problem| problem.reply(&cx.responses));
+        cx.responses.complete(&mut reply);
+        cors.add_headers_with_credentials(head.headers, &mut reply);
+        let verb = Verb::from_method(head.method);
+        requests.record_mounted(prefix, verb, reply.status(), began.elapsed());
+        unread::close_if_unread(reply, request.inner.payload)
+    }
+}
