@@ -25,6 +25,7 @@ mod rehearsal;
 mod response;
 mod scan;
 mod session;
+mod text;
 mod transaction;
 mod write;
 
@@ -51,7 +52,7 @@ use self::call::{Call, ConfirmedWrite, Served};
 pub use self::changes::Subscription;
 pub use self::rehearsal::{Rehearsal, Rehearsed};
 use crate::error::{RequestError, SubmitError};
-use crate::folding::Fold;
+use crate::folding::Rendering;
 use crate::peers::forwarding::ForwardRequest;
 use crate::region::Region;
 use crate::status::metrics::WriteTimes;
@@ -169,7 +170,7 @@ impl<'a> Client<'a> {
                 return Err(SubmitError::Refused(WriteRefusal::VersionMismatch).into());
             }
         }
-        if let Some(fold) = Fold::of(view.catalog(), table, &item, &state) {
+        if let Some(fold) = Rendering::of(view.catalog(), table, &item, &state) {
             // A view would keep old state from being freed during the wait.
             drop(view);
             self.region.resolve(&mut item, &fold).await?;
@@ -197,9 +198,11 @@ impl<'a> Client<'a> {
     ) -> Result<Written, RequestError> {
         let options = &self.authorize_write(writes, options)?;
         let mut call = self.call(options.guarantees, Some(typed))?;
-        match call.write_items(writes, options).await? {
+        let mut strings = text::Strings::default();
+        match call.write_items(writes, options, &mut strings).await? {
             Served::Here(confirmed) => {
                 let mut written = self.respond(confirmed, options.returns)?;
+                strings.fill(self.region, written.items.iter_mut()).await;
                 folds::resolve_written(self.region, written.items.iter_mut()).await;
                 Ok(written)
             }

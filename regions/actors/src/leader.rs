@@ -59,6 +59,7 @@ use crate::status::membership_status::MembershipStatus;
 use crate::status::membership_view::MembershipView;
 use crate::status::metrics::RegionMetrics;
 use crate::status::observer::{Authored, ObserverSlot};
+use crate::status::text_status::TextStatus;
 
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Limits {
@@ -120,6 +121,7 @@ pub(crate) struct LeaderActor {
     membership: Arc<MembershipView>,
     membership_status: Arc<MembershipStatus>,
     escrow: Arc<EscrowStatus>,
+    text_status: Arc<TextStatus>,
 }
 
 impl core::fmt::Debug for LeaderActor {
@@ -147,6 +149,7 @@ pub(crate) struct LeaderParts {
     pub(crate) membership: Arc<MembershipView>,
     pub(crate) membership_status: Arc<MembershipStatus>,
     pub(crate) escrow: Arc<EscrowStatus>,
+    pub(crate) text_status: Arc<TextStatus>,
 }
 
 impl LeaderActor {
@@ -173,6 +176,7 @@ impl LeaderActor {
             membership: parts.membership,
             membership_status: parts.membership_status,
             escrow: parts.escrow,
+            text_status: parts.text_status,
         };
         if let Some(sealed) = parts.sealed {
             leader.materialize(sealed, ctx);

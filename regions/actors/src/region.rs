@@ -9,6 +9,8 @@ mod feed;
 mod functions;
 mod members;
 mod staleness;
+mod sweep;
+mod texts;
 mod waits;
 
 use std::net::SocketAddr;

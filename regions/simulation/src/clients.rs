@@ -274,7 +274,10 @@ impl SessionClient {
                     random.below(1_000) * 1_000_000 + self.values * 100 + self.index as u64;
                 Operation::Put(json(&number.to_string()))
             }
-            DataType::Document | DataType::Revisions | DataType::BoundedCounter => {
+            DataType::Document
+            | DataType::Revisions
+            | DataType::Text
+            | DataType::BoundedCounter => {
                 unreachable!("only the application writes these types")
             }
             DataType::Register => {

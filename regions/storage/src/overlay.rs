@@ -49,6 +49,8 @@ pub struct CommitGroup {
     pub void_writes: u64,
     /// The bounded counters that the group changes.
     pub bounded_counters: Vec<ItemKey>,
+    /// The texts that the group changes.
+    pub texts: Vec<ItemKey>,
     before: Arc<RegionPosition>,
     position: Arc<RegionPosition>,
     catalog: Arc<Catalog>,
@@ -110,6 +112,7 @@ pub struct Overlay {
     staged_void: u64,
     /// The bounded counters that the open group changes.
     staged_counters: Vec<ItemKey>,
+    staged_texts: Vec<ItemKey>,
     /// The items that have changed without a change, and are not yet announced.
     unannounced: BTreeSet<ItemKey>,
 }
@@ -146,6 +149,7 @@ impl Overlay {
             tentative: TentativeItems::default(),
             staged_void: 0,
             staged_counters: Vec::new(),
+            staged_texts: Vec::new(),
             unannounced: BTreeSet::new(),
             view: Arc::new(ArcSwap::from_pointee(view)),
             readers: Readers::default(),
@@ -249,6 +253,7 @@ impl Overlay {
             changes,
             void_writes: core::mem::take(&mut self.staged_void),
             bounded_counters: core::mem::take(&mut self.staged_counters),
+            texts: core::mem::take(&mut self.staged_texts),
             before,
             position,
             catalog,

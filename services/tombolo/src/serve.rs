@@ -104,7 +104,7 @@ async fn serve(settings: Settings, config: &Path) -> anyhow::Result<()> {
         () = signals.next() => None,
     };
     let region = match started {
-        Some(Ok(region)) => region,
+        Some(Ok(region)) => region.with_text(Arc::new(tombolo_text::Yrs)),
         ended => {
             // Stop the listeners first, so that the error is the last line printed.
             gate.stop().await;

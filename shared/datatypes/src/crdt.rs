@@ -100,6 +100,8 @@ data_types! { $
     BoundedCounter(BoundedCounterState),
     /// A JSON object with attachments, and the tree of its revisions.
     Revisions(RevisionsState),
+    /// A string that editors write together, in a Yjs document.
+    Text(TextState),
 }
 
 /// The state of a data type. `clone` and [`Self::footprint`] must not grow with the item.
@@ -121,6 +123,8 @@ pub trait Crdt: Clone + Default + Eq + 'static {
     const VALUES: &'static str;
     /// The operations that a patch may name.
     const OPERATIONS: &'static [&'static str];
+    /// True if a change that leaves the root cell alone only compacts the state, and so outdates no version.
+    const IS_COMPACTED: bool = false;
     /// True if its paths name fields. Otherwise they are elements.
     const HAS_FIELDS: bool = false;
     /// True if its items have a floor, which the regions keep by dividing the rest into shares.
@@ -244,6 +248,11 @@ pub trait Crdt: Clone + Default + Eq + 'static {
         _stays: &dyn Fn(&Dot) -> bool,
         _is_ahead: &dyn Fn(&ReplicaId) -> bool,
     ) {
+    }
+
+    /// Estimates from above what `delta` encodes beside its writes to cells.
+    fn extra_delta_bytes(_delta: &Self::Delta) -> usize {
+        0
     }
 
     /// True if `has_seen` holds for each write that `delta` names, apart from those that it replaces.

@@ -168,7 +168,7 @@ impl Delta {
     pub fn bytes(&self) -> usize {
         let body = dispatch!(&self.body, DeltaBody::<T>(body) => {
             let (root, leaves) = T::delta_writes(body);
-            root.map_or(0, Content::json_bytes) + leaves.map_or(0, leaf_bytes)
+            root.map_or(0, Content::json_bytes) + leaves.map_or(0, leaf_bytes) + T::extra_delta_bytes(body)
         });
         let decisions = self.decisions.as_deref().map_or(0, |decisions| {
             let path = decisions.element.as_ref().map_or(0, Path::bytes);

@@ -91,6 +91,11 @@ impl JsonText {
         Self(text.into())
     }
 
+    /// Returns the JSON string with these characters.
+    pub fn string(characters: &str) -> Self {
+        Self(escaped(characters).into())
+    }
+
     /// Returns the text.
     pub fn as_str(&self) -> &str {
         &self.0

@@ -67,5 +67,9 @@ pub use types::revisions::{
     RevisionDraft, RevisionError, RevisionId, RevisionWrite, RevisionsDelta, RevisionsState,
 };
 pub use types::set::{Element, ElementDelta, SetDelta, SetState, VisibleSet};
+pub use types::text::{
+    EditError, TextDelta, TextEdit, TextOperation, TextState, TextUpdate, TextUpdates, TextWrite,
+    UpdateKind,
+};
 pub use undo::{TentativeWrite, UndoLog};
 pub use value::VisibleValue;

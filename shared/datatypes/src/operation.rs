@@ -28,6 +28,8 @@ pub enum Operation {
     Patch(JsonText),
     /// Write to a revision tree. No region forwards it.
     Revise(Box<crate::Revise>),
+    /// Write to a text.
+    Text(crate::TextOperation),
     /// Change nothing, and only check the write's condition. No data type receives it.
     Check,
     /// Move shares of a bounded counter. No client can ask for it.
@@ -117,6 +119,7 @@ impl Operation {
             Self::Settle(_) => "conflict resolution",
             Self::Patch(_) => "operations on fields",
             Self::Revise(_) => "revisions",
+            Self::Text(_) => "insert or delete",
             Self::Check => "check",
             Self::Transfer(_) => "transfer",
         }
@@ -190,6 +193,17 @@ pub enum OperationError {
         /// The setting behind the limit.
         setting: &'static str,
     },
+    /// A text's updates would exceed the size limit of an item.
+    #[error(
+        "the text would exceed {bytes_max} stored bytes; shorten it, or raise items.item_bytes_max"
+    )]
+    TextTooLarge {
+        /// The limit.
+        bytes_max: usize,
+    },
+    /// An edit does not fit its text.
+    #[error(transparent)]
+    Edit(#[from] crate::EditError),
     /// The change would exceed its size limit.
     #[error("the write would exceed {bytes_max} bytes; split it into smaller writes")]
     TooLarge {

@@ -21,7 +21,13 @@ impl Footprint {
     pub(crate) fn of_cells<T: Crdt>(state: &T) -> Self {
         let leaves = state.cells().1.map_or(0, CellMap::memory_bytes);
         let root: usize = root_writes(state).map(|entry| entry.value.memory_bytes()).sum();
-        Self { bytes: root + leaves, shared_bytes: leaves.saturating_sub(COPIED_BYTES) }
+        Self { bytes: root, shared_bytes: 0 }.with_shared(leaves)
+    }
+
+    /// Adds a map of this size that shares structure.
+    pub(crate) fn with_shared(self, bytes: usize) -> Self {
+        let shared_bytes = self.shared_bytes + bytes.saturating_sub(COPIED_BYTES);
+        Self { bytes: self.bytes + bytes, shared_bytes }
     }
 }
 

@@ -7,3 +7,4 @@ pub(crate) mod flag;
 pub(crate) mod register;
 pub(crate) mod revisions;
 pub(crate) mod set;
+pub(crate) mod text;

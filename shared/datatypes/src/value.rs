@@ -17,6 +17,8 @@ pub enum VisibleValue<'a> {
     Set(VisibleSet<'a>),
     /// A document, or a container within it.
     Field(VisibleField<'a>),
+    /// A text, which only an engine can read. Its JSON is `null` until a reader replaces it.
+    Opaque,
 }
 
 impl VisibleValue<'_> {
@@ -33,6 +35,7 @@ impl VisibleValue<'_> {
             Self::Json(_) | Self::Integer(_) | Self::Clamped(_) | Self::Boolean(_) => {
                 self.to_json().as_str().len() <= bytes_max
             }
+            Self::Opaque => false,
             Self::Field(field) => field.text(bytes_max).is_some(),
             Self::Set(set) => {
                 let mut bytes = set.elements().map(|element| element.text().as_str().len() + 1);
@@ -54,6 +57,7 @@ impl VisibleValue<'_> {
     pub fn to_json(self) -> JsonText {
         match self {
             Self::Json(text) => text.clone(),
+            Self::Opaque => JsonText::from_checked("null"),
             Self::Boolean(value) => JsonText::from(value),
             Self::Integer(number) | Self::Clamped(number) => JsonText::from(number),
             Self::Field(field) => {

@@ -11,6 +11,7 @@ mod flag;
 mod register;
 mod revisions;
 mod set;
+mod text;
 
 use tombolo_datatypes::{Crdt, DataType, DeltaBody, Element, JsonText, TypeState, dispatch};
 

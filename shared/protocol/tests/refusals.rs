@@ -193,7 +193,7 @@ fn a_definition_needs_its_own_dot_and_known_names() {
     assert!(decode("register", "last_write_wins", "multi_leader", &[]).is_ok());
     let resolver = decode("register", "newest", "multi_leader", &[]);
     assert_eq!(resolver, unknown("resolver"));
-    let data_type = decode("text", "merge", "multi_leader", &[]);
+    let data_type = decode("graph", "merge", "multi_leader", &[]);
     assert_eq!(data_type, unknown("data type"));
     let strategy = decode("counter", "merge", "quorum", &[]);
     assert_eq!(strategy, unknown("replication strategy"));

@@ -65,6 +65,10 @@ fn rebuilt(state: &ItemState) -> ItemState {
             tombolo_datatypes::DocumentState::from_parts(cells.collect(), live(root)).into()
         }
         TypeState::Flag(flag) => TypeState::Flag(FlagState { live: live(&flag.live) }),
+        TypeState::Text(text) => {
+            let updates = text.updates.to_cell().all().rev().cloned().collect();
+            tombolo_datatypes::TextState { live: live(&text.live), updates }.into()
+        }
         TypeState::Counter(counter) => TypeState::Counter(CounterState {
             totals: counter.totals.clone().into_iter().rev().collect(),
             bases: counter.bases.clone().into_iter().rev().collect(),

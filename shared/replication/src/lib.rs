@@ -51,6 +51,7 @@ pub mod state_transfer;
 mod strategy;
 mod table;
 pub mod tentative;
+pub mod text_compaction;
 mod timeline;
 
 pub use catalog::Catalog;

@@ -54,6 +54,9 @@ pub enum SchemaError {
     /// The table has a function and an index.
     #[error("a `custom` table cannot have `indexes`; drop them, or use another resolver")]
     IndexedFunction,
+    /// The table has texts and an index.
+    #[error("a `text` table cannot have `indexes`")]
+    IndexedText,
     /// The table has too many indexes.
     #[error("`indexes` cannot have more than {INDEXES_MAX} entries")]
     TooManyIndexes,
@@ -101,6 +104,9 @@ impl Schema {
         }
         if self.function.is_some() && !self.indexes.is_empty() {
             return Err(SchemaError::IndexedFunction);
+        }
+        if shape.data_type.is_text() && !self.indexes.is_empty() {
+            return Err(SchemaError::IndexedText);
         }
         if self.indexes.len() > INDEXES_MAX {
             return Err(SchemaError::TooManyIndexes);

@@ -128,6 +128,7 @@ impl ResolverKind {
             DataType::Counter
             | DataType::Document
             | DataType::Revisions
+            | DataType::Text
             | DataType::BoundedCounter => &[Self::Merge],
             DataType::Set => &[Self::AddWins, Self::RemoveWins],
             DataType::Flag => &[Self::EnableWins, Self::DisableWins],

@@ -15,10 +15,12 @@ mod permanent_winner;
 mod resolver;
 mod settlement;
 mod siblings;
+mod text_engine;
 mod visible;
 
 pub use engine::{Engine, FoldError, Input, SourceError, Watchdog};
 pub use kind::{ResolverKind, ResolverKindError};
 pub use resolver::{Resolver, Terms};
+pub use text_engine::{Edited, TextDocument, TextEngine, TextError};
 pub use tombolo_datatypes::{LossReason, VisibleSet, VisibleValue, WriteId};
 pub use visible::{LostWrite, Siblings, VisibleItem, WriteView};

@@ -26,6 +26,8 @@ mod models;
 mod numbers;
 #[path = "laws/revisions.rs"]
 mod revisions;
+#[path = "laws/texts.rs"]
+mod texts;
 
 use proptest::prelude::*;
 use tombolo_causality::VersionVector;

@@ -18,7 +18,7 @@ use crate::cluster::homes::Homes;
 use crate::cluster::members::MemberCalls;
 use crate::cluster::replicas::Replicas;
 use crate::cluster::tables::TableCalls;
-use crate::folding::Folding;
+use crate::folding::{Folding, Texts};
 use crate::host::permits::ReadPermits;
 use crate::host::supervisor::Supervisor;
 use crate::host::watch;
@@ -32,6 +32,7 @@ use crate::status::membership_status::MembershipStatus;
 use crate::status::membership_view::MembershipView;
 use crate::status::metrics::RegionMetrics;
 use crate::status::observer::ObserverSlot;
+use crate::status::text_status::TextStatus;
 use crate::status::transfer_status::TransferStatus;
 
 #[derive(Debug)]
@@ -68,6 +69,8 @@ pub(crate) struct RegionParts {
     pub(crate) folding: Folding,
     pub(crate) supervisor: Supervisor,
     pub(crate) escrow: Arc<EscrowStatus>,
+    pub(crate) text_status: Arc<TextStatus>,
+    pub(crate) texts: Texts,
     pub(crate) threads: Threads,
 }
 

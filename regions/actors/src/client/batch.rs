@@ -13,6 +13,7 @@
 
 mod part;
 mod singly;
+mod texts;
 
 use core::iter::zip;
 
@@ -28,6 +29,7 @@ use super::bounded::is_bounded;
 use super::call::Served;
 use super::folds::resolve_written;
 use super::forwarding::misdirected;
+use super::text::{Strings, is_text, needs_engine};
 use super::{Client, ClientContext, check_entry_count};
 use crate::cluster::replicas::RETRY;
 use crate::error::{RequestError, SubmitError};
@@ -39,6 +41,8 @@ enum Route {
     Here(Strategy),
     /// Each entry is a write of its own.
     Singly,
+    /// The entries are on texts, and consecutive edits of one text are one write.
+    Texts,
 }
 
 /// The entries that take one route.
@@ -125,6 +129,8 @@ impl Client<'_> {
             let strategy = view.catalog().by_name(&write.table).map(|table| table.shape.strategy);
             let route = if is_bounded(self.region, &write) {
                 Route::Singly
+            } else if is_text(self.region, &write) {
+                Route::Texts
             } else {
                 Route::new(strategy.unwrap_or_default(), members)
             };
@@ -165,19 +171,28 @@ impl Client<'_> {
         deadline: Instant,
     ) -> PartResult {
         if *route == Route::Singly {
-            return Ok(Some(Box::pin(self.write_singly(writes, options, deadline)).await));
+            return Ok(Some(Box::pin(self.write_singly(*route, writes, options, deadline)).await));
         }
         let typed = || ItemRequest::Batch { writes: writes.clone(), options: *options };
-        let options = &self.own_options(options);
+        let own_options = &self.own_options(options);
         let mut call = self.call(options.guarantees, Some(&typed))?;
         let served = match call.prepare_writes(writes).await? {
             Some(reply) => Served::Elsewhere(reply),
             // The session has brought the table.
             None if writes.iter().any(|write| is_bounded(call.region, write)) => Served::Here(None),
-            None => call.write_entries(writes, options, deadline).await?,
+            None if writes.iter().any(|write| needs_engine(call.region, write)) => {
+                if *route != Route::Texts {
+                    return Ok(None);
+                }
+                return Ok(Some(
+                    Box::pin(self.write_singly(*route, writes, options, deadline)).await,
+                ));
+            }
+            None => call.write_entries(writes, own_options, deadline).await?,
         };
         match served {
             Served::Here(mut results) => {
+                Strings::default().fill(self.region, results.iter_mut().flatten().flatten()).await;
                 resolve_written(self.region, results.iter_mut().flatten().flatten()).await;
                 Ok(results)
             }

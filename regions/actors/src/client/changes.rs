@@ -21,6 +21,7 @@ use super::call::Served;
 use super::folds::Folds;
 use super::{Client, find_table};
 use crate::error::{RequestError, RouteError};
+use crate::folding::Rendering;
 use crate::host::pacer::FramePacer;
 use crate::host::permits::run_blocking;
 use crate::region::{ConsumerPermit, Region};
@@ -210,6 +211,7 @@ fn entries(
                 // The entry of the table's drop follows.
                 Some(None) => continue,
                 Some(Some((item, fold))) => {
+                    bytes += fold.as_ref().map_or(0, Rendering::bytes);
                     folds.add(entries.len(), fold);
                     Some(item)
                 }

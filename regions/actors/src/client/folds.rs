@@ -10,7 +10,7 @@ use tombolo_replication::request::{Item, ItemValue, WrittenItem};
 use tombolo_resolvers::Input;
 
 use crate::error::SubmitError;
-use crate::folding::Fold;
+use crate::folding::{Fold, Rendering};
 use crate::region::Region;
 
 /// The time after which a page ends at its next function.
@@ -24,10 +24,10 @@ const WRITTEN_WAIT_MAX: Duration = Duration::from_secs(5);
 
 /// The folds that a list of items needs, by the items' places.
 #[derive(Default)]
-pub(super) struct Folds(BTreeMap<usize, Fold>);
+pub(super) struct Folds(BTreeMap<usize, Rendering>);
 
 impl Folds {
-    pub(super) fn add(&mut self, index: usize, fold: Option<Fold>) {
+    pub(super) fn add(&mut self, index: usize, fold: Option<Rendering>) {
         self.0.extend(fold.map(|fold| (index, fold)));
     }
 
@@ -89,7 +89,7 @@ pub(super) async fn resolve_written(
     }
 }
 
-fn needed(region: &Region, written: &WrittenItem) -> Option<Fold> {
+fn needed(region: &Region, written: &WrittenItem) -> Option<Rendering> {
     let (item, value) = (&written.item, written.item.value.as_ref()?);
     let view = region.0.views.load();
     let table = view.catalog().by_id(&item.id.table)?;
@@ -107,4 +107,5 @@ fn needed(region: &Region, written: &WrittenItem) -> Option<Fold> {
         }
         _ => None,
     })
+    .map(Rendering::Fold)
 }

@@ -21,7 +21,7 @@ use super::folds::Folds;
 use super::session::Demand;
 use super::{Client, check_entry_count, find_table};
 use crate::error::{RequestError, SubmitError};
-use crate::folding::{Fold, in_time};
+use crate::folding::{Rendering, in_time};
 use crate::host::permits::run_blocking;
 
 /// The most bytes of values that one read returns, unless it has only one value.
@@ -162,12 +162,14 @@ fn items(
         };
         read.join(state.context());
         let item = Item::at(id, &state, table.shape.resolver, now_ms);
-        let added = item.value.as_ref().map_or(0, ItemValue::bytes);
+        let fold = Rendering::of(view.catalog(), table, &item, &state);
+        let added = item.value.as_ref().map_or(0, ItemValue::bytes)
+            + fold.as_ref().map_or(0, Rendering::bytes);
         if bytes > 0 && added > 0 && bytes + added > READ_BYTES_MAX {
             return Err(RequestError::ReadTooLarge { bytes_max: READ_BYTES_MAX }.at_entry(index));
         }
         bytes += added;
-        folds.add(index, Fold::of(view.catalog(), table, &item, &state));
+        folds.add(index, fold);
         items.push(item);
     }
     Ok((items, folds, read))

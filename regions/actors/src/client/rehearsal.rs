@@ -12,7 +12,7 @@ use tombolo_storage::{ContestedItem, View};
 use super::folds::{FOLDED_BYTES_MAX, FOLDING_TIME_MAX};
 use super::{Client, find_table};
 use crate::error::{RequestError, SubmitError};
-use crate::folding::{Fold, Lane, in_time};
+use crate::folding::{Lane, Rendering, in_time};
 use crate::host::permits::run_blocking;
 use crate::region::Region;
 
@@ -42,7 +42,7 @@ pub struct Rehearsed {
 /// An item whose functions have not run yet.
 struct Contested {
     now: Item,
-    fold: Option<Fold>,
+    fold: Option<Rendering>,
     /// The value in a `custom` table whose function has no result.
     unresolved: Option<ItemValue>,
     writes: Vec<Input>,
@@ -113,7 +113,7 @@ fn find(
         if now.value.is_some() || unresolved.is_some() {
             bytes +=
                 writes.iter().flat_map(|it| &it.value).map(|it| it.as_str().len()).sum::<usize>();
-            let fold = Fold::of(view.catalog(), table, &now, &state);
+            let fold = Rendering::of(view.catalog(), table, &now, &state);
             found.push(Contested { now, fold, unresolved, writes });
         }
     }

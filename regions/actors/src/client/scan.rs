@@ -27,7 +27,7 @@ use super::call::Served;
 use super::folds::Folds;
 use super::{Client, find_table};
 use crate::error::{IndexError, RequestError};
-use crate::folding::Fold;
+use crate::folding::Rendering;
 use crate::host::permits::run_blocking;
 
 /// The largest page, unless its first item alone is larger.
@@ -202,12 +202,13 @@ impl Scan<'_> {
             Returns::Value => Item::at(id, state, kind, self.now_ms),
             Returns::Version => Item::without_value(id, state, kind),
         };
+        let fold = Rendering::of(self.view.catalog(), self.table, &item, state);
         self.bytes += ITEM_BYTES
+            + fold.as_ref().map_or(0, Rendering::bytes)
             + item.id.key.as_str().len()
             + item.value.as_ref().map_or(0, ItemValue::bytes);
         let has_room = self.items.is_empty() || self.bytes <= PAGE_BYTES_MAX;
         if has_room {
-            let fold = Fold::of(self.view.catalog(), self.table, &item, state);
             self.folds.add(self.items.len(), fold);
             self.items.push(item);
         }

@@ -18,6 +18,7 @@ use super::call::{Call, ConfirmedWrite, Served};
 use super::find_table;
 use super::forwarding::PeerReply;
 use super::session::Demand;
+use super::text::{Strings, needs_engine};
 use crate::error::{RequestError, SubmitError, TableError};
 use crate::leader::WriteAnswer;
 use crate::region::WaitPermit;
@@ -28,6 +29,7 @@ impl Call<'_> {
         &mut self,
         writes: &[ItemWrite],
         options: &WriteOptions,
+        strings: &mut Strings,
     ) -> Result<Served<ConfirmedWrite>, RequestError> {
         let count = writes.len();
         if count == 0 || count > Change::ITEMS_MAX {
@@ -50,6 +52,9 @@ impl Call<'_> {
                 _ if self.guarantees.is_global => Box::pin(self.claim(command)).await,
                 Strategy::Quorum(quorum) => {
                     Box::pin(self.write_quorum(command, quorum)).await.map(Served::Here)
+                }
+                Strategy::MultiLeader if writes.iter().any(|it| needs_engine(self.region, it)) => {
+                    Box::pin(self.write_texts(command, strings)).await.map(Served::Here)
                 }
                 Strategy::MultiLeader if w > 1 => {
                     Box::pin(self.write_here(command, w, timeout)).await.map(Served::Here)
@@ -237,7 +242,7 @@ impl Call<'_> {
         self.replicate((answer, is_idempotent), w, timeout, permit).await
     }
 
-    async fn replicate(
+    pub(super) async fn replicate(
         &self,
         (answer, is_idempotent): (WriteAnswer, bool),
         w: usize,

@@ -89,6 +89,7 @@ impl LeaderActor {
         for waiter in closed.waiters {
             waiter.notify(Ok(now), &self.metrics);
         }
+        self.text_status.mark_changed(closed.group.texts);
         if !closed.group.bounded_counters.is_empty() {
             self.escrow.mark_changed(closed.group.bounded_counters);
         }

@@ -15,7 +15,7 @@ use tombolo_storage::{FeedRead, View};
 
 use super::Region;
 use crate::error::{RequestError, RouteError, SubmitError};
-use crate::folding::Fold;
+use crate::folding::Rendering;
 use crate::host;
 
 /// The least wait before changes count as lost. The peers' reports of them may be on their way.
@@ -97,16 +97,16 @@ impl Region {
         if self.is_catching_up() { Err(SubmitError::CatchingUp.into()) } else { Ok(view) }
     }
 
-    /// Returns the item that an entry shows and the fold that it still needs, or `None` if its table is dropped.
+    /// Returns the item that an entry shows and the work that it still needs, or `None` if its table is dropped.
     pub fn feed_item(
         &self,
         view: &View,
         id: &ItemKey,
-    ) -> Result<Option<(Item, Option<Fold>)>, RequestError> {
+    ) -> Result<Option<(Item, Option<Rendering>)>, RequestError> {
         let Some(table) = view.catalog().by_id(&id.table) else { return Ok(None) };
         let Some(state) = view.get(id)? else { return Ok(Some((Item::absent(id.clone()), None))) };
         let item = Item::at(id.clone(), &state, table.shape.resolver, self.expiry_ms_for(&state));
-        let fold = Fold::of(view.catalog(), table, &item, &state);
+        let fold = Rendering::of(view.catalog(), table, &item, &state);
         Ok(Some((item, fold)))
     }
 

@@ -1,12 +1,12 @@
 //! These calls run the functions of custom resolvers. They check no grant.
 
 use tombolo_replication::Digest;
-use tombolo_replication::request::Item;
+use tombolo_replication::request::{Item, ItemValue};
 use tombolo_resolvers::SourceError;
 
 use super::Region;
 use crate::error::{RequestError, SubmitError};
-use crate::folding::{Fold, FoldMetrics, Folded, Lane, ResolverFailure, in_time};
+use crate::folding::{Fold, FoldMetrics, Folded, Lane, Rendering, ResolverFailure, in_time};
 
 impl Region {
     /// Checks that `source` defines a function that can be run. The outer error means that it was not checked.
@@ -27,20 +27,29 @@ impl Region {
         in_time(self.0.folding.fold(fold, self.settings().http.value_bytes_max)).await
     }
 
-    /// Gives `item` the result of `fold` as its value. Without a result it keeps its siblings.
-    pub async fn resolve(&self, item: &mut Item, fold: &Fold) -> Result<(), SubmitError> {
-        // The future is boxed, so that the reads that need no function do not carry it.
-        item.value = fold.value(Box::pin(self.fold(fold)).await?).or(item.value.take());
+    /// Gives `item` its value. If a function has no result, the item keeps its siblings.
+    pub async fn resolve(&self, item: &mut Item, rendering: &Rendering) -> Result<(), SubmitError> {
+        // The futures are boxed, so that the reads that need neither do not carry them.
+        match (rendering, &mut item.value) {
+            (Rendering::Fold(fold), value) => {
+                *value = fold.value(Box::pin(self.fold(fold)).await?).or(value.take());
+            }
+            (Rendering::Text(state), Some(ItemValue::Json(value, _))) => {
+                let read = self.read_text(&item.id, state);
+                *value = Box::pin(read).await?;
+            }
+            (Rendering::Text(_), _) => {}
+        }
         Ok(())
     }
 
     /// Lists the items whose function has failed for a reader, and would fail again.
     pub fn resolver_failures(&self) -> Vec<ResolverFailure> {
         let view = self.view();
-        self.0
-            .folding
-            .failures
-            .list(|id| Ok::<_, RequestError>(self.feed_item(&view, id)?.and_then(|(_, fold)| fold)))
+        self.0.folding.failures.list(|id| match self.feed_item(&view, id)? {
+            Some((_, Some(Rendering::Fold(fold)))) => Ok(Some(fold)),
+            _ => Ok::<_, RequestError>(None),
+        })
     }
 
     /// The instruments of custom resolvers.

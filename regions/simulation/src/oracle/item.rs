@@ -96,6 +96,7 @@ impl Item {
             | DataType::Set
             | DataType::Document
             | DataType::Revisions
+            | DataType::Text
             | DataType::BoundedCounter => Vec::new(),
         }
     }
@@ -139,6 +140,7 @@ impl Item {
                 | DataType::Counter
                 | DataType::Document
                 | DataType::Revisions
+                | DataType::Text
                 | DataType::BoundedCounter => {
                     write(&mut self.whole, author, Some(value.clone()));
                 }
@@ -155,6 +157,7 @@ impl Item {
             Operation::Settle(settlement) => self.settle(author, settlement),
             Operation::Patch(_)
             | Operation::Revise(_)
+            | Operation::Text(_)
             | Operation::Check
             | Operation::Transfer(_) => {
                 unreachable!("the oracle models no documents and no checks")
@@ -228,6 +231,7 @@ impl Item {
             DataType::Register
             | DataType::Document
             | DataType::Revisions
+            | DataType::Text
             | DataType::BoundedCounter => {
                 remove(&mut self.whole, author);
             }

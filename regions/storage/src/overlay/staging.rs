@@ -105,6 +105,9 @@ impl Overlay {
 
     pub(super) fn stage_state(&mut self, item: &ItemKey, state: Arc<ItemState>) {
         self.tentative.update(item, &state);
+        if state.text().is_some() && self.staged_texts.last() != Some(item) {
+            self.staged_texts.push(item.clone());
+        }
         if state.bounded_counter().is_some() && self.staged_counters.last() != Some(item) {
             self.staged_counters.push(item.clone());
         }

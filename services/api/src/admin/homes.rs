@@ -325,7 +325,11 @@ fn request_for(operation: Operation) -> Option<(&'static str, Option<String>)> {
         }
         Operation::Delete => ("DELETE", None),
         Operation::Patch(patch) => ("PATCH", Some(patch.as_str().to_owned())),
-        Operation::Settle(_) | Operation::Revise(_) | Operation::Check | Operation::Transfer(_) => {
+        Operation::Settle(_)
+        | Operation::Revise(_)
+        | Operation::Text(_)
+        | Operation::Check
+        | Operation::Transfer(_) => {
             return None;
         }
     })

@@ -43,6 +43,17 @@ struct Body<'a> {
     replaced: Vec<Replaced<'a>>,
     #[serde(skip_serializing_if = "Option::is_none")]
     resolution: Option<Resolution<'a>>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    stored: Option<StoredText>,
+}
+
+/// The Yjs updates that a text holds.
+#[derive(Serialize, ToSchema)]
+pub(crate) struct StoredText {
+    /// Their number, which is 1 after a compaction.
+    updates: usize,
+    /// Their size, which `items.item_bytes_max` limits.
+    bytes: usize,
 }
 
 /// What a custom resolver has made of the writes. It has neither a value nor an error if it left them to people.
@@ -127,6 +138,9 @@ pub(crate) async fn get(
             .map(|it| it.shares.iter().map(|(region, share)| (region.as_str(), *share)).collect()),
         conflicts: records.iter().map(|record| ConflictBody::new(name, key, record)).collect(),
         replaced: replaced.collect(),
+        stored: state
+            .text()
+            .map(|it| StoredText { updates: it.updates.count(), bytes: it.updates.bytes() }),
         resolution: folded.as_ref().map(|(folded, fold)| Resolution::new(fold, folded)),
     };
     Ok(with_etag(cx.responses.serialize(StatusCode::OK, &body), &version))

@@ -15,21 +15,12 @@ pub(crate) struct DataTypeWords {
     pub(crate) resolvers: Vec<&'static str>,
 }
 
-/// The data types and resolvers that the contract has and this release lacks.
-const PLANNED_RESOLVERS: [(&str, &str); 1] = [("text", "merge")];
-
 pub(crate) static DATA_TYPES: LazyLock<Vec<DataTypeWords>> = LazyLock::new(|| {
-    let built = DataType::ALL.into_iter().flat_map(|data_type| {
-        ResolverKind::for_type(data_type).iter().map(move |it| (data_type.name(), it.name()))
-    });
-    let mut all: Vec<DataTypeWords> = Vec::new();
-    for (name, resolver) in built.chain(PLANNED_RESOLVERS) {
-        match all.iter_mut().find(|words| words.name == name) {
-            Some(words) => words.resolvers.push(resolver),
-            None => all.push(DataTypeWords { name, resolvers: vec![resolver] }),
-        }
-    }
-    all
+    let words = |data_type: DataType| DataTypeWords {
+        name: data_type.name(),
+        resolvers: ResolverKind::for_type(data_type).iter().map(|it| it.name()).collect(),
+    };
+    DataType::ALL.map(words).into()
 });
 
 pub(crate) const STRATEGY_MODES: [&str; 3] = ["multi_leader", "leader_follower", "quorum"];
@@ -119,14 +110,10 @@ pub(crate) const FIXED_MEMBERS: [&str; 4] = ["type", "resolver", "regions", "fie
 pub(crate) const ALTERATION_MEMBERS: [&str; 7] =
     ["strategy", "resolver", "function", "resolver_version", "consistency", "ttl_ms", "indexes"];
 
-/// The operations that the contract has and no data type of this release.
-const PLANNED_OPERATIONS: [&str; 2] = ["insert", "delete"];
-
 /// The operations that a PATCH can name, of all data types.
 pub(crate) static OPERATIONS: LazyLock<Vec<&str>> = LazyLock::new(|| {
     let mut all = Vec::new();
-    for name in DataType::ALL.into_iter().flat_map(DataType::operations).chain(&PLANNED_OPERATIONS)
-    {
+    for name in DataType::ALL.into_iter().flat_map(DataType::operations) {
         if !all.contains(name) {
             all.push(*name);
         }
@@ -140,22 +127,4 @@ pub(crate) fn data_type(name: &str) -> Option<&'static DataTypeWords> {
 
 pub(crate) fn is_resolver(name: &str) -> bool {
     DATA_TYPES.iter().any(|data_type| data_type.resolvers.contains(&name))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn nothing_is_both_built_and_planned() {
-        for built in DataType::ALL {
-            for resolver in ResolverKind::for_type(built) {
-                assert!(!PLANNED_RESOLVERS.contains(&(built.name(), resolver.name())), "{built}");
-            }
-            assert!(
-                !built.operations().iter().any(|it| PLANNED_OPERATIONS.contains(it)),
-                "{built}"
-            );
-        }
-    }
 }

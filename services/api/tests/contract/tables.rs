@@ -76,7 +76,6 @@ async fn definitions_are_refused_by_kind() {
         (r#"{"type":"register","ttl":5}"#, 422, "unknown_member"),
         (r#"{"type":"counter","resolver":"last_write_wins"}"#, 422, "resolver_mismatch"),
         (r#"{"type":"register","regions":["mars"]}"#, 422, "regions_mismatch"),
-        (r#"{"type":"text"}"#, 422, "not_supported_yet"),
         (r#"{"type":"register","resolver":"custom"}"#, 400, "bad_definition"),
     ] {
         let reply = running.put("/v1/tables/t", definition).await;

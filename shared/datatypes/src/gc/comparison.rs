@@ -42,7 +42,9 @@ impl ItemState {
         if version == context {
             return true;
         }
-        beyond(version, horizon) == beyond(context, horizon)
+        let is_compacted = dispatch!(self.data_type(), DataType::<T> => T::IS_COMPACTED);
+        let (named, held) = (beyond(version, horizon), beyond(context, horizon));
+        (named == held || is_compacted && held.descends(&named))
             && if dispatch!(self.data_type(), DataType::<T> => <T as Crdt>::Root::CAN_REMOVE) {
                 self.write_ids().iter().all(|written| version.contains(&written.dot))
             } else {

@@ -29,6 +29,7 @@ fn state(data_type: DataType, of_a: i64, of_b: i64) -> ItemState {
                     .into()
             }
             DataType::Flag => DeltaBody::Flag(FlagDelta(Some(value.as_str() == "1"))),
+            DataType::Text => crate::TextDelta::Edited(value.as_str().as_bytes().into()).into(),
             DataType::Document => {
                 let write = FieldWrite { kind: FieldKind::Value(value), seen: [].into() };
                 let touch = CellDelta { replaced: vec![], content: Some(write) };

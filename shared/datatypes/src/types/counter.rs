@@ -138,6 +138,7 @@ impl Crdt for CounterState {
             | Operation::Settle(_)
             | Operation::Patch(_)
             | Operation::Revise(_)
+            | Operation::Text(_)
             | Operation::Check
             | Operation::Transfer(_) => {
                 return Err(operation.unsupported_by(DataType::Counter));

@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 use tombolo_causality::Dot;
-use tombolo_datatypes::{Element, Operation, SettleAction, Settlement};
+use tombolo_datatypes::{Element, Operation, SettleAction, Settlement, TextEdit, TextOperation};
 use tombolo_replication::SpanContext;
 use tombolo_replication::idempotency::{
     IdempotencyKeyHash, IdempotentRequest, RequestHash, RequestIdentity,
@@ -16,6 +16,7 @@ use crate::limits::ITEMS_MAX;
 use crate::rules::at_most;
 use crate::types::{decode_element, decode_json, decode_path};
 use crate::vector::{VectorV1, decode_vector, encode_vector};
+use crate::wire::raw;
 use crate::{DecodeError, EncodeError};
 
 const WRITES: &str = "writes of a request";
@@ -52,6 +53,14 @@ enum OperationV1<'a> {
     Switch(bool),
     Patch(&'a str),
     Check,
+    Text(#[serde(borrow)] TextV1<'a>),
+}
+
+#[derive(Serialize, Deserialize)]
+enum TextV1<'a> {
+    Patch(Option<(u32, u32)>, #[serde(borrow)] Option<(u32, &'a str)>),
+    Create(#[serde(serialize_with = "raw")] &'a [u8]),
+    Append(#[serde(serialize_with = "raw")] &'a [u8]),
 }
 
 #[derive(Serialize, Deserialize)]
@@ -148,6 +157,29 @@ pub(super) fn decode_condition(
     wire.map(decode).transpose()
 }
 
+/// Encodes what a client can ask for. The region that executes it derives the other operations.
+fn encode_text(operation: &TextOperation) -> Result<TextV1<'_>, EncodeError> {
+    match operation {
+        TextOperation::Edit(edit) if let TextEdit::Patch { delete, insert } = &**edit => {
+            Ok(TextV1::Patch(*delete, insert.as_ref().map(|(at, text)| (*at, text.as_str()))))
+        }
+        TextOperation::Create(update) => Ok(TextV1::Create(update)),
+        TextOperation::Append(update) => Ok(TextV1::Append(update)),
+        _ => Err(EncodeError::Malformed { what: "operation" }),
+    }
+}
+
+fn decode_text(wire: &TextV1<'_>) -> TextOperation {
+    match *wire {
+        TextV1::Patch(delete, insert) => {
+            let insert = insert.map(|(at, text)| (at, text.to_owned()));
+            TextOperation::Edit(TextEdit::Patch { delete, insert }.into())
+        }
+        TextV1::Create(update) => TextOperation::Create(update.into()),
+        TextV1::Append(update) => TextOperation::Append(update.into()),
+    }
+}
+
 fn encode_operation(operation: &Operation) -> Result<OperationV1<'_>, EncodeError> {
     fn text(element: &Element) -> &str {
         element.text().as_str()
@@ -169,6 +201,7 @@ fn encode_operation(operation: &Operation) -> Result<OperationV1<'_>, EncodeErro
             removed.iter().map(text).collect(),
         ),
         Operation::Switch(is_on) => OperationV1::Switch(*is_on),
+        Operation::Text(operation) => OperationV1::Text(encode_text(operation)?),
         Operation::Patch(patch) => OperationV1::Patch(patch.as_str()),
         Operation::Check => OperationV1::Check,
         Operation::Revise(_) | Operation::Transfer(_) => {
@@ -196,6 +229,7 @@ fn decode_operation(wire: OperationV1<'_>) -> Result<Operation, DecodeError> {
             Operation::Elements { added: elements(added)?, removed: elements(removed)? }
         }
         OperationV1::Switch(is_on) => Operation::Switch(is_on),
+        OperationV1::Text(wire) => Operation::Text(decode_text(&wire)),
         OperationV1::Patch(patch) => Operation::Patch(decode_json(patch)?),
         OperationV1::Check => Operation::Check,
     })

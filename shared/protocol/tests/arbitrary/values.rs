@@ -151,7 +151,10 @@ fn delta() -> impl Strategy<Value = Delta> {
             let settled = settled.filter(|_| {
                 !matches!(
                     data_type,
-                    DataType::Counter | DataType::BoundedCounter | DataType::Revisions
+                    DataType::Counter
+                        | DataType::BoundedCounter
+                        | DataType::Revisions
+                        | DataType::Text
                 )
             });
             if let Some((element, outcomes)) = settled {

@@ -49,9 +49,11 @@ pub(crate) fn json(text: &str) -> JsonText {
 pub(crate) fn definition(id: Dot, name: &str, data_type: DataType) -> TableDefinition {
     let resolver = match data_type {
         DataType::Register => ResolverKind::LastWriteWins,
-        DataType::Counter | DataType::Document | DataType::Revisions | DataType::BoundedCounter => {
-            ResolverKind::Merge
-        }
+        DataType::Counter
+        | DataType::Document
+        | DataType::Revisions
+        | DataType::Text
+        | DataType::BoundedCounter => ResolverKind::Merge,
         DataType::Set => ResolverKind::RemoveWins,
         DataType::Flag => ResolverKind::EnableWins,
     };

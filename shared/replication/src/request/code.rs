@@ -184,11 +184,13 @@ impl From<&OperationError> for ErrorCode {
             E::AlreadyWritten | E::Revision(RevisionError::Unchanged) => Self::AlreadyWritten,
             E::WrongValue { .. }
             | E::CreatedBelowFloor { .. }
+            | E::Edit(_)
             | E::WrongFieldValue { .. }
             | E::Revision(_)
             | E::Patch(_) => Self::WrongValue,
             E::ItemTooLarge { .. }
             | E::PartTooLarge { .. }
+            | E::TextTooLarge { .. }
             | E::TooLarge { .. }
             | E::ExpiredTooLarge => Self::ValueTooLarge,
             E::Immutable => Self::Immutable,

@@ -10,7 +10,7 @@ use tombolo_datatypes::{
 };
 use tombolo_resolvers::{ResolverKind, Terms, WriteId};
 
-use crate::{bounded, documents, revisions};
+use crate::{bounded, documents, revisions, texts};
 
 const REGIONS: usize = 3;
 
@@ -205,6 +205,7 @@ impl Region {
         match (self.state.data_type(), kind) {
             (DataType::BoundedCounter, _) => bounded::operation(self, choice),
             (_, 0) => Operation::Delete,
+            (DataType::Text, _) => texts::operation(self, choice),
             (DataType::Counter, _) => Operation::Increment(i64::from(rest) - 15),
             (DataType::Document, _) => documents::operation(choice),
             (DataType::Flag, _) => Operation::Switch(rest % 2 == 0),

@@ -123,7 +123,7 @@ impl Call<'_> {
             Route::Here(Strategy::Quorum(quorum)) => {
                 self.read_before_write(items, None, quorum, deadline).await?;
             }
-            Route::Here(_) | Route::Singly => {}
+            Route::Here(_) | Route::Singly | Route::Texts => {}
         }
         let waits = route != Route::Here(Strategy::MultiLeader) || self.guarantees.w > Some(1);
         let _permit = waits.then(|| self.wait_permit()).transpose()?;
@@ -187,7 +187,7 @@ impl Call<'_> {
     }
 
     /// Waits until as many regions hold a run's change as its table and the request demand.
-    async fn confirm_run(
+    pub(super) async fn confirm_run(
         &self,
         table: &Arc<TableDefinition>,
         answer: &WriteAnswer,
@@ -212,7 +212,7 @@ impl Call<'_> {
     }
 
     /// Returns the result of each entry of a run. `unconfirmed` is set if the run lacks its guarantees.
-    fn results(
+    pub(super) fn results(
         &mut self,
         table: &TableDefinition,
         items: AnsweredItems,

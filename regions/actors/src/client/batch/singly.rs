@@ -1,7 +1,9 @@
-//! A batch writes its entries on bounded counters one by one, because each may have to claim or to borrow.
+//! A batch writes its entries on bounded counters one by one, because each may have to claim or to borrow. Its
+//! edits of texts go key by key too.
 //!
 //! The entries on one key apply in order. Different keys run at the same time.
 
+use std::cell::Cell;
 use std::collections::BTreeMap;
 
 use futures_util::{StreamExt, stream};
@@ -11,7 +13,7 @@ use tombolo_replication::request::{
     EntryResult, ErrorCode, Failure, Guarantees, ItemWrite, WriteOptions, WrittenItem,
 };
 
-use super::in_order;
+use super::{Route, in_order};
 use crate::client::{Client, ClientContext};
 use crate::error::{RequestError, SubmitError};
 
@@ -21,6 +23,7 @@ const CONCURRENT_KEYS: usize = 256;
 impl Client<'_> {
     pub(super) async fn write_singly(
         self,
+        route: Route,
         writes: &[ItemWrite],
         options: &WriteOptions,
         deadline: Instant,
@@ -30,11 +33,17 @@ impl Client<'_> {
             by_key.entry((&write.table, &write.key)).or_default().push(index);
         }
         let (region, first) = (self.region, self.context.clone());
+        let returned_bytes = Cell::new(0);
         let keys = stream::iter(by_key.into_values()).map(async |indices| {
             let mut context = first.clone();
             let entries = indices.into_iter().map(|index| (index, &writes[index]));
-            let results =
-                Client::new(region, &mut context).write_key(entries, options, deadline).await;
+            let mut client = Client::new(region, &mut context);
+            let results = if route == Route::Texts {
+                client.write_text(entries.collect(), options, deadline, &returned_bytes).await
+            } else {
+                client.write_key(entries, options, deadline).await
+            };
+            drop(client);
             (context, results)
         });
         let (contexts, results): (Vec<_>, Vec<_>) =
@@ -67,7 +76,7 @@ impl Client<'_> {
         results
     }
 
-    async fn write_entry(
+    pub(super) async fn write_entry(
         &mut self,
         (index, write): (usize, &ItemWrite),
         options: &WriteOptions,

@@ -10,15 +10,16 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use tokio::time::{Instant, sleep};
 use tombolo_agreement::Leadership;
-use tombolo_datatypes::{Stock, Transfer};
+use tombolo_datatypes::{DataType, Stock, Transfer};
+use tombolo_replication::ItemKey;
 use tombolo_replication::escrow::{Holders, inheritable};
-use tombolo_replication::{ItemKey, Key, TableId};
-use tombolo_storage::{KeyRange, StorageError, View};
+use tombolo_storage::View;
 
 use super::inheritance::Reports;
 use crate::boot::region_parts::RegionParts;
 use crate::error::RequestError;
 use crate::region::Region;
+use crate::region::sweep::{PAGE_ITEMS, Sweep};
 use crate::status::health::Impairment;
 
 /// The time between two looks at the changed counters.
@@ -27,18 +28,13 @@ const INTERVAL: Duration = Duration::from_millis(200);
 /// The pause between the pages of a sweep.
 const PAGE_PAUSE: Duration = Duration::from_millis(10);
 
-/// The counters of one page of a sweep, and of one change.
-const PAGE_ITEMS: usize = 256;
-
 /// The time for which an activation or an inheritance waits for other regions.
 const PEER_WAIT: Duration = Duration::from_secs(3);
 
 #[derive(Debug, Default)]
 pub(super) struct Balancer {
     conditions: Option<Conditions>,
-    /// The tables that the sweep has yet to finish, each with its last visited key.
-    sweep: Vec<(TableId, Option<Key>)>,
-    is_sweep_due: bool,
+    sweep: Sweep,
     reports: Option<Reports>,
 }
 
@@ -54,7 +50,7 @@ struct Conditions {
 impl Balancer {
     pub(super) async fn run(mut self, region: Weak<RegionParts>) {
         loop {
-            sleep(if self.sweep.is_empty() { INTERVAL } else { PAGE_PAUSE }).await;
+            sleep(if self.sweep.is_running() { PAGE_PAUSE } else { INTERVAL }).await;
             let Some(region) = region.upgrade().map(Region) else { return };
             if region.is_catching_up() || !region.is_member() {
                 self.conditions = None;
@@ -72,8 +68,8 @@ impl Balancer {
             leadership: leadership.filter(|it| it.leader == region.name()),
         };
         let (mut items, has_overflowed) = region.0.escrow.take_changed();
-        self.is_sweep_due |= has_overflowed || self.conditions.as_ref() != Some(&conditions);
-        match self.next_page(&region.view()) {
+        self.sweep.is_due |= has_overflowed || self.conditions.as_ref() != Some(&conditions);
+        match self.sweep.next_page(&region.view(), DataType::has_floor) {
             Ok(page) => items.extend(page),
             // A stop closes the state before it ends this task.
             Err(_) if region.impairment() == Some(Impairment::Stopping) => return,
@@ -95,21 +91,6 @@ impl Balancer {
             tokio::task::yield_now().await;
         }
         self.conditions = Some(conditions);
-    }
-
-    /// Returns the next counters of the sweep. A sweep that is due begins after the running one.
-    fn next_page(&mut self, view: &View) -> Result<Vec<ItemKey>, StorageError> {
-        if self.sweep.is_empty() && core::mem::take(&mut self.is_sweep_due) {
-            let tables = view.catalog().iter().filter(|it| it.shape.data_type.has_floor());
-            self.sweep = tables.map(|table| (table.id, None)).collect();
-        }
-        let Some((table, after)) = self.sweep.pop() else { return Ok(Vec::new()) };
-        let range = after.into_iter().fold(KeyRange::all(), KeyRange::after);
-        let page = view.scan(&table, &range)?.take(PAGE_ITEMS);
-        let page = page.map(|entry| entry.map(|(key, _)| ItemKey { table, key }));
-        let page = page.collect::<Result<Vec<_>, _>>()?;
-        self.sweep.extend(page.get(PAGE_ITEMS - 1).map(|last| (table, Some(last.key.clone()))));
-        Ok(page)
     }
 
     /// Takes all steps for `items`, which are of one table.

@@ -167,7 +167,9 @@ fn operations(data_type: DataType) -> [Operation; 5] {
         DataType::Register => ["2", "3", "1", "4"].map(|text| Operation::Put(json(text))),
         DataType::Counter => [2, -3, 1, 4].map(Operation::Increment),
         DataType::Flag => [true, false, true, false].map(Operation::Switch),
-        DataType::BoundedCounter | DataType::Revisions => unreachable!("it has no home"),
+        DataType::BoundedCounter | DataType::Revisions | DataType::Text => {
+            unreachable!("it has no home")
+        }
         DataType::Document => [r#"{"a":{"b":1}}"#, r#"{"a":2}"#, r#"{"c":3}"#, "{}"]
             .map(|it| Operation::Put(json(it))),
         DataType::Set => {

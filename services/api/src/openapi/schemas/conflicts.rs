@@ -9,7 +9,7 @@ use utoipa::ToSchema;
 use utoipa::openapi::schema::Schema;
 
 use super::super::parameters::{record_state, words};
-use crate::data::history::Resolution;
+use crate::data::history::{Resolution, StoredText};
 
 /// A page of conflicts.
 #[derive(Serialize, ToSchema)]
@@ -86,6 +86,9 @@ pub(super) struct History {
     /// For concurrent writes in a `custom` table: what its function has made of them.
     #[schema(required = false)]
     resolution: Resolution<'static>,
+    /// For a text: its stored updates.
+    #[schema(required = false)]
+    stored: StoredText,
 }
 
 /// A write that a restored value has replaced.

@@ -187,6 +187,29 @@ pub(super) struct Operations {
     /// The new values of fields of a document, by JSON pointer.
     #[schema(required = false, value_type = Object)]
     set: Json,
+    #[schema(required = false)]
+    insert: Insertion,
+    #[schema(required = false)]
+    delete: Deletion,
+}
+
+/// An insertion into a text. It follows the `delete` of the same patch.
+#[derive(Serialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+struct Insertion {
+    /// The position, in UTF-16 code units from 0.
+    at: u32,
+    text: String,
+}
+
+/// A deletion from a text.
+#[derive(Serialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+struct Deletion {
+    /// The position, in UTF-16 code units from 0.
+    at: u32,
+    /// The number of code units.
+    count: u32,
 }
 
 fn elements() -> Schema {

@@ -108,6 +108,7 @@ impl From<SchemaError> for Problem {
             SchemaError::Wildcard { .. } => bad_pointer(detail),
             SchemaError::TooManyIndexes
             | SchemaError::IndexedFunction
+            | SchemaError::IndexedText
             | SchemaError::IndexFields { .. }
             | SchemaError::TooLarge { .. } => Self::SchemaMismatch { detail },
         }

@@ -92,9 +92,7 @@ fn each_mismatch_gets_its_code() {
 
 #[test]
 fn unbuilt_features_are_not_supported_yet() {
-    for text in [r#"{"type":"text"}"#, r#"{"type":"register","regions":["us-east"]}"#] {
-        assert_eq!(code(text), "not_supported_yet", "{text}");
-    }
+    assert_eq!(code(r#"{"type":"register","regions":["us-east"]}"#), "not_supported_yet");
     assert_eq!(code(r#"{"type":"register","consistency":"strong"}"#), "strong_needs_home");
 }
 

@@ -8,6 +8,7 @@ mod region;
 mod requests;
 mod resolvers;
 mod security;
+mod texts;
 
 use core::sync::atomic::Ordering;
 
@@ -43,6 +44,7 @@ pub(super) static PROCESS: [ProcessMetric; 6] = [
 pub(super) fn of_region() -> impl Iterator<Item = &'static Metric> {
     let own = region::METRICS.iter().chain(&requests::METRICS).chain(&data::METRICS);
     let own = own.chain(&feed::METRICS).chain(&editors::METRICS).chain(&resolvers::METRICS);
+    let own = own.chain(&texts::METRICS);
     own.chain(&links::METRICS).chain(&security::METRICS)
 }
 

@@ -9,10 +9,11 @@ use std::sync::Arc;
 use tombolo_datatypes::{ItemState, JsonText};
 use tombolo_replication::request::{Item, ItemValue};
 use tombolo_replication::{Function, ItemKey, TableDefinition, TableShape};
-use tombolo_resolvers::{Engine as _, Input};
+use tombolo_resolvers::{Engine as _, Input, TextEngine as _};
 use tombolo_scripts::QuickJs;
 use tombolo_storage::backup::BackupManifest;
 use tombolo_storage::{KeyRange, View};
+use tombolo_text::Yrs;
 
 use super::source;
 use crate::failure::CliError;
@@ -95,6 +96,11 @@ fn write_items(
             (Some(result), _) => {
                 omissions.add("the inputs of items that the function has resolved", key);
                 ItemContent::Value(result)
+            }
+            (None, _) if let Some(text) = state.text() => {
+                omissions
+                    .add("the formatting and the other Yjs types of texts, if they have any", key);
+                ItemContent::Value(JsonText::string(&Yrs.load(text, 0)?.string()?))
             }
             (None, ItemValue::Json(value, _)) => ItemContent::Value(value),
             (None, ItemValue::Clamped(nearest, _)) => {

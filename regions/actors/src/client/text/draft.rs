@@ -1,0 +1,123 @@
+//! A draft is a document with edits that are not stored yet. Only a finished draft returns to the cache.
+
+use std::sync::Arc;
+
+use tombolo_datatypes::{EditError, ItemState, Operation, OperationError, TextEdit, TextOperation};
+use tombolo_replication::ItemKey;
+use tombolo_replication::leader::{DecidedItem, Effect, WriteRefusal};
+use tombolo_resolvers::Edited;
+
+use super::Strings;
+use crate::error::{RequestError, SubmitError};
+use crate::folding::{Loaded, Turn, in_time};
+use crate::region::Region;
+
+pub(in crate::client) struct Draft<'a> {
+    region: &'a Region,
+    turn: Turn<'a>,
+    state: Arc<ItemState>,
+    edited: Option<Loaded>,
+}
+
+/// Returns the operation that the leader refuses with `error`.
+pub(in crate::client) fn refusal(error: impl Into<OperationError>) -> Operation {
+    Operation::Text(TextOperation::Refuse(Box::new(error.into())))
+}
+
+impl<'a> Draft<'a> {
+    /// Waits for the earlier edits of `item`.
+    pub(in crate::client) async fn begin(
+        region: &'a Region,
+        item: &ItemKey,
+    ) -> Result<Self, RequestError> {
+        let turn =
+            in_time(async { Ok::<_, SubmitError>(region.0.texts.cache.turn(item).await) }).await?;
+        let view = region.feed_view()?;
+        let table = view
+            .catalog()
+            .by_id(&item.table)
+            .ok_or(SubmitError::Refused(WriteRefusal::NoSuchTable))?;
+        let state = view.get(item)?.unwrap_or_else(|| ItemState::new(table.shape.data_type).into());
+        Ok(Self { region, turn, state, edited: None })
+    }
+
+    /// Returns the leader's form of a client's operation.
+    pub(super) async fn convert(
+        &mut self,
+        operation: &Operation,
+    ) -> Result<Operation, SubmitError> {
+        let edit = match operation {
+            Operation::Put(value) => match TextEdit::of_value(value) {
+                Ok(edit) => Arc::new(edit),
+                Err(error) => return Ok(refusal(error)),
+            },
+            Operation::Text(TextOperation::Edit(edit)) => Arc::clone(edit),
+            Operation::Text(TextOperation::Create(update)) => {
+                return self.creation(Arc::clone(update)).await;
+            }
+            other => return Ok(other.clone()),
+        };
+        let (operation, results) = self.edit(vec![edit]).await?;
+        Ok(results.into_iter().find_map(Result::err).map_or(operation, refusal))
+    }
+
+    /// Makes `edits`, and returns one operation for all that fit, and the result of each.
+    pub(in crate::client) async fn edit(
+        &mut self,
+        edits: Vec<Arc<TextEdit>>,
+    ) -> Result<(Operation, Vec<Result<(), EditError>>), SubmitError> {
+        let (cached, bytes) = (self.turn.slot.take(), edits.iter().map(|it| it.bytes()).sum());
+        let edited = self.region.0.texts.with_document(cached, &self.state, bytes, move |it| {
+            it.edit(&edits.iter().map(|edit| &**edit).collect::<Vec<_>>())
+        });
+        let (loaded, Edited { update, results, is_shorter }) = in_time(edited).await?;
+        if results.iter().all(Result::is_err) {
+            *self.turn.slot = Some(loaded);
+            return Ok((Operation::Check, results));
+        }
+        self.edited = Some(loaded);
+        let operation = if !self.state.has_live_data() {
+            self.creation(update.into()).await?
+        } else if is_shorter {
+            Operation::Text(TextOperation::Shorten(update.into()))
+        } else {
+            Operation::Text(TextOperation::Append(update.into()))
+        };
+        Ok((operation, results))
+    }
+
+    /// Returns the operation that begins a document with `update`.
+    ///
+    /// Until a deleted text is collected, concurrent edits and compactions of it may arrive. So its successor
+    /// keeps its structure, marked as deleted: those edits find their place, and the old content stays away.
+    async fn creation(&self, mut update: Arc<[u8]>) -> Result<Operation, SubmitError> {
+        let deleted = self.state.text().filter(|text| !text.exists() && text.updates.count() > 0);
+        if let Some(deleted) = deleted.cloned() {
+            let bytes = deleted.updates.bytes() + update.len();
+            let whole = self.region.0.texts.run(bytes, move |engine| {
+                // A text that cannot be read must still be replaceable.
+                let whole = engine.load(&deleted, 0).and_then(|mut it| it.replace(&update));
+                Ok(whole.map_or(update, Arc::from))
+            });
+            update = in_time(whole).await?;
+        }
+        Ok(Operation::Text(TextOperation::Create(update)))
+    }
+
+    /// Keeps the document if the leader has written its edits, and adds its value to `strings`.
+    pub(in crate::client) async fn finish(
+        mut self,
+        decided: &DecidedItem,
+        strings: Option<&mut Strings>,
+    ) {
+        let Some(edited) = self.edited.filter(|_| decided.effect == Effect::Written) else {
+            return;
+        };
+        *self.turn.slot = Some(edited.stored_in(&decided.state));
+        if let Some(strings) = strings {
+            let value =
+                in_time(self.region.0.texts.value(&mut self.turn.slot, &decided.state)).await;
+            strings.add(&decided.item, value);
+        }
+    }
+}

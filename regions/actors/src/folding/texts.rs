@@ -1,0 +1,157 @@
+//! The text engine works on cached documents, and on another thread unless the text is small.
+//!
+//! A caller takes a document out of the cache, and puts it back only if all its edits are stored. So after a
+//! failure or a cancellation the next caller loads it again, with a new client id.
+
+mod cache;
+
+use std::sync::{Arc, OnceLock};
+
+use prometheus::IntCounter;
+use tokio::sync::Semaphore;
+use tombolo_causality::VersionVector;
+use tombolo_datatypes::{ItemState, JsonText, UpdateKind};
+use tombolo_resolvers::{TextDocument, TextEngine, TextError};
+
+use self::cache::Cache;
+pub(crate) use self::cache::Turn;
+use crate::error::SubmitError;
+use crate::host::{self, clock};
+use crate::status::metrics::counter;
+
+/// The most calls of the engine that run on threads at once.
+const TEXT_THREADS_MAX: usize = 4;
+
+/// The size up to which a text takes less time than the way to another thread.
+const INLINE_BYTES: usize = 4 << 10;
+
+#[derive(Debug)]
+pub(crate) struct Texts {
+    pub(crate) engine: OnceLock<Arc<dyn TextEngine>>,
+    pub(crate) cache: Cache,
+    pub(crate) metrics: TextMetrics,
+    threads: Arc<Semaphore>,
+}
+
+/// The instruments of texts.
+#[derive(Clone, Debug)]
+pub struct TextMetrics {
+    /// Documents that were built from all their updates.
+    pub loads: IntCounter,
+    /// Compactions that this region wrote.
+    pub compactions: IntCounter,
+    /// Calls of the engine that failed.
+    pub failures: IntCounter,
+}
+
+/// A document in memory.
+#[derive(Debug)]
+pub(crate) struct Loaded {
+    document: Box<dyn TextDocument>,
+    /// The document has all updates of this state.
+    state: Arc<ItemState>,
+    /// The document has no update outside this version.
+    version: VersionVector,
+}
+
+impl Texts {
+    pub(crate) fn new(cache_bytes: usize) -> Self {
+        Self {
+            engine: OnceLock::new(),
+            cache: Cache::new(cache_bytes),
+            metrics: TextMetrics { loads: counter(), compactions: counter(), failures: counter() },
+            threads: Arc::new(Semaphore::new(TEXT_THREADS_MAX)),
+        }
+    }
+
+    /// Runs `work` on the document of `state`, which is empty if the text is deleted. `input_bytes` is the size
+    /// of what it adds.
+    pub(crate) async fn with_document<T: Send + 'static>(
+        &self,
+        cached: Option<Loaded>,
+        state: &Arc<ItemState>,
+        input_bytes: usize,
+        work: impl FnOnce(&mut dyn TextDocument) -> Result<T, TextError> + Send + 'static,
+    ) -> Result<(Loaded, T), SubmitError> {
+        let (state, loads) = (Arc::clone(state), self.metrics.loads.clone());
+        let random =
+            clock::random().map_err(|it| SubmitError::Unreadable { detail: it.to_string() })?;
+        let text = state.text().filter(|text| text.exists()).cloned().unwrap_or_default();
+        self.run(text.updates.bytes() + input_bytes, move |engine| {
+            let mut document = match cached.and_then(|cached| cached.advance(&state)) {
+                Some(document) => document,
+                None => engine.load(&text, random).inspect(|_| loads.inc())?,
+            };
+            let result = work(&mut *document)?;
+            Ok((Loaded { document, version: state.context().clone(), state }, result))
+        })
+        .await
+    }
+
+    /// Returns the value of `state`, and leaves its document in `slot`.
+    pub(crate) async fn value(
+        &self,
+        slot: &mut Option<Loaded>,
+        state: &Arc<ItemState>,
+    ) -> Result<JsonText, SubmitError> {
+        let read =
+            self.with_document(slot.take(), state, 0, |it| Ok(JsonText::string(&it.string()?)));
+        let (loaded, value) = read.await?;
+        *slot = Some(loaded);
+        Ok(value)
+    }
+
+    /// Runs `work` on this many bytes of updates. Once it has begun, it runs on even if the caller leaves.
+    pub(crate) async fn run<T: Send + 'static>(
+        &self,
+        bytes: usize,
+        work: impl FnOnce(&dyn TextEngine) -> Result<T, TextError> + Send + 'static,
+    ) -> Result<T, SubmitError> {
+        let failed = |error: TextError| {
+            self.metrics.failures.inc();
+            SubmitError::Unreadable { detail: error.to_string() }
+        };
+        let engine = Arc::clone(self.engine.get().ok_or(TextError::NoEngine).map_err(failed)?);
+        if bytes <= INLINE_BYTES || host::is_simulated() {
+            return work(&*engine).map_err(failed);
+        }
+        let permit = Arc::clone(&self.threads).acquire_owned().await;
+        let result = host::blocking(move || {
+            let _permit = permit;
+            work(&*engine)
+        });
+        result.await.map_err(|_| SubmitError::Stopping)?.map_err(failed)
+    }
+}
+
+impl Loaded {
+    /// Returns true if the document has updates that `state` has yet to see.
+    pub(crate) fn is_ahead_of(&self, state: &ItemState) -> bool {
+        self.version.strictly_descends(state.context())
+    }
+
+    /// Notes that `state` stores the document's latest edits.
+    pub(crate) fn stored_in(mut self, state: &Arc<ItemState>) -> Self {
+        self.version = state.context().clone();
+        let new = state.text().map(|text| text.updates_after(self.state.context()));
+        if matches!(new.as_deref(), Some([own]) if own.kind == UpdateKind::Edit) {
+            self.state = Arc::clone(state);
+        }
+        self
+    }
+
+    /// Applies the edits that lead to `state`. Returns `None` if more than edits has happened.
+    fn advance(mut self, state: &Arc<ItemState>) -> Option<Box<dyn TextDocument>> {
+        self.state.text().filter(|text| text.exists())?;
+        let text = state.text().filter(|text| text.exists())?;
+        let is_repaired = state.context() == self.state.context() && *state != self.state;
+        if is_repaired || !state.context().descends(&self.version) {
+            return None;
+        }
+        let new = text.updates_after(self.state.context()).into_iter();
+        let edits: Option<Vec<_>> =
+            new.map(|it| (it.kind == UpdateKind::Edit).then_some(&*it.bytes)).collect();
+        // The load that follows a failure reports it.
+        self.document.apply(&edits?).is_ok().then_some(self.document)
+    }
+}

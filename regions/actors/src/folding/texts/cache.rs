@@ -1,0 +1,110 @@
+//! The cache keeps the documents that were used last, and lets one caller at a time use each.
+
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+use lru::LruCache;
+use tokio::sync::OwnedMutexGuard;
+use tombolo_replication::ItemKey;
+
+use super::Loaded;
+
+/// The estimated memory of all documents that are not in use.
+const TEXT_CACHE_BYTES_MAX: usize = 256 << 20;
+
+/// The estimated memory of an empty document, and of each stored byte.
+const SLOT_BYTES: usize = 4 << 10;
+const MEMORY_PER_BYTE: usize = 16;
+
+type Slot = Arc<tokio::sync::Mutex<Option<Loaded>>>;
+
+#[derive(Debug)]
+pub(crate) struct Cache(Mutex<Slots>);
+
+#[derive(Debug)]
+struct Slots {
+    /// Each slot with its size.
+    by_use: LruCache<ItemKey, (Slot, usize)>,
+    bytes: usize,
+    bytes_max: usize,
+}
+
+/// The sole use of a text's place in the cache.
+#[derive(Debug)]
+pub(crate) struct Turn<'a> {
+    cache: &'a Cache,
+    item: ItemKey,
+    pub(crate) slot: OwnedMutexGuard<Option<Loaded>>,
+}
+
+impl Cache {
+    /// Creates a cache that stays within its share of the region's memory.
+    pub(super) fn new(share_bytes: usize) -> Self {
+        let bytes_max = share_bytes.min(TEXT_CACHE_BYTES_MAX);
+        Self(Mutex::new(Slots { by_use: LruCache::unbounded(), bytes: 0, bytes_max }))
+    }
+
+    /// Waits for the earlier users of `item`.
+    pub(crate) async fn turn(&self, item: &ItemKey) -> Turn<'_> {
+        let slot = Arc::clone(&self.slots().by_use.get_or_insert(item.clone(), Default::default).0);
+        Turn { cache: self, item: item.clone(), slot: slot.lock_owned().await }
+    }
+
+    pub(crate) fn bytes(&self) -> usize {
+        self.slots().bytes
+    }
+
+    fn slots(&self) -> MutexGuard<'_, Slots> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl Slots {
+    /// Sets the size of a slot, and returns those that must go. A slot in use stays, because it orders edits.
+    fn weigh(&mut self, item: &ItemKey, bytes: usize) -> Vec<Slot> {
+        if let Some((_, counted)) = self.by_use.get_mut(item) {
+            self.bytes = self.bytes + bytes - core::mem::replace(counted, bytes);
+        }
+        let mut evicted = Vec::new();
+        while self.bytes > self.bytes_max {
+            let idle = self.by_use.iter().rev().find(|(_, (slot, _))| Arc::strong_count(slot) == 1);
+            let idle = idle.map(|(item, _)| item.clone());
+            let Some((slot, bytes)) = idle.and_then(|item| self.by_use.pop(&item)) else { break };
+            self.bytes -= bytes;
+            evicted.push(slot);
+        }
+        evicted
+    }
+}
+
+impl Drop for Turn<'_> {
+    fn drop(&mut self) {
+        let text = self.slot.as_ref().and_then(|loaded| loaded.state.text());
+        let bytes = SLOT_BYTES + MEMORY_PER_BYTE * text.map_or(0, |text| text.updates.bytes());
+        let evicted = self.cache.slots().weigh(&self.item, bytes);
+        // Freeing a document takes long, so the cache is unlocked first.
+        drop(evicted);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use futures_util::FutureExt as _;
+    use tombolo_causality::Dot;
+    use tombolo_replication::{Key, TableId};
+
+    use super::*;
+
+    #[tokio::test]
+    async fn a_full_cache_evicts_only_texts_that_are_not_in_use() {
+        let table = TableId(Dot::new("a:0000000000000001:0".parse().unwrap(), 1));
+        let item = |nth: usize| ItemKey { table, key: Key::new(&nth.to_string()).unwrap() };
+        let cache = Cache::new(3 * SLOT_BYTES);
+        let _oldest = cache.turn(&item(0)).await;
+        for nth in 1..10 {
+            cache.turn(&item(nth)).await;
+        }
+        assert_eq!(cache.bytes(), 3 * SLOT_BYTES);
+        assert!(cache.turn(&item(0)).now_or_never().is_none());
+        assert_eq!(Cache::new(usize::MAX).slots().bytes_max, TEXT_CACHE_BYTES_MAX);
+    }
+}

@@ -1,0 +1,168 @@
+//! An editor checks edits by position, and makes them in a `Y.Text`.
+//!
+//! yrs finds a position by walking the text from its start. So the editor checks positions against notes of its
+//! own, and joins a run of typing into one splice.
+
+use core::iter::zip;
+
+use tombolo_datatypes::{EditError, TextEdit};
+use yrs::types::text::YChange;
+use yrs::{Any, GetString, Out, Text, TextRef, TransactionMut};
+
+/// All positions count UTF-16 code units of the visible string.
+#[derive(Debug)]
+pub(crate) struct Editor {
+    text: TextRef,
+    /// The length, with the pending splice.
+    length: u32,
+    /// The ascending positions within surrogate pairs, with the pending splice.
+    pairs: Vec<u32>,
+    /// The ascending positions of embedded objects, without the pending splice. yrs counts each as one unit.
+    embeds: Vec<u32>,
+    pending: Splice,
+}
+
+#[derive(Debug, Default)]
+struct Splice {
+    at: u32,
+    deleted: u32,
+    inserted: Vec<u16>,
+}
+
+impl Editor {
+    pub(crate) fn new(text: &TextRef, transaction: &TransactionMut<'_>) -> Self {
+        let (mut length, mut pairs, mut embeds) = (0, Vec::new(), Vec::new());
+        for chunk in text.diff(transaction, YChange::identity) {
+            if let Out::Any(Any::String(string)) = chunk.insert {
+                pairs.extend(pairs_in(&string, length));
+                length += units(&string);
+            } else {
+                embeds.push(length);
+            }
+        }
+        Self { text: text.clone(), length, pairs, embeds, pending: Splice::default() }
+    }
+
+    pub(crate) fn length(&self) -> u32 {
+        self.length
+    }
+
+    /// Makes `edit`, or none of it. The text may lack it until [`Self::flush`].
+    pub(crate) fn edit(
+        &mut self,
+        transaction: &mut TransactionMut<'_>,
+        edit: &TextEdit,
+    ) -> Result<(), EditError> {
+        match edit {
+            TextEdit::Replace(new) => self.replace(transaction, new),
+            TextEdit::Patch { delete, insert } => {
+                let (start, count) = delete.unwrap_or_default();
+                self.check(start.into(), 0)?;
+                self.check(u64::from(start) + u64::from(count), 0)?;
+                if let Some((at, _)) = *insert {
+                    self.check(at.into(), if at > start { count } else { 0 })?;
+                }
+                self.splice(transaction, start, count, "");
+                if let Some((at, string)) = insert {
+                    self.splice(transaction, *at, 0, string);
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Checks a position that counts as if `deleted` units before it were gone.
+    fn check(&self, position: u64, deleted: u32) -> Result<(), EditError> {
+        match u32::try_from(position + u64::from(deleted)) {
+            Ok(at) if self.pairs.binary_search(&at).is_ok() => Err(EditError::SplitsPair(position)),
+            Ok(at) if at <= self.length => Ok(()),
+            _ => Err(EditError::OutOfRange(position)),
+        }
+    }
+
+    /// Keeps the common start and end, so that cursors and concurrent edits there stay in place.
+    fn replace(&mut self, transaction: &mut TransactionMut<'_>, new: &str) {
+        self.flush(transaction);
+        let old = self.text.get_string(transaction);
+        let (start, new) = new.split_at(common_bytes(old.chars(), new.chars()));
+        let old = &old[start.len()..];
+        let end = common_bytes(old.chars().rev(), new.chars().rev());
+        self.splice(
+            transaction,
+            units(start),
+            units(&old[..old.len() - end]),
+            &new[..new.len() - end],
+        );
+    }
+
+    fn splice(&mut self, transaction: &mut TransactionMut<'_>, at: u32, count: u32, string: &str) {
+        let (end, added) = (at + count, units(string));
+        if count == 0 && added == 0 {
+            return;
+        }
+        let within = count_below(&self.pairs, at)..count_below(&self.pairs, end);
+        self.pairs[within.end..].iter_mut().for_each(|pair| *pair = *pair - count + added);
+        self.pairs.splice(within, pairs_in(string, at));
+        self.length = self.length - count + added;
+
+        // A joined splice would delete the objects between its parts.
+        if at > self.pending.end() || end < self.pending.at || !self.embeds.is_empty() {
+            self.flush(transaction);
+            self.pending.at = at;
+        }
+        self.pending.join(at, end, string);
+    }
+
+    /// Makes the pending splice. It deletes only the objects that lie between deleted characters.
+    pub(crate) fn flush(&mut self, transaction: &mut TransactionMut<'_>) {
+        let Splice { at, deleted, inserted } = core::mem::take(&mut self.pending);
+        let before = count_below(&self.embeds, at + 1);
+        let within = before..count_below(&self.embeds, at + deleted).max(before);
+        let index = at + narrow(before);
+        if deleted > 0 {
+            self.text.remove_range(transaction, index, deleted + narrow(within.len()));
+        }
+        self.text.insert(transaction, index, &String::from_utf16_lossy(&inserted));
+        self.embeds.drain(within);
+        self.embeds[before..]
+            .iter_mut()
+            .for_each(|it| *it = *it - deleted + narrow(inserted.len()));
+    }
+}
+
+impl Splice {
+    fn end(&self) -> u32 {
+        self.at + narrow(self.inserted.len())
+    }
+
+    /// Adds a later splice from `at` to `end`, which touches or overlaps the inserted units.
+    fn join(&mut self, at: u32, end: u32, string: &str) {
+        let own = at.saturating_sub(self.at) as usize..(end.min(self.end()) - self.at) as usize;
+        self.deleted += end - at - narrow(own.len());
+        self.inserted.splice(own, string.encode_utf16());
+        self.at = self.at.min(at);
+    }
+}
+
+/// Returns the positions within the surrogate pairs of a string that begins at `start`.
+fn pairs_in(string: &str, start: u32) -> impl Iterator<Item = u32> {
+    let units = zip(start.., if string.is_ascii() { "" } else { string }.encode_utf16());
+    units.filter(|(_, unit)| (0xDC00..0xE000).contains(unit)).map(|(at, _)| at)
+}
+
+fn common_bytes(one: impl Iterator<Item = char>, other: impl Iterator<Item = char>) -> usize {
+    zip(one, other).take_while(|(one, other)| one == other).map(|(it, _)| it.len_utf8()).sum()
+}
+
+fn count_below(positions: &[u32], at: u32) -> usize {
+    positions.partition_point(|position| *position < at)
+}
+
+fn units(string: &str) -> u32 {
+    narrow(if string.is_ascii() { string.len() } else { string.encode_utf16().count() })
+}
+
+/// The limit of an item keeps all lengths far below 2³².
+fn narrow(count: usize) -> u32 {
+    u32::try_from(count).unwrap_or(u32::MAX)
+}

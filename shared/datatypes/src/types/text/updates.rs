@@ -1,0 +1,141 @@
+//! A text's updates form a dot store that shares structure, so a clone and an append do not grow with it.
+//!
+//! A replaced update leaves no tombstone: the item's context has seen it, and the store lacks it.
+
+use core::iter::successors;
+use core::ops::Bound::{Excluded, Included, Unbounded};
+use std::sync::Arc;
+
+use immutable_chunkmap::map::Map;
+use tombolo_causality::{Dot, ReplicaId, VersionVector};
+
+use crate::{Content, Effect, Entry, Live, Operation, Path, Presence};
+
+/// The size of an update's dot, stamp and length in a row.
+const ENTRY_BYTES: usize = 24;
+
+/// The memory of an update beside its bytes.
+const ENTRY_MEMORY_BYTES: usize = 256;
+
+/// An update in Yjs's encoding, version 1.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct TextUpdate {
+    /// The encoded update.
+    pub bytes: Arc<[u8]>,
+    /// Its relation to earlier updates.
+    pub kind: UpdateKind,
+}
+
+/// An update's relation to earlier ones.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum UpdateKind {
+    /// It builds on them.
+    Edit,
+    /// It begins a document.
+    Creation,
+    /// It merges those within the vector, and adds nothing.
+    Compaction(Arc<VersionVector>),
+}
+
+impl TextUpdate {
+    /// The update without an effect.
+    pub const EMPTY: [u8; 2] = [0, 0];
+
+    /// Returns the vector of the updates that a compaction has merged.
+    pub fn merged(&self) -> Option<&VersionVector> {
+        if let UpdateKind::Compaction(merged) = &self.kind { Some(merged) } else { None }
+    }
+}
+
+impl Content for TextUpdate {
+    const CAN_LOSE: bool = false;
+    const CAN_REMOVE: bool = false;
+
+    fn effect<'a>(&'a self, _: Option<&'a Path>) -> Effect<'a> {
+        Effect::Part
+    }
+
+    fn side(&self) -> Presence {
+        Presence::Added
+    }
+
+    fn operation(&self, _: Option<&Path>) -> Option<Operation> {
+        None
+    }
+
+    fn memory_bytes(&self) -> usize {
+        ENTRY_MEMORY_BYTES + self.bytes.len()
+    }
+}
+
+/// A text's live updates.
+#[derive(Clone, Debug, PartialEq, Eq, Default)]
+pub struct TextUpdates {
+    entries: Map<(ReplicaId, u64), Arc<Entry<TextUpdate>>, 16>,
+    update_bytes: usize,
+}
+
+impl TextUpdates {
+    /// Returns the number of updates.
+    pub fn count(&self) -> usize {
+        self.entries.len()
+    }
+
+    /// Returns their stored size, which the item's limit counts.
+    pub fn bytes(&self) -> usize {
+        self.update_bytes + ENTRY_BYTES * self.count()
+    }
+
+    /// Returns the updates by replica, and then by sequence.
+    pub fn iter(&self) -> impl Iterator<Item = &Entry<TextUpdate>> {
+        self.entries.into_iter().map(|(_, entry)| &**entry)
+    }
+
+    /// Returns the least vector that covers all updates.
+    pub fn vector(&self) -> VersionVector {
+        let mut vector = VersionVector::new();
+        self.iter().for_each(|entry| vector.learn(entry.dot));
+        vector
+    }
+
+    /// Copies the updates into a cell.
+    pub fn to_cell(&self) -> Live<TextUpdate> {
+        Live::from_entries(self.iter().cloned().collect())
+    }
+
+    pub(super) fn memory_bytes(&self) -> usize {
+        self.update_bytes + ENTRY_MEMORY_BYTES * self.count()
+    }
+
+    pub(super) fn holds(&self, dot: &Dot) -> bool {
+        self.entries.get(&(dot.replica, dot.seq)).is_some()
+    }
+
+    /// Returns the updates outside `seen`, without visiting the others.
+    pub(super) fn after<'a>(
+        &'a self,
+        seen: &VersionVector,
+    ) -> impl Iterator<Item = &'a Entry<TextUpdate>> {
+        let first = self.iter().next().map(|entry| entry.dot.replica);
+        let replicas = successors(first, |replica| {
+            let mut later = self.entries.range((Excluded((*replica, u64::MAX)), Unbounded));
+            later.next().map(|((replica, _), _)| *replica)
+        });
+        let ranges = replicas.map(|it| (Excluded((it, seen.get(&it))), Included((it, u64::MAX))));
+        ranges.flat_map(|range| self.entries.range(range)).map(|(_, entry)| &**entry)
+    }
+
+    pub(super) fn insert(&mut self, entry: Entry<TextUpdate>) {
+        self.update_bytes += entry.value.bytes.len();
+        let before = self.entries.insert_cow((entry.dot.replica, entry.dot.seq), Arc::new(entry));
+        self.update_bytes -= before.map_or(0, |entry| entry.value.bytes.len());
+    }
+}
+
+impl FromIterator<Entry<TextUpdate>> for TextUpdates {
+    fn from_iter<I: IntoIterator<Item = Entry<TextUpdate>>>(entries: I) -> Self {
+        let mut updates = Self::default();
+        entries.into_iter().for_each(|entry| updates.insert(entry));
+        updates
+    }
+}

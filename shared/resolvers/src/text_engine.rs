@@ -1,0 +1,59 @@
+//! A text engine interprets the updates of a text. A region is handed one, and its leader never calls it.
+
+use core::fmt::Debug;
+
+use tombolo_datatypes::{EditError, TextEdit, TextState};
+
+/// Loads Yjs documents. No call of it or of a document panics, but any may block.
+pub trait TextEngine: Debug + Send + Sync {
+    /// Loads the updates of `text`, even if it is deleted, and leaves out their invalid parts.
+    ///
+    /// The document's own edits take their client id from `random`.
+    fn load(&self, text: &TextState, random: u64) -> Result<Box<dyn TextDocument>, TextError>;
+
+    /// Merges all updates of `text` into one, without deleted content. It fails rather than lose any part.
+    fn compact(&self, text: &TextState) -> Result<Vec<u8>, TextError>;
+}
+
+/// A Yjs document in memory. Drop it after an error, and if one of its own updates is not stored.
+pub trait TextDocument: Debug + Send {
+    /// Returns the `Y.Text` named `text` as a string.
+    fn string(&self) -> Result<String, TextError>;
+
+    /// Applies updates in any order. A part whose dependencies are missing waits for them.
+    fn apply(&mut self, updates: &[&[u8]]) -> Result<(), TextError>;
+
+    /// Makes `edits` in order. One that does not fit has no effect.
+    fn edit(&mut self, edits: &[&TextEdit]) -> Result<Edited, TextError>;
+
+    /// Deletes all content that `update` does not hold, applies `update`, and returns the whole document.
+    fn replace(&mut self, update: &[u8]) -> Result<Vec<u8>, TextError>;
+}
+
+/// The effect of several edits.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Edited {
+    /// One update for all that fit.
+    pub update: Vec<u8>,
+    /// The result of each.
+    pub results: Vec<Result<(), EditError>>,
+    /// True if the string has become shorter.
+    pub is_shorter: bool,
+}
+
+/// The reason why a document cannot be used. It quotes no content.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum TextError {
+    /// An update is malformed, or contradicts the document.
+    #[error("a Yjs update is invalid")]
+    InvalidUpdate,
+    /// A merger lacks some of its updates.
+    #[error("the merged Yjs update is incomplete")]
+    Incomplete,
+    /// The engine has panicked.
+    #[error("the Yjs engine failed")]
+    Panicked,
+    /// The region was handed no engine.
+    #[error("this region has no Yjs engine")]
+    NoEngine,
+}
