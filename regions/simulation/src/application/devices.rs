@@ -30,7 +30,7 @@ use crate::network::RegionIndex;
 use crate::survey::Survey;
 
 const NOTES: &str = "notes";
-const KEYS: u64 = 4;
+const KEYS: u64 = 8;
 const PHOTO: &str = "photo";
 
 /// The content of a revision.
@@ -83,7 +83,7 @@ impl<'a> Devices<'a> {
         while !workload.is_healed() {
             let key = random.below(KEYS);
             let pulled = self.pull(region, key).await;
-            sleep(Duration::from_millis(1 + random.below(2 * workload.plan.think_ms))).await;
+            sleep(Duration::from_millis(1 + random.below(3 * workload.plan.think_ms))).await;
             let Some(tree) = pulled else { continue };
             let model = &self.models[&key];
             let (to, (id, revise)) = if random.one_in(4) {

@@ -36,9 +36,9 @@ pub use self::revision::{Attachment, Revision, RevisionBody, RevisionError};
 pub use self::tree::Leaf;
 pub use self::write::RevisionWrite;
 use crate::{
-    Basis, CellDeltas, CellMap, Content, Crdt, DataType, Delta, DeltaHeader, Disputed, Footprint,
-    ItemLimits, ItemState, Live, Operation, OperationError, Patch, PatchError, Path, Presence,
-    Repair, VisibleValue, WriteId,
+    Basis, CellDeltas, CellMap, Content, Crdt, DataType, Delta, DeltaHeader, Disputed, Entry,
+    Footprint, ItemLimits, ItemState, Live, Operation, OperationError, Patch, PatchError, Path,
+    Presence, Repair, VisibleValue, WriteId,
 };
 
 /// A document's revision tree, or a checkpoint.
@@ -80,6 +80,20 @@ impl RevisionsState {
             change(cell);
             self.index.add(path, cell);
         });
+    }
+
+    /// Takes the bytes that this state has lost from `other`. They match their hash, so no authority is needed.
+    fn recover_blobs(&mut self, other: &Self) {
+        for (path, cell) in self.cells.clone().iter() {
+            if cell.all().flat_map(|it| it.value.blobs()).all(|blob| blob.bytes().is_some()) {
+                continue;
+            }
+            let entries = cell.all().map(|entry| {
+                let value = entry.value.map_blobs(|it| other.find_blob(it).unwrap_or(it).clone());
+                Entry { value, ..entry.clone() }
+            });
+            self.update(path, |cell| *cell = Live::from_entries(entries.collect()));
+        }
     }
 
     /// Finds the bytes of `stub`, in a body or in the tombstone that a concurrent write has left.
@@ -227,6 +241,8 @@ impl Crdt for RevisionsState {
     }
 
     fn repair(&mut self, other: &mut Self, rules: &Repair<'_>) -> Result<(), Disputed> {
+        self.recover_blobs(other);
+        other.recover_blobs(self);
         rules.cell(&mut self.live, &mut other.live, [None, None])?;
         let repaired = rules.leaves(&mut self.cells, &mut other.cells);
         self.reindex(None);

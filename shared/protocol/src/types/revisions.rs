@@ -182,7 +182,7 @@ fn decode_write(
         }
         WriteV1::Released(blob) => RevisionWrite::Released(blobs.decode(&blob, source)?),
     };
-    require(WRITE, write.path() == *path)?;
+    require(WRITE, matches!(source, RowSource::Store) || write.path() == *path)?;
     Ok(write)
 }
 

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use tombolo_datatypes::{
     Attachment, Blob, Checkpoint, DataType, DraftAttachment, ItemLimits, JsonText, Operation,
-    Revise, Revision, RevisionDraft, RevisionError, RevisionId, RevisionsState, SettleAction,
+    Revise, Revision, RevisionDraft, RevisionError, RevisionId, RevisionsState, SettleAction, Side,
 };
 use tombolo_replication::feed::{FeedCursor, FeedFilter};
 use tombolo_replication::leader::ItemCommand;
@@ -182,6 +182,21 @@ fn an_attachment_outlives_a_concurrent_removal_and_is_then_collected() {
     assert!(pair.collected_bytes() < Some(10_000));
     let again = pair.a.write(&pair.item, merge("1-b", with_file(&photo)));
     assert!(bytes(&again) > photo.len(), "other regions may have collected the bytes");
+}
+
+#[test]
+fn a_repair_brings_lost_bytes_back_whichever_side_has_authority() {
+    let mut pair = new(ItemLimits::default());
+    pair.at_a(merge("1-a", with_file(&vec![7; 20_000])));
+    pair.b.states.clear();
+    pair.at_a(put("{}"));
+    assert_ne!(pair.a.digest(), pair.b.digest());
+    let whole = &*pair.a.states[&pair.item];
+    for side in [Some(Side::Ours), Some(Side::Theirs), None] {
+        let [mut ours, mut theirs] = [whole, &pair.b.states[&pair.item]].map(Clone::clone);
+        ours.reconcile(&mut theirs, |_| side).unwrap();
+        assert_eq!([&ours, &theirs], [whole; 2]);
+    }
 }
 
 #[test]

@@ -21,7 +21,7 @@ impl RevisionId {
     pub fn new(generation: u64, hash: &str) -> Result<Self, RevisionError> {
         let is_valid = (1..1 << 53).contains(&generation)
             && (1..=Self::HASH_BYTES_MAX).contains(&hash.len())
-            && !hash.contains(|c: char| c.is_control() || c == '"' || c == '\\');
+            && !hash.bytes().any(|byte| matches!(byte, ..b' ' | b'"' | b'\\'));
         is_valid.then(|| Self { generation, hash: hash.into() }).ok_or(RevisionError::InvalidId)
     }
 

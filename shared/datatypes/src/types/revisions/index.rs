@@ -35,9 +35,23 @@ pub(super) struct Index {
 
 impl Index {
     pub(super) fn new(cells: &CellMap<RevisionWrite>) -> Self {
-        let mut index = Self::default();
-        // Links sort after bodies. In reverse, each body is ranked once.
-        cells.iter().rev().for_each(|(path, cell)| index.add(path, cell));
+        // Each read of a stored row builds an index, and most cells are links. So those are added at once.
+        let (mut links, mut bodies) = (Vec::new(), Vec::new());
+        for (path, cell) in cells.iter() {
+            for (nth, entry) in cell.all().enumerate() {
+                match &entry.value {
+                    RevisionWrite::Link(id, parent) => links.push((parent.clone(), id.clone())),
+                    RevisionWrite::Body(..) if nth == 0 => bodies.push((path, cell)),
+                    RevisionWrite::Body(..) | RevisionWrite::Released(_) => {}
+                }
+            }
+        }
+        links.sort();
+        links.dedup();
+        let mut index = Self { links: Set::new().insert_many(links), ..Self::default() };
+        for (path, cell) in bodies {
+            index.add(path, cell);
+        }
         index
     }
 
