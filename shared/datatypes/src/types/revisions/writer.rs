@@ -27,6 +27,13 @@ const CUT_INTERVAL: u64 = 50;
 
 const SIZE_SETTING: &str = "items.item_bytes_max";
 
+impl RevisionsState {
+    /// Returns the largest total size of one revision's attachments.
+    pub fn attachment_bytes_max(limits: &ItemLimits) -> usize {
+        ATTACHMENT_ITEMS_MAX * limits.item_bytes_max
+    }
+}
+
 pub(super) struct Writer<'a> {
     before: &'a RevisionsState,
     after: RevisionsState,
@@ -58,7 +65,7 @@ impl<'a> Writer<'a> {
         Revision { id, ancestors, body }: Revision,
     ) -> Result<(), OperationError> {
         check_json_size(&body.json, self.limits)?;
-        let bytes_max = ATTACHMENT_ITEMS_MAX * self.limits.item_bytes_max;
+        let bytes_max = RevisionsState::attachment_bytes_max(self.limits);
         if body.blobs().map(Blob::held_bytes).sum::<usize>() > bytes_max {
             let part = "the revision's attachments";
             return Err(OperationError::PartTooLarge { part, bytes_max, setting: SIZE_SETTING });
