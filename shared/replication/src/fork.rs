@@ -14,9 +14,11 @@
 //! Recovery deliberately undoes nothing. It discards any state that could mix both histories, and the peers
 //! supply a new one.
 
+mod attachments;
 mod common_point;
 mod reauthoring;
 
+pub use self::attachments::AttachmentEmbedder;
 pub use self::common_point::{CommonPoint, SearchStep};
 pub use self::reauthoring::{ForkedReplica, LeftOver, ReauthoredChange, Reauthorer};
 

@@ -1,4 +1,4 @@
-//! These scenarios run the stock workload, and give regions a chance to spend a share twice.
+//! These scenarios run the stock workload, and give regions a chance to spend a share twice. One runs devices.
 
 use super::Scenario;
 use super::Step::{Copy, Exchange, Expect, Inject, Mend, Open, PutBack, Ready, Wait};
@@ -41,6 +41,19 @@ pub(super) const ALL: &[Scenario] = &[
         steps: &[
             Ready, Copy(1), Inject(F::RegionCutOff, 1), Wait(4_000), Exchange(1), Ready, Wait(8_000),
             PutBack(1), Expect(&[F::HistoryForked], &[P::ForkRewritten, P::DeficitReported]),
+        ],
+    },
+    Scenario {
+        name: "attachments in two histories",
+        regions: 2,
+        tune: |plan| {
+            workload(plan, 20_000);
+            (plan.devices_w, plan.faults) = (plan.stock_w.take(), vec![F::HistoryForked]);
+        },
+        // The peer collects attachments that the copy's edits have kept.
+        steps: &[
+            Ready, Wait(2_000), Copy(1), Inject(F::RegionCutOff, 1), Wait(2_000), Exchange(1), Ready,
+            Wait(8_000), PutBack(1), Expect(&[F::HistoryForked], &[P::ForkRewritten, P::BranchesCompared]),
         ],
     },
 ];

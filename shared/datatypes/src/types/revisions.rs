@@ -14,6 +14,7 @@
 mod blob;
 mod checkpoint;
 mod edit;
+mod fork;
 mod id;
 mod index;
 mod operate;

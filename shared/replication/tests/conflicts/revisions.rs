@@ -7,6 +7,7 @@ use tombolo_datatypes::{
     Revise, Revision, RevisionDraft, RevisionError, RevisionId, RevisionsState, SettleAction, Side,
 };
 use tombolo_replication::feed::{FeedCursor, FeedFilter};
+use tombolo_replication::fork::AttachmentEmbedder;
 use tombolo_replication::leader::ItemCommand;
 use tombolo_replication::request::ErrorCode;
 use tombolo_replication::{Body, Change, Key};
@@ -197,6 +198,25 @@ fn a_repair_brings_lost_bytes_back_whichever_side_has_authority() {
         ours.reconcile(&mut theirs, |_| side).unwrap();
         assert_eq!([&ours, &theirs], [whole; 2]);
     }
+}
+
+#[test]
+fn a_reauthored_edit_brings_the_bytes_that_the_peers_have_collected() {
+    let mut pair = new(ItemLimits::default());
+    pair.at_a(merge("1-a", with_file(&vec![7; 20_000])));
+    pair.b.states.clear();
+    let mut changes = [(); 2].map(|()| pair.a.write(&pair.item, put("{}")));
+    for (bytes_max, are_large) in [(20_000, [false, false]), (30_000, [false, true])] {
+        let mut embedder = AttachmentEmbedder::new(bytes_max);
+        for change in &mut changes {
+            embedder.embed(change, |item| Ok::<_, ()>(pair.a.states.get(item).cloned())).unwrap();
+        }
+        assert_eq!(changes.each_ref().map(|change| bytes(change) > 20_000), are_large);
+    }
+    for change in &changes {
+        pair.b.apply(change);
+    }
+    assert!(pair.file().data.bytes().is_some());
 }
 
 #[test]

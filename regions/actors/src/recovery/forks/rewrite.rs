@@ -6,7 +6,7 @@ use std::sync::Arc;
 use tombolo_causality::{Dot, RegionId, ReplicaId};
 use tombolo_protocol::{TokenFile, seal};
 use tombolo_replication::Streams;
-use tombolo_replication::fork::{ForkedReplica, LeftOver, Reauthorer};
+use tombolo_replication::fork::{AttachmentEmbedder, ForkedReplica, LeftOver, Reauthorer};
 use tombolo_storage::disk::Disk;
 use tombolo_storage::{
     Identity, OpenMode, PausedLinks, ReauthoredWriter, RetainedChange, StorageError, Store, View,
@@ -25,6 +25,7 @@ pub struct ForkedDisk {
     pub(super) own: ReplicaId,
     store: Store,
     fork: Fork,
+    change_bytes_max: usize,
 }
 
 /// The content of the new disk; see [`ForkRecovery`](super::ForkRecovery).
@@ -59,16 +60,17 @@ impl ForkedDisk {
         let store = Store::open(disk, OpenMode::Existing, &store_options(settings)?)?;
         let view = store.overlay.views().load_full();
         let fork = find(settings, without, own, &store, &view).await?;
-        Ok(Self { disk: Arc::clone(disk), own, store, fork })
+        let change_bytes_max = settings.item_limits().change_bytes_max;
+        Ok(Self { disk: Arc::clone(disk), own, store, fork, change_bytes_max })
     }
 
     /// Writes the region's new starting data to the empty disk `new`.
     pub fn rewrite(&self, new: &dyn Disk) -> Result<Rewritten, ForkRecoveryError> {
-        let Self { disk, own, store, fork } = self;
+        let Self { disk, own, store, fork, change_bytes_max } = self;
         let successor = ReplicaId::new(own.region, new_incarnation()?);
         let incarnations =
             diverged_incarnations(store, &store.overlay.views().load(), fork, successor)?;
-        let prepared = prepare(new, &**disk, store, incarnations.clone(), fork);
+        let prepared = prepare(new, &**disk, store, incarnations.clone(), fork, *change_bytes_max);
         let (reauthored, carried, left_over) = prepared?;
         let (from, common) = (fork.from, fork.common.get(&fork.from).copied().unwrap_or_default());
         Ok(Rewritten { from, common, successor, incarnations, reauthored, carried, left_over })
@@ -113,7 +115,10 @@ fn prepare(
     store: &Store,
     incarnations: BTreeMap<ReplicaId, ForkedReplica>,
     fork: &Fork,
+    change_bytes_max: usize,
 ) -> Result<(u64, u64, Vec<LeftOver>), ForkRecoveryError> {
+    let view = store.overlay.views().load_full();
+    let mut attachments = AttachmentEmbedder::new(change_bytes_max);
     let mut writer = ReauthoredWriter::create(disk)?;
     let (mut reauthored, mut carried, mut left_over) = (0, 0, Vec::new());
     let (mut reauthoring, mut successors) = (Reauthorer::new(incarnations), Streams::default());
@@ -124,6 +129,7 @@ fn prepare(
                 // Order the change after everything the peers have, since they may have collected tombstones.
                 // Its stamp and `ctx`, which decide conflicts, stay unchanged.
                 Arc::make_mut(&mut rewritten.change.deps).join(&fork.known);
+                attachments.embed(&mut rewritten.change, |item| view.get(item))?;
                 let successor = rewritten.change.dot.replica;
                 let sealed = seal(rewritten.change)?;
                 writer.add(successor, successors.get(&successor), Arc::clone(&sealed.bytes))?;

@@ -1,0 +1,47 @@
+//! Reauthored changes take the attachments that they only name from the forked region's items.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use tombolo_datatypes::ItemState;
+
+use crate::{Body, Change, ItemKey};
+
+/// The size that an item adds to a change beside its delta, from above.
+const ITEM_BYTES: usize = 1 << 10;
+
+/// It adds each attachment of an item to the first change that needs it and has room.
+#[derive(Debug)]
+pub struct AttachmentEmbedder {
+    change_bytes_max: usize,
+    embedded: BTreeSet<(ItemKey, [u8; 32])>,
+}
+
+impl AttachmentEmbedder {
+    /// Creates an embedder that grows no change beyond `change_bytes_max`.
+    pub fn new(change_bytes_max: usize) -> Self {
+        Self { change_bytes_max, embedded: BTreeSet::new() }
+    }
+
+    /// Completes the next change. `state_of` reads an item as the forked region left it.
+    pub fn embed<E>(
+        &mut self,
+        change: &mut Change,
+        state_of: impl Fn(&ItemKey) -> Result<Option<Arc<ItemState>>, E>,
+    ) -> Result<(), E> {
+        let Body::Items(items) = &mut change.body else { return Ok(()) };
+        let mut bytes: usize = items.iter().map(|it| ITEM_BYTES + it.delta.bytes()).sum();
+        for it in items.iter_mut().filter(|it| it.delta.body.data_type().is_synced()) {
+            let item = ItemKey { table: it.table, key: it.key.clone() };
+            let state = state_of(&item)?;
+            let Some(tree) = state.as_deref().and_then(ItemState::revisions) else { continue };
+            tree.embed_blobs(&mut it.delta, |blob| {
+                let is_added = bytes + blob.length() <= self.change_bytes_max
+                    && self.embedded.insert((item.clone(), *blob.hash()));
+                bytes += if is_added { blob.length() } else { 0 };
+                is_added
+            });
+        }
+        Ok(())
+    }
+}
