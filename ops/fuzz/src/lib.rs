@@ -14,6 +14,7 @@ mod bodies;
 mod bounded;
 mod corpus;
 mod documents;
+mod editors;
 mod frames;
 mod journal;
 mod mutator;
@@ -26,6 +27,7 @@ mod tokens;
 
 pub use bodies::bodies;
 pub use corpus::{CorpusError, Seed, from_hex, seeds, to_hex};
+pub use editors::editors;
 pub use frames::frames;
 pub use journal::journal;
 pub use mutator::Mutator;

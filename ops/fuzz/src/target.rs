@@ -1,6 +1,6 @@
 //! Lists the fuzz targets with their seeds and memory limits.
 
-use crate::{bodies, frames, journal, settings, tokens};
+use crate::{bodies, editors, frames, journal, settings, tokens};
 
 /// One family of decoders.
 #[derive(Debug, Clone, Copy)]
@@ -21,7 +21,7 @@ pub struct Target {
 
 impl Target {
     /// All targets.
-    pub const ALL: [Self; 5] = [
+    pub const ALL: [Self; 6] = [
         Self {
             name: "frames",
             run: frames,
@@ -67,6 +67,14 @@ impl Target {
             files: &[],
             memory_base_bytes_max: 64 << 10,
             memory_bytes_per_byte_max: 512,
+        },
+        Self {
+            name: "editors",
+            run: editors,
+            golden: &[],
+            files: &[],
+            memory_base_bytes_max: 64 << 10,
+            memory_bytes_per_byte_max: 1 << 10,
         },
         Self {
             name: "settings",

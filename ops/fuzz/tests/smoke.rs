@@ -48,6 +48,11 @@ fn tokens_round_trip_or_are_refused() {
 }
 
 #[test]
+fn yrs_applies_and_encodes_what_editors_may_store() {
+    holds("editors");
+}
+
+#[test]
 fn settings_round_trip_or_are_refused() {
     holds("settings");
 }
