@@ -45,7 +45,7 @@ impl<'a> AwarenessState<'a> {
 
 /// Skipping a value allocates nothing, but only parsing it limits its depth.
 fn is_json(text: &str) -> bool {
-    if text.matches(['[', '{']).count() <= YJS_NESTING_MAX.into() {
+    if text.matches('[').count() + text.matches('{').count() <= YJS_NESTING_MAX.into() {
         serde_json::from_str::<IgnoredAny>(text).is_ok()
     } else {
         yrs::Any::from_json(text).is_ok()

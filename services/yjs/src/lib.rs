@@ -1,1 +1,88 @@
-//! This crate serves y-websocket to editors.
+//! This crate serves y-websocket at `/yjs/{table}/{key}`.
+//!
+//! ```text
+//! editor ─▶ socket ─▶ inbox ─▶ room ─▶ outbox ─▶ every editor
+//!                              │  └─ awareness ◀─▶ rooms in other regions
+//!                              └─ document ◀─▶ the item
+//! ```
+//!
+//! Each socket and each room is a task on an HTTP worker. A room sends only what is durable. The protocol has no
+//! acknowledgement, so a failure closes the socket: the client then reconnects and sends what the region lacks.
+
+mod budget;
+mod close;
+mod inbox;
+mod message;
+mod outbox;
+mod room;
+mod rooms;
+mod socket;
+
+use std::sync::Arc;
+
+use actix_web::HttpResponse;
+use actix_web::http::{StatusCode, header};
+use futures_util::future::LocalBoxFuture;
+use percent_encoding::percent_decode_str;
+use serde_json::json;
+use tombolo_actors::{Region, RequestError};
+use tombolo_api::mount::{Mount, MountRequest, Refusal};
+use tombolo_replication::Key;
+use tombolo_replication::access::Scope;
+
+use self::rooms::Rooms;
+
+/// The y-websocket server of one region.
+#[derive(Debug)]
+pub struct Yjs(Arc<Rooms>);
+
+impl Yjs {
+    /// Creates the server. The current tokio runtime receives the awareness of other regions.
+    pub fn new(region: &Region) -> Self {
+        Self(Rooms::start(region))
+    }
+
+    async fn connect(&self, request: &mut MountRequest<'_>) -> Result<HttpResponse, Refusal> {
+        let mut caller = request.admit().await?;
+        let (name, key) = parse_path(request.path())?;
+        caller.grant().check(Scope::Read, name, key.as_str()).map_err(RequestError::from)?;
+        let may_write = caller.grant().check(Scope::Write, name, key.as_str()).is_ok();
+        let table = caller.client().table(name)?;
+        if !table.shape.data_type.is_text() {
+            let detail = format!("Table {name:?} has the type {}, not text", table.shape.data_type);
+            return Err(Refusal { status: StatusCode::CONFLICT, code: "wrong_type", detail });
+        }
+        let (mut response, payload) = request.upgrade()?;
+        let seat = self.0.enter(&table, key)?;
+        Ok(response.body(socket::open(seat, caller, may_write, payload)))
+    }
+}
+
+impl Mount for Yjs {
+    fn prefix(&self) -> &'static str {
+        "/yjs"
+    }
+
+    fn answer<'a>(&'a self, request: &'a mut MountRequest<'_>) -> LocalBoxFuture<'a, HttpResponse> {
+        Box::pin(async { self.connect(request).await.unwrap_or_else(|refusal| refuse(&refusal)) })
+    }
+}
+
+/// Splits `/{table}/{key}`. The key may hold slashes.
+fn parse_path(path: &str) -> Result<(&str, Key), Refusal> {
+    let bad_key = |detail| Refusal { status: StatusCode::BAD_REQUEST, code: "bad_key", detail };
+    let parts = path.strip_prefix('/').and_then(|path| path.split_once('/'));
+    let (table, key) = parts.ok_or_else(|| bad_key("The address must be /yjs/TABLE/KEY".into()))?;
+    let key = percent_decode_str(key).decode_utf8();
+    let key = key.map_err(|_| bad_key("The key is not UTF-8".into()))?;
+    Ok((table, Key::new(&key).map_err(|error| bad_key(error.to_string()))?))
+}
+
+fn refuse(Refusal { status, code, detail }: &Refusal) -> HttpResponse {
+    let mut response = HttpResponse::build(*status);
+    if *status == StatusCode::UNAUTHORIZED {
+        response.insert_header((header::WWW_AUTHENTICATE, "Bearer"));
+    }
+    let problem = json!({"status": status.as_u16(), "code": code, "detail": detail});
+    response.content_type("application/problem+json").body(problem.to_string())
+}

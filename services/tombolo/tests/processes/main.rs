@@ -46,6 +46,7 @@ mod mixed_load;
 mod partial_cut;
 mod rest;
 mod roaming;
+mod rooms;
 mod sequencer;
 mod sessions;
 mod slow_link;

@@ -14,6 +14,7 @@ mod indexes;
 mod provider;
 mod recovery;
 mod revocation;
+mod rooms;
 
 use std::fs;
 use std::net::SocketAddr;

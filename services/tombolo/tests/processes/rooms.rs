@@ -1,0 +1,136 @@
+//! Tests what real editors cannot bring about at will: the limits of y-websocket's rooms, and exact orders.
+
+use tombolo_text::{AwarenessState, merge};
+use tombolo_topology::Settings;
+
+use crate::support::{Cluster, Distance, Editor, Region, eventually, item};
+
+fn start_alone(change: &dyn Fn(&mut Settings)) -> Cluster {
+    let mut cluster = Cluster::unstarted(Distance::None, &|settings| {
+        settings.cluster.regions.retain(|member| member.name == settings.region.name);
+        change(settings);
+    });
+    cluster.at_mut("a").start();
+    cluster.at("a").define("docs", "text");
+    cluster
+}
+
+fn shows(region: &Region, series: &str, value: f64) -> bool {
+    (region.metric(series) - value).abs() < 0.5
+}
+
+fn awareness(clock: u64, json: Option<&str>) -> Vec<u8> {
+    AwarenessState::encode(&[AwarenessState { client: 7, clock, json }])
+}
+
+#[test]
+fn a_slow_editor_is_cut_off_and_the_others_go_on() {
+    let cluster = start_alone(&|_| {});
+    let a = cluster.at("a");
+    let (slow, mut fast) = (Editor::join(a, "docs/k"), Editor::join(a, "docs/k"));
+    let (json, mut clocks) = (format!("{:?}", "x".repeat(60_000)), 1..);
+    while shows(a, r#"tombolo_yjs_closed_total{cause="slow"}"#, 0.0) {
+        assert!(clocks.start < 2_000, "the slow editor is not cut off");
+        for state in clocks.by_ref().take(50).map(|clock| awareness(clock, Some(&json))) {
+            fast.send(Editor::AWARENESS, &state);
+            assert_eq!(fast.receive(Editor::AWARENESS), state);
+        }
+    }
+    assert_eq!(slow.closed(), "1008 The editor reads too slowly");
+    assert_eq!(fast.document(), [0, 0]);
+}
+
+#[test]
+fn an_idle_room_is_evicted_and_a_returning_editor_writes_nothing() {
+    let cluster = start_alone(&|_| {});
+    let (a, update) = (cluster.at("a"), merge(&[&Editor::insertion(1, "ab"), &[0, 1, 1, 1, 0, 1]]));
+    let mut editor = Editor::join(a, "docs/k");
+    editor.send(Editor::UPDATE, &update);
+    assert_eq!(editor.receive(Editor::UPDATE), update);
+    assert!(shows(a, "tombolo_yjs_rooms", 1.0));
+    drop(editor);
+    eventually("the room is evicted", || {
+        ["rooms", "sockets", "memory_bytes"]
+            .iter()
+            .all(|it| shows(a, &format!("tombolo_yjs_{it}"), 0.0))
+    });
+    let mut editor = Editor::join(a, "docs/k");
+    editor.send(Editor::DIFFERENCE, &update);
+    editor.document();
+    assert!(shows(a, "tombolo_yjs_writes_total", 1.0));
+    assert_eq!(a.value("docs", "k"), "b");
+}
+
+#[test]
+fn an_editor_that_is_ahead_of_the_room_is_asked_for_the_rest() {
+    let cluster = start_alone(&|_| {});
+    let (mut editor, second) =
+        (Editor::join(cluster.at("a"), "docs/k"), b"\x01\x01\x01\x01\x84\x01\x00\x01b\x00");
+    editor.send(Editor::UPDATE, second);
+    assert_eq!(editor.receive(Editor::VECTOR), [0]);
+    editor.send(Editor::DIFFERENCE, &Editor::insertion(1, "ab"));
+    assert_eq!(editor.receive(Editor::UPDATE), Editor::insertion(1, "ab"));
+}
+
+#[test]
+fn an_update_that_is_not_stored_closes_its_socket_and_reaches_nobody() {
+    let cluster = start_alone(&|settings| settings.items.item_bytes_max = 1 << 20);
+    let a = cluster.at("a");
+    let (mut watcher, half) = (Editor::join(a, "docs/k"), "x".repeat(600_000));
+    watcher.send(Editor::UPDATE, &Editor::insertion(1, &half));
+    watcher.receive(Editor::UPDATE);
+    let inside_a_string = b"\x01\x01\x02\x00\x04\x00\x01\x00\x01y\x00".to_vec();
+    for (update, reason) in [
+        (inside_a_string, "4400 Invalid message: a block has an invalid parent"),
+        (Editor::insertion(2, &half), "1013 "),
+    ] {
+        let mut editor = Editor::join(a, "docs/k");
+        editor.send(Editor::UPDATE, &update);
+        let closed = editor.closed();
+        assert!(closed.starts_with(reason), "{closed}");
+    }
+    watcher.send(Editor::UPDATE, &Editor::insertion(2, "y"));
+    assert_eq!(watcher.receive(Editor::UPDATE), Editor::insertion(2, "y"));
+}
+
+#[test]
+fn a_deletion_a_dropped_table_and_a_stop_close_sockets() {
+    let mut cluster = start_alone(&|_| {});
+    let a = cluster.at_mut("a");
+    a.define("drafts", "text");
+    a.put("docs", "old", "a");
+    let [deleted, dropped, stopped] =
+        ["docs/old", "drafts/k", "docs/k"].map(|it| Editor::join(a, it));
+    a.call("DELETE", &item("docs", "old"), None);
+    assert_eq!(deleted.closed(), "4404 The document was deleted");
+    a.call("DELETE", "/v1/tables/drafts", None);
+    assert_eq!(dropped.closed(), "4404 The table was dropped");
+    assert_eq!(Editor::connect(a, "drafts/k", None).err(), Some(404));
+    a.define("drafts", "counter");
+    assert_eq!(Editor::connect(a, "drafts/k", None).err(), Some(409));
+    a.stop();
+    assert!(stopped.closed().starts_with("1013 "));
+}
+
+#[test]
+fn sockets_leave_a_quarter_of_the_connections() {
+    let cluster = start_alone(&|settings| settings.http.connections_max = 64);
+    let a = cluster.at("a");
+    let _editors: Vec<_> = (0..48).map(|_| Editor::join(a, "docs/k")).collect();
+    assert_eq!(Editor::connect(a, "docs/k", None).err(), Some(503));
+    a.put("docs", "k", "a");
+}
+
+#[test]
+fn a_newcomer_in_another_region_sees_who_is_present_and_who_leaves() {
+    let cluster = Cluster::start();
+    cluster.at("a").define("docs", "text");
+    cluster.converge();
+    let mut first = Editor::join(cluster.at("a"), "docs/k");
+    first.send(Editor::AWARENESS, &awareness(1, Some("{}")));
+    first.receive(Editor::AWARENESS);
+    let mut second = Editor::join(cluster.at("b"), "docs/k");
+    assert_eq!(second.receive(Editor::AWARENESS), awareness(1, Some("{}")));
+    drop(first);
+    assert_eq!(second.receive(Editor::AWARENESS), awareness(1, None));
+}

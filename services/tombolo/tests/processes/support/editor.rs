@@ -1,0 +1,111 @@
+//! An editor speaks y-websocket byte by byte, so a test decides what it sends and when it reads.
+
+use std::io::{BufRead, BufReader, Read, Write};
+use std::net::TcpStream;
+
+use tombolo_text::lib0::{Reader, write_bytes, write_integers};
+
+use super::{Region, WAIT_TIMEOUT};
+
+pub(crate) struct Editor(BufReader<TcpStream>);
+
+impl Editor {
+    pub(crate) const VECTOR: &[u8] = &[0, 0];
+    pub(crate) const DIFFERENCE: &[u8] = &[0, 1];
+    pub(crate) const UPDATE: &[u8] = &[0, 2];
+    pub(crate) const AWARENESS: &[u8] = &[1];
+    pub(crate) const DENIAL: &[u8] = &[2, 0];
+
+    /// Opens a socket, or returns the status of the refusal.
+    pub(crate) fn connect(region: &Region, room: &str, token: Option<&str>) -> Result<Self, u16> {
+        let mut stream = TcpStream::connect(region.api).unwrap();
+        stream.set_read_timeout(Some(WAIT_TIMEOUT)).unwrap();
+        let token = token.map(|token| format!("Sec-WebSocket-Protocol: bearer, {token}\r\n"));
+        let head = format!(
+            "GET /yjs/{room} HTTP/1.1\r\nHost: {}\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n\
+             Sec-WebSocket-Version: 13\r\nSec-WebSocket-Key: AAAAAAAAAAAAAAAAAAAAAA==\r\n{}\r\n",
+            region.api,
+            token.unwrap_or_default()
+        );
+        stream.write_all(head.as_bytes()).unwrap();
+        let mut reader = BufReader::new(stream);
+        let lines = reader.by_ref().lines().map(Result::unwrap);
+        let head: Vec<_> = lines.take_while(|line| !line.is_empty()).collect();
+        match head[0][9..12].parse().unwrap() {
+            101 => Ok(Self(reader)),
+            status => Err(status),
+        }
+    }
+
+    /// Connects, and answers the room's state vector with nothing.
+    pub(crate) fn join(region: &Region, room: &str) -> Self {
+        let mut editor = Self::connect(region, room, region.credentials.token.as_deref()).unwrap();
+        editor.receive(Self::VECTOR);
+        editor.send(Self::DIFFERENCE, &[0, 0]);
+        editor
+    }
+
+    /// Returns the first update of `client`, which inserts `text`.
+    pub(crate) fn insertion(client: u64, text: &str) -> Vec<u8> {
+        let mut update = Vec::new();
+        write_integers(&mut update, &[1, 1, client, 0, 4, 1]);
+        write_bytes(&mut update, b"text");
+        write_bytes(&mut update, text.as_bytes());
+        update.push(0);
+        update
+    }
+
+    pub(crate) fn send(&mut self, kind: &[u8], payload: &[u8]) {
+        let mut message = kind.to_vec();
+        write_bytes(&mut message, payload);
+        let length = (message.len() as u64).to_be_bytes();
+        let frame = [&[0x82, 0xff][..], &length, &[0; 4], &message].concat();
+        self.0.get_mut().write_all(&frame).unwrap();
+    }
+
+    /// Returns the payload of the next message of this kind.
+    pub(crate) fn receive(&mut self, kind: &[u8]) -> Vec<u8> {
+        let began = std::time::Instant::now();
+        loop {
+            assert!(began.elapsed() < WAIT_TIMEOUT, "no message of kind {kind:?}");
+            let message = self.frame().unwrap();
+            let is_keepalive = message == [1, 1, 0];
+            if let Some(payload) = message.strip_prefix(kind).filter(|_| !is_keepalive) {
+                return Reader(payload).bytes().unwrap().to_vec();
+            }
+        }
+    }
+
+    /// Returns the whole document, once the room has handled all earlier messages.
+    pub(crate) fn document(&mut self) -> Vec<u8> {
+        self.send(Self::VECTOR, &[0]);
+        self.receive(Self::DIFFERENCE)
+    }
+
+    /// Reads up to the close frame. Returns its code and reason.
+    pub(crate) fn closed(mut self) -> String {
+        std::iter::repeat_with(|| self.frame()).find_map(Result::err).unwrap()
+    }
+
+    fn frame(&mut self) -> Result<Vec<u8>, String> {
+        let (kind, length) = match (self.number(1), self.number(1)) {
+            (kind, 126) => (kind, self.number(2)),
+            (kind, 127) => (kind, self.number(8)),
+            short => short,
+        };
+        if kind == 0x88 {
+            return Err(format!("{} {}", self.number(2), self.bytes(length - 2).escape_ascii()));
+        }
+        Ok(self.bytes(length))
+    }
+
+    fn number(&mut self, bytes: usize) -> usize {
+        self.bytes(bytes).into_iter().fold(0, |sum, byte| sum << 8 | usize::from(byte))
+    }
+
+    fn bytes(&mut self, count: usize) -> Vec<u8> {
+        let mut bytes = vec![0; count];
+        self.0.read_exact(&mut bytes).unwrap();
+        bytes
+    }
+}

@@ -1,0 +1,77 @@
+//! A budget bounds a total that many tasks add to, such as the memory of all rooms. Its gauge is the total.
+
+use prometheus::core::{AtomicU64, GenericGauge};
+
+use crate::close::Close;
+
+#[derive(Clone, Debug)]
+pub(crate) struct Budget {
+    what: &'static str,
+    used: GenericGauge<AtomicU64>,
+    limit: u64,
+}
+
+/// A part of a budget, until it is dropped.
+#[derive(Debug)]
+pub(crate) struct Reservation {
+    budget: Budget,
+    amount: u64,
+}
+
+impl Budget {
+    pub(crate) fn new(what: &'static str, used: &GenericGauge<AtomicU64>, limit: usize) -> Self {
+        Self { what, used: used.clone(), limit: limit as u64 }
+    }
+
+    #[cfg(test)]
+    pub(crate) fn of(limit: usize) -> Self {
+        Self::new("memory", &GenericGauge::new("test", "test").unwrap(), limit)
+    }
+
+    pub(crate) fn reserve(&self, amount: usize) -> Result<Reservation, Close> {
+        let mut reservation = Reservation { budget: self.clone(), amount: 0 };
+        reservation.resize(amount).map(|()| reservation)
+    }
+
+    pub(crate) fn is_half_used(&self) -> bool {
+        self.used.get() > self.limit / 2
+    }
+}
+
+impl Reservation {
+    /// Changes the amount. Only growth can fail, and then nothing changes.
+    pub(crate) fn resize(&mut self, amount: usize) -> Result<(), Close> {
+        let (Budget { what, used, limit }, amount) = (&self.budget, amount as u64);
+        if amount <= self.amount {
+            used.sub(self.amount - amount);
+        } else {
+            used.add(amount - self.amount);
+            if used.get() > *limit {
+                used.sub(amount - self.amount);
+                return Err(Close::Full(what));
+            }
+        }
+        self.amount = amount;
+        Ok(())
+    }
+}
+
+impl Drop for Reservation {
+    fn drop(&mut self) {
+        self.budget.used.sub(self.amount);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_full_budget_refuses_until_a_reservation_ends() {
+        let budget = Budget::of(10);
+        let (first, mut second) = (budget.reserve(6).unwrap(), budget.reserve(4).unwrap());
+        assert_eq!(second.resize(5), Err(Close::Full("memory")));
+        drop(first);
+        assert_eq!(second.resize(10), Ok(()));
+    }
+}

@@ -1,0 +1,87 @@
+//! A room's inbox holds what arrives while the room writes. When it is full, sockets are no longer read.
+
+use std::sync::Arc;
+
+use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
+use tombolo_api::mount::Caller;
+
+use crate::budget::{Budget, Reservation};
+use crate::close::Close;
+use crate::message::Message;
+use crate::outbox::Outbox;
+
+/// The events that wait for one room, and so the updates that share a write.
+pub(crate) const ROOM_EVENTS_MAX: usize = 4_096;
+/// Their size. A larger message waits alone.
+const ROOM_EVENTS_BYTES_MAX: u32 = 1 << 20;
+/// The memory of an event beside its message.
+const EVENT_BYTES: usize = 128;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct EditorId(pub(crate) u64);
+
+/// A room's end of a socket. Dropping it closes the socket, so none outlives its room.
+#[derive(Debug)]
+pub(crate) struct Editor {
+    pub(crate) caller: Caller,
+    pub(crate) outbox: Arc<Outbox>,
+    pub(crate) may_write: bool,
+    /// True while it owes the answer to the room's state vector.
+    pub(crate) is_asked: bool,
+}
+
+#[derive(Debug)]
+pub(crate) enum Event {
+    Joined(EditorId, Box<Editor>),
+    Received(EditorId, Message, Space),
+    Left(EditorId),
+    /// The room of the same item in another region has published this.
+    Published(Message, Space),
+}
+
+/// A message's part of the inbox and of the region's memory.
+pub(crate) type Space = (OwnedSemaphorePermit, Reservation);
+
+#[derive(Clone, Debug)]
+pub(crate) struct Inbox {
+    events: mpsc::Sender<Event>,
+    space: Arc<Semaphore>,
+    pub(crate) memory: Budget,
+}
+
+impl Inbox {
+    pub(crate) fn new(memory: Budget) -> (Self, mpsc::Receiver<Event>) {
+        let (events, receiver) = mpsc::channel(ROOM_EVENTS_MAX);
+        let space = Arc::new(Semaphore::new(ROOM_EVENTS_BYTES_MAX as usize));
+        (Self { events, space, memory }, receiver)
+    }
+
+    /// Waits for space for a message.
+    pub(crate) async fn reserve(&self, bytes: usize) -> Result<Space, Close> {
+        let reservation = self.memory.reserve(bytes + EVENT_BYTES)?;
+        let bytes = u32::try_from(bytes).unwrap_or(u32::MAX).min(ROOM_EVENTS_BYTES_MAX);
+        let permit = Arc::clone(&self.space).acquire_many_owned(bytes).await;
+        Ok((permit.map_err(|_| Close::RoomEnded)?, reservation))
+    }
+
+    pub(crate) async fn send(&self, event: Event) -> Result<(), Close> {
+        self.events.send(event).await.map_err(|_| Close::RoomEnded)
+    }
+
+    /// Adds another region's message, unless that would take a wait.
+    pub(crate) fn offer(&self, message: Message, bytes: usize) -> Option<()> {
+        let permit = Arc::clone(&self.space).try_acquire_many_owned(bytes.try_into().ok()?).ok()?;
+        let space = (permit, self.memory.reserve(bytes + EVENT_BYTES).ok()?);
+        self.events.try_send(Event::Published(message, space)).ok()
+    }
+
+    pub(crate) fn is_closed(&self) -> bool {
+        self.events.is_closed()
+    }
+}
+
+impl Drop for Editor {
+    fn drop(&mut self) {
+        self.outbox.close(Close::RoomEnded);
+    }
+}

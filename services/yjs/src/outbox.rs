@@ -1,0 +1,163 @@
+//! An outbox holds the frames that one editor has not read yet. Editors share a frame's memory.
+//!
+//! A room never waits for an editor. One that falls behind is cut off, and catches up when it reconnects.
+
+use std::collections::VecDeque;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+use actix_http::ws::{OpCode, Parser};
+use actix_web::web::{Bytes, BytesMut};
+use futures_util::{Stream, stream};
+use tokio::sync::{Notify, SetOnce};
+
+use crate::budget::{Budget, Reservation};
+use crate::close::Close;
+use crate::message::Message;
+
+/// The frames that may wait for an editor, beside the one that it reads and the largest.
+const EDITOR_BACKLOG_BYTES_MAX: usize = 8 << 20;
+/// The same once half the memory is used, so that slow editors go before others are refused.
+const EDITOR_SCARCE_BACKLOG_BYTES_MAX: usize = 256 << 10;
+/// The memory of a frame beside its bytes.
+const FRAME_BYTES: usize = 128;
+/// A frame is sent in chunks, so that the connection holds no second copy.
+const CHUNK_BYTES: usize = 32 << 10;
+
+#[derive(Debug)]
+pub(crate) struct Outbox {
+    memory: Budget,
+    backlog: Mutex<Backlog>,
+    changed: Notify,
+    closed: SetOnce<Close>,
+}
+
+#[derive(Debug, Default)]
+struct Backlog {
+    frames: VecDeque<Bytes>,
+    bytes: usize,
+    /// The largest frame since the backlog was last empty.
+    largest_bytes: usize,
+}
+
+struct Frame {
+    bytes: BytesMut,
+    _memory: Reservation,
+}
+
+impl AsRef<[u8]> for Frame {
+    fn as_ref(&self) -> &[u8] {
+        &self.bytes
+    }
+}
+
+/// Encodes a frame that counts against `memory` until every editor has read it.
+pub(crate) fn frame(memory: &Budget, code: OpCode, payload: &[u8]) -> Result<Bytes, Close> {
+    let (reservation, mut bytes) = (memory.reserve(payload.len() + FRAME_BYTES)?, BytesMut::new());
+    Parser::write_message(&mut bytes, payload, code, true, false);
+    Ok(Bytes::from_owner(Frame { bytes, _memory: reservation }))
+}
+
+impl Outbox {
+    pub(crate) fn new(memory: Budget) -> Arc<Self> {
+        Arc::new(Self {
+            memory,
+            backlog: Mutex::default(),
+            changed: Notify::new(),
+            closed: SetOnce::new(),
+        })
+    }
+
+    /// Sends a message in a frame of its own: y-websocket reads only a frame's first.
+    pub(crate) fn send(&self, message: &Message) {
+        self.push(frame(&self.memory, OpCode::Binary, &message.encode()));
+    }
+
+    /// Queues a frame. An editor must miss none, so any failure closes its socket.
+    pub(crate) fn push(&self, frame: Result<Bytes, Close>) {
+        if let Err(close) = frame.and_then(|frame| self.try_push(frame)) {
+            self.close(close);
+        }
+    }
+
+    fn try_push(&self, frame: Bytes) -> Result<(), Close> {
+        let mut backlog = self.backlog();
+        if self.closed.initialized() {
+            return Ok(());
+        }
+        backlog.bytes += frame.len() + FRAME_BYTES;
+        backlog.largest_bytes = backlog.largest_bytes.max(frame.len());
+        backlog.frames.push_back(frame);
+        self.changed.notify_one();
+        let is_scarce = self.memory.is_half_used();
+        let limit =
+            if is_scarce { EDITOR_SCARCE_BACKLOG_BYTES_MAX } else { EDITOR_BACKLOG_BYTES_MAX };
+        if backlog.bytes > limit + backlog.largest_bytes { Err(Close::Slow) } else { Ok(()) }
+    }
+
+    /// Replaces the backlog by a close frame. The first reason counts.
+    pub(crate) fn close(&self, close: Close) {
+        if self.closed.set(close).is_ok() {
+            *self.backlog() = Backlog::default();
+            self.changed.notify_one();
+        }
+    }
+
+    pub(crate) async fn closed(&self) -> &Close {
+        self.closed.wait().await
+    }
+
+    /// Returns the bytes for the connection, which end with the close frame.
+    pub(crate) fn chunks(self: Arc<Self>) -> impl Stream<Item = Bytes> {
+        stream::unfold(Some((self, Bytes::new())), async |state| {
+            let (outbox, mut rest) = state?;
+            while rest.is_empty() {
+                if let Some(close) = outbox.closed.get() {
+                    let mut frame = BytesMut::new();
+                    Parser::write_close(&mut frame, Some(close.reason()), false);
+                    return Some((frame.freeze(), None));
+                }
+                match outbox.pop() {
+                    Some(frame) => rest = frame,
+                    None => outbox.changed.notified().await,
+                }
+            }
+            Some((rest.split_to(rest.len().min(CHUNK_BYTES)), Some((outbox, rest))))
+        })
+    }
+
+    fn pop(&self) -> Option<Bytes> {
+        let mut backlog = self.backlog();
+        let frame = backlog.frames.pop_front()?;
+        backlog.bytes -= frame.len() + FRAME_BYTES;
+        if backlog.frames.is_empty() {
+            *backlog = Backlog::default();
+        }
+        Some(frame)
+    }
+
+    fn backlog(&self) -> MutexGuard<'_, Backlog> {
+        self.backlog.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use futures_util::StreamExt;
+
+    use super::*;
+
+    #[tokio::test]
+    async fn a_backlog_ends_in_a_close_frame_and_sooner_if_memory_is_scarce() {
+        for (memory_mib, frames) in [(64, 9), (5, 3)] {
+            let memory = Budget::of(memory_mib << 20);
+            let outbox = Outbox::new(memory.clone());
+            for _ in 0..frames {
+                assert_eq!(outbox.closed.get(), None);
+                outbox.send(&Message::Update(vec![0; 1 << 20].into()));
+            }
+            assert!(memory.reserve(memory_mib << 20).is_ok());
+            let sent: Vec<_> = outbox.chunks().collect().await;
+            assert_eq!(sent, [&b"\x88\x1d\x03\xf0The editor reads too slowly"[..]]);
+        }
+    }
+}

@@ -1,0 +1,217 @@
+//! A room knows its item by an outline of all that it has sent to its editors.
+//!
+//! Every update passes through the outline, from an editor or from the item. So nothing is written or sent
+//! twice, and a compaction shows exactly the edits that the room has not seen.
+
+use core::mem::take;
+use core::slice::from_ref;
+use std::sync::Arc;
+
+use actix_web::http::StatusCode;
+use actix_web::web::Bytes;
+use tombolo_actors::{RequestError, TextWatch};
+use tombolo_api::mount::{Caller, Refusal};
+use tombolo_causality::VersionVector;
+use tombolo_datatypes::{ItemState, Operation, TextOperation, TextState, TextUpdate, UpdateKind};
+use tombolo_replication::ItemKey;
+use tombolo_replication::request::{ItemWrite, Returns, Ttl, WriteOptions};
+use tombolo_storage::View;
+use tombolo_text::{Difference, Outline};
+
+use crate::budget::Reservation;
+use crate::close::Close;
+use crate::rooms::Rooms;
+
+/// The memory of a room with an empty document.
+const ROOM_BYTES: usize = 16 << 10;
+
+/// One state of the item.
+#[derive(Clone)]
+pub(super) struct Stored(Option<Arc<ItemState>>);
+
+pub(super) struct Document {
+    rooms: Arc<Rooms>,
+    table: String,
+    item: ItemKey,
+    watch: TextWatch,
+    outline: Outline,
+    memory: Reservation,
+    exists: bool,
+    /// The version that was last read, and its number of updates.
+    seen: (VersionVector, usize),
+    /// The stored updates whose dependencies are missing.
+    pending: Vec<Bytes>,
+}
+
+impl Stored {
+    fn text(&self) -> Option<(&TextState, &VersionVector)> {
+        let state = self.0.as_ref()?;
+        Some((state.text().filter(|text| text.exists())?, state.context()))
+    }
+
+    fn updates(&self) -> Vec<Bytes> {
+        let all = self.text().map(|(text, _)| text.updates_after(&VersionVector::new()));
+        all.into_iter().flatten().map(shared).collect()
+    }
+}
+
+impl Document {
+    pub(super) fn new(rooms: &Arc<Rooms>, table: &str, item: ItemKey) -> Result<Self, Close> {
+        Ok(Self {
+            rooms: Arc::clone(rooms),
+            table: table.to_owned(),
+            watch: rooms.region.watch_text(&item),
+            item,
+            outline: Outline::default(),
+            memory: rooms.memory.reserve(ROOM_BYTES)?,
+            exists: false,
+            seen: (VersionVector::new(), 0),
+            pending: Vec::new(),
+        })
+    }
+
+    /// Waits for a durable change of this item. Cancel safe.
+    pub(super) async fn changed(&self) {
+        self.watch.changed().await;
+    }
+
+    /// Returns the current view, unless the table is dropped or a state transfer runs.
+    pub(super) fn view(&self) -> Result<Arc<View>, Close> {
+        let view = self.rooms.region.feed_view()?;
+        view.catalog().by_id(&self.item.table).ok_or(Close::Dropped)?;
+        Ok(view)
+    }
+
+    /// Reads the item just after a change, which has left it in memory.
+    pub(super) fn read(&self) -> Result<Stored, Close> {
+        Ok(Stored(self.view()?.get(&self.item).map_err(RequestError::from)?))
+    }
+
+    /// Reads the item on another thread, because it may be large and on disk.
+    pub(super) async fn load(&self) -> Result<Stored, Close> {
+        let (view, item) = (self.view()?, self.item.clone());
+        let state = self.rooms.compute(usize::MAX, move || view.get(&item)).await?;
+        Ok(Stored(state.map_err(RequestError::from)?))
+    }
+
+    pub(super) fn state_vector(&self) -> Bytes {
+        self.outline.state_vector().into()
+    }
+
+    /// Returns what an editor with this state vector lacks.
+    pub(super) async fn missing(&self, stored: &Stored, vector: Bytes) -> Result<Bytes, Close> {
+        let updates = stored.updates();
+        let missing = self.rooms.compute(size(&updates) + vector.len(), move || {
+            Ok(difference(&Outline::from_state_vector(&vector)?, &updates).update.into())
+        });
+        missing.await?
+    }
+
+    /// Adds the item's new updates. Returns what they add for editors.
+    pub(super) async fn advance(&mut self, stored: &Stored) -> Result<Option<Bytes>, Close> {
+        let Some((text, version)) = stored.text() else {
+            return if self.exists { Err(Close::Deleted) } else { Ok(None) };
+        };
+        let new = text.updates_after(&self.seen.0);
+        // A repair can add updates within the version, and a creation replaces those of a deleted document.
+        let has_only_grown = version.descends(&self.seen.0)
+            && text.updates.count() <= self.seen.1 + new.len()
+            && new.iter().all(|update| update.kind == UpdateKind::Edit);
+        let updates: Vec<_> = if has_only_grown {
+            take(&mut self.pending).into_iter().chain(new.into_iter().map(shared)).collect()
+        } else {
+            self.check_continued(stored.updates()).await?;
+            stored.updates()
+        };
+        (self.exists, self.seen) = (true, (version.clone(), text.updates.count()));
+        let difference = self.difference(updates.clone()).await?;
+        self.pending = difference.incomplete.iter().map(|at| updates[*at].clone()).collect();
+        if difference.is_empty() {
+            return Ok(None);
+        }
+        self.reserve(&difference)?;
+        self.apply(difference).await.map(Some)
+    }
+
+    /// Fails if the item has lost insertions: it was deleted and created again between two reads.
+    async fn check_continued(&mut self, updates: Vec<Bytes>) -> Result<(), Close> {
+        if !self.exists {
+            return Ok(());
+        }
+        let is_continued = self.with_outline(size(&updates), move |outline| {
+            difference(&Outline::default(), &updates).covers(outline)
+        });
+        if is_continued.await? { Ok(()) } else { Err(Close::Deleted) }
+    }
+
+    pub(super) async fn difference(&mut self, updates: Vec<Bytes>) -> Result<Difference, Close> {
+        self.with_outline(size(&updates), move |outline| difference(outline, &updates)).await
+    }
+
+    /// Stores a difference. Returns its update once that is durable.
+    pub(super) async fn write(
+        &mut self,
+        caller: &mut Caller,
+        difference: Difference,
+    ) -> Result<Bytes, Close> {
+        // A write names its table, and that name may now be another's.
+        self.view()?;
+        self.reserve(&difference)?;
+        let operation = if self.exists { TextOperation::Append } else { TextOperation::Create };
+        let write = ItemWrite {
+            table: self.table.clone(),
+            key: self.item.key.clone(),
+            operation: Operation::Text(operation(difference.update.as_slice().into())),
+            condition: None,
+            ttl: Ttl::Unnamed,
+        };
+        let options = WriteOptions { returns: Returns::Version, ..WriteOptions::default() };
+        let mut attempt = async || {
+            let written = Box::pin(caller.client().write(from_ref(&write), &options)).await;
+            written.map(drop).map_err(Refusal::from)
+        };
+        if let Err(refusal) = attempt().await {
+            // A burst can fill the item before the compactor comes.
+            let is_full = refusal.status == StatusCode::PAYLOAD_TOO_LARGE;
+            if !is_full || !Box::pin(self.rooms.region.compact_text(&self.item)).await? {
+                return Err(refusal.into());
+            }
+            attempt().await?;
+        }
+        self.rooms.region.metrics().yjs_writes.inc();
+        self.exists = true;
+        self.apply(difference).await
+    }
+
+    fn reserve(&mut self, difference: &Difference) -> Result<(), Close> {
+        self.memory.resize(ROOM_BYTES + self.outline.bytes() + difference.outline_bytes())
+    }
+
+    async fn apply(&mut self, difference: Difference) -> Result<Bytes, Close> {
+        self.with_outline(difference.outline_bytes(), |outline| outline.apply(difference).into())
+            .await
+    }
+
+    async fn with_outline<T: Send + 'static>(
+        &mut self,
+        bytes: usize,
+        work: impl FnOnce(&mut Outline) -> T + Send + 'static,
+    ) -> Result<T, Close> {
+        let mut outline = take(&mut self.outline);
+        let (result, outline) = self.rooms.compute(bytes, || (work(&mut outline), outline)).await?;
+        self.outline = outline;
+        Ok(result)
+    }
+}
+
+fn shared(update: &TextUpdate) -> Bytes {
+    Bytes::from_owner(Arc::clone(&update.bytes))
+}
+
+fn size(updates: &[Bytes]) -> usize {
+    updates.iter().map(Bytes::len).sum()
+}
+
+fn difference(outline: &Outline, updates: &[Bytes]) -> Difference {
+    outline.difference(&updates.iter().map(AsRef::as_ref).collect::<Vec<_>>())
+}

@@ -1,0 +1,140 @@
+//! The registry opens one room for each item that has editors, and holds what all rooms share.
+
+use core::sync::atomic::{AtomicU64, Ordering};
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+use tokio::sync::{Semaphore, mpsc};
+use tokio::task::{spawn_blocking, spawn_local};
+use tombolo_actors::Region;
+use tombolo_api::mount::Refusal;
+use tombolo_protocol::Publication;
+use tombolo_replication::{ItemKey, Key, TableDefinition};
+
+use crate::budget::{Budget, Reservation};
+use crate::close::Close;
+use crate::inbox::{EditorId, Event, Inbox};
+use crate::message::Message;
+use crate::room::Room;
+
+/// The open rooms, with the idle ones.
+const ROOMS_MAX: usize = 10_000;
+/// The memory of all rooms and of their editors' messages.
+const ROOMS_BYTES_MAX: usize = 1 << 30;
+/// The threads that read large documents and updates at once.
+const ROOM_THREADS_MAX: usize = 4;
+/// Fewer bytes take less time to read than to hand to another thread.
+const INLINE_BYTES: usize = 8 << 10;
+/// A room's channel between regions is this, its table, a slash and its key.
+pub(crate) const CHANNEL_PREFIX: &str = "yjs/";
+
+#[derive(Debug)]
+pub(crate) struct Rooms {
+    pub(crate) region: Region,
+    pub(crate) memory: Budget,
+    count: Budget,
+    sockets: Budget,
+    threads: Semaphore,
+    inboxes: Mutex<BTreeMap<ItemKey, Inbox>>,
+    next_editor: AtomicU64,
+}
+
+/// An editor's place in a room. It keeps the room from being evicted.
+pub(crate) struct Seat {
+    pub(crate) editor: EditorId,
+    pub(crate) inbox: Inbox,
+    _socket: Reservation,
+}
+
+impl Rooms {
+    pub(crate) fn start(region: &Region) -> Arc<Self> {
+        let (settings, metrics) = (region.settings(), region.metrics());
+        let bytes = (2 * settings.memory_shares().decoded_bytes).min(ROOMS_BYTES_MAX);
+        // Sockets last, so they must leave connections for requests.
+        let sockets = settings.http.connections_max - settings.http.connections_max / 4;
+        let rooms = Arc::new(Self {
+            region: region.clone(),
+            memory: Budget::new("memory for editors", &metrics.yjs_memory_bytes, bytes),
+            count: Budget::new("rooms", &metrics.yjs_rooms, ROOMS_MAX),
+            sockets: Budget::new("sockets", &metrics.yjs_sockets, sockets),
+            threads: Semaphore::new(settings.memory_shares().pages.min(ROOM_THREADS_MAX)),
+            inboxes: Mutex::default(),
+            next_editor: AtomicU64::new(0),
+        });
+        let weak = Arc::downgrade(&rooms);
+        let mut subscriber = region.pubsub().subscribe(CHANNEL_PREFIX.as_bytes());
+        tokio::spawn(async move {
+            while let Some((_, publication)) = subscriber.next().await
+                && let Some(rooms) = weak.upgrade()
+            {
+                rooms.deliver(publication);
+            }
+        });
+        rooms
+    }
+
+    /// Finds the room of an item, or opens it on this worker.
+    pub(crate) fn enter(
+        self: &Arc<Self>,
+        table: &TableDefinition,
+        key: Key,
+    ) -> Result<Seat, Refusal> {
+        let socket = self.sockets.reserve(1).map_err(Close::overloaded)?;
+        let editor = EditorId(self.next_editor.fetch_add(1, Ordering::Relaxed));
+        let (item, mut inboxes) = (ItemKey { table: table.id, key }, self.inboxes());
+        if inboxes.get(&item).is_none_or(Inbox::is_closed) {
+            inboxes
+                .insert(item.clone(), self.open(table, item.clone()).map_err(Close::overloaded)?);
+        }
+        Ok(Seat { editor, inbox: inboxes[&item].clone(), _socket: socket })
+    }
+
+    fn open(self: &Arc<Self>, table: &TableDefinition, item: ItemKey) -> Result<Inbox, Close> {
+        let (rooms, counted) = (Arc::clone(self), self.count.reserve(1)?);
+        let (inbox, events) = Inbox::new(self.memory.clone());
+        let room = Room::new(self, table.name.as_str(), item.clone())?;
+        spawn_local(async move {
+            room.run(events).await;
+            let mut inboxes = rooms.inboxes();
+            if inboxes.get(&item).is_some_and(Inbox::is_closed) {
+                inboxes.remove(&item);
+            }
+            drop(counted);
+        });
+        Ok(inbox)
+    }
+
+    /// Closes an idle room's inbox, unless an editor has just entered.
+    pub(crate) fn evict(&self, events: &mut mpsc::Receiver<Event>) {
+        let _inboxes = self.inboxes();
+        if events.sender_strong_count() == 1 {
+            events.close();
+        }
+    }
+
+    /// Runs `work`, which reads about `bytes`. Large work leaves the HTTP worker.
+    pub(crate) async fn compute<T: Send + 'static>(
+        &self,
+        bytes: usize,
+        work: impl FnOnce() -> T + Send + 'static,
+    ) -> Result<T, Close> {
+        if bytes <= INLINE_BYTES {
+            return Ok(work());
+        }
+        let _permit = self.threads.acquire().await;
+        spawn_blocking(work).await.map_err(|_| Close::RoomEnded)
+    }
+
+    /// Passes another region's message to its room, if that is open and keeps up. Editors repeat their awareness.
+    fn deliver(&self, Publication { channel, payload }: Publication) -> Option<()> {
+        let (table, key) =
+            str::from_utf8(&channel).ok()?.strip_prefix(CHANNEL_PREFIX)?.split_once('/')?;
+        let table = self.region.view().catalog().by_name(table)?.id;
+        let (bytes, message) = (payload.len(), Message::take(&mut payload.into()).ok()?);
+        self.inboxes().get(&ItemKey { table, key: Key::new(key).ok()? })?.offer(message, bytes)
+    }
+
+    fn inboxes(&self) -> MutexGuard<'_, BTreeMap<ItemKey, Inbox>> {
+        self.inboxes.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}

@@ -1,0 +1,115 @@
+//! This decoder joins a client's bytes into frames, and fragments into messages, within a limit and a budget.
+
+use core::mem::take;
+
+use actix_http::ws::{Codec, Frame, Item};
+use actix_web::web::{Bytes, BytesMut};
+use tokio_util::codec::Decoder;
+
+use crate::budget::Reservation;
+use crate::close::Close;
+
+#[derive(Debug, PartialEq, Eq)]
+pub(super) enum Incoming {
+    Binary(Bytes),
+    Ping(Bytes),
+}
+
+pub(super) struct Frames {
+    codec: Codec,
+    bytes_max: usize,
+    unread: BytesMut,
+    fragments: BytesMut,
+    memory: Reservation,
+}
+
+impl Frames {
+    pub(super) fn new(bytes_max: usize, memory: Reservation) -> Self {
+        let codec = Codec::new().max_size(bytes_max);
+        Self { codec, bytes_max, unread: BytesMut::new(), fragments: BytesMut::new(), memory }
+    }
+
+    pub(super) fn extend(&mut self, chunk: &[u8]) -> Result<(), Close> {
+        self.memory.resize(self.unread.len() + self.fragments.len() + chunk.len())?;
+        self.unread.extend_from_slice(chunk);
+        Ok(())
+    }
+
+    /// Returns the next ping or whole message, or `None` if that needs more bytes.
+    pub(super) fn next(&mut self) -> Result<Option<Incoming>, Close> {
+        let incoming = self.decode()?;
+        if self.unread.is_empty() {
+            // An idle socket keeps no buffer.
+            self.unread = BytesMut::new();
+        }
+        self.memory.resize(self.unread.len() + self.fragments.len()).map(|()| incoming)
+    }
+
+    fn decode(&mut self) -> Result<Option<Incoming>, Close> {
+        loop {
+            // The codec refuses a long frame only once it has all of it.
+            if let Some([_, 0xff, length @ ..]) = self.unread.first_chunk::<10>() {
+                self.check_size(
+                    usize::try_from(u64::from_be_bytes(*length)).unwrap_or(usize::MAX),
+                )?;
+            }
+            let frame = self.codec.decode(&mut self.unread);
+            let Some(frame) = frame.map_err(|error| Close::Frame(error.to_string()))? else {
+                return Ok(None);
+            };
+            match frame {
+                Frame::Binary(bytes) => return Ok(Some(Incoming::Binary(bytes))),
+                Frame::Ping(bytes) => return Ok(Some(Incoming::Ping(bytes))),
+                Frame::Pong(_) => {}
+                Frame::Close(_) => return Err(Close::Left),
+                Frame::Text(_) | Frame::Continuation(Item::FirstText(_)) => {
+                    return Err(Close::Text);
+                }
+                Frame::Continuation(Item::FirstBinary(bytes) | Item::Continue(bytes)) => {
+                    self.add_fragment(&bytes)?;
+                }
+                Frame::Continuation(Item::Last(bytes)) => {
+                    self.add_fragment(&bytes)?;
+                    return Ok(Some(Incoming::Binary(take(&mut self.fragments).freeze())));
+                }
+            }
+        }
+    }
+
+    fn add_fragment(&mut self, bytes: &[u8]) -> Result<(), Close> {
+        self.check_size(bytes.len()).map(|()| self.fragments.extend_from_slice(bytes))
+    }
+
+    fn check_size(&self, bytes: usize) -> Result<(), Close> {
+        if bytes > self.bytes_max - self.fragments.len() {
+            return Err(Close::TooLarge { what: "message", bytes_max: self.bytes_max });
+        }
+        Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::budget::Budget;
+
+    /// Decodes messages of up to three bytes, which arrive a byte at a time.
+    fn decode(bytes: &[u8]) -> Result<Vec<Incoming>, Close> {
+        let mut frames = Frames::new(3, Budget::of(20).reserve(0)?);
+        let feed = |byte| frames.extend(byte).and_then(|()| frames.next()).transpose();
+        bytes.chunks(1).filter_map(feed).collect()
+    }
+
+    #[test]
+    fn fragments_are_joined_around_a_ping() {
+        let decoded = decode(b"\x02\x82\0\0\0\0ab\x89\x81\0\0\0\0p\x80\x81\0\0\0\0c");
+        assert_eq!(decoded, Ok(vec![Incoming::Ping("p".into()), Incoming::Binary("abc".into())]));
+    }
+
+    #[test]
+    fn a_long_message_is_refused_before_it_has_arrived() {
+        let refused = Err(Close::TooLarge { what: "message", bytes_max: 3 });
+        assert_eq!(decode(b"\x82\xff\0\0\0\x01\0\0\0\0"), refused);
+        assert_eq!(decode(b"\x02\x82\0\0\0\0ab\x00\x82\0\0\0\0cd"), refused);
+    }
+}
