@@ -21,6 +21,7 @@ class Demo:
     urls: list[str]
     admin_urls: list[str]
     pids: list[int]
+    data: str
     ca: str | None
     token: str | None
 
@@ -42,7 +43,7 @@ def demo(*arguments: str, origins: Sequence[str] = ()) -> Iterator[Demo]:
                     raise RuntimeError("tombolo demo ended before it was ready")
                 named = dict(re.findall(r"^(ca|token)=(.*)", said, re.MULTILINE))
                 urls, admin_urls, pids = (re.findall(rf" {name}=(\S+)", said) for name in ("api", "admin", "pid"))
-                yield Demo(urls, admin_urls, [int(pid) for pid in pids], named.get("ca"), named.get("token"))
+                yield Demo(urls, admin_urls, [int(pid) for pid in pids], data, named.get("ca"), named.get("token"))
             finally:
                 process.terminate()
                 process.communicate()

@@ -41,7 +41,7 @@ signal.signal(signal.SIGINT, lambda *_: sys.exit())
 with demo("--wan", "none", *sys.argv[1:], origins=["*"]) as cluster:
     for url, pid in zip(cluster.urls, cluster.pids):
         print(f"region {url} pid={pid}")
-    print(f"ca={cluster.ca}", f"token={cluster.token}", "ready", sep="\\n", flush=True)
+    print(f"data={cluster.data}", f"ca={cluster.ca}", f"token={cluster.token}", "ready", sep="\\n", flush=True)
     sys.stdin.read()
 `;
 

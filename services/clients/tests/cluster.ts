@@ -1,0 +1,127 @@
+// A demo whose regions a test can cut off, kill and restart.
+
+import assert from "node:assert/strict";
+import { spawn } from "node:child_process";
+import { once } from "node:events";
+import { after } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
+import PouchDB from "pouchdb-core";
+import { demo, kill, type Running } from "./processes.js";
+
+export const [US, EU, AP] = [0, 1, 2];
+const NAMES = ["us-east", "eu-west", "ap-southeast"];
+const PATIENCE_MS = 60_000;
+
+// The runner ends a test that is overdue with SIGTERM, which would leave restarted regions behind.
+process.on("SIGTERM", () => process.exit(1));
+
+/** Repeats `check` until it passes. At the deadline it throws the last failure. */
+export async function eventually<T>(check: () => Promise<T> | T): Promise<T> {
+    const deadline = performance.now() + PATIENCE_MS;
+    for (;;) {
+        try {
+            return await check();
+        } catch (error) {
+            if (performance.now() > deadline) throw error;
+            await sleep(20);
+        }
+    }
+}
+
+/** Sends JSON. Unlike Node's own fetch, PouchDB's trusts the authorities of the global agent. */
+export function send(method: string, url: string, body?: unknown, token?: string): Promise<Response> {
+    const headers = { "Content-Type": "application/json", ...(token && { Authorization: `Bearer ${token}` }) };
+    return PouchDB.fetch(url, { method, headers, body: JSON.stringify(body) });
+}
+
+/** Sends a request that must succeed, and returns the answer. */
+export async function call<T>(method: string, url: string, body?: unknown, token?: string): Promise<T> {
+    const response = await send(method, url, body, token);
+    const text = await response.text();
+    assert.ok(response.ok, `${method} ${url}: ${response.status} ${text}`);
+    return JSON.parse(text || "null") as T;
+}
+
+export class Cluster {
+    readonly urls: string[];
+    readonly #restarted: (() => Promise<unknown>)[] = [];
+
+    /** Starts three regions, which stop after the file's last test. */
+    static async start(...args: string[]): Promise<Cluster> {
+        const running = await demo(...args);
+        const cluster = new Cluster(running, args.includes("--secure") ? running.said("token=") : undefined);
+        after(async () => {
+            await Promise.all(cluster.#restarted.map((stop) => stop()));
+            await running.stop();
+        });
+        return cluster;
+    }
+
+    private constructor(
+        readonly running: Running,
+        readonly token?: string,
+    ) {
+        this.urls = running.urls;
+    }
+
+    api<T>(region: number, method: string, path: string, body?: unknown): Promise<T> {
+        return call(method, this.urls[region] + path, body, this.token);
+    }
+
+    admin<T>(region: number, method: string, path: string, body?: unknown): Promise<T> {
+        const url = this.urls[region].replace(/\d+$/, (port) => String(Number(port) + 1));
+        return call(method, url + path, body, this.token);
+    }
+
+    /** Waits for equal version vectors. The digests must then be equal at once. */
+    async converged(): Promise<void> {
+        const read = (region: number) =>
+            this.admin<{ version_vector: object; digest: string }>(region, "GET", "/v1/digests");
+        const states = await eventually(async () => {
+            const states = await Promise.all([US, EU, AP].map(read));
+            for (const state of states) assert.deepEqual(state.version_vector, states[US].version_vector);
+            return states;
+        });
+        for (const state of states) assert.equal(state.digest, states[US].digest, "equal vectors, unequal digests");
+    }
+
+    /** Runs `work` while a region has no links. */
+    async whileCutOff<T>(region: number, work: () => Promise<T>): Promise<T> {
+        const peers = NAMES.filter((name) => name !== NAMES[region]);
+        for (const peer of peers) await this.admin(region, "POST", `/v1/links/${peer}/pause`);
+        try {
+            return await work();
+        } finally {
+            for (const peer of peers) await this.admin(region, "POST", `/v1/links/${peer}/resume`);
+        }
+    }
+
+    /** Kills a region, runs `work`, and starts the region again. */
+    async whileDead(region: number, work: () => unknown): Promise<void> {
+        await kill(this.running, region);
+        try {
+            await work();
+        } finally {
+            await this.#serve(region);
+        }
+    }
+
+    /** Kills a region and starts it again. */
+    crash(region: number): Promise<void> {
+        return this.whileDead(region, () => undefined);
+    }
+
+    async #serve(region: number): Promise<void> {
+        const settings = `${this.running.said("data=")}/${NAMES[region]}.toml`;
+        const child = spawn(process.env.TOMBOLO_BIN ?? "tombolo", ["serve", "--config", settings], {
+            env: { ...process.env, TOMBOLO__LOG__LEVEL: "error" },
+            stdio: ["ignore", "ignore", "inherit"],
+        });
+        process.on("exit", () => child.kill("SIGKILL"));
+        const ended = once(child, "exit");
+        this.#restarted.push(() => (child.kill("SIGKILL"), ended));
+        assert.ok(child.pid);
+        this.running.pids[region] = child.pid;
+        await eventually(async () => assert.ok((await send("GET", `${this.urls[region]}/readyz`)).ok));
+    }
+}

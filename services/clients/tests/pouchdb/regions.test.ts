@@ -1,0 +1,163 @@
+// These tests move PouchDB between regions that lag, die and restart. A feed may repeat changes, and must skip none.
+
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import PouchDB from "pouchdb-core";
+import { AP, Cluster, EU, eventually, US } from "../cluster.js";
+import { assertSame, create, type Database, device, documents, edit, ids, LIVE, remote, tapped } from "./databases.js";
+
+const cluster = await Cluster.start();
+
+/** Opens a database under one address that leads to changing regions, as geographic DNS does. */
+function roaming(name: string, region: () => number): Database {
+    return remote(`${cluster.urls[US]}/couch/${name}`, {
+        fetch: (url, init) => PouchDB.fetch((url as string).replace(cluster.urls[US], cluster.urls[region()]), init),
+    });
+}
+
+/** Takes one sequence from region to region, and keeps the last revision that it saw of each document. */
+class Follower {
+    readonly seen = new Map<string, string>();
+    #since: string | number = 0;
+
+    async read(db: Database, limit?: number): Promise<string[]> {
+        const { results, last_seq } = await db.changes({ since: this.#since, ...(limit && { limit }) });
+        for (const { id, changes } of results) this.seen.set(id, changes[0].rev);
+        this.#since = last_seq;
+        return results.map(({ id }) => id);
+    }
+
+    async assertCatchesUp(db: Database): Promise<void> {
+        await this.read(db);
+        assert.deepEqual(this.seen, new Map((await db.allDocs()).rows.map(({ id, value }) => [id, value.rev])));
+    }
+}
+
+void test("a device that moves to another region goes on from its checkpoint", async () => {
+    const [us, eu] = await create(cluster, "moving");
+    const phone = device();
+    await us.bulkDocs(documents("old", 120));
+    await phone.replicate.from(us);
+    await us.put({ _id: "new" });
+    await cluster.converged();
+    const { db, reported } = tapped(eu.name);
+    await phone.replicate.from(db);
+    assert.deepEqual(reported, ["new"]);
+    await assertSame(phone, eu);
+});
+
+void test("a device carries documents into a cut-off region and back", async () => {
+    const [us, eu, ap] = await create(cluster, "courier");
+    let region = US;
+    const [phone, nearest] = [device(), roaming("courier", () => region)];
+    await phone.put({ _id: "phone" });
+    await phone.sync(nearest);
+    await cluster.converged();
+    await cluster.whileCutOff(AP, async () => {
+        await us.bulkDocs(documents("us", 20));
+        await ap.bulkDocs(documents("ap", 20));
+        for (region of [US, AP, US]) await phone.sync(nearest);
+        await assertSame(phone, us, ap);
+    });
+    await cluster.converged();
+    await assertSame(phone, us, eu, ap);
+    assert.equal((await ids(eu)).length, 41);
+});
+
+void test("a first sync skips nothing if each page comes from another region, beside writes", async () => {
+    const regions = await create(cluster, "pages");
+    await regions[US].bulkDocs(documents("n", 60));
+    await cluster.converged();
+    const follower = new Follower();
+    for (const { _id, n } of documents("n", 12)) {
+        await follower.read(regions[n % 3], 7);
+        await edit(regions[(n + 1) % 3], _id, { edited: true });
+        await regions[(n + 2) % 3].put({ _id: `a${n}` });
+    }
+    await cluster.converged();
+    await follower.assertCatchesUp(regions[EU]);
+});
+
+void test("a sequence works in a cut-off region that lacks its changes", async () => {
+    const [us, eu, ap] = await create(cluster, "lagging");
+    const [finished, halfway] = [new Follower(), new Follower()];
+    await cluster.whileCutOff(AP, async () => {
+        await us.bulkDocs(documents("m", 20));
+        await ap.bulkDocs([{ _id: "a" }, { _id: "z" }]);
+        await finished.read(us);
+        await halfway.read(us, 10);
+        for (const follower of [finished, halfway]) {
+            assert.deepEqual(new Set(await follower.read(ap)), new Set(["a", "z"]));
+        }
+        await edit(us, "m0000", { edited: true });
+    });
+    await cluster.converged();
+    await finished.assertCatchesUp(ap);
+    await halfway.assertCatchesUp(eu);
+});
+
+void test("the sequence of each single change resumes in another region", async () => {
+    const [us, eu] = await create(cluster, "rows");
+    const { update_seq } = await us.info();
+    await us.bulkDocs(documents("n", 6));
+    await cluster.converged();
+    for (const since of [0, update_seq]) {
+        const { results } = await us.changes({ since });
+        assert.equal(results.length, 6);
+        for (const [row, { seq }] of results.entries()) {
+            const seen = [...results.slice(0, row + 1), ...(await eu.changes({ since: seq })).results];
+            assert.equal(new Set(seen.map(({ id }) => id)).size, 6);
+        }
+    }
+});
+
+void test("sequences, checkpoints and attachments outlive a crash", async () => {
+    const [us, eu] = await create(cluster, "crash");
+    const [finished, halfway] = [new Follower(), new Follower()];
+    await eu.bulkDocs(documents("n", 20));
+    await finished.read(eu);
+    await halfway.read(eu, 10);
+    await eu.put({ _id: "_local/mark", n: 1 });
+    await eu.putAttachment("before", "file", Buffer.from("kept"), "text/plain");
+    await cluster.whileDead(EU, () => us.put({ _id: "during" }));
+    await eu.put({ _id: "after" });
+    await cluster.converged();
+    await finished.assertCatchesUp(eu);
+    await halfway.assertCatchesUp(eu);
+    assert.deepEqual([finished.seen.size, (await eu.get("_local/mark")).n], [23, 1]);
+    assert.equal(((await eu.getAttachment("before", "file")) as Buffer).toString(), "kept");
+});
+
+void test("a push that loses its region halfway ends in another", async () => {
+    const [us, eu, ap] = await create(cluster, "halfway");
+    const phone = device();
+    await phone.bulkDocs(documents("n", 200));
+    const push = phone.replicate.to(eu, { batch_size: 20 });
+    void push.once("change", () => process.kill(cluster.running.pids[EU], "SIGSTOP"));
+    const failed = assert.rejects(push);
+    await new Promise((resolve) => void push.once("change", resolve));
+    await cluster.whileDead(EU, async () => {
+        await failed;
+        await phone.replicate.to(us);
+        await assertSame(phone, us);
+    });
+    await cluster.converged();
+    await assertSame(phone, us, eu, ap);
+});
+
+void test("live sync survives a killed region, whether the device moves or waits", async (context) => {
+    const [us, eu, ap] = await create(cluster, "killed");
+    let region = AP;
+    const [mover, waiter] = [device(), device()];
+    const nearest = roaming("killed", () => region);
+    for (const sync of [mover.sync(nearest, LIVE), waiter.sync(ap, LIVE)]) context.after(() => sync.cancel());
+    await mover.put({ _id: "before" });
+    await eventually(() => waiter.get("before"));
+    await cluster.whileDead(AP, async () => {
+        await Promise.all([mover.put({ _id: "mover" }), waiter.put({ _id: "waiter" }), us.put({ _id: "server" })]);
+        region = EU;
+        await eventually(() => Promise.all([us.get("mover"), mover.get("server")]));
+    });
+    await eventually(() => assertSame(mover, waiter, us, eu, ap));
+    assert.deepEqual(await ids(waiter), ["before", "mover", "server", "waiter"]);
+});
