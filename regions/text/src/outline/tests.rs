@@ -1,3 +1,5 @@
+//! Tests outlines against exact bytes, and against yrs.
+
 use yrs::updates::decoder::Decode;
 use yrs::{Doc, GetString, ReadTxn, StateVector, Text, Transact, Update};
 

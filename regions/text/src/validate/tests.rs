@@ -1,3 +1,5 @@
+//! Tests the validator with one update for each flaw.
+
 use super::InvalidUpdate::*;
 use super::*;
 

@@ -100,7 +100,9 @@ mod tests {
     #[test]
     fn names_end_in_their_unit() {
         const UNITS: [&str; 3] = ["_seconds", "_bytes", "_changes"];
-        const COUNTS: [&str; 12] = [
+        const COUNTS: [&str; 14] = [
+            "_rooms",
+            "_sockets",
             "_streams",
             "_members",
             "_epoch",
