@@ -6,6 +6,7 @@
 //! a region.
 
 use core::future::pending;
+use core::pin::Pin;
 use std::thread::panicking;
 
 use tokio::task::JoinHandle;
@@ -88,6 +89,7 @@ impl Drop for Guard {
 
 /// Spawns a finite task on this thread, under the supervisor of the running task if that has one.
 pub(crate) fn spawn<F: Future + 'static>(task: F) -> JoinHandle<F::Output> {
+    let task = boxed(task);
     match CURRENT.try_with(Clone::clone) {
         Ok((supervisor, part)) => spawn_isolated(supervisor.finite(part, task)),
         Err(_) => spawn_isolated(task),
@@ -97,7 +99,12 @@ pub(crate) fn spawn<F: Future + 'static>(task: F) -> JoinHandle<F::Output> {
 /// Spawns a task that serves one connection or one request. Its panic ends only that.
 #[expect(clippy::disallowed_methods, reason = "every other spawn goes through this one")]
 pub(crate) fn spawn_isolated<F: Future + 'static>(task: F) -> JoinHandle<F::Output> {
-    actix_rt::spawn(task)
+    actix_rt::spawn(boxed(task))
+}
+
+/// Hides a task's type. The runtime compiles about a hundred functions for each type that it spawns.
+fn boxed<F: Future + 'static>(task: F) -> Pin<Box<dyn Future<Output = F::Output>>> {
+    Box::pin(task)
 }
 
 #[cfg(test)]

@@ -63,9 +63,10 @@ impl Thread {
 
     /// Runs `job` on this thread, isolated. Returns false if the thread, and so the region, has ended.
     pub(crate) fn call(&self, job: impl FnOnce() + Send + 'static) -> bool {
+        let job: Job = Box::new(job);
         match &self.jobs {
             Jobs::Real(arbiter) => arbiter.spawn_fn(job),
-            Jobs::Simulated(jobs) => jobs.send(Box::new(job)).is_ok(),
+            Jobs::Simulated(jobs) => jobs.send(job).is_ok(),
         }
     }
 

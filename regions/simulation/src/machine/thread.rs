@@ -18,7 +18,7 @@ pub(super) struct Tasks(RefCell<Option<LocalSet>>);
 impl Tasks {
     pub(super) fn spawn(&self, task: impl Future<Output = ()> + 'static) {
         if let Some(tasks) = &*self.0.borrow() {
-            tasks.spawn_local(task);
+            tasks.spawn_local(Box::pin(task) as Task);
         }
     }
 

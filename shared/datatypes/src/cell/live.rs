@@ -89,7 +89,8 @@ impl<T> Default for Live<T> {
 impl<T> Live<T> {
     /// Builds the store from entries in any order.
     pub fn from_entries(mut entries: Vec<Entry<T>>) -> Self {
-        entries.sort_by_key(Entry::written);
+        // This sorts only the keys, so all types of content share its code.
+        entries.sort_by_cached_key(Entry::written);
         Self(entries)
     }
 
@@ -222,8 +223,9 @@ impl<T: Content> Live<T> {
     /// Joins another state's entries. An entry that one side has seen but no longer holds was replaced.
     pub fn join(&mut self, seen: &VersionVector, other: &Self, other_seen: &VersionVector) {
         // Index by dot, because a peer's state may have any number of entries.
-        let theirs: BTreeMap<_, _> = other.all().map(|entry| (entry.dot, entry)).collect();
-        self.0.retain_mut(|entry| match theirs.get(&entry.dot) {
+        let mut places = BTreeMap::<Dot, usize>::new();
+        places.extend(other.0.iter().map(|entry| entry.dot).zip(0..));
+        self.0.retain_mut(|entry| match places.get(&entry.dot).map(|at| &other.0[*at]) {
             Some(theirs) => {
                 theirs.settled.iter().for_each(|settled| entry.record_decision(**settled));
                 true
@@ -232,6 +234,6 @@ impl<T: Content> Live<T> {
         });
         let new = other.all().filter(|entry| !seen.contains(&entry.dot));
         self.0.extend(new.cloned());
-        self.0.sort_by_key(Entry::written);
+        self.0.sort_by_cached_key(Entry::written);
     }
 }

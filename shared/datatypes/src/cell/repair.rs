@@ -156,7 +156,7 @@ fn reconcile_entries<'a, T: Clone + PartialEq + 'a>(
     mut theirs: Vec<&'a mut Entry<T>>,
     authority: &impl Fn(&ReplicaId) -> Option<Side>,
 ) -> Result<(), Disputed> {
-    theirs.sort_by_key(|entry| entry.dot);
+    theirs.sort_by_cached_key(|entry| entry.dot);
     for entry in ours {
         let dot = entry.dot;
         let from = theirs.partition_point(|other| other.dot < dot);

@@ -25,11 +25,8 @@ impl<T: Content> Live<T> {
     /// Returns all entries with their outcomes, earliest first. An entry counts as restored while its
     /// restoring write is in effect, despite any concurrent decision.
     pub fn outcomes(&self) -> impl Iterator<Item = (&Entry<T>, Outcome)> + Clone {
-        let restored: BTreeSet<Dot> = self
-            .outdated_restorations()
-            .filter(|(_, by)| by.is_in_effect())
-            .map(|(lost, _)| lost.dot)
-            .collect();
+        let in_effect = self.outdated_restorations().filter(|(_, by)| by.is_in_effect());
+        let restored: BTreeSet<Dot> = set_of(in_effect.map(|(lost, _)| lost.dot));
         self.all().map(move |entry| {
             let is_restored = restored.contains(&entry.dot);
             (entry, if is_restored { Outcome::Restored } else { entry.outcome() })
@@ -53,8 +50,7 @@ impl<T: Content> Live<T> {
 
     /// Returns the restored writes whose decision was later overwritten, each with its restoring write.
     fn outdated_restorations(&self) -> impl Iterator<Item = (&Entry<T>, &Entry<T>)> {
-        let deciding =
-            |outcome| -> BTreeSet<WriteId> { self.settled_as(outcome).map(|(_, by)| by).collect() };
+        let deciding = |outcome| set_of(self.settled_as(outcome).map(|(_, by)| by));
         let outdated = &deciding(Outcome::Covered) - &deciding(Outcome::Restored);
         outdated.into_iter().filter_map(|by| {
             let by = self.all().find(|entry| entry.written() == by)?;
@@ -69,4 +65,11 @@ impl<T: Content> Live<T> {
             Some((lost, by))
         })
     }
+}
+
+/// Collects a set. `collect` would compile a sort for each type of content.
+fn set_of<T: Ord>(items: impl Iterator<Item = T>) -> BTreeSet<T> {
+    let mut set = BTreeSet::new();
+    set.extend(items);
+    set
 }
