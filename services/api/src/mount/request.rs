@@ -86,7 +86,8 @@ impl<'a> MountRequest<'a> {
 
     /// Reads the body, and reserves its memory until the request is answered.
     pub async fn body(&mut self, bytes_max: usize) -> Result<Bytes, Refusal> {
-        Ok(self.inner.body(self.cx, BodyLimits { bytes_max, ..self.cx.body_limits }).await?)
+        let limits = BodyLimits { bytes_max, is_upload: true, ..self.cx.body_limits };
+        Ok(self.inner.body(self.cx, limits).await?)
     }
 
     /// A browser opens a socket or posts a form for any site, without a preflight. So the server must refuse.

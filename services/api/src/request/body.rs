@@ -13,16 +13,22 @@ use actix_web::body::{BodyStream, MessageBody};
 use actix_web::dev::Payload;
 use actix_web::http::header::{self, HeaderMap};
 use actix_web::web::{Bytes, BytesMut};
+use tokio::time::{Instant, sleep_until};
 
 pub(crate) use self::budget::BodyBudget;
 pub(crate) use self::encoding::parse_json;
 use crate::problem::Problem;
+
+/// An upload gets another second for this many bytes. A phone needs minutes for a large attachment.
+const UPLOAD_BYTES_PER_S_MIN: usize = 16 << 10;
 
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct BodyLimits {
     pub(crate) bytes_max: usize,
     /// The longest time for it to arrive.
     pub(crate) timeout: Duration,
+    /// True if the body gets more time as long as it keeps arriving.
+    pub(crate) is_upload: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -83,15 +89,16 @@ pub(crate) async fn read(
         return Err(Problem::ContentEncoding);
     }
     declared_length(headers, limits)?;
-    let collected =
-        tokio::time::timeout(limits.timeout, collect_chunks(payload, limits.bytes_max)).await;
-    let body = collected.map_err(|_| Problem::BodyTimeout { timeout: limits.timeout })??;
+    let body = collect_chunks(payload, limits).await?;
     *payload = Payload::None;
     Ok(body)
 }
 
 /// Collects the chunks. Memory grows with the bytes received, never with the declared length.
-async fn collect_chunks(payload: &mut Payload, bytes_max: usize) -> Result<Bytes, Problem> {
+async fn collect_chunks(payload: &mut Payload, limits: BodyLimits) -> Result<Bytes, Problem> {
+    let BodyLimits { bytes_max, timeout, is_upload } = limits;
+    let began = Instant::now();
+    let mut deadline = pin!(sleep_until(began + timeout));
     // In HTTP/1, the first poll precedes the bytes that arrived with the head, and actix-http polls again at
     // once. A real waker would make it process the whole connection once more.
     let mut is_first = matches!(payload, Payload::H1 { .. });
@@ -105,10 +112,19 @@ async fn collect_chunks(payload: &mut Payload, bytes_max: usize) -> Result<Bytes
         poll_fn(poll).await
     };
     let (mut first, mut rest) = (Bytes::new(), BytesMut::new());
-    while let Some(chunk) = next().await {
+    while let Some(chunk) = tokio::select! {
+        biased;
+        chunk = next() => chunk,
+        () = &mut deadline => return Err(Problem::BodyTimeout { timeout }),
+    } {
         let chunk = chunk.map_err(|_| Problem::BodyIncomplete)?;
-        if first.len() + rest.len() + chunk.len() > bytes_max {
+        let length = first.len() + rest.len() + chunk.len();
+        if length > bytes_max {
             return Err(Problem::TooLarge { bytes_max });
+        }
+        if is_upload {
+            let earned = Duration::from_secs((length / UPLOAD_BYTES_PER_S_MIN) as u64);
+            deadline.as_mut().reset(Instant::now().min(began + earned) + timeout);
         }
         if first.is_empty() && rest.is_empty() {
             // Nearly every body arrives at once and is then not copied.
@@ -124,8 +140,30 @@ async fn collect_chunks(payload: &mut Payload, bytes_max: usize) -> Result<Bytes
 #[cfg(test)]
 mod tests {
     use actix_web::http::header::HeaderValue;
+    use futures_util::stream::{self, StreamExt as _};
 
     use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn an_upload_may_be_slow_but_may_not_trickle_or_stall() {
+        for (is_upload, chunk_bytes, pause_s, arrives) in [
+            (true, UPLOAD_BYTES_PER_S_MIN, 1, true),
+            (false, UPLOAD_BYTES_PER_S_MIN, 1, false),
+            (true, UPLOAD_BYTES_PER_S_MIN / 2, 1, false),
+            (true, 20 * UPLOAD_BYTES_PER_S_MIN, 11, false),
+        ] {
+            let chunks = stream::iter(0..30).then(move |nth| async move {
+                tokio::time::sleep(Duration::from_secs(pause_s * nth.min(1))).await;
+                Ok(Bytes::from(vec![0; chunk_bytes]))
+            });
+            let mut payload = Payload::Stream { payload: chunks.boxed_local() };
+            let limits =
+                BodyLimits { bytes_max: 16 << 20, timeout: Duration::from_secs(10), is_upload };
+            let body = read(&HeaderMap::new(), &mut payload, limits).await;
+            let expected = if arrives { Ok(30 * chunk_bytes) } else { Err("body_timeout") };
+            assert_eq!(body.map(|it| it.len()).map_err(|it| it.entry().code), expected);
+        }
+    }
 
     #[test]
     fn parameters_and_case_do_not_make_another_media_type() {

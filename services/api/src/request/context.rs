@@ -36,7 +36,11 @@ impl ApiContext {
         let (http, shares) = (&region.settings().http, region.settings().memory_shares());
         Self {
             responses: ResponseHeaders::new(region.name()),
-            body_limits: BodyLimits { bytes_max: http.value_bytes_max, timeout: http.body_timeout },
+            body_limits: BodyLimits {
+                bytes_max: http.value_bytes_max,
+                timeout: http.body_timeout,
+                is_upload: false,
+            },
             body_budget: BodyBudget::new(shares, &region.metrics().refused_bodies),
             wait_limits: WaitLimits { wait_max: http.wait_max, timeout_max: http.timeout_max },
             connections,

@@ -20,6 +20,8 @@ use crate::problem::Problem;
 
 /// A body up to this size counts as part of its connection.
 const SMALL_BODY_BYTES: usize = 2 << 10;
+/// An upload up to this size arrives in about the time of any other body.
+const SHORT_UPLOAD_BYTES: usize = 256 << 10;
 /// The longest wait for room in a pool.
 const ROOM_WAIT_MAX: Duration = Duration::from_secs(2);
 /// A value is held as the body, the item, the change and the answer.
@@ -31,6 +33,8 @@ const ELEMENT_BYTES: usize = 512;
 #[derive(Debug)]
 pub(crate) struct BodyBudget {
     arriving: Pool,
+    /// The half of `arriving` that long uploads may hold. They can take minutes.
+    uploading: Pool,
     decoded: Pool,
 }
 
@@ -45,6 +49,7 @@ impl BodyBudget {
     pub(crate) fn new(shares: MemoryShares, refused: &IntCounter) -> Self {
         Self {
             arriving: Pool::new(shares.arriving_bytes, refused),
+            uploading: Pool::new(shares.arriving_bytes / 2, refused),
             decoded: Pool::new(shares.decoded_bytes, refused),
         }
     }
@@ -60,9 +65,9 @@ impl BodyBudget {
         let _arriving = match payload {
             _ if length <= SMALL_BODY_BYTES => None,
             Payload::None => None,
-            Payload::H1 { .. } => Some(self.arriving.reserve(length, ROOM_WAIT_MAX).await?),
+            Payload::H1 { .. } => Some(self.admit(length, limits, ROOM_WAIT_MAX).await?),
             // An unread stream of HTTP/2 would fill the window that it shares with those that have room.
-            Payload::Stream { .. } => Some(self.arriving.reserve(length, Duration::ZERO).await?),
+            Payload::Stream { .. } => Some(self.admit(length, limits, Duration::ZERO).await?),
         };
         let body = super::read(headers, payload, limits).await?;
         if body.len() <= SMALL_BODY_BYTES {
@@ -70,6 +75,18 @@ impl BodyBudget {
         }
         let reservation = self.decoded.reserve(decoded_bytes(&body), ROOM_WAIT_MAX).await?;
         Ok((body, Some(reservation)))
+    }
+
+    async fn admit(
+        &self,
+        length: usize,
+        limits: BodyLimits,
+        wait: Duration,
+    ) -> Result<(OwnedSemaphorePermit, Option<OwnedSemaphorePermit>), Problem> {
+        let is_long = limits.is_upload && length > SHORT_UPLOAD_BYTES;
+        let upload = if is_long { Some(self.uploading.reserve(length, wait).await?) } else { None };
+        let bytes = upload.as_ref().map_or(length, OwnedSemaphorePermit::num_permits);
+        Ok((self.arriving.reserve(bytes, wait).await?, upload))
     }
 }
 
@@ -110,9 +127,11 @@ mod tests {
         let refused = IntCounter::new("refused", "Refusals.").unwrap();
         let budget = BodyBudget {
             arriving: Pool::new(1 << 20, &refused),
+            uploading: Pool::new(1 << 19, &refused),
             decoded: Pool::new(100_000, &refused),
         };
-        let limits = BodyLimits { bytes_max: 100_000, timeout: Duration::from_secs(10) };
+        let limits =
+            BodyLimits { bytes_max: 100_000, timeout: Duration::from_secs(10), is_upload: false };
         let read = async |byte: u8, length: usize| {
             let mut payload = Payload::from(vec![byte; length]);
             budget.read(&HeaderMap::new(), &mut payload, limits).await
@@ -125,5 +144,12 @@ mod tests {
         let (second, ()) = tokio::join!(read(b'x', 3_000), async { drop(first) });
         assert_eq!(second.unwrap().1.unwrap().num_permits(), 12_000);
         assert_eq!(refused.get(), 1);
+
+        // Long uploads leave room for other bodies.
+        let upload =
+            |length| budget.admit(length, BodyLimits { is_upload: true, ..limits }, Duration::ZERO);
+        let _first = upload(8 << 20).await.unwrap();
+        assert!(upload(SHORT_UPLOAD_BYTES + 1).await.is_err());
+        assert!(upload(SHORT_UPLOAD_BYTES).await.is_ok());
     }
 }
