@@ -11,6 +11,7 @@ mod bank;
 mod carts;
 mod consumer;
 mod devices;
+mod editors;
 mod profiles;
 pub(crate) mod stock;
 
@@ -19,7 +20,7 @@ use std::sync::{Arc, mpsc};
 
 use futures_util::future::{try_join, try_join_all, try_join3};
 use tokio::time::sleep;
-use tombolo_actors::{Client, ClientContext, RequestError};
+use tombolo_actors::{Client, ClientContext, Region, RequestError};
 use tombolo_causality::Session;
 use tombolo_datatypes::{DataType, JsonText, Operation};
 use tombolo_replication::leader::{TableCommand, TableOperation};
@@ -31,6 +32,7 @@ use tombolo_resolvers::ResolverKind;
 use self::carts::Carts;
 use self::consumer::Consumer;
 use self::devices::Devices;
+use self::editors::Editors;
 use self::stock::Shop;
 use crate::Random;
 use crate::clients::short_key;
@@ -50,7 +52,8 @@ impl Application<'_> {
     pub(crate) async fn run_and_check(self) -> Result<(), Violation> {
         let plan = &self.0.plan;
         if let Some(w) = plan.devices_w {
-            return Devices::new(self, w).run_and_check().await;
+            let (devices, editors) = (Devices::new(self, w), Editors::new(self, w));
+            return try_join(devices.run_and_check(), editors.run_and_check()).await.map(drop);
         }
         if let Some(w) = plan.stock_w {
             let (shop, carts) = (Shop::new(self, w), Carts::new(self, w));
@@ -105,12 +108,24 @@ impl Application<'_> {
         region: RegionIndex,
         call: impl AsyncFn(&mut Client<'_>) -> Result<T, RequestError> + Send + Sync + 'static,
     ) -> Answer<T> {
+        self.call_region(region, async move |region| {
+            let mut context = ClientContext::new(Hop::First, Session::new());
+            call(&mut Client::new(region, &mut context)).await
+        })
+        .await
+    }
+
+    /// Runs `call` in the process of `region`.
+    async fn call_region<T: Send + 'static>(
+        self,
+        region: RegionIndex,
+        call: impl AsyncFn(&Region) -> Result<T, RequestError> + Send + Sync + 'static,
+    ) -> Answer<T> {
         let ((sender, answer), call) = (mpsc::channel(), Arc::new(call));
         let task = RegionTask(Arc::new(move |region| {
             let (sender, call) = (sender.clone(), Arc::clone(&call));
             Box::pin(async move {
-                let mut context = ClientContext::new(Hop::First, Session::new());
-                let result = call(&mut Client::new(&region, &mut context)).await;
+                let result = call(&region).await;
                 // The caller may have given up.
                 sender.send(result.map_err(|error| error.failure())).ok();
             })

@@ -153,8 +153,10 @@ impl SimulatedRegion {
         let machine = Machine::new(process, on, &handles.tasks, &env.plan, seed);
         let (disk, settings) = (self.disk(), settings(env, self.name));
         let (events, engine) = (handles.events.clone(), Arc::new(SimulatedEngine));
+        let has_texts = env.plan.devices_w.is_some();
         machine.run(async move {
             let region = match tombolo_actors::Region::start_with(disk, settings, engine).await {
+                Ok(region) if has_texts => region.with_text(Arc::new(tombolo_text::Yrs)),
                 Ok(region) => region,
                 Err(error) => return events.push(ObservedEvent::Started(process, Err(error))),
             };

@@ -9,14 +9,19 @@ fn small(seed: u64) -> WorldPlan {
 }
 
 #[test]
-fn regions_keep_every_acknowledged_revision_and_pick_one_winner() {
+fn regions_keep_every_acknowledged_revision_and_edit() {
     let mut coverage = Coverage::default();
     for seed in 0..2 {
         let outcome = run(&small(seed));
         assert_eq!(outcome.violation, None, "seed {seed}");
         coverage.add(&outcome.coverage);
     }
-    for goal in [PathKind::RevisionStored, PathKind::BranchesCompared] {
+    for goal in [
+        PathKind::RevisionStored,
+        PathKind::BranchesCompared,
+        PathKind::TextCompacted,
+        PathKind::TextsCompared,
+    ] {
         assert!(coverage.paths().any(|(path, count)| path == goal && count > 0), "{goal:?}");
     }
 }

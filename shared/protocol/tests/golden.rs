@@ -32,6 +32,8 @@ mod rows;
 mod stored;
 #[path = "golden/strategies.rs"]
 mod strategies;
+#[path = "golden/texts.rs"]
+mod texts;
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -396,7 +398,7 @@ fn every_golden_file_is_checked() {
     ]);
     let names = names.chain(requests::requests().into_iter().map(|(name, _)| name));
     let names = names.chain(requests::responses().into_iter().map(|(name, _)| name));
-    let names = names.chain(bounded_counters::NAMES).chain(revisions::NAMES);
+    let names = names.chain(bounded_counters::NAMES).chain(revisions::NAMES).chain(texts::NAMES);
     let names: BTreeSet<_> = names.map(|name| format!("{name}.hex")).collect();
     let files = fs::read_dir(folder()).unwrap().map(|file| file.unwrap().file_name());
     let files = files.map(|name| name.into_string().unwrap()).filter(|name| name != "README.md");

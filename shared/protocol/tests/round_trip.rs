@@ -10,6 +10,8 @@ mod documents;
 mod frames;
 #[path = "arbitrary/revisions.rs"]
 mod revisions;
+#[path = "arbitrary/texts.rs"]
+mod texts;
 #[path = "arbitrary/values.rs"]
 mod values;
 

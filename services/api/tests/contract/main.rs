@@ -40,4 +40,5 @@ mod sessions;
 mod support;
 mod table_calls;
 mod tables;
+mod texts;
 mod traces;

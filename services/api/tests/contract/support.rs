@@ -114,6 +114,7 @@ impl Running {
                 Region::start(settings.clone(), Tls::load(&settings).unwrap(), Arc::new(QuickJs))
                     .await
                     .unwrap()
+                    .with_text(Arc::new(tombolo_text::Yrs))
             }
         };
         let bind = || TcpListener::bind("127.0.0.1:0").unwrap();

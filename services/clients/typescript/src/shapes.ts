@@ -94,7 +94,7 @@ export interface Alteration {
 }
 
 export interface Definition extends Alteration {
-    type: "register" | "counter" | "bounded_counter" | "set" | "flag" | "document" | "revisions";
+    type: "register" | "counter" | "bounded_counter" | "set" | "flag" | "document" | "revisions" | "text";
     fields?: Record<string, { type: string; resolver?: string }>;
 }
 

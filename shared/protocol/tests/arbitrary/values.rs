@@ -132,6 +132,7 @@ fn delta() -> impl Strategy<Value = Delta> {
         option::of(write()).prop_map(|write| DeltaBody::Register(RegisterDelta(write))),
         set_delta().prop_map(DeltaBody::Set),
         super::revisions::delta().prop_map(DeltaBody::Revisions),
+        super::texts::delta().prop_map(DeltaBody::Text),
         super::bounded::delta().prop_map(DeltaBody::BoundedCounter),
         super::documents::delta().prop_map(DeltaBody::Document),
         option::of(any::<bool>()).prop_map(|to| DeltaBody::Flag(FlagDelta(to))),
@@ -385,7 +386,8 @@ pub(crate) fn state() -> impl Strategy<Value = ItemState> {
     let document = super::documents::state().prop_map(TypeState::Document);
     let bounded = super::bounded::state().prop_map(TypeState::BoundedCounter);
     let revisions = super::revisions::state().prop_map(TypeState::Revisions);
-    let value = prop_oneof![register, counter, set, flag, document, bounded, revisions];
+    let text = super::texts::state().prop_map(TypeState::Text);
+    let value = prop_oneof![register, counter, set, flag, document, bounded, revisions, text];
     (vector(), value).prop_map(|(context, value)| ItemState::from_parts(context, value))
 }
 

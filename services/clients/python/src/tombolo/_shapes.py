@@ -84,7 +84,7 @@ class Changes(TypedDict):
 class Definition(TypedDict, total=False):
     """A table's definition, or the parts of it that an alteration changes."""
 
-    type: Literal["register", "counter", "bounded_counter", "set", "flag", "document", "revisions"]
+    type: Literal["register", "counter", "bounded_counter", "set", "flag", "document", "revisions", "text"]
     resolver: str
     # The name of the function of the resolver "custom".
     function: str

@@ -81,6 +81,11 @@ fn the_revisions_page_works_as_written() {
 }
 
 #[test]
+fn the_text_page_works_as_written() {
+    follow("docs/text.md");
+}
+
+#[test]
 fn the_custom_resolvers_page_works_as_written() {
     follow("docs/custom-resolvers.md");
 }
