@@ -11,7 +11,7 @@ use tombolo_replication::ItemKey;
 use tombolo_replication::feed::{FeedBatch, FeedFilter, Gap, Since};
 use tombolo_replication::read_router::Hop;
 use tombolo_replication::request::Item;
-use tombolo_storage::{FeedRead, View};
+use tombolo_storage::{FeedRead, FeedReader, View};
 
 use super::Region;
 use crate::error::{RequestError, RouteError, SubmitError};
@@ -33,7 +33,8 @@ impl Region {
         self.settings().changes.streams_max - self.0.feed.consumer_permits.available_permits()
     }
 
-    pub(crate) fn consumer_permit(&self) -> Result<ConsumerPermit, RequestError> {
+    /// Takes one of the `changes.streams_max` permits.
+    pub fn consumer_permit(&self) -> Result<ConsumerPermit, RequestError> {
         let permit = Arc::clone(&self.0.feed.consumer_permits).try_acquire_owned();
         Ok(ConsumerPermit(permit.map_err(|_| SubmitError::Overloaded)?))
     }
@@ -50,13 +51,23 @@ impl Region {
     }
 
     /// Reads all changes after `position` for the streams that are up to date. It waits for no other reader, so
-    /// only one task may call it.
+    /// only one task of each protocol may call it.
     pub async fn read_feed_tail(
         &self,
         position: VersionVector,
         limit: usize,
     ) -> Result<FeedBatch, RequestError> {
         self.read_journal(Since::After(position), Arc::new(FeedFilter::ALL), limit, None).await
+    }
+
+    /// Runs `work` on a blocking thread, as one of the feed's readers.
+    pub async fn with_feed_reader<T: Send + 'static>(
+        &self,
+        work: impl FnOnce(&FeedReader) -> T + Send + 'static,
+    ) -> Result<T, RequestError> {
+        let permit = self.0.feed.read_permits.acquire().await?;
+        let reader = Arc::clone(&self.0.feed.reader);
+        Ok(host::permits::run_blocking(permit, move || work(&reader)).await?)
     }
 
     async fn read_journal(
