@@ -13,6 +13,7 @@ mod applied;
 mod bodies;
 mod bounded;
 mod corpus;
+mod couch;
 mod documents;
 mod editors;
 mod frames;
@@ -27,6 +28,7 @@ mod tokens;
 
 pub use bodies::bodies;
 pub use corpus::{CorpusError, Seed, from_hex, seeds, to_hex};
+pub use couch::couch;
 pub use editors::editors;
 pub use frames::frames;
 pub use journal::journal;

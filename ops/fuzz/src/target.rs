@@ -1,6 +1,6 @@
 //! Lists the fuzz targets with their seeds and memory limits.
 
-use crate::{bodies, editors, frames, journal, settings, tokens};
+use crate::{bodies, couch, editors, frames, journal, settings, tokens};
 
 /// One family of decoders.
 #[derive(Debug, Clone, Copy)]
@@ -82,6 +82,15 @@ impl Target {
             golden: &[],
             files: &["regions/topology/tombolo.example.toml"],
             // Layers are merged at each level of a dotted key, which has at most 80 levels.
+            memory_base_bytes_max: 4 << 20,
+            memory_bytes_per_byte_max: 1 << 10,
+        },
+        Self {
+            name: "couch",
+            run: couch,
+            golden: &[],
+            files: &[],
+            // This covers a selector's compiled patterns.
             memory_base_bytes_max: 4 << 20,
             memory_bytes_per_byte_max: 1 << 10,
         },

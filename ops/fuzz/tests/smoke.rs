@@ -58,6 +58,11 @@ fn settings_round_trip_or_are_refused() {
 }
 
 #[test]
+fn couchdb_requests_are_valid_or_refused() {
+    holds("couch");
+}
+
+#[test]
 fn request_bodies_are_valid_or_refused() {
     holds("bodies");
 }

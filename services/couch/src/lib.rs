@@ -1,1 +1,201 @@
 //! This crate serves the replication protocol and document API of CouchDB.
+//!
+//! ```text
+//!                     ┌─ submission ─▶ plan ─▶ Client::batch     (documents, attachments, bulk_docs)
+//! route ─▶ database ──┤
+//!                     └─ view ─▶ render ─▶ reply                 (documents, bulk_get, all_docs, changes)
+//! ```
+//!
+//! A database is a table of the type `revisions`, and a document is one of its items. The type owns the rules of
+//! revision trees; this crate only translates. Bodies keep the text in which they were sent. No JavaScript runs.
+
+mod all_docs;
+mod attachments;
+mod body;
+mod bulk_docs;
+mod bulk_get;
+mod changes;
+mod compaction;
+mod database;
+mod documents;
+mod error;
+pub mod fuzzing;
+mod multipart;
+mod plan;
+mod query;
+mod raw;
+mod render;
+mod reply;
+mod revs_diff;
+mod route;
+mod selection;
+mod selector;
+mod sequence;
+mod server;
+mod submission;
+
+use actix_web::HttpResponse;
+use actix_web::http::header::{ALLOW, CACHE_CONTROL, HeaderValue, X_CONTENT_TYPE_OPTIONS};
+use actix_web::http::{Method, StatusCode};
+use futures_util::future::LocalBoxFuture;
+use md5::{Digest, Md5};
+use serde_json::json;
+use tombolo_actors::Region;
+use tombolo_api::mount::{Mount, MountRequest};
+use tombolo_datatypes::DataType;
+
+use self::changes::Feeds;
+use self::database::Database;
+use self::error::CouchError;
+use self::query::Query;
+use self::route::{Resource, Route, ServerCall};
+
+/// A replicator starts anew when this changes. No restart or change of region requires that.
+const INSTANCE_START_TIME: &str = "0";
+
+/// The server below `/couch`.
+#[derive(Debug)]
+pub struct Couch {
+    /// Clients name their checkpoints after it, so all regions of a cluster have the same.
+    uuid: String,
+    feeds: Feeds,
+}
+
+impl Couch {
+    /// Creates the server of `region`.
+    pub fn new(region: &Region) -> Self {
+        let hash = Md5::digest(region.settings().cluster.id.as_str());
+        Self { uuid: server::hex(hash.into()), feeds: Feeds::default() }
+    }
+
+    async fn dispatch(&self, request: &mut MountRequest<'_>) -> Result<HttpResponse, CouchError> {
+        let (method, route) = (request.method(), Route::parse(request.path()));
+        if route == Ok(Route::Server(ServerCall::Session)) && method == Method::POST {
+            // On this status, CouchDB's replicator falls back to basic authentication.
+            return Err(CouchError::not_found(
+                "Cookies are not supported; send a token as the password",
+            ));
+        }
+        let caller = request.admit().await?;
+        let (route, query) = (route?, Query::parse(request.query()));
+        if !route.methods().split(',').any(|it| it == method) {
+            return Ok(method_not_allowed(route.methods()));
+        }
+        match route {
+            Route::Server(call) => server::answer(call, &self.uuid, &caller, &query),
+            Route::Database(name, Resource::Root) if method == Method::PUT => {
+                create(&name, &query, request).await
+            }
+            Route::Database(name, resource) => {
+                self.serve(Database::open(caller, &name)?, resource, query, request).await
+            }
+        }
+    }
+
+    async fn serve(
+        &self,
+        db: Database,
+        resource: Resource,
+        query: Query,
+        request: &mut MountRequest<'_>,
+    ) -> Result<HttpResponse, CouchError> {
+        match (resource, request.method().as_str()) {
+            (Resource::Root, "POST") => documents::put(db, None, &query, request).await,
+            (Resource::Root, "DELETE") => delete(&db, &query, request).await,
+            (Resource::Root, _) => self.describe(&db).await,
+            (Resource::Document(id), "PUT") => documents::put(db, Some(id), &query, request).await,
+            (Resource::Document(id), "DELETE") => documents::delete(db, id, &query, request).await,
+            (Resource::Document(id), _) => documents::get(db, id, &query, request).await,
+            (Resource::Attachment { id, name }, "PUT" | "DELETE") => {
+                attachments::write(db, id, name, &query, request).await
+            }
+            (Resource::Attachment { id, name }, _) => {
+                attachments::get(&db, &id, &name, &query, request).await
+            }
+            (Resource::AllDocs, _) => all_docs::answer(db, query, request, &self.feeds).await,
+            (Resource::Changes, _) => changes::answer(db, query, request, &self.feeds).await,
+            (Resource::BulkDocs, _) => bulk_docs::answer(db, request).await,
+            (Resource::BulkGet, _) => bulk_get::answer(db, &query, request).await,
+            (Resource::RevsDiff, _) => revs_diff::answer(db, request).await,
+            (Resource::Compact, _) => {
+                compaction::run(db).await.map(|()| reply::ok(StatusCode::ACCEPTED))
+            }
+            (Resource::ViewCleanup, _) => Ok(reply::ok(StatusCode::ACCEPTED)),
+            // Every write is durable before its answer.
+            (Resource::EnsureFullCommit, _) => {
+                let done = json!({"ok": true, "instance_start_time": INSTANCE_START_TIME});
+                Ok(reply::json(StatusCode::CREATED, &done))
+            }
+        }
+    }
+
+    async fn describe(&self, db: &Database) -> Result<HttpResponse, CouchError> {
+        let summary = self.feeds.summary(db).await?;
+        let description = json!({
+            "db_name": db.name(),
+            "doc_count": summary.live,
+            "doc_del_count": summary.deleted,
+            "update_seq": summary.update_seq,
+            "instance_start_time": INSTANCE_START_TIME,
+        });
+        Ok(reply::json(StatusCode::OK, &description))
+    }
+}
+
+impl Mount for Couch {
+    fn prefix(&self) -> &'static str {
+        "/couch"
+    }
+
+    fn answer<'a>(&'a self, request: &'a mut MountRequest<'_>) -> LocalBoxFuture<'a, HttpResponse> {
+        Box::pin(async {
+            let mut response = self.dispatch(request).await.unwrap_or_else(|it| it.response());
+            let headers = response.headers_mut();
+            headers.insert(X_CONTENT_TYPE_OPTIONS, HeaderValue::from_static("nosniff"));
+            if !headers.contains_key(CACHE_CONTROL) {
+                headers.insert(CACHE_CONTROL, HeaderValue::from_static("no-store"));
+            }
+            response
+        })
+    }
+}
+
+async fn create(
+    name: &str,
+    query: &Query,
+    request: &mut MountRequest<'_>,
+) -> Result<HttpResponse, CouchError> {
+    if query.flag("partitioned")? {
+        return Err(CouchError::not_implemented("Partitioned databases are not supported"));
+    }
+    if request.define_table(name, DataType::Revisions).await? {
+        return Ok(reply::ok(StatusCode::CREATED));
+    }
+    Err(CouchError::new(
+        StatusCode::PRECONDITION_FAILED,
+        "file_exists",
+        "A table of this name exists already",
+    ))
+}
+
+async fn delete(
+    db: &Database,
+    query: &Query,
+    request: &mut MountRequest<'_>,
+) -> Result<HttpResponse, CouchError> {
+    if documents::named_revision(query, request)?.is_some() {
+        return Err(CouchError::bad_request(
+            "A database has no revision; to delete a document, add its id to the path",
+        ));
+    }
+    request.drop_table(db.name()).await?;
+    Ok(reply::ok(StatusCode::OK))
+}
+
+fn method_not_allowed(methods: &'static str) -> HttpResponse {
+    let reason = format!("Only {methods} allowed");
+    let mut response =
+        CouchError::new(StatusCode::METHOD_NOT_ALLOWED, "method_not_allowed", reason).response();
+    response.headers_mut().insert(ALLOW, HeaderValue::from_static(methods));
+    response
+}

@@ -114,8 +114,10 @@ async fn serve(settings: Settings, config: &Path) -> anyhow::Result<()> {
             };
         }
     };
-    let mounts: Vec<Box<dyn tombolo_api::mount::Mount>> =
-        vec![Box::new(tombolo_yjs::Yjs::new(&region))];
+    let mounts: Vec<Box<dyn tombolo_api::mount::Mount>> = vec![
+        Box::new(tombolo_couch::Couch::new(&region)),
+        Box::new(tombolo_yjs::Yjs::new(&region)),
+    ];
     let server = gate.serve(region.clone(), mounts)?;
     announce(&format!(
         "{} {READY} api={api} admin={admin} replication={} pid={}",

@@ -105,6 +105,12 @@ pub struct RegionMetrics {
     pub yjs_closed_slow: IntCounter,
     /// Editors that were cut off because they met a limit, a failed write or a stop.
     pub yjs_closed_unavailable: IntCounter,
+    /// Revisions that CouchDB's clients have fetched by id.
+    pub couch_read: IntCounter,
+    /// Revisions that CouchDB's clients have written.
+    pub couch_written: IntCounter,
+    /// Well-formed revisions of CouchDB's clients that were refused.
+    pub couch_refused: IntCounter,
     /// Entries that the change feed has sent.
     pub feed_entries: IntCounter,
     /// Reads of the feed whose position had expired.
@@ -158,6 +164,9 @@ impl RegionMetrics {
             yjs_closed_denied: counter(),
             yjs_closed_slow: counter(),
             yjs_closed_unavailable: counter(),
+            couch_read: counter(),
+            couch_written: counter(),
+            couch_refused: counter(),
             feed_entries: counter(),
             feed_expired: counter(),
             feed_announced: counter(),

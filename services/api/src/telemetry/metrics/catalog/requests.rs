@@ -6,7 +6,7 @@ use super::super::Metric;
 use super::super::requests::STATUS_CLASSES;
 use super::metric;
 
-pub(super) static METRICS: [Metric; 19] = [
+pub(super) static METRICS: [Metric; 20] = [
     metric(
         "tombolo_http_connections",
         GAUGE,
@@ -130,6 +130,17 @@ pub(super) static METRICS: [Metric; 19] = [
         COUNTER,
         "Requests refused because too few regions answered a read.",
         |scrape, out| out.value(&[], scrape.region.metrics().quorums_unmet.get()),
+    ),
+    metric(
+        "tombolo_couch_revisions_total",
+        COUNTER,
+        "Revisions below /couch, by action: read (fetched by id), written, or refused (well-formed, but in conflict, forbidden or not stored).",
+        |scrape, out| {
+            let metrics = scrape.region.metrics();
+            out.value(&[("action", "read")], metrics.couch_read.get());
+            out.value(&[("action", "written")], metrics.couch_written.get());
+            out.value(&[("action", "refused")], metrics.couch_refused.get());
+        },
     ),
     metric(
         "tombolo_void_writes_total",

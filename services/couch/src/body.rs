@@ -1,0 +1,60 @@
+//! A request's body is bounded, and a long one is parsed on another thread.
+
+use actix_web::http::StatusCode;
+use actix_web::http::header::CONTENT_TYPE;
+use actix_web::web::Bytes;
+use serde::de::DeserializeOwned;
+use tokio::task::spawn_blocking;
+use tombolo_api::mount::MountRequest;
+
+use crate::error::CouchError;
+use crate::reply::JSON;
+
+/// The longest body with documents. Base64 makes their attachments a third longer.
+pub(crate) const DOCUMENTS_BYTES_MAX: usize = 64 << 20;
+
+/// The longest body with ids, revisions or a selector.
+const LIST_BYTES_MAX: usize = 4 << 20;
+
+/// A body up to this size is parsed faster than another thread could take it.
+const INLINE_BYTES: usize = 64 << 10;
+
+/// Reads a body of JSON that holds no documents.
+pub(crate) async fn json<T: DeserializeOwned + Send + 'static>(
+    request: &mut MountRequest<'_>,
+) -> Result<T, CouchError> {
+    require_json(request)?;
+    read(request, LIST_BYTES_MAX, |bytes| Ok(serde_json::from_slice(bytes)?)).await
+}
+
+/// Reads a body, and returns what `parse` makes of it.
+pub(crate) async fn read<T: Send + 'static>(
+    request: &mut MountRequest<'_>,
+    bytes_max: usize,
+    parse: impl FnOnce(&Bytes) -> Result<T, CouchError> + Send + 'static,
+) -> Result<T, CouchError> {
+    let bytes = request.body(bytes_max).await?;
+    if bytes.len() <= INLINE_BYTES {
+        return parse(&bytes);
+    }
+    spawn_blocking(move || parse(&bytes)).await.map_err(CouchError::internal)?
+}
+
+pub(crate) fn content_type<'a>(request: &MountRequest<'a>) -> Option<&'a str> {
+    request.headers().get(CONTENT_TYPE)?.to_str().ok()
+}
+
+/// Returns true if the body has this media type, with any parameters.
+pub(crate) fn has_type(request: &MountRequest<'_>, expected: &str) -> bool {
+    let essence = content_type(request).and_then(|it| it.split(';').next());
+    essence.is_some_and(|it| it.trim().eq_ignore_ascii_case(expected))
+}
+
+/// Refuses the media types that another site's page can post without asking.
+pub(crate) fn require_json(request: &MountRequest<'_>) -> Result<(), CouchError> {
+    if has_type(request, JSON) {
+        return Ok(());
+    }
+    let reason = "Content-Type must be application/json";
+    Err(CouchError::new(StatusCode::UNSUPPORTED_MEDIA_TYPE, "bad_content_type", reason))
+}

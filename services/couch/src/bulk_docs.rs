@@ -1,0 +1,83 @@
+//! `_bulk_docs` writes many documents. Each succeeds or fails alone.
+
+use actix_web::HttpResponse;
+use actix_web::http::StatusCode;
+use serde::Serialize;
+use tokio::task::spawn_blocking;
+use tombolo_api::mount::MountRequest;
+use tombolo_replication::access::Scope;
+
+use crate::body::{self, DOCUMENTS_BYTES_MAX};
+use crate::database::Database;
+use crate::error::CouchError;
+use crate::plan::{Outcome, Plan};
+use crate::reply;
+use crate::submission::{Mode, Parser, Submission};
+
+#[derive(Serialize)]
+struct Row<'a> {
+    #[serde(skip_serializing_if = "core::ops::Not::not")]
+    ok: bool,
+    id: &'a str,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    rev: Option<&'a str>,
+    #[serde(flatten)]
+    error: Option<&'a CouchError>,
+}
+
+pub(crate) async fn answer(
+    db: Database,
+    request: &mut MountRequest<'_>,
+) -> Result<HttpResponse, CouchError> {
+    db.caller.grant().check_scope(Scope::Write)?;
+    body::require_json(request)?;
+    let parser = Parser::new(db.limits());
+    let (submissions, mode) =
+        body::read(request, DOCUMENTS_BYTES_MAX, |bytes| parser.bulk(bytes)).await?;
+    request.admit_entries(submissions.len())?;
+    let mut outcomes = write(&db, submissions, mode).await?;
+    if mode == Mode::Replicate {
+        outcomes.retain(|it| it.error.is_some());
+    }
+    // A replicator never repeats a refused document. So a fault of the server must fail the request, unless that
+    // would hide a new revision.
+    let mut errors = outcomes.iter().filter_map(|it| it.error.as_ref());
+    if let Some(fault) = errors.find(|it| it.status.is_server_error())
+        && outcomes.iter().all(|it| it.error.is_some())
+    {
+        return Err(fault.clone());
+    }
+    let rows = outcomes.iter().map(|Outcome { id, rev, error, .. }| Row {
+        ok: error.is_none(),
+        id,
+        rev: rev.as_deref(),
+        error: error.as_ref(),
+    });
+    Ok(reply::json(StatusCode::CREATED, &rows.collect::<Vec<_>>()))
+}
+
+/// Writes the submissions in as many plans as they need, which is nearly always one.
+async fn write(
+    db: &Database,
+    submissions: Vec<Submission>,
+    mode: Mode,
+) -> Result<Vec<Outcome>, CouchError> {
+    let ids: Vec<_> = submissions.iter().map(|it| it.id.clone().unwrap_or_default()).collect();
+    let (mut rest, mut outcomes) = (submissions.into_iter(), Vec::new());
+    while outcomes.len() < ids.len() {
+        let db = db.clone();
+        let planned = spawn_blocking(move || (Plan::new(db, &mut rest, mode), rest));
+        let plan;
+        (plan, rest) = planned.await.map_err(CouchError::internal)?;
+        match plan {
+            Ok(plan) => outcomes.extend(plan.execute().await),
+            Err(error) if outcomes.is_empty() || mode == Mode::Replicate => return Err(error),
+            // The client must still learn the revisions that earlier plans have made.
+            Err(error) => {
+                let skipped = ids[outcomes.len()..].iter();
+                outcomes.extend(skipped.map(|id| Outcome::skipped(id.clone(), error.clone())));
+            }
+        }
+    }
+    Ok(outcomes)
+}

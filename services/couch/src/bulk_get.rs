@@ -1,0 +1,123 @@
+//! `_bulk_get` reads many revisions. The answer is rendered one revision at a time, so it may have any size.
+
+use std::vec::IntoIter;
+
+use actix_web::HttpResponse;
+use serde::Deserialize;
+use serde_json::json;
+use tombolo_api::mount::MountRequest;
+use tombolo_datatypes::{RevisionId, RevisionsState};
+use tombolo_replication::access::Scope;
+
+use crate::body;
+use crate::database::Database;
+use crate::error::CouchError;
+use crate::query::{Query, revisions};
+use crate::render::{self, Document, Options};
+use crate::reply::{self, JSON, List};
+
+#[derive(Deserialize)]
+#[serde(expecting = "an object with `docs`")]
+struct Body {
+    docs: Vec<Wanted>,
+}
+
+#[derive(Deserialize)]
+#[serde(expecting = "an object with `id`")]
+struct Wanted {
+    id: String,
+    rev: Option<String>,
+    atts_since: Option<Vec<String>>,
+}
+
+struct Results {
+    db: Database,
+    options: Options,
+    is_latest: bool,
+    wanted: IntoIter<Wanted>,
+    list: List,
+    /// The last entry that was found. The next one often names the same document.
+    entry: Option<Entry>,
+}
+
+struct Entry {
+    id: String,
+    tree: RevisionsState,
+    options: Options,
+    /// The revisions that are still to be written.
+    revs: IntoIter<RevisionId>,
+}
+
+pub(crate) async fn answer(
+    db: Database,
+    query: &Query,
+    request: &mut MountRequest<'_>,
+) -> Result<HttpResponse, CouchError> {
+    db.view().await?;
+    let Body { docs } = body::json(request).await?;
+    request.admit_entries(docs.len())?;
+    let mut results = Results {
+        db,
+        options: Options::of(query)?,
+        is_latest: query.flag("latest")?,
+        wanted: docs.into_iter(),
+        list: List::new(r#"{"results":["#, "]}\n"),
+        entry: None,
+    };
+    reply::chunked(JSON, move |out| results.write_next(out))
+}
+
+impl Results {
+    fn write_next(&mut self, out: &mut Vec<u8>) -> Result<bool, CouchError> {
+        if let Some(Entry { id, tree, options, revs }) = &mut self.entry
+            && let Some(rev) = revs.next()
+        {
+            out.extend_from_slice(br#"{"ok":"#);
+            Document::find(id, tree, Some(&rev))?.json(out, options)?;
+            out.extend_from_slice(if revs.len() > 0 { b"}," } else { b"}]}" });
+            self.db.caller.region().metrics().couch_read.inc();
+            return Ok(true);
+        }
+        let Some(wanted) = self.wanted.next() else {
+            self.list.close(out);
+            return Ok(false);
+        };
+        self.list.separate(out);
+        out.push(b'{');
+        reply::member(out, "id", &wanted.id);
+        out.extend_from_slice(br#","docs":["#);
+        match self.find(&wanted) {
+            Ok(entry) => self.entry = Some(entry),
+            // A replicator would skip the document for good.
+            Err(error) if error.status.is_server_error() => return Err(error),
+            Err(CouchError { error, reason, .. }) => {
+                let rev = wanted.rev.as_deref().unwrap_or("undefined");
+                reply::push(
+                    out,
+                    &json!({"error": {"id": wanted.id, "rev": rev, "error": error, "reason": reason}}),
+                );
+                out.extend_from_slice(b"]}");
+            }
+        }
+        Ok(true)
+    }
+
+    /// Returns an entry with at least one revision.
+    fn find(&mut self, Wanted { id, rev, atts_since }: &Wanted) -> Result<Entry, CouchError> {
+        let tree = match self.entry.take() {
+            Some(last) if last.id == *id => last.tree,
+            _ => self.db.tree(&*self.db.latest_view()?, id, Scope::Read)?,
+        };
+        let revs = match rev {
+            Some(rev) if self.is_latest => render::latest(&tree, rev.parse()?),
+            Some(rev) => vec![rev.parse()?],
+            None => tree.winner().iter().map(|it| it.id.clone()).collect(),
+        };
+        revs.first().and_then(|it| tree.body(it)).ok_or_else(CouchError::missing)?;
+        let mut options = self.options.clone();
+        if let (Some(known), Some(sent)) = (&mut options.attachments_since, atts_since) {
+            *known = revisions(sent)?;
+        }
+        Ok(Entry { id: id.clone(), tree, options, revs: revs.into_iter() })
+    }
+}

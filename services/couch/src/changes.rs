@@ -1,0 +1,74 @@
+//! `_changes` lists the documents that have changed since a [sequence](crate::sequence).
+//!
+//! A page is short only at the end, because clients stop at a short page.
+
+mod counts;
+mod descending;
+mod filter;
+mod live;
+mod page;
+mod rows;
+mod watcher;
+
+use std::sync::Arc;
+
+use actix_web::HttpResponse;
+use tombolo_api::mount::MountRequest;
+use tombolo_causality::VersionVector;
+
+use self::counts::Counts;
+pub(crate) use self::counts::Summary;
+use self::descending::Descending;
+use self::live::Live;
+use self::page::Page;
+use self::rows::{Mode, Rows};
+use self::watcher::Watcher;
+use crate::database::Database;
+use crate::error::CouchError;
+use crate::query::Query;
+use crate::selection::Selection;
+use crate::sequence::{Codec, Sequence};
+
+/// The state that the feeds of all databases share.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Feeds {
+    counts: Arc<Counts>,
+    watcher: Arc<Watcher>,
+}
+
+impl Feeds {
+    /// Counts the documents that the caller may read.
+    pub(crate) async fn summary(&self, db: &Database) -> Result<Summary, CouchError> {
+        self.counts.summary(db).await
+    }
+}
+
+pub(crate) async fn answer(
+    db: Database,
+    query: Query,
+    request: &mut MountRequest<'_>,
+    feeds: &Feeds,
+) -> Result<HttpResponse, CouchError> {
+    let now = VersionVector::clone(db.view().await?.vector());
+    let all = Selection::of(&db, feeds.counts.size(&db));
+    let (selection, selector) = filter::apply(all, &db, &query, request).await?;
+    let (mode, codec) = (Mode::of(&query)?, Codec::new(db.table_id(), db.key_prefix()));
+    let rows = Rows::new(&query, mode, codec, selector)?;
+    let limit =
+        query.number("limit")?.and_then(|it| usize::try_from(it).ok()).unwrap_or(usize::MAX);
+    if query.flag("descending")? {
+        return selection.answer(db, Box::new(Descending::new(rows, now, limit))).await;
+    }
+    let since = match query.text("since").map(|text| text.trim_matches('"')) {
+        None | Some("") => Sequence::default(),
+        Some("now") => Sequence::at(now),
+        Some(text) => codec.decode(text)?,
+    };
+    let page = Box::new(Page::new(rows, since, limit));
+    match mode {
+        Mode::Normal => selection.answer(db, page).await,
+        Mode::LongPoll | Mode::Continuous => {
+            Live::new(db, selection, &query, &feeds.watcher)?.answer(page).await
+        }
+    }
+}

@@ -1,0 +1,94 @@
+//! A descending feed lists the latest updates first. It reads all documents, and ignores `since` as CouchDB does.
+
+use std::collections::BTreeSet;
+use std::time::Instant;
+
+use tombolo_causality::VersionVector;
+use tombolo_replication::Key;
+
+use super::page::SLICE_TIME;
+use super::rows::Rows;
+use crate::error::CouchError;
+use crate::reply::CHUNK_BYTES;
+use crate::selection::{Listing, Slice};
+use crate::sequence::{Place, STEP_ENTRIES, Sequence, Source};
+
+/// The rows are sorted in memory.
+const DESCENDING_ROWS_MAX: usize = 10_000;
+
+pub(super) struct Descending {
+    rows: Rows,
+    limit: usize,
+    /// The changes that the region had when the request came.
+    now: VersionVector,
+    /// The last key that was read.
+    after: Option<Key>,
+    is_scanning: bool,
+    latest: BTreeSet<Place>,
+    /// The number of documents that the limit leaves out.
+    older: u64,
+    last: Sequence,
+}
+
+impl Descending {
+    pub(super) fn new(rows: Rows, now: VersionVector, limit: usize) -> Self {
+        let last = Sequence::at(now.clone());
+        Self {
+            rows,
+            limit,
+            now,
+            after: None,
+            is_scanning: true,
+            latest: BTreeSet::new(),
+            older: 0,
+            last,
+        }
+    }
+
+    fn scan(&mut self, slice: &Slice<'_>) -> Result<(), CouchError> {
+        let entries = slice.scan(self.after.as_ref(), STEP_ENTRIES)?;
+        let began = Instant::now();
+        self.is_scanning = !entries.is_empty();
+        for entry in entries.into_iter().take_while(|_| began.elapsed() < SLICE_TIME) {
+            if let Some(tree) = slice.item(&entry.key)?.as_ref().and_then(|item| item.revisions())
+                && !self.rows.revisions(&entry.key, tree)?.is_empty()
+            {
+                self.latest.insert(entry.place_by_update(&self.now));
+            }
+            if self.latest.len() > self.limit {
+                self.latest.pop_first();
+                self.older += 1;
+            }
+            self.after = Some(entry.key);
+        }
+        if self.latest.len() > DESCENDING_ROWS_MAX {
+            return Err(CouchError::bad_request(format!(
+                "`descending` needs a `limit` of at most {DESCENDING_ROWS_MAX}"
+            )));
+        }
+        Ok(())
+    }
+}
+
+impl Listing for Descending {
+    fn fill(&mut self, slice: &Slice<'_>, out: &mut Vec<u8>) -> Result<bool, CouchError> {
+        if self.is_scanning {
+            return self.scan(slice).map(|()| true);
+        }
+        let began = Instant::now();
+        while out.len() < CHUNK_BYTES && began.elapsed() < SLICE_TIME {
+            let Some(place) = self.latest.pop_last() else {
+                out.extend(self.rows.ending(&self.last, self.older)?.bytes());
+                return Ok(false);
+            };
+            if self.rows.begin_row(out, slice, &place.key)? {
+                if self.rows.count > 1 {
+                    self.last =
+                        Sequence::after_update(place, self.now.clone(), slice.vector().clone());
+                }
+                self.rows.end_row(out, &self.last)?;
+            }
+        }
+        Ok(true)
+    }
+}

@@ -1,0 +1,99 @@
+//! A filter narrows the feed to some ids, to design documents, or to a selector's matches.
+
+use actix_web::http::Method;
+use serde::Deserialize;
+use serde_json::Value;
+use serde_json::value::RawValue;
+use tombolo_api::mount::MountRequest;
+
+use crate::body;
+use crate::database::Database;
+use crate::error::CouchError;
+use crate::query::Query;
+use crate::selection::Selection;
+use crate::selector::Selector;
+
+/// A feed holds its filter for as long as it waits.
+const FILTER_BYTES_MAX: usize = 1 << 20;
+const SELECTOR_BYTES_MAX: usize = 64 << 10;
+
+#[derive(Default, Deserialize)]
+struct Posted {
+    doc_ids: Option<Vec<String>>,
+    selector: Option<Box<RawValue>>,
+}
+
+/// Returns the documents to read, and the selector that they must match.
+pub(super) async fn apply(
+    all: Selection,
+    db: &Database,
+    query: &Query,
+    request: &mut MountRequest<'_>,
+) -> Result<(Selection, Option<Selector>), CouchError> {
+    let mut posted = Posted::default();
+    if request.method() == Method::POST {
+        posted = body::read(request, FILTER_BYTES_MAX, |bytes| {
+            if bytes.is_empty() { Ok(posted) } else { Ok(serde_json::from_slice(bytes)?) }
+        })
+        .await?;
+    }
+    match query.text("filter").unwrap_or_default() {
+        "" => Ok((all, None)),
+        "_design" => Ok((all.with_prefix("_design/"), None)),
+        "_doc_ids" => match posted.doc_ids.or(query.json("doc_ids")?) {
+            Some(ids) => Ok((all.with_ids(&ids), None)),
+            None => {
+                Err(CouchError::bad_request("`doc_ids` filter parameter is not a list of doc ids."))
+            }
+        },
+        "_selector" => match posted.selector {
+            Some(json) => Ok((all, Some(selector(json.get())?))),
+            None => Err(CouchError::bad_request("Selector must be specified in POST payload")),
+        },
+        "_view" => Err(refusal(db, "view", query.text("view").unwrap_or_default())?),
+        name => Err(refusal(db, "filter", name)?),
+    }
+}
+
+fn selector(json: &str) -> Result<Selector, CouchError> {
+    if json.len() > SELECTOR_BYTES_MAX {
+        return Err(CouchError::too_large(
+            "too_large",
+            format!("The selector exceeds {SELECTOR_BYTES_MAX} bytes"),
+        ));
+    }
+    Selector::parse(&serde_json::from_slice(json.as_bytes())?)
+}
+
+/// Words the refusal of a JavaScript function. One that does not exist gets CouchDB's answer.
+fn refusal(db: &Database, kind: &str, path: &str) -> Result<CouchError, CouchError> {
+    let Some((design, name)) = path.split_once('/').filter(|(_, name)| !name.contains('/')) else {
+        return Ok(CouchError::bad_request(format!(
+            "`{kind}` must be of the form `designname/{kind}name`"
+        )));
+    };
+    let item = db.item(&*db.latest_view()?, &format!("_design/{design}"))?;
+    let Some(leaf) = item.as_ref().and_then(|item| item.revisions()?.winner()) else {
+        return Ok(CouchError::missing());
+    };
+    let document: Value = serde_json::from_slice(leaf.body.json.as_str().as_bytes())?;
+    Ok(if document[format!("{kind}s")][name].is_null() {
+        CouchError::not_found(format!("missing json key: {name}"))
+    } else {
+        CouchError::not_implemented(format!(
+            "JavaScript {kind}s are not run; use a selector or doc_ids"
+        ))
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_selector_may_have_64_kibibytes() {
+        let padded = |bytes: usize| selector(&format!("{{{}}}", " ".repeat(bytes - 2))).map(drop);
+        assert_eq!(padded(64 << 10), Ok(()));
+        assert_eq!(padded((64 << 10) + 1).unwrap_err().error, "too_large");
+    }
+}

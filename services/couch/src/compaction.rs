@@ -1,0 +1,41 @@
+//! `_compact` drops the bodies of replaced revisions from the caller's documents, in all regions.
+
+use tokio::task::spawn_blocking;
+use tombolo_datatypes::{Revise, RevisionsState};
+use tombolo_replication::Key;
+use tombolo_replication::access::Scope;
+use tombolo_replication::request::ENTRIES_MAX;
+use tombolo_storage::KeyRange;
+
+use crate::database::Database;
+use crate::error::CouchError;
+
+/// Compacts one batch of documents after the other, and returns when all are done.
+pub(crate) async fn run(mut db: Database) -> Result<(), CouchError> {
+    db.caller.grant().check_scope(Scope::Write)?;
+    let mut rest = Some(KeyRange::all().with_prefix(db.key_prefix()));
+    while let Some(range) = rest {
+        db.caller.check().await?;
+        let reader = db.clone();
+        let keys;
+        (keys, rest) =
+            spawn_blocking(move || page(&reader, range)).await.map_err(CouchError::internal)??;
+        for result in db.write(keys.into_iter().map(|key| (key, Revise::Compact))).await {
+            result?;
+        }
+    }
+    Ok(())
+}
+
+/// Returns the keys to compact at the start of `range`, and the rest of the range.
+fn page(db: &Database, range: KeyRange) -> Result<(Vec<Key>, Option<KeyRange>), CouchError> {
+    let (view, mut keys, mut last) = (db.latest_view()?, Vec::new(), None);
+    for entry in view.scan(&db.table_id(), &range)?.take(ENTRIES_MAX) {
+        let (key, state) = entry?;
+        if state.revisions().is_some_and(RevisionsState::has_replaced_bodies) {
+            keys.push(key.clone());
+        }
+        last = Some(key);
+    }
+    Ok((keys, last.map(|key| range.after(key))))
+}

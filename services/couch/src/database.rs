@@ -1,0 +1,164 @@
+//! A database is a table of the type `revisions`, as one caller sees it.
+
+use std::sync::Arc;
+
+use tombolo_actors::{Guarantees, RequestError, SubmitError};
+use tombolo_api::mount::Caller;
+use tombolo_datatypes::{Checkpoint, DataType, ItemState, Revise, RevisionsState};
+use tombolo_replication::access::Scope;
+use tombolo_replication::request::{ErrorCode, ItemWrite, Returns, Ttl, WriteOptions};
+use tombolo_replication::{ItemKey, Key, TableDefinition, TableId};
+use tombolo_storage::View;
+
+use crate::error::CouchError;
+use crate::submission::Limits;
+
+/// A handle on a database. It holds no view, so a stream may keep it.
+#[derive(Clone, Debug)]
+pub(crate) struct Database {
+    pub(crate) caller: Caller,
+    table: Arc<TableDefinition>,
+}
+
+impl Database {
+    pub(crate) fn open(mut caller: Caller, name: &str) -> Result<Self, CouchError> {
+        let table = caller.client().table(name)?;
+        match table.shape.data_type {
+            DataType::Revisions => Ok(Self { caller, table }),
+            other => Err(CouchError::bad_request(format!(
+                "Table {name:?} has the type {other}; a database needs the type revisions"
+            ))),
+        }
+    }
+
+    pub(crate) fn name(&self) -> &str {
+        self.table.name.as_str()
+    }
+
+    pub(crate) fn table_id(&self) -> TableId {
+        self.table.id
+    }
+
+    /// Returns the prefix of the ids that the caller may use.
+    pub(crate) fn key_prefix(&self) -> &str {
+        &self.caller.grant().key_prefix
+    }
+
+    /// Returns a view at the table's read level, if the caller may read.
+    pub(crate) async fn view(&self) -> Result<Arc<View>, CouchError> {
+        let mut caller = self.caller.clone();
+        caller.grant().check_scope(Scope::Read)?;
+        self.checked(caller.client().view(Some(self.name()), None, Guarantees::default()).await?)
+    }
+
+    /// Returns the region's latest view. A long answer continues with it after [`Self::view`], so that a slow client
+    /// keeps no old state alive.
+    pub(crate) fn latest_view(&self) -> Result<Arc<View>, CouchError> {
+        let view = self.caller.region().view();
+        if self.caller.region().is_catching_up() {
+            return Err(RequestError::from(SubmitError::CatchingUp).into());
+        }
+        self.checked(view)
+    }
+
+    /// Returns the state of the document `id`. It fails if the caller may not read it.
+    pub(crate) fn item(&self, view: &View, id: &str) -> Result<Option<Arc<ItemState>>, CouchError> {
+        self.caller.grant().check(Scope::Read, self.name(), id)?;
+        match Key::new(id) {
+            Ok(key) if !Checkpoint::is_key(id) => {
+                Ok(view.get(&ItemKey { table: self.table.id, key })?)
+            }
+            _ => Ok(None),
+        }
+    }
+
+    pub(crate) fn limits(&self) -> Limits {
+        let limits = self.caller.region().settings().item_limits();
+        Limits {
+            json_bytes_max: limits.value_bytes_max,
+            attachments_bytes_max: 2 * limits.item_bytes_max,
+        }
+    }
+
+    /// Returns the key of a document, if the caller has `scope` for it. Each prefix has its own local documents.
+    pub(crate) fn key(&self, id: &str, scope: Scope) -> Result<Key, CouchError> {
+        let key = key(self.key_prefix(), id)?;
+        self.caller.grant().check(scope, self.name(), key.as_str())?;
+        Ok(key)
+    }
+
+    /// Returns the revisions of a document, if the caller has `scope` for it. An unknown document has none.
+    pub(crate) fn tree(
+        &self,
+        view: &View,
+        id: &str,
+        scope: Scope,
+    ) -> Result<RevisionsState, CouchError> {
+        self.tree_at(view, self.key(id, scope)?)
+    }
+
+    /// Returns the revisions at a key from [`Self::key`].
+    pub(crate) fn tree_at(&self, view: &View, key: Key) -> Result<RevisionsState, CouchError> {
+        let state = view.get(&ItemKey { table: self.table.id, key })?;
+        Ok(state.as_deref().and_then(ItemState::revisions).cloned().unwrap_or_default())
+    }
+
+    /// Writes one batch durably, and returns the result of each entry. An entry without an effect succeeds.
+    pub(crate) async fn write(
+        &mut self,
+        entries: impl Iterator<Item = (Key, Revise)>,
+    ) -> Vec<Result<(), CouchError>> {
+        let writes = entries.map(|(key, revise)| ItemWrite {
+            table: self.name().to_owned(),
+            key,
+            operation: revise.into(),
+            condition: None,
+            ttl: Ttl::Unnamed,
+        });
+        let writes: Vec<_> = writes.collect();
+        let options = WriteOptions { returns: Returns::Version, ..WriteOptions::default() };
+        let results = match self.caller.client().batch(&writes, &options).await {
+            Ok(results) => results,
+            Err(error) => vec![Err(error.failure()); writes.len()],
+        };
+        let results = results.into_iter().map(|result| match result {
+            Err(failure) if failure.code != ErrorCode::AlreadyWritten => Err(failure.into()),
+            _ => Ok(()),
+        });
+        results.collect()
+    }
+
+    fn checked(&self, view: Arc<View>) -> Result<Arc<View>, CouchError> {
+        view.catalog().by_id(&self.table.id).ok_or_else(CouchError::no_database)?;
+        Ok(view)
+    }
+}
+
+fn key(prefix: &str, id: &str) -> Result<Key, CouchError> {
+    let illegal = |reason: &str| CouchError::invalid("illegal_docid", reason);
+    let key = match id.split_once('/') {
+        _ if Checkpoint::is_key(id) => return Err(illegal("This document id is reserved")),
+        Some(("_local", name)) if !name.is_empty() => Key::new(&Checkpoint::key(prefix, name)),
+        Some(("_design", name)) if !name.is_empty() => Key::new(id),
+        _ if id.starts_with('_') => {
+            return Err(illegal("Only reserved document ids may start with underscore."));
+        }
+        _ => Key::new(id),
+    };
+    key.map_err(|error| illegal(&format!("Invalid document id: {error}")).in_document(Some(id)))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn no_other_prefix_or_id_reaches_a_local_document() {
+        let own = key("ann/", "_local/a").unwrap();
+        assert!(own.as_str().starts_with("ann/"));
+        assert_ne!(key("bob/", "_local/a").unwrap(), own);
+        for id in [own.as_str(), "", "_a", "_local/", "_design/"] {
+            assert_eq!(key("", id).unwrap_err().error, "illegal_docid", "{id:?}");
+        }
+    }
+}

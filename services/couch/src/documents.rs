@@ -1,0 +1,201 @@
+//! These calls read and write one document. Design documents are plain documents.
+
+use std::collections::BTreeSet;
+
+use actix_web::HttpResponse;
+use actix_web::http::StatusCode;
+use actix_web::http::header::{ACCEPT, IF_MATCH};
+use serde_json::json;
+use tombolo_api::mount::MountRequest;
+use tombolo_datatypes::{RevisionDraft, RevisionId, RevisionsState};
+use tombolo_replication::access::Scope;
+
+use crate::body::{self, DOCUMENTS_BYTES_MAX};
+use crate::database::Database;
+use crate::error::CouchError;
+use crate::multipart::{self, Writer};
+use crate::plan::{Outcome, Plan};
+use crate::query::Query;
+use crate::render::{self, Document, Options};
+use crate::reply::{self, JSON, List};
+use crate::submission::{Mode, Parser, Submission};
+
+pub(crate) async fn get(
+    db: Database,
+    id: String,
+    query: &Query,
+    request: &MountRequest<'_>,
+) -> Result<HttpResponse, CouchError> {
+    let tree = db.tree(&*db.view().await?, &id, Scope::Read)?;
+    if let Some(checkpoint) = tree.checkpoint() {
+        return Ok(HttpResponse::Ok().content_type(JSON).body(render::local(&id, checkpoint)));
+    }
+    let (options, metrics) = (Options::of(query)?, db.caller.region().metrics());
+    if let Some(revs) = open_revisions(&tree, query)? {
+        metrics.couch_read.inc_by(revs.iter().filter_map(|it| tree.body(it)).count() as u64);
+        let answer = if accepts(request, "multipart/mixed") { as_parts } else { as_array };
+        return answer(id, tree, revs, options);
+    }
+    let mut rev = query.revision("rev")?;
+    if query.flag("latest")? {
+        rev = rev.and_then(|it| render::latest(&tree, it).into_iter().next());
+    }
+    let document = Document::find(&id, &tree, rev.as_ref())?;
+    let (content_type, body) = if accepts(request, "multipart/related") {
+        document.related(&options)?
+    } else {
+        let mut out = Vec::new();
+        document.json(&mut out, &options)?;
+        (JSON.to_owned(), out)
+    };
+    metrics.couch_read.inc();
+    let response = HttpResponse::Ok().content_type(content_type).body(body);
+    Ok(reply::tagged(response, &document.rev.to_string()))
+}
+
+/// Returns the distinct revisions that `open_revs` asks for.
+fn open_revisions(
+    tree: &RevisionsState,
+    query: &Query,
+) -> Result<Option<Vec<RevisionId>>, CouchError> {
+    if query.text("open_revs") == Some("all") {
+        tree.winner().ok_or_else(CouchError::missing)?;
+        return Ok(Some(tree.leaves().map(|it| it.id.clone()).collect()));
+    }
+    let (is_latest, mut seen) = (query.flag("latest")?, BTreeSet::new());
+    Ok(query.revisions("open_revs")?.map(|revs| {
+        let revs = revs
+            .into_iter()
+            .flat_map(|it| if is_latest { render::latest(tree, it) } else { vec![it] });
+        revs.filter(|it| seen.insert(it.clone())).collect()
+    }))
+}
+
+fn as_array(
+    id: String,
+    tree: RevisionsState,
+    revs: Vec<RevisionId>,
+    options: Options,
+) -> Result<HttpResponse, CouchError> {
+    let (mut revs, mut list) = (revs.into_iter(), List::new("[", "]\n"));
+    reply::chunked(JSON, move |out| {
+        let Some(rev) = revs.next() else {
+            list.close(out);
+            return Ok(false);
+        };
+        list.separate(out);
+        if let Ok(document) = Document::find(&id, &tree, Some(&rev)) {
+            out.extend_from_slice(br#"{"ok":"#);
+            document.json(out, &options)?;
+            out.push(b'}');
+        } else {
+            reply::push(out, &json!({"missing": rev.to_string()}));
+        }
+        Ok(true)
+    })
+}
+
+fn as_parts(
+    id: String,
+    tree: RevisionsState,
+    revs: Vec<RevisionId>,
+    mut options: Options,
+) -> Result<HttpResponse, CouchError> {
+    // CouchDB's replicator expects the attachments without asking.
+    options.attachments_since.get_or_insert_default();
+    let (mut revs, writer) = (revs.into_iter(), Writer::new());
+    reply::chunked(&format!("multipart/mixed; boundary=\"{}\"", writer.boundary()), move |out| {
+        let Some(rev) = revs.next() else {
+            writer.finish(out);
+            return Ok(false);
+        };
+        let (content_type, body) = match Document::find(&id, &tree, Some(&rev)) {
+            Ok(document) => document.related(&options)?,
+            Err(_) => (
+                format!("{JSON}; error=\"true\""),
+                json!({"missing": rev.to_string()}).to_string().into(),
+            ),
+        };
+        writer.part(out, &[("Content-Type", &content_type)], &body);
+        Ok(true)
+    })
+}
+
+/// Writes a document. Without `id`, it is posted to the database.
+pub(crate) async fn put(
+    db: Database,
+    id: Option<String>,
+    query: &Query,
+    request: &mut MountRequest<'_>,
+) -> Result<HttpResponse, CouchError> {
+    db.caller.grant().check_scope(Scope::Write)?;
+    if id.is_none() {
+        body::require_json(request)?;
+    }
+    let mode = Mode::from_new_edits(query.flag_or("new_edits", true)?);
+    let rev = named_revision(query, request)?;
+    let related =
+        body::content_type(request).filter(|_| body::has_type(request, "multipart/related"));
+    let boundary = related.map(multipart::boundary).transpose()?.map(str::to_owned);
+    let plan = body::read(request, DOCUMENTS_BYTES_MAX, move |bytes| {
+        let mut parser = Parser::new(db.limits());
+        let sent = match boundary {
+            Some(boundary) => parser.related(bytes, &boundary)?,
+            None => parser.single(bytes)?,
+        };
+        Plan::single(
+            db,
+            Submission { id: id.or(sent.id), rev: agreed(rev, sent.rev)?, ..sent },
+            mode,
+        )
+    });
+    write(plan.await?, StatusCode::CREATED).await
+}
+
+pub(crate) async fn delete(
+    db: Database,
+    id: String,
+    query: &Query,
+    request: &MountRequest<'_>,
+) -> Result<HttpResponse, CouchError> {
+    let rev = named_revision(query, request)?;
+    let tree = db.tree(&*db.latest_view()?, &id, Scope::Write)?;
+    if tree.checkpoint().is_none() && (rev.is_none() || tree.winner().is_none()) {
+        Document::find(&id, &tree, None)?;
+    }
+    let deletion = Submission::new(id, rev, RevisionDraft::deletion());
+    write(Plan::single(db, deletion, Mode::Edit)?, StatusCode::OK).await
+}
+
+/// Executes a plan for one document, and answers with its revision.
+pub(crate) async fn write(plan: Plan, status: StatusCode) -> Result<HttpResponse, CouchError> {
+    match plan.execute().await.pop() {
+        Some(Outcome { error: Some(error), .. }) => Err(error),
+        Some(Outcome { id, rev: Some(rev), .. }) => {
+            Ok(reply::tagged(reply::json(status, &json!({"ok": true, "id": id, "rev": rev})), &rev))
+        }
+        _ => Err(CouchError::internal("The write has no result")),
+    }
+}
+
+/// Returns the revision that `rev` or `If-Match` names.
+pub(crate) fn named_revision(
+    query: &Query,
+    request: &MountRequest<'_>,
+) -> Result<Option<String>, CouchError> {
+    let tag = request.headers().get(IF_MATCH).map(|it| String::from_utf8_lossy(it.as_bytes()));
+    agreed(query.text("rev").map(str::to_owned), tag.map(|it| it.trim_matches('"').to_owned()))
+}
+
+fn agreed(one: Option<String>, other: Option<String>) -> Result<Option<String>, CouchError> {
+    if one.is_some() && other.is_some() && one != other {
+        return Err(CouchError::bad_request(
+            "`rev`, _rev and If-Match must name the same revision",
+        ));
+    }
+    Ok(one.or(other))
+}
+
+fn accepts(request: &MountRequest<'_>, media_type: &str) -> bool {
+    request.headers().get_all(ACCEPT).any(|it| it.to_str().is_ok_and(|it| it.contains(media_type)))
+}

@@ -1,0 +1,42 @@
+//! The fuzzer reaches this crate's parsers here.
+
+use actix_web::web::Bytes;
+use tombolo_datatypes::{JsonText, RevisionsState};
+
+use crate::query::Query;
+use crate::render::Options;
+use crate::route::Route;
+use crate::submission::{Limits, Parser, Submission};
+use crate::{multipart, selector, sequence};
+
+/// Gives `bytes` to every parser, and returns the reasons of the refusals.
+///
+/// # Panics
+///
+/// If a refusal blames the server, or if an accepted body is one that a revision cannot have.
+pub fn parse_all(bytes: &[u8]) -> Vec<String> {
+    multipart::fuzz(bytes);
+    selector::fuzz(bytes);
+    sequence::fuzz(bytes);
+    let text = String::from_utf8_lossy(bytes);
+    let errors = [
+        Options::of(&Query::parse(&text)).map(drop),
+        parser().single(bytes).map(check),
+        parser().related(&Bytes::copy_from_slice(bytes), "b").map(check),
+        parser().bulk(bytes).map(|(submissions, _)| submissions.into_iter().for_each(check)),
+    ];
+    let errors = errors.into_iter().filter_map(Result::err).chain(Route::parse(&text).err());
+    errors.inspect(|it| assert_ne!(it.status, 500, "{it}")).map(|it| it.reason).collect()
+}
+
+fn parser() -> Parser {
+    Parser::new(Limits { json_bytes_max: 1 << 20, attachments_bytes_max: 1 << 16 })
+}
+
+fn check(Submission { mut draft, .. }: Submission) {
+    let again: Option<JsonText> =
+        parser().single(draft.json.as_str().as_bytes()).ok().map(|it| it.draft.json);
+    assert_eq!(again.as_ref(), Some(&draft.json));
+    draft.attachments.clear();
+    assert_eq!(RevisionsState::default().edit(None, draft).err(), None);
+}

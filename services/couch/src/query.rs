@@ -1,0 +1,86 @@
+//! A query holds the parameters of a request.
+//!
+//! Unknown parameters are ignored, as in CouchDB: its clients add some to defeat caches.
+
+use serde::de::DeserializeOwned;
+use tombolo_datatypes::RevisionId;
+
+use crate::error::CouchError;
+
+/// Decoded parameters. The last of a name counts.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Query(Vec<(String, String)>);
+
+impl Query {
+    pub(crate) fn parse(raw: &str) -> Self {
+        Self(form_urlencoded::parse(raw.as_bytes()).into_owned().collect())
+    }
+
+    /// Adds parameters from a body.
+    pub(crate) fn extend(&mut self, parameters: impl Iterator<Item = (String, String)>) {
+        self.0.extend(parameters);
+    }
+
+    pub(crate) fn text(&self, name: &str) -> Option<&str> {
+        self.0.iter().rfind(|(it, _)| it == name).map(|(_, value)| value.as_str())
+    }
+
+    pub(crate) fn flag(&self, name: &str) -> Result<bool, CouchError> {
+        self.flag_or(name, false)
+    }
+
+    pub(crate) fn flag_or(&self, name: &str, default: bool) -> Result<bool, CouchError> {
+        Ok(self.parsed(name, "true or false")?.unwrap_or(default))
+    }
+
+    pub(crate) fn number(&self, name: &str) -> Result<Option<u64>, CouchError> {
+        self.parsed(name, "a non-negative integer")
+    }
+
+    pub(crate) fn json<T: DeserializeOwned>(&self, name: &str) -> Result<Option<T>, CouchError> {
+        let value = self.text(name).map(serde_json::from_str).transpose();
+        value.map_err(|error| CouchError::bad_request(format!("Invalid `{name}`: {error}")))
+    }
+
+    pub(crate) fn revision(&self, name: &str) -> Result<Option<RevisionId>, CouchError> {
+        Ok(self.text(name).map(str::parse).transpose()?)
+    }
+
+    pub(crate) fn revisions(&self, name: &str) -> Result<Option<Vec<RevisionId>>, CouchError> {
+        self.json::<Vec<String>>(name)?.as_deref().map(revisions).transpose()
+    }
+
+    fn parsed<T: core::str::FromStr>(
+        &self,
+        name: &str,
+        expected: &str,
+    ) -> Result<Option<T>, CouchError> {
+        let value = self.text(name).map(str::parse).transpose();
+        value.map_err(|_| {
+            CouchError::invalid("query_parse_error", format!("`{name}` must be {expected}"))
+        })
+    }
+}
+
+pub(crate) fn revisions(texts: &[String]) -> Result<Vec<RevisionId>, CouchError> {
+    texts.iter().map(|it| Ok(it.parse()?)).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_last_parameter_of_a_name_counts() {
+        let query = Query::parse("limit=1&limit=2&revs=true&keys=%5B%22a+b%22%5D");
+        assert_eq!(query.number("limit"), Ok(Some(2)));
+        assert_eq!((query.flag("revs"), query.flag("latest")), (Ok(true), Ok(false)));
+        assert_eq!(query.json("keys"), Ok(Some(["a b".to_owned()])));
+    }
+
+    #[test]
+    fn a_malformed_parameter_is_named() {
+        let error = Query::parse("revs=1").flag("revs").unwrap_err();
+        assert_eq!(error.to_string(), "query_parse_error: `revs` must be true or false");
+    }
+}

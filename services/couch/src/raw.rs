@@ -1,0 +1,75 @@
+//! These functions walk one level of JSON and build no tree. So values keep their text, and a caller can stop at a limit.
+
+use core::fmt;
+
+use serde::Deserializer;
+use serde::de::{Error, MapAccess, SeqAccess, Visitor};
+use serde_json::value::RawValue;
+
+use crate::error::CouchError;
+
+/// Calls `visit` with the name and the value of each member. An error calls the object `what`.
+pub(crate) fn members<'a>(
+    object: &'a RawValue,
+    what: &str,
+    mut visit: impl FnMut(String, &'a RawValue) -> Result<(), CouchError>,
+) -> Result<(), CouchError> {
+    if !object.get().starts_with('{') {
+        return Err(CouchError::bad_request(format!("{what} must be a JSON object")));
+    }
+    walk(object, &mut visit)
+}
+
+/// Calls `visit` with each element. An error calls the array `what`.
+pub(crate) fn elements<'a>(
+    array: &'a RawValue,
+    what: &str,
+    mut visit: impl FnMut(&'a RawValue) -> Result<(), CouchError>,
+) -> Result<(), CouchError> {
+    if !array.get().starts_with('[') {
+        return Err(CouchError::bad_request(format!("{what} must be a JSON array")));
+    }
+    walk(array, &mut |_, element| visit(element))
+}
+
+type Visit<'a, 'v> = &'v mut dyn FnMut(String, &'a RawValue) -> Result<(), CouchError>;
+
+fn walk<'a>(value: &'a RawValue, visit: Visit<'a, '_>) -> Result<(), CouchError> {
+    let mut walk = Walk { visit, refusal: None };
+    let walked = value.deserialize_any(&mut walk);
+    walked.map_err(|error| walk.refusal.unwrap_or_else(|| error.into()))
+}
+
+struct Walk<'a, 'v> {
+    visit: Visit<'a, 'v>,
+    /// The error of `visit`, which serde cannot carry.
+    refusal: Option<CouchError>,
+}
+
+impl<'a> Walk<'a, '_> {
+    fn step<E: Error>(&mut self, name: String, value: &'a RawValue) -> Result<(), E> {
+        (self.visit)(name, value).map_err(|error| E::custom(self.refusal.insert(error)))
+    }
+}
+
+impl<'a> Visitor<'a> for &mut Walk<'a, '_> {
+    type Value = ();
+
+    fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("an object or an array")
+    }
+
+    fn visit_map<A: MapAccess<'a>>(self, mut map: A) -> Result<(), A::Error> {
+        while let Some((name, value)) = map.next_entry()? {
+            self.step(name, value)?;
+        }
+        Ok(())
+    }
+
+    fn visit_seq<A: SeqAccess<'a>>(self, mut seq: A) -> Result<(), A::Error> {
+        while let Some(value) = seq.next_element()? {
+            self.step(String::new(), value)?;
+        }
+        Ok(())
+    }
+}

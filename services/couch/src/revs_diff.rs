@@ -1,0 +1,73 @@
+//! `_revs_diff` tells a replicator which of its revisions the database lacks.
+
+use std::collections::BTreeMap;
+
+use actix_web::HttpResponse;
+use serde::{Deserialize, Serialize};
+use tombolo_api::mount::MountRequest;
+use tombolo_datatypes::{RevisionId, RevisionsState};
+use tombolo_replication::access::Scope;
+
+use crate::body;
+use crate::database::Database;
+use crate::error::CouchError;
+use crate::query::revisions;
+use crate::reply::{self, JSON, List};
+
+#[derive(Deserialize)]
+#[serde(try_from = "Vec<String>")]
+struct Offered(Vec<RevisionId>);
+
+impl TryFrom<Vec<String>> for Offered {
+    type Error = String;
+
+    fn try_from(texts: Vec<String>) -> Result<Self, String> {
+        revisions(&texts).map(Self).map_err(|it| it.reason)
+    }
+}
+
+#[derive(Serialize)]
+struct Difference {
+    missing: Vec<String>,
+    /// The leaves whose attachments the replicator need not send again.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    possible_ancestors: Vec<String>,
+}
+
+pub(crate) async fn answer(
+    db: Database,
+    request: &mut MountRequest<'_>,
+) -> Result<HttpResponse, CouchError> {
+    db.view().await?;
+    let offered: BTreeMap<String, Offered> = body::json(request).await?;
+    request.admit_entries(offered.len())?;
+    let (mut offered, mut list) = (offered.into_iter(), List::new("{", "}\n"));
+    reply::chunked(JSON, move |out| {
+        let Some((id, Offered(revs))) = offered.next() else {
+            list.close(out);
+            return Ok(false);
+        };
+        let tree = match db.key(&id, Scope::Read) {
+            Ok(key) => db.tree_at(&*db.latest_view()?, key)?,
+            // This reveals nothing of a foreign document, and the client learns the cause when it writes.
+            Err(_) => RevisionsState::default(),
+        };
+        if let Some(difference) = difference(&tree, revs) {
+            list.separate(out);
+            reply::push(out, &id);
+            out.push(b':');
+            reply::push(out, &difference);
+        }
+        Ok(true)
+    })
+}
+
+fn difference(tree: &RevisionsState, mut revs: Vec<RevisionId>) -> Option<Difference> {
+    revs.retain(|it| !tree.contains(it));
+    let newest = revs.iter().map(RevisionId::generation).max()?;
+    let older = tree.leaves().filter(|it| it.id.generation() < newest);
+    Some(Difference {
+        missing: revs.iter().map(RevisionId::to_string).collect(),
+        possible_ancestors: older.map(|it| it.id.to_string()).collect(),
+    })
+}

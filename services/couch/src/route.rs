@@ -1,0 +1,169 @@
+//! A route is what a path names. The path is split before it is decoded, so `%2F` is part of a name.
+
+use std::borrow::Cow;
+
+use percent_encoding::percent_decode_str;
+
+use crate::error::CouchError;
+
+#[derive(Debug, PartialEq, Eq)]
+pub(crate) enum Route {
+    Server(ServerCall),
+    Database(String, Resource),
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum ServerCall {
+    Welcome,
+    Up,
+    AllDatabases,
+    Session,
+    Uuids,
+}
+
+/// A database, or something in it.
+#[derive(Debug, PartialEq, Eq)]
+pub(crate) enum Resource {
+    Root,
+    AllDocs,
+    BulkDocs,
+    BulkGet,
+    Changes,
+    Compact,
+    EnsureFullCommit,
+    RevsDiff,
+    ViewCleanup,
+    Document(String),
+    Attachment { id: String, name: String },
+}
+
+impl Route {
+    /// Parses the raw path after the prefix.
+    pub(crate) fn parse(path: &str) -> Result<Self, CouchError> {
+        let segments = path.split('/').filter(|it| !it.is_empty());
+        let decoded: Result<Vec<_>, _> =
+            segments.map(|it| percent_decode_str(it).decode_utf8()).collect();
+        let decoded = decoded.map_err(|_| CouchError::bad_request("The path is not UTF-8"))?;
+        let segments: Vec<&str> = decoded.iter().map(Cow::as_ref).collect();
+        Ok(match segments[..] {
+            [] => Self::Server(ServerCall::Welcome),
+            ["_up"] => Self::Server(ServerCall::Up),
+            ["_all_dbs"] => Self::Server(ServerCall::AllDatabases),
+            ["_session"] => Self::Server(ServerCall::Session),
+            ["_uuids"] => Self::Server(ServerCall::Uuids),
+            [call, ..] if call.starts_with('_') => return Err(unsupported(call)),
+            [name, ref rest @ ..] => Self::Database(name.to_owned(), Resource::parse(rest)?),
+        })
+    }
+
+    /// Returns the value of the `Allow` header.
+    pub(crate) fn methods(&self) -> &'static str {
+        use Resource as R;
+        match self {
+            Self::Server(ServerCall::Session) | Self::Database(_, R::AllDocs | R::Changes) => {
+                "GET,HEAD,POST"
+            }
+            Self::Server(_) => "GET,HEAD",
+            Self::Database(_, R::Root) => "DELETE,GET,HEAD,POST,PUT",
+            Self::Database(_, R::Document(_) | R::Attachment { .. }) => "DELETE,GET,HEAD,PUT",
+            Self::Database(
+                _,
+                R::BulkDocs
+                | R::BulkGet
+                | R::Compact
+                | R::EnsureFullCommit
+                | R::RevsDiff
+                | R::ViewCleanup,
+            ) => "POST",
+        }
+    }
+}
+
+impl Resource {
+    fn parse(segments: &[&str]) -> Result<Self, CouchError> {
+        Ok(match *segments {
+            [] => Self::Root,
+            ["_all_docs"] => Self::AllDocs,
+            ["_bulk_docs"] => Self::BulkDocs,
+            ["_bulk_get"] => Self::BulkGet,
+            ["_changes"] => Self::Changes,
+            ["_compact"] => Self::Compact,
+            ["_view_cleanup"] | ["_compact", _] => Self::ViewCleanup,
+            ["_ensure_full_commit"] => Self::EnsureFullCommit,
+            ["_revs_diff"] => Self::RevsDiff,
+            ["_design", _, call, ..] if call.starts_with('_') => return Err(unsupported(call)),
+            [kind @ ("_design" | "_local"), name, ref rest @ ..] => {
+                Self::document(format!("{kind}/{name}"), rest)
+            }
+            [call, ..] if UNSUPPORTED.contains(&call) => return Err(unsupported(call)),
+            [id, ref rest @ ..] => Self::document(id.to_owned(), rest),
+        })
+    }
+
+    fn document(id: String, rest: &[&str]) -> Self {
+        if rest.is_empty() {
+            Self::Document(id)
+        } else {
+            Self::Attachment { id, name: rest.join("/") }
+        }
+    }
+}
+
+/// CouchDB's other calls on a database.
+const UNSUPPORTED: [&str; 12] = [
+    "_design_docs",
+    "_explain",
+    "_find",
+    "_index",
+    "_local_docs",
+    "_missing_revs",
+    "_partition",
+    "_purge",
+    "_revs_limit",
+    "_security",
+    "_shards",
+    "_temp_view",
+];
+
+fn unsupported(call: &str) -> CouchError {
+    CouchError::not_implemented(match call {
+        "_view" | "_temp_view" => {
+            "Views are not supported; replicate the database, and query the copy"
+        }
+        "_find" | "_index" | "_explain" => {
+            "Mango queries are not supported; replicate with a selector, and query the copy"
+        }
+        "_show" | "_list" | "_update" | "_rewrite" => "JavaScript in design documents is not run",
+        "_security" | "_users" => "Users and roles are not supported; use access tokens",
+        _ => return CouchError::not_implemented(format!("{call} is not supported")),
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_slash_separates_names_unless_it_is_escaped() {
+        let attachment =
+            |id: &str, name: &str| Resource::Attachment { id: id.into(), name: name.into() };
+        for (path, resource) in [
+            ("/db/", Resource::Root),
+            ("/db/a%2Fb+c", Resource::Document("a/b+c".into())),
+            ("/db/_design/a", Resource::Document("_design/a".into())),
+            ("/db/_local%2Fa", Resource::Document("_local/a".into())),
+            ("/db/a/b/c", attachment("a", "b/c")),
+            ("/db/_design/a/b", attachment("_design/a", "b")),
+        ] {
+            assert_eq!(Route::parse(path), Ok(Route::Database("db".into(), resource)));
+        }
+    }
+
+    #[test]
+    fn views_mango_and_javascript_are_refused() {
+        for path in ["/db/_design/a/_view/b", "/db/_find", "/db/_design/a/_update/b", "/_replicate"]
+        {
+            assert_eq!(Route::parse(path).unwrap_err().error, "not_implemented", "{path}");
+        }
+    }
+}

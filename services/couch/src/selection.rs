@@ -1,0 +1,209 @@
+//! A selection is the part of a database that one request lists. It is read in slices, off the HTTP workers.
+//!
+//! Each slice takes the latest view, so a slow client keeps no old state alive. No slice shows a key outside the
+//! caller's prefix, or a local document. The caller checks the read scope first, with [`Database::view`].
+
+use core::ops::Bound::{Excluded, Unbounded};
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use actix_web::HttpResponse;
+use actix_web::web::Bytes;
+use futures_util::{StreamExt, stream};
+use tombolo_actors::Region;
+use tombolo_causality::VersionVector;
+use tombolo_datatypes::ItemState;
+use tombolo_replication::feed::FeedFilter;
+use tombolo_replication::{ItemKey, Key, TableId};
+use tombolo_storage::{FeedRead, FeedReader, KeyRange, View};
+
+use crate::database::Database;
+use crate::error::CouchError;
+use crate::reply::JSON;
+use crate::sequence::{Entry, JournalPart, STEP_ENTRIES, Source};
+
+#[derive(Clone, Debug)]
+pub(crate) struct Selection {
+    region: Region,
+    table: TableId,
+    filter: Arc<FeedFilter>,
+    /// The only ids, if the request names some.
+    ids: Option<Arc<BTreeSet<Key>>>,
+    size: Option<u64>,
+}
+
+/// A selection in one view. Its calls block.
+pub(crate) struct Slice<'a> {
+    selection: &'a Selection,
+    view: &'a View,
+    journal: &'a FeedReader,
+}
+
+/// An answer that is written in slices.
+pub(crate) trait Listing: Send + 'static {
+    /// Appends the next rows, if a short search finds some. Returns false at the end.
+    fn fill(&mut self, slice: &Slice<'_>, out: &mut Vec<u8>) -> Result<bool, CouchError>;
+}
+
+impl Selection {
+    /// Selects all documents that the caller may read. `size` estimates their number.
+    pub(crate) fn of(db: &Database, size: Option<u64>) -> Self {
+        let (table, prefix) = (Some(db.name().to_owned()), db.key_prefix().to_owned());
+        let filter = Arc::new(FeedFilter { table, prefix, grant: db.caller.grant().clone() });
+        Self { region: db.caller.region().clone(), table: db.table_id(), filter, ids: None, size }
+    }
+
+    pub(crate) fn with_ids(self, ids: &[String]) -> Self {
+        let ids: BTreeSet<_> = ids.iter().filter_map(|id| Key::new(id).ok()).collect();
+        Self { size: Some(ids.len() as u64), ids: Some(Arc::new(ids)), ..self }
+    }
+
+    pub(crate) fn with_prefix(mut self, prefix: &str) -> Self {
+        if prefix.starts_with(&self.filter.prefix) {
+            prefix.clone_into(&mut Arc::make_mut(&mut self.filter).prefix);
+        }
+        if self.filter.prefix.starts_with(prefix) { self } else { self.with_ids(&[]) }
+    }
+
+    /// Runs `work` on a blocking thread. It fails if the database was dropped.
+    pub(crate) async fn read<T: Send + 'static>(
+        &self,
+        work: impl FnOnce(&Slice<'_>) -> Result<T, CouchError> + Send + 'static,
+    ) -> Result<T, CouchError> {
+        let selection = self.clone();
+        let read = self.region.with_feed_reader(move |journal| {
+            let view = selection.region.feed_view()?;
+            view.catalog().by_id(&selection.table).ok_or_else(CouchError::no_database)?;
+            work(&Slice { selection: &selection, view: &view, journal })
+        });
+        read.await?
+    }
+
+    /// Answers with `listing`, as fast as the client reads. An error after the first chunk breaks the answer off,
+    /// because a short list would pass for a whole one.
+    pub(crate) async fn answer(
+        self,
+        db: Database,
+        listing: Box<dyn Listing>,
+    ) -> Result<HttpResponse, CouchError> {
+        let (first, rest) = self.next_chunk(&db, listing).await?;
+        let mut response = HttpResponse::Ok();
+        response.content_type(JSON);
+        if rest.is_none() {
+            return Ok(response.body(first));
+        }
+        let rest = stream::try_unfold((self, db, rest), async |(selection, db, rest)| {
+            let Some(listing) = rest else { return Ok(None) };
+            let (chunk, rest) = selection.next_chunk(&db, listing).await?;
+            Ok::<_, CouchError>(Some((chunk, (selection, db, rest))))
+        });
+        Ok(response.streaming(stream::iter([Ok(first)]).chain(rest)))
+    }
+
+    async fn next_chunk(
+        &self,
+        db: &Database,
+        mut listing: Box<dyn Listing>,
+    ) -> Result<(Bytes, Option<Box<dyn Listing>>), CouchError> {
+        loop {
+            let mut out = Vec::new();
+            let read = self
+                .read(move |slice| Ok((listing.fill(slice, &mut out)?.then_some(listing), out)));
+            let (rest, out) = read.await?;
+            // This comes last, so that nothing written after a revocation is sent.
+            db.caller.check().await?;
+            match rest {
+                Some(rest) if out.is_empty() => listing = rest,
+                _ => return Ok((out.into(), rest)),
+            }
+        }
+    }
+
+    fn contains(&self, key: &Key) -> bool {
+        key.as_str().starts_with(&self.filter.prefix)
+            && self.ids.as_ref().is_none_or(|ids| ids.contains(key))
+    }
+}
+
+impl Slice<'_> {
+    pub(crate) fn item(&self, key: &Key) -> Result<Option<Arc<ItemState>>, CouchError> {
+        if !self.selection.contains(key) {
+            return Ok(None);
+        }
+        Ok(self.view.get(&ItemKey { table: self.selection.table, key: key.clone() })?)
+    }
+
+    /// Iterates over the documents in `range` that have the selection's prefix, deleted ones too.
+    pub(crate) fn documents(
+        &self,
+        range: KeyRange,
+    ) -> Result<impl Iterator<Item = Result<(Entry, Arc<ItemState>), CouchError>>, CouchError> {
+        let rows = self
+            .view
+            .scan(&self.selection.table, &range.with_prefix(&self.selection.filter.prefix))?;
+        Ok(rows.filter_map(|row| match row {
+            Ok((key, state)) => Some(Ok((entry(key, &state)?, state))),
+            Err(error) => Some(Err(error.into())),
+        }))
+    }
+}
+
+impl Source for Slice<'_> {
+    type Error = CouchError;
+
+    fn vector(&self) -> &VersionVector {
+        self.view.vector()
+    }
+
+    fn has_quarantine(&self) -> bool {
+        !self.view.exceptions().is_empty()
+    }
+
+    fn size(&self) -> Option<u64> {
+        self.selection.size
+    }
+
+    fn journal(
+        &self,
+        since: &VersionVector,
+        goal: &VersionVector,
+    ) -> Result<Option<JournalPart>, CouchError> {
+        let (catalog, filter) = (self.view.catalog(), &self.selection.filter);
+        let read =
+            FeedRead { since: Some(since), until: goal, catalog, filter, limit: STEP_ENTRIES };
+        let Ok(batch) = self.journal.read(read)? else { return Ok(None) };
+        let touched = batch.changes.into_iter().flat_map(|change| {
+            change
+                .changed
+                .into_iter()
+                .filter_map(move |it| Some((change.written.dot, it.item?.key)))
+        });
+        let touched = touched.filter(|(_, key)| self.selection.contains(key)).collect();
+        Ok(Some(JournalPart { touched, next: batch.next }))
+    }
+
+    fn scan(&self, after: Option<&Key>, count: usize) -> Result<Vec<Entry>, CouchError> {
+        if let Some(ids) = &self.selection.ids {
+            let ids = ids.range::<Key, _>((after.map_or(Unbounded, Excluded), Unbounded));
+            return ids.filter_map(|key| self.get(key).transpose()).take(count).collect();
+        }
+        let range = after.map_or_else(KeyRange::all, |key| KeyRange::all().after(key.clone()));
+        self.documents(range)?.take(count).map(|row| Ok(row?.0)).collect()
+    }
+
+    fn get(&self, key: &Key) -> Result<Option<Entry>, CouchError> {
+        Ok(self.item(key)?.and_then(|state| entry(key.clone(), &state)))
+    }
+}
+
+/// Returns `None` for a local document, which has no revisions.
+fn entry(key: Key, state: &ItemState) -> Option<Entry> {
+    let tree = state.revisions()?;
+    let stamp = tree.leaves().map(|leaf| leaf.written.stamp.to_bits()).max()?;
+    Some(Entry {
+        key,
+        context: state.context().clone(),
+        stamp,
+        is_deleted: tree.winner()?.body.is_deleted,
+    })
+}

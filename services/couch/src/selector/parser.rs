@@ -1,0 +1,131 @@
+//! The parser checks a selector's operators, arguments and size.
+
+use core::cmp::Ordering;
+
+use regex_lite::RegexBuilder;
+use serde_json::Value;
+
+use super::Selector;
+use super::collation::collate;
+use crate::error::CouchError;
+
+const SELECTOR_DEPTH_MAX: usize = 32;
+/// The most fields and operators.
+const SELECTOR_TERMS_MAX: usize = 1_000;
+const SELECTOR_PATTERNS_MAX: usize = 16;
+/// The largest compiled pattern.
+const REGEX_BYTES_MAX: usize = 32 << 10;
+/// The approximate size of one of its states.
+const REGEX_STATE_BYTES: usize = 32;
+
+#[derive(Default)]
+struct Parser {
+    terms: usize,
+    patterns: usize,
+}
+
+impl Selector {
+    pub(crate) fn parse(json: &Value) -> Result<Self, CouchError> {
+        match json.as_object() {
+            Some(members) if members.is_empty() => Ok(Self::And(Vec::new())),
+            Some(_) => Parser::default().condition(json, 1),
+            None => Err(invalid("expected a JSON object")),
+        }
+    }
+}
+
+impl Parser {
+    /// Parses an object of fields and operators. Any other value stands for equality.
+    fn condition(&mut self, json: &Value, depth: usize) -> Result<Selector, CouchError> {
+        let Some(members) = json.as_object().filter(|members| !members.is_empty()) else {
+            return Ok(Selector::Compare(Ordering::is_eq, json.clone()));
+        };
+        self.terms += members.len();
+        at_most(depth, SELECTOR_DEPTH_MAX, "levels")?;
+        at_most(self.terms, SELECTOR_TERMS_MAX, "fields and operators")?;
+        let terms = members.iter().map(|(name, argument)| self.term(name, argument, depth + 1));
+        terms.collect::<Result<_, _>>().map(Selector::And)
+    }
+
+    fn term(&mut self, name: &str, argument: &Value, depth: usize) -> Result<Selector, CouchError> {
+        let bad = || invalid(&format!("bad argument for operator {name}"));
+        let compare = |accepts| Selector::Compare(accepts, argument.clone());
+        let (text, list) =
+            (|| argument.as_str().ok_or_else(bad), || argument.as_array().ok_or_else(bad));
+        let mut nested =
+            |json: &Value| if json.is_object() { self.condition(json, depth) } else { Err(bad()) };
+        let not = |inner| Selector::Not(Box::new(inner));
+        Ok(match name {
+            "$and" => Selector::And(list()?.iter().map(nested).collect::<Result<_, _>>()?),
+            "$or" => Selector::Or(list()?.iter().map(nested).collect::<Result<_, _>>()?),
+            "$nor" => Selector::And(
+                list()?.iter().map(|it| nested(it).map(not)).collect::<Result<_, _>>()?,
+            ),
+            "$not" => not(nested(argument)?),
+            "$elemMatch" => Selector::AnyElement(nested(argument)?.into()),
+            "$allMatch" => Selector::EveryElement(nested(argument)?.into()),
+            "$keyMapMatch" => Selector::AnyKey(nested(argument)?.into()),
+            "$eq" => compare(Ordering::is_eq),
+            "$ne" => compare(Ordering::is_ne),
+            "$lt" => compare(Ordering::is_lt),
+            "$lte" => compare(Ordering::is_le),
+            "$gt" => compare(Ordering::is_gt),
+            "$gte" => compare(Ordering::is_ge),
+            "$in" => among(list()?.clone()),
+            "$nin" => not(among(list()?.clone())),
+            "$all" => Selector::All(list()?.clone()),
+            "$exists" => Selector::Exists(argument.as_bool().ok_or_else(bad)?),
+            "$type" => Selector::Type(text()?.to_owned()),
+            "$size" => Selector::Size(argument.as_u64().ok_or_else(bad)?),
+            "$mod" => match (list()?.len(), argument[0].as_i64(), argument[1].as_i64()) {
+                (2, Some(divisor), Some(remainder)) if divisor != 0 => {
+                    Selector::Mod { divisor, remainder }
+                }
+                _ => return Err(bad()),
+            },
+            "$beginsWith" => Selector::BeginsWith(text()?.to_owned()),
+            "$regex" => self.pattern(text()?)?,
+            _ if name.starts_with('$') => return Err(invalid(&format!("invalid operator {name}"))),
+            _ => Selector::Field(path(name), self.condition(argument, depth)?.into()),
+        })
+    }
+
+    fn pattern(&mut self, pattern: &str) -> Result<Selector, CouchError> {
+        self.patterns += 1;
+        at_most(self.patterns, SELECTOR_PATTERNS_MAX, "patterns")?;
+        let regex = RegexBuilder::new(pattern).size_limit(REGEX_BYTES_MAX).build();
+        let regex = regex
+            .map_err(|error| invalid(&format!("bad argument for operator $regex: {error}")))?;
+        // A counted repetition has more states than characters.
+        let size =
+            if pattern.contains('{') { REGEX_BYTES_MAX / REGEX_STATE_BYTES } else { pattern.len() };
+        Ok(Selector::Regex { regex, size })
+    }
+}
+
+fn among(mut list: Vec<Value>) -> Selector {
+    list.sort_by(collate);
+    Selector::In(list)
+}
+
+/// Splits a field's name at its dots. A backslash escapes a dot or a dollar sign.
+fn path(name: &str) -> Vec<String> {
+    let (mut path, mut segment, mut chars) = (Vec::new(), String::new(), name.chars().peekable());
+    while let Some(next) = chars.next() {
+        match next {
+            '.' => path.push(core::mem::take(&mut segment)),
+            '\\' => segment.push(chars.next_if(|it| matches!(it, '.' | '$')).unwrap_or(next)),
+            _ => segment.push(next),
+        }
+    }
+    path.push(segment);
+    path
+}
+
+fn at_most(count: usize, max: usize, what: &str) -> Result<(), CouchError> {
+    if count > max { Err(invalid(&format!("more than {max} {what}"))) } else { Ok(()) }
+}
+
+fn invalid(cause: &str) -> CouchError {
+    CouchError::bad_request(format!("Selector error: {cause}"))
+}

@@ -1,0 +1,94 @@
+//! A sequence says which changes of a database a client has received. It holds in every region.
+//!
+//! Regions journal changes in different orders and release old ones, so it cannot be an offset. It is a version
+//! vector, the *base*: the client has received each document with at least the changes within it. A *pass* raises the
+//! base to a target, by listing the documents that changed between the two. A sequence inside a pass also has a cursor.
+//!
+//! This module does no I/O, and never waits for a peer. docs/design/couch-sequences.md gives the reasons.
+
+mod step;
+#[cfg(test)]
+mod tests;
+mod text;
+
+use tombolo_causality::VersionVector;
+use tombolo_replication::Key;
+
+pub(crate) use self::step::{Entry, JournalPart, STEP_ENTRIES, Source, Step};
+pub(crate) use self::text::{Codec, fuzz};
+
+/// A client's place in the feed. The default precedes all documents.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Sequence {
+    base: VersionVector,
+    pass: Option<Pass>,
+    /// True if a region with quarantined changes has issued it. Its vectors may then promise too much.
+    is_doubtful: bool,
+}
+
+/// The documents up to the cursor have reached the client with at least the changes within `target`.
+#[derive(Clone, Debug, PartialEq, Eq)]
+struct Pass {
+    target: VersionVector,
+    /// True if the journal names the documents. Otherwise a scan finds them.
+    is_from_journal: bool,
+    order: Order,
+    cursor: Option<Place>,
+    /// The number of documents up to the cursor. It only serves to report progress.
+    passed: u64,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+enum Order {
+    /// By key, which is the same in every region.
+    Key,
+    /// By last update. A region that lacks a change of `seen` may sort an unlisted document before the cursor.
+    Update { seen: VersionVector },
+}
+
+/// A document's place in the order of a pass.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct Place {
+    rank: u64,
+    pub(crate) key: Key,
+}
+
+impl Sequence {
+    /// Returns the sequence after all changes of `vector`.
+    pub(crate) fn at(vector: VersionVector) -> Self {
+        Self { base: vector, ..Self::default() }
+    }
+
+    /// Returns the sequence after `place` in the update order of all documents.
+    pub(crate) fn after_update(place: Place, target: VersionVector, seen: VersionVector) -> Self {
+        let (order, cursor) = (Order::Update { seen }, Some(place));
+        let pass = Pass { target, is_from_journal: false, order, cursor, passed: 0 };
+        Self { pass: Some(pass), ..Self::default() }
+    }
+
+    /// Returns true if the client has received all changes of `vector`.
+    pub(crate) fn covers(&self, vector: &VersionVector) -> bool {
+        self.pass.is_none() && self.base.descends(vector)
+    }
+
+    /// Passes the changes of `vector`. None outside the sequence may concern the client's documents.
+    pub(crate) fn skip(&mut self, vector: &VersionVector) {
+        self.base.join(vector);
+    }
+
+    /// Returns true if it costs little to read again from here to `later`.
+    ///
+    /// A client that got no row keeps such a sequence. Otherwise each checkpoint would cause the next one.
+    pub(crate) fn is_near(&self, later: &Self) -> bool {
+        self.pass.is_none()
+            && !self.base.is_empty()
+            && self.is_doubtful == later.is_doubtful
+            && self.backlog(&later.base) < STEP_ENTRIES as u64
+    }
+
+    /// Counts the changes of `vector` outside the base, in all tables.
+    fn backlog(&self, vector: &VersionVector) -> u64 {
+        let gaps = vector.iter().map(|(replica, seq)| seq.saturating_sub(self.base.get(&replica)));
+        gaps.fold(0, u64::saturating_add)
+    }
+}

@@ -1,0 +1,268 @@
+//! A step finds the next documents after a sequence, with a bounded number of reads.
+
+use std::collections::BTreeSet;
+
+use tombolo_causality::{Dot, VersionVector};
+use tombolo_replication::Key;
+
+use super::{Order, Pass, Place, Sequence};
+
+/// The entries in one read of the journal or the table. A pass of no more documents is in update order.
+pub(crate) const STEP_ENTRIES: usize = 256;
+
+/// The reads of the journal in which a step must find its pass again. After them it scans the table.
+const RESUMING_READS: usize = 8;
+
+/// One region's view of the documents that a client may read.
+pub(crate) trait Source {
+    type Error;
+
+    /// The entries in one read.
+    const ENTRIES: usize = STEP_ENTRIES;
+
+    /// Returns the changes that the view has.
+    fn vector(&self) -> &VersionVector;
+
+    /// Returns true if some of those changes are quarantined, so that documents may lack them.
+    fn has_quarantine(&self) -> bool;
+
+    /// Estimates the number of documents.
+    fn size(&self) -> Option<u64>;
+
+    /// Reads the next changes outside `since`, up to `goal`. Returns `None` if the journal lacks one.
+    fn journal(
+        &self,
+        since: &VersionVector,
+        goal: &VersionVector,
+    ) -> Result<Option<JournalPart>, Self::Error>;
+
+    /// Returns the next `count` documents in key order, or all that are left.
+    fn scan(&self, after: Option<&Key>, count: usize) -> Result<Vec<Entry>, Self::Error>;
+
+    fn get(&self, key: &Key) -> Result<Option<Entry>, Self::Error>;
+}
+
+/// Consecutive changes of a journal.
+pub(crate) struct JournalPart {
+    pub(crate) touched: Vec<(Dot, Key)>,
+    /// The position after them.
+    pub(crate) next: VersionVector,
+}
+
+/// A document without its revisions.
+#[derive(Clone, Debug)]
+pub(crate) struct Entry {
+    pub(crate) key: Key,
+    /// The changes that have touched it.
+    pub(crate) context: VersionVector,
+    /// The time of its last update. Equal contexts have equal stamps.
+    pub(crate) stamp: u64,
+    pub(crate) is_deleted: bool,
+}
+
+/// The next documents of a pass.
+#[derive(Debug)]
+pub(crate) struct Step {
+    entries: std::vec::IntoIter<Entry>,
+    /// The sequence before `entries`.
+    at: Sequence,
+    /// The sequence after them, and after the unchanged documents that follow.
+    end: Sequence,
+}
+
+/// The documents that a step has read.
+struct Found {
+    entries: Vec<Entry>,
+    /// The last key that was read, if the pass has more.
+    unfinished: Option<Key>,
+}
+
+impl Entry {
+    /// Returns its place in update order. A change outside `target` moves it to the end, so it never moves back.
+    pub(crate) fn place_by_update(&self, target: &VersionVector) -> Place {
+        let rank = if target.descends(&self.context) { self.stamp } else { u64::MAX };
+        Place { rank, key: self.key.clone() }
+    }
+}
+
+impl Sequence {
+    /// Finds the next documents on the way to `goal`, a vector that the source's region has had.
+    /// `wanted` is the number that the caller expects to use.
+    pub(crate) fn step<S: Source>(
+        mut self,
+        source: &S,
+        goal: &VersionVector,
+        wanted: usize,
+    ) -> Result<Step, S::Error> {
+        if self.is_doubtful && !source.has_quarantine() {
+            self = Self::default();
+        }
+        self.is_doubtful = source.has_quarantine();
+        let (mut pass, keys) = match self.pass.take() {
+            Some(pass) => self.resume(pass, source, goal)?,
+            None if self.base.descends(goal) => return Ok(Step::empty(self)),
+            None => self.begin(source, goal)?,
+        };
+        pass.is_from_journal = keys.is_some();
+        let count = wanted.clamp(S::ENTRIES.div_ceil(4), S::ENTRIES);
+        let Found { mut entries, unfinished } = match keys {
+            Some(keys) => pass.look_up(source, keys, count)?,
+            None => pass.scan(source, count)?,
+        };
+        // The journal also names repaired documents, whose contexts may be old.
+        entries.retain(|entry| pass.is_from_journal || !self.base.descends(&entry.context));
+        pass.arrange(&mut entries);
+        let mut end = self.clone();
+        match unfinished {
+            Some(key) => {
+                let passed = pass.passed.saturating_add(count as u64);
+                end.pass =
+                    Some(Pass { cursor: Some(Place { rank: 0, key }), passed, ..pass.clone() });
+            }
+            None => end.base.join(&pass.target),
+        }
+        Ok(Step { entries: entries.into_iter(), at: Self { pass: Some(pass), ..self }, end })
+    }
+
+    /// Begins a pass. Returns its keys too if the journal has them, and is shorter than the table.
+    fn begin<S: Source>(
+        &self,
+        source: &S,
+        goal: &VersionVector,
+    ) -> Result<(Pass, Option<BTreeSet<Key>>), S::Error> {
+        let is_shorter = |size: u64| size.max(S::ENTRIES as u64) < self.backlog(goal);
+        let prefers_table = self.base.is_empty() || source.size().is_some_and(is_shorter);
+        let part = if prefers_table { None } else { source.journal(&self.base, goal)? };
+        let mut target = goal.clone();
+        let keys = part.map(|part| {
+            target.meet(&part.next);
+            part.touched.into_iter().map(|(_, key)| key).collect()
+        });
+        let order = Order::Update { seen: VersionVector::new() };
+        Ok((Pass { target, is_from_journal: keys.is_some(), order, cursor: None, passed: 0 }, keys))
+    }
+
+    /// Adapts a pass to this region. Returns its keys too if the journal has them.
+    fn resume<S: Source>(
+        &self,
+        mut pass: Pass,
+        source: &S,
+        goal: &VersionVector,
+    ) -> Result<(Pass, Option<BTreeSet<Key>>), S::Error> {
+        // The rest of the pass comes from this region, so it can promise no more than this region has.
+        pass.target.meet(goal);
+        if matches!(&pass.order, Order::Update { seen } if !source.vector().descends(seen)) {
+            pass.restart_by_key();
+        }
+        if pass.is_from_journal {
+            let (mut position, mut keys) = (self.base.clone(), BTreeSet::new());
+            for _ in 0..RESUMING_READS {
+                let Some(JournalPart { touched, next }) = source.journal(&position, goal)? else {
+                    break;
+                };
+                let within = touched.into_iter().filter(|(dot, _)| pass.target.contains(dot));
+                keys.extend(within.map(|(_, key)| key));
+                if next.descends(&pass.target) {
+                    return Ok((pass, Some(keys)));
+                }
+                position = next;
+            }
+        }
+        Ok((pass, None))
+    }
+}
+
+impl Pass {
+    fn restart_by_key(&mut self) {
+        (self.order, self.cursor, self.passed) = (Order::Key, None, 0);
+    }
+
+    fn look_up<S: Source>(
+        &mut self,
+        source: &S,
+        mut keys: BTreeSet<Key>,
+        count: usize,
+    ) -> Result<Found, S::Error> {
+        if self.order != Order::Key && keys.len() > S::ENTRIES {
+            self.restart_by_key();
+        }
+        let mut unfinished = None;
+        if self.order == Order::Key {
+            keys.retain(|key| self.cursor.as_ref().is_none_or(|cursor| *key > cursor.key));
+            if keys.len() > count {
+                keys = keys.into_iter().take(count).collect();
+                unfinished = keys.last().cloned();
+            }
+        }
+        let entries = keys.iter().filter_map(|key| source.get(key).transpose());
+        Ok(Found { entries: entries.collect::<Result<_, _>>()?, unfinished })
+    }
+
+    fn scan<S: Source>(&mut self, source: &S, count: usize) -> Result<Found, S::Error> {
+        let mut entries = if self.order == Order::Key {
+            source.scan(self.cursor.as_ref().map(|cursor| &cursor.key), count + 1)?
+        } else {
+            let entries = source.scan(None, S::ENTRIES + 1)?;
+            if entries.len() <= S::ENTRIES {
+                return Ok(Found { entries, unfinished: None });
+            }
+            self.restart_by_key();
+            entries
+        };
+        let unfinished = (entries.len() > count).then(|| entries[count - 1].key.clone());
+        entries.truncate(count);
+        Ok(Found { entries, unfinished })
+    }
+
+    /// Sorts `entries`, and removes those up to the cursor.
+    fn arrange(&mut self, entries: &mut Vec<Entry>) {
+        if let Order::Update { seen } = &mut self.order {
+            for entry in &*entries {
+                seen.join(&entry.context);
+            }
+            entries.retain(|entry| Some(self.place(entry)) > self.cursor);
+            entries.sort_by_cached_key(|entry| self.place(entry));
+        }
+    }
+
+    fn place(&self, entry: &Entry) -> Place {
+        match self.order {
+            Order::Key => Place { rank: 0, key: entry.key.clone() },
+            Order::Update { .. } => entry.place_by_update(&self.target),
+        }
+    }
+}
+
+impl Step {
+    /// Returns the step that has ended at `sequence`.
+    pub(crate) fn empty(sequence: Sequence) -> Self {
+        Self { entries: Vec::new().into_iter(), at: sequence.clone(), end: sequence }
+    }
+
+    /// Returns the sequence after the documents that were taken.
+    pub(crate) fn sequence(&self) -> &Sequence {
+        if self.entries.len() == 0 { &self.end } else { &self.at }
+    }
+
+    /// Estimates how many of `size` documents are left before `goal`. It is 0 only if none is.
+    pub(crate) fn pending(&self, goal: &VersionVector, size: Option<u64>) -> u64 {
+        let later = match (&self.end.pass, size) {
+            _ if self.end.covers(goal) => 0,
+            (Some(pass), Some(size)) if !pass.is_from_journal => {
+                size.saturating_sub(pass.passed).max(1)
+            }
+            _ => self.end.backlog(goal).max(1),
+        };
+        self.entries.len() as u64 + later
+    }
+}
+
+impl Iterator for Step {
+    type Item = Entry;
+
+    fn next(&mut self) -> Option<Entry> {
+        let (entry, pass) = (self.entries.next()?, self.at.pass.as_mut()?);
+        (pass.cursor, pass.passed) = (Some(pass.place(&entry)), pass.passed.saturating_add(1));
+        Some(entry)
+    }
+}

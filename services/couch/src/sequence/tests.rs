@@ -1,0 +1,254 @@
+//! A client moves between model regions that write, lag, quarantine changes and release their journals.
+
+use core::convert::Infallible;
+use std::collections::{BTreeMap, BTreeSet};
+
+use proptest::collection::{btree_set, vec};
+use proptest::prelude::*;
+use tombolo_causality::{Dot, Incarnation, RegionId, ReplicaId};
+use tombolo_replication::TableId;
+
+use super::*;
+
+#[derive(Clone)]
+struct Change {
+    dot: Dot,
+    stamp: u64,
+    keys: Vec<Key>,
+}
+
+#[derive(Default)]
+struct Region {
+    changes: Vec<Change>,
+    /// The number of changes that have left the journal.
+    released: usize,
+    vector: VersionVector,
+    quarantined: Option<Dot>,
+    size: Option<u64>,
+}
+
+fn replica(nth: usize) -> ReplicaId {
+    ReplicaId::new(RegionId::new(["a", "b", "c"][nth]).unwrap(), Incarnation(1))
+}
+
+fn codec(table: u64, prefix: &str) -> Codec {
+    Codec::new(TableId(Dot::new(replica(0), table)), prefix)
+}
+
+impl Region {
+    /// Returns a region that has written one document for each letter.
+    fn of(letters: &str) -> Self {
+        let mut region = Self::default();
+        for (stamp, letter) in (1..).zip(letters.chars()) {
+            region.write(0, stamp, [letter]);
+        }
+        region
+    }
+
+    fn write(&mut self, author: usize, stamp: u64, keys: impl IntoIterator<Item = impl ToString>) {
+        let dot = Dot::new(replica(author), self.vector.get(&replica(author)) + 1);
+        let keys = keys.into_iter().map(|key| Key::new(&key.to_string()).unwrap()).collect();
+        self.apply(Change { dot, stamp, keys });
+    }
+
+    fn apply(&mut self, change: Change) {
+        self.vector.learn(change.dot);
+        self.changes.push(change);
+    }
+
+    /// Iterates over the writes that documents show.
+    fn writes(&self) -> impl Iterator<Item = (&Change, &Key)> {
+        let applied = self.changes.iter().filter(|change| Some(change.dot) != self.quarantined);
+        applied.flat_map(|change| change.keys.iter().map(move |key| (change, key)))
+    }
+}
+
+impl Source for Region {
+    type Error = Infallible;
+    const ENTRIES: usize = 4;
+
+    fn vector(&self) -> &VersionVector {
+        &self.vector
+    }
+
+    fn has_quarantine(&self) -> bool {
+        self.quarantined.is_some()
+    }
+
+    fn size(&self) -> Option<u64> {
+        self.size
+    }
+
+    fn journal(
+        &self,
+        since: &VersionVector,
+        goal: &VersionVector,
+    ) -> Result<Option<JournalPart>, Infallible> {
+        let (released, kept) = self.changes.split_at(self.released);
+        let mut part = JournalPart { touched: Vec::new(), next: since.clone() };
+        for change in kept.iter().filter(|it| !since.contains(&it.dot) && goal.contains(&it.dot)) {
+            if part.touched.len() >= Self::ENTRIES {
+                break;
+            }
+            part.touched.extend(change.keys.iter().map(|key| (change.dot, key.clone())));
+            part.next.learn(change.dot);
+        }
+        Ok(released.iter().all(|change| since.contains(&change.dot)).then_some(part))
+    }
+
+    fn scan(&self, after: Option<&Key>, count: usize) -> Result<Vec<Entry>, Infallible> {
+        let keys: BTreeSet<_> =
+            self.writes().map(|(_, key)| key).filter(|key| Some(*key) > after).collect();
+        keys.into_iter().take(count).filter_map(|key| self.get(key).transpose()).collect()
+    }
+
+    fn get(&self, key: &Key) -> Result<Option<Entry>, Infallible> {
+        let writes = self.writes().filter(|(_, it)| *it == key);
+        let writes: BTreeMap<_, _> = writes.map(|(change, _)| (change.dot, change.stamp)).collect();
+        let context = writes.keys().map(|dot| (dot.replica, dot.seq)).collect();
+        // The rule must not rely on stamps that grow.
+        let stamp = writes.values().last().copied();
+        Ok(stamp.map(|stamp| Entry { key: key.clone(), context, stamp, is_deleted: false }))
+    }
+}
+
+#[derive(Default)]
+struct Client {
+    since: Sequence,
+    received: BTreeSet<(Dot, Key)>,
+}
+
+impl Client {
+    /// Reads a page, and returns its keys. After a short one, the client must have all that the region shows.
+    fn read(&mut self, region: &Region, limit: usize) -> String {
+        let mut page = String::new();
+        for _ in 0..1_000 {
+            let Ok(mut step) = self.since.clone().step(region, &region.vector, limit);
+            for entry in step.by_ref().take(limit - page.len()) {
+                let writes = region.writes().filter(|(_, key)| **key == entry.key);
+                self.received.extend(writes.map(|(change, key)| (change.dot, key.clone())));
+                page.push_str(entry.key.as_str());
+            }
+            self.since =
+                codec(1, "").decode(&codec(1, "").encode(step.sequence()).unwrap()).unwrap();
+            assert_eq!(&self.since, step.sequence());
+            if self.since.covers(&region.vector) {
+                for (change, key) in region.writes().filter(|_| !region.has_quarantine()) {
+                    assert!(
+                        self.received.contains(&(change.dot, key.clone())),
+                        "{key:?} lacks {}",
+                        change.dot
+                    );
+                }
+                return page;
+            }
+            if page.len() == limit {
+                return page;
+            }
+        }
+        panic!("the page does not end");
+    }
+}
+
+#[derive(Clone, Debug)]
+enum Event {
+    Write {
+        stamp: u64,
+        keys: BTreeSet<u8>,
+    },
+    Receive {
+        from: usize,
+        count: usize,
+    },
+    Read {
+        limit: usize,
+    },
+    /// The journal expires, or a state transfer replaces it.
+    Release,
+    Estimate(Option<u64>),
+    Quarantine,
+    Repair,
+}
+
+fn event() -> impl Strategy<Value = Event> {
+    prop_oneof![
+        30 => (0..20u64, btree_set(0..10u8, 0..4)).prop_map(|(stamp, keys)| Event::Write { stamp, keys }),
+        20 => (0..3usize, 1..8usize).prop_map(|(from, count)| Event::Receive { from, count }),
+        30 => (1..4usize).prop_map(|limit| Event::Read { limit }),
+        4 => Just(Event::Release),
+        3 => proptest::option::of(0..10u64).prop_map(Event::Estimate),
+        1 => Just(Event::Quarantine),
+        4 => Just(Event::Repair),
+    ]
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig::with_cases(1_500))]
+
+    #[test]
+    fn a_moving_client_skips_nothing(documents in 2..=10u8, events in vec((0..3usize, event()), 0..80)) {
+        let (mut regions, mut client) = (<[Region; 3]>::default(), Client::default());
+        for (at, event) in events {
+            match event {
+                Event::Write { stamp, keys } => regions[at].write(at, stamp, keys.iter().map(|key| key % documents)),
+                Event::Receive { from, count } => {
+                    let new = regions[from].changes.iter().filter(|it| !regions[at].vector.contains(&it.dot));
+                    for change in new.take(count).cloned().collect::<Vec<_>>() {
+                        regions[at].apply(change);
+                    }
+                }
+                Event::Read { limit } => drop(client.read(&regions[at], limit)),
+                Event::Release => regions[at].released = regions[at].changes.len(),
+                Event::Estimate(size) => regions[at].size = size,
+                Event::Quarantine => regions[at].quarantined = regions[at].changes.last().map(|it| it.dot),
+                Event::Repair => regions[at].quarantined = None,
+            }
+        }
+        for region in &regions {
+            prop_assert!((0..500).any(|_| client.read(region, 1).is_empty()), "the feed does not end");
+        }
+    }
+}
+
+#[test]
+fn a_small_database_is_listed_by_update_and_a_large_one_by_key() {
+    for (letters, pages) in [("cabdc", ["ab", "dc", ""]), ("ecabdc", ["ab", "cd", "e"])] {
+        let (mut region, mut client) = (Region::of(letters), Client::default());
+        region.released = letters.len();
+        assert_eq!(pages.map(|_| client.read(&region, 2)), pages);
+    }
+}
+
+#[test]
+fn a_first_listing_continues_in_a_region_that_is_behind() {
+    let (ahead, behind, mut client) =
+        (Region::of("abcdefe"), Region::of("abcdef"), Client::default());
+    assert_eq!(client.read(&ahead, 3), "abc");
+    assert_eq!(client.read(&behind, 9), "def");
+    assert_eq!(client.read(&ahead, 9), "e");
+    assert_eq!(client.read(&behind, 9), "");
+}
+
+#[test]
+fn a_sequence_older_than_the_journal_lists_only_what_has_changed() {
+    let mut client = Client::default();
+    client.read(&Region::of("abcdef"), 9);
+    assert_eq!(client.read(&Region { released: 8, ..Region::of("abcdefeb") }, 9), "be");
+}
+
+#[test]
+fn a_sequence_keeps_its_text_and_holds_only_for_its_table_and_prefix() {
+    const GOLDEN: &str = "0-GOLD";
+    let mut client = Client::default();
+    client.read(&Region::of("cab"), 1);
+    assert_eq!(codec(1, "").encode(&client.since).unwrap(), GOLDEN);
+    for (codec, text) in [
+        (codec(2, ""), GOLDEN),
+        (codec(1, "c"), GOLDEN),
+        (codec(1, ""), &GOLDEN[..20]),
+        (codec(1, ""), "7"),
+    ] {
+        assert_eq!(codec.decode(text), Ok(Sequence::default()));
+    }
+    assert_eq!(codec(1, "").decode("soon").unwrap_err().error, "bad_request");
+}

@@ -1,0 +1,91 @@
+//! These calls describe the server.
+
+use actix_web::HttpResponse;
+use actix_web::http::StatusCode;
+use serde_json::json;
+use tombolo_api::mount::Caller;
+use tombolo_datatypes::DataType;
+use tombolo_replication::access::Scope;
+
+use crate::error::CouchError;
+use crate::query::Query;
+use crate::reply;
+use crate::route::ServerCall;
+
+/// The release of CouchDB whose protocol this server speaks.
+const COUCHDB_VERSION: &str = "3.3.0";
+
+/// The most ids of one call of `_uuids`.
+const UUIDS_MAX: u64 = 1_000;
+
+pub(crate) fn answer(
+    call: ServerCall,
+    uuid: &str,
+    caller: &Caller,
+    query: &Query,
+) -> Result<HttpResponse, CouchError> {
+    let (region, grant) = (caller.region(), caller.grant());
+    let value = match call {
+        ServerCall::Welcome => json!({
+            "couchdb": "Welcome",
+            "version": COUCHDB_VERSION,
+            "uuid": uuid,
+            "vendor": {"name": "Tombolo", "version": env!("CARGO_PKG_VERSION"), "region": region.name().as_str()},
+        }),
+        ServerCall::Up if region.is_ready() => json!({"status": "ok"}),
+        ServerCall::Up => {
+            let reason = "The region is not ready for writes";
+            return Err(CouchError::new(
+                StatusCode::SERVICE_UNAVAILABLE,
+                "service_unavailable",
+                reason,
+            ));
+        }
+        ServerCall::AllDatabases => {
+            grant.check_scope(Scope::Read)?;
+            let view = region.view();
+            let tables =
+                view.catalog().iter().filter(|it| it.shape.data_type == DataType::Revisions);
+            let mut names: Vec<_> =
+                tables.map(|it| it.name.as_str()).filter(|it| grant.covers_table(it)).collect();
+            names.sort_unstable();
+            json!(names)
+        }
+        ServerCall::Session => {
+            let role = grant.check_unconfined(Scope::Administer).is_ok().then_some("_admin");
+            json!({"ok": true, "userCtx": {"name": null, "roles": role.as_slice()}})
+        }
+        ServerCall::Uuids => json!({"uuids": uuids(query.number("count")?.unwrap_or(1))?}),
+    };
+    Ok(reply::json(StatusCode::OK, &value))
+}
+
+fn uuids(count: u64) -> Result<Vec<String>, CouchError> {
+    if count > UUIDS_MAX {
+        return Err(CouchError::bad_request(format!("`count` must be at most {UUIDS_MAX}")));
+    }
+    (0..count).map(|_| random_id()).collect()
+}
+
+pub(crate) fn random_id() -> Result<String, CouchError> {
+    let mut bytes = [0; 16];
+    getrandom::fill(&mut bytes).map_err(CouchError::internal)?;
+    Ok(hex(bytes))
+}
+
+pub(crate) fn hex(bytes: [u8; 16]) -> String {
+    format!("{:032x}", u128::from_be_bytes(bytes))
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeSet;
+
+    use super::*;
+
+    #[test]
+    fn a_call_gives_at_most_a_thousand_distinct_uuids() {
+        assert_eq!(BTreeSet::from_iter(uuids(UUIDS_MAX).unwrap()).len(), 1_000);
+        assert_eq!(uuids(UUIDS_MAX + 1).unwrap_err().error, "bad_request");
+    }
+}

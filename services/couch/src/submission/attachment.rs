@@ -1,0 +1,140 @@
+//! An attachment arrives as base64, as a part after the document, or as a stub that names stored bytes.
+
+use std::borrow::Cow;
+use std::collections::BTreeMap;
+
+use actix_web::web::Bytes;
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
+use md5::{Digest, Md5};
+use serde::Deserialize;
+use serde_json::value::RawValue;
+use tombolo_datatypes::{Attachment, Blob, DraftAttachment};
+
+use super::{Parser, gzip};
+use crate::error::CouchError;
+use crate::raw;
+use crate::reply::BINARY;
+
+/// The longest name or content type.
+const ATTACHMENT_LABEL_BYTES_MAX: usize = 1 << 10;
+
+#[derive(Default, Deserialize)]
+#[serde(default, expecting = "an attachment")]
+struct Sent<'a> {
+    content_type: Option<String>,
+    digest: Option<String>,
+    encoding: Encoding,
+    length: Option<usize>,
+    revpos: u64,
+    stub: bool,
+    follows: bool,
+    #[serde(borrow)]
+    data: Option<Base64<'a>>,
+}
+
+#[derive(Default, Deserialize, PartialEq)]
+#[serde(rename_all = "lowercase")]
+enum Encoding {
+    #[default]
+    Identity,
+    Gzip,
+}
+
+/// serde borrows a `Cow` only if it is a field of its own.
+#[derive(Deserialize)]
+struct Base64<'a>(#[serde(borrow)] Cow<'a, str>);
+
+impl Parser {
+    pub(super) fn attachments(
+        &mut self,
+        object: &RawValue,
+    ) -> Result<BTreeMap<String, DraftAttachment>, CouchError> {
+        let (mut attachments, mut bytes_total) = (BTreeMap::new(), 0);
+        raw::members(object, "_attachments", |name, value| {
+            self.count_reference()?;
+            check_name(&name)?;
+            let sent = Sent::deserialize(value)?;
+            // The digest of a compressed attachment is not that of the stored bytes.
+            let digest = sent.digest.clone().filter(|_| sent.encoding == Encoding::Identity);
+            let attachment = if sent.stub {
+                DraftAttachment::Stub { digest }
+            } else {
+                let bytes = self.bytes(&name, &sent)?;
+                bytes_total += bytes.len();
+                if bytes_total > self.limits.attachments_bytes_max {
+                    return Err(CouchError::attachments_too_large(
+                        self.limits.attachments_bytes_max,
+                    ));
+                }
+                let attachment = inline(&name, sent.content_type, &bytes, digest.as_deref())?;
+                DraftAttachment::Inline(Attachment { revpos: sent.revpos, ..attachment })
+            };
+            match attachments.insert(name, attachment) {
+                Some(_) => Err(CouchError::bad_request("Two attachments have one name")),
+                None => Ok(()),
+            }
+        })?;
+        Ok(attachments)
+    }
+
+    fn bytes(&mut self, name: &str, sent: &Sent<'_>) -> Result<Bytes, CouchError> {
+        let invalid = |fault| CouchError::bad_request(format!("Attachment {name:?} {fault}"));
+        if !sent.follows {
+            let Base64(text) =
+                sent.data.as_ref().ok_or_else(|| invalid("needs `data`, `stub` or `follows`"))?;
+            return Ok(STANDARD
+                .decode(text.as_bytes())
+                .map_err(|_| invalid("is not valid base64"))?
+                .into());
+        }
+        let named = self.parts.iter().position(|it| it.filename.as_deref() == Some(name));
+        let part = self.parts.remove(named.unwrap_or(0)).ok_or_else(|| invalid("has no part"))?;
+        if sent.encoding == Encoding::Gzip {
+            checked_digest(name, &part.body, sent.digest.as_deref())?;
+            return gzip::decompress(name, &part.body, self.limits.attachments_bytes_max)
+                .map(Bytes::from);
+        }
+        if sent.length.is_some_and(|it| it != part.body.len()) {
+            return Err(invalid("does not have its `length`"));
+        }
+        Ok(part.body)
+    }
+}
+
+pub(crate) fn check_name(name: &str) -> Result<(), CouchError> {
+    if name.is_empty() || name.starts_with('_') || name.len() > ATTACHMENT_LABEL_BYTES_MAX {
+        return Err(CouchError::bad_request(format!(
+            "An attachment's name must have 1 to {ATTACHMENT_LABEL_BYTES_MAX} bytes, and not start with _"
+        )));
+    }
+    Ok(())
+}
+
+/// Makes an attachment of `bytes`. They must match `expected`, if that is an MD5 digest.
+pub(crate) fn inline(
+    name: &str,
+    content_type: Option<String>,
+    bytes: &[u8],
+    expected: Option<&str>,
+) -> Result<Attachment, CouchError> {
+    let content_type = content_type.unwrap_or_else(|| BINARY.to_owned());
+    if content_type.len() > ATTACHMENT_LABEL_BYTES_MAX || content_type.contains(char::is_control) {
+        return Err(CouchError::bad_request(format!(
+            "Attachment {name:?} has an invalid content type"
+        )));
+    }
+    let digest = checked_digest(name, bytes, expected)?;
+    Ok(Attachment { content_type, digest, revpos: 0, data: Blob::new(bytes) })
+}
+
+fn checked_digest(name: &str, bytes: &[u8], expected: Option<&str>) -> Result<String, CouchError> {
+    let digest = format!("md5-{}", STANDARD.encode(Md5::digest(bytes)));
+    if expected.is_some_and(|it| it.starts_with("md5-") && it != digest) {
+        return Err(CouchError::invalid(
+            "content_md5_mismatch",
+            format!("Attachment {name:?} does not match its digest"),
+        ));
+    }
+    Ok(digest)
+}
