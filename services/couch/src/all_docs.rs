@@ -72,24 +72,18 @@ pub(crate) async fn answer(
 
 impl Wanted {
     fn of(query: &Query) -> Result<Self, CouchError> {
-        let invalid = |reason| Err(CouchError::invalid("query_parse_error", reason));
         let start = bound(query, ["startkey", "start_key", "key"])?;
         let end = bound(query, ["endkey", "end_key", "key"])?;
         let is_descending = query.flag("descending")?;
         if let Some(mut keys) = query.json::<Vec<_>>("keys")? {
             if start.is_some() || end.is_some() {
-                return invalid("`keys` is incompatible with `key`, `start_key` and `end_key`");
+                let reason = "`keys` is incompatible with `key`, `start_key` and `end_key`";
+                return Err(CouchError::invalid("query_parse_error", reason));
             }
             if is_descending {
                 keys.reverse();
             }
             return Ok(Self::Keys(keys.into_iter()));
-        }
-        let is_reversed = if is_descending { start < end } else { start > end };
-        if is_reversed && start.is_some() && end.is_some() {
-            return invalid(
-                "No rows can match your key range, reverse your start_key and end_key or change descending",
-            );
         }
         let successor = |id: String| id + "\0";
         let (from, to) = match (is_descending, query.flag_or("inclusive_end", true)?) {

@@ -104,7 +104,9 @@ impl Sequence {
             None => self.begin(source, goal)?,
         };
         pass.is_from_journal = keys.is_some();
-        let count = wanted.clamp(S::ENTRIES.div_ceil(4), S::ENTRIES);
+        // Each step decodes a bulk write anew, so it takes more of that than of a scan.
+        let most = if pass.is_from_journal { 4 * S::ENTRIES } else { S::ENTRIES };
+        let count = wanted.clamp(S::ENTRIES.div_ceil(4), most);
         let Found { mut entries, unfinished } = match keys {
             Some(keys) => pass.look_up(source, keys, count)?,
             None => pass.scan(source, count)?,

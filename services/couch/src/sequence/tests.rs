@@ -238,7 +238,7 @@ fn a_sequence_older_than_the_journal_lists_only_what_has_changed() {
 
 #[test]
 fn a_sequence_keeps_its_text_and_holds_only_for_its_table_and_prefix() {
-    const GOLDEN: &str = "0-GOLD";
+    const GOLDEN: &str = "0-AQEBYQEAAAMDAAEAAAEBAQFjjvLQCYJs";
     let mut client = Client::default();
     client.read(&Region::of("cab"), 1);
     assert_eq!(codec(1, "").encode(&client.since).unwrap(), GOLDEN);
