@@ -1,0 +1,153 @@
+//! These tests call one region over HTTP. Those with PouchDB are in `services/clients`.
+#![expect(clippy::unwrap_used, reason = "what fails fails the test, and says where")]
+
+use std::net::{SocketAddr, TcpListener};
+use std::sync::Arc;
+
+use serde_json::{Value, json};
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::net::TcpStream;
+use tombolo_actors::Region;
+use tombolo_api::Listeners;
+use tombolo_causality::RegionId;
+use tombolo_couch::Couch;
+use tombolo_scripts::QuickJs;
+use tombolo_tls::Tls;
+use tombolo_topology::Settings;
+
+struct Db {
+    address: SocketAddr,
+    region: Region,
+}
+
+/// Runs `test` on an empty database.
+async fn with_database(test: impl AsyncFnOnce(&Db)) {
+    let directory = tempfile::tempdir().unwrap();
+    let mut settings = Settings::for_region(RegionId::new("a").unwrap(), directory.path());
+    settings.listen.replication = "127.0.0.1:0".parse().unwrap();
+    let tls = Tls::load(&settings).unwrap();
+    let [api, admin] = [(); 2].map(|()| TcpListener::bind("127.0.0.1:0").unwrap());
+    let address = api.local_addr().unwrap();
+    let gate = tombolo_api::open(&settings, &tls, Listeners { api, admin }).unwrap();
+    let region = Region::start(settings, tls, Arc::new(QuickJs)).await.unwrap();
+    let servers = gate.serve(region.clone(), vec![Box::new(Couch::new(&region))]).unwrap();
+    let db = Db { address, region };
+    assert_eq!(db.send("PUT /", 0, "").await.0, 201);
+    test(&db).await;
+    servers.stop().await.unwrap();
+    db.region.stop().await;
+}
+
+impl Db {
+    async fn call(&self, line: &str, body: Value) -> (u16, Value) {
+        let body = body.to_string();
+        self.send(line, body.len(), &body).await
+    }
+
+    async fn get(&self, path: &str) -> Value {
+        self.send(&format!("GET {path}"), 0, "").await.1
+    }
+
+    async fn send(&self, line: &str, length: usize, body: &str) -> (u16, Value) {
+        let line = line.replacen(' ', " /couch/db", 1);
+        let headers = "Host: localhost\r\nConnection: close\r\nContent-Type: application/json";
+        let request = format!("{line} HTTP/1.1\r\n{headers}\r\nContent-Length: {length}\r\n\r\n{body}");
+        let (mut stream, mut answer) = (TcpStream::connect(self.address).await.unwrap(), String::new());
+        stream.write_all(request.as_bytes()).await.unwrap();
+        stream.read_to_string(&mut answer).await.unwrap();
+        let (head, body) = answer.split_once("\r\n\r\n").unwrap();
+        // Chunks alternate with their sizes.
+        let body: String = body.split("\r\n").skip(head.contains("chunked").into()).step_by(2).collect();
+        (head[9..12].parse().unwrap(), serde_json::from_str(&body).unwrap())
+    }
+}
+
+#[actix_rt::test]
+async fn a_bulk_beyond_one_batch_keeps_its_order_and_is_counted() {
+    with_database(async |db| {
+        let ids = || (0..1_100).map(|n| n.to_string());
+        let docs: Vec<_> = ids().chain(["7".into()]).map(|id| json!({"_id": id})).collect();
+        let (_, rows) = db.call("POST /_bulk_docs", json!({"docs": docs})).await;
+        let (last, written) = rows.as_array().unwrap().split_last().unwrap();
+        assert_eq!(*last, json!({"id": "7", "error": "conflict", "reason": "Document update conflict."}));
+
+        let (_, read) = db.call("POST /_bulk_get", json!({"docs": written})).await;
+        for (place, id) in ids().enumerate() {
+            assert_eq!(read["results"][place]["docs"], json!([{"ok": {"_id": id, "_rev": written[place]["rev"]}}]));
+        }
+        let metrics = db.region.metrics();
+        let counts = [metrics.couch_written.get(), metrics.couch_refused.get(), metrics.couch_read.get()];
+        assert_eq!(counts, [1_100, 1, 1_100]);
+    })
+    .await;
+}
+
+#[actix_rt::test]
+async fn a_malformed_document_keeps_its_whole_bulk_out() {
+    with_database(async |db| {
+        for (bad, status) in [
+            (json!({"_id": "b", "_rev": "x"}), 400),
+            (json!({"_id": "b".repeat(513), "_rev": "1-a"}), 400),
+            (json!({"_id": "b", "_rev": "1-a", "_revisions": {"start": 1, "ids": ["b"]}}), 400),
+            (json!({"_id": "b", "_rev": "1-a", "_attachments": {"f": {"stub": true}}}), 412),
+        ] {
+            let bulk = json!({"new_edits": false, "docs": [{"_id": "a", "_rev": "1-a"}, bad]});
+            let refusal = db.call("POST /_bulk_docs", bulk).await;
+            assert_eq!(refusal.0, status, "{bad}");
+            assert!(refusal.1["reason"].as_str().unwrap().len() <= 300);
+        }
+        assert_eq!(db.get("/").await["doc_count"], 0);
+    })
+    .await;
+}
+
+#[actix_rt::test]
+async fn a_bulk_whose_stubs_fill_a_plan_continues_in_the_next() {
+    with_database(async |db| {
+        let (_, first) = db.call("PUT /a/f", json!("x".repeat(1 << 20))).await;
+        let edit = json!({"_id": "a", "_rev": first["rev"], "_attachments": {"f": {"stub": true}}});
+        let mut docs = vec![edit; 130];
+        docs.push(json!({"_id": "b"}));
+        let (_, rows) = db.call("POST /_bulk_docs", json!({"docs": docs})).await;
+        assert_eq!(json!([rows[0]["ok"], rows[129]["error"], rows[130]["ok"]]), json!([true, "conflict", true]));
+    })
+    .await;
+}
+
+#[actix_rt::test]
+async fn a_long_body_is_refused_before_it_is_sent() {
+    with_database(async |db| {
+        for (line, mebibytes, error) in [
+            ("POST /_bulk_docs", 64, "too_large"),
+            ("POST /_revs_diff", 4, "too_large"),
+            ("PUT /a/f", 16, "attachment_too_large"),
+        ] {
+            let (status, refusal) = db.send(line, (mebibytes << 20) + 1, "").await;
+            assert_eq!((status, refusal["error"].as_str()), (413, Some(error)));
+        }
+    })
+    .await;
+}
+
+#[actix_rt::test]
+async fn compaction_drops_replaced_bodies_and_keeps_the_history() {
+    with_database(async |db| {
+        let (_, first) = db.call("PUT /a", json!({"n": 1})).await;
+        db.call("PUT /a", json!({"n": 2, "_rev": first["rev"]})).await;
+        let mut expected = db.get("/a?revs_info=true").await;
+        assert_eq!(expected["_revs_info"][1], json!({"rev": first["rev"], "status": "available"}));
+        assert_eq!(db.send("POST /_compact", 0, "").await.0, 202);
+        expected["_revs_info"][1]["status"] = json!("missing");
+        assert_eq!(db.get("/a?revs_info=true").await, expected);
+    })
+    .await;
+}
+
+#[actix_rt::test]
+async fn a_deletion_without_its_document_s_id_spares_the_database() {
+    with_database(async |db| {
+        assert_eq!(db.send("DELETE /?rev=1-a", 0, "").await.0, 400);
+        assert_eq!(db.get("/").await["db_name"], "db");
+    })
+    .await;
+}
