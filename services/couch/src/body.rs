@@ -4,7 +4,7 @@ use actix_web::http::StatusCode;
 use actix_web::http::header::CONTENT_TYPE;
 use actix_web::web::Bytes;
 use serde::de::DeserializeOwned;
-use tokio::task::spawn_blocking;
+use tombolo_actors::host::blocking;
 use tombolo_api::mount::MountRequest;
 
 use crate::error::CouchError;
@@ -37,7 +37,7 @@ pub(crate) async fn read<T: Send + 'static>(
     if bytes.len() <= INLINE_BYTES {
         return parse(&bytes);
     }
-    spawn_blocking(move || parse(&bytes)).await.map_err(CouchError::internal)?
+    blocking(move || parse(&bytes)).await.map_err(CouchError::internal)?
 }
 
 pub(crate) fn content_type<'a>(request: &MountRequest<'a>) -> Option<&'a str> {

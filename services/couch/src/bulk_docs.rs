@@ -3,7 +3,7 @@
 use actix_web::HttpResponse;
 use actix_web::http::StatusCode;
 use serde::Serialize;
-use tokio::task::spawn_blocking;
+use tombolo_actors::host::blocking;
 use tombolo_api::mount::MountRequest;
 use tombolo_replication::access::Scope;
 
@@ -66,7 +66,7 @@ async fn write(
     let (mut rest, mut outcomes) = (submissions.into_iter(), Vec::new());
     while outcomes.len() < ids.len() {
         let db = db.clone();
-        let planned = spawn_blocking(move || (Plan::new(db, &mut rest, mode), rest));
+        let planned = blocking(move || (Plan::new(db, &mut rest, mode), rest));
         let plan;
         (plan, rest) = planned.await.map_err(CouchError::internal)?;
         match plan {

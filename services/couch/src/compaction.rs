@@ -1,6 +1,6 @@
 //! `_compact` drops the bodies of replaced revisions from the caller's documents, in all regions.
 
-use tokio::task::spawn_blocking;
+use tombolo_actors::host::blocking;
 use tombolo_datatypes::{Revise, RevisionsState};
 use tombolo_replication::Key;
 use tombolo_replication::access::Scope;
@@ -19,7 +19,7 @@ pub(crate) async fn run(mut db: Database) -> Result<(), CouchError> {
         let reader = db.clone();
         let keys;
         (keys, rest) =
-            spawn_blocking(move || page(&reader, range)).await.map_err(CouchError::internal)??;
+            blocking(move || page(&reader, range)).await.map_err(CouchError::internal)??;
         for result in db.write(keys.into_iter().map(|key| (key, Revise::Compact))).await {
             result?;
         }

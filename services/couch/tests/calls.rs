@@ -51,13 +51,16 @@ impl Db {
     async fn send(&self, line: &str, length: usize, body: &str) -> (u16, Value) {
         let line = line.replacen(' ', " /couch/db", 1);
         let headers = "Host: localhost\r\nConnection: close\r\nContent-Type: application/json";
-        let request = format!("{line} HTTP/1.1\r\n{headers}\r\nContent-Length: {length}\r\n\r\n{body}");
-        let (mut stream, mut answer) = (TcpStream::connect(self.address).await.unwrap(), String::new());
+        let request =
+            format!("{line} HTTP/1.1\r\n{headers}\r\nContent-Length: {length}\r\n\r\n{body}");
+        let (mut stream, mut answer) =
+            (TcpStream::connect(self.address).await.unwrap(), String::new());
         stream.write_all(request.as_bytes()).await.unwrap();
         stream.read_to_string(&mut answer).await.unwrap();
         let (head, body) = answer.split_once("\r\n\r\n").unwrap();
         // Chunks alternate with their sizes.
-        let body: String = body.split("\r\n").skip(head.contains("chunked").into()).step_by(2).collect();
+        let body: String =
+            body.split("\r\n").skip(head.contains("chunked").into()).step_by(2).collect();
         (head[9..12].parse().unwrap(), serde_json::from_str(&body).unwrap())
     }
 }
@@ -69,14 +72,21 @@ async fn a_bulk_beyond_one_batch_keeps_its_order_and_is_counted() {
         let docs: Vec<_> = ids().chain(["7".into()]).map(|id| json!({"_id": id})).collect();
         let (_, rows) = db.call("POST /_bulk_docs", json!({"docs": docs})).await;
         let (last, written) = rows.as_array().unwrap().split_last().unwrap();
-        assert_eq!(*last, json!({"id": "7", "error": "conflict", "reason": "Document update conflict."}));
+        assert_eq!(
+            *last,
+            json!({"id": "7", "error": "conflict", "reason": "Document update conflict."})
+        );
 
         let (_, read) = db.call("POST /_bulk_get", json!({"docs": written})).await;
         for (place, id) in ids().enumerate() {
-            assert_eq!(read["results"][place]["docs"], json!([{"ok": {"_id": id, "_rev": written[place]["rev"]}}]));
+            assert_eq!(
+                read["results"][place]["docs"],
+                json!([{"ok": {"_id": id, "_rev": written[place]["rev"]}}])
+            );
         }
         let metrics = db.region.metrics();
-        let counts = [metrics.couch_written.get(), metrics.couch_refused.get(), metrics.couch_read.get()];
+        let counts =
+            [metrics.couch_written.get(), metrics.couch_refused.get(), metrics.couch_read.get()];
         assert_eq!(counts, [1_100, 1, 1_100]);
     })
     .await;
@@ -109,7 +119,10 @@ async fn a_bulk_whose_stubs_fill_a_plan_continues_in_the_next() {
         let mut docs = vec![edit; 130];
         docs.push(json!({"_id": "b"}));
         let (_, rows) = db.call("POST /_bulk_docs", json!({"docs": docs})).await;
-        assert_eq!(json!([rows[0]["ok"], rows[129]["error"], rows[130]["ok"]]), json!([true, "conflict", true]));
+        assert_eq!(
+            json!([rows[0]["ok"], rows[129]["error"], rows[130]["ok"]]),
+            json!([true, "conflict", true])
+        );
     })
     .await;
 }

@@ -5,8 +5,9 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use tokio::sync::{Semaphore, mpsc};
-use tokio::task::{spawn_blocking, spawn_local};
+use tokio::task::spawn_local;
 use tombolo_actors::Region;
+use tombolo_actors::host::blocking;
 use tombolo_api::mount::Refusal;
 use tombolo_protocol::Publication;
 use tombolo_replication::{ItemKey, Key, TableDefinition};
@@ -122,7 +123,7 @@ impl Rooms {
             return Ok(work());
         }
         let _permit = self.threads.acquire().await;
-        spawn_blocking(work).await.map_err(|_| Close::RoomEnded)
+        blocking(work).await.map_err(|_| Close::RoomEnded)
     }
 
     /// Passes another region's message to its room, if that is open and keeps up. Editors repeat their awareness.

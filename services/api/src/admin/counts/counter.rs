@@ -7,9 +7,9 @@ use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 
 use tokio::sync::{Notify, watch};
-use tokio::task::spawn_blocking;
 use tokio::time::sleep;
 use tombolo_actors::Region;
+use tombolo_actors::host::blocking;
 use tombolo_replication::{TableDefinition, TableId};
 use tombolo_storage::View;
 
@@ -121,7 +121,7 @@ impl TableCounter {
         loop {
             let (count_slice, view, table) = (self.count_slice, region.view(), Arc::clone(table));
             let expiry_ms = region.expiry_ms();
-            let counted = spawn_blocking(move || {
+            let counted = blocking(move || {
                 let began = Instant::now();
                 (count_slice(&view, &table, after, expiry_ms), began.elapsed())
             });

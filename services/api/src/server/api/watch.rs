@@ -9,8 +9,9 @@ use std::time::{Duration, Instant};
 use futures_util::future::LocalBoxFuture;
 use serde_json::Value;
 use tokio::runtime::Handle;
-use tokio::task::{LocalSet, spawn_blocking};
+use tokio::task::LocalSet;
 use tokio::time::sleep;
+use tombolo_actors::host::blocking;
 use tombolo_actors::{ForwardReply, ForwardRequest, LinkState};
 use tombolo_console::{AdminCall, AdminReply, Backend, Console};
 
@@ -54,7 +55,7 @@ impl Api {
             let (name, reports) = (self.cx().region.name(), Arc::new(OwnReports(self.clone())));
             let began = Instant::now();
             // The console's futures cannot move between threads.
-            let alarms = spawn_blocking(move || {
+            let alarms = blocking(move || {
                 let alarms = Console::alarms(name.to_string(), reports);
                 Handle::current().block_on(LocalSet::new().run_until(alarms))
             });
