@@ -85,7 +85,7 @@ async fn a_refused_edit_names_its_cause_and_leaves_no_trace() {
     let absent = format!("{JSON}If-None-Match: *\r\n");
     assert_eq!(running.call("PUT", PAGE, &absent, r#""lost""#).await.status, 412);
     let both = [("a", insert(0, "lost")), ("b", delete(0, 1))];
-    assert_eq!(post(&running, "/v1/transactions", "", &both).await.json()["index"], 1);
+    assert_eq!(post(&running, "/v1/transactions", "", &both).await.problem()["index"], 1);
     let both = [("b", insert(0, "new")), ("a", insert(3, "!"))];
     assert_eq!(post(&running, "/v1/transactions", "", &both).await.status, 200);
     assert_eq!(value(&running).await, "a😀!");
