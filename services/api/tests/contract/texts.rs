@@ -120,7 +120,7 @@ async fn concurrent_edits_take_turns_on_one_cached_document() {
     let mut lengths: Vec<_> =
         replies.iter().map(|it| it.json()["value"].as_str().unwrap().len()).collect();
     lengths.sort_unstable();
-    assert_eq!(lengths, Vec::from_iter(5_000..5_020));
+    assert_eq!(lengths, (5_000..5_020).collect::<Vec<_>>());
     assert_eq!(running.region().text_metrics().loads.get(), 2);
 }
 
