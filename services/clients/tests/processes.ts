@@ -34,11 +34,11 @@ export async function start(program: string, args: string[], last: string): Prom
     throw new Error(`${program} ended before it was ready`);
 }
 
-const DEMO = `
+const demoScript = (origins: string[]) => `
 import signal, sys
 from demo import demo
 signal.signal(signal.SIGINT, lambda *_: sys.exit())
-with demo("--wan", "none", *sys.argv[1:], origins=["*"]) as cluster:
+with demo("--wan", "none", *sys.argv[1:], origins=${JSON.stringify(origins)}) as cluster:
     for url, pid in zip(cluster.urls, cluster.pids):
         print(f"region {url} pid={pid}")
     print(f"data={cluster.data}", f"ca={cluster.ca}", f"token={cluster.token}", "ready", sep="\\n", flush=True)
@@ -47,7 +47,12 @@ with demo("--wan", "none", *sys.argv[1:], origins=["*"]) as cluster:
 
 /** Starts a demo that pages of any origin may call. It also ends if the test's process does. */
 export function demo(...args: string[]): Promise<Running> {
-    return start("python3", ["-c", DEMO, ...args], "ready");
+    return start("python3", ["-c", demoScript(["*"]), ...args], "ready");
+}
+
+/** Starts a demo that only its own pages may call. */
+export function plainDemo(...args: string[]): Promise<Running> {
+    return start("python3", ["-c", demoScript([]), ...args], "ready");
 }
 
 /** Runs a command of the binary, and returns its output. */

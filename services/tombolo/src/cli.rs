@@ -44,6 +44,7 @@ pub(crate) use self::simulate::Simulate;
 pub(crate) use self::strategy::{Failover, StrategyArgs};
 pub(crate) use self::tables::{Alter, Define, SchemaArgs, TablesArgs, TablesSubcommand};
 pub(crate) use self::ttl::TimeToLive;
+use crate::demo::PageRegion;
 
 /// A geo-replicated store in which every region accepts writes.
 ///
@@ -158,6 +159,9 @@ pub(crate) struct Serve {
     /// Exit when the parent process exits.
     #[arg(long, hide = true)]
     pub(crate) end_with_parent: bool,
+    /// Serve the demo's pages, and let them use this region.
+    #[arg(long = "demo-region", hide = true, value_name = "NAME=PORT")]
+    pub(crate) demo_regions: Vec<PageRegion>,
 }
 
 /// The arguments of `tombolo health`.

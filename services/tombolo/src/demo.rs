@@ -3,6 +3,7 @@
 //! This process starts and stops the regions and hosts the relay between them. They are unaware of both.
 //! SIGHUP keeps its default here: a closed terminal ends the demo, and its regions end with it.
 
+mod pages;
 mod plan;
 mod regions;
 mod security;
@@ -16,6 +17,7 @@ use anyhow::{Context as _, bail};
 use tombolo_storage::disk::RealDisk;
 use tombolo_topology::places::PLACES;
 
+pub(crate) use self::pages::{PageRegion, Pages};
 use self::plan::DemoPlan;
 use self::regions::DemoProcesses;
 use crate::cli::{Demo, exit_with_usage_error};

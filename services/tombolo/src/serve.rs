@@ -9,15 +9,19 @@ use anyhow::{Context as _, anyhow, bail};
 use rustix::process::{Signal, getppid, set_parent_process_death_signal};
 use tokio::time::{sleep, timeout};
 use tombolo_actors::{Impairment, Region, StartError, Witness};
+use tombolo_api::mount::Mount;
 use tombolo_api::{Listeners, UNAUTHENTICATED_DIVISOR};
+use tombolo_couch::Couch;
 use tombolo_scripts::QuickJs;
 use tombolo_storage::{StorageError, with_causes};
 use tombolo_tls::Tls;
 use tombolo_topology::Settings;
 use tombolo_topology::settings::TlsMode;
+use tombolo_yjs::Yjs;
 
 use crate::backups::Schedule;
 use crate::cli::Serve;
+use crate::demo::Pages;
 use crate::logging;
 use crate::memory;
 use crate::open_files;
@@ -47,7 +51,8 @@ pub(crate) fn run(arguments: &Serve) -> anyhow::Result<()> {
             bail!("the parent process has exited");
         }
     }
-    actix::System::new().block_on(serve(settings, &arguments.config))
+    let pages = Pages::enable(&arguments.demo_regions, &mut settings)?;
+    actix::System::new().block_on(serve(settings, &arguments.config, pages))
 }
 
 /// Adds the data directory and any standard advice to a startup error.
@@ -76,7 +81,7 @@ fn with_advice(error: StartError, directory: &Path) -> anyhow::Error {
     anyhow!("cannot start from the data directory {directory}{file}: {cause}{advice}")
 }
 
-async fn serve(settings: Settings, config: &Path) -> anyhow::Result<()> {
+async fn serve(settings: Settings, config: &Path, pages: Option<Pages>) -> anyhow::Result<()> {
     let mut signals = Signals::catch().context("cannot install signal handlers")?;
     let tls = Tls::load(&settings)?;
     reload::start(tls.clone(), config.to_owned()).context("cannot watch the certificates")?;
@@ -114,10 +119,11 @@ async fn serve(settings: Settings, config: &Path) -> anyhow::Result<()> {
             };
         }
     };
-    let mounts: Vec<Box<dyn tombolo_api::mount::Mount>> = vec![
-        Box::new(tombolo_couch::Couch::new(&region)),
-        Box::new(tombolo_yjs::Yjs::new(&region)),
-    ];
+    let mut mounts: Vec<Box<dyn Mount>> =
+        vec![Box::new(Couch::new(&region)), Box::new(Yjs::new(&region))];
+    if let Some(pages) = pages {
+        mounts.push(Box::new(pages));
+    }
     let server = gate.serve(region.clone(), mounts)?;
     announce(&format!(
         "{} {READY} api={api} admin={admin} replication={} pid={}",

@@ -55,11 +55,13 @@ impl<'a> DemoProcesses<'a> {
         let name = region.name;
         let program =
             std::env::current_exe().context("cannot find the path of the tombolo executable")?;
+        let offer = |it: &DemoRegion| format!("--demo-region={}={}", it.name, it.api.port());
         let mut child = Command::new(program)
             .arg("serve")
             .arg("--end-with-parent")
             .arg("--config")
             .arg(self.plan.settings_file(name))
+            .args(self.plan.regions.iter().map(offer))
             .stdin(Stdio::null())
             .stdout(Stdio::piped())
             .kill_on_drop(true)
@@ -128,6 +130,11 @@ impl<'a> DemoProcesses<'a> {
             "settings in {}; the next start keeps your edited values",
             files.display()
         ));
+        for (title, page) in [("offline notes", "notes"), ("shared editor", "editor")] {
+            let url = |region: &DemoRegion| format!("{}/demo/{page}", self.plan.url(region.api));
+            let urls: Vec<_> = self.plan.regions.iter().take(2).map(url).collect();
+            print_note(&format!("{title} at {}", urls.join(" and ")));
+        }
         if let Some(text) = walkthrough::text(&self.plan.regions, &self.pids) {
             print_note(&text);
         }
