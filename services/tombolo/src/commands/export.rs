@@ -8,6 +8,7 @@ use std::io::{self, BufRead as _, BufReader, BufWriter, Seek as _, Write as _};
 
 use indicatif::ProgressBar;
 use serde_json::value::RawValue;
+use tombolo_datatypes::DataType;
 
 use super::tables::Definition;
 use super::{CommandContext, scan};
@@ -15,7 +16,7 @@ use crate::cli::{Export, FileFormat};
 use crate::client::Resource;
 use crate::failure::CliError;
 use crate::files::{Columns, FileItem, ItemExpiry};
-use crate::output::progress;
+use crate::output::{print_note, progress};
 
 pub(super) fn run(cx: &mut CommandContext<'_>, arguments: &Export) -> Result<(), CliError> {
     let separator = match arguments.format {
@@ -53,7 +54,11 @@ fn for_each_item(
     let bar = if cx.printer.is_terminal() { ProgressBar::hidden() } else { progress(None) };
     let mut seen = 0;
     let table = &arguments.items.table;
-    let has_default_ttl = Definition::fetch(cx, table)?.ttl_ms.is_some();
+    let definition = Definition::fetch(cx, table)?;
+    let has_default_ttl = definition.ttl_ms.is_some();
+    if let Ok(data_type) = definition.r#type.parse() {
+        note_omissions(data_type);
+    }
     let mut pages = scan::pages(&arguments.items, Resource::table(table).segment("items"));
     while let Some(page) = pages.next_page(&cx.client, &cx.options.url)? {
         seen += page.len();
@@ -70,6 +75,20 @@ fn for_each_item(
     }
     bar.finish_and_clear();
     Ok(())
+}
+
+/// Warns if items of this type hold more than their values.
+pub(super) fn note_omissions(data_type: DataType) {
+    if data_type.is_synced() {
+        let omitted = if data_type.is_text() {
+            "formatting, maps, XML and the ids of edits"
+        } else {
+            "attachments, deletions and revision ids"
+        };
+        print_note(&format!(
+            "only values are copied, without {omitted}; a whole backup keeps those"
+        ));
+    }
 }
 
 fn write_table(

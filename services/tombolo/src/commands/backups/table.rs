@@ -16,7 +16,7 @@ use super::{source, table_export};
 use crate::cli::{Put, Restore};
 use crate::client::{ProblemReply, Resource, RestCall};
 use crate::commands::tables::Definition;
-use crate::commands::{CommandContext, load, resolvers};
+use crate::commands::{CommandContext, export, load, resolvers};
 use crate::failure::CliError;
 use crate::output::print_note;
 
@@ -54,6 +54,7 @@ impl<'a> Target<'a> {
         let scratch = source::scratch()?;
         let file = scratch.path().join("items.ndjson");
         let (shape, function) = table_export::write(backup, table, &file)?;
+        export::note_omissions(shape.data_type);
         if let Some(existing) = &self.existing {
             let (data_type, resolver) = (shape.data_type.name(), shape.resolver.name());
             if existing.r#type != data_type || existing.resolver != resolver {

@@ -98,8 +98,6 @@ fn write_items(
                 ItemContent::Value(result)
             }
             (None, _) if let Some(text) = state.text() => {
-                omissions
-                    .add("the formatting and the other Yjs types of texts, if they have any", key);
                 ItemContent::Value(JsonText::string(&Yrs.load(text, 0)?.string()?))
             }
             (None, ItemValue::Json(value, _)) => ItemContent::Value(value),

@@ -51,6 +51,8 @@ fn dropped_tables_of_every_type_return_with_their_definitions() {
         (json!({"type": "flag", "strategy": {"mode": "quorum", "w": 3, "r": 1}}), "put T k false"),
         (json!({"type": "document", "fields": fields}), r#"put T k {"n":4,"o":{"p":[1]}}"#),
         (json!({"type": "register", "resolver": "max", "consistency": "session"}), "scan T"),
+        (json!({"type": "revisions"}), r#"put T k {"n":1}"#),
+        (json!({"type": "text"}), r#"put T k "é😀""#),
     ];
     for (nth, (definition, command)) in tables.iter().enumerate() {
         a.call("PUT", &format!("/v1/tables/t{nth}"), Some(definition)).expect(201);
@@ -61,8 +63,12 @@ fn dropped_tables_of_every_type_return_with_their_definitions() {
     for name in (0..tables.len()).map(|nth| format!("t{nth}")) {
         let before = content(a, &name);
         run(a, &format!("tables drop {name}"), 0);
-        restore(a, &backup, &format!("--table {name} --as {name}"), 0);
+        let restored = restore(a, &backup, &format!("--table {name} --as {name}"), 0);
         assert_eq!(content(a, &name), before);
+        let is_synced = matches!(before.0["type"].as_str(), Some("revisions" | "text"));
+        for notes in [restored.errors, run(a, &format!("export {name}"), 0).errors] {
+            assert_eq!(notes.contains("only values are copied"), is_synced, "{notes}");
+        }
     }
     assert!(fs::read(backup.join("state.redb")).unwrap() == state, "the backup has changed");
     cluster.converge();
