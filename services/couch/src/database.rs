@@ -76,7 +76,7 @@ impl Database {
         let limits = self.caller.region().settings().item_limits();
         Limits {
             json_bytes_max: limits.value_bytes_max,
-            attachments_bytes_max: 2 * limits.item_bytes_max,
+            attachments_bytes_max: RevisionsState::attachment_bytes_max(&limits),
         }
     }
 
