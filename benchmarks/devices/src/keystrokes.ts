@@ -38,9 +38,9 @@ export async function keystrokes(ours: Server, theirs: Server, count: number, ro
     ];
 }
 
-async function join(server: Server, room: string) {
+export async function join(server: Server, room: string, table = "pads") {
     const doc = new Y.Doc();
-    const provider = new WebsocketProvider(`${server.url.replace("http", "ws")}/yjs/pads`, room, doc, {
+    const provider = new WebsocketProvider(`${server.url.replace("http", "ws")}/yjs/${table}`, room, doc, {
         WebSocketPolyfill: WebSocket as unknown as typeof globalThis.WebSocket,
         // Otherwise the editors of one process would meet without the server.
         disableBc: true,

@@ -1,4 +1,4 @@
-// Replays an editing trace through REST, and weighs the compacted text.
+// Replays an editing trace through REST and through a socket, and weighs the compacted text.
 
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
@@ -6,6 +6,7 @@ import { gunzipSync } from "node:zlib";
 import * as prng from "lib0/prng";
 import * as Y from "yjs";
 import * as yrs from "ywasm";
+import { join } from "./keystrokes.js";
 import { atMost, type Figure } from "./report.js";
 import { call, type Server, waitFor } from "./servers.js";
 
@@ -54,25 +55,51 @@ export async function trace(server: Server, edits: Edit[], rounds: number): Prom
     for (const key of keys) seconds.push(await replay(server, key, edits));
     const sizes = await Promise.all(keys.map((key) => compactedBytes(server, key, expected.text)));
     const ratios = sizes.map((bytes) => bytes / expected.bytes);
+    const relayed: number[] = [];
+    for (const key of keys) relayed.push(await relay(server, `socket-${key}`, expected.updates, expected.text));
+    const count = edits.length.toLocaleString("en");
     return [
-        { name: `${edits.length.toLocaleString("en")} edits in batches: s`, rounds: seconds, goal: atMost(3) },
+        { name: `${count} edits in batches, as Yjs updates: s`, rounds: relayed, goal: atMost(3) },
+        { name: `${count} edits in batches, through REST: s`, rounds: seconds, goal: atMost(3) },
         { name: "their bytes after compaction ÷ yrs's encoding", rounds: ratios, goal: atMost(3) },
         { name: "Tombolo: bytes", rounds: sizes },
         { name: "yrs: bytes", rounds: [expected.bytes] },
     ];
 }
 
-/** Returns the final text according to Yjs, and the size in which yrs encodes that document. */
+/** Returns the final text according to Yjs, one update per batch, and the size in which yrs encodes that document. */
 function replayLocally(edits: Edit[]) {
     const doc = Object.assign(new Y.Doc(), { clientID: 2 ** 31 });
     const text = doc.getText("text");
-    for (const [at, count, inserted] of edits) {
-        text.delete(at, count);
-        text.insert(at, inserted);
+    const updates: Uint8Array[] = [];
+    doc.on("update", (update) => updates.push(update));
+    for (let first = 0; first < edits.length; first += BATCH) {
+        doc.transact(() => {
+            for (const [at, count, inserted] of edits.slice(first, first + BATCH)) {
+                text.delete(at, count);
+                text.insert(at, inserted);
+            }
+        });
     }
     const copy = new yrs.YDoc({});
     yrs.applyUpdate(copy, Y.encodeStateAsUpdate(doc), undefined);
-    return { text: text.toJSON(), bytes: yrs.encodeStateAsUpdate(copy).length };
+    return { text: text.toJSON(), updates, bytes: yrs.encodeStateAsUpdate(copy).length };
+}
+
+/** Returns the seconds until another editor has all updates. Each waits for the one before it. */
+async function relay(server: Server, room: string, updates: Uint8Array[], expected: string): Promise<number> {
+    const [writer, reader] = [await join(server, room, "papers"), await join(server, room, "papers")];
+    const started = performance.now();
+    for (const update of updates) {
+        await new Promise((resolve) => {
+            reader.doc.once("update", resolve);
+            Y.applyUpdate(writer.doc, update);
+        });
+    }
+    const seconds = (performance.now() - started) / 1000;
+    assert.ok(reader.text.toJSON() === expected, "The other editor's text differs");
+    for (const { doc } of [writer, reader]) doc.destroy();
+    return seconds;
 }
 
 /** Returns the seconds until the last edit is durable. */
