@@ -40,6 +40,17 @@ void test("an idle socket outlives the HTTP timeouts", async () => {
     assert.deepEqual([ann.closes, bob.closes], [[], []]);
 });
 
+void test("both protocols refuse a page of an unlisted origin", async () => {
+    const statuses = async (origin: string) => {
+        const urls = [`${cluster.urls[US]}/couch/`, `${cluster.urls[US]}/yjs/absent/room`];
+        const responses = await Promise.all(urls.map((url) => fetch(url, { headers: { origin } })));
+        return responses.map(({ status }) => status);
+    };
+    for (const origin of ["https://other.example", "null"]) assert.deepEqual(await statuses(origin), [403, 403]);
+    // The demo lists the origins of its regions.
+    assert.deepEqual(await statuses(cluster.urls[EU]), [200, 404]);
+});
+
 void test("a table that is missing, of another type or dropped refuses the socket", async () => {
     await cluster.api(US, "PUT", "/v1/tables/plain", { type: "register" });
     await cluster.api(US, "PUT", "/v1/tables/dropped", { type: "text" });
