@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::net::Ipv4Addr;
 
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use super::page::{Page, curl_request, shell_words};
 use crate::support::{CliRun, Client, Demo, TestPermit, base_port};
@@ -115,15 +115,29 @@ fn all_pages_name_only_routes_and_parameters_that_exist() {
         let mut client = Client::new((Ipv4Addr::LOCALHOST, demo.base_port + listener).into());
         client.call("GET", "/openapi.json", None).unwrap().expect(200)
     });
+    let ask = |method: &str, target: &str| {
+        let mut client = Client::new((Ipv4Addr::LOCALHOST, demo.base_port + 1).into());
+        let body = (method == "POST").then(|| json!({}));
+        client.call(method, &target.replace("{db}", "errands"), body.as_ref()).unwrap()
+    };
+    ask("PUT", "/couch/errands").expect(201);
+    // No description has CouchDB's routes, so they are called.
+    let has_call = |description, method: &str, target: &str| {
+        if target.starts_with("/couch/") {
+            ask(method, target).status == 200
+        } else {
+            has_route(description, Some(method), target)
+        }
+    };
     let accepts = |snippet: &str| match shell_words(snippet).as_slice() {
         words @ ["curl", _, ..] => {
             let (method, port, target) = curl_request(words);
-            has_route(if port % 10 == 2 { &admin } else { &api }, Some(method), target)
+            has_call(if port % 10 == 2 { &admin } else { &api }, method, target)
         }
         [method @ ("GET" | "PUT" | "POST" | "PATCH" | "DELETE"), target, ..]
             if target.starts_with('/') =>
         {
-            has_route(&admin, Some(method), target)
+            has_call(&admin, method, target)
         }
         // The traces route belongs to the collector.
         [target] if target.starts_with("/v1/") && *target != "/v1/traces" => {
@@ -135,5 +149,6 @@ fn all_pages_name_only_routes_and_parameters_that_exist() {
     {
         assert!(!accepts(wrong), "{wrong}");
     }
+    assert!(!accepts("POST /couch/{db}/_change"));
     assert_all_snippets(accepts);
 }
