@@ -6,7 +6,7 @@ import { once } from "node:events";
 import { after } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import PouchDB from "pouchdb-core";
-import { demo, kill, type Running } from "./processes.js";
+import { kill, plainDemo, type Running } from "./processes.js";
 
 export const [US, EU, AP] = [0, 1, 2];
 const NAMES = ["us-east", "eu-west", "ap-southeast"];
@@ -48,7 +48,7 @@ export class Cluster {
 
     /** Starts three regions, which stop after the file's last test. */
     static async start(...args: string[]): Promise<Cluster> {
-        const running = await demo(...args);
+        const running = await plainDemo(...args);
         const cluster = new Cluster(running, args.includes("--secure") ? running.said("token=") : undefined);
         after(async () => {
             await Promise.all(cluster.#restarted.map((stop) => stop()));
