@@ -1,6 +1,6 @@
 //! A delete set holds the ranges of deleted insertions.
 //!
-//! That of yrs is an array, in which a deletion costs more as the document grows.
+//! yrs keeps them in an array, in which a deletion costs more as the document grows.
 
 use core::ops::Range;
 use std::collections::BTreeMap;

@@ -20,7 +20,7 @@ enum Rank {
     LiveLeaf,
 }
 
-/// What the bodies and links of a tree imply. Tombstones have no part in it.
+/// An index derives from the bodies and links of a tree. Tombstones have no part in it.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Index {
     /// Each parent with each of its children.
