@@ -5,7 +5,7 @@ use std::net::TcpStream;
 
 use tombolo_text::lib0::{Reader, write_bytes, write_integers};
 
-use super::{Region, WAIT_TIMEOUT};
+use super::{Region, WAIT_TIMEOUT, until};
 
 pub(crate) struct Editor(BufReader<TcpStream>);
 
@@ -65,15 +65,13 @@ impl Editor {
 
     /// Returns the payload of the next message of this kind.
     pub(crate) fn receive(&mut self, kind: &[u8]) -> Vec<u8> {
-        let began = std::time::Instant::now();
-        loop {
-            assert!(began.elapsed() < WAIT_TIMEOUT, "no message of kind {kind:?}");
+        until(WAIT_TIMEOUT, "the editor gets a message", || {
             let message = self.frame().unwrap();
             let is_keepalive = message == [1, 1, 0];
-            if let Some(payload) = message.strip_prefix(kind).filter(|_| !is_keepalive) {
-                return Reader(payload).bytes().unwrap().to_vec();
-            }
-        }
+            let payload = message.strip_prefix(kind).filter(|_| !is_keepalive);
+            let payload = payload.ok_or_else(|| format!("none has the kind {kind:?}"))?;
+            Ok(Reader(payload).bytes().unwrap().to_vec())
+        })
     }
 
     /// Returns the whole document, once the room has handled all earlier messages.
