@@ -31,7 +31,7 @@ pub(crate) async fn relay(
     let mut early = Lane::default();
     let crossed = tokio::select! {
         _ = severed.changed() => false,
-        () = client_gone(&client, link, &mut early) => false,
+        () = client_gone(&mut client, link, &mut early) => false,
         () = link.path.cross(timers) => true,
     };
     if !crossed {
@@ -41,7 +41,7 @@ pub(crate) async fn relay(
     let mut upstream = connect(link).await;
     let crossed = tokio::select! {
         _ = severed.changed() => false,
-        () = client_gone(&client, link, &mut early) => false,
+        () = client_gone(&mut client, link, &mut early) => false,
         () = link.return_path.cross(timers) => true,
     };
     let ended = match &mut upstream {
@@ -69,7 +69,7 @@ async fn connect(link: &WanLink) -> Option<TcpStream> {
 
 /// Completes if the client disconnects during the handshake. Buffers its data in `early`, because only
 /// reading reveals the end of the stream.
-async fn client_gone(client: &TcpStream, link: &WanLink, early: &mut Lane) {
+async fn client_gone(client: &mut TcpStream, link: &WanLink, early: &mut Lane) {
     let shape = link.path.condition().borrow().shape;
     loop {
         match early.end() {
@@ -87,10 +87,7 @@ async fn client_gone(client: &TcpStream, link: &WanLink, early: &mut Lane) {
         if capacity == 0 {
             return pending().await;
         }
-        match client.readable().await {
-            Ok(()) => pump::fill_lane(client, early, capacity, |_| Instant::now()),
-            Err(_) => return,
-        }
+        pump::fill_lane(client, early, capacity, |_| Instant::now()).await;
     }
 }
 

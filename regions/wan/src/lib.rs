@@ -8,7 +8,7 @@
 //! ```
 //!
 //! A *link* `(from, to)` is a loopback listener that `from` dials to reach `to`. A *path* `from → to` carries
-//! all traffic in that direction, whichever side opened the connection. [`Wan`] runs on its own threads, so
+//! all traffic in that direction, whichever side opened the connection. [`Wan`] runs on its own thread, so
 //! load in the host program does not appear as delay.
 //!
 //! Guarantees:
@@ -16,7 +16,7 @@
 //! - All bytes arrive in order, no earlier than [`LinkShape::delay_min`] after they were sent.
 //! - Opening a connection costs one round trip.
 //! - Each direction of a connection has a bounded buffer and applies backpressure.
-//! - Dropping the [`Wan`] closes every socket and stops both threads.
+//! - Dropping the [`Wan`] closes every socket and stops the thread.
 //!
 //! Deliberately absent: packet loss (TCP would turn it into delay), encryption and knowledge of the payload.
 

@@ -4,11 +4,14 @@
 //! only as much as fits in the window, so a slow receiver or a cut applies backpressure.
 
 use std::cell::RefCell;
+use std::future::poll_fn;
 use std::io::{self, ErrorKind};
+use std::pin::Pin;
 use std::sync::Arc;
+use std::task::{Poll, ready};
 use std::time::Instant;
 
-use tokio::io::AsyncWriteExt;
+use tokio::io::{AsyncRead, AsyncWriteExt, ReadBuf};
 use tokio::net::TcpStream;
 use tokio::net::tcp::{ReadHalf, WriteHalf};
 
@@ -38,7 +41,7 @@ pub(crate) struct ResetArrived;
 
 /// Relays all data from `source` to `sink`, starting with the content of `lane`.
 pub(crate) async fn pump(
-    source: ReadHalf<'_>,
+    mut source: ReadHalf<'_>,
     mut sink: WriteHalf<'_>,
     path: &WanPath,
     mut lane: Lane,
@@ -47,6 +50,7 @@ pub(crate) async fn pump(
     let mut changes = path.condition();
     let mut revision = None;
     let mut timer = timers.timer();
+    let admit = |bytes| path.admit(Instant::now(), bytes);
     loop {
         let now = Instant::now();
         let condition = *changes.borrow_and_update();
@@ -73,9 +77,7 @@ pub(crate) async fn pump(
         let next = lane.next_due().filter(|_| open && !ready);
         tokio::select! {
             Ok(()) = changes.changed() => {}
-            _ = source.readable(), if capacity > 0 => {
-                fill_lane(source.as_ref(), &mut lane, capacity, |bytes| path.admit(Instant::now(), bytes));
-            }
+            () = fill_lane(&mut source, &mut lane, capacity, admit), if capacity > 0 => {}
             _ = sink.writable(), if ready => {
                 let Ok(bytes) = drain_lane(sink.as_ref(), &mut lane) else {
                     return Ok(PumpOutcome::ReceiverGone);
@@ -88,22 +90,28 @@ pub(crate) async fn pump(
 }
 
 /// Reads up to `capacity` bytes, or the end of the stream, into the lane. `admit` maps a byte count to its
-/// due time.
-pub(crate) fn fill_lane(
-    source: &TcpStream,
+/// due time. Cancel safe.
+pub(crate) async fn fill_lane(
+    source: &mut (impl AsyncRead + Unpin),
     lane: &mut Lane,
     capacity: usize,
-    admit: impl FnOnce(usize) -> Instant,
+    admit: impl Fn(usize) -> Instant,
 ) {
-    SCRATCH.with_borrow_mut(|scratch| {
-        let capacity = capacity.min(scratch.len());
-        match source.try_read(&mut scratch[..capacity]) {
-            Ok(0) => lane.finish(admit(0), StreamEnd::Fin),
-            Ok(bytes) => lane.push(admit(bytes), &scratch[..bytes]),
-            Err(error) if is_transient(&error) => {}
-            Err(_) => lane.finish(admit(0), StreamEnd::Reset),
-        }
-    });
+    poll_fn(|context| {
+        SCRATCH.with_borrow_mut(|scratch| {
+            let mut buffer = ReadBuf::new(&mut scratch[..capacity.min(SCRATCH_BYTES)]);
+            // Unlike `try_read`, this takes a short read for an empty socket, which saves a system call.
+            match (ready!(Pin::new(&mut *source).poll_read(context, &mut buffer)), buffer.filled())
+            {
+                (Ok(()), []) => lane.finish(admit(0), StreamEnd::Fin),
+                (Ok(()), bytes) => lane.push(admit(bytes.len()), bytes),
+                (Err(error), _) if is_transient(&error) => {}
+                (Err(_), _) => lane.finish(admit(0), StreamEnd::Reset),
+            }
+            Poll::Ready(())
+        })
+    })
+    .await;
 }
 
 /// Writes as many arrived bytes as the receiver accepts.

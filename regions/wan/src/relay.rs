@@ -27,11 +27,11 @@ pub(crate) struct RelayThread {
 
 impl RelayThread {
     /// Starts the thread and waits until it serves all links or fails.
-    pub(crate) fn start(links: Vec<BoundLink>, timers: Arc<TimerQueue>) -> io::Result<Self> {
+    pub(crate) fn start(links: Vec<BoundLink>) -> io::Result<Self> {
         let (stop, stopped) = oneshot::channel();
         let (report, reported) = mpsc::sync_channel(1);
         let thread = Builder::new().name("wan-relay".to_owned()).spawn(move || {
-            match serve(links, &timers) {
+            match serve(links) {
                 Ok(runtime) => {
                     // The send fails only if the caller is gone, and then `stopped` completes too.
                     report.send(Ok(())).ok();
@@ -58,12 +58,13 @@ impl Drop for RelayThread {
     }
 }
 
-fn serve(links: Vec<BoundLink>, timers: &Arc<TimerQueue>) -> io::Result<Runtime> {
+fn serve(links: Vec<BoundLink>) -> io::Result<Runtime> {
     let runtime = runtime::Builder::new_current_thread().enable_all().build()?;
     let context = runtime.enter();
+    let timers = TimerQueue::start()?;
     for (link, listener) in links {
         let listener = TcpListener::from_std(listener)?;
-        runtime.spawn(link.serve(listener, Arc::clone(timers)));
+        runtime.spawn(link.serve(listener, Arc::clone(&timers)));
     }
     drop(context);
     Ok(runtime)

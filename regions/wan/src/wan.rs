@@ -1,6 +1,6 @@
 //! This handle starts, controls and stops a relay.
 //!
-//! The relay has one thread for sockets and one for timers. Any thread may call its methods, which do not
+//! The relay has one thread for its sockets and timers. Any thread may call its methods, which do not
 //! wait for the sockets.
 
 use std::collections::BTreeMap;
@@ -14,15 +14,12 @@ use crate::path::{Connectivity, WanPath};
 use crate::plan::{PlacePair, WanPlan};
 use crate::relay::RelayThread;
 use crate::shape::LinkShape;
-use crate::timer::TimerThread;
 
-/// A running relay. Dropping it closes every socket and joins both threads at their next wake-up.
+/// A running relay. Dropping it closes every socket and joins its thread.
 #[derive(Debug)]
 pub struct Wan {
     links: BTreeMap<PlacePair, Arc<WanLink>>,
-    // Drop order matters: the tasks must end before the timer thread that wakes them.
     _relay: RelayThread,
-    _timer_thread: TimerThread,
 }
 
 impl Wan {
@@ -54,10 +51,8 @@ impl Wan {
             served.push((Arc::clone(&link), listener));
             links.insert((*pair).clone(), link);
         }
-        let timer_thread = TimerThread::start().map_err(|source| WanError::Run { source })?;
-        let relay = RelayThread::start(served, timer_thread.timers())
-            .map_err(|source| WanError::Run { source })?;
-        Ok(Self { links, _relay: relay, _timer_thread: timer_thread })
+        let relay = RelayThread::start(served).map_err(|source| WanError::Run { source })?;
+        Ok(Self { links, _relay: relay })
     }
 
     /// Returns the address that `from` dials to reach `to`.
