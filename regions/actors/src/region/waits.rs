@@ -43,6 +43,9 @@ impl Region {
 
     /// Chooses the region that answers a request, waiting if necessary. Drops required changes that are lost.
     pub async fn route(&self, router: &mut ReadRouter) -> Result<Routed, RouteError> {
+        if router.is_bounded() {
+            self.0.links.cadence.record_bounded_read();
+        }
         {
             let view = self.view();
             let staleness_ms = self.staleness(router, &view, HomeEvidence::Heartbeats).ms;
@@ -60,6 +63,9 @@ impl Region {
     async fn wait_for_route(&self, router: &mut ReadRouter) -> Result<Routed, RouteError> {
         let mut published = self.0.published.clone();
         let mut answered = self.0.links.watch_acknowledged();
+        if let Some(woken_at_ms) = self.0.links.cadence.woken_at_ms() {
+            router.await_heartbeats(woken_at_ms, ms(self.0.settings.replication.silence_max));
+        }
         let evidence = self.confirm_home(router).await;
         loop {
             published.mark_seen();
