@@ -29,6 +29,18 @@ pub(crate) use process::ServerProcess;
 pub(crate) use region::BenchRegion;
 pub(crate) use tree::own_cpu;
 
+/// The places of the demo.
+pub(crate) const PLACES: [&str; 9] = [
+    "us-east",
+    "eu-west",
+    "ap-southeast",
+    "us-west",
+    "eu-central",
+    "ap-northeast",
+    "sa-east",
+    "au-southeast",
+    "ap-south",
+];
 const LINK_TIMEOUT: Duration = Duration::from_secs(30);
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
 

@@ -56,7 +56,7 @@ impl Benchmark for Options {
             connections: FILL_CONNECTIONS,
             keys: KEYS,
             trial,
-            work: Work::Fill { written: 0 },
+            work: Work::Fill,
             length: LoadLength::Requests(KEYS.into()),
         };
         fill.run().await?;

@@ -16,7 +16,7 @@ use std::time::Duration;
 use anyhow::Context as _;
 use clap::Args;
 use serde::Serialize;
-use tokio::time::sleep;
+use tokio::time::{Instant, sleep};
 
 use crate::binary::Binary;
 use crate::cluster::{BenchCluster, EmulatedWan, NetworkOptions};
@@ -35,6 +35,8 @@ const CONNECTIONS: u32 = 64;
 const SAMPLES: u64 = 10;
 /// The phase after convergence is this many times longer, because it is a baseline for the drain.
 const CONVERGED_TIME_FACTOR: u64 = 3;
+/// Fewer writes before the cut give no memory peak to compare with.
+const LINKED_WRITES_MIN: u64 = 400_000;
 const CONVERGENCE_TIMEOUT: Duration = Duration::from_mins(10);
 
 /// The benchmark's options.
@@ -69,20 +71,18 @@ impl Benchmark for Options {
         bench.samples.add_to_report(&mut run.report);
         let writes = report::whole(quotient(self.writes, 1));
         let growth = format!("memory growth over {writes} writes with a region cut off, MiB");
-        run.report.add_goal(
-            &growth,
-            GoalThreshold::AtMost(32.0),
-            bench.samples.growth_mebibytes_max(),
-        );
-        let (phases, drain) = measured?;
+        if self.linked_writes >= LINKED_WRITES_MIN {
+            let mebibytes = bench.samples.growth_mebibytes_max();
+            run.report.add_goal(&growth, GoalThreshold::AtMost(32.0), mebibytes);
+        }
+        let (phases, drain, written_per_second) = measured?;
         foreground::add_to_report(&REGIONS, &phases, &mut run.report)?;
         let checked = drain::check(&bench.cluster).await?;
         run.report.push("Its way back", &checked, drain.table());
-        run.report.add_goal(
-            "backlog drained, changes/s",
-            GoalThreshold::AtLeast(1e5),
-            drain.per_second(),
-        );
+        let (name, rate) = (format!("backlog of {writes} drained"), drain.per_second());
+        run.report.add_goal(&format!("{name}, changes/s"), GoalThreshold::AtLeast(1.5e5), rate);
+        let name = format!("{name}: /s ÷ the rate at which it was written");
+        run.report.add_goal(&name, GoalThreshold::AtLeast(1.0), rate / written_per_second);
         drop(bench);
         run.report.surroundings.sample().await
     }
@@ -109,12 +109,12 @@ impl<'a> Bench<'a> {
         let mut samples = ResourceSamples::new(&REGIONS);
         samples.sample(Phase::Started, 0, &cluster)?;
         let mut bench = Self { options, cluster, wan, foreground, samples, trial: 0 };
-        bench.load(Work::Fill { written: 0 }, load::KEYS.into()).await?;
+        bench.load(Work::Fill, load::KEYS.into()).await?;
         Ok(bench)
     }
 
-    /// Runs all four phases. Returns the clients' latencies in each, and the drain's figures.
-    async fn measure(&mut self) -> anyhow::Result<([PhaseLatencies; 4], Drain)> {
+    /// Runs all four phases. Returns the clients' latencies in each, the drain, and the backlog's write rate.
+    async fn measure(&mut self) -> anyhow::Result<([PhaseLatencies; 4], Drain, f64)> {
         let Options { writes, linked_writes, seconds, .. } = *self.options;
         self.write(Phase::Linked, linked_writes).await?;
         self.cluster.wait_converged(CONVERGENCE_TIMEOUT).await?;
@@ -123,7 +123,9 @@ impl<'a> Bench<'a> {
         for other in others() {
             self.wan.set_connected(AWAY, other, false)?;
         }
+        let started = Instant::now();
         self.write(Phase::Away, writes).await?;
+        let written_per_second = report::per_second(writes, started.elapsed());
         let during = self.serve(&format!("{AWAY} cut off"), seconds).await?;
 
         report::progress(&format!("{AWAY} comes back"));
@@ -136,7 +138,7 @@ impl<'a> Bench<'a> {
         let after = self.serve("level again", CONVERGED_TIME_FACTOR * seconds).await?;
         // The clients' last writes are still in flight.
         self.cluster.wait_converged(CONVERGENCE_TIMEOUT).await?;
-        Ok(([before, during, draining, after], drain))
+        Ok(([before, during, draining, after], drain, written_per_second))
     }
 
     /// Runs only the foreground clients for `seconds`.

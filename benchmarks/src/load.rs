@@ -1,7 +1,7 @@
 //! Generates closed-loop load: each connection sends its next request after the last response.
 //!
 //! The load shares the machine with the server, so it uses one thread and prepared requests. It does not
-//! correct for coordinated omission. A refused request ends the load with the response as its error.
+//! correct for coordinated omission. A write to an overloaded region is repeated; any other refusal ends the load.
 
 mod client;
 mod dialect;
@@ -51,12 +51,11 @@ pub(crate) struct Load {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Work {
     /// Write the items in order, one per request.
-    Fill {
-        /// The number of items that earlier loads wrote, a multiple of the connections.
-        written: u32,
-    },
+    Fill,
     /// Write random items. Each connection has its own share.
     Put,
+    /// The same, with this many items in a request.
+    Batch(u32),
     /// Read items in random order.
     Get,
 }
@@ -85,6 +84,13 @@ pub(crate) struct LoadResults {
     pub(crate) written: Vec<(KeyNumber, WriteNumber)>,
     /// The clients, still connected, so that their cost to the server can be measured.
     pub(crate) clients: Vec<StoreClient>,
+}
+
+impl LoadResults {
+    /// Returns the rate of the measured requests.
+    pub(crate) fn per_second(&self) -> f64 {
+        crate::report::per_second(self.latency_ns.len(), self.measured)
+    }
 }
 
 impl Load {
@@ -132,6 +138,13 @@ impl Load {
 }
 
 impl LoadLength {
+    pub(crate) fn seconds(warm_up: u64, measured: u64) -> Self {
+        Self::Time {
+            warm_up: Duration::from_secs(warm_up),
+            measured: Duration::from_secs(measured),
+        }
+    }
+
     /// Returns the planned duration, or its upper bound.
     fn duration(self) -> Duration {
         match self {

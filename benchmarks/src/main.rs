@@ -13,6 +13,7 @@ mod floor;
 mod growth;
 mod heal;
 mod http;
+mod idle;
 mod latency;
 mod load;
 mod loopback;
@@ -91,6 +92,12 @@ enum Measure {
     Latency(BenchCommand<latency::Options>),
     /// The same load on Redis, Postgres, etcd and a Couch-compatible server.
     Peers(BenchCommand<peers::Options>),
+    /// Batches, compared with pipelined writes to Redis.
+    Batches(BenchCommand<peers::batches::Options>),
+    /// Short scans, compared with those of Postgres.
+    Scans(BenchCommand<peers::scans::Options>),
+    /// The CPU time of nine idle regions.
+    Idle(BenchCommand<idle::Options>),
     /// The core workloads of YCSB, from several regions at once.
     Workloads(BenchCommand<workloads::Options>),
     /// Latency, staleness and failures of every strategy; writes docs/strategies-measured.md.
@@ -162,6 +169,9 @@ impl Measure {
             Self::Security(command) => command.run().await,
             Self::Latency(command) => command.run().await,
             Self::Peers(command) => command.run().await,
+            Self::Batches(command) => command.run().await,
+            Self::Scans(command) => command.run().await,
+            Self::Idle(command) => command.run().await,
             Self::Workloads(command) => command.run().await,
             Self::Strategies(command) => command.run().await,
             Self::Reactions(command) => command.run().await,

@@ -45,8 +45,7 @@ impl ClusterPair {
     pub(crate) async fn measure(self, report: &mut BenchReport) -> anyhow::Result<Vec<f64>> {
         let Self { keys, measured, .. } = self;
         for side in &self.sides {
-            side.load(0, keys, Work::Fill { written: 0 }, LoadLength::Requests(keys.into()))
-                .await?;
+            side.load(0, keys, Work::Fill, LoadLength::Requests(keys.into())).await?;
         }
         let (mut trial, mut rounds) = (0, Vec::new());
         for round in 1..=self.rounds {

@@ -4,6 +4,7 @@
 //! cost. The stores first run alone, then with a replica. The last writes are read back after each trial. The
 //! table names every store that beats Tombolo.
 
+pub(crate) mod batches;
 mod column;
 mod couch;
 mod etcd;
@@ -12,6 +13,7 @@ mod postgres;
 mod redis;
 mod replication;
 mod running;
+pub(crate) mod scans;
 mod store;
 mod tombolo;
 mod trial;
@@ -186,7 +188,7 @@ impl Bench<'_> {
                 connections: FILL_CONNECTIONS,
                 keys: store.keys(),
                 trial: self.next_trial(),
-                work: Work::Fill { written: 0 },
+                work: Work::Fill,
                 length: LoadLength::Requests(match copies {
                     Copies::None => store.keys().into(),
                     Copies::Some => u64::from(store.keys()) / 10,

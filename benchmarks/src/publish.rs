@@ -17,7 +17,7 @@ use crate::report::{BenchReport, progress};
 use crate::run::{BenchRun, Benchmark};
 
 /// The command lines to run. `heal` has no rounds of its own, so it is repeated.
-const RUNS: [&str; 13] = [
+const RUNS: [&str; 16] = [
     "write --connections 1,64 --seconds 3 --rounds 6",
     "heal",
     "latency --no-cuts",
@@ -30,7 +30,10 @@ const RUNS: [&str; 13] = [
     "application",
     "workloads --items 20000 --seconds 2 --rounds 3",
     "heal",
-    "growth --items 10000,1000000,10000000 --updates 10 --seconds 5 --rounds 2 --only-goals",
+    "growth --items 10000,1000000,10000000 --updates 10 --rounds 4 --only-goals",
+    "batches",
+    "scans",
+    "idle",
 ];
 
 const BEGIN: &str = "<!-- The benchmark `publish` writes from here. -->\n";

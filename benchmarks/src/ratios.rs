@@ -1,18 +1,15 @@
 //! The `ratios` benchmark judges all goals for Tombolo's speed and size.
 //!
 //! Each benchmark defines its own goals. This one runs them in sequence with short options, and fails unless
-//! every goal is met. A goal is exempt while regions refuse its feature.
+//! every goal is met.
 
 use std::collections::BTreeSet;
 
 use anyhow::{Context as _, bail};
 use clap::{Args, Parser as _};
 use serde::Serialize;
-use serde_json::Value;
 
-use crate::cluster::BenchCluster;
-use crate::http::{self, KeepAliveConnection};
-use crate::report::{self, GoalThreshold, PerformanceGoal};
+use crate::report::{self, PerformanceGoal};
 use crate::run::{BenchRun, Benchmark, FinishedRun};
 use crate::{Action, Cli};
 
@@ -20,9 +17,11 @@ use crate::{Action, Cli};
 const WRITE: &str = "write --connections 1,64 --seconds 3 --rounds 2";
 const LATENCY: &str = "latency --no-cuts";
 const REDIS: &str = "peers --stores redis --rounds 8 --warm-up-seconds 0 --only-goals";
+/// One round of `heal`, without its goal for memory.
+const DRAIN: &str = "heal --linked-writes 1000 --seconds 4";
 /// The command lines to run. Sensitive ones run three times and are judged together. Round counts are even,
 /// so both orders of the sides occur equally often.
-const RUNS: [&str; 18] = [
+const RUNS: [&str; 23] = [
     WRITE,
     LATENCY,
     REDIS,
@@ -37,23 +36,32 @@ const RUNS: [&str; 18] = [
     WRITE,
     LATENCY,
     REDIS,
-    "growth --items 10000,1000000,10000000 --updates 10 --seconds 5 --rounds 2 --only-goals",
+    "growth --items 10000,1000000,10000000 --updates 10 --rounds 4 --only-goals",
+    DRAIN,
+    "batches",
+    "scans",
+    "idle",
+    DRAIN,
     WRITE,
     LATENCY,
     REDIS,
 ];
 
-/// Goals without a benchmark, each with the table definition that it needs.
-const UNMEASURED: [(&str, GoalThreshold, &str); 1] = [(
-    "text: an editing trace of 259,778 edits applied and read back, s",
-    GoalThreshold::AtMost(3.0),
-    r#"{"type":"text"}"#,
-)];
+/// The runs of `--only scale`.
+const SCALE: [&str; 7] = [
+    "growth --items 10000,10000000 --updates 0 --only-goals",
+    "batches",
+    DRAIN,
+    "scans",
+    DRAIN,
+    "idle",
+    DRAIN,
+];
 
 /// The benchmark's options.
 #[derive(Debug, Args, Serialize)]
 pub(crate) struct Options {
-    /// Runs only the benchmarks whose names begin with this.
+    /// Runs only the benchmarks whose names begin with this. `scale` selects the goals for large sizes.
     #[arg(long, value_name = "NAME", default_value = "")]
     only: String,
 }
@@ -81,20 +89,20 @@ impl Benchmark for Options {
             };
             failures.extend(measured.err().map(|error| format!("{line}: {error:#}")));
         }
-        if self.only.is_empty() {
-            run.report.goals.extend(unmeasured(run).await?);
-        }
         conclude(&run.report.goals, &failures)
     }
 }
 
 /// Selects the command lines that start with `only`.
 fn lines(only: &str) -> anyhow::Result<Vec<&'static str>> {
+    if only == "scale" {
+        return Ok(SCALE.into());
+    }
     let lines: Vec<_> = RUNS.into_iter().filter(|line| line.starts_with(only)).collect();
     if lines.is_empty() {
         let names: BTreeSet<_> = RUNS.iter().filter_map(|line| line.split(' ').next()).collect();
         let names = Vec::from_iter(names).join(", ");
-        bail!("no benchmark with goals matches `{only}`; use one of: {names}");
+        bail!("no benchmark with goals matches `{only}`; use scale, or one of: {names}");
     }
     Ok(lines)
 }
@@ -120,23 +128,6 @@ pub(crate) async fn measure(line: &str, run: &BenchRun) -> anyhow::Result<Finish
     Box::pin(benchmark.run()).await
 }
 
-/// Returns the goals of [`UNMEASURED`], each exempt if a region does not support its table.
-async fn unmeasured(run: &BenchRun) -> anyhow::Result<Vec<PerformanceGoal>> {
-    let cluster = BenchCluster::start(&run.binary, run.folder(), &["us-east"], |_| {}).await?;
-    let server = cluster.regions.first().context("the cluster has no regions")?.api;
-    let mut connection = KeepAliveConnection::open(server).await?;
-    let mut goals = Vec::new();
-    for (name, wanted, definition) in UNMEASURED {
-        let request = http::request(server, "PUT", "/v1/tables/asked", Some(definition));
-        let answer = connection.exchange(request.as_bytes()).await?;
-        let problem: Value = serde_json::from_slice(answer.body())?;
-        let is_missing = problem["code"] == "not_supported_yet";
-        let exempt = is_missing.then(|| "this version does not have it".to_owned());
-        goals.push(PerformanceGoal { exempt, ..PerformanceGoal::new(name, wanted, None) });
-    }
-    Ok(goals)
-}
-
 /// Fails if a benchmark failed or a goal is not met.
 fn conclude(goals: &[PerformanceGoal], failures: &[String]) -> anyhow::Result<()> {
     let open = goals.iter().filter(|goal| !goal.is_satisfied()).count();
@@ -151,10 +142,11 @@ fn conclude(goals: &[PerformanceGoal], failures: &[String]) -> anyhow::Result<()
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::report::GoalThreshold;
 
     #[test]
     fn all_that_is_run_can_be_run_by_hand() {
-        for line in RUNS {
+        for line in RUNS.into_iter().chain(SCALE) {
             let words = ["ratios"].into_iter().chain(line.split(' '));
             let parsed = Cli::try_parse_from(words).map(|cli| cli.action);
             assert!(matches!(parsed, Ok(Action::Measure(_))), "{line}: {parsed:?}");
@@ -164,14 +156,9 @@ mod tests {
     #[test]
     fn one_is_run_by_its_name_and_a_mistaken_name_is_refused() {
         assert_eq!(lines("").unwrap(), RUNS);
-        assert_eq!(lines("heal").unwrap(), ["heal"]);
+        assert_eq!(lines("heal").unwrap(), ["heal", DRAIN, DRAIN]);
         let refusal = lines("Heal").unwrap_err().to_string();
-        assert!(
-            refusal.ends_with(
-                "use one of: application, growth, heal, latency, peers, reactions, security, sets, strategies, wire, write"
-            ),
-            "{refusal}"
-        );
+        assert!(refusal.contains("one of: application, batches, growth, heal,"), "{refusal}");
     }
 
     #[test]
@@ -185,10 +172,9 @@ mod tests {
     }
 
     #[test]
-    fn success_requires_every_applicable_goal() {
+    fn success_requires_every_goal() {
         let goal = |figure| PerformanceGoal::new("p50 ms", GoalThreshold::AtMost(3.0), figure);
-        let exempt = PerformanceGoal { exempt: Some("not built".to_owned()), ..goal(None) };
-        conclude(&[goal(Some(3.0)), exempt], &[]).unwrap();
+        conclude(&[goal(Some(3.0))], &[]).unwrap();
         let failed = |goals: &[PerformanceGoal], failures: &[&str]| {
             let failures: Vec<String> = failures.iter().map(ToString::to_string).collect();
             conclude(goals, &failures).unwrap_err().to_string()

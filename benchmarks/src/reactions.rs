@@ -54,8 +54,8 @@ impl Benchmark for Options {
         for _ in 0..self.rounds {
             run.report.surroundings.sample().await?;
             let folder = tempfile::tempdir_in(run.folder())?;
-            let first = self.start_demo(run, folder.path(), "first.log").await?;
-            let again = self.start_demo(run, folder.path(), "again.log").await?;
+            let first = start_demo(run, folder.path(), &REGIONS, self.base_port).await?.1;
+            let again = start_demo(run, folder.path(), &REGIONS, self.base_port).await?.1;
             let cluster = BenchCluster::start(&run.binary, folder.path(), &REGIONS, |_| {}).await?;
             let [lag, breakers, pause] = report_faults(&cluster).await?;
             rounds.push([first, again, lag, breakers, pause]);
@@ -68,27 +68,26 @@ impl Benchmark for Options {
     }
 }
 
-impl Options {
-    /// Returns the time until the demo prints that it is ready, and stops it.
-    async fn start_demo(
-        &self,
-        run: &BenchRun,
-        folder: &Path,
-        log: &str,
-    ) -> anyhow::Result<Duration> {
-        let mut command = ChildOptions::kill(ProcessSession::Shared).command(&run.binary.path)?;
-        command.args(["demo", "--base-port", &self.base_port.to_string(), "--data-dir"]);
-        command.arg(folder.join("demo"));
-        let (log, began) = (folder.join(log), Instant::now());
-        let demo = ServerProcess::start("the demo", &mut command, &log)?;
-        let mut demo = demo.with_stop_signal(Signal::TERM);
-        demo.wait_answer(async || {
-            ensure!(fs::read_to_string(&log)?.lines().any(|line| line == "ready"), "not ready");
-            Ok(())
-        })
-        .await?;
-        Ok(began.elapsed())
-    }
+/// Starts the demo in `folder`. Also returns the time until it printed that it is ready.
+pub(crate) async fn start_demo(
+    run: &BenchRun,
+    folder: &Path,
+    regions: &[&str],
+    base_port: u16,
+) -> anyhow::Result<(ServerProcess, Duration)> {
+    let mut command = ChildOptions::kill(ProcessSession::Shared).command(&run.binary.path)?;
+    command.args(["demo", "--regions", &regions.join(","), "--base-port", &base_port.to_string()]);
+    command.arg("--data-dir").arg(folder.join("demo"));
+    let (log, began) = (folder.join("demo.log"), Instant::now());
+    fs::write(&log, "")?;
+    let demo = ServerProcess::start("the demo", &mut command, &log)?;
+    let mut demo = demo.with_stop_signal(Signal::TERM);
+    demo.wait_answer(async || {
+        ensure!(fs::read_to_string(&log)?.lines().any(|line| line == "ready"), "not ready");
+        Ok(())
+    })
+    .await?;
+    Ok((demo, began.elapsed()))
 }
 
 /// Stops a region and pauses a link. Returns the times until the lag, the breakers and the pause show.

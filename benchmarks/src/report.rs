@@ -100,6 +100,12 @@ impl BenchReport {
         })
     }
 
+    #[cfg(test)]
+    pub(crate) fn for_tests(benchmark: &str) -> Self {
+        let circumstances = RunMetadata::now(&binary::for_tests(), Path::new("/"));
+        Self::new(benchmark, "", circumstances, &()).unwrap()
+    }
+
     pub(crate) fn push(&mut self, title: &str, text: &str, content: impl Into<SectionContent>) {
         let (title, text) = (title.to_owned(), text.to_owned());
         self.sections.push(ReportSection { title, text, content: content.into() });

@@ -1,10 +1,12 @@
 //! A trial measures one server under one load.
 
+use std::time::Duration;
+
 use hdrhistogram::Histogram;
 
 use crate::cluster::ServerProcess;
-use crate::load::{self, KeyNumber, Load, WriteNumber};
-use crate::report::{LatencyCurve, Percentiles, per_second, quotient};
+use crate::load::{self, KeyNumber, Load, LoadResults, WriteNumber};
+use crate::report::{LatencyCurve, Percentiles, quotient};
 
 #[derive(Debug, Clone)]
 pub(crate) struct LoadTrial {
@@ -17,6 +19,12 @@ pub(crate) struct LoadTrial {
 }
 
 impl LoadTrial {
+    /// Summarizes a load that cost the server `cpu`.
+    pub(crate) fn new(outcome: &LoadResults, cpu: Duration) -> Self {
+        let cpu_us = cpu.as_secs_f64() * quotient(1_000_000, outcome.answered);
+        Self { per_second: outcome.per_second(), latency_ns: outcome.latency_ns.clone(), cpu_us }
+    }
+
     pub(crate) fn latency(&self) -> Percentiles {
         Percentiles::of_ns(&self.latency_ns)
     }
@@ -41,11 +49,5 @@ pub(crate) async fn run(
     let outcome = load.run().await?;
     process.wait_idle().await?;
     let cpu = process.cpu()?.saturating_sub(cpu_before);
-    let cpu_us = u64::try_from(cpu.as_micros()).unwrap_or(u64::MAX);
-    let trial = LoadTrial {
-        per_second: per_second(outcome.latency_ns.len(), outcome.measured),
-        latency_ns: outcome.latency_ns,
-        cpu_us: quotient(cpu_us, outcome.answered),
-    };
-    Ok((trial, outcome.written))
+    Ok((LoadTrial::new(&outcome, cpu), outcome.written))
 }

@@ -5,46 +5,28 @@
 
 mod choice;
 mod client;
+mod driver;
 mod mix;
 mod records;
 mod table;
 
-use std::cell::RefCell;
-use std::path::Path;
-use std::rc::Rc;
 use std::time::Duration;
 
-use anyhow::{Context as _, bail};
+use anyhow::Context as _;
 use clap::Args;
 use serde::Serialize;
-use tokio::task::JoinSet;
-use tokio::time::{Instant, timeout};
+use tokio::time::Instant;
 
-use crate::binary::Binary;
-use crate::cluster::BenchCluster;
-use crate::http::KeepAliveConnection;
-use crate::report::{self, per_second, whole};
+use crate::cluster::{BenchCluster, PLACES};
+use crate::load::StoreProtocol;
+use crate::report::{self, whole};
 use crate::run::{BenchRun, Benchmark};
-use choice::{KeyChooser, Popularity};
-use client::YcsbClient;
-use mix::YcsbWorkload;
-use records::ReadableRecords;
-use table::{WorkloadResults, WorkloadTrial};
+use choice::Popularity;
+pub(crate) use driver::YcsbDriver;
+pub(crate) use mix::YcsbWorkload;
+use table::WorkloadResults;
 
-const REGIONS: [&str; 9] = [
-    "us-east",
-    "eu-west",
-    "ap-southeast",
-    "us-west",
-    "eu-central",
-    "ap-northeast",
-    "sa-east",
-    "au-southeast",
-    "ap-south",
-];
 const CONVERGENCE_TIMEOUT: Duration = Duration::from_mins(30);
-/// The overrun after which a region counts as stuck.
-const GRACE: Duration = Duration::from_mins(1);
 
 /// The benchmark's options.
 #[derive(Debug, Args, Serialize)]
@@ -85,137 +67,41 @@ impl Benchmark for Options {
     /// Fails if the regions end with different items.
     async fn measure(&self, run: &mut BenchRun) -> anyhow::Result<()> {
         run.report.surroundings.sample().await?;
-        let mut bench = Bench::start(self, &run.binary, run.folder()).await?;
-        let mut results: Vec<WorkloadResults> = Vec::new();
-        for round in 1..=self.rounds {
-            for (index, workload) in self.workloads.iter().enumerate() {
+        let Self { items, regions, connections, seconds, warm_up_seconds, rounds, .. } = *self;
+        let names = &PLACES[..usize::try_from(regions)?];
+        let cluster = BenchCluster::start(&run.binary, run.folder(), names, |_| {}).await?;
+        let servers: Vec<_> = cluster.regions.iter().map(|region| region.api).collect();
+        let mut driver = YcsbDriver::new(&servers, StoreProtocol::Tombolo, items, connections);
+        driver.popularity = self.popularity;
+        let loaded = whole(driver.load().await?);
+        cluster.wait_converged(CONVERGENCE_TIMEOUT).await?;
+        let empty = |&workload| WorkloadResults { workload, trials: Vec::new() };
+        let mut results: Vec<_> = self.workloads.iter().map(empty).collect();
+        for round in 1..=rounds {
+            for WorkloadResults { workload, trials } in &mut results {
+                cluster.wait_idle().await?;
                 run.report.surroundings.sample().await?;
                 report::progress(&format!("round {round}, {}", workload.title()));
-                let trial = bench.work(*workload).await.with_context(|| workload.title())?;
-                match results.get_mut(index) {
-                    Some(results) => results.trials.push(trial),
-                    None => {
-                        results.push(WorkloadResults { workload: *workload, trials: vec![trial] });
-                    }
-                }
+                let trial = driver.work(*workload, warm_up_seconds, seconds).await;
+                let (mut trial, finished) = (trial.context(workload.title())?, Instant::now());
+                cluster.wait_converged(CONVERGENCE_TIMEOUT).await?;
+                trial.convergence = finished.elapsed();
+                trials.push(trial);
             }
         }
-        run.report.push("Workloads", &bench.caption(), table::table(&results));
+        let caption = format!(
+            "{items} records of 10 fields of 100 bytes, loaded at {loaded}/s; regions: {regions}; \
+             connections of all: {connections}; {seconds} s measured after {warm_up_seconds} s; \
+             rounds: {rounds}, of which medians"
+        );
+        run.report.push("Workloads", &caption, table::table(&results));
         for results in &results {
             let text = "Time to the answer, all regions and rounds.";
             run.report.push(results.workload.title(), text, results.times()?);
         }
-        bench.cluster.check_digests().await?;
+        cluster.check_digests().await?;
         let text = format!("The digests of all regions ({}) are equal.", self.regions);
         run.report.push("Checks", &text, ());
         Ok(())
-    }
-}
-
-/// The regions and each one's readable records.
-struct Bench<'a> {
-    options: &'a Options,
-    cluster: BenchCluster,
-    records: Vec<Rc<RefCell<ReadableRecords>>>,
-    /// The number of clients so far, which gives each its own seed.
-    clients: u64,
-    loaded_per_second: f64,
-}
-
-impl<'a> Bench<'a> {
-    async fn start(options: &'a Options, binary: &Binary, folder: &Path) -> anyhow::Result<Self> {
-        let names = REGIONS.iter().zip(0..options.regions).map(|(name, _)| *name);
-        let names: Vec<&str> = names.collect();
-        let cluster = BenchCluster::start(binary, folder, &names, |_| {}).await?;
-        let records = (0..options.regions).map(|region| {
-            Rc::new(RefCell::new(ReadableRecords::new(options.items, region, options.regions)))
-        });
-        let mut bench = Self {
-            options,
-            cluster,
-            records: records.collect(),
-            clients: 0,
-            loaded_per_second: 0.0,
-        };
-        bench.load().await?;
-        Ok(bench)
-    }
-
-    /// Writes every record once, each through one of the regions.
-    async fn load(&mut self) -> anyhow::Result<()> {
-        let Options { items, connections, .. } = *self.options;
-        let started = Instant::now();
-        let mut loading = JoinSet::new();
-        for (mut client, first) in self.connect(Popularity::Uniform).await?.into_iter().zip(0..) {
-            loading.spawn_local(async move {
-                for number in (first..items).step_by(usize::try_from(connections)?) {
-                    client.write(&records::key(number)).await?;
-                }
-                anyhow::Ok(())
-            });
-        }
-        while let Some(done) = loading.join_next().await {
-            done.context("a client failed")?.context("loading")?;
-        }
-        self.loaded_per_second = per_second(items, started.elapsed());
-        self.cluster.wait_converged(CONVERGENCE_TIMEOUT).await
-    }
-
-    fn caption(&self) -> String {
-        let Options { items, regions, connections, seconds, warm_up_seconds, rounds, .. } =
-            self.options;
-        format!(
-            "{items} records of 10 fields of 100 bytes, loaded at {}/s; regions: {regions}; \
-             connections of all: {connections}; {seconds} s measured after {warm_up_seconds} s; \
-             rounds: {rounds}, of which medians",
-            whole(self.loaded_per_second)
-        )
-    }
-
-    async fn work(&mut self, workload: YcsbWorkload) -> anyhow::Result<WorkloadTrial> {
-        self.cluster.wait_idle().await?;
-        let popularity = self.options.popularity.unwrap_or(workload.popularity());
-        let clients = self.connect(popularity).await?;
-        let times_ns = Rc::new(RefCell::new(client::times()?));
-        let measured_from = Instant::now() + Duration::from_secs(self.options.warm_up_seconds);
-        let measured = Duration::from_secs(self.options.seconds);
-        let end = measured_from + measured;
-        let mut working = JoinSet::new();
-        for client in clients {
-            working.spawn_local(client.run(workload, measured_from, end, Rc::clone(&times_ns)));
-        }
-        let all = async {
-            while let Some(done) = working.join_next().await {
-                done.context("a client failed")??;
-            }
-            anyhow::Ok(())
-        };
-        let bound = end - Instant::now() + GRACE;
-        let Ok(done) = timeout(bound, all).await else {
-            bail!("the workload did not finish within {bound:?}")
-        };
-        done?;
-        let finished_at = Instant::now();
-        self.cluster.wait_converged(CONVERGENCE_TIMEOUT).await?;
-        let times_ns = Rc::into_inner(times_ns)
-            .context("a client is still running after the workload ended")?
-            .into_inner();
-        Ok(WorkloadTrial { times_ns, measured, convergence: finished_at.elapsed() })
-    }
-
-    /// Connects new clients to the regions, round-robin.
-    async fn connect(&mut self, popularity: Popularity) -> anyhow::Result<Vec<YcsbClient>> {
-        let regions = self.cluster.regions.iter().zip(&self.records).cycle();
-        let mut clients = Vec::new();
-        for ((region, records), _) in regions.zip(0..self.options.connections) {
-            self.clients += 1;
-            clients.push(YcsbClient {
-                server: region.api,
-                connection: KeepAliveConnection::open(region.api).await?,
-                chooser: KeyChooser::new(popularity, self.options.items, self.clients)?,
-                records: Rc::clone(records),
-            });
-        }
-        Ok(clients)
     }
 }

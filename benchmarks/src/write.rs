@@ -203,7 +203,7 @@ async fn fill(server: SocketAddr) -> anyhow::Result<()> {
         connections: FILL_CONNECTIONS,
         keys: load::KEYS,
         trial: 0,
-        work: Work::Fill { written: 0 },
+        work: Work::Fill,
         length: LoadLength::Requests(load::KEYS.into()),
     };
     load.run().await.map(drop)

@@ -91,7 +91,6 @@ async fn fill(server: SocketAddr, items: u32, nth: u32) -> anyhow::Result<()> {
 }
 
 async fn settled_bytes(region: &BenchRegion) -> anyhow::Result<u64> {
-    region.wait_materialized(0).await?;
-    region.process.wait_idle().await?;
+    region.wait_at_rest().await?;
     Ok(disk::used_bytes(&region.data_dir)?)
 }

@@ -19,7 +19,7 @@ use crate::http;
 /// The timeout for a server's first response.
 const START_TIMEOUT: Duration = Duration::from_mins(1);
 /// The timeout for background work after a load.
-const IDLE_TIMEOUT: Duration = Duration::from_mins(2);
+const IDLE_TIMEOUT: Duration = Duration::from_mins(10);
 /// A server is idle after consecutive quiet windows of this length.
 const IDLE_WINDOW: Duration = Duration::from_millis(200);
 const IDLE_WINDOWS: u32 = 2;
@@ -153,6 +153,25 @@ impl ServerProcess {
     /// Sends a signal to the process, which must not have been killed.
     pub(crate) fn signal(&self, signal: Signal) -> io::Result<()> {
         Ok(kill_process(Pid::from_child(&self.child), signal)?)
+    }
+
+    /// Lets the process run during `work`, and stops it afterwards. Its background work thus falls into its
+    /// own turns.
+    pub(crate) async fn turn<T>(
+        &self,
+        work: impl Future<Output = anyhow::Result<T>>,
+    ) -> anyhow::Result<T> {
+        self.resume().await?;
+        let done = work.await;
+        self.signal(Signal::STOP)?;
+        done
+    }
+
+    /// Continues a stopped process, and lets its overdue timers fire.
+    pub(crate) async fn resume(&self) -> io::Result<()> {
+        self.signal(Signal::CONT)?;
+        sleep(POLL_INTERVAL).await;
+        Ok(())
     }
 
     fn log_tail(&self) -> String {

@@ -145,16 +145,10 @@ impl BenchRegion {
         Ok(str::from_utf8(answer.body())?.to_owned())
     }
 
-    /// Returns the number of layers materialized since the start.
-    pub(crate) async fn layers_materialized(&self) -> anyhow::Result<u64> {
-        self.metric("tombolo_materialize_duration_seconds_count").await
-    }
-
-    /// Waits until at most `waiting_max` sealed layers remain. Unlike waiting for an idle process, this is
-    /// reliable on a busy machine.
-    pub(crate) async fn wait_materialized(&self, waiting_max: u64) -> anyhow::Result<()> {
+    /// Waits until no sealed layer remains, and the process is idle.
+    pub(crate) async fn wait_at_rest(&self) -> anyhow::Result<()> {
         let started = Instant::now();
-        while self.metric("tombolo_overlay_layers").await? > 1 + waiting_max {
+        while self.metric("tombolo_overlay_layers").await? > 1 {
             if started.elapsed() > MATERIALIZE_TIMEOUT {
                 bail!(
                     "{} did not flush its write buffers within {MATERIALIZE_TIMEOUT:?}",
@@ -163,7 +157,7 @@ impl BenchRegion {
             }
             sleep(POLL_INTERVAL).await;
         }
-        Ok(())
+        self.process.wait_idle().await
     }
 
     pub(crate) async fn links(&self) -> anyhow::Result<Vec<ReportedLink>> {

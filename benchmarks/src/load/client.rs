@@ -2,10 +2,12 @@
 
 use std::fmt;
 use std::net::SocketAddr;
+use std::time::Duration;
 
 use anyhow::{Context as _, anyhow, bail};
 use serde_json::Value;
 use tokio::io::AsyncReadExt as _;
+use tokio::time::sleep;
 
 use super::dialect::{Dialect, StoreReply};
 use super::{KeyNumber, StoreProtocol, WriteNumber, parsed_value};
@@ -14,6 +16,8 @@ use crate::http::ClientStream;
 /// The initial capacity of the receive buffer.
 const RECEIVE_BYTES: usize = 4 << 10;
 const ANSWER_BYTES_MAX: usize = 16 << 20;
+const OVERLOAD_PAUSE: Duration = Duration::from_millis(100);
+const ATTEMPTS_MAX: u32 = 3_000;
 
 /// One connection to a store. It is unusable after an error or a cancellation.
 pub(crate) struct StoreClient {
@@ -28,6 +32,11 @@ pub(crate) struct StoreClient {
 #[derive(Debug, thiserror::Error)]
 #[error("the connection was lost")]
 pub(super) struct StoreDisconnected;
+
+/// The server asks its clients to slow down.
+#[derive(Debug, thiserror::Error)]
+#[error("the server is overloaded")]
+pub(super) struct StoreOverloaded;
 
 impl StoreClient {
     /// Connects with `TCP_NODELAY` and performs the handshake.
@@ -53,12 +62,38 @@ impl StoreClient {
 
     /// Writes an item. Returns once the store has acknowledged it.
     pub(crate) async fn put(&mut self, key: KeyNumber, stamp: WriteNumber) -> anyhow::Result<()> {
-        let request = self.dialect.put(key, stamp);
+        self.put_all(&[(key, stamp)]).await
+    }
+
+    /// Writes items in one request, and repeats it while the store is overloaded.
+    pub(crate) async fn put_all(
+        &mut self,
+        writes: &[(KeyNumber, WriteNumber)],
+    ) -> anyhow::Result<()> {
+        for _ in 0..ATTEMPTS_MAX {
+            let request = match *writes {
+                [(key, stamp)] => self.dialect.put(key, stamp),
+                _ => self.dialect.put_many(writes).context("the protocol has no batches")?,
+            };
+            self.stream.send(request).await.context(StoreDisconnected)?;
+            match self.receive().await {
+                Ok(answer) if answer.is_done => return Ok(()),
+                Ok(_) => bail!("a write failed: {}", String::from_utf8_lossy(&self.received)),
+                Err(error) if error.is::<StoreOverloaded>() => self.received.clear(),
+                Err(error) => return Err(error),
+            }
+            sleep(OVERLOAD_PAUSE).await;
+        }
+        bail!(StoreOverloaded)
+    }
+
+    /// Sends an encoded request, and returns the whole response. Fails unless it is a success.
+    pub(crate) async fn exchange(&mut self, request: &[u8]) -> anyhow::Result<&[u8]> {
         self.stream.send(request).await.context(StoreDisconnected)?;
         if !self.receive().await?.is_done {
-            bail!("{key} was not written: {}", String::from_utf8_lossy(&self.received));
+            bail!("nothing was found: {}", String::from_utf8_lossy(&self.received));
         }
-        Ok(())
+        Ok(&self.received)
     }
 
     /// Reads an item. Fails if it is missing.

@@ -19,7 +19,7 @@ use super::{KeyNumber, WriteNumber};
 use crate::http::ClientCredentials;
 pub(crate) use couch::{DATABASE_PATH, Revisions};
 
-/// The client side of a protocol on one connection, without pipelining.
+/// The client side of a protocol on one connection.
 pub(super) trait Dialect: fmt::Debug {
     /// Returns the credentials to connect with.
     fn credentials(&self) -> ClientCredentials {
@@ -33,6 +33,11 @@ pub(super) trait Dialect: fmt::Debug {
 
     /// Returns the request that writes [`value`](super::value) `stamp` to item `key`.
     fn put(&mut self, key: KeyNumber, stamp: WriteNumber) -> &[u8];
+
+    /// Returns the request for several writes, if the dialect has one.
+    fn put_many(&mut self, _writes: &[(KeyNumber, WriteNumber)]) -> Option<&[u8]> {
+        None
+    }
 
     /// Returns the request that reads item `key`.
     fn get(&mut self, key: KeyNumber) -> &[u8];

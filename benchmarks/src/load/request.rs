@@ -3,6 +3,7 @@
 use std::fmt;
 
 use anyhow::Context as _;
+use memchr::memmem;
 use serde_json::Value;
 
 /// The table of all benchmarks.
@@ -12,9 +13,10 @@ pub(crate) const ITEMS_PATH: &str = "/v1/tables/bench/items/";
 pub(crate) const VALUE_BYTES: usize = 100;
 
 pub(crate) const KEY_BYTES: usize = 1 + KEY_DIGITS;
-/// The most items that a key's digits can number.
-pub(crate) const KEYS_MAX: u32 = 10_000_000;
+/// The most items that keys can number: their letter runs from `k` to `z`.
+pub(crate) const KEYS_MAX: u32 = 16 * KEYS_PER_LETTER;
 
+const KEYS_PER_LETTER: u32 = 10_000_000;
 const KEY_DIGITS: usize = 7;
 const STAMP_DIGITS: usize = 16;
 
@@ -41,9 +43,15 @@ impl WriteNumber {
     }
 }
 
+impl KeyNumber {
+    fn letter(self) -> u8 {
+        b'k' + (self.0 / KEYS_PER_LETTER % 16) as u8
+    }
+}
+
 impl fmt::Display for KeyNumber {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "k{:0KEY_DIGITS$}", self.0)
+        write!(f, "{}{:0KEY_DIGITS$}", char::from(self.letter()), self.0 % KEYS_PER_LETTER)
     }
 }
 
@@ -58,35 +66,41 @@ pub(crate) fn parsed_value(stamp: WriteNumber) -> anyhow::Result<Value> {
 }
 
 /// An encoded request with the offsets to patch.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(super) struct Template {
     bytes: Vec<u8>,
-    key_at: usize,
-    stamp_at: Option<usize>,
+    keys_at: Vec<usize>,
+    stamps_at: Vec<usize>,
 }
 
 impl Template {
     /// Takes a request encoded for [`KeyNumber`] 0 and, if it writes, [`WriteNumber`] 0.
     pub(super) fn new(bytes: impl Into<Vec<u8>>) -> Self {
         let bytes = bytes.into();
-        let place_of =
-            |text: &str| bytes.windows(text.len()).position(|part| part == text.as_bytes());
-        let key_at = place_of(&KeyNumber(0).to_string()).map_or(0, |at| at + 1);
-        let stamp_at = place_of(&zeros(STAMP_DIGITS));
-        Self { bytes, key_at, stamp_at }
+        let [keys_at, stamps_at] = [KeyNumber(0).to_string(), "0".repeat(STAMP_DIGITS)]
+            .map(|text| memmem::find_iter(&bytes, &text).collect());
+        Self { bytes, keys_at, stamps_at }
+    }
+
+    /// Returns the number of items that the request names.
+    pub(super) fn items(&self) -> usize {
+        self.keys_at.len()
     }
 
     pub(super) fn patch(&mut self, key: KeyNumber, stamp: WriteNumber) -> &[u8] {
-        write_digits(&mut self.bytes[self.key_at..][..KEY_DIGITS], key.0.into());
-        if let Some(at) = self.stamp_at {
-            write_digits(&mut self.bytes[at..][..STAMP_DIGITS], stamp.0);
+        self.patch_all(&[(key, stamp)])
+    }
+
+    pub(super) fn patch_all(&mut self, writes: &[(KeyNumber, WriteNumber)]) -> &[u8] {
+        for (at, (key, _)) in self.keys_at.iter().zip(writes) {
+            self.bytes[*at] = key.letter();
+            write_digits(&mut self.bytes[at + 1..][..KEY_DIGITS], key.0.into());
+        }
+        for (at, (_, stamp)) in self.stamps_at.iter().zip(writes) {
+            write_digits(&mut self.bytes[*at..][..STAMP_DIGITS], stamp.0);
         }
         &self.bytes
     }
-}
-
-fn zeros(digits: usize) -> String {
-    "0".repeat(digits)
 }
 
 fn write_digits(place: &mut [u8], mut number: u64) {
@@ -116,7 +130,8 @@ mod tests {
         let (key, stamp) = (KeyNumber(90_417), WriteNumber(12_000_300_000_045));
         put.patch(KeyNumber(KEYS_MAX - 1), WriteNumber(u64::MAX));
         assert_eq!(put.patch(key, stamp), written_out(key, stamp).as_bytes());
-        let mut get = Template::new("GET k0000000");
-        assert_eq!(get.patch(key, stamp), b"GET k0090417");
+        let (mut get, last) = (Template::new("k0000000 k0000000"), KeyNumber(KEYS_MAX - 1));
+        assert_eq!(get.patch_all(&[(key, stamp), (last, stamp)]), b"k0090417 z9999999");
+        assert_eq!(last.to_string(), "z9999999");
     }
 }

@@ -95,16 +95,22 @@ impl Worker {
 
     /// Sends requests until the load ends, and waits for the last response.
     pub(super) async fn run(mut self) -> anyhow::Result<WorkerResults> {
-        let mut answered = 0;
+        let (mut answered, mut items) = (0, Vec::new());
+        let at_once = if let Work::Batch(items) = self.work { items } else { 1 };
         let mut sent_at = Instant::now();
         while answered < self.requests_max && !self.window.is_over(sent_at) {
-            let (key, stamp) = self.next(answered);
+            items.clear();
+            items.extend((0..at_once).map(|_| self.next(answered)));
             let done = match self.work {
-                Work::Fill { .. } | Work::Put => self.client.put(key, stamp).await,
-                Work::Get => self.client.get(key).await,
+                Work::Get => self.client.get(items[0].0).await,
+                _ => self.client.put_all(&items).await,
             };
+            // These items have a new value now, or an unknown one.
+            self.written.retain(|(written, _)| items.iter().all(|(key, _)| key != written));
             if let Err(error) = done {
-                self.handle_disconnect(error, key)?;
+                if !matches!(self.window.end, End::WithServer) || !error.is::<StoreDisconnected>() {
+                    return Err(error);
+                }
                 break;
             }
             let answered_at = Instant::now();
@@ -114,37 +120,21 @@ impl Worker {
                 self.latency_ns.borrow_mut().saturating_record(latency);
             }
             if self.work != Work::Get {
-                self.remember(key, stamp);
+                self.written.truncate(REMEMBERED - 1);
+                self.written.push_front(items[items.len() - 1]);
             }
             sent_at = answered_at;
         }
         Ok(WorkerResults { client: self.client, answered, written: self.written.into() })
     }
 
-    /// Returns `error` unless it is the expected disconnect. The value of `key` is then unknown.
-    fn handle_disconnect(&mut self, error: anyhow::Error, key: KeyNumber) -> anyhow::Result<()> {
-        if !matches!(self.window.end, End::WithServer) || !error.is::<StoreDisconnected>() {
-            return Err(error);
-        }
-        self.written.retain(|(written, _)| *written != key);
-        Ok(())
-    }
-
     fn next(&mut self, answered: u64) -> (KeyNumber, WriteNumber) {
         let key = match self.work {
-            Work::Fill { written } => self.share.key(self.share.part_of(written.into()) + answered),
-            Work::Put | Work::Get => self.share.key(self.random.next()),
+            Work::Fill => self.share.key(answered),
+            _ => self.share.key(self.random.next()),
         };
         self.stamp = self.stamp.next();
         (key, self.stamp)
-    }
-
-    fn remember(&mut self, key: KeyNumber, stamp: WriteNumber) {
-        self.written.retain(|(written, _)| *written != key);
-        if self.written.len() == REMEMBERED {
-            self.written.pop_front();
-        }
-        self.written.push_back((key, stamp));
     }
 }
 
@@ -226,22 +216,6 @@ mod tests {
     }
 
     #[test]
-    fn loads_that_follow_each_other_fill_every_item_once() {
-        const PART: u32 = 100 * 64;
-        let mut keys = BTreeSet::new();
-        for first in 0..64 {
-            let share = Share { first, of: 64, keys: KEYS };
-            for written in (0..KEYS).step_by(PART as usize) {
-                let before = share.part_of(written.into());
-                for number in 0..share.part_of(PART.min(KEYS - written).into()) {
-                    assert!(keys.insert(share.key(before + number)), "{first} {written} {number}");
-                }
-            }
-        }
-        assert_eq!(keys.len(), KEYS as usize);
-    }
-
-    #[test]
     fn the_parts_of_all_clients_are_all_requests() {
         for requests in [0, 1, 63, 64, 65, 100_000] {
             let parts = (0..64).map(|first| Share { first, of: 64, keys: KEYS }.part_of(requests));
@@ -286,14 +260,7 @@ mod tests {
                 }
             });
             // With two items, the unanswered write goes to the first item again.
-            let load = Load {
-                server,
-                connections: 1,
-                keys: 2,
-                trial: 0,
-                work: Work::Fill { written: 0 },
-                length,
-            };
+            let load = Load { server, connections: 1, keys: 2, trial: 0, work: Work::Fill, length };
             let ended = LocalSet::new().block_on(&runtime, load.run_in(&StoreProtocol::Redis));
             serving.join().unwrap();
             match ended {

@@ -38,6 +38,20 @@ impl RunningStore {
         self.processes.iter().map(ServerProcess::tree_bytes).sum()
     }
 
+    /// Runs `work`, and leaves the store quiet. A region is stopped, so it pays for its background work in
+    /// its next turn. Another store finishes that work for free.
+    pub(super) async fn turn<T>(
+        &self,
+        work: impl Future<Output = anyhow::Result<T>>,
+    ) -> anyhow::Result<T> {
+        if let (StoreProtocol::Tombolo, [region]) = (&self.protocol, &*self.processes) {
+            return region.turn(work).await;
+        }
+        let done = work.await?;
+        self.wait_idle().await?;
+        Ok(done)
+    }
+
     pub(super) async fn wait_idle(&self) -> anyhow::Result<()> {
         for process in &self.processes {
             process.wait_idle().await?;

@@ -17,9 +17,6 @@ pub(crate) struct PerformanceGoal {
     /// The figures of the rounds, of which `figure` is the median. Empty for a single measurement.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) figures: Vec<f64>,
-    /// The reason why the goal cannot be measured yet.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(crate) exempt: Option<String>,
 }
 
 /// An inclusive bound.
@@ -36,7 +33,7 @@ impl PerformanceGoal {
     /// Creates a goal. A non-finite figure counts as unmeasured.
     pub(crate) fn new(name: &str, wanted: GoalThreshold, figure: Option<f64>) -> Self {
         let figure = figure.filter(|figure| figure.is_finite());
-        Self { name: name.to_owned(), wanted, figure, figures: Vec::new(), exempt: None }
+        Self { name: name.to_owned(), wanted, figure, figures: Vec::new() }
     }
 
     /// Creates a goal from the median of the rounds.
@@ -61,17 +58,16 @@ impl PerformanceGoal {
         (!self.figures.is_empty()).then_some((self.figures.len(), met))
     }
 
-    /// Returns true if the goal is met or exempt.
+    /// Returns true if the goal is met.
     pub(crate) fn is_satisfied(&self) -> bool {
-        self.exempt.is_some() || self.figure.is_some_and(|figure| self.wanted.is_met_by(figure))
+        self.figure.is_some_and(|figure| self.wanted.is_met_by(figure))
     }
 
     pub(super) fn verdict(&self) -> String {
-        match (&self.exempt, self.figure) {
-            (Some(reason), _) => format!("does not apply: {reason}"),
-            (None, None) => "NOT MEASURED".to_owned(),
-            (None, Some(_)) if self.is_satisfied() => "met".to_owned(),
-            (None, Some(_)) => "MISSED".to_owned(),
+        match self.figure {
+            None => "NOT MEASURED".to_owned(),
+            Some(_) if self.is_satisfied() => "met".to_owned(),
+            Some(_) => "MISSED".to_owned(),
         }
     }
 }
@@ -168,10 +164,6 @@ mod tests {
             PerformanceGoal::new("drain, /s", GoalThreshold::AtLeast(1e5), Some(123_456.0)),
             PerformanceGoal::new("p50 ms", GoalThreshold::AtMost(1.5), Some(1.0)),
             PerformanceGoal::new("growth", GoalThreshold::AtMost(32.0), Some(f64::NAN)),
-            PerformanceGoal {
-                exempt: Some("not built".to_owned()),
-                ..PerformanceGoal::new("failover, s", GoalThreshold::AtMost(5.0), None)
-            },
         ];
         assert_eq!(
             rows(&table(&goals)),
@@ -181,7 +173,6 @@ mod tests {
                 "drain, /s ≥ 100,000 123,456.00 met",
                 "p50 ms ≤ 1.5 1.00 met",
                 "growth ≤ 32 NOT MEASURED",
-                "failover, s ≤ 5 does not apply: not built",
             ]
         );
         let text = serde_json::to_string(&goals).unwrap();

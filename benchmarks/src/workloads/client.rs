@@ -12,18 +12,21 @@ use tokio::time::Instant;
 use super::choice::KeyChooser;
 use super::mix::{YcsbOperation, YcsbWorkload};
 use super::records::{RECORD_BYTES_MIN, ReadableRecords, field, record};
-use crate::http::{self, KeepAliveConnection};
-use crate::load::{self, ITEMS_PATH};
+use crate::http::{self, BorrowedResponse};
+use crate::load::{self, ITEMS_PATH, StoreClient, StoreProtocol, postgres};
 
 /// The longest scan. Each length is drawn uniformly.
 const SCAN_RECORDS_MAX: u64 = 100;
+/// More than 3 % of the keys sort after this, so a scan from an earlier key is never cut short.
+const LAST_KEYS: &str = "user9";
 
 /// The latencies of each operation, indexed like [`YcsbOperation::ALL`].
 pub(super) type OperationLatencies = [Histogram<u64>; YcsbOperation::ALL.len()];
 
 pub(super) struct YcsbClient {
     pub(super) server: SocketAddr,
-    pub(super) connection: KeepAliveConnection,
+    pub(super) protocol: StoreProtocol,
+    pub(super) connection: StoreClient,
     pub(super) chooser: KeyChooser,
     pub(super) records: Rc<RefCell<ReadableRecords>>,
 }
@@ -42,7 +45,7 @@ impl YcsbClient {
         workload: YcsbWorkload,
         measured_from: Instant,
         end: Instant,
-        times_ns: Rc<RefCell<OperationLatencies>>,
+        times_ns: &RefCell<OperationLatencies>,
     ) -> anyhow::Result<()> {
         let mut started = Instant::now();
         while started < end {
@@ -85,7 +88,7 @@ impl YcsbClient {
     async fn read(&mut self, key: &str) -> anyhow::Result<&[u8]> {
         let request = http::request(self.server, "GET", &format!("{ITEMS_PATH}{key}"), None);
         let answer = self.connection.exchange(request.as_bytes()).await?;
-        answer.check()?;
+        let answer = BorrowedResponse::parse(answer)?.context("the response is incomplete")?;
         if answer.body().len() < RECORD_BYTES_MIN {
             bail!("record {key} is incomplete: {}", String::from_utf8_lossy(answer.body()));
         }
@@ -99,24 +102,26 @@ impl YcsbClient {
     }
 
     async fn put(&mut self, key: &str, record: &str) -> anyhow::Result<()> {
-        let path = format!("{ITEMS_PATH}{key}");
-        let request = http::request(self.server, "PUT", &path, Some(record));
-        self.connection.exchange(request.as_bytes()).await?.check()
+        let request = match self.protocol {
+            StoreProtocol::Postgres => postgres::execution("put", &[key, record])?,
+            _ => http::request(self.server, "PUT", &format!("{ITEMS_PATH}{key}"), Some(record))
+                .into(),
+        };
+        self.connection.exchange(&request).await.map(drop)
     }
 
     async fn scan(&mut self, key: &str) -> anyhow::Result<()> {
         let records = 1 + self.chooser.below(SCAN_RECORDS_MAX);
-        let items = ITEMS_PATH.trim_end_matches('/');
-        let path = format!("{items}?from={key}&limit={records}");
-        let request = http::request(self.server, "GET", &path, None);
-        let answer = self.connection.exchange(request.as_bytes()).await?;
-        answer.check()?;
-        // Only the first record is certain to exist.
-        if answer.body().len() < RECORD_BYTES_MIN {
-            bail!(
-                "the scan from {key} returned nothing: {}",
-                String::from_utf8_lossy(answer.body())
-            );
+        let request = if let StoreProtocol::Postgres = self.protocol {
+            postgres::execution("scan", &[key, &records.to_string()])?
+        } else {
+            let path = format!("{}/items?from={key}&limit={records}", load::TABLE_PATH);
+            http::request(self.server, "GET", &path, None).into()
+        };
+        let bytes = self.connection.exchange(&request).await?.len();
+        let expected = if key < LAST_KEYS { usize::try_from(records)? } else { 1 };
+        if bytes < expected * RECORD_BYTES_MIN {
+            bail!("a scan of {records} records from {key} returned only {bytes} bytes");
         }
         Ok(())
     }

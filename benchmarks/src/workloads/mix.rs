@@ -9,7 +9,7 @@ use super::choice::Popularity;
 /// One of the workloads.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum, Serialize)]
 #[serde(rename_all = "kebab-case")]
-pub(super) enum YcsbWorkload {
+pub(crate) enum YcsbWorkload {
     /// Update heavy: sessions that record recent actions.
     A,
     /// Read mostly: tags on photographs.

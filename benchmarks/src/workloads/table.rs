@@ -10,7 +10,7 @@ use crate::load;
 use crate::report::{self, ReportTable, median, per_second, quotient};
 
 #[derive(Debug)]
-pub(super) struct WorkloadTrial {
+pub(crate) struct WorkloadTrial {
     /// The latencies of each operation, indexed like [`YcsbOperation::ALL`].
     pub(super) times_ns: OperationLatencies,
     pub(super) measured: Duration,
@@ -26,7 +26,7 @@ pub(super) struct WorkloadResults {
 
 impl WorkloadTrial {
     /// Operations of all kinds a second, in all regions.
-    fn per_second(&self) -> f64 {
+    pub(crate) fn per_second(&self) -> f64 {
         per_second(self.times_ns.iter().map(Histogram::len).sum(), self.measured)
     }
 

@@ -115,7 +115,8 @@ pub(super) fn table(comparisons: &[FloorComparison]) -> ReportTable {
 
 fn name(work: Work) -> &'static str {
     match work {
-        Work::Fill { .. } => "fill",
+        Work::Fill => "fill",
+        Work::Batch(_) => "batch",
         Work::Put => "PUT",
         Work::Get => "GET",
     }

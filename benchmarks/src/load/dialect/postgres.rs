@@ -18,6 +18,9 @@ use crate::load::{KeyNumber, StoreClient, WriteNumber, value};
 const PUT: &str = "INSERT INTO bench VALUES ($1, $2) \
                    ON CONFLICT (key) DO UPDATE SET value = excluded.value";
 const GET: &str = "SELECT value FROM bench WHERE key = $1";
+const SCAN: &str = "SELECT key, value FROM bench WHERE key >= $1 ORDER BY key LIMIT $2";
+/// `ReadyForQuery`, outside a transaction.
+const READY: &[u8] = b"Z\0\0\0\x05I";
 
 #[derive(Debug)]
 pub(super) struct Postgres {
@@ -41,6 +44,7 @@ impl Postgres {
         let mut statements = BytesMut::new();
         frontend::parse("put", PUT, [], &mut statements)?;
         frontend::parse("get", GET, [], &mut statements)?;
+        frontend::parse("scan", SCAN, [], &mut statements)?;
         frontend::sync(&mut statements);
         Ok(Self {
             handshake: vec![startup()?, statements.into()],
@@ -82,6 +86,10 @@ impl Dialect for Postgres {
 
 /// Parses a response up to `ReadyForQuery`. A count of 0 rows means that the item is missing.
 fn answer(received: &[u8]) -> anyhow::Result<Option<StoreReply>> {
+    // A long response arrives in pieces, and is parsed only once.
+    if !received.ends_with(READY) && !received.starts_with(b"E") {
+        return Ok(None);
+    }
     let mut rest = BytesMut::from(received);
     let mut is_done = true;
     while let Some(message) = Message::parse(&mut rest)? {
@@ -108,7 +116,7 @@ fn startup() -> anyhow::Result<Vec<u8>> {
 }
 
 /// Encodes one execution of the statement `name`, with parameters and results in text format.
-fn execution(name: &str, parameters: &[&str]) -> anyhow::Result<Vec<u8>> {
+pub(crate) fn execution(name: &str, parameters: &[&str]) -> anyhow::Result<Vec<u8>> {
     let mut request = BytesMut::new();
     let encode = |text: &&str, buffer: &mut BytesMut| {
         buffer.extend_from_slice(text.as_bytes());

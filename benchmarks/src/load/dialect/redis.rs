@@ -1,4 +1,4 @@
-//! Speaks RESP 2 to Redis, without pipelining.
+//! Speaks RESP 2 to Redis.
 
 use anyhow::{Context as _, bail};
 use redis::{Cmd, Value as Reply, parse_redis_value};
@@ -14,6 +14,9 @@ const OK: &[u8] = b"+OK\r\n";
 pub(super) struct Redis {
     set: Template,
     get: Template,
+    pipeline: Template,
+    /// The replies that an unanswered pipeline must get.
+    expected: Vec<u8>,
 }
 
 impl Redis {
@@ -22,6 +25,8 @@ impl Redis {
         Self {
             set: Template::new(Cmd::set(&key, &value).get_packed_command()),
             get: Template::new(Cmd::get(&key).get_packed_command()),
+            pipeline: Template::default(),
+            expected: Vec::new(),
         }
     }
 }
@@ -31,11 +36,30 @@ impl Dialect for Redis {
         self.set.patch(key, stamp)
     }
 
+    fn put_many(&mut self, writes: &[(KeyNumber, WriteNumber)]) -> Option<&[u8]> {
+        if self.pipeline.items() != writes.len() {
+            self.pipeline =
+                Template::new(self.put(KeyNumber(0), WriteNumber(0)).repeat(writes.len()));
+        }
+        self.expected = OK.repeat(writes.len());
+        Some(self.pipeline.patch_all(writes))
+    }
+
     fn get(&mut self, key: KeyNumber) -> &[u8] {
         self.get.patch(key, WriteNumber(0))
     }
 
     fn answer(&mut self, received: &[u8]) -> anyhow::Result<Option<StoreReply>> {
+        if !self.expected.is_empty() {
+            if !self.expected.starts_with(received) {
+                bail!("a write was refused: {}", String::from_utf8_lossy(received).trim());
+            }
+            if received.len() < self.expected.len() {
+                return Ok(None);
+            }
+            self.expected.clear();
+            return Ok(Some(StoreReply { bytes: received.len(), is_done: true }));
+        }
         // The parser allocates, so the usual reply to a write skips it.
         if received.starts_with(OK) {
             return Ok(Some(StoreReply { bytes: OK.len(), is_done: true }));
@@ -81,6 +105,15 @@ mod tests {
             assert_eq!(redis.answer(answer.as_bytes()).unwrap(), whole);
         }
         assert_eq!(redis.value(b"$2\r\n{}\r\n").unwrap(), serde_json::json!({}));
+    }
+
+    #[test]
+    fn a_pipeline_needs_an_ok_for_every_write() {
+        let mut redis = Redis::new();
+        redis.put_many(&[(KeyNumber(1), WriteNumber(1)); 2]).unwrap();
+        assert_eq!(redis.answer(OK).unwrap(), None);
+        redis.answer(b"+OK\r\n-OOM\r\n").unwrap_err();
+        assert!(redis.answer(&OK.repeat(2)).unwrap().unwrap().is_done);
     }
 
     #[test]

@@ -2,11 +2,13 @@
 
 use std::net::SocketAddr;
 
-use anyhow::Context as _;
+use anyhow::{Context as _, ensure};
+use memchr::memmem;
 use serde_json::Value;
 
 use super::{Dialect, StoreReply};
 use crate::http::{self, ClientCredentials};
+use crate::load::client::StoreOverloaded;
 use crate::load::request::Template;
 use crate::load::{ITEMS_PATH, KeyNumber, WriteNumber, value};
 
@@ -14,6 +16,10 @@ use crate::load::{ITEMS_PATH, KeyNumber, WriteNumber, value};
 pub(super) struct Tombolo {
     put: Template,
     get: Template,
+    batch: Template,
+    /// The entries of an unanswered batch.
+    entries: Option<usize>,
+    server: SocketAddr,
     credentials: ClientCredentials,
 }
 
@@ -23,7 +29,7 @@ impl Tombolo {
         let put = http::request(server, "PUT", &path, Some(&value(WriteNumber(0))));
         let get = http::request(server, "GET", &path, None);
         let [put, get] = [put, get].map(|request| Template::new(credentials.authorize(request)));
-        Self { put, get, credentials }
+        Self { put, get, batch: Template::default(), entries: None, server, credentials }
     }
 }
 
@@ -41,12 +47,34 @@ impl Dialect for Tombolo {
         self.put.patch(key, stamp)
     }
 
+    fn put_many(&mut self, writes: &[(KeyNumber, WriteNumber)]) -> Option<&[u8]> {
+        if self.batch.items() != writes.len() {
+            let (key, value) = (KeyNumber(0), value(WriteNumber(0)));
+            let entry = format!(r#"{{"table":"bench","key":"{key}","put":{value}}}"#);
+            let body = format!(r#"{{"writes":[{}]}}"#, vec![entry; writes.len()].join(","));
+            let request = http::request(self.server, "POST", "/v1/batch", Some(&body));
+            self.batch = Template::new(self.credentials.authorize(request));
+        }
+        self.entries = Some(writes.len());
+        Some(self.batch.patch_all(writes))
+    }
+
     fn get(&mut self, key: KeyNumber) -> &[u8] {
         self.get.patch(key, WriteNumber(0))
     }
 
     fn answer(&mut self, received: &[u8]) -> anyhow::Result<Option<StoreReply>> {
-        http_answer(received)
+        let Some(answer) = http::BorrowedResponse::parse(received)? else { return Ok(None) };
+        let count = |text: &str| memmem::find_iter(answer.body(), text).count();
+        let is_done = match self.entries.take() {
+            Some(entries) => count(r#""status":20"#) == entries,
+            None => answer.status() < 300,
+        };
+        if !is_done && answer.status() != 404 {
+            ensure!(count(r#""code":"overloaded""#) == 0, StoreOverloaded);
+            answer.check()?;
+        }
+        Ok(Some(StoreReply { bytes: received.len(), is_done }))
     }
 
     fn value(&self, answer: &[u8]) -> anyhow::Result<Value> {
@@ -94,6 +122,21 @@ mod tests {
         let put = tombolo.put(KeyNumber(7), WriteNumber(1));
         assert!(put.starts_with(format!("PUT {head}").as_bytes()));
         assert!(tombolo.get(KeyNumber(7)).starts_with(format!("GET {head}").as_bytes()));
+    }
+
+    #[test]
+    fn a_batch_is_done_only_if_every_entry_is() {
+        let mut tombolo =
+            Tombolo::new("127.0.0.1:7401".parse().unwrap(), ClientCredentials::default());
+        let mut answer = |second: &str| {
+            tombolo.put_many(&[(KeyNumber(1), WriteNumber(1)); 2]).unwrap();
+            let body = format!(r#"{{"results":[{{"status":201}},{{"status":{second}}}]}}"#);
+            let head = format!("HTTP/1.1 200 OK\r\nContent-Length: {}\r\n\r\n", body.len());
+            tombolo.answer((head + &body).as_bytes()).map(|reply| reply.unwrap().is_done)
+        };
+        assert!(answer("200").unwrap());
+        assert!(!answer("412").unwrap());
+        assert!(answer(r#"503,"code":"overloaded""#).unwrap_err().is::<StoreOverloaded>());
     }
 
     #[test]

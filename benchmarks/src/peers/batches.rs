@@ -1,0 +1,76 @@
+//! The `batches` benchmark compares `POST /v1/batch` with pipelined, durable `SET`s in Redis.
+
+use clap::Args;
+use serde::Serialize;
+
+use super::installed::StorePrograms;
+use super::redis::{self, FsyncPolicy};
+use super::tombolo;
+use crate::load::{KEYS, Load, LoadLength, StoreClient, Work};
+use crate::report::{self, GoalThreshold, ReportTable, median};
+use crate::run::{BenchRun, Benchmark};
+
+const PIPELINED: u32 = 16;
+
+/// The benchmark's options.
+#[derive(Debug, Args, Serialize)]
+pub(crate) struct Options {
+    /// The length of a turn, in seconds.
+    #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u64).range(1..=3_600))]
+    seconds: u64,
+    /// The number of rounds.
+    #[arg(long, default_value_t = 4, value_parser = clap::value_parser!(u32).range(1..=99))]
+    rounds: u32,
+    /// The numbers of entries in a batch.
+    #[arg(long, value_delimiter = ',', default_values_t = [16, 100], value_parser = clap::value_parser!(u32).range(2..=1_000))]
+    entries: Vec<u32>,
+}
+
+impl Benchmark for Options {
+    const NAME: &'static str = "batches";
+
+    fn title(&self) -> String {
+        "Tombolo and Redis, many durable writes in a request".to_owned()
+    }
+
+    async fn measure(&self, run: &mut BenchRun) -> anyhow::Result<()> {
+        let ours = tombolo::alone(&run.binary, run.folder()).await?;
+        let redis =
+            redis::alone(&StorePrograms::fetch()?, run.folder(), FsyncPolicy::Always).await?;
+        run.report.surroundings.sample().await?;
+        let mut table = ReportTable::new("items/s", [("Tombolo", 0), ("Redis", 0)]);
+        let (length, mut trial) = (LoadLength::seconds(0, self.seconds), 0);
+        for &entries in &self.entries {
+            let mut turn = async |side: usize| {
+                let (store, items) = [(&ours, entries), (&redis, PIPELINED)][side];
+                let (server, work) = (store.server, Work::Batch(items));
+                trial += 1;
+                let load = Load { server, connections: 64, keys: KEYS, trial, work, length };
+                let writes = async {
+                    let outcome = load.run_in(&store.protocol).await?;
+                    let mut reader = StoreClient::open(server, &store.protocol).await?;
+                    reader.read_back(&outcome.written).await?;
+                    Ok(outcome.per_second() * f64::from(items))
+                };
+                store.turn(writes).await
+            };
+            // The warm-up creates the items, and background work for the first round.
+            turn(0).await?;
+            turn(1).await?;
+            let (name, mut rounds) = (format!("batches of {entries}"), Vec::new());
+            for round in 1..=self.rounds {
+                let rates = run.report.surroundings.round(round, 2, &mut turn).await?;
+                report::progress(&format!("{name}, round {round}: {rates:.0?} items/s"));
+                rounds.push(rates);
+            }
+            table.push(&name, [0, 1].map(|side| median(rounds.iter().map(|rates| rates[side]))));
+            let ratios: Vec<_> = rounds.iter().map(|rates| rates[0] / rates[1]).collect();
+            let goal = format!("{name}: items/s ÷ Redis with {PIPELINED} pipelined SETs");
+            run.report.add_median_goal(&goal, GoalThreshold::AtLeast(0.6), &ratios);
+        }
+        let text =
+            format!("64 connections, {KEYS} keys. Redis always gets {PIPELINED} SETs at once.");
+        run.report.push("Batches", &text, table);
+        Ok(())
+    }
+}
