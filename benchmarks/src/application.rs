@@ -46,11 +46,8 @@ enum Part {
 }
 
 impl Benchmark for Options {
-    const NAME: &'static str = "application";
-
-    fn title(&self) -> String {
-        "Tombolo, loading, documents, the change feed, expiry and bounded counters".to_owned()
-    }
+    const NAME: &str = "application";
+    const TITLE: &str = "Tombolo, loading, documents, the change feed, expiry and bounded counters";
 
     async fn measure(&self, run: &mut BenchRun) -> anyhow::Result<()> {
         for part in &self.parts {

@@ -1,15 +1,12 @@
 //! Measures the disk's sync latency and the space in use.
 
-use std::convert::Infallible;
 use std::fs::{self, File, OpenOptions};
 use std::io;
 use std::os::unix::fs::{FileExt as _, MetadataExt as _};
 use std::path::Path;
-use std::sync::mpsc::{self, Receiver, RecvTimeoutError, Sender};
-use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
 
-use anyhow::{Context as _, anyhow};
+use anyhow::Context as _;
 use hdrhistogram::Histogram;
 
 use crate::load;
@@ -18,7 +15,6 @@ const PAGE_BYTES: usize = 4 << 10;
 const PROBE_BYTES: u64 = 16 << 20;
 /// The length of a probe round: some thousand pages on a fast disk.
 const PROBE_TIME: Duration = Duration::from_millis(250);
-const BACKGROUND_INTERVAL: Duration = Duration::from_millis(10);
 
 /// Writes single pages durably, one after the other, as a lone client's writes would.
 #[derive(Debug)]
@@ -40,7 +36,7 @@ impl SyncProbe {
         let mut started = begun;
         while started - begun < PROBE_TIME {
             let done = self.write()?;
-            record(latency_ns, done - started);
+            load::record(latency_ns, done - started);
             started = done;
         }
         Ok(())
@@ -55,51 +51,6 @@ impl SyncProbe {
         self.next_page += 1;
         Ok(Instant::now())
     }
-
-    /// Writes a page every 10 ms in the background, until [`BackgroundProbe::end`].
-    pub(crate) fn in_background(self) -> io::Result<BackgroundProbe> {
-        let (keep_alive, ended) = mpsc::channel();
-        let thread = thread::Builder::new().name("disk".to_owned());
-        let written = thread.spawn(move || self.write_until(&ended))?;
-        Ok(BackgroundProbe { keep_alive, written })
-    }
-
-    fn write_until(mut self, ended: &Receiver<Infallible>) -> anyhow::Result<Histogram<u64>> {
-        let mut latency_ns = load::histogram()?;
-        let mut due = Instant::now() + BACKGROUND_INTERVAL;
-        loop {
-            let wait = due.saturating_duration_since(Instant::now());
-            if ended.recv_timeout(wait) != Err(RecvTimeoutError::Timeout) {
-                return Ok(latency_ns);
-            }
-            // All due writes share one sync, as in a group commit.
-            let begun = Instant::now();
-            let done = self.write()?;
-            while due <= begun {
-                record(&mut latency_ns, done - due);
-                due += BACKGROUND_INTERVAL;
-            }
-        }
-    }
-}
-
-/// A background probe. Latency counts from a write's due time, so a stall counts in full.
-#[derive(Debug)]
-pub(crate) struct BackgroundProbe {
-    keep_alive: Sender<Infallible>,
-    written: JoinHandle<anyhow::Result<Histogram<u64>>>,
-}
-
-impl BackgroundProbe {
-    /// Stops the probe and returns the latencies in nanoseconds.
-    pub(crate) fn end(self) -> anyhow::Result<Histogram<u64>> {
-        drop(self.keep_alive);
-        self.written.join().map_err(|_| anyhow!("the disk probe panicked"))?
-    }
-}
-
-fn record(latency_ns: &mut Histogram<u64>, latency: Duration) {
-    latency_ns.saturating_record(u64::try_from(latency.as_nanos()).unwrap_or(u64::MAX));
 }
 
 /// Creates a durable file of zeros. Later writes change neither its length nor its extents, so fdatasync
@@ -171,16 +122,5 @@ mod tests {
         let written = fs::read(path).unwrap().chunks(PAGE_BYTES).filter(|p| p[0] != 0).count();
         let pages = latency_ns.len().min(PROBE_BYTES / PAGE_BYTES as u64);
         assert_eq!(u64::try_from(written).unwrap(), pages);
-    }
-
-    #[test]
-    fn the_background_probe_writes_until_stopped() {
-        let folder = tempfile::tempdir().unwrap();
-        let path = folder.path().join("a");
-        let in_background = SyncProbe::create(&path).unwrap().in_background().unwrap();
-        while fs::read(&path).unwrap()[PAGE_BYTES] == 0 {
-            thread::yield_now();
-        }
-        assert!(in_background.end().unwrap().len() >= 2);
     }
 }

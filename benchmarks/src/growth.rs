@@ -55,11 +55,8 @@ pub(crate) struct Options {
 }
 
 impl Benchmark for Options {
-    const NAME: &'static str = "growth";
-
-    fn title(&self) -> String {
-        "Tombolo, one region with more and more items".to_owned()
-    }
+    const NAME: &str = "growth";
+    const TITLE: &str = "Tombolo, one region with more and more items";
 
     async fn measure(&self, run: &mut BenchRun) -> anyhow::Result<()> {
         let mut items = self.items.clone();

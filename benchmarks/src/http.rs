@@ -5,6 +5,7 @@
 
 mod credentials;
 mod frame;
+mod pool;
 
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -16,6 +17,7 @@ use tokio::time::timeout;
 
 pub(crate) use credentials::{ClientCredentials, ClientStream};
 use frame::ResponseOutline;
+pub(crate) use pool::{ConnectionPool, TimedResponse};
 
 /// The timeout of a single call. Loads have their own.
 const CALL_TIMEOUT: Duration = Duration::from_secs(30);

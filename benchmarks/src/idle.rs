@@ -26,11 +26,8 @@ pub(crate) struct Options {
 }
 
 impl Benchmark for Options {
-    const NAME: &'static str = "idle";
-
-    fn title(&self) -> String {
-        "Tombolo, nine idle regions".to_owned()
-    }
+    const NAME: &str = "idle";
+    const TITLE: &str = "Tombolo, nine idle regions";
 
     async fn measure(&self, run: &mut BenchRun) -> anyhow::Result<()> {
         run.report.surroundings.sample().await?;

@@ -1,24 +1,16 @@
 //! The `latency` benchmark measures local write latency and the time until other regions see a write.
 //!
 //! Regions run as processes at real distances. All write at a fixed rate, and latency counts from a write's
-//! due time. Readers in all regions follow a sample of the writes. Then links are cut and healed.
+//! due time. Readers in all regions follow a sample of the writes.
 
-mod cpu_usage;
 mod findings;
-mod level;
-mod missing;
-mod observers;
-mod partition;
 mod probe;
-mod rounds;
-mod site;
 mod subject;
 mod writer;
 
+use std::cell::RefCell;
 use std::net::Ipv4Addr;
 use std::num::NonZeroU64;
-use std::path::Path;
-use std::rc::Rc;
 use std::time::Duration;
 
 use anyhow::Context as _;
@@ -26,25 +18,15 @@ use clap::Args;
 use serde::Serialize;
 use tokio::net::TcpListener;
 
-use crate::binary::Binary;
-use crate::cluster::{BenchCluster, EmulatedWan, NetworkOptions};
-use crate::disk::SyncProbe;
+use crate::cluster::{BenchCluster, NetworkOptions, PLACES};
+use crate::http::ConnectionPool;
+use crate::noise::Ticks;
 use crate::report;
 use crate::run::{BenchRun, Benchmark};
-use site::Site;
+use findings::LatencyResults;
 use subject::SUBJECTS;
+use writer::PacedWriters;
 
-/// The regions' places, in the order of use.
-const PLACES: [&str; 8] = [
-    "us-east",
-    "eu-west",
-    "ap-southeast",
-    "us-west",
-    "eu-central",
-    "sa-east",
-    "ap-northeast",
-    "au-southeast",
-];
 const CONVERGENCE_TIMEOUT: Duration = Duration::from_mins(1);
 
 /// The benchmark's options.
@@ -68,71 +50,52 @@ pub(crate) struct Options {
     /// The bandwidth of each direction of a link, in megabits per second.
     #[arg(long, default_value_t = 1_000, value_parser = clap::value_parser!(u64).range(1..=100_000))]
     megabits: u64,
-    /// Skips the network partitions at the end.
-    #[arg(long)]
-    no_cuts: bool,
-}
-
-/// The regions, the network between them and the probe listener.
-#[derive(Debug)]
-struct Testbed {
-    places: &'static [&'static str],
-    cluster: BenchCluster,
-    sites: Vec<Rc<Site>>,
-    wan: EmulatedWan,
-    /// Receives the network probes of all places.
-    probe: TcpListener,
 }
 
 impl Benchmark for Options {
-    const NAME: &'static str = "latency";
-
-    fn title(&self) -> String {
-        format!("Tombolo, latency within and between {} regions", self.regions)
-    }
+    const NAME: &str = "latency";
+    const TITLE: &str = "Tombolo, latency within and between regions";
 
     async fn measure(&self, run: &mut BenchRun) -> anyhow::Result<()> {
         run.report.surroundings.sample().await?;
         report::progress("starting the regions");
-        let testbed = Testbed::start(self, &run.binary, run.folder()).await?;
-        let disk = SyncProbe::create(&run.folder().join("sync.probe"))?;
-        let written = rounds::run(self, &testbed, disk, &mut run.report).await?;
-        if !self.no_cuts {
-            report::progress("cutting links, and healing them");
-            let chart = partition::run(&testbed, self.rate, written).await?;
-            let text = "How old the oldest write is that is not shown yet, and what the region \
-                        itself tells of that link.";
-            run.report.push("Lag through cuts", text, chart);
-        }
-        run.report.push("Not measured", &missing::describe(&testbed.sites[0]).await?, ());
-        testbed.cluster.wait_converged(CONVERGENCE_TIMEOUT).await?;
-        testbed.cluster.check_digests().await?;
-        drop(testbed);
-        run.report.surroundings.sample().await
-    }
-}
-
-impl Testbed {
-    /// Starts the regions and creates a table for each subject.
-    async fn start(options: &Options, binary: &Binary, folder: &Path) -> anyhow::Result<Self> {
-        let places = &PLACES[..options.regions.into()];
-        let bandwidth =
-            NonZeroU64::new(options.megabits * 125_000).context("--megabits must be above 0")?;
+        let places = &PLACES[..self.regions.into()];
         let probe = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await?;
-        let network = NetworkOptions {
-            bandwidth_bytes_per_s: Some(bandwidth),
-            probe: Some(probe.local_addr()?),
-        };
-        let started = BenchCluster::start_apart(binary, folder, places, network);
-        let (cluster, wan) = started.await?;
-        let regions = cluster.regions.iter();
-        let sites: Vec<_> =
-            regions.map(|region| Rc::new(Site::new(region.name(), region.api))).collect();
+        let bandwidth_bytes_per_s = NonZeroU64::new(self.megabits * 125_000);
+        let network = NetworkOptions { bandwidth_bytes_per_s, probe: Some(probe.local_addr()?) };
+        let (cluster, wan) =
+            BenchCluster::start_apart(&run.binary, run.folder(), places, network).await?;
+        let pools: Vec<_> = cluster.regions.iter().map(|it| ConnectionPool::new(it.api)).collect();
         for subject in SUBJECTS {
-            let definition = subject.definition();
-            let defined = sites[0].send("PUT", &subject.table(), Some(&definition)).await;
-            defined?.require_success().with_context(|| subject.name())?;
+            let defined = pools[0].send("PUT", &subject.table(), Some(&subject.definition())).await;
+            defined?.success().with_context(|| subject.name())?;
         }
-        Ok(Self { places, cluster, sites, wan, probe })
+        let (mut findings, ticks) = (LatencyResults::new(places.len())?, Ticks::now()?);
+        let mut writers = PacedWriters {
+            pools,
+            per_second: self.rate,
+            warm_up: Duration::from_secs(self.warm_up_seconds),
+            measured: Duration::from_secs(self.seconds) / self.rounds,
+            written: 0,
+        };
+        for nth in 1..=self.rounds {
+            report::progress(&format!("round {nth} of {}", self.rounds));
+            let taken = run.report.surroundings.round(nth, 1, async |_| {
+                // A round that is repeated leaves no trace.
+                let extended = RefCell::new(findings.clone());
+                tokio::select! {
+                    written = writers.run(&extended) => written?,
+                    failed = probe::send(&wan, &probe, &extended) => failed?,
+                }
+                Ok(extended.into_inner())
+            });
+            findings = taken.await?.remove(0);
+        }
+        let percent = 100.0 * Ticks::now()?.busy_share_since(ticks);
+        let text = format!("The machine was {percent:.0} % busy. Above 80 %, take a lower --rate.");
+        run.report.push("Load", &text, None);
+        findings.add_to_report(&mut run.report);
+        cluster.wait_converged(CONVERGENCE_TIMEOUT).await?;
+        cluster.check_digests().await
     }
 }

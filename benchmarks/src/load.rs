@@ -94,6 +94,12 @@ impl LoadResults {
 }
 
 impl Load {
+    /// Returns the load that writes each of `keys` items once.
+    pub(crate) fn fill(server: SocketAddr, keys: u32) -> Self {
+        let length = LoadLength::Requests(keys.into());
+        Self { server, connections: 64, keys, trial: 0, work: Work::Fill, length }
+    }
+
     /// Connects, runs to the end and returns once every request is answered.
     pub(crate) async fn run(&self) -> anyhow::Result<LoadResults> {
         self.run_in(&StoreProtocol::Tombolo).await
@@ -158,4 +164,8 @@ impl LoadLength {
 /// Creates a histogram from a microsecond to a minute, with three significant digits.
 pub(crate) fn histogram() -> anyhow::Result<Histogram<u64>> {
     Ok(Histogram::new_with_bounds(1_000, 60_000_000_000, 3)?)
+}
+
+pub(crate) fn record(times_ns: &mut Histogram<u64>, time: Duration) {
+    times_ns.saturating_record(u64::try_from(time.as_nanos()).unwrap_or(u64::MAX));
 }

@@ -40,8 +40,7 @@ impl EchoProbe {
             self.stream.write_all(&byte)?;
             self.stream.read_exact(&mut byte)?;
             let back = Instant::now();
-            let latency = u64::try_from((back - sent).as_nanos()).unwrap_or(u64::MAX);
-            latency_ns.saturating_record(latency);
+            crate::load::record(latency_ns, back - sent);
             sent = back;
         }
         Ok(())

@@ -6,8 +6,9 @@ use std::num::NonZero;
 use std::path::Path;
 use std::process::Command;
 use std::thread::available_parallelism;
-use std::time::{Duration, SystemTime};
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
+use humantime::format_rfc3339_seconds;
 use serde::{Deserialize, Serialize};
 
 use crate::binary::{Binary, workspace};
@@ -41,7 +42,7 @@ impl RunMetadata {
         let commit = git(&["log", "-1", "--format=%h %ct"]).unwrap_or_default();
         let (commit, committed_s) = commit.split_once(' ').unwrap_or(("unknown", ""));
         let status = git(&["status", "--porcelain", "--untracked-files=no"]);
-        let built_s = unix_seconds(binary.built);
+        let committed = committed_s.parse().map(|s| UNIX_EPOCH + Duration::from_secs(s));
         Self {
             cores: available_parallelism().map_or(1, NonZero::get),
             processor: field(&read("/proc/cpuinfo"), "model name").unwrap_or("unknown").to_owned(),
@@ -54,9 +55,9 @@ impl RunMetadata {
             commit: commit.to_owned(),
             has_uncommitted_changes: status.is_some_and(|status| !status.is_empty()),
             binary: binary.path.display().to_string(),
-            built_at: date(built_s),
-            is_older_than_commit: committed_s.parse().is_ok_and(|at: u64| built_s < at),
-            started_at: date(unix_seconds(SystemTime::now())),
+            built_at: format_rfc3339_seconds(binary.built).to_string(),
+            is_older_than_commit: committed.is_ok_and(|at| binary.built < at),
+            started_at: format_rfc3339_seconds(SystemTime::now()).to_string(),
         }
     }
 
@@ -115,43 +116,9 @@ fn filesystem_of(path: &Path, mountinfo: &str) -> Option<String> {
     mounts.max_by_key(|(bytes, _)| *bytes).map(|(_, filesystem)| filesystem)
 }
 
-fn unix_seconds(time: SystemTime) -> u64 {
-    time.duration_since(SystemTime::UNIX_EPOCH).unwrap_or(Duration::ZERO).as_secs()
-}
-
-/// Formats a time as RFC 3339. Years start on 1 March, so a leap day comes last (Hinnant, "chrono-Compatible
-/// Low-Level Date Algorithms", `civil_from_days`).
-fn date(unix_s: u64) -> String {
-    let days = unix_s / 86_400 + 719_468;
-    let (era, day_of_era) = (days / 146_097, days % 146_097);
-    let year_of_era =
-        (day_of_era - day_of_era / 1_460 + day_of_era / 36_524 - day_of_era / 146_096) / 365;
-    let day_of_year = day_of_era - (365 * year_of_era + year_of_era / 4 - year_of_era / 100);
-    let month_from_march = (5 * day_of_year + 2) / 153;
-    let day = day_of_year - (153 * month_from_march + 2) / 5 + 1;
-    let month = if month_from_march < 10 { month_from_march + 3 } else { month_from_march - 9 };
-    let year = era * 400 + year_of_era + u64::from(month <= 2);
-    let (hour, minute, second) = (unix_s / 3_600 % 24, unix_s / 60 % 60, unix_s % 60);
-    format!("{year}-{month:02}-{day:02}T{hour:02}:{minute:02}:{second:02}Z")
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn dates_are_right_around_leap_days_and_new_years() {
-        for (unix_s, expected) in [
-            (0, "1970-01-01T00:00:00Z"),
-            (951_782_399, "2000-02-28T23:59:59Z"),
-            (951_782_400, "2000-02-29T00:00:00Z"),
-            (951_868_800, "2000-03-01T00:00:00Z"),
-            (1_798_761_599, "2026-12-31T23:59:59Z"),
-            (4_107_542_400, "2100-03-01T00:00:00Z"),
-        ] {
-            assert_eq!(date(unix_s), expected);
-        }
-    }
 
     #[test]
     fn the_filesystem_is_that_of_the_innermost_mount() {

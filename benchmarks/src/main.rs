@@ -7,7 +7,6 @@ mod application;
 mod arrivals;
 mod binary;
 mod cluster;
-mod cost;
 mod disk;
 mod floor;
 mod growth;
@@ -72,8 +71,6 @@ enum Action {
 enum Measure {
     /// Durable PUTs and GETs of one region, compared with the raw disk and a minimal server.
     Write(BenchCommand<write::Options>),
-    /// The latency of a PUT, step by step.
-    Cost(BenchCommand<cost::Options>),
     /// Speed, memory, disk and restarts of one region as the number of items grows.
     Growth(BenchCommand<growth::Options>),
     /// The cost of an add to a set of 100 and of 100,000 elements, in the writer and in a peer.
@@ -159,7 +156,6 @@ impl Measure {
     async fn run(&self) -> anyhow::Result<FinishedRun> {
         match self {
             Self::Write(command) => command.run().await,
-            Self::Cost(command) => command.run().await,
             Self::Growth(command) => command.run().await,
             Self::Sets(command) => command.run().await,
             Self::Application(command) => command.run().await,

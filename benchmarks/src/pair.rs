@@ -8,9 +8,7 @@ use tokio::time::Instant;
 
 use crate::cluster::BenchCluster;
 use crate::load::{self, Load, LoadLength, StoreClient, StoreProtocol, Work};
-use crate::report::{
-    self, BenchReport, LatencyCurve, Percentiles, ReportTable, median, per_second,
-};
+use crate::report::{self, BenchReport, Percentiles, ReportTable, median, per_second};
 
 /// All regions; the first is written to.
 pub(crate) const REGIONS: [&str; 3] = ["us-east", "eu-west", "ap-southeast"];
@@ -73,7 +71,6 @@ impl ClusterPair {
     ) -> anyhow::Result<()> {
         let columns = [("/s", 0), ("p50 ms", 3), ("p99 ms", 3), ("level after s", 2)];
         let mut table = ReportTable::new("PUT, 64 connections", columns);
-        let mut times = Vec::new();
         for (index, side) in self.sides.iter().enumerate() {
             let trials = || rounds.iter().map(|round| &round[index]);
             let mut all_ns = load::histogram()?;
@@ -86,12 +83,10 @@ impl ClusterPair {
                 side.name,
                 [middle, p50_us / 1e3, p99_us / 1e3].map(Some).into_iter().chain([convergence_s]),
             );
-            times.push(LatencyCurve { name: side.name.to_owned(), ns: all_ns });
         }
         let text = "Durable writes of 100 bytes. All regions and the load share the machine. Level after: how \
                     long after the last write the peers showed all of them, which /s leaves out.";
         report.push(self.title, text, table);
-        report.push(&format!("{}, by percentile", self.title), "", times);
         Ok(())
     }
 }

@@ -16,7 +16,6 @@ mod running;
 pub(crate) mod scans;
 mod store;
 mod tombolo;
-mod trial;
 
 use std::fs;
 use std::time::Duration;
@@ -24,18 +23,16 @@ use std::time::Duration;
 use anyhow::Context as _;
 use clap::Args;
 use serde::Serialize;
-use serde_json::Value;
 
-use crate::load::{self, KEYS, Load, LoadLength, Work};
+use crate::load::{self, KEYS, Load, LoadLength, StoreClient, Work};
 use crate::report;
 use crate::run::{BenchRun, Benchmark};
+use crate::trial::LoadTrial;
 use column::{KINDS, StoreResults};
 use installed::StorePrograms;
 use replication::ReplicationCost;
 use running::RunningStore;
 use store::{ComparedStore, Copies};
-
-const FILL_CONNECTIONS: u32 = 64;
 
 /// The benchmark's options.
 #[derive(Debug, Args, Serialize)]
@@ -62,18 +59,15 @@ pub(crate) struct Options {
 }
 
 impl Benchmark for Options {
-    const NAME: &'static str = "peers";
-
-    fn title(&self) -> String {
-        "Tombolo and other stores, the same work in turns".to_owned()
-    }
+    const NAME: &str = "peers";
+    const TITLE: &str = "Tombolo and other stores, the same work in turns";
 
     async fn measure(&self, run: &mut BenchRun) -> anyhow::Result<()> {
         let installed = StorePrograms::fetch()?;
         let mut bench = Bench { options: self, run, installed, trial: 0, terms: Vec::new() };
         let mut columns = Vec::new();
         let measured = bench.measure(&mut columns).await;
-        bench.add_to_report(&columns)?;
+        bench.add_to_report(&columns);
         measured
     }
 }
@@ -146,12 +140,13 @@ impl Bench<'_> {
                         keys: store.keys(),
                         trial: *last_trial,
                         work: kind.work,
-                        length: LoadLength::Time {
-                            warm_up: Duration::from_secs(options.warm_up_seconds),
-                            measured: Duration::from_secs(options.seconds),
-                        },
+                        length: LoadLength::seconds(options.warm_up_seconds, options.seconds),
                     };
-                    trial::run(running, &load).await.context(title)
+                    let trial = LoadTrial::run(&running.processes, &running.protocol, &load);
+                    let trial = trial.await.context(title)?;
+                    let mut reader = StoreClient::open(running.server, &running.protocol).await?;
+                    reader.read_back(&trial.written).await?;
+                    Ok(trial)
                 });
                 for (turn, column) in taken.await?.into_iter().zip(&mut *columns) {
                     column.trials[index].push(turn);
@@ -162,38 +157,23 @@ impl Bench<'_> {
     }
 
     /// Starts a store with a replica and measures replication.
-    async fn with_replica(&mut self, store: ComparedStore) -> anyhow::Result<ReplicationCost> {
+    async fn with_replica(&self, store: ComparedStore) -> anyhow::Result<ReplicationCost> {
         let running = self.start(store, Copies::Some).await?;
         let time = Duration::from_secs(self.options.seconds);
-        let turn = self.next_trial();
-        self.next_trial();
-        let cost = replication::measure(&running, store.keys(), time, turn).await;
+        let cost = replication::measure(&running, store.keys(), time, self.trial + 1).await;
         cost.with_context(|| format!("{} with a replica", store.title()))
     }
 
     /// Starts a store in its own folder and preloads all items, or a tenth if it has a replica.
-    async fn start(
-        &mut self,
-        store: ComparedStore,
-        copies: Copies,
-    ) -> anyhow::Result<RunningStore> {
+    async fn start(&self, store: ComparedStore, copies: Copies) -> anyhow::Result<RunningStore> {
         let folder = self.run.folder().join(format!("{store:?}-{copies:?}"));
         fs::create_dir(&folder)?;
         report::progress(&format!("starting {}", store.title()));
         let running = store.start(&self.run.binary, &self.installed, &folder, copies).await;
         let running = running.with_context(|| format!("cannot start {}", store.title()))?;
         if store != ComparedStore::Pouchdb {
-            let load = Load {
-                server: running.server,
-                connections: FILL_CONNECTIONS,
-                keys: store.keys(),
-                trial: self.next_trial(),
-                work: Work::Fill,
-                length: LoadLength::Requests(match copies {
-                    Copies::None => store.keys().into(),
-                    Copies::Some => u64::from(store.keys()) / 10,
-                }),
-            };
+            let keys = if copies == Copies::None { store.keys() } else { store.keys() / 10 };
+            let load = Load::fill(running.server, keys);
             load.run_in(&running.protocol).await.context("the first writes")?;
         }
         Ok(running)
@@ -203,26 +183,15 @@ impl Bench<'_> {
         self.terms.push(format!("{} {what}", store.title()));
     }
 
-    fn next_trial(&mut self) -> u32 {
-        self.trial += 1;
-        self.trial
-    }
-
-    fn add_to_report(self, columns: &[StoreResults]) -> anyhow::Result<()> {
+    fn add_to_report(self, columns: &[StoreResults]) {
         let Options { seconds, warm_up_seconds, rounds, .. } = self.options;
         let (bytes, report) = (load::VALUE_BYTES, &mut self.run.report);
         let text = format!(
             "{bytes}-byte JSON values, {KEYS} keys, {seconds} s measured after \
              {warm_up_seconds} s; rounds: {rounds}, of which medians"
         );
-        report.push("The stores", &self.terms.join("\n"), ());
+        report.push("The stores", &self.terms.join("\n"), None);
         report.push("Side by side", &text, column::table(columns));
-        for (index, kind) in KINDS.iter().enumerate() {
-            let text = "Time to the answer, all rounds.";
-            report.push(&kind.title(), text, column::times(columns, index)?);
-        }
         column::add_goals(&self.options.stores, columns, report);
-        report.push("Every round", "", columns.iter().map(StoreResults::rounds).collect::<Value>());
-        Ok(())
     }
 }

@@ -13,14 +13,14 @@ use serde::Serialize;
 
 use crate::binary::workspace;
 use crate::ratios;
-use crate::report::{BenchReport, progress};
+use crate::report::{BenchReport, progress, write_file};
 use crate::run::{BenchRun, Benchmark};
 
 /// The command lines to run. `heal` has no rounds of its own, so it is repeated.
 const RUNS: [&str; 16] = [
     "write --connections 1,64 --seconds 3 --rounds 6",
     "heal",
-    "latency --no-cuts",
+    "latency",
     "peers --rounds 4",
     "heal",
     "wire --rounds 6",
@@ -48,11 +48,8 @@ pub(crate) struct Options {
 }
 
 impl Benchmark for Options {
-    const NAME: &'static str = "publish";
-
-    fn title(&self) -> String {
-        "Tombolo, the published figures".to_owned()
-    }
+    const NAME: &str = "publish";
+    const TITLE: &str = "Tombolo, the published figures";
 
     async fn measure(&self, run: &mut BenchRun) -> anyhow::Result<()> {
         let read = self.from.iter().map(|file| BenchReport::read(file));
@@ -73,8 +70,7 @@ impl Benchmark for Options {
             let text = fs::read_to_string(&path).with_context(|| format!("cannot read {page}"))?;
             let text =
                 replace(&text, &figures).with_context(|| format!("{page} lacks its marks"))?;
-            fs::write(&path, text).with_context(|| format!("cannot write {page}"))?;
-            progress(&format!("wrote {page}"));
+            write_file(&path, &text)?;
         }
         Ok(())
     }

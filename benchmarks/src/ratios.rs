@@ -15,7 +15,7 @@ use crate::{Action, Cli};
 
 /// These runs depend most on the machine's speed, which varies within minutes.
 const WRITE: &str = "write --connections 1,64 --seconds 3 --rounds 2";
-const LATENCY: &str = "latency --no-cuts";
+const LATENCY: &str = "latency";
 const REDIS: &str = "peers --stores redis --rounds 8 --warm-up-seconds 0 --only-goals";
 /// One round of `heal`, without its goal for memory.
 const DRAIN: &str = "heal --linked-writes 1000 --seconds 4";
@@ -67,11 +67,8 @@ pub(crate) struct Options {
 }
 
 impl Benchmark for Options {
-    const NAME: &'static str = "ratios";
-
-    fn title(&self) -> String {
-        "Tombolo, what is wanted of it".to_owned()
-    }
+    const NAME: &str = "ratios";
+    const TITLE: &str = "Tombolo, what is wanted of it";
 
     async fn measure(&self, run: &mut BenchRun) -> anyhow::Result<()> {
         let lines = lines(&self.only)?;

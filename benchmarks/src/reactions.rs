@@ -43,11 +43,8 @@ pub(crate) struct Options {
 }
 
 impl Benchmark for Options {
-    const NAME: &'static str = "reactions";
-
-    fn title(&self) -> String {
-        "Tombolo, the time to start and to report a fault".to_owned()
-    }
+    const NAME: &str = "reactions";
+    const TITLE: &str = "Tombolo, the time to start and to report a fault";
 
     async fn measure(&self, run: &mut BenchRun) -> anyhow::Result<()> {
         let mut rounds = Vec::new();

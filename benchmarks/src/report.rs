@@ -1,20 +1,15 @@
-//! A report renders a run as terminal tables, an HTML page with charts, and JSON for later comparison.
-//!
-//! A [`BenchReport`] lists [`ReportSection`]s of plain data. The terminal shows the tables, the page adds the charts,
-//! and the JSON holds every figure and histogram. Pages need no scripts and no network.
+//! A report holds the tables and goals of a run. It is printed, and written as JSON for `compare` and `publish`.
 
-pub(crate) mod chart;
 mod compare;
 mod figures;
 mod goal;
-mod page;
 mod table;
 mod times;
 
 use std::fmt;
 use std::fs;
 use std::io::{self, Write as _};
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use anyhow::Context as _;
 use serde::{Deserialize, Serialize};
@@ -23,13 +18,11 @@ use serde_json::Value;
 use crate::binary;
 use crate::machine::RunMetadata;
 use crate::noise::MachineNoise;
-use chart::{HeatMap, TimeChart};
-pub(crate) use compare::Options as CompareOptions;
-pub(crate) use compare::run as compare;
-pub(crate) use figures::{mebibytes, median, milliseconds, per_second, quotient, whole};
+pub(crate) use compare::{Options as CompareOptions, run as compare};
+pub(crate) use figures::{median, per_second, quotient, whole};
 pub(crate) use goal::{GoalThreshold, PerformanceGoal, table as goal_table};
 pub(crate) use table::{ReportCell, ReportTable};
-pub(crate) use times::{LatencyCurve, Percentiles};
+pub(crate) use times::Percentiles;
 
 /// The default folder for reports, in cargo's target directory.
 const FOLDER: &str = "benchmarks";
@@ -57,29 +50,10 @@ pub(crate) struct BenchReport {
 /// One result under a heading.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub(crate) struct ReportSection {
-    /// The heading, by which `compare` matches sections.
     pub(crate) title: String,
-    /// The caption, which may be empty.
+    /// The caption.
     pub(crate) text: String,
-    pub(crate) content: SectionContent,
-}
-
-/// The figures of a section.
-#[derive(Debug, Clone, Serialize, Deserialize)]
-#[serde(rename_all = "snake_case")]
-pub(crate) enum SectionContent {
-    /// Nothing but the section's text.
-    Text,
-    /// Data for the JSON only.
-    Data(Value),
-    /// Figures in rows and columns.
-    Table(ReportTable),
-    /// Times by their percentiles, as curves.
-    Times(Vec<LatencyCurve>),
-    /// Figures in two dimensions, as colours.
-    HeatMap(HeatMap),
-    /// Figures over time.
-    Course(TimeChart),
+    pub(crate) table: Option<ReportTable>,
 }
 
 impl BenchReport {
@@ -106,14 +80,14 @@ impl BenchReport {
         Self::new(benchmark, "", circumstances, &()).unwrap()
     }
 
-    pub(crate) fn push(&mut self, title: &str, text: &str, content: impl Into<SectionContent>) {
+    pub(crate) fn push(&mut self, title: &str, text: &str, table: impl Into<Option<ReportTable>>) {
         let (title, text) = (title.to_owned(), text.to_owned());
-        self.sections.push(ReportSection { title, text, content: content.into() });
+        self.sections.push(ReportSection { title, text, table: table.into() });
     }
 
     /// Records the error that ended the measurement.
     pub(crate) fn fail(&mut self, error: &anyhow::Error) {
-        self.push(FAILED, &format!("{error:#}"), ());
+        self.push(FAILED, &format!("{error:#}"), None);
     }
 
     pub(crate) fn has_failed(&self) -> bool {
@@ -140,21 +114,13 @@ impl BenchReport {
         format!("{}\n{}", self.title, self.circumstances)
     }
 
-    /// Writes the JSON and the page, by default to cargo's target directory, and prints their paths.
-    pub(crate) fn write(&self, json: Option<&Path>, html: Option<&Path>) -> anyhow::Result<()> {
-        let mut text = serde_json::to_string_pretty(self)?;
-        text.push('\n');
-        for (named, extension, text) in [(json, "json", text), (html, "html", page::render(self)?)]
-        {
-            let file = match named {
-                Some(file) => file.to_owned(),
-                None => self.own_file(extension)?,
-            };
-            let written = fs::write(&file, text);
-            written.with_context(|| format!("cannot write {}", file.display()))?;
-            progress(&format!("wrote {}", file.display()));
-        }
-        Ok(())
+    /// Writes the JSON, by default to cargo's target directory, and prints its path.
+    pub(crate) fn write(&self, file: Option<&Path>) -> anyhow::Result<()> {
+        let folder = binary::target_dir()?.join(FOLDER);
+        fs::create_dir_all(&folder)?;
+        let started_at = self.circumstances.started_at.replace([':', '-'], "");
+        let default = folder.join(format!("{}-{started_at}.json", self.benchmark));
+        write_file(file.unwrap_or(&default), &(serde_json::to_string_pretty(self)? + "\n"))
     }
 
     /// Reads an earlier run's JSON.
@@ -163,32 +129,14 @@ impl BenchReport {
         let report = serde_json::from_slice(&text);
         report.with_context(|| format!("{} is not the JSON of a benchmark", file.display()))
     }
-
-    fn own_file(&self, extension: &str) -> anyhow::Result<PathBuf> {
-        let folder = binary::target_dir()?.join(FOLDER);
-        fs::create_dir_all(&folder)
-            .with_context(|| format!("cannot create {}", folder.display()))?;
-        let started_at = self.circumstances.started_at.replace([':', '-'], "");
-        Ok(folder.join(format!("{}-{started_at}.{extension}", self.benchmark)))
-    }
 }
 
 /// Renders the texts, tables and verdicts for the terminal.
 impl fmt::Display for BenchReport {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        for section in &self.sections {
-            let ReportSection { title, text, content } = section;
-            match content {
-                SectionContent::Text => writeln!(f, "\n{title}\n{text}")?,
-                SectionContent::Table(table) => {
-                    writeln!(f, "\n{title}")?;
-                    if !text.is_empty() {
-                        writeln!(f, "{text}")?;
-                    }
-                    write!(f, "{table}")?;
-                }
-                _ => {}
-            }
+        for ReportSection { title, text, table } in &self.sections {
+            writeln!(f, "\n{title}\n{text}")?;
+            table.iter().try_for_each(|table| table.fmt(f))?;
         }
         if !self.goals.is_empty() {
             write!(f, "\nGoals\n{}", goal::table(&self.goals))?;
@@ -197,40 +145,10 @@ impl fmt::Display for BenchReport {
     }
 }
 
-impl From<()> for SectionContent {
-    fn from((): ()) -> Self {
-        Self::Text
-    }
-}
-
-impl From<Value> for SectionContent {
-    fn from(data: Value) -> Self {
-        Self::Data(data)
-    }
-}
-
-impl From<ReportTable> for SectionContent {
-    fn from(table: ReportTable) -> Self {
-        Self::Table(table)
-    }
-}
-
-impl From<Vec<LatencyCurve>> for SectionContent {
-    fn from(times: Vec<LatencyCurve>) -> Self {
-        Self::Times(times)
-    }
-}
-
-impl From<HeatMap> for SectionContent {
-    fn from(map: HeatMap) -> Self {
-        Self::HeatMap(map)
-    }
-}
-
-impl From<TimeChart> for SectionContent {
-    fn from(chart: TimeChart) -> Self {
-        Self::Course(chart)
-    }
+pub(crate) fn write_file(file: &Path, text: &str) -> anyhow::Result<()> {
+    fs::write(file, text).with_context(|| format!("cannot write {}", file.display()))?;
+    progress(&format!("wrote {}", file.display()));
+    Ok(())
 }
 
 /// Prints `text` to standard output. A closed pipe is not an error.
@@ -254,68 +172,33 @@ pub(crate) fn progress(message: &str) {
 
 #[cfg(test)]
 mod tests {
-    use std::io::PipeWriter;
 
-    use serde_json::json;
-
-    use super::chart::{ChartAnnotation, Line};
     use super::*;
-
-    /// Returns a pipe without a reader.
-    fn closed() -> PipeWriter {
-        io::pipe().unwrap().1
-    }
 
     #[test]
     fn a_closed_pipe_is_ignored_and_a_full_disk_fails() {
-        show_on(closed(), &"more").unwrap();
+        show_on(io::pipe().unwrap().1, &"more").unwrap();
         let full = fs::File::options().write(true).open("/dev/full").unwrap();
         assert!(show_on(full, &"more").unwrap_err().to_string().contains("standard output"));
     }
 
-    fn report() -> BenchReport {
-        let circumstances = RunMetadata::now(&binary::for_tests(), Path::new("/"));
-        let options = json!({"rate": 1_000});
-        let mut report = BenchReport::new("latency", "How long", circumstances, &options).unwrap();
+    #[test]
+    fn a_written_report_is_read_back_and_shown_whole() {
+        let mut report = BenchReport::for_tests("latency");
         let mut table = ReportTable::new("ms", [("p50", 1)]);
         table.push("PUT", [0.5]);
         report.push("Writes", "Durable.", table);
-        let lines = vec![Line { name: "lag".to_owned(), points: vec![(0.0, 1.5)] }];
-        let marks = vec![ChartAnnotation { name: "cut".to_owned(), from_s: 0.0, to_s: 1.0 }];
-        report.push("Lag", "", TimeChart { height: "ms".to_owned(), lines, marks });
-        report.push("Rounds", "", json!([1, 2]));
-        report.push("Checks", "all hold", ());
+        report.push("Checks", "all hold", None);
         report.add_goal("p50 ms", GoalThreshold::AtMost(3.0), 0.5);
-        report
-    }
-
-    #[test]
-    fn a_written_report_is_read_back_whole() {
-        let folder = tempfile::tempdir().unwrap();
-        let [json, html] = ["a.json", "a.html"].map(|file| folder.path().join(file));
-        let report = report();
-        report.write(Some(&json), Some(&html)).unwrap();
-        let read = BenchReport::read(&json).unwrap();
-        assert_eq!(serde_json::to_value(&read).unwrap(), serde_json::to_value(&report).unwrap());
-        let refused = BenchReport::read(&html).unwrap_err().to_string();
-        assert!(refused.ends_with("a.html is not the JSON of a benchmark"), "{refused}");
-    }
-
-    #[test]
-    fn the_terminal_shows_tables_and_texts_and_nothing_that_is_drawn() {
-        let shown = report().to_string();
+        let file = tempfile::NamedTempFile::new().unwrap();
+        let refused = BenchReport::read(file.path()).unwrap_err().to_string();
+        assert!(refused.ends_with("is not the JSON of a benchmark"), "{refused}");
+        report.write(Some(file.path())).unwrap();
+        let shown = BenchReport::read(file.path()).unwrap().to_string();
         assert!(
             shown.starts_with("\nWrites\nDurable.\nms    p50\nPUT   0.5\n\nChecks\nall hold\n"),
             "{shown}"
         );
         assert!(shown.contains("\nGoals\n"), "{shown}");
-    }
-
-    #[test]
-    fn a_page_needs_nothing_from_elsewhere_and_runs_nothing() {
-        let page = page::render(&report()).unwrap();
-        for outside in ["<script", "src=", "href=", "url(", "@import"] {
-            assert!(!page.contains(outside), "{outside}");
-        }
     }
 }

@@ -31,11 +31,8 @@ pub(crate) struct Options {
 }
 
 impl Benchmark for Options {
-    const NAME: &'static str = "security";
-
-    fn title(&self) -> String {
-        "Tombolo, writes with and without TLS and tokens".to_owned()
-    }
+    const NAME: &str = "security";
+    const TITLE: &str = "Tombolo, writes with and without TLS and tokens";
 
     async fn measure(&self, run: &mut BenchRun) -> anyhow::Result<()> {
         run.report.surroundings.sample().await?;

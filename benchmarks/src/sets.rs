@@ -43,11 +43,8 @@ pub(crate) struct Options {
 }
 
 impl Benchmark for Options {
-    const NAME: &'static str = "sets";
-
-    fn title(&self) -> String {
-        "Tombolo, the cost of an add to a small and to a large set".to_owned()
-    }
+    const NAME: &str = "sets";
+    const TITLE: &str = "Tombolo, the cost of an add to a small and to a large set";
 
     async fn measure(&self, run: &mut BenchRun) -> anyhow::Result<()> {
         let columns = [("100 elements", 1), ("100,000 elements", 1)];

@@ -15,20 +15,19 @@ mod picture;
 mod tables;
 
 use std::fs;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::time::Duration;
 
-use anyhow::{Context as _, ensure};
+use anyhow::ensure;
 use clap::Args;
 use serde::Serialize;
-use tokio::task::JoinSet;
 
 use self::configuration::{ASYNC, CONFIGURATIONS, REGIONS};
 use self::failures::{FailureImpact, FailureScenario};
 use crate::binary::workspace;
 use crate::cluster::{BenchCluster, EmulatedWan, NetworkOptions};
 use crate::http;
-use crate::report::{GoalThreshold, PerformanceGoal, progress};
+use crate::report::{GoalThreshold, PerformanceGoal, progress, write_file};
 use crate::run::{BenchRun, Benchmark, check_file};
 
 /// The options of `strategies`.
@@ -49,16 +48,13 @@ pub(crate) struct Options {
 }
 
 impl Benchmark for Options {
-    const NAME: &'static str = "strategies";
-
-    fn title(&self) -> String {
-        "Latency, staleness and failures of every strategy, at real distances".to_owned()
-    }
+    const NAME: &str = "strategies";
+    const TITLE: &str = "Latency, staleness and failures of every strategy, at real distances";
 
     async fn measure(&self, run: &mut BenchRun) -> anyhow::Result<()> {
         let docs = self.docs.clone().unwrap_or_else(|| workspace().join("docs"));
         let page = docs.join(document::FILE);
-        check_file(&page).with_context(|| format!("cannot write {}", page.display()))?;
+        check_file(&page)?;
 
         let many_tables = many_tables::measure(run).await?;
         if self.only_many_tables {
@@ -95,9 +91,9 @@ impl Benchmark for Options {
         if self.only_goals {
             return Ok(());
         }
-        write(&docs.join(picture::FILE), &picture::draw(&healthy, &outcomes))?;
+        write_file(&docs.join(picture::FILE), &picture::draw(&healthy, &outcomes))?;
         let conclusions = conclusions::list(&healthy, &outcomes)?;
-        write(&page, &document::text(&run.report, self.samples, &conclusions, &sections)?)
+        write_file(&page, &document::text(&run.report, self.samples, &conclusions, &sections)?)
     }
 }
 
@@ -130,26 +126,4 @@ async fn start_empty(
     let folder = run.folder().join(name);
     fs::create_dir(&folder)?;
     BenchCluster::start_apart(&run.binary, &folder, &REGIONS, NetworkOptions::default()).await
-}
-
-/// Runs all `tasks` at once and returns their results in order. The first error ends the rest.
-async fn concurrently<T: 'static>(
-    tasks: impl IntoIterator<Item = impl Future<Output = anyhow::Result<T>> + 'static>,
-) -> anyhow::Result<Vec<T>> {
-    let mut running = JoinSet::new();
-    for (nth, task) in tasks.into_iter().enumerate() {
-        running.spawn_local(async move { anyhow::Ok((nth, task.await?)) });
-    }
-    let mut results = Vec::new();
-    while let Some(result) = running.join_next().await {
-        results.push(result??);
-    }
-    results.sort_by_key(|(nth, _)| *nth);
-    Ok(results.into_iter().map(|(_, result)| result).collect())
-}
-
-fn write(file: &Path, text: &str) -> anyhow::Result<()> {
-    fs::write(file, text).with_context(|| format!("cannot write {}", file.display()))?;
-    progress(&format!("wrote {}", file.display()));
-    Ok(())
 }

@@ -25,11 +25,8 @@ pub(crate) struct Options {
 }
 
 impl Benchmark for Options {
-    const NAME: &'static str = "versus";
-
-    fn title(&self) -> String {
-        "Tombolo, writes beside those of an earlier binary".to_owned()
-    }
+    const NAME: &str = "versus";
+    const TITLE: &str = "Tombolo, writes beside those of an earlier binary";
 
     async fn measure(&self, run: &mut BenchRun) -> anyhow::Result<()> {
         run.report.surroundings.sample().await?;

@@ -6,22 +6,23 @@
 mod peers;
 mod texts;
 mod workload;
-mod writers;
 
+use std::cell::Cell;
 use std::path::Path;
 use std::time::Duration;
 
 use anyhow::Context as _;
 use clap::Args;
+use futures_util::future::try_join_all;
 use serde::Serialize;
 use tokio::time::{Instant, sleep};
 
 use crate::binary::Binary;
 use crate::cluster::{BenchCluster, EmulatedWan, NetworkOptions};
+use crate::http::{self, KeepAliveConnection};
 use crate::report::{self, BenchReport, GoalThreshold, ReportTable, per_second, quotient, whole};
 use crate::run::{BenchRun, Benchmark};
-use workload::WireWorkload;
-use writers::{WriteTotals, Writers};
+use workload::{GeneratedRequest, RequestGenerator, WireWorkload};
 
 const REGIONS: [&str; 2] = ["us-east", "eu-west"];
 /// The client counts to measure.
@@ -40,11 +41,8 @@ pub(crate) struct Options {
 }
 
 impl Benchmark for Options {
-    const NAME: &'static str = "wire";
-
-    fn title(&self) -> String {
-        "Tombolo, bytes between regions, and writes with live peers".to_owned()
-    }
+    const NAME: &str = "wire";
+    const TITLE: &str = "Tombolo, bytes between regions, and writes with live peers";
 
     async fn measure(&self, run: &mut BenchRun) -> anyhow::Result<()> {
         run.report.surroundings.sample().await?;
@@ -80,10 +78,7 @@ impl Options {
             let mut row = Vec::new();
             for clients in CLIENTS {
                 report::progress(&format!("{}, clients: {clients}", workload.title()));
-                let (written, bytes) = wire.run(workload, clients, time).await?;
-                let WriteTotals { changes, payload_bytes } = written;
-                let [changes, payload_bytes] =
-                    [changes, payload_bytes].map(|count| quotient(count, 1));
+                let [changes, payload_bytes, bytes] = wire.run(workload, clients, time).await?;
                 let ratio = bytes / payload_bytes;
                 row.extend([payload_bytes / changes, bytes / changes, ratio]);
                 if workload == WireWorkload::Records && clients > 1 {
@@ -110,7 +105,8 @@ impl Options {
 struct Wire<'a> {
     cluster: &'a BenchCluster,
     wan: &'a EmulatedWan,
-    writers: Writers,
+    /// The number of writes so far, which keeps them distinct.
+    writes: Cell<u64>,
     /// The traffic without writes.
     idle_bytes_per_s: f64,
 }
@@ -122,9 +118,7 @@ impl<'a> Wire<'a> {
         wan: &'a EmulatedWan,
         time: Duration,
     ) -> anyhow::Result<Self> {
-        let server = cluster.regions.first().context("the cluster has no regions")?.api;
-        let writers = Writers::new(server);
-        let mut wire = Self { cluster, wan, writers, idle_bytes_per_s: 0.0 };
+        let mut wire = Self { cluster, wan, writes: Cell::new(0), idle_bytes_per_s: 0.0 };
         cluster.wait_idle().await?;
         let (began, before) = (Instant::now(), wire.carried_bytes()?);
         sleep(time).await;
@@ -132,21 +126,33 @@ impl<'a> Wire<'a> {
         Ok(wire)
     }
 
-    /// Runs a workload. Returns its totals and the bytes exchanged until convergence, without heartbeats.
+    /// Runs a workload. Returns its writes, their payload, and the bytes exchanged until convergence, without heartbeats.
     async fn run(
         &self,
         workload: WireWorkload,
         clients: u32,
         time: Duration,
-    ) -> anyhow::Result<(WriteTotals, f64)> {
+    ) -> anyhow::Result<[f64; 3]> {
         let (began, before) = (Instant::now(), self.carried_bytes()?);
-        let written = self.writers.write(workload, clients, time).await;
-        let written = written.with_context(|| workload.title())?;
+        let (server, generator) = (self.cluster.regions[0].api, RequestGenerator::new());
+        let (first, payload_bytes) = (self.writes.get(), Cell::new(0));
+        let client = |_| async {
+            let mut connection = KeepAliveConnection::open(server).await?;
+            while began.elapsed() < time {
+                let nth = self.writes.replace(self.writes.get() + 1);
+                let GeneratedRequest { method, path, body } = generator.write(workload, nth);
+                let request = http::request(server, method, &path, Some(&body));
+                connection.exchange(request.as_bytes()).await?.check()?;
+                payload_bytes.set(payload_bytes.get() + body.len() as u64);
+            }
+            anyhow::Ok(())
+        };
+        try_join_all((0..clients).map(client)).await.context(workload.title())?;
         self.cluster.wait_converged(CONVERGENCE_TIMEOUT).await?;
         self.cluster.wait_idle().await?;
         let heartbeats = self.idle_bytes_per_s * began.elapsed().as_secs_f64();
         let bytes = quotient(self.carried_bytes()? - before, 1) - heartbeats;
-        Ok((written, bytes))
+        Ok([quotient(self.writes.get() - first, 1), quotient(payload_bytes.get(), 1), bytes])
     }
 
     fn carried_bytes(&self) -> anyhow::Result<u64> {

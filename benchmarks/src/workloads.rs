@@ -58,11 +58,8 @@ pub(crate) struct Options {
 }
 
 impl Benchmark for Options {
-    const NAME: &'static str = "workloads";
-
-    fn title(&self) -> String {
-        "Tombolo, the core workloads of YCSB".to_owned()
-    }
+    const NAME: &str = "workloads";
+    const TITLE: &str = "Tombolo, the core workloads of YCSB";
 
     /// Fails if the regions end with different items.
     async fn measure(&self, run: &mut BenchRun) -> anyhow::Result<()> {
@@ -95,13 +92,9 @@ impl Benchmark for Options {
              rounds: {rounds}, of which medians"
         );
         run.report.push("Workloads", &caption, table::table(&results));
-        for results in &results {
-            let text = "Time to the answer, all regions and rounds.";
-            run.report.push(results.workload.title(), text, results.times()?);
-        }
         cluster.check_digests().await?;
         let text = format!("The digests of all regions ({}) are equal.", self.regions);
-        run.report.push("Checks", &text, ());
+        run.report.push("Checks", &text, None);
         Ok(())
     }
 }

@@ -6,34 +6,26 @@
 //! again after a final SIGKILL.
 
 mod comparison;
-mod durability;
 
 use std::net::SocketAddr;
-use std::path::Path;
-use std::time::Duration;
+use std::slice;
 
-use anyhow::{Context as _, bail};
+use anyhow::Context as _;
 use clap::Args;
 use serde::Serialize;
-use serde_json::Value;
 
-use crate::binary::Binary;
-use crate::cluster::{BenchCluster, BenchRegion};
+use crate::cluster::BenchCluster;
 use crate::disk::SyncProbe;
 use crate::floor::{Floor, ResponseSizes};
-use crate::http;
-use crate::http::KeepAliveConnection;
-use crate::load::{self, KeyNumber, Load, LoadLength, Work};
+use crate::http::{self, KeepAliveConnection};
+use crate::load::{self, KeyNumber, Load, LoadLength, StoreClient, StoreProtocol, Work};
 use crate::loopback::EchoProbe;
-use crate::noise::MachineNoise;
-use crate::report::{self, BenchReport, Percentiles};
+use crate::report::{self, Percentiles};
 use crate::run::{BenchRun, Benchmark};
-use crate::trial;
+use crate::trial::LoadTrial;
 use comparison::FloorComparison;
-use durability::Checks;
 
 const GET_CONNECTIONS: u32 = 64;
-const FILL_CONNECTIONS: u32 = 64;
 
 /// The benchmark's options.
 #[derive(Debug, Args, Serialize)]
@@ -58,155 +50,79 @@ pub(crate) struct Options {
 }
 
 impl Benchmark for Options {
-    const NAME: &'static str = "write";
-
-    fn title(&self) -> String {
-        "Tombolo, durable writes and reads of one region".to_owned()
-    }
+    const NAME: &str = "write";
+    const TITLE: &str = "Tombolo, durable writes and reads of one region";
 
     async fn measure(&self, run: &mut BenchRun) -> anyhow::Result<()> {
-        let mut bench = Bench::start(self, &run.binary, run.folder()).await?;
-        let measured = bench.rounds().await;
-        bench.add_to_report(&mut run.report)?;
-        measured?;
-        bench.checks.compare_with_disk(&bench.comparisons);
-        bench.checks.survive_crash(&mut bench.region).await?;
-        run.report.push("Checks", &bench.checks.to_string(), ());
-        if !bench.checks.passed() {
-            bail!("a durability check failed; see Checks in the report");
-        }
-        Ok(())
-    }
-}
-
-/// Both servers, the probes and the results so far.
-struct Bench<'a> {
-    options: &'a Options,
-    region: BenchRegion,
-    floor: Floor,
-    disk: SyncProbe,
-    loopback: EchoProbe,
-    comparisons: Vec<FloorComparison>,
-    checks: Checks,
-    noise: MachineNoise,
-    trials: u32,
-}
-
-impl<'a> Bench<'a> {
-    async fn start(options: &'a Options, binary: &Binary, folder: &Path) -> anyhow::Result<Self> {
-        let cluster = BenchCluster::start(binary, folder, &["us-east"], |_| {}).await?;
-        let region = cluster.regions.into_iter().next().context("the cluster has no regions")?;
-        report::progress("filling the table");
-        fill(region.api).await?;
-        let answers = response_sizes(region.api).await?;
-        let floor = Floor::start(folder, answers).await?;
-        let disk = SyncProbe::create(&folder.join("sync.probe"))?;
-        let loopback = EchoProbe::start()?;
-        let puts = options.connections.iter().map(|connections| (Work::Put, *connections));
+        let puts = self.connections.iter().map(|connections| (Work::Put, *connections));
         let works = puts.chain([(Work::Get, GET_CONNECTIONS)]);
-        let comparisons = works.map(|(work, connections)| FloorComparison::new(work, connections));
-        Ok(Self {
-            options,
-            region,
-            floor,
-            disk,
-            loopback,
-            comparisons: comparisons.collect(),
-            checks: Checks::default(),
-            noise: MachineNoise::default(),
-            trials: 0,
-        })
-    }
-
-    /// Runs all rounds. Results from before an error are kept.
-    async fn rounds(&mut self) -> anyhow::Result<()> {
-        for round in 1..=self.options.rounds {
-            for index in 0..self.comparisons.len() {
-                let title = self.comparisons[index].title();
-                let title = format!("round {round} of {}, {title}", self.options.rounds);
-                report::progress(&title);
-                self.round(round, index).await.context(title)?;
-            }
-        }
-        Ok(())
-    }
-
-    fn add_to_report(&self, report: &mut BenchReport) -> anyhow::Result<()> {
-        let Options { seconds, warm_up_seconds, rounds, .. } = self.options;
+        let mut all: Vec<_> =
+            works.map(|(work, count)| FloorComparison::new(work, count)).collect();
+        let measured = self.compare(run, &mut all).await;
+        let Self { seconds, warm_up_seconds, rounds, .. } = self;
         let (bytes, keys) = (load::VALUE_BYTES, load::KEYS);
         let text = format!(
             "{bytes}-byte JSON values, {keys} keys, {seconds} s measured after \
              {warm_up_seconds} s; rounds: {rounds}, of which medians"
         );
-        report.push("Durable writes, and reads", &text, comparison::table(&self.comparisons));
-        for comparison in &self.comparisons {
-            report.push(
-                &comparison.title(),
-                "Time to the answer, all rounds.",
-                comparison.times()?,
-            );
-        }
-        for comparison in &self.comparisons {
-            comparison.add_goal(report);
-        }
-        let rounds = self.comparisons.iter().map(FloorComparison::rounds).collect::<Value>();
-        report.push("Every round", "", rounds);
-        report.surroundings = self.noise.clone();
-        Ok(())
-    }
-
-    /// Runs one trial of the store, between probes of the disk and loopback, and one of the floor.
-    async fn round(&mut self, nth: u32, index: usize) -> anyhow::Result<()> {
-        let Self { options, region, floor, disk, loopback, checks, noise, trials, .. } = self;
-        let comparison = &mut self.comparisons[index];
-        let (connections, work) = (comparison.connections, comparison.work);
-        let length = LoadLength::Time {
-            warm_up: Duration::from_secs(options.warm_up_seconds),
-            measured: Duration::from_secs(options.seconds),
-        };
-        for process in [&region.process, &floor.process] {
-            process.wait_idle().await?;
-        }
-        noise.sample().await?;
-        let (mut disk_ns, mut loopback_ns) = (load::histogram()?, load::histogram()?);
-        let taken = noise.round(nth, 2, async |side| {
-            *trials += 1;
-            let (is_ours, trial) = (side == 0, *trials);
-            let server = if is_ours { region.api } else { floor.address };
-            let load = Load { server, connections, keys: load::KEYS, trial, work, length };
-            if !is_ours {
-                return Ok(trial::run(&floor.process, &load).await?.0);
-            }
-            disk_ns.reset();
-            loopback_ns.reset();
-            disk.run(&mut disk_ns)?;
-            loopback.run(&mut loopback_ns)?;
-            let (trial, written) = trial::run(&region.process, &load).await?;
-            loopback.run(&mut loopback_ns)?;
-            disk.run(&mut disk_ns)?;
-            checks.read_back(region, written).await?;
-            Ok(trial)
-        });
-        let Ok([tombolo, floor]) = <[_; 2]>::try_from(taken.await?) else {
-            bail!("expected two measurements")
-        };
-        let [disk, loopback] = [&disk_ns, &loopback_ns].map(Percentiles::of_ns);
-        comparison.push(tombolo, floor, disk, loopback);
-        Ok(())
+        run.report.push("Durable writes, and reads", &text, comparison::table(&all));
+        run.report.goals.extend(all.iter().filter_map(FloorComparison::goal));
+        measured?;
+        all.iter().try_for_each(FloorComparison::check_against_disk)
     }
 }
 
-/// Writes every item once.
-async fn fill(server: SocketAddr) -> anyhow::Result<()> {
-    let load = Load {
-        server,
-        connections: FILL_CONNECTIONS,
-        keys: load::KEYS,
-        trial: 0,
-        work: Work::Fill,
-        length: LoadLength::Requests(load::KEYS.into()),
-    };
-    load.run().await.map(drop)
+impl Options {
+    /// Runs all rounds. Results from before an error are kept.
+    async fn compare(&self, run: &mut BenchRun, all: &mut [FloorComparison]) -> anyhow::Result<()> {
+        let mut cluster =
+            BenchCluster::start(&run.binary, run.folder(), &["us-east"], |_| {}).await?;
+        let (region, protocol) = (&mut cluster.regions[0], StoreProtocol::Tombolo);
+        report::progress("filling the table");
+        let mut load = Load::fill(region.api, load::KEYS);
+        load.run().await?;
+        let floor = Floor::start(run.folder(), response_sizes(region.api).await?).await?;
+        let mut disk = SyncProbe::create(&run.folder().join("sync.probe"))?;
+        let (mut loopback, mut written) = (EchoProbe::start()?, Vec::new());
+        region.process.wait_idle().await?;
+        load.length = LoadLength::seconds(self.warm_up_seconds, self.seconds);
+        for round in 1..=self.rounds {
+            for comparison in &mut *all {
+                let title = format!("round {round} of {}, {}", self.rounds, comparison.title());
+                report::progress(&title);
+                run.report.surroundings.sample().await?;
+                (load.connections, load.work) = (comparison.connections, comparison.work);
+                let mut probes_ns = [load::histogram()?, load::histogram()?];
+                let taken = run.report.surroundings.round(round, 2, async |side| {
+                    load.trial += 1;
+                    if side == 1 {
+                        let load = Load { server: floor.address, ..load };
+                        return LoadTrial::run(slice::from_ref(&floor.process), &protocol, &load)
+                            .await;
+                    }
+                    probes_ns = [load::histogram()?, load::histogram()?];
+                    let mut probe =
+                        || disk.run(&mut probes_ns[0]).and(loopback.run(&mut probes_ns[1]));
+                    probe()?;
+                    let trial =
+                        LoadTrial::run(slice::from_ref(&region.process), &protocol, &load).await?;
+                    probe()?;
+                    if load.work == Work::Put {
+                        written.clone_from(&trial.written);
+                        StoreClient::open(region.api, &protocol).await?.read_back(&written).await?;
+                    }
+                    Ok(trial)
+                });
+                let mut trials = taken.await.context(title)?;
+                comparison.floor.extend(trials.pop());
+                comparison.tombolo.extend(trials.pop());
+                comparison.probes_ms.push(probes_ns.map(|ns| Percentiles::of_ns(&ns).p50_us / 1e3));
+            }
+        }
+        region.crash_and_start().await.context("after a SIGKILL")?;
+        let mut reader = StoreClient::open(region.api, &protocol).await?;
+        reader.read_back(&written).await.context("after a SIGKILL")
+    }
 }
 
 /// Measures the store's response sizes, for the floor to match.

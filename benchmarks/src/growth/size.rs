@@ -3,7 +3,7 @@
 use super::{CONNECTIONS, Options};
 use crate::load::{KEY_BYTES, VALUE_BYTES};
 use crate::report::{BenchReport, GoalThreshold, ReportTable, median, quotient, whole};
-use crate::trial::LoadTrial;
+use crate::trial::{self, LoadTrial};
 
 /// The item count of the goals for memory and disk at rest.
 pub(super) const FOOTPRINT_GOAL_ITEMS: u32 = 1_000_000;
@@ -35,12 +35,6 @@ impl Size {
         format!("{} items", whole(self.items.into()))
     }
 
-    /// Returns each round's PUT rate relative to the small region's.
-    fn baseline_ratios(&self) -> Vec<f64> {
-        let pairs = self.puts.iter().zip(&self.baseline_puts);
-        pairs.map(|(own, small)| own.per_second / small.per_second.max(f64::EPSILON)).collect()
-    }
-
     /// Returns the ratio of disk use to the size of all keys and values.
     fn disk_over_data(&self) -> f64 {
         quotient(self.disk_bytes, u64::from(self.items) * (KEY_BYTES + VALUE_BYTES) as u64)
@@ -48,7 +42,7 @@ impl Size {
 }
 
 /// Returns the mean of a figure, or `None` without trials. A median would hide the rounds with a merge.
-fn mean(trials: &[LoadTrial], figure: fn(&LoadTrial) -> f64) -> Option<f64> {
+fn mean(trials: &[LoadTrial], figure: impl Fn(&LoadTrial) -> f64) -> Option<f64> {
     let sum = trials.iter().map(figure).reduce(|sum, figure| sum + figure)?;
     Some(sum * quotient(1, trials.len() as u64))
 }
@@ -74,14 +68,8 @@ fn speed(sizes: &[Size]) -> ReportTable {
     let columns = [("small: PUT/s", 0), ("PUT/s", 0)].into_iter().chain(times);
     let mut table = ReportTable::new("", columns.chain([("GET/s", 0)]).chain(times));
     for size in sizes.iter().filter(|size| !size.puts.is_empty()) {
-        let [small, puts, gets] = [&size.baseline_puts, &size.puts, &size.gets].map(|trials| {
-            [
-                mean(trials, |trial| trial.per_second),
-                mean(trials, |trial| trial.latency().p50_us / 1_000.0),
-                mean(trials, |trial| trial.latency().p99_us / 1_000.0),
-                mean(trials, |trial| trial.cpu_us),
-            ]
-        });
+        let [small, puts, gets] = [&size.baseline_puts, &size.puts, &size.gets]
+            .map(|trials| [0, 1, 2, 3].map(|nth| mean(trials, |trial| trial.figures()[nth])));
         table.push(size.title(), [&small[..1], &puts, &gets].concat());
     }
     table
@@ -117,7 +105,8 @@ fn add_goals(sizes: &[Size], updates: u32, memory_mib: u32, report: &mut BenchRe
         report.add_median_goal(&name, GoalThreshold::AtMost(3.0), &size.restarts_s);
         if (sizes[0].items, size.items) == (BASELINE_ITEMS, SPEED_GOAL_ITEMS) {
             let name = format!("PUT/s with {title} ÷ with {}", sizes[0].title());
-            report.add_median_goal(&name, GoalThreshold::AtLeast(0.75), &size.baseline_ratios());
+            let ratios = trial::ratios(&size.puts, &size.baseline_puts, |trial| trial.per_second);
+            report.add_median_goal(&name, GoalThreshold::AtLeast(0.75), &ratios);
         }
     }
 }
@@ -125,15 +114,10 @@ fn add_goals(sizes: &[Size], updates: u32, memory_mib: u32, report: &mut BenchRe
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::load;
 
     /// Returns the figures of the goals whose names begin with `name`.
     fn goals(items: [u32; 2], name: &str) -> Vec<f64> {
-        let trial = |per_second| LoadTrial {
-            per_second,
-            latency_ns: load::histogram().unwrap(),
-            cpu_us: 1.0,
-        };
+        let trial = |per_second| LoadTrial { per_second, ..LoadTrial::default() };
         let sizes = items.map(|items| Size {
             items,
             disk_bytes: 3 * u64::from(items) * 108,

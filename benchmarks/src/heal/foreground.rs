@@ -15,7 +15,7 @@ use tokio::task::JoinSet;
 use crate::arrivals::Arrivals;
 use crate::cluster::BenchCluster;
 use crate::load::{self, KeyNumber, StoreClient, StoreProtocol, WriteNumber};
-use crate::report::{BenchReport, GoalThreshold, LatencyCurve, Percentiles, ReportTable};
+use crate::report::{BenchReport, GoalThreshold, Percentiles, ReportTable};
 
 /// The concurrent requests per kind and region. Reads have their own clients, so writes never block them.
 const CLIENTS: usize = 64;
@@ -159,7 +159,7 @@ pub(super) fn add_to_report(
     regions: &[&str],
     phases: &[PhaseLatencies; 4],
     report: &mut BenchReport,
-) -> anyhow::Result<()> {
+) {
     const NAMES: [&str; 4] = ["before the cut", "cut off", "draining", "level again"];
     let columns =
         NAMES.iter().flat_map(|name| [(format!("{name}: p50"), 2), ("p99".to_owned(), 2)]);
@@ -169,28 +169,15 @@ pub(super) fn add_to_report(
         let times = phases.each_ref().map(|phase| &phase[index]);
         table.push(format!("{region}, {kind}"), row(times));
     }
-    let mut all = Vec::new();
-    for (phase, name) in phases.iter().zip(NAMES) {
-        let mut ns = load::histogram()?;
-        for times in phase {
-            ns.add(times)?;
-        }
-        all.push(LatencyCurve { name: name.to_owned(), ns });
-    }
-    let [before, during, draining, after] = all.as_slice() else {
-        bail!("a measurement period is missing")
-    };
-    table.push("all", row([&before.ns, &during.ns, &draining.ns, &after.ns]));
+    let all = phases.each_ref().map(|phase| phase.iter().cloned().sum::<Histogram<u64>>());
+    table.push("all", row(all.each_ref()));
     // Take the lower baseline, so that noise in one cannot make the drain look harmless.
-    let [before, draining, after] =
-        [before, draining, after].map(|times| Percentiles::of_ns(&times.ns).p99_us);
+    let [before, _, draining, after] = all.map(|times| Percentiles::of_ns(&times).p99_us);
     let quotient = draining / before.min(after);
     let text = "Of all regions, at a fixed rate; from when a request was due to its answer.";
     report.push("Clients meanwhile", text, table);
-    report.push("Clients of all regions, writes and reads", text, all);
     let name = "p99 of clients, draining ÷ the lower one with all links up";
     report.add_goal(name, GoalThreshold::AtMost(GROWTH_MAX), quotient);
-    Ok(())
 }
 
 /// Returns p50 and p99 of each phase, in ms.
@@ -200,23 +187,19 @@ fn row(times: [&Histogram<u64>; 4]) -> impl Iterator<Item = f64> {
 
 #[cfg(test)]
 mod tests {
-    use std::path::Path;
 
     use super::*;
-    use crate::binary;
-    use crate::machine::RunMetadata;
 
     #[test]
     fn the_drain_is_compared_with_the_lower_baseline() {
-        let circumstances = RunMetadata::now(&binary::for_tests(), Path::new("/"));
         for (before_ms, after_ms) in [(2, 9), (9, 2)] {
             let phases = [before_ms, 1, 5, after_ms].map(|ms: u64| {
                 let mut times = load::histogram().unwrap();
                 times.record(ms * 1_000_000).unwrap();
                 vec![times.clone(), times]
             });
-            let mut report = BenchReport::new("heal", "", circumstances.clone(), &()).unwrap();
-            add_to_report(&["us-east"], &phases, &mut report).unwrap();
+            let mut report = BenchReport::for_tests("heal");
+            add_to_report(&["us-east"], &phases, &mut report);
             let found = report.goals[0].figure.unwrap();
             assert!((found - 2.5).abs() < 0.01, "{found}");
         }

@@ -3,9 +3,10 @@
 use std::cell::RefCell;
 use std::collections::VecDeque;
 use std::rc::Rc;
-use std::time::Duration;
 
 use hdrhistogram::Histogram;
+use rand::rngs::SmallRng;
+use rand::{RngExt as _, SeedableRng as _};
 use tokio::time::Instant;
 
 use super::client::StoreDisconnected;
@@ -48,7 +49,7 @@ pub(super) struct Worker {
     client: StoreClient,
     work: Work,
     share: Share,
-    random: SplitMix,
+    random: SmallRng,
     stamp: WriteNumber,
     window: MeasuredWindow,
     requests_max: u64,
@@ -84,7 +85,7 @@ impl Worker {
             client,
             work: load.work,
             share,
-            random: SplitMix(stamp.0),
+            random: SmallRng::seed_from_u64(stamp.0),
             stamp,
             window,
             requests_max,
@@ -116,8 +117,7 @@ impl Worker {
             let answered_at = Instant::now();
             answered += 1;
             if self.window.measures(answered_at) {
-                let latency = nanoseconds(answered_at - sent_at);
-                self.latency_ns.borrow_mut().saturating_record(latency);
+                super::record(&mut self.latency_ns.borrow_mut(), answered_at - sent_at);
             }
             if self.work != Work::Get {
                 self.written.truncate(REMEMBERED - 1);
@@ -131,7 +131,7 @@ impl Worker {
     fn next(&mut self, answered: u64) -> (KeyNumber, WriteNumber) {
         let key = match self.work {
             Work::Fill => self.share.key(answered),
-            _ => self.share.key(self.random.next()),
+            _ => self.share.key(self.random.random()),
         };
         self.stamp = self.stamp.next();
         (key, self.stamp)
@@ -171,29 +171,13 @@ impl Share {
     }
 }
 
-/// `SplitMix64` (Steele, Lea, Flood 2014): the same order in every run.
-#[derive(Debug)]
-struct SplitMix(u64);
-
-impl SplitMix {
-    fn next(&mut self) -> u64 {
-        self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
-        let mixed = (self.0 ^ (self.0 >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
-        let mixed = (mixed ^ (mixed >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
-        mixed ^ (mixed >> 31)
-    }
-}
-
-fn nanoseconds(time: Duration) -> u64 {
-    u64::try_from(time.as_nanos()).unwrap_or(u64::MAX)
-}
-
 #[cfg(test)]
 mod tests {
     use std::collections::BTreeSet;
     use std::io::{Read as _, Write as _};
     use std::net::TcpListener;
     use std::thread;
+    use std::time::Duration;
 
     use tokio::task::LocalSet;
 
@@ -221,15 +205,6 @@ mod tests {
             let parts = (0..64).map(|first| Share { first, of: 64, keys: KEYS }.part_of(requests));
             assert_eq!(parts.sum::<u64>(), requests);
         }
-    }
-
-    #[test]
-    fn the_generator_matches_the_reference() {
-        let mut random = SplitMix(1_234_567);
-        assert_eq!(
-            [random.next(), random.next()],
-            [6_457_827_717_110_365_317, 3_203_168_211_198_807_973]
-        );
     }
 
     #[test]

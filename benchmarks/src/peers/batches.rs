@@ -27,11 +27,8 @@ pub(crate) struct Options {
 }
 
 impl Benchmark for Options {
-    const NAME: &'static str = "batches";
-
-    fn title(&self) -> String {
-        "Tombolo and Redis, many durable writes in a request".to_owned()
-    }
+    const NAME: &str = "batches";
+    const TITLE: &str = "Tombolo and Redis, many durable writes in a request";
 
     async fn measure(&self, run: &mut BenchRun) -> anyhow::Result<()> {
         let ours = tombolo::alone(&run.binary, run.folder()).await?;

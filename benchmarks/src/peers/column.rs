@@ -1,16 +1,12 @@
 //! Collects each store's results and builds the comparison table.
 
 use hdrhistogram::Histogram;
-use serde_json::{Value, json};
 
 use super::replication::ReplicationCost;
 use super::store::ComparedStore;
-use super::trial::StoreTrial;
-use crate::load::{self, Work};
-use crate::report::{
-    BenchReport, GoalThreshold, LatencyCurve, Percentiles, ReportCell, ReportTable, median,
-    quotient,
-};
+use crate::load::Work;
+use crate::report::{BenchReport, GoalThreshold, ReportCell, ReportTable, median, quotient};
+use crate::trial::{LoadTrial, ratios};
 use Better::{Less, More, Neither};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -41,7 +37,7 @@ impl TrialKind {
 pub(super) struct StoreResults {
     pub(super) store: ComparedStore,
     /// The trials by kind and round.
-    pub(super) trials: [Vec<StoreTrial>; KINDS.len()],
+    pub(super) trials: [Vec<LoadTrial>; KINDS.len()],
     pub(super) replication: Option<ReplicationCost>,
 }
 
@@ -51,46 +47,10 @@ impl StoreResults {
     }
 
     /// Returns the median of a figure over the rounds.
-    fn median_of(&self, kind: usize, figure: fn(&StoreTrial) -> f64) -> Option<f64> {
+    fn median_of(&self, kind: usize, figure: fn(&LoadTrial) -> f64) -> Option<f64> {
         let trials = self.trials.get(kind).filter(|trials| !trials.is_empty())?;
         Some(median(trials.iter().map(figure)))
     }
-
-    /// Returns a figure's ratio to that of `other` per round, since both then ran under the same conditions.
-    fn ratios(&self, other: &Self, kind: usize, figure: fn(&StoreTrial) -> f64) -> Vec<f64> {
-        let pairs = self.trials[kind].iter().zip(&other.trials[kind]);
-        pairs.map(|(ours, theirs)| figure(ours) / figure(theirs).max(f64::EPSILON)).collect()
-    }
-
-    /// Returns every trial as JSON.
-    pub(super) fn rounds(&self) -> Value {
-        let trial = |trial: &StoreTrial| {
-            json!({
-                "per_second": trial.per_second,
-                "latency": Percentiles::of_ns(&trial.latency_ns),
-                "cpu_s_for_100000": trial.cpu_s,
-                "load_cpu_s_for_100000": trial.load_cpu_s,
-                "resident_bytes": trial.resident_bytes,
-            })
-        };
-        let kinds = KINDS
-            .iter()
-            .zip(&self.trials)
-            .map(|(kind, trials)| (kind.title(), trials.iter().map(trial).collect()));
-        json!({ "store": self.store.title(), "turns": kinds.collect::<serde_json::Map<_, _>>() })
-    }
-}
-
-/// Merges all rounds of one kind into a latency curve per store.
-pub(super) fn times(columns: &[StoreResults], kind: usize) -> anyhow::Result<Vec<LatencyCurve>> {
-    let all = |column: &StoreResults| {
-        let ns = column.trials[kind].iter().try_fold(load::histogram()?, |mut all, trial| {
-            all.add(&trial.latency_ns)?;
-            anyhow::Ok::<Histogram<u64>>(all)
-        })?;
-        Ok(LatencyCurve { name: column.store.title().to_owned(), ns })
-    };
-    columns.iter().map(all).collect()
 }
 
 /// Adds the goals of Tombolo, the first column, against the `requested` stores. Goals against a store that
@@ -108,8 +68,9 @@ pub(super) fn add_goals(
             _ => continue,
         };
         let pair = columns.first().zip(columns.iter().find(|column| column.store == *store));
-        let ratios = |kind, figure| {
-            pair.map_or_else(Vec::new, |(ours, other)| ours.ratios(other, kind, figure))
+        let ratios = |kind: usize, figure| {
+            let Some((ours, other)) = pair else { return Vec::new() };
+            ratios(&ours.trials[kind], &other.trials[kind], figure)
         };
         let [many, _, lone, _] = KINDS;
         let name = format!("{}: /s ÷ {}", many.title(), store.title());
@@ -118,11 +79,7 @@ pub(super) fn add_goals(
         if *store == ComparedStore::Redis {
             let name = format!("{}: p50 ÷ that of {}", lone.title(), store.title());
             let threshold = GoalThreshold::AtMost(1.3);
-            report.add_median_goal(
-                &name,
-                threshold,
-                &ratios(2, |trial| ms(&trial.latency_ns, 0.5)),
-            );
+            report.add_median_goal(&name, threshold, &ratios(2, |trial| trial.p50_ms));
         }
     }
 }
@@ -144,28 +101,31 @@ pub(super) fn table(columns: &[StoreResults]) -> ReportTable {
     let Some(first) = columns.first() else { return table };
     let mut add = |name: &str, decimals, better, figure: &dyn Fn(&StoreResults) -> Option<f64>| {
         let figures: Vec<Option<f64>> = columns.iter().map(figure).collect();
-        let winners = columns
-            .iter()
-            .zip(&figures)
-            .filter(|(_, theirs)| is_better(better, **theirs, figures[0]));
+        let is_better = |theirs: Option<f64>| match (better, theirs, figures[0]) {
+            (More, Some(theirs), Some(ours)) => theirs > ours,
+            (Less, Some(theirs), Some(ours)) => theirs < ours,
+            _ => false,
+        };
+        let winners = columns.iter().zip(&figures).filter(|(_, theirs)| is_better(**theirs));
         let winners: Vec<&str> = winners.map(|(column, _)| column.store.title()).collect();
         let cells = figures.iter().map(|figure| figure.map_or("–".into(), ReportCell::Figure));
         table.push_with(name, decimals, cells.chain([winners.join(", ").as_str().into()]));
     };
     for (index, kind) in KINDS.into_iter().enumerate() {
-        let of = |figure: fn(&StoreTrial) -> f64| {
+        let of = |figure: fn(&LoadTrial) -> f64| {
             move |column: &StoreResults| column.median_of(index, figure)
         };
         add(&format!("{}: /s", kind.title()), 0, More, &of(|trial| trial.per_second));
         add("  Tombolo ÷ it", 2, Neither, &|column| {
-            let ratios = first.ratios(column, index, |trial| trial.per_second);
+            let ratios =
+                ratios(&first.trials[index], &column.trials[index], |trial| trial.per_second);
             (!ratios.is_empty()).then(|| median(ratios))
         });
-        add("  p50 ms", 3, Less, &of(|trial| ms(&trial.latency_ns, 0.5)));
-        add("  p99 ms", 3, Less, &of(|trial| ms(&trial.latency_ns, 0.99)));
+        add("  p50 ms", 3, Less, &of(|trial| trial.p50_ms));
+        add("  p99 ms", 3, Less, &of(|trial| trial.p99_ms));
         if kind.connections > 1 {
-            add("  cpu s for 100,000", 1, Less, &of(|trial| trial.cpu_s));
-            add("  cpu s of the load", 1, Neither, &of(|trial| trial.load_cpu_s));
+            add("  cpu s for 100,000", 1, Less, &of(|trial| trial.cpu_us / 10.0));
+            add("  cpu s of the load", 1, Neither, &of(|trial| trial.load_cpu_us / 10.0));
         }
     }
     let memory = |column: &StoreResults| {
@@ -185,44 +145,22 @@ fn ms(times_ns: &Histogram<u64>, quantile: f64) -> f64 {
     quotient(times_ns.value_at_quantile(quantile), 1_000_000)
 }
 
-fn is_better(better: Better, theirs: Option<f64>, ours: Option<f64>) -> bool {
-    let (Some(theirs), Some(ours)) = (theirs, ours) else { return false };
-    match better {
-        More => theirs > ours,
-        Less => theirs < ours,
-        Neither => false,
-    }
-}
-
 #[cfg(test)]
 mod tests {
-    use std::path::Path;
 
     use super::*;
-    use crate::binary;
-    use crate::machine::RunMetadata;
 
-    fn column(store: ComparedStore, per_second: &[f64], p50_us: u64) -> StoreResults {
-        let mut latency_ns = load::histogram().unwrap();
-        latency_ns.record(1_000 * p50_us).unwrap();
-        let trial = |per_second: &f64| StoreTrial {
-            per_second: *per_second,
-            latency_ns: latency_ns.clone(),
-            cpu_s: 1.0,
-            load_cpu_s: 2.0,
-            resident_bytes: 3 << 20,
-        };
-        let trials = per_second.iter().map(trial).collect();
-        StoreResults {
-            trials: [trials, Vec::new(), Vec::new(), Vec::new()],
-            ..StoreResults::new(store)
-        }
+    fn column(store: ComparedStore, per_second: &[f64], p50_ms: f64) -> StoreResults {
+        let trial = |&per_second| LoadTrial { per_second, p50_ms, ..LoadTrial::default() };
+        let mut column = StoreResults::new(store);
+        column.trials[0] = per_second.iter().map(trial).collect();
+        column
     }
 
     #[test]
     fn better_stores_are_named_and_missing_figures_are_dashes() {
-        let ours = column(ComparedStore::Tombolo, &[1_000.0, 10.0, 3_000.0], 200);
-        let theirs = column(ComparedStore::Redis, &[2_000.0, 20.0, 4_000.0], 300);
+        let ours = column(ComparedStore::Tombolo, &[1_000.0, 10.0, 3_000.0], 0.2);
+        let theirs = column(ComparedStore::Redis, &[2_000.0, 20.0, 4_000.0], 0.3);
         let table = table(&[ours, theirs]).to_string();
         let row = |start: &str| {
             let row = table.lines().find(|row| row.starts_with(start)).unwrap();
@@ -237,11 +175,10 @@ mod tests {
     #[test]
     fn a_missing_store_leaves_its_goals_unmeasured() {
         let columns = [
-            column(ComparedStore::Tombolo, &[30.0], 1),
-            column(ComparedStore::Postgres, &[10.0], 1),
+            column(ComparedStore::Tombolo, &[30.0], 1.0),
+            column(ComparedStore::Postgres, &[10.0], 1.0),
         ];
-        let circumstances = RunMetadata::now(&binary::for_tests(), Path::new("/"));
-        let mut report = BenchReport::new("peers", "", circumstances, &()).unwrap();
+        let mut report = BenchReport::for_tests("peers");
         add_goals(
             &[ComparedStore::Postgres, ComparedStore::Pouchdb, ComparedStore::Etcd],
             &columns,

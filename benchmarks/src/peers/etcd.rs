@@ -10,6 +10,7 @@ use tokio::time::{Instant, sleep};
 
 use super::installed::StorePrograms;
 use super::running::{CountingRelay, RunningStore, check_ready};
+use super::store::Copies;
 use crate::cluster::{ServerProcess, free_address};
 use crate::http;
 use crate::load::StoreProtocol;
@@ -19,25 +20,17 @@ const MEMBERS: [&str; 3] = ["one", "two", "three"];
 const ELECTION_TIME_MAX: Duration = Duration::from_secs(30);
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
-/// The route between members.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum EtcdLinks {
-    Direct,
-    /// Traffic passes a relay that counts bytes.
-    Counted,
-}
-
-/// Starts the members and directs writes to the leader.
+/// Starts the members and directs writes to the leader. With copies, a relay counts their traffic.
 pub(super) async fn start(
     installed: &StorePrograms,
     folder: &Path,
-    links: EtcdLinks,
+    copies: Copies,
 ) -> anyhow::Result<RunningStore> {
     let mut places = Vec::new();
     for member in MEMBERS {
         places.push((member, free_address()?));
     }
-    let relay = (links == EtcdLinks::Counted).then(|| CountingRelay::start(&places)).transpose()?;
+    let relay = (copies == Copies::Some).then(|| CountingRelay::start(&places)).transpose()?;
     let mut members = Vec::new();
     for (name, listens) in places {
         let advertised = relay.as_ref().map_or(Ok(listens), |relay| relay.address(name))?;
@@ -47,8 +40,7 @@ pub(super) async fn start(
         .iter()
         .map(|member| format!("{}=http://{}", member.name, member.advertised))
         .collect();
-    let session =
-        if links == EtcdLinks::Direct { ProcessSession::Own } else { ProcessSession::Shared };
+    let session = if copies == Copies::None { ProcessSession::Own } else { ProcessSession::Shared };
     let mut processes = Vec::new();
     for member in &members {
         processes.push(member.start(installed, folder, &cluster.join(","), session)?);

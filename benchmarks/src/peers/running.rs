@@ -1,7 +1,6 @@
 //! Describes a running store: its address, protocol, processes and replica.
 
 use std::net::SocketAddr;
-use std::time::Duration;
 
 use anyhow::Context as _;
 use tombolo_wan::{LinkShape, Wan, WanPlan};
@@ -30,14 +29,6 @@ pub(super) struct StoreReplica {
 }
 
 impl RunningStore {
-    pub(super) fn cpu(&self) -> anyhow::Result<Duration> {
-        self.processes.iter().map(ServerProcess::cpu).sum()
-    }
-
-    pub(super) fn resident_bytes(&self) -> anyhow::Result<u64> {
-        self.processes.iter().map(ServerProcess::tree_bytes).sum()
-    }
-
     /// Runs `work`, and leaves the store quiet. A region is stopped, so it pays for its background work in
     /// its next turn. Another store finishes that work for free.
     pub(super) async fn turn<T>(

@@ -30,11 +30,8 @@ pub(crate) struct Options {
 }
 
 impl Benchmark for Options {
-    const NAME: &'static str = "scans";
-
-    fn title(&self) -> String {
-        "Tombolo and PostgreSQL, short scans".to_owned()
-    }
+    const NAME: &str = "scans";
+    const TITLE: &str = "Tombolo and PostgreSQL, short scans";
 
     async fn measure(&self, run: &mut BenchRun) -> anyhow::Result<()> {
         let installed = StorePrograms::fetch()?;

@@ -101,29 +101,19 @@ impl ComparedStore {
         folder: &Path,
         copies: Copies,
     ) -> anyhow::Result<RunningStore> {
+        let sync = if self == Self::Redis { FsyncPolicy::Always } else { FsyncPolicy::EverySecond };
         match (self, copies) {
             (Self::Tombolo, Copies::None) => tombolo::alone(binary, folder).await,
             (Self::Tombolo, Copies::Some) => tombolo::replicated(binary, folder).await,
-            (Self::Redis, Copies::None) => {
-                redis::alone(installed, folder, FsyncPolicy::Always).await
+            (Self::Redis | Self::RedisEverysec, Copies::None) => {
+                redis::alone(installed, folder, sync).await
             }
-            (Self::Redis, Copies::Some) => {
-                redis::replicated(installed, folder, FsyncPolicy::Always).await
-            }
-            (Self::RedisEverysec, Copies::None) => {
-                redis::alone(installed, folder, FsyncPolicy::EverySecond).await
-            }
-            (Self::RedisEverysec, Copies::Some) => {
-                redis::replicated(installed, folder, FsyncPolicy::EverySecond).await
+            (Self::Redis | Self::RedisEverysec, Copies::Some) => {
+                redis::replicated(installed, folder, sync).await
             }
             (Self::Postgres, Copies::None) => postgres::alone(installed, folder).await,
             (Self::Postgres, Copies::Some) => postgres::replicated(installed, folder).await,
-            (Self::Etcd, Copies::None) => {
-                etcd::start(installed, folder, etcd::EtcdLinks::Direct).await
-            }
-            (Self::Etcd, Copies::Some) => {
-                etcd::start(installed, folder, etcd::EtcdLinks::Counted).await
-            }
+            (Self::Etcd, _) => etcd::start(installed, folder, copies).await,
             (Self::Pouchdb, Copies::None) => couch::alone(installed, folder).await,
             (Self::Pouchdb, Copies::Some) => couch::replicated(installed, folder).await,
         }

@@ -7,7 +7,7 @@ use anyhow::{Context as _, ensure};
 use super::check;
 use crate::noise::MachineNoise;
 use crate::ratios::gather;
-use crate::report::{BenchReport, ReportSection, ReportTable, SectionContent, goal_table};
+use crate::report::{BenchReport, ReportSection, ReportTable, goal_table};
 
 /// One table of the page, taken from a section of a report.
 struct Excerpt {
@@ -109,9 +109,7 @@ impl Excerpt {
         let report = found.next().with_context(|| format!("there is no report of `{name}`"))?;
         ensure!(found.next().is_none(), "there are two reports of `{name}`; use its --rounds");
         match section(report, self.section) {
-            Some(ReportSection { text, content: SectionContent::Table(table), .. }) => {
-                Ok((report, text, table))
-            }
+            Some(ReportSection { text, table: Some(table), .. }) => Ok((report, text, table)),
             _ => anyhow::bail!("the report of `{name}` has no table \"{}\"", self.section),
         }
     }
@@ -193,7 +191,7 @@ mod tests {
             include_str!("../write/comparison.rs"),
             include_str!("../peers.rs"),
             include_str!("../peers/column.rs"),
-            include_str!("../latency/findings/sections.rs"),
+            include_str!("../latency/findings.rs"),
             include_str!("../wire.rs"),
             include_str!("../workloads.rs"),
         );

@@ -1,6 +1,6 @@
 //! The `compare` command prints two runs of one benchmark with the ratio of each figure.
 //!
-//! Sections, rows and columns match by name, and histograms by percentile. Unmatched figures are shown alone.
+//! Sections, rows and columns match by name. Unmatched figures are shown alone.
 //! Differences in metadata come first, since they may explain the rest. The goals follow.
 
 use std::collections::BTreeSet;
@@ -10,13 +10,8 @@ use std::path::PathBuf;
 use clap::Args;
 use serde_json::Value;
 
-use super::figures::{format_figure, quotient};
-use super::{
-    BenchReport, LatencyCurve, ReportCell, ReportSection, ReportTable, SectionContent, goal, show,
-};
-
-/// Percentiles by which histograms are compared.
-const QUANTILES: [(&str, f64); 4] = [("p50", 0.5), ("p90", 0.9), ("p99", 0.99), ("p99.9", 0.999)];
+use super::figures::format_figure;
+use super::{BenchReport, ReportCell, ReportSection, ReportTable, goal, show};
 
 /// The runs to compare.
 #[derive(Debug, Args)]
@@ -84,9 +79,9 @@ fn text(value: Option<&Value>) -> ReportCell {
     }
 }
 
-/// Builds a row per figure of either section. Returns `None` unless both hold tables or histograms.
+/// Builds a row per figure of either section. Returns `None` unless both hold tables.
 fn side_by_side(a: &ReportSection, b: &ReportSection) -> Option<ReportTable> {
-    let (a, b) = (figures(&a.content)?, figures(&b.content)?);
+    let (a, b) = (of_table(a.table.as_ref()?), of_table(b.table.as_ref()?));
     let in_a: BTreeSet<_> = a.iter().map(|(names, ..)| names.clone()).collect();
     let mut table = ReportTable::new("", [("", 0), ("A", 0), ("B", 0), ("B ÷ A", 2)]);
     let mut last = String::new();
@@ -114,17 +109,6 @@ fn side_by_side(a: &ReportSection, b: &ReportSection) -> Option<ReportTable> {
     Some(table)
 }
 
-fn figures(content: &SectionContent) -> Option<Vec<NamedFigure>> {
-    match content {
-        SectionContent::Table(table) => Some(of_table(table)),
-        SectionContent::Times(times) => {
-            let measured = times.iter().filter(|times| !times.ns.is_empty());
-            Some(measured.flat_map(of_times).collect())
-        }
-        _ => None,
-    }
-}
-
 /// Lists a table's figures. Columns with the same name are numbered.
 fn of_table(table: &ReportTable) -> Vec<NamedFigure> {
     let mut figures = Vec::new();
@@ -142,19 +126,12 @@ fn of_table(table: &ReportTable) -> Vec<NamedFigure> {
     figures
 }
 
-fn of_times(times: &LatencyCurve) -> impl Iterator<Item = NamedFigure> + '_ {
-    QUANTILES.into_iter().map(|(name, quantile)| {
-        let ms = quotient(times.ns.value_at_quantile(quantile), 1_000_000);
-        (vec![times.name.clone(), format!("{name} ms")], ms, 3)
-    })
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    fn section(content: impl Into<SectionContent>) -> ReportSection {
-        ReportSection { title: String::new(), text: String::new(), content: content.into() }
+    fn section(table: ReportTable) -> ReportSection {
+        ReportSection { title: String::new(), text: String::new(), table: Some(table) }
     }
 
     #[test]
@@ -180,19 +157,5 @@ mod tests {
                 vec!["new", "/s", "1"],
             ]
         );
-    }
-
-    #[test]
-    fn histograms_are_compared_by_their_percentiles() {
-        let times = |ms: u64| {
-            let mut ns =
-                hdrhistogram::Histogram::new_with_bounds(1_000, 60_000_000_000, 3).unwrap();
-            ns.record(ms * 1_000_000).unwrap();
-            section(vec![LatencyCurve { name: "PUT".to_owned(), ns }])
-        };
-        let table = side_by_side(&times(2), &times(3)).unwrap().to_string();
-        let quotients = table.lines().skip(1).map(|line| line.split_whitespace().last().unwrap());
-        assert_eq!(quotients.collect::<Vec<_>>(), ["1.50"; QUANTILES.len()]);
-        assert!(side_by_side(&section(()), &times(1)).is_none());
     }
 }

@@ -24,16 +24,6 @@ pub(crate) fn per_second(count: u64, time: Duration) -> f64 {
     quotient(count, microseconds) * 1e6
 }
 
-/// Formats microseconds as milliseconds.
-pub(crate) fn milliseconds(microseconds: f64) -> String {
-    format!("{:.3}", microseconds / 1_000.0)
-}
-
-/// Formats bytes as MiB.
-pub(crate) fn mebibytes(bytes: u64) -> String {
-    whole(quotient(bytes, 1 << 20))
-}
-
 /// Formats a figure with thousands separators and no decimals.
 pub(crate) fn whole(figure: f64) -> String {
     format_figure(figure, 0)
@@ -68,8 +58,6 @@ mod tests {
     #[test]
     fn figures_are_shown_in_their_unit() {
         assert_eq!(whole(per_second(180_000, Duration::from_secs(5))), "36,000");
-        assert_eq!(milliseconds(152.4), "0.152");
-        assert_eq!(mebibytes(3 << 30), "3,072");
         assert_eq!(
             [0.0, 999.4, 999.5, 1e6, -1_234.0, -123.0].map(whole),
             ["0", "999", "1,000", "1,000,000", "-1,234", "-123"]

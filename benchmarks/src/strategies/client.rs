@@ -2,51 +2,19 @@
 
 use std::collections::BTreeSet;
 use std::net::SocketAddr;
-use std::time::Duration;
 
-use anyhow::{Context as _, ensure};
-use serde_json::Value;
-use tokio::time::{Instant, timeout};
+use anyhow::Context as _;
 
 use super::configuration::{Configuration, STALENESS_BOUND_MS};
-use crate::http::{self, KeepAliveConnection};
+use crate::http::{ConnectionPool, TimedResponse};
 
 /// The `timeout_ms` of every write.
 pub(super) const WRITE_TIMEOUT_MS: u32 = 2_000;
-
-/// Longer than a region takes to refuse anything.
-const ANSWER_TIMEOUT: Duration = Duration::from_secs(20);
 
 #[derive(Clone, Copy, Debug)]
 pub(super) struct TableClient {
     pub(super) api: SocketAddr,
     pub(super) configuration: Configuration,
-}
-
-/// An answer of any status.
-#[derive(Debug)]
-pub(super) struct TimedResponse {
-    pub(super) status: u16,
-    pub(super) body: Value,
-    pub(super) session: String,
-    pub(super) sent: Instant,
-    pub(super) received: Instant,
-}
-
-impl TimedResponse {
-    pub(super) fn is_success(&self) -> bool {
-        (200..300).contains(&self.status)
-    }
-
-    /// The reply, or an error unless it is a success.
-    pub(super) fn success(self) -> anyhow::Result<Self> {
-        ensure!(self.is_success(), "refused: {}", self.body);
-        Ok(self)
-    }
-
-    pub(super) fn latency_ms(&self) -> f64 {
-        (self.received - self.sent).as_secs_f64() * 1e3
-    }
 }
 
 impl TableClient {
@@ -94,18 +62,6 @@ impl TableClient {
         body: Option<&str>,
     ) -> anyhow::Result<TimedResponse> {
         let path = format!("{}/items{rest}", self.configuration.path());
-        let request = http::request(self.api, method, &path, body);
-        let mut connection = KeepAliveConnection::open(self.api).await?;
-        let sent = Instant::now();
-        let answer = timeout(ANSWER_TIMEOUT, connection.exchange(request.as_bytes())).await;
-        let answer = answer.with_context(|| format!("no answer to {method} {path}"))??;
-        Ok(TimedResponse {
-            received: Instant::now(),
-            sent,
-            status: answer.status(),
-            body: serde_json::from_slice(answer.body())
-                .with_context(|| format!("the response to {method} {path} is not JSON"))?,
-            session: answer.header("tombolo-session").unwrap_or_default().to_owned(),
-        })
+        ConnectionPool::new(self.api).send(method, &path, body).await
     }
 }

@@ -6,14 +6,14 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use anyhow::Context as _;
+use futures_util::future::try_join_all;
 use serde_json::json;
 use tokio::time::{Instant, sleep, sleep_until};
 
-use super::client::{TableClient, TimedResponse};
-use super::concurrently;
+use super::client::TableClient;
 use super::configuration::{ASYNC, CONFIGURATIONS, Configuration, REGIONS};
 use crate::cluster::{BenchCluster, EmulatedWan};
-use crate::http;
+use crate::http::{self, TimedResponse};
 
 /// The region that survives every failure. Reads and missing writes are judged there.
 pub(super) const OBSERVER: usize = 1;
@@ -98,16 +98,16 @@ impl FailureScenario {
                 let client = TableClient { api: cluster.regions[region].api, configuration };
                 self.keep_writing(client, region, due)
             };
-            concurrently([0, 1, 2].map(writer))
+            try_join_all([0, 1, 2].map(writer))
         });
         let (logs, failed_at) =
-            tokio::try_join!(concurrently(writers), self.inject(cluster, wan, due))?;
+            tokio::try_join!(try_join_all(writers), self.inject(cluster, wan, due))?;
         sleep(SETTLING).await;
         let observed = CONFIGURATIONS.into_iter().zip(logs);
         let observed = observed.map(|(configuration, logs)| {
             observe(TableClient { api, configuration }, logs, failed_at)
         });
-        let mut outcomes = concurrently(observed).await?;
+        let mut outcomes = try_join_all(observed).await?;
 
         self.cut_links().try_for_each(|[one, other]| wan.set_connected(one, other, true))?;
         if let Some(victim) = self.victim() {
@@ -189,12 +189,14 @@ async fn observe(
     let (key, last) = logs[OBSERVER].iter().rfind(is_acknowledged).context("no write succeeded")?;
     let reads = client.configuration.levels().map(|level| {
         let (key, session) = (key.clone(), last.session.clone());
-        async move { Ok((!client.read(&key, level, &session).await?.is_success()).then_some(level)) }
+        async move {
+            anyhow::Ok((!client.read(&key, level, &session).await?.is_success()).then_some(level))
+        }
     });
     Ok(FailureImpact {
         configuration: client.configuration,
         writes: logs.iter().map(|log| resumed_after(log, failed_at)).collect(),
-        refused_levels: concurrently(reads).await?.into_iter().flatten().collect(),
+        refused_levels: try_join_all(reads).await?.into_iter().flatten().collect(),
         missing: acknowledged.difference(&client.keys().await?).count(),
         acknowledged,
         lost: 0,
@@ -232,16 +234,8 @@ mod tests {
         let resumed = |statuses: &[u16]| {
             let write = |(&status, nth): (&u16, u32)| {
                 let (sent, body) = (start + second * nth, json!({"code": "refused"}));
-                (
-                    String::new(),
-                    TimedResponse {
-                        status,
-                        body,
-                        session: String::new(),
-                        sent,
-                        received: sent + second,
-                    },
-                )
+                let (session, served_by, received) = (String::new(), String::new(), sent + second);
+                (String::new(), TimedResponse { status, body, session, served_by, sent, received })
             };
             resumed_after(&statuses.iter().zip(0..).map(write).collect(), start + second)
         };

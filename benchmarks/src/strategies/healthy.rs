@@ -6,10 +6,10 @@
 use std::time::Duration;
 
 use anyhow::{Context as _, ensure};
+use futures_util::future::try_join_all;
 use tokio::time::{Instant, sleep};
 
 use super::client::TableClient;
-use super::concurrently;
 use super::configuration::{CONFIGURATIONS, Configuration, STALENESS_BOUND_MS};
 use crate::cluster::BenchCluster;
 use crate::report::median;
@@ -61,7 +61,7 @@ impl Measured {
 }
 
 pub(super) async fn measure(cluster: &BenchCluster, samples: u32) -> anyhow::Result<Vec<Measured>> {
-    concurrently(CONFIGURATIONS.into_iter().zip(0..).map(|(configuration, nth)| {
+    try_join_all(CONFIGURATIONS.into_iter().zip(0..).map(|(configuration, nth)| {
         let clients: Vec<_> = cluster
             .regions
             .iter()
@@ -70,7 +70,7 @@ pub(super) async fn measure(cluster: &BenchCluster, samples: u32) -> anyhow::Res
         async move {
             sleep(PAUSE * nth).await;
             let writers = clients.iter().map(|client| write_latency(*client, samples));
-            let write_ms = concurrently(writers).await.context(configuration)?;
+            let write_ms = try_join_all(writers).await.context(configuration)?;
             let mut reads = Vec::new();
             for level in configuration.levels() {
                 reads.push(
@@ -109,7 +109,7 @@ async fn read_level(
         let read = |client: &TableClient| {
             read_until_fresh(*client, key.clone(), level, written.session.clone(), written.received)
         };
-        rounds.push(concurrently(clients.iter().map(read)).await?);
+        rounds.push(try_join_all(clients.iter().map(read)).await?);
     }
     let latency = |region: usize| median(rounds.iter().map(|round| round[region].0));
     Ok(ReadFigures {

@@ -4,14 +4,15 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use anyhow::ensure;
+use futures_util::future::try_join_all;
 use tokio::time::{Instant, sleep};
 
 use super::configuration::{Configuration, REGIONS};
 use super::failures::OBSERVER;
+use super::start_empty;
 use super::tables::CaptionedTable;
-use super::{concurrently, start_empty};
 use crate::http;
-use crate::report::{GoalThreshold, PerformanceGoal, ReportCell, ReportTable, progress};
+use crate::report::{GoalThreshold, ReportCell, ReportTable, progress};
 use crate::run::BenchRun;
 
 const MANY: usize = 100;
@@ -27,11 +28,7 @@ pub(super) async fn measure(run: &mut BenchRun) -> anyhow::Result<CaptionedTable
         table.push(count.to_string(), [ReportCell::from(seconds)]);
     }
     let name = format!("failover of {MANY} tables beyond that of one, s");
-    run.report.goals.push(PerformanceGoal::new(
-        &name,
-        GoalThreshold::AtMost(2.0),
-        Some(many - one),
-    ));
+    run.report.add_goal(&name, GoalThreshold::AtMost(2.0), many - one);
     let text = format!(
         "{} is the home of all tables, which are `semi_sync`. It is killed. The time ends when {}\n\
          has had a write to each table acknowledged.",
@@ -67,5 +64,5 @@ async fn write_to_all(api: SocketAddr, count: usize) -> anyhow::Result<()> {
         }
         Ok(())
     };
-    concurrently((0..count).map(write)).await.map(drop)
+    try_join_all((0..count).map(write)).await.map(drop)
 }

@@ -54,8 +54,7 @@ impl YcsbClient {
             self.operate(operation).await.with_context(|| operation.title())?;
             let done = Instant::now();
             if done >= measured_from && done < end {
-                let time = u64::try_from((done - started).as_nanos()).unwrap_or(u64::MAX);
-                times_ns.borrow_mut()[operation as usize].saturating_record(time);
+                load::record(&mut times_ns.borrow_mut()[operation as usize], done - started);
             }
             started = done;
         }

@@ -6,8 +6,7 @@ use hdrhistogram::Histogram;
 
 use super::client::OperationLatencies;
 use super::mix::{YcsbOperation, YcsbWorkload};
-use crate::load;
-use crate::report::{self, ReportTable, median, per_second, quotient};
+use crate::report::{ReportTable, median, per_second, quotient};
 
 #[derive(Debug)]
 pub(crate) struct WorkloadTrial {
@@ -32,20 +31,6 @@ impl WorkloadTrial {
 
     fn ms(&self, operation: YcsbOperation, quantile: f64) -> f64 {
         quotient(self.times_ns[operation as usize].value_at_quantile(quantile), 1_000_000)
-    }
-}
-
-impl WorkloadResults {
-    /// Merges all rounds into a latency curve per operation.
-    pub(super) fn times(&self) -> anyhow::Result<Vec<report::LatencyCurve>> {
-        let all = |(operation, _): &(YcsbOperation, u32)| {
-            let ns = self.trials.iter().try_fold(load::histogram()?, |mut all, trial| {
-                all.add(&trial.times_ns[*operation as usize])?;
-                anyhow::Ok::<Histogram<u64>>(all)
-            })?;
-            Ok(report::LatencyCurve { name: operation.title().to_owned(), ns })
-        };
-        self.workload.operations().iter().map(all).collect()
     }
 }
 

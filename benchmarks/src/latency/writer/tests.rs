@@ -1,14 +1,13 @@
 //! Tests the writer against a server that stalls.
 
-use std::cell::{Cell, RefCell};
+use std::cell::Cell;
+use std::rc::Rc;
 
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::task::{LocalSet, spawn_local};
-use tokio::time::sleep_until;
 
 use super::*;
-use crate::load::histogram;
 
 const STALL: Duration = Duration::from_millis(500);
 
@@ -45,24 +44,18 @@ fn a_stall_delays_all_due_writes() {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
     LocalSet::new().block_on(&runtime, async {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-        let site = Rc::new(Site::new("us-east", listener.local_addr().unwrap()));
+        let pools = vec![ConnectionPool::new(listener.local_addr().unwrap())];
         let stalls_at = Instant::now() + STALL;
         let stub = Rc::new(Stub { stalls_at, held: Cell::new(0) });
         spawn_local(Rc::clone(&stub).accept(listener));
 
-        let latency_ns = Rc::new(RefCell::new(histogram().unwrap()));
-        let record = {
-            let latency_ns = Rc::clone(&latency_ns);
-            move |written: TimedWrite| {
-                let time = written.at - written.intended;
-                latency_ns.borrow_mut().record(time.as_nanos().try_into().unwrap()).unwrap();
-            }
-        };
-        let pace =
-            WriteSchedule { per_second: 1_000, time: 3 * STALL, after: 0, regions_min: own_region };
-        write(&[site], pace, Rc::new(record)).await.unwrap();
+        let findings = RefCell::new(LatencyResults::new(1).unwrap());
+        let (warm_up, measured) = (Duration::ZERO, 3 * STALL);
+        let mut writers = PacedWriters { pools, per_second: 1_000, warm_up, measured, written: 0 };
+        writers.run(&findings).await.unwrap();
 
-        let latency_ns = latency_ns.borrow();
+        let latency_ns: hdrhistogram::Histogram<u64> =
+            findings.into_inner().writes.into_iter().sum();
         assert_eq!(latency_ns.len(), 1_500);
         let p99 = Duration::from_nanos(latency_ns.value_at_quantile(0.99));
         assert!(p99 > STALL * 9 / 10, "{p99:?}");
