@@ -49,6 +49,8 @@ impl VersionVector {
         }
         match self.position(&replica) {
             Ok(at) => self.0[at].1 = self.0[at].1.max(seq),
+            // Most items have one writer, and a growing list would make room for four.
+            Err(_) if self.0.is_empty() => self.0 = vec![(replica, seq)],
             Err(at) => self.0.insert(at, (replica, seq)),
         }
     }

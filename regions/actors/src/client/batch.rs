@@ -16,6 +16,7 @@ mod singly;
 mod texts;
 
 use core::iter::zip;
+use std::borrow::Cow;
 
 use futures_util::future::join_all;
 use tokio::time::{Instant, sleep};
@@ -46,11 +47,11 @@ enum Route {
 }
 
 /// The entries that take one route.
-struct Part {
+struct Part<'a> {
     route: Route,
     /// The place of each entry in the batch.
     indices: Vec<usize>,
-    writes: Vec<ItemWrite>,
+    writes: Cow<'a, [ItemWrite]>,
 }
 
 /// The results of a part, or `None` if nothing was done because its tables no longer share a route.
@@ -81,28 +82,30 @@ impl Client<'_> {
         self.grant()?;
         self.check_caught_up()?;
         let deadline = Instant::now() + options.guarantees.timeout;
-        let (mut results, mut pending) = (Vec::with_capacity(writes.len()), Vec::new());
+        let (mut results, mut pending) =
+            (Vec::with_capacity(writes.len()), Vec::with_capacity(writes.len()));
         for (index, write) in writes.iter().enumerate() {
             match self.authorize_entry(write) {
-                Ok(()) => pending.push((index, write.clone())),
+                Ok(()) => pending.push(index),
                 Err(error) => results.push((index, Err(error.failure()))),
             }
         }
         while !pending.is_empty() {
-            let parts = self.split(pending.drain(..));
+            let parts = self.split(writes, &core::mem::take(&mut pending));
             if self.context.hop == Hop::Forwarded && parts.len() > 1 {
                 // The sender has split them by another catalog.
                 return Err(misdirected(self.region.name()).relayed());
             }
             let written = self.write_parts(&parts, options, deadline).await;
-            for (Part { indices, writes: entries, .. }, written) in zip(parts, written) {
+            for (Part { indices, .. }, written) in zip(parts, written) {
                 let error = match written {
+                    Ok(Some(written)) if is_whole(&indices, writes) => return Ok(written),
                     Ok(Some(written)) => {
                         results.extend(zip(indices, written));
                         continue;
                     }
                     Ok(None) if Instant::now() < deadline => {
-                        pending.extend(zip(indices, entries));
+                        pending.extend(indices);
                         continue;
                     }
                     Ok(None) => SubmitError::Overloaded.into(),
@@ -122,33 +125,36 @@ impl Client<'_> {
     }
 
     /// Splits entries by route. An unknown table counts as `multi_leader`: the session may still bring it.
-    fn split(&self, entries: impl Iterator<Item = (usize, ItemWrite)>) -> Vec<Part> {
+    fn split<'a>(&self, writes: &'a [ItemWrite], indices: &[usize]) -> Vec<Part<'a>> {
         let (view, members) = (self.region.view(), self.region.members().members().len());
-        let mut parts: Vec<Part> = Vec::new();
-        for (index, write) in entries {
-            let strategy = view.catalog().by_name(&write.table).map(|table| table.shape.strategy);
-            let route = if is_bounded(self.region, &write) {
-                Route::Singly
-            } else if is_text(self.region, &write) {
-                Route::Texts
-            } else {
-                Route::new(strategy.unwrap_or_default(), members)
+        let mut routes: Vec<(Route, Vec<usize>)> = Vec::new();
+        for of_table in indices.chunk_by(|one, other| writes[*one].table == writes[*other].table) {
+            let route = match view.catalog().by_name(&writes[of_table[0]].table) {
+                Some(table) if table.shape.data_type.has_floor() => Route::Singly,
+                Some(table) if table.shape.data_type.is_text() => Route::Texts,
+                Some(table) => Route::new(table.shape.strategy, members),
+                None => Route::Here(Strategy::MultiLeader),
             };
-            match parts.iter_mut().find(|part| part.route == route) {
-                Some(part) => {
-                    part.indices.push(index);
-                    part.writes.push(write);
-                }
-                None => parts.push(Part { route, indices: vec![index], writes: vec![write] }),
+            match routes.iter_mut().find(|(known, _)| *known == route) {
+                Some((_, indices)) => indices.extend(of_table),
+                None => routes.push((route, of_table.to_vec())),
             }
         }
-        parts
+        let parts = routes.into_iter().map(|(route, indices)| {
+            let writes = if is_whole(&indices, writes) {
+                Cow::Borrowed(writes)
+            } else {
+                indices.iter().map(|index| writes[*index].clone()).collect()
+            };
+            Part { route, indices, writes }
+        });
+        parts.collect()
     }
 
     /// Writes all parts at the same time, each with a copy of the client's state.
     async fn write_parts(
         &mut self,
-        parts: &[Part],
+        parts: &[Part<'_>],
         options: &WriteOptions,
         deadline: Instant,
     ) -> Vec<PartResult> {
@@ -166,21 +172,24 @@ impl Client<'_> {
 
     async fn write_part(
         mut self,
-        Part { route, writes, .. }: &Part,
+        Part { route, writes, .. }: &Part<'_>,
         options: &WriteOptions,
         deadline: Instant,
     ) -> PartResult {
         if *route == Route::Singly {
             return Ok(Some(Box::pin(self.write_singly(*route, writes, options, deadline)).await));
         }
-        let typed = || ItemRequest::Batch { writes: writes.clone(), options: *options };
+        let typed = || ItemRequest::Batch { writes: writes.to_vec(), options: *options };
         let own_options = &self.own_options(options);
         let mut call = self.call(options.guarantees, Some(&typed))?;
+        let tables = || writes.chunk_by(|one, other| one.table == other.table).map(|same| &same[0]);
         let served = match call.prepare_writes(writes).await? {
             Some(reply) => Served::Elsewhere(reply),
             // The session has brought the table.
-            None if writes.iter().any(|write| is_bounded(call.region, write)) => Served::Here(None),
-            None if writes.iter().any(|write| needs_engine(call.region, write)) => {
+            None if tables().any(|write| is_bounded(call.region, write)) => Served::Here(None),
+            None if tables().any(|write| is_text(call.region, write))
+                && writes.iter().any(|write| needs_engine(call.region, write)) =>
+            {
                 if *route != Route::Texts {
                     return Ok(None);
                 }
@@ -222,8 +231,13 @@ impl ClientContext {
     }
 }
 
+/// Returns true if `indices` name all of `writes`, in their order.
+fn is_whole(indices: &[usize], writes: &[ItemWrite]) -> bool {
+    indices.iter().copied().eq(0..writes.len())
+}
+
 /// Sorts results by the places of their entries.
 fn in_order(mut results: Vec<(usize, EntryResult)>) -> Vec<EntryResult> {
-    results.sort_by_key(|(index, _)| *index);
+    results.sort_unstable_by_key(|(index, _)| *index);
     results.into_iter().map(|(_, result)| result).collect()
 }

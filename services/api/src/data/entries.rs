@@ -12,6 +12,7 @@ use tombolo_protocol::encode_version;
 use tombolo_replication::request::{ItemWrite, Returns, WriteOptions, WrittenItem};
 
 use crate::access::Access;
+use crate::data::item_json::VersionTexts;
 use crate::data::{item_json, items};
 use crate::http::reply::with_region_scope;
 use crate::problem::{Expected, Problem, Subject};
@@ -19,6 +20,9 @@ use crate::request::body::{BodyLimits, Media};
 use crate::request::context::ApiContext;
 use crate::request::entries::{self, Action, WriteEntry};
 use crate::request::{ApiRequest, conditions, ttl};
+
+/// The usual size of an entry's result.
+const RESULT_BYTES: usize = 128;
 
 /// The result of an entry that a batch has refused.
 #[derive(Serialize)]
@@ -55,8 +59,9 @@ pub(crate) async fn transact(
         written.map_err(|error| locate(error, |at| entries.get(at).map(WriteEntry::subject)))?;
     drop(client);
 
+    let mut versions = VersionTexts::default();
     let body = list("results", zip(&entries, &written.items), |out, (entry, item)| {
-        add_result(out, entry, item, None)
+        add_result(out, &mut versions, entry, item, None)
     })?;
     let reply = items::acknowledge(cx, request, &written, cx.responses.json(StatusCode::OK, body));
     let is_conditional = entries.iter().any(|entry| entry.condition.is_some());
@@ -83,8 +88,9 @@ pub(crate) async fn batch(
         Ok(()) => results.next(),
         Err(problem) => Some(Err(problem)),
     });
+    let mut versions = VersionTexts::default();
     let body = list("results", zip(&entries, results), |out, (entry, result)| match result {
-        Ok(item) => add_result(out, entry, &item, Some(status(entry.action, &item))),
+        Ok(item) => add_result(out, &mut versions, entry, &item, Some(status(entry.action, &item))),
         Err(problem) => {
             add_refusal(out, entry, &problem);
             Ok(())
@@ -184,7 +190,9 @@ fn list<T>(
     elements: impl IntoIterator<Item = T>,
     add: impl FnMut(&mut Vec<u8>, T) -> Result<(), Problem>,
 ) -> Result<Vec<u8>, Problem> {
-    let mut out = format!("{{\"{name}\":").into_bytes();
+    let elements = elements.into_iter();
+    let mut out = Vec::with_capacity(RESULT_BYTES * elements.size_hint().1.unwrap_or_default());
+    out.extend_from_slice(format!("{{\"{name}\":").as_bytes());
     item_json::add_list(&mut out, elements, add)?;
     out.push(b'}');
     Ok(out)
@@ -201,13 +209,14 @@ fn status(action: Action<'_>, written: &WrittenItem) -> StatusCode {
 
 fn add_result(
     out: &mut Vec<u8>,
+    versions: &mut VersionTexts,
     entry: &WriteEntry<'_>,
     WrittenItem { item, existed, .. }: &WrittenItem,
     status: Option<StatusCode>,
 ) -> Result<(), Problem> {
     let has_version = *existed || !matches!(entry.action, Action::Check);
-    let version = has_version.then(|| encode_version(&item.version)).transpose()?;
-    item_json::add_result(out, item, version.as_deref(), status);
+    let version = has_version.then(|| versions.encode(&item.version)).transpose()?;
+    item_json::add_result(out, item, version, status);
     Ok(())
 }
 

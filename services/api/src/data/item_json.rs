@@ -1,6 +1,8 @@
 //! This module writes items as JSON. It copies values as they were sent, without parsing them.
 
 use actix_web::http::StatusCode;
+use tombolo_causality::VersionVector;
+use tombolo_protocol::encode_version;
 use tombolo_replication::request::{Bounds, Item, ItemValue};
 use tombolo_resolvers::WriteId;
 
@@ -10,10 +12,26 @@ use crate::problem::Problem;
 /// The capacity for everything except the key and the value.
 const OVERHEAD_BYTES: usize = 256;
 
+/// Encodes the versions of a list. Items that one change has written often have the same.
+#[derive(Default)]
+pub(crate) struct VersionTexts {
+    last: VersionVector,
+    text: String,
+}
+
+impl VersionTexts {
+    pub(crate) fn encode(&mut self, version: &VersionVector) -> Result<&str, Problem> {
+        if self.text.is_empty() || self.last != *version {
+            *self = Self { text: encode_version(version)?, last: version.clone() };
+        }
+        Ok(&self.text)
+    }
+}
+
 /// Writes `{"key":…,"value":…,"version":…,"written_at":…,"written_in":…}` for a read. `"siblings":[…]` may
 /// replace the value, and a bounded counter adds `floor` and `shares`.
 pub(crate) fn read(item: &Item, version: &str) -> Vec<u8> {
-    let mut out = buffer(item);
+    let mut out = Vec::with_capacity(capacity(item));
     add_read(&mut out, item, version);
     out
 }
@@ -28,7 +46,7 @@ pub(crate) fn add_read(out: &mut Vec<u8>, item: &Item, version: &str) {
 
 /// Writes `{"key":…,"value":…,"version":…}` for a write. The value is there only if the response returns it.
 pub(crate) fn written(item: &Item, version: &str) -> Vec<u8> {
-    let mut out = buffer(item);
+    let mut out = Vec::with_capacity(capacity(item));
     begin(&mut out, item, version);
     end(&mut out, item);
     out
@@ -70,9 +88,9 @@ pub(crate) fn add_list<T>(
     Ok(())
 }
 
-fn buffer(item: &Item) -> Vec<u8> {
-    let value_bytes = item.value.as_ref().map_or(0, ItemValue::bytes);
-    Vec::with_capacity(item.id.key.as_str().len() + value_bytes + OVERHEAD_BYTES)
+/// Returns a capacity that the JSON of `item` usually fits.
+pub(crate) fn capacity(item: &Item) -> usize {
+    item.id.key.as_str().len() + item.value.as_ref().map_or(0, ItemValue::bytes) + OVERHEAD_BYTES
 }
 
 /// Opens the object with key, value and version. Returns the latest write that the value shows.

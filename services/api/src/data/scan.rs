@@ -48,7 +48,8 @@ async fn answer(
     let Page { items, next, position } =
         request.client(cx, &[]).scan(&name, range, guarantees).await?;
 
-    let mut body = b"{\"items\":".to_vec();
+    let mut body = Vec::with_capacity(items.iter().map(item_json::capacity).sum());
+    body.extend_from_slice(b"{\"items\":");
     item_json::add_list(&mut body, &items, |out, item| {
         item_json::add_read(out, item, &encode_version(&item.version)?);
         Ok(())

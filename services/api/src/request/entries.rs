@@ -11,7 +11,7 @@ use tombolo_replication::leader::Condition;
 use tombolo_replication::request::{ENTRIES_MAX, ItemWrite, Ttl};
 
 use crate::problem::{Expected, Problem, Subject};
-use crate::request::body::slices::Slice;
+use crate::request::body::slices::{Object, Slice};
 use crate::request::{conditions, patch, ttl};
 
 /// The longest body with entries, unless one value needs more.
@@ -49,36 +49,57 @@ pub(crate) fn bytes_max(value_bytes_max: usize) -> usize {
 
 /// Parses `{"writes":[…]}`. An entry that names no `ttl_ms` gets `ttl`.
 pub(crate) fn writes(body: &[u8], ttl: Ttl) -> Result<Vec<WriteEntry<'_>>, Problem> {
-    list(body, "writes", |entry| WriteEntry::parse(entry, ttl))
+    list(body, "writes", WRITE_MEMBERS, |entry| WriteEntry::parse(entry, ttl))
 }
 
 /// Parses `{"reads":[…]}`.
 pub(crate) fn reads(body: &[u8]) -> Result<Vec<(String, Key)>, Problem> {
-    list(body, "reads", |entry| {
-        let [table, key] = entry.members(["table", "key"])?.ok_or_else(no_object)?;
+    list(body, "reads", ["table", "key"], |[table, key]| {
         Ok((text("table", table)?.into_owned(), Key::new(&text("key", key)?)?))
     })
 }
 
-fn list<'a, T>(
+/// Passes `parse` the `members` of each entry of `{"NAME":[…]}`.
+fn list<'a, T, const N: usize>(
     body: &'a [u8],
     name: &'static str,
-    parse: impl Fn(Slice<'a>) -> Result<T, Problem>,
+    members: [&str; N],
+    parse: impl Fn([Option<Slice<'a>>; N]) -> Result<T, Problem>,
 ) -> Result<Vec<T>, Problem> {
-    let list = Slice::whole(body)?.members([name])?.and_then(|[list]| list);
-    let entries = list.and_then(|list| list.elements(ENTRIES_MAX + 1));
-    let entries = entries.ok_or_else(|| bad(format!("the body must be {{\"{name}\":[…]}}")))?;
+    let entries = objects(body, name, N)?;
     if entries.len() > ENTRIES_MAX {
         return Err(Problem::TooManyEntries { max: ENTRIES_MAX }.at(ENTRIES_MAX, Subject::Other));
     }
-    let parse = |(index, entry)| parse(entry).map_err(|it| it.at(index, Subject::Other));
-    entries.into_iter().enumerate().map(parse).collect()
+    let mut parsed = Vec::with_capacity(entries.len());
+    for (index, entry) in entries.into_iter().enumerate() {
+        let entry = entry.ok_or_else(no_object).and_then(|entry| parse(entry.members(members)?));
+        parsed.push(entry.map_err(|problem| problem.at(index, Subject::Other))?);
+    }
+    Ok(parsed)
+}
+
+/// Splits a body into its entries. One that is no object gives `None`.
+fn objects<'a>(
+    body: &'a [u8],
+    name: &'static str,
+    names: usize,
+) -> Result<Vec<Option<Object<'a>>>, Problem> {
+    if let Some(objects) = Object::list(body, name, ENTRIES_MAX + 1, names) {
+        return Ok(objects.into_iter().map(Some).collect());
+    }
+    // Read an unusual body level by level, to name its fault.
+    let list = Slice::whole(body)?.object(1).map(|body| body.members([name])).transpose()?;
+    let entries = list.and_then(|[list]| list?.elements(ENTRIES_MAX + 1));
+    let entries = entries.ok_or_else(|| bad(format!("the body must be {{\"{name}\":[…]}}")))?;
+    Ok(entries.into_iter().map(|entry| entry.object(names)).collect())
 }
 
 impl<'a> WriteEntry<'a> {
-    fn parse(entry: Slice<'a>, default_ttl: Ttl) -> Result<Self, Problem> {
-        let [table, key, put, patch, delete, check, if_match, if_none_match, ttl] =
-            entry.members(WRITE_MEMBERS)?.ok_or_else(no_object)?;
+    fn parse(
+        members: [Option<Slice<'a>>; WRITE_MEMBERS.len()],
+        default_ttl: Ttl,
+    ) -> Result<Self, Problem> {
+        let [table, key, put, patch, delete, check, if_match, if_none_match, ttl] = members;
         let (table, key) = (text("table", table)?, text("key", key)?);
         let action = match (put, patch, delete.map(Slice::text), check.map(Slice::text)) {
             (Some(value), None, None, None) => Action::Put(value),

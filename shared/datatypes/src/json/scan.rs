@@ -8,7 +8,7 @@ use super::{JsonError, JsonFault, JsonText};
 
 /// Checks that `text` is one JSON value. Returns the number of white space bytes outside strings.
 pub(super) fn check(text: &str) -> Result<usize, JsonError> {
-    let mut scanner = Scanner { text: text.as_bytes(), at: 0, spaces: 0 };
+    let mut scanner = Scanner { source: text, text: text.as_bytes(), at: 0, spaces: 0 };
     scanner.value(0)?;
     scanner.skip_space();
     if scanner.at < scanner.text.len() {
@@ -35,7 +35,18 @@ pub(super) fn compact(text: &str) -> String {
     out
 }
 
+/// Returns the number of bytes before the first quote, backslash or control character.
+fn plain_bytes(text: &[u8]) -> usize {
+    let is_plain = |byte: &u8| !matches!(byte, b'"' | b'\\' | 0..=0x1f);
+    // Without an early exit, the compiler tests a whole block at once.
+    let are_plain = |block: &&[u8; 16]| block.iter().fold(true, |all, byte| all & is_plain(byte));
+    let skipped = 16 * text.as_chunks().0.iter().take_while(are_plain).count();
+    skipped + text[skipped..].iter().take_while(|byte| is_plain(byte)).count()
+}
+
 struct Scanner<'a> {
+    source: &'a str,
+    /// The bytes of `source`.
     text: &'a [u8],
     at: usize,
     spaces: usize,
@@ -99,17 +110,15 @@ impl<'a> Scanner<'a> {
         self.at += 1;
         let start = self.at;
         loop {
+            self.at += plain_bytes(&self.text[self.at..]);
             match self.peek()? {
                 b'"' => break,
                 b'\\' => self.escape()?,
-                0..=0x1f => return Err(self.fault(JsonFault::Text)),
-                _ => self.at += 1,
+                _ => return Err(self.fault(JsonFault::Text)),
             }
         }
-        let raw = &self.text[start..self.at];
         self.at += 1;
-        // Slicing UTF-8 at ASCII quotes keeps it valid.
-        core::str::from_utf8(raw).map_err(|_| self.fault(JsonFault::NotUtf8))
+        Ok(&self.source[start..self.at - 1])
     }
 
     fn escape(&mut self) -> Result<(), JsonError> {

@@ -3,7 +3,6 @@
 //! A run ends before a key that it has written, before an item of another epoch, and at the size limit. Under an
 //! idempotency key it never ends early without a write, so only the last run can lack a change and its record.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use tombolo_causality::Epoch;
@@ -13,9 +12,9 @@ use super::write::Entry;
 use super::{
     Decided, DecidedItem, Effect, ItemCommand, Leader, PerItem, WriteCommand, WriteRefusal,
 };
+use crate::ItemKey;
 use crate::idempotency::{LedgerRecord, RequestIdentity};
 use crate::request::Failure;
-use crate::{ItemKey, Key};
 
 /// The entries of one table that a batch has yet to decide.
 #[derive(Debug)]
@@ -26,8 +25,10 @@ pub struct Batch {
     items: PerItem<ItemCommand>,
     /// The number of decided entries.
     decided: usize,
-    /// The latest state of each item that has one.
-    states: BTreeMap<Key, Arc<ItemState>>,
+    /// For each entry, the place of the first entry on its item.
+    firsts: Vec<usize>,
+    /// The latest state of each item, at the place of its first entry.
+    states: PerItem<Option<Arc<ItemState>>>,
 }
 
 /// Consecutive entries of a batch, each accepted or refused.
@@ -45,9 +46,16 @@ impl Batch {
     /// Begins `command`, whose items are of one table and may repeat. `states` has the current state of each.
     pub fn new(mut command: WriteCommand, states: PerItem<Option<Arc<ItemState>>>) -> Self {
         let items = core::mem::take(&mut command.items);
-        let keys = items.iter().map(|it| it.item.key.clone());
-        let states = keys.zip(states).filter_map(|(key, state)| Some((key, state?))).collect();
-        Self { identity: command.request, command, items, decided: 0, states }
+        let key = |at: &usize| items[*at].item.key.as_str();
+        let mut by_key: Vec<usize> = (0..items.len()).collect();
+        by_key.sort_by_key(key);
+        let mut firsts = vec![0; items.len()];
+        for same in by_key.chunk_by(|one, other| key(one) == key(other)) {
+            for at in same {
+                firsts[*at] = same[0];
+            }
+        }
+        Self { identity: command.request, command, items, decided: 0, firsts, states }
     }
 
     /// Returns true if every entry is decided.
@@ -55,8 +63,17 @@ impl Batch {
         self.decided == self.items.len()
     }
 
-    fn learn(&mut self, decided: &Decided) {
-        self.states.extend(decided.states().into_iter().map(|(item, state)| (item.key, state)));
+    fn state(&self, at: usize) -> Option<&ItemState> {
+        self.states[self.firsts[at]].as_deref()
+    }
+
+    /// Adopts the states that `decided` has written. Its items are those of the entries from `at` on.
+    fn learn(&mut self, at: usize, decided: &Decided) {
+        for (first, item) in self.firsts[at..].iter().zip(&decided.items) {
+            if item.effect == Effect::Written {
+                self.states[*first] = Some(Arc::clone(&item.state));
+            }
+        }
     }
 }
 
@@ -90,7 +107,7 @@ impl Leader {
         }
         let decided = self.conclude(now_ms, &batch.command, entries)?;
         if !batch.is_done() {
-            batch.learn(&decided);
+            batch.learn(batch.decided - decided.items.len(), &decided);
         }
         Ok(Run::Written(Box::new(decided)))
     }
@@ -102,11 +119,13 @@ impl Leader {
         batch: &mut Batch,
         deletions: &mut Vec<Decided>,
     ) -> Result<PerItem<Entry>, WriteRefusal> {
-        let (mut entries, mut written) = (PerItem::new(), BTreeSet::new());
+        // Only the first run is likely to take all entries.
+        let mut entries =
+            PerItem::with_capacity(if batch.decided == 0 { batch.items.len() } else { 0 });
+        let mut is_written = vec![false; batch.items.len()];
         let (mut bytes, mut epoch, bytes_max) = (0, None, self.change_bytes_max());
         for at in batch.decided..batch.items.len() {
-            let item = batch.items[at].item.clone();
-            if written.contains(&item.key) {
+            if is_written[batch.firsts[at]] {
                 break;
             }
             let mut entry = match self.batch_entry(now_ms, batch, at, deletions) {
@@ -114,7 +133,7 @@ impl Leader {
                 Err(refusal) => self.refused(batch, at, &refusal)?,
             };
             if at > batch.decided && bytes + entry.bytes() > bytes_max {
-                if !written.is_empty() || batch.identity.is_none() {
+                if is_written.contains(&true) || batch.identity.is_none() {
                     break;
                 } else if entry.prepared().is_some() {
                     let refusal = OperationError::TooLarge { bytes_max }.into();
@@ -123,12 +142,12 @@ impl Leader {
             }
             if let Some(prepared) = entry.prepared() {
                 // A change takes the highest epoch of its items, and a claim's must not pass to the others.
-                let own = Some(self.epoch_of(&item, &prepared.state));
+                let own = Some(self.epoch_of(&prepared.item, &prepared.state));
                 if epoch.is_some() && epoch != own {
                     break;
                 }
                 epoch = own;
-                written.insert(item.key);
+                is_written[batch.firsts[at]] = true;
             }
             bytes += entry.bytes();
             entries.push(entry);
@@ -145,13 +164,13 @@ impl Leader {
         deletions: &mut Vec<Decided>,
     ) -> Result<Entry, WriteRefusal> {
         let item = batch.items[at].clone();
-        let mut state = [batch.states.get(&item.item.key).cloned()];
-        if state.iter().flatten().any(|state| !state.deadlines().is_empty()) {
-            let alone = WriteCommand { items: [item.clone()].into(), ..batch.command.clone() };
-            let before = deletions.len();
-            self.delete_expired(now_ms, &alone, &mut state, deletions)?;
-            deletions[before..].iter().for_each(|deletion| batch.learn(deletion));
+        if batch.state(at).is_none_or(|state| state.deadlines().is_empty()) {
+            return self.entry(item, batch.state(at), &batch.command);
         }
+        let alone = WriteCommand { items: [item.clone()].into(), ..batch.command.clone() };
+        let (mut state, before) = ([batch.states[batch.firsts[at]].clone()], deletions.len());
+        self.delete_expired(now_ms, &alone, &mut state, deletions)?;
+        deletions[before..].iter().for_each(|deletion| batch.learn(at, deletion));
         self.entry(item, state[0].as_deref(), &batch.command)
     }
 
@@ -162,7 +181,7 @@ impl Leader {
         refusal: &WriteRefusal,
     ) -> Result<Entry, WriteRefusal> {
         let item = batch.items[at].item.clone();
-        let state = batch.states.get(&item.key).map(|state| &**state);
+        let state = batch.state(at);
         let effect = Effect::Refused(Box::new(Failure::new(refusal.into(), refusal.to_string())));
         self.unwritten(item, state, batch.command.clock_ms, effect).map(Entry::Unwritten)
     }

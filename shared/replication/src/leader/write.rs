@@ -142,7 +142,8 @@ impl Leader {
             written.stamp = written.stamp.marked_by_term();
             self.applier.observe(written.stamp);
         }
-        let (mut deltas, mut items) = (Vec::with_capacity(entries.len()), PerItem::new());
+        let (mut deltas, mut items) =
+            (Vec::with_capacity(entries.len()), PerItem::with_capacity(entries.len()));
         let mut tentative = committed.map(Tentative::new);
         for entry in entries {
             items.push(match entry {

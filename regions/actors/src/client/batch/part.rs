@@ -132,7 +132,14 @@ impl Call<'_> {
                 command.commit_point =
                     table.shape.strategy.home().map(|_| self.commit_point(table));
             }
-            match self.region.submit_batch(entries.commands.clone()).await {
+            let commands = entries.commands.iter_mut().map(|command| {
+                // Only a command with a commit point may have to be submitted again.
+                if command.commit_point.is_some() {
+                    return command.clone();
+                }
+                WriteCommand { items: core::mem::take(&mut command.items), ..command.clone() }
+            });
+            match self.region.submit_batch(commands.collect()).await {
                 Err(SubmitError::TooManyUnconfirmed) => self.wait_for_room(deadline).await?,
                 submitted => break submitted?,
             }
@@ -160,7 +167,7 @@ impl Call<'_> {
         };
         for (nth, runs) in runs.into_iter().enumerate() {
             let (table, command) = (&entries.tables[nth], &entries.commands[nth]);
-            let mut results = Vec::with_capacity(command.items.len());
+            let mut results = Vec::with_capacity(entries.indices[nth].len());
             for run in runs {
                 let (items, failure) = match run {
                     AnsweredRun::Written(answer) => {
@@ -175,7 +182,7 @@ impl Call<'_> {
                         (items, unread.clone())
                     }
                     AnsweredRun::Undecided(error) => {
-                        results.resize(command.items.len(), Err(error.failure()));
+                        results.resize(entries.indices[nth].len(), Err(error.failure()));
                         continue;
                     }
                 };

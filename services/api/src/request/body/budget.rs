@@ -114,7 +114,8 @@ impl Pool {
 fn decoded_bytes(json: &[u8]) -> usize {
     // A body that is not UTF-8 is never decoded.
     let text = str::from_utf8(json).unwrap_or_default();
-    let elements = text.matches(',').count() + text.matches('{').count();
+    let count = |byte| memchr::memchr_iter(byte, text.as_bytes()).count();
+    let elements = count(b',') + count(b'{');
     COPIES * json.len() + ELEMENT_BYTES * elements
 }
 

@@ -3,9 +3,10 @@
 //! So the limits of depth and size apply to each value in a body, and not to the body around it.
 
 use core::fmt;
+use core::marker::PhantomData;
 use std::borrow::Cow;
 
-use serde::de::{MapAccess, SeqAccess, Visitor};
+use serde::de::{DeserializeSeed, Error as _, MapAccess, SeqAccess, Visitor};
 use serde::{Deserialize, Deserializer as _};
 use serde_json::Deserializer;
 use serde_json::value::RawValue;
@@ -26,11 +27,25 @@ pub(crate) struct Slice<'a> {
 #[derive(Deserialize)]
 struct Text<'a>(#[serde(borrow)] Cow<'a, str>);
 
+/// The first members of an object.
+pub(crate) struct Object<'a> {
+    /// A slice that contains the object.
+    within: Slice<'a>,
+    members: Members<'a>,
+}
+
+type Members<'a> = Vec<(Text<'a>, &'a RawValue)>;
+
 /// A visitor that keeps at most this many members of an object.
+#[derive(Clone, Copy)]
 struct FirstMembers(usize);
 
-/// A visitor that keeps at most this many elements of an array.
-struct FirstElements(usize);
+/// A visitor that keeps at most this many elements of an array, as the seed reads them.
+#[derive(Clone, Copy)]
+struct FirstElements<S>(usize, S);
+
+/// A visitor of an object that has only the member of this name, which the seed reads.
+struct OnlyMember<S>(&'static str, S);
 
 impl<'a> Slice<'a> {
     /// Checks the grammar of a whole body.
@@ -55,36 +70,25 @@ impl<'a> Slice<'a> {
 
     /// Returns the characters of a string, or `None` for any other value.
     pub(crate) fn string(self) -> Option<Cow<'a, str>> {
-        serde_json::from_str(self.text).ok().map(|Text(text)| text)
+        match self.text.strip_prefix('"')?.strip_suffix('"')? {
+            plain if !plain.contains('\\') => Some(Cow::Borrowed(plain)),
+            _ => serde_json::from_str(self.text).ok().map(|Text(text)| text),
+        }
     }
 
     /// Returns the first `max` elements of an array, or `None` for any other value.
     pub(crate) fn elements(self, max: usize) -> Option<Vec<Self>> {
-        let elements =
-            Deserializer::from_str(self.text).deserialize_seq(FirstElements(max)).ok()?;
+        let elements = Deserializer::from_str(self.text)
+            .deserialize_seq(FirstElements(max, PhantomData))
+            .ok()?;
         Some(elements.into_iter().map(|element| self.part(element)).collect())
     }
 
-    /// Returns an object's members in the order of `names`, or `None` for any other value. Refuses a member
-    /// that is unknown or repeated.
-    pub(crate) fn members<const N: usize>(
-        self,
-        names: [&str; N],
-    ) -> Result<Option<[Option<Self>; N]>, Problem> {
-        // One member more than there are names is enough to find the fault.
-        let members = Deserializer::from_str(self.text).deserialize_map(FirstMembers(N + 1));
-        let Ok(members) = members else { return Ok(None) };
-        let mut found = [None; N];
-        for (Text(name), value) in members {
-            let at = names.iter().position(|known| *known == name);
-            let at = at.ok_or_else(|| Problem::UnknownMember { name: excerpt(&name) })?;
-            let value = self.part(value);
-            if found[at].replace(value).is_some() {
-                let fault = JsonFault::DuplicateName { name: name.into_owned() };
-                return Err(malformed(value.offset, fault));
-            }
-        }
-        Ok(Some(found))
+    /// Returns an object that may have `names` different members, or `None` for any other value.
+    pub(crate) fn object(self, names: usize) -> Option<Object<'a>> {
+        let members =
+            Deserializer::from_str(self.text).deserialize_map(FirstMembers::beyond(names));
+        Some(Object { within: self, members: members.ok()? })
     }
 
     fn part(self, part: &'a RawValue) -> Self {
@@ -93,19 +97,62 @@ impl<'a> Slice<'a> {
     }
 }
 
+impl<'a> Object<'a> {
+    /// Reads the first `max` objects of the body `{"NAME":[{…},…]}` in one pass. Returns `None` for any other body.
+    pub(crate) fn list(
+        body: &'a [u8],
+        name: &'static str,
+        max: usize,
+        names: usize,
+    ) -> Option<Vec<Self>> {
+        let within = Slice { text: str::from_utf8(body).ok()?, offset: 0 };
+        let mut json = Deserializer::from_str(within.text);
+        let list = json
+            .deserialize_map(OnlyMember(name, FirstElements(max, FirstMembers::beyond(names))))
+            .ok()?;
+        json.end().ok()?;
+        Some(list.into_iter().map(|members| Self { within, members }).collect())
+    }
+
+    /// Returns the members in the order of `names`. Refuses one that is unknown or repeated.
+    pub(crate) fn members<const N: usize>(
+        self,
+        names: [&str; N],
+    ) -> Result<[Option<Slice<'a>>; N], Problem> {
+        let mut found = [None; N];
+        for (Text(name), value) in self.members {
+            let at = names.iter().position(|known| *known == name);
+            let at = at.ok_or_else(|| Problem::UnknownMember { name: excerpt(&name) })?;
+            let value = self.within.part(value);
+            if found[at].replace(value).is_some() {
+                let fault = JsonFault::DuplicateName { name: name.into_owned() };
+                return Err(malformed(value.offset, fault));
+            }
+        }
+        Ok(found)
+    }
+}
+
+impl FirstMembers {
+    /// One member more than there are names is enough to find the fault.
+    fn beyond(names: usize) -> Self {
+        Self(names + 1)
+    }
+}
+
 fn malformed(offset: usize, fault: JsonFault) -> Problem {
     Problem::Json(JsonError { offset, fault })
 }
 
 impl<'a> Visitor<'a> for FirstMembers {
-    type Value = Vec<(Text<'a>, &'a RawValue)>;
+    type Value = Members<'a>;
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("an object")
     }
 
     fn visit_map<A: MapAccess<'a>>(self, mut map: A) -> Result<Self::Value, A::Error> {
-        let mut members = Vec::with_capacity(self.0);
+        let mut members = Vec::new();
         while let Some(member) = map.next_entry()? {
             if members.len() < self.0 {
                 members.push(member);
@@ -115,8 +162,8 @@ impl<'a> Visitor<'a> for FirstMembers {
     }
 }
 
-impl<'a> Visitor<'a> for FirstElements {
-    type Value = Vec<&'a RawValue>;
+impl<'a, S: DeserializeSeed<'a> + Copy> Visitor<'a> for FirstElements<S> {
+    type Value = Vec<S::Value>;
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("an array")
@@ -124,11 +171,43 @@ impl<'a> Visitor<'a> for FirstElements {
 
     fn visit_seq<A: SeqAccess<'a>>(self, mut array: A) -> Result<Self::Value, A::Error> {
         let mut elements = Vec::new();
-        while let Some(element) = array.next_element()? {
+        while let Some(element) = array.next_element_seed(self.1)? {
             if elements.len() < self.0 {
                 elements.push(element);
             }
         }
         Ok(elements)
+    }
+}
+
+impl<'a, S: DeserializeSeed<'a>> Visitor<'a> for OnlyMember<S> {
+    type Value = S::Value;
+
+    fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("an object")
+    }
+
+    /// The parser refuses the members that this leaves unread.
+    fn visit_map<A: MapAccess<'a>>(self, mut map: A) -> Result<Self::Value, A::Error> {
+        match map.next_key()? {
+            Some(Text(name)) if name == self.0 => map.next_value_seed(self.1),
+            _ => Err(A::Error::missing_field(self.0)),
+        }
+    }
+}
+
+impl<'a> DeserializeSeed<'a> for FirstMembers {
+    type Value = Members<'a>;
+
+    fn deserialize<D: serde::Deserializer<'a>>(self, json: D) -> Result<Self::Value, D::Error> {
+        json.deserialize_map(self)
+    }
+}
+
+impl<'a, S: DeserializeSeed<'a> + Copy> DeserializeSeed<'a> for FirstElements<S> {
+    type Value = Vec<S::Value>;
+
+    fn deserialize<D: serde::Deserializer<'a>>(self, json: D) -> Result<Self::Value, D::Error> {
+        json.deserialize_seq(self)
     }
 }
