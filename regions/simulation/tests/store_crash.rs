@@ -62,6 +62,7 @@ struct History {
     peer: Peer,
     /// True if the last run stopped cleanly and the directory has not been opened since.
     was_stopped: bool,
+    opened_with_runs: u64,
 }
 
 impl History {
@@ -72,10 +73,22 @@ impl History {
         let region = RegionId::new("eu-west").unwrap();
         let peer = Peer::new(ReplicaId::new(region, Incarnation(random.next_u64())));
         let (identity, model) = (identity::Expected::default(), Model::default());
-        Self { disk, random, lie, options, identity, model, peer, was_stopped: false }
+        Self {
+            disk,
+            random,
+            lie,
+            options,
+            identity,
+            model,
+            peer,
+            was_stopped: false,
+            opened_with_runs: 0,
+        }
     }
 
-    fn run(mut self) -> Result<(), Failure> {
+    /// Returns the number of recoveries that found sorted runs.
+    fn run(mut self) -> Result<u64, Failure> {
+        self.peer.record_protocol()?;
         for _ in 0..RUNS {
             let calls_max = [60, 200, 600][usize::try_from(self.random.below(3)).unwrap()];
             self.disk.inject(DiskFault::CrashAtCall(1 + self.random.below(calls_max)));
@@ -93,7 +106,8 @@ impl History {
         process.recover()?;
         process.finish_builds()?;
         let view = process.view();
-        rebuilt::digests_agree(&view, &self.model)
+        rebuilt::digests_agree(&view, &self.model)?;
+        Ok(self.opened_with_runs)
     }
 
     /// Runs `step` and ignores a refusal if the disk has crashed.
@@ -124,6 +138,7 @@ impl History {
         let begun = if found.is_some() { OpenMode::Existing } else { OpenMode::Create };
         let disk: Arc<dyn Disk> = Arc::new(self.disk.clone());
         let store = Store::open(&disk, begun, &self.options)?;
+        self.opened_with_runs += u64::from(store.overlay.views().load().state_runs() > 0);
         if core::mem::take(&mut self.was_stopped) {
             // After a clean stop, the state file holds everything.
             let is_empty = self.model.acknowledged() == 0;
@@ -187,22 +202,23 @@ fn options(random: &mut Random) -> StoreOptions {
         },
         // The cache also bounds a slice of an index build.
         cache_bytes: [1 << 10, 1 << 16][usize::try_from(random.below(2)).unwrap()],
+        runs_max: [2, 4, 16][usize::try_from(random.below(3)).unwrap()],
         has_state_thread: false,
         requests: tombolo_replication::idempotency::LedgerLimits::default(),
     }
 }
 
-fn assert_seed_holds(seed: u64) {
+fn assert_seed_holds(seed: u64) -> u64 {
     let command = "cargo test -p tombolo-simulation --test store_crash one_seed";
-    let failure = History::new(seed, None).run().err().map(|failure| failure.to_string());
-    assert_eq!(failure, None, "seed {seed}: repeat it with TOMBOLO_SEED={seed} {command}");
+    let result = History::new(seed, None).run().map_err(|failure| failure.to_string());
+    assert!(result.is_ok(), "{result:?}; repeat it with TOMBOLO_SEED={seed} {command}");
+    result.unwrap()
 }
 
 #[test]
 fn acknowledged_groups_survive_whole_and_nothing_is_invented() {
-    for seed in 0..SEEDS {
-        assert_seed_holds(seed);
-    }
+    let with_runs: u64 = (0..SEEDS).map(assert_seed_holds).sum();
+    assert!(with_runs >= 100, "only {with_runs} recoveries found sorted runs");
 }
 
 /// Runs the seed in `TOMBOLO_SEED`, or else the first one beyond the long test.
