@@ -39,6 +39,8 @@ mod peer;
 mod rebuilt;
 #[path = "store_crash/reference.rs"]
 mod reference;
+#[path = "store_crash/sorted_runs.rs"]
+mod sorted_runs;
 #[path = "store_crash/workload.rs"]
 mod workload;
 
@@ -62,7 +64,6 @@ struct History {
     peer: Peer,
     /// True if the last run stopped cleanly and the directory has not been opened since.
     was_stopped: bool,
-    opened_with_runs: u64,
 }
 
 impl History {
@@ -73,21 +74,10 @@ impl History {
         let region = RegionId::new("eu-west").unwrap();
         let peer = Peer::new(ReplicaId::new(region, Incarnation(random.next_u64())));
         let (identity, model) = (identity::Expected::default(), Model::default());
-        Self {
-            disk,
-            random,
-            lie,
-            options,
-            identity,
-            model,
-            peer,
-            was_stopped: false,
-            opened_with_runs: 0,
-        }
+        Self { disk, random, lie, options, identity, model, peer, was_stopped: false }
     }
 
-    /// Returns the number of recoveries that found sorted runs.
-    fn run(mut self) -> Result<u64, Failure> {
+    fn run(mut self) -> Result<(), Failure> {
         self.peer.record_protocol()?;
         for _ in 0..RUNS {
             let calls_max = [60, 200, 600][usize::try_from(self.random.below(3)).unwrap()];
@@ -106,8 +96,7 @@ impl History {
         process.recover()?;
         process.finish_builds()?;
         let view = process.view();
-        rebuilt::digests_agree(&view, &self.model)?;
-        Ok(self.opened_with_runs)
+        rebuilt::digests_agree(&view, &self.model)
     }
 
     /// Runs `step` and ignores a refusal if the disk has crashed.
@@ -138,7 +127,6 @@ impl History {
         let begun = if found.is_some() { OpenMode::Existing } else { OpenMode::Create };
         let disk: Arc<dyn Disk> = Arc::new(self.disk.clone());
         let store = Store::open(&disk, begun, &self.options)?;
-        self.opened_with_runs += u64::from(store.overlay.views().load().state_runs() > 0);
         if core::mem::take(&mut self.was_stopped) {
             // After a clean stop, the state file holds everything.
             let is_empty = self.model.acknowledged() == 0;
@@ -208,17 +196,17 @@ fn options(random: &mut Random) -> StoreOptions {
     }
 }
 
-fn assert_seed_holds(seed: u64) -> u64 {
+fn assert_seed_holds(seed: u64) {
     let command = "cargo test -p tombolo-simulation --test store_crash one_seed";
-    let result = History::new(seed, None).run().map_err(|failure| failure.to_string());
-    assert!(result.is_ok(), "{result:?}; repeat it with TOMBOLO_SEED={seed} {command}");
-    result.unwrap()
+    let failure = History::new(seed, None).run().err().map(|failure| failure.to_string());
+    assert_eq!(failure, None, "seed {seed}: repeat it with TOMBOLO_SEED={seed} {command}");
 }
 
 #[test]
 fn acknowledged_groups_survive_whole_and_nothing_is_invented() {
-    let with_runs: u64 = (0..SEEDS).map(assert_seed_holds).sum();
-    assert!(with_runs >= 100, "only {with_runs} recoveries found sorted runs");
+    for seed in 0..SEEDS {
+        assert_seed_holds(seed);
+    }
 }
 
 /// Runs the seed in `TOMBOLO_SEED`, or else the first one beyond the long test.
