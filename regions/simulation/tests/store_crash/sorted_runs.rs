@@ -1,4 +1,4 @@
-//! One history reaches sorted runs, and then crashes at each of its next disk calls in turn.
+//! One history writes small layers as sorted runs, and crashes at each of their disk calls in turn.
 
 use tombolo_simulation::disk::DiskFault;
 
@@ -10,8 +10,7 @@ const CALLS: u64 = 200;
 /// Returns the number of runs after the recovery.
 fn recover_from_crash_at(call: u64) -> Result<usize, Failure> {
     let mut history = History::new(1, None);
-    history.options.overlay.seal_bytes = 1;
-    history.options.overlay.sealed_layers_max = 64;
+    (history.options.overlay.seal_bytes, history.options.overlay.sealed_layers_max) = (1, 2);
     (history.options.cache_bytes, history.options.runs_max) = (1 << 16, 4);
     history.peer.record_protocol()?;
     history.tolerate_crash(|history| {
@@ -20,13 +19,9 @@ fn recover_from_crash_at(call: u64) -> Result<usize, Failure> {
         let world = (&mut history.model, &mut history.peer, &mut history.random);
         let mut process = StoreProcess::new(store, identity.replica, world);
         process.recover()?;
-        let mut steps = 0..5_000;
-        while process.view().state_runs() < 2 {
-            Failure::unless(steps.next().is_some(), || "no runs were written".to_owned())?;
-            process.step()?;
-        }
+        process.write_layer(100)?;
         history.disk.inject(DiskFault::CrashAtCall(call));
-        steps.try_for_each(|_| process.step())
+        (0..CALLS).try_for_each(|_| process.write_layer(2))
     })?;
     Failure::unless(history.disk.has_crashed(), || "the disk did not crash".to_owned())?;
     history.crash()?;
@@ -46,5 +41,5 @@ fn a_crash_at_any_step_of_writing_or_merging_runs_loses_nothing() {
         .collect();
     runs.dedup();
     assert!(!runs.is_sorted(), "no run was merged: {runs:?}");
-    assert!(!runs.iter().rev().is_sorted(), "no run was added: {runs:?}");
+    assert!(runs.contains(&2), "no runs have gathered: {runs:?}");
 }
