@@ -20,6 +20,7 @@ impl ByteRange {
     }
 
     /// Returns all stored keys of items, ascending.
+    #[cfg(test)]
     pub(crate) fn all() -> Self {
         Self::new(Vec::new()..vec![u8::MAX; 9], Direction::Ascending)
     }

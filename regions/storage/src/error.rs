@@ -185,7 +185,6 @@ from_redb!(
     redb::TableError,
     redb::StorageError,
     redb::CommitError,
-    redb::CursorError,
     redb::SetDurabilityError
 );
 

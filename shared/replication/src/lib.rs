@@ -29,7 +29,6 @@ mod fixtures;
 pub mod fork;
 mod function;
 mod gate;
-pub mod heartbeat;
 mod history;
 pub mod idempotency;
 pub mod incarnation;

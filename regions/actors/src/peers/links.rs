@@ -4,7 +4,6 @@
 //! wait. When a member is removed, its link stays valid for its holders and reports that it has ended.
 
 mod breakers;
-mod cadence;
 mod clocks;
 mod forwarder;
 mod health;
@@ -28,8 +27,6 @@ use tombolo_tls::Tls;
 
 pub use self::breakers::BreakerStatus;
 pub(crate) use self::breakers::{Breakers, RequestPath};
-use self::cadence::Cadence;
-pub(crate) use self::cadence::CadenceState;
 pub use self::forwarder::{ForwardError, ForwardRequest};
 pub(crate) use self::forwarder::{ForwardJob, Forwarder, PROBES_IN_FLIGHT_MAX, ReplySlot};
 use self::health::LinkHealth;
@@ -52,7 +49,6 @@ pub(crate) struct Links {
     own: RegionId,
     pub(crate) tls: Tls,
     pub(crate) pubsub: PubSub,
-    pub(crate) cadence: Cadence,
     peers: ArcSwap<BTreeMap<RegionId, Arc<Link>>>,
     /// Signals when a peer's vector grows, a heartbeat is answered, or a peer is added or removed.
     acknowledged: watch::Sender<u64>,
@@ -110,7 +106,6 @@ impl Links {
             own,
             tls,
             pubsub: PubSub::new(own),
-            cadence: Cadence::default(),
             peers: ArcSwap::default(),
             acknowledged: watch::Sender::new(0),
             pause_file: Mutex::default(),
@@ -197,8 +192,10 @@ impl Links {
         self.peers.load().values().cloned().collect()
     }
 
-    pub(crate) fn count(&self) -> usize {
-        self.peers.load().len()
+    /// Returns the other peers' vectors to pass on to `to`.
+    pub(crate) fn vectors_to_relay(&self, to: RegionId) -> Vec<(ReplicaId, VersionVector)> {
+        let vectors = self.all().into_iter().filter(|link| link.peer != to);
+        vectors.filter_map(|link| link.progress().known.report_to_relay()).collect()
     }
 
     /// Records the vectors that a peer reports for other regions.

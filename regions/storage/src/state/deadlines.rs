@@ -108,7 +108,6 @@ impl ExpirySweep {
             }
             Ok(budget_bytes > 0)
         })?;
-        writer.write_edits()?;
         if self.batch.is_empty() {
             self.batch = Vec::new();
         }
