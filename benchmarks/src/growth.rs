@@ -19,6 +19,8 @@ use region::GrowingRegion;
 use size::{FOOTPRINT_GOAL_ITEMS, SPEED_GOAL_ITEMS, Size};
 
 const CONNECTIONS: u32 = 64;
+/// A sorted load leaves no runs in the state file. These writes fill them, so that the turns pay for whole merges.
+const SCATTERED_WRITES: u32 = 2_500_000;
 /// The length of a trial of reads, and of the load before a kill.
 const SHORT_SECONDS: u64 = 3;
 
@@ -37,8 +39,8 @@ pub(crate) struct Options {
     /// none, since that would take hours.
     #[arg(long, default_value_t = 1, value_parser = clap::value_parser!(u32).range(0..=100))]
     updates: u32,
-    /// The length of a turn of writes, in seconds. It should span a merge into the state file.
-    #[arg(long, default_value_t = 40, value_parser = clap::value_parser!(u64).range(1..=3_600))]
+    /// The length of a turn of writes, in seconds. It should span several layers.
+    #[arg(long, default_value_t = 20, value_parser = clap::value_parser!(u64).range(1..=3_600))]
     seconds: u64,
     /// The warm-up before reads, in seconds.
     #[arg(long, default_value_t = 1, value_parser = clap::value_parser!(u64).range(0..=600))]
@@ -111,6 +113,9 @@ impl Options {
         let quarter = self.seconds.div_ceil(4);
         let seconds = if items >= FOOTPRINT_GOAL_ITEMS { self.seconds } else { quarter };
         if is_asked_for(SPEED_GOAL_ITEMS) {
+            growing.progress("scattering writes");
+            let batches = SCATTERED_WRITES.min(items) / 100;
+            growing.run(Work::Batch(100), LoadLength::Requests(batches.into())).await?;
             // The first turn must inherit background work, as the others do.
             growing.turn(quarter).await?;
             for round in 1..=self.rounds {

@@ -17,6 +17,7 @@ mod layers;
 pub(crate) mod materializer;
 mod messages;
 mod open_run;
+mod prefetch;
 pub(crate) mod record_expiry;
 mod remote_changes;
 mod repair;
@@ -24,7 +25,7 @@ pub(crate) mod retention;
 mod transfer;
 
 use std::sync::Arc;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use actix::prelude::*;
 use tokio::sync::oneshot;
@@ -109,6 +110,8 @@ pub(crate) struct LeaderActor {
     observer_slot: ObserverSlot,
     disk_space: Arc<DiskSpace>,
     group_waiters: Waiters,
+    /// The time that the open group's batches took to decide.
+    group_batch_time: Duration,
     /// The closed group that waits for the disk.
     pending_group: Option<PendingGroup>,
     /// Senders of changes wait here while the overlay or the disk is full.
@@ -167,6 +170,7 @@ impl LeaderActor {
             observer_slot: parts.observer_slot,
             disk_space: parts.disk_space,
             group_waiters: Vec::new(),
+            group_batch_time: Duration::ZERO,
             pending_group: None,
             capacity_waiters: Vec::new(),
             flush_scheduled: false,

@@ -28,7 +28,7 @@ use tombolo_resolvers::Engine;
 use tombolo_storage::backup::LastBackups;
 use tombolo_storage::disk::{Disk, RealDisk};
 use tombolo_storage::journal::JournalReader;
-use tombolo_storage::{Exhausted, StorageError, View};
+use tombolo_storage::{Exhausted, Prefetched, StorageError, View};
 use tombolo_tls::Tls;
 use tombolo_topology::Settings;
 
@@ -186,7 +186,9 @@ impl Region {
         command: WriteCommand,
     ) -> impl Future<Output = Result<WriteAnswer, SubmitError>> + use<> {
         let command = WriteCommand { clock_ms: self.clock_ms(), ..command };
-        let enqueued = self.enqueue(|enqueued, reply| Submit { command, enqueued, reply });
+        let prefetched = self.prefetch(core::slice::from_ref(&command));
+        let enqueued =
+            self.enqueue(|enqueued, reply| Submit { command, prefetched, enqueued, reply });
         async move { enqueued?.await.unwrap_or(Err(SubmitError::Unknown)) }
     }
 
@@ -195,12 +197,25 @@ impl Region {
         &self,
         mut commands: Vec<WriteCommand>,
     ) -> Result<Vec<Vec<AnsweredRun>>, SubmitError> {
+        self.wait_for_state_file().await;
         let clock_ms = self.clock_ms();
         for command in &mut commands {
             command.clock_ms = clock_ms;
         }
-        let enqueued = self.enqueue(|enqueued, reply| SubmitBatch { commands, enqueued, reply });
+        let prefetched = self.prefetch(&commands);
+        let enqueued =
+            self.enqueue(|enqueued, reply| SubmitBatch { commands, prefetched, enqueued, reply });
         enqueued?.await.unwrap_or(Err(SubmitError::Unknown))
+    }
+
+    /// Reads the items' stored rows on this thread, to spare the leader's.
+    fn prefetch(&self, commands: &[WriteCommand]) -> Prefetched {
+        if self.0.disk_space.is_short() {
+            // The write is refused, and a read might wait for space.
+            return Prefetched::default();
+        }
+        let items = commands.iter().flat_map(|command| &command.items);
+        self.0.views.load().prefetch(items.map(|it| (&it.item.table, &it.item.key)))
     }
 
     fn enqueue<T, M: Message<Result = ()> + Send + 'static>(

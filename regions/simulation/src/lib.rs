@@ -38,6 +38,8 @@ mod random;
 mod recovery;
 mod region;
 mod request;
+#[cfg(test)]
+mod scale;
 mod scenario;
 mod scheduled_event;
 mod seeds;

@@ -99,6 +99,8 @@ pub(crate) struct Network {
     frames: Vec<Vec<[u64; 2]>>,
     /// The time of the last frame fault, by sender and receiver.
     damaged_us: BTreeMap<(RegionIndex, RegionIndex), u64>,
+    #[cfg(test)]
+    pub(crate) traffic: crate::scale::Traffic,
 }
 
 const CAPTURED_MAX: usize = 32;
@@ -128,6 +130,8 @@ impl Network {
             captured: Vec::new(),
             frames,
             damaged_us: BTreeMap::new(),
+            #[cfg(test)]
+            traffic: crate::scale::Traffic::default(),
         }
     }
 
@@ -235,6 +239,8 @@ impl Network {
         let Some(to) = self.other_end(id, from) else { return Vec::new() };
         self.frames[site_of(from)][site_of(to)]
             [usize::from(crate::versions::is_agreement_frame(&frame))] += 1;
+        #[cfg(test)]
+        self.traffic.record(&frame);
         let conditions = self.conditions;
         let mut strikes = |one_in: u64, random: &mut Random| {
             let strikes = one_in > 0 && random.one_in(one_in);

@@ -29,7 +29,7 @@ const NEWER_KIND_OFFSET: u8 = 100;
 
 /// The byte offsets of a frame's version and kind.
 const VERSION: usize = FRAME_HEADER_BYTES;
-const KIND: usize = VERSION + 1;
+pub(crate) const KIND: usize = VERSION + 1;
 
 /// The longest frame that a region of the simulation sends, in bytes.
 pub(crate) const FRAME_BYTES_MAX: usize = 256 << 10;

@@ -171,7 +171,7 @@ fn run_to_the_end(plan: &WorldPlan) -> std::io::Result<WorldOutcome> {
 }
 
 /// Returns a world's places, starting with the three of the demo.
-fn choose_places(count: usize) -> Vec<&'static Place> {
+pub(crate) fn choose_places(count: usize) -> Vec<&'static Place> {
     const FIRST: [&str; 3] = ["us-east", "eu-west", "ap-southeast"];
     let first = FIRST.iter().filter_map(|name| PLACES.iter().find(|place| place.name == *name));
     let rest = PLACES.iter().filter(|place| !FIRST.contains(&place.name));

@@ -39,6 +39,8 @@ mod peer;
 mod rebuilt;
 #[path = "store_crash/reference.rs"]
 mod reference;
+#[path = "store_crash/sorted_runs.rs"]
+mod sorted_runs;
 #[path = "store_crash/workload.rs"]
 mod workload;
 
@@ -76,6 +78,7 @@ impl History {
     }
 
     fn run(mut self) -> Result<(), Failure> {
+        self.peer.record_protocol()?;
         for _ in 0..RUNS {
             let calls_max = [60, 200, 600][usize::try_from(self.random.below(3)).unwrap()];
             self.disk.inject(DiskFault::CrashAtCall(1 + self.random.below(calls_max)));
@@ -187,6 +190,7 @@ fn options(random: &mut Random) -> StoreOptions {
         },
         // The cache also bounds a slice of an index build.
         cache_bytes: [1 << 10, 1 << 16][usize::try_from(random.below(2)).unwrap()],
+        runs_max: [2, 4, 16][usize::try_from(random.below(3)).unwrap()],
         has_state_thread: false,
         requests: tombolo_replication::idempotency::LedgerLimits::default(),
     }

@@ -20,7 +20,6 @@ impl ByteRange {
     }
 
     /// Returns all stored keys of items, ascending.
-    #[cfg(test)]
     pub(crate) fn all() -> Self {
         Self::new(Vec::new()..vec![u8::MAX; 9], Direction::Ascending)
     }

@@ -12,9 +12,13 @@ pub(crate) const TABLE_BYTES: usize = 8;
 pub(crate) type ItemBytes = SmallVec<[u8; 40]>;
 
 pub(crate) fn item_bytes(item: &ItemKey) -> ItemBytes {
-    let key = item.key.as_str().as_bytes();
+    stored_key(&item.table, &item.key)
+}
+
+pub(crate) fn stored_key(table: &TableId, key: &Key) -> ItemBytes {
+    let key = key.as_str().as_bytes();
     let mut bytes = ItemBytes::with_capacity(TABLE_BYTES + key.len());
-    bytes.extend_from_slice(&table_bytes(&item.table));
+    bytes.extend_from_slice(&table_bytes(table));
     bytes.extend_from_slice(key);
     bytes
 }
@@ -45,7 +49,7 @@ pub(crate) fn table_bytes(table: &TableId) -> [u8; TABLE_BYTES] {
     words.into_iter().fold(0, |hash, word| mix(hash ^ word)).to_be_bytes()
 }
 
-fn mix(word: u64) -> u64 {
+pub(crate) fn mix(word: u64) -> u64 {
     let word = word.wrapping_add(0x9e37_79b9_7f4a_7c15);
     let word = (word ^ (word >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
     let word = (word ^ (word >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);

@@ -8,13 +8,13 @@
 //! overlay adds the shared part once.
 
 mod hints;
+mod items;
 
 use core::ops::Bound;
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 
-use crossbeam_skiplist::map::Entry;
-use crossbeam_skiplist::{SkipMap, SkipSet};
+use crossbeam_skiplist::SkipSet;
 use tombolo_datatypes::{Footprint, ItemState};
 
 use tombolo_replication::idempotency::LedgerRecord;
@@ -22,14 +22,17 @@ use tombolo_replication::index::IndexId;
 use tombolo_replication::state_transfer::RecordPosition;
 use tombolo_replication::tentative::VoidWrite;
 
+use self::items::Items;
 use crate::byte_range::ByteRange;
-use crate::item_bytes::ItemBytes;
+use crate::filter::{Filter, KeyHash};
 use crate::versions::Versions;
 
 /// A multi-version map of items, with one writer and any number of readers.
 #[derive(Debug, Default)]
 pub(crate) struct Layer {
-    items: SkipMap<ItemBytes, Arc<Versions>>,
+    items: Items,
+    /// The keys of `items`.
+    filter: Filter,
     /// The keys of items that were contested in any version, even if they no longer are.
     contested: SkipSet<Box<[u8]>>,
     /// The index entries of the items, each after its index's id.
@@ -53,7 +56,16 @@ const KEY_BYTES: usize = 128;
 /// The memory overhead of a version: links, state, replicas and dots.
 const VERSION_BYTES: usize = 320;
 
+/// The capacity of the largest filter.
+const FILTER_KEYS: usize = 1 << 21;
+
 impl Layer {
+    /// Creates a layer that is sealed at about `bytes`.
+    pub(crate) fn with_capacity(bytes: usize) -> Self {
+        let keys = FILTER_KEYS.min(bytes / VERSION_BYTES);
+        Self { filter: Filter::with_capacity(keys), ..Self::default() }
+    }
+
     /// Adds an item's state at `commit`. Returns its versions, so that [`Self::update`] needs no search.
     pub(crate) fn insert(
         &self,
@@ -64,12 +76,12 @@ impl Layer {
     ) -> Arc<Versions> {
         self.note(key, &state);
         let mut is_new = false;
-        let entry = self.items.get_or_insert_with(key.into(), || {
+        let versions = self.items.get_or_insert(key, || {
             is_new = true;
-            Arc::new(Versions::new(commit, Arc::clone(&state)))
+            Versions::new(commit, Arc::clone(&state))
         });
-        let versions = Arc::clone(entry.value());
         if is_new {
+            self.filter.insert(KeyHash::of(key));
             self.add_weight(KEY_BYTES + key.len() + version_weight(&state));
         } else {
             self.replace(&versions, commit, state, oldest_read);
@@ -169,17 +181,30 @@ impl Layer {
 
     /// Returns an item's newest state at or before `commit`.
     pub(crate) fn get(&self, key: &[u8], commit: u64) -> Option<Arc<ItemState>> {
-        self.items.get(key)?.value().at(commit)
+        self.items.get(key, commit)
     }
 
-    /// Iterates over the newest item states in key order.
-    pub(crate) fn newest(
-        &self,
-    ) -> impl Iterator<Item = (Entry<'_, ItemBytes, Arc<Versions>>, Arc<ItemState>)> {
-        self.items.iter().filter_map(|entry| {
-            let state = entry.value().at(u64::MAX)?;
-            Some((entry, state))
-        })
+    /// Returns an item's newest state at or before `commit` in `layers`, which begin with the newest.
+    pub(crate) fn find<'a>(
+        layers: impl Iterator<Item = &'a Arc<Self>>,
+        key: &[u8],
+        commit: u64,
+    ) -> Option<Arc<ItemState>> {
+        let hash = KeyHash::of(key);
+        layers.filter(|layer| layer.may_contain(hash)).find_map(|layer| layer.get(key, commit))
+    }
+
+    pub(crate) fn may_contain(&self, hash: KeyHash) -> bool {
+        self.filter.may_contain(hash)
+    }
+
+    /// Returns the range from the first key up to the last.
+    pub(crate) fn span(&self) -> Option<ByteRange> {
+        self.items.span()
+    }
+
+    pub(crate) fn item_count(&self) -> usize {
+        self.items.len()
     }
 
     pub(crate) fn add_weight(&self, bytes: usize) {
@@ -202,18 +227,11 @@ impl Layer {
 
     /// Iterates over the items within `range` as of `commit`.
     pub(crate) fn iter(
-        self: Arc<Self>,
-        mut range: ByteRange,
+        &self,
+        range: &ByteRange,
         commit: u64,
-    ) -> impl Iterator<Item = (Box<[u8]>, Arc<ItemState>)> {
-        core::iter::from_fn(move || {
-            let (key, state): (Box<[u8]>, _) =
-                range.order(self.items.range::<[u8], _>(range.bounds())).find_map(|entry| {
-                    entry.value().at(commit).map(|it| (entry.key()[..].into(), it))
-                })?;
-            range.pass(&key);
-            Some((key, state))
-        })
+    ) -> impl Iterator<Item = (Box<[u8]>, Arc<ItemState>)> + use<'_> {
+        self.items.range(range.clone()).filter_map(move |(key, it)| Some((key, it.at(commit)?)))
     }
 }
 
@@ -292,7 +310,7 @@ mod tests {
             layer.insert(key.as_bytes(), commit, state(), 0);
         }
         let keys = |range: KeyRange, commit| -> Vec<String> {
-            let items = Arc::clone(&layer).iter(range.bytes(), commit);
+            let items = layer.iter(&range.bytes(), commit);
             items.map(|(key, _)| String::from_utf8_lossy(&key).into_owned()).collect()
         };
         assert_eq!(keys(KeyRange::all(), 4), ["a", "ab", "b"]);

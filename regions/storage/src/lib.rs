@@ -20,6 +20,7 @@ mod error;
 mod exhausted;
 #[cfg(test)]
 mod failing_disk;
+mod filter;
 mod identity;
 mod importer;
 mod indexes;
@@ -30,6 +31,7 @@ mod last_caught_up;
 mod layer;
 mod log;
 mod materializer;
+mod merge;
 mod outage;
 mod overlay;
 mod paused_links;
@@ -74,6 +76,6 @@ pub use removal::Removal;
 pub use state::OpenMode;
 pub use store::{OverlayOptions, Store, StoreOptions};
 pub use view::{
-    ContestedItem, IndexProgress, IndexRow, ListingLimits, OfferAnswered, RequestPage, StatePage,
-    View,
+    ContestedItem, IndexProgress, IndexRow, ListingLimits, OfferAnswered, Prefetched, RequestPage,
+    StatePage, View,
 };

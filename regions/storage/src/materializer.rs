@@ -40,6 +40,7 @@ pub struct Materializer {
     checkpoint: Checkpoint,
     sweeps: Sweeps,
     compactor: Compactor,
+    runs_max: usize,
 }
 
 impl Materializer {
@@ -47,8 +48,9 @@ impl Materializer {
         state: Arc<StateDatabase>,
         checkpoint: Checkpoint,
         compactor: Compactor,
+        runs_max: usize,
     ) -> Self {
-        Self { state, checkpoint, sweeps: Sweeps::default(), compactor }
+        Self { state, checkpoint, sweeps: Sweeps::default(), compactor, runs_max }
     }
 
     pub(crate) fn snapshot(&self) -> Result<StateSnapshot, StorageError> {
@@ -75,7 +77,7 @@ impl Materializer {
     }
 
     fn write(&mut self, layer: &Layer, before: &Catalog) -> Result<u64, StorageError> {
-        self.state.materialize(layer, before, &self.checkpoint, &mut self.sweeps)
+        self.state.materialize(layer, before, &self.checkpoint, &mut self.sweeps, self.runs_max)
     }
 
     fn result(&self, has_layer: bool, collected: u64) -> Result<MaterializedLayer, StorageError> {

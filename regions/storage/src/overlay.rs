@@ -35,7 +35,7 @@ use crate::readers::Readers;
 use crate::state::{Checkpoint, StateSnapshot, Sweeps};
 use crate::versions::Versions;
 use crate::write_cache::WriteCache;
-use crate::{OverlayOptions, StorageError, View};
+use crate::{OverlayOptions, Prefetched, StorageError, View};
 
 /// A closed group: a journal payload and the state to publish once it is durable.
 #[derive(Debug)]
@@ -120,15 +120,16 @@ pub struct Overlay {
 impl Overlay {
     pub(crate) fn new(
         options: OverlayOptions,
-        active: Arc<Layer>,
         snapshot: Arc<StateSnapshot>,
         recovered: Checkpoint,
         durable_end: JournalPosition,
     ) -> Self {
+        let active = Arc::new(Layer::with_capacity(options.seal_bytes));
         let position = recovered.position;
         let view = View {
             commit: 1,
             layers: vec![Arc::clone(&active)],
+            is_state_behind: false,
             snapshot: Arc::clone(&snapshot),
             vector: Arc::new(position.streams.vector()),
             position: Arc::new(position.clone()),
@@ -181,17 +182,23 @@ impl Overlay {
 
     /// Returns an item's newest state, including staged writes. The leader decides against this state.
     pub fn latest(&self, item: &ItemKey) -> Result<Option<Arc<ItemState>>, StorageError> {
+        self.latest_with(item, &Prefetched::default())
+    }
+
+    /// Works like [`Self::latest`], but reads no row that is `prefetched`.
+    pub fn latest_with(
+        &self,
+        item: &ItemKey,
+        prefetched: &Prefetched,
+    ) -> Result<Option<Arc<ItemState>>, StorageError> {
         let key = item_bytes(item);
         if let Some(state) = self.cache.state(&key) {
             return Ok(Some(Arc::clone(state)));
         }
-        if let Some(state) = self.active.get(&key, u64::MAX) {
-            return Ok(Some(state));
-        }
-        let sealed = self.pending.iter().rev();
-        match sealed.map(|s| &s.layer).find_map(|layer| layer.get(&key, u64::MAX)) {
+        let sealed = self.pending.iter().rev().map(|it| &it.layer);
+        match Layer::find(core::iter::once(&self.active).chain(sealed), &key, u64::MAX) {
             Some(state) => Ok(Some(state)),
-            None => self.snapshot.get(&key),
+            None => prefetched.get_or_read(&self.snapshot, &key),
         }
     }
 
@@ -269,6 +276,7 @@ impl Overlay {
         let next = View {
             commit: group.commit,
             layers: self.layers(),
+            is_state_behind: !self.has_room(),
             snapshot: Arc::clone(&self.snapshot),
             vector: Arc::new(group.position.streams.vector()),
             position: Arc::clone(&group.position),

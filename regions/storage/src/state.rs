@@ -13,13 +13,14 @@ mod layer_writer;
 mod open_database;
 mod requests;
 mod rows;
+mod runs;
 mod snapshot;
 mod tentative;
 mod tombstones;
 
 use std::io;
 use std::panic::{AssertUnwindSafe, catch_unwind};
-use std::sync::Arc;
+use std::sync::{Arc, Mutex};
 
 use redb::{Database, ReadOnlyTable, ReadTransaction, ReadableDatabase, WriteTransaction};
 use serde::{Deserialize, Serialize};
@@ -35,7 +36,7 @@ pub(crate) use self::bulk_load::BulkRow;
 pub(crate) use self::compaction::Compactor;
 pub(crate) use self::layer_writer::Sweeps;
 use self::open_database::OpenDatabase;
-pub(crate) use self::snapshot::{ScanEntry, StateSnapshot};
+pub(crate) use self::snapshot::{ScanEntry, SmallRow, StateSnapshot};
 use crate::disk::{Disk, DiskFile};
 use crate::journal::JournalPosition;
 use crate::outage::RunMarker;
@@ -67,6 +68,8 @@ pub(crate) struct StateDatabase {
     database: OpenDatabase,
     pages: PagesHandle,
     cache_bytes: usize,
+    /// The runs of the last commit, once they are read.
+    runs: Mutex<Option<Vec<Arc<runs::Run>>>>,
 }
 
 /// The position and the metadata of the materialized state.
@@ -139,7 +142,7 @@ impl StateDatabase {
             OpenMode::Create => open(),
         };
         let database = OpenDatabase::new(database?, pages.clone());
-        Ok(Self { database, pages, cache_bytes })
+        Ok(Self { database, pages, cache_bytes, runs: Mutex::default() })
     }
 
     /// Reads the whole file to detect writes that the disk lost in an outage.
@@ -227,7 +230,7 @@ impl StateDatabase {
     }
 
     pub(crate) fn snapshot(&self) -> Result<StateSnapshot, StorageError> {
-        StateSnapshot::new(self.database.begin_read()?)
+        StateSnapshot::new(self, self.database.begin_read()?)
     }
 }
 

@@ -1,27 +1,25 @@
 //! The store opens a region's state and replays the journal from the state's checkpoint.
 
+mod read_ahead;
+mod replay;
 mod verification;
 
 use std::sync::Arc;
 
-use tombolo_protocol::{
-    JoinedItem, JournalFrame, JournalRecord, RegionPosition, decode_catalog, decode_change,
-    decode_exceptions, decode_joined_item, decode_ledger_record, decode_position, encode_position,
-};
-use tombolo_replication::idempotency::{Ledger, LedgerLimits};
-use tombolo_replication::leader::{Applier, ApplyError};
-use tombolo_replication::{Exceptions, SealedChange};
+use tombolo_protocol::{RegionPosition, encode_position};
+use tombolo_replication::idempotency::LedgerLimits;
+use tombolo_replication::leader::Applier;
 
+use self::replay::Replay;
 use crate::disk::Disk;
 use crate::disk_space::{DiskSpace, WaitingDisk};
 use crate::journal::segment::FOLDER;
 use crate::journal::{Journal, JournalOptions, JournalPosition, JournalReader};
-use crate::layer::Layer;
-use crate::log::{LogReader, malformed};
+use crate::log::LogReader;
 use crate::materializer::{Materializer, SealedLayer};
 use crate::outage::{self, RunMarker};
 use crate::overlay::Overlay;
-use crate::state::{Checkpoint, Compactor, OpenMode, StateDatabase, catch_damage};
+use crate::state::{Compactor, OpenMode, StateDatabase, catch_damage};
 use crate::suspect::{SyncWatchDisk, rewrite_if_suspect};
 use crate::{PendingTransfer, ReadAlarm, StorageError};
 
@@ -48,7 +46,9 @@ pub struct StoreOptions {
     pub overlay: OverlayOptions,
     /// The size of redb's page cache.
     pub cache_bytes: usize,
-    /// True if a background thread writes the state; see [`WriteBufferOptions`](crate::WriteBufferOptions).
+    /// The most sorted runs in the state file. Below 2, layers go straight to its main table.
+    pub runs_max: usize,
+    /// True if background threads [write the state](crate::WriteBufferOptions) and read ahead of replay.
     pub has_state_thread: bool,
     /// The limits of the idempotency ledger.
     pub requests: LedgerLimits,
@@ -216,157 +216,6 @@ fn has_state(disk: &dyn Disk, options: &StoreOptions) -> bool {
         StateDatabase::open(disk, OpenMode::Existing, (options.cache_bytes, false))?.checkpoint()
     };
     catch_damage(read).is_ok_and(|found| !found.position.streams.vector().is_empty())
-}
-
-fn replay_from(
-    materialized: &Checkpoint,
-    reader: &JournalReader,
-) -> Result<JournalPosition, StorageError> {
-    let (first, end) = (reader.first(), reader.end());
-    match materialized.replay_from {
-        // Without a checkpoint, the journal must still have its first segment.
-        None if first.segment > 1 => Err(StorageError::Lost { what: "state" }),
-        None => Ok(first),
-        Some(from) if from > end => Err(StorageError::Lost { what: "journal" }),
-        Some(from) if from.segment < first.segment => {
-            let detail =
-                format!("the state file ends at {from}, but the journal starts at {first}");
-            Err(StorageError::Mismatched { detail })
-        }
-        Some(from) => Ok(from),
-    }
-}
-
-/// Replay applies the journal to the overlay as the leader did. To start sooner, it leaves sealed layers to
-/// the materializer unless the overlay is full.
-struct Replay {
-    applier: Applier,
-    overlay: Overlay,
-    materializer: Materializer,
-    sealed: Option<SealedLayer>,
-    materialized: Option<JournalPosition>,
-    overflow: OverflowPolicy,
-}
-
-impl Replay {
-    fn from_checkpoint(
-        state: &Arc<StateDatabase>,
-        compactor: Compactor,
-        reader: &JournalReader,
-        options: &StoreOptions,
-        overflow: OverflowPolicy,
-    ) -> Result<Self, StorageError> {
-        let materialized = state.checkpoint()?;
-        let from = replay_from(&materialized, reader)?;
-        let mut replay = Self::new(state, compactor, materialized, (from, overflow), options)?;
-        for frame in reader.frames(from) {
-            let frame = frame?;
-            replay.apply_frame(&frame.payload, frame.next)?;
-        }
-        Ok(replay)
-    }
-
-    fn new(
-        state: &Arc<StateDatabase>,
-        compactor: Compactor,
-        materialized: Checkpoint,
-        (from, overflow): (JournalPosition, OverflowPolicy),
-        options: &StoreOptions,
-    ) -> Result<Self, StorageError> {
-        let applier = Applier::resume(
-            materialized.position.streams.vector(),
-            materialized.position.stamp_floor,
-            materialized.catalog.clone(),
-        )
-        .with_exceptions(Exceptions::clone(&materialized.exceptions));
-        let mut applier = applier.with_ledger(Ledger::new(options.requests));
-        state.requests()?.into_iter().for_each(|record| applier.insert_record(record));
-        let writer = Materializer::new(Arc::clone(state), materialized.clone(), compactor);
-        let (snapshot, at) = (Arc::new(writer.snapshot()?), materialized.replay_from);
-        let layer = Arc::<Layer>::default();
-        let mut overlay = Overlay::new(options.overlay, layer, snapshot, materialized, from);
-        overlay.load_tentative()?;
-        Ok(Self {
-            applier,
-            overlay,
-            materializer: writer,
-            sealed: None,
-            materialized: at,
-            overflow,
-        })
-    }
-
-    fn apply_frame(&mut self, payload: &[u8], end: JournalPosition) -> Result<(), StorageError> {
-        for record in JournalFrame::decode(payload).map_err(malformed)?.records() {
-            match record.map_err(malformed)? {
-                JournalRecord::Change(bytes) => self.apply_change(bytes)?,
-                JournalRecord::Joined(bytes) => self.apply_joined(bytes)?,
-                JournalRecord::Catalog(bytes) => {
-                    let catalog = Arc::new(decode_catalog(bytes).map_err(malformed)?);
-                    self.overlay.stage_catalog(&catalog)?;
-                    self.applier.replace_catalog(catalog);
-                }
-                JournalRecord::Request(bytes) => {
-                    let kept = decode_ledger_record(bytes).map_err(malformed)?;
-                    self.overlay.stage_request(kept.clone())?;
-                    self.applier.insert_record(kept);
-                }
-                JournalRecord::Position(bytes) => {
-                    let RegionPosition { streams, stamp_floor } =
-                        decode_position(bytes).map_err(malformed)?;
-                    self.overlay.stage_position(&streams, stamp_floor)?;
-                    self.applier.adopt(&streams, stamp_floor);
-                }
-                JournalRecord::Exceptions(bytes) => {
-                    let exceptions = decode_exceptions(bytes).map_err(malformed)?;
-                    self.overlay.stage_exceptions(&exceptions)?;
-                    self.applier.adopt_exceptions(&exceptions);
-                }
-                JournalRecord::Dropped(_) | JournalRecord::Unknown { .. } => {}
-            }
-        }
-        let Some(group) = self.overlay.close_group(self.applier.catalog())? else { return Ok(()) };
-        if let Some(sealed) = self.overlay.publish(&group, end) {
-            self.sealed = Some(sealed);
-        }
-        let must_materialize =
-            self.overflow == OverflowPolicy::Materialize && self.overlay.is_full();
-        if must_materialize { self.materialize() } else { Ok(()) }
-    }
-
-    fn apply_change(&mut self, bytes: &[u8]) -> Result<(), StorageError> {
-        let change = decode_change(bytes).map_err(malformed)?;
-        let overlay = &self.overlay;
-        let applied = self.applier.apply(&change, |item| overlay.latest(item));
-        let applied = applied.map_err(|error| match error {
-            ApplyError::State(error) => error,
-            other => StorageError::Mismatched { detail: other.to_string() },
-        })?;
-        if applied.is_new {
-            self.overlay.replay_announcement(&change);
-            let sealed = SealedChange { change, bytes: bytes.into() };
-            self.overlay.stage_applied(&sealed, applied, self.applier.catalog())?;
-        }
-        Ok(())
-    }
-
-    /// Replays a joined item. The record holds the result, so the join is not repeated.
-    fn apply_joined(&mut self, bytes: &[u8]) -> Result<(), StorageError> {
-        let JoinedItem { item, state } = decode_joined_item(bytes).map_err(malformed)?;
-        if self.applier.catalog().by_id(&item.table).is_some() {
-            self.overlay.stage_joined(&item, Arc::new(state))?;
-        }
-        Ok(())
-    }
-
-    fn materialize(&mut self) -> Result<(), StorageError> {
-        let Some(sealed) = self.sealed.take() else { return Ok(()) };
-        let installed = self.materializer.materialize(&sealed)?;
-        self.materialized = installed.replay_from;
-        drop(self.overlay.install(installed));
-        self.sealed = self.overlay.next_layer();
-        Ok(())
-    }
 }
 
 #[cfg(test)]

@@ -24,6 +24,8 @@ use crate::{
     StoreOptions, View,
 };
 
+pub(crate) const RUNS: usize = 4;
+
 pub(crate) const NEVER_SEALS: OverlayOptions = OverlayOptions {
     seal_bytes: usize::MAX / 4,
     sealed_layers_max: 1,
@@ -51,7 +53,14 @@ pub(crate) fn replica(region: &str) -> ReplicaId {
 
 pub(crate) fn store_options(journal: JournalOptions, overlay: OverlayOptions) -> StoreOptions {
     let requests = LedgerLimits::default();
-    StoreOptions { journal, overlay, cache_bytes: 1 << 20, has_state_thread: false, requests }
+    StoreOptions {
+        journal,
+        overlay,
+        cache_bytes: 1 << 20,
+        runs_max: RUNS,
+        has_state_thread: false,
+        requests,
+    }
 }
 
 pub(crate) fn open(

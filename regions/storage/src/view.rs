@@ -6,8 +6,8 @@
 mod contested;
 mod index;
 mod listing;
-mod merge;
 mod peer_requests;
+mod prefetch;
 
 use std::sync::Arc;
 
@@ -20,11 +20,12 @@ use tombolo_replication::{Catalog, Digest, Digester, Exceptions, ItemKey, Key, T
 pub use self::contested::ContestedItem;
 pub use self::index::{IndexProgress, IndexRow};
 pub use self::listing::{ListingLimits, RequestPage, StatePage};
-use self::merge::{Source, merge};
 pub use self::peer_requests::OfferAnswered;
+pub use self::prefetch::Prefetched;
 use crate::byte_range::ByteRange;
 use crate::item_bytes::{item_bytes, key_of, table_bytes};
 use crate::layer::Layer;
+use crate::merge::{Source, merge};
 use crate::state::{ScanEntry, StateSnapshot};
 use crate::{KeyRange, StorageError};
 
@@ -34,6 +35,7 @@ pub struct View {
     pub(crate) commit: u64,
     /// The overlay layers, newest first.
     pub(crate) layers: Vec<Arc<Layer>>,
+    pub(crate) is_state_behind: bool,
     pub(crate) snapshot: Arc<StateSnapshot>,
     pub(crate) position: Arc<RegionPosition>,
     pub(crate) vector: Arc<VersionVector>,
@@ -77,6 +79,16 @@ impl View {
         self.layers.len()
     }
 
+    /// Returns true if as many sealed layers wait for the state file as may. The active one can still grow.
+    pub fn is_state_behind(&self) -> bool {
+        self.is_state_behind
+    }
+
+    /// Returns the number of sorted runs in the state file.
+    pub fn state_runs(&self) -> usize {
+        self.snapshot.run_count()
+    }
+
     /// Returns the earliest [deadline](ItemState::collectable_at) after the time of the collection horizon. It may
     /// be that of an item which has changed since.
     pub fn earliest_deadline(&self) -> Result<Option<u64>, StorageError> {
@@ -102,7 +114,7 @@ impl View {
         key: &[u8],
         commit: u64,
     ) -> Result<Option<Arc<ItemState>>, StorageError> {
-        match self.layers.iter().find_map(|layer| layer.get(key, commit)) {
+        match Layer::find(self.layers.iter(), key, commit) {
             Some(state) => Ok(Some(state)),
             None => self.snapshot.get(key),
         }
@@ -167,7 +179,7 @@ impl View {
     ) -> Result<impl Iterator<Item = ScanEntry> + use<'_>, StorageError> {
         let mut sources: Vec<Source<'_, Arc<ItemState>>> = Vec::new();
         for layer in &self.layers {
-            sources.push(Box::new(Arc::clone(layer).iter(range.clone(), self.commit).map(Ok)));
+            sources.push(Box::new(layer.iter(range, self.commit).map(Ok)));
         }
         sources.push(Box::new(self.snapshot.scan(range)?));
         Ok(merge(sources, range.direction()))

@@ -59,7 +59,7 @@ impl WriteCache {
 
     pub(crate) fn insert(&mut self, key: &[u8], item: CachedItem) {
         self.bytes += ITEM_BYTES + key.len() + weight(&item.state);
-        if let Some(before) = self.items.put(key.into(), item) {
+        if let Some(before) = self.items.put(ItemBytes::from_slice(key), item) {
             self.bytes -= ITEM_BYTES + key.len() + weight(&before.state);
         }
         self.evict();

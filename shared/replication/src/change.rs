@@ -36,6 +36,11 @@ pub struct Change {
 impl Change {
     /// The most items of one change.
     pub const ITEMS_MAX: usize = 4096;
+
+    /// Returns the deltas of the items that this change writes.
+    pub fn deltas(&self) -> &[ItemDelta] {
+        if let Body::Items(deltas) = &self.body { deltas } else { &[] }
+    }
 }
 
 /// The effect of a change.

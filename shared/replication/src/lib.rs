@@ -29,6 +29,7 @@ mod fixtures;
 pub mod fork;
 mod function;
 mod gate;
+pub mod heartbeat;
 mod history;
 pub mod idempotency;
 pub mod incarnation;

@@ -167,6 +167,14 @@ impl ReadRouter {
         nearest.map_or(RoutingDecision::Refuse, |peer| RoutingDecision::Forward { to: peer.region })
     }
 
+    /// Lets a bounded read wait for the answers to the heartbeats that idle links sent at `sent_ms`. An answer
+    /// that takes longer than the bound or `silence_ms_max` is of no use.
+    pub fn await_heartbeats(&mut self, sent_ms: u64, silence_ms_max: u64) {
+        if let Some(bound_ms) = self.staleness_ms_max() {
+            self.until_ms = self.until_ms.max(sent_ms + bound_ms.min(silence_ms_max));
+        }
+    }
+
     /// Excludes a peer that failed to serve the request.
     pub fn failed(&mut self, peer: RegionId) {
         self.tried.push(peer);

@@ -1,8 +1,8 @@
 //! A scan lists a table's items in the order of their keys or of an index, a page at a time.
 //!
-//! A page is read from one view on a blocking thread. It ends at the requested limit, at [`PAGE_BYTES_MAX`],
-//! or when it has examined enough, so only a missing cursor marks the last page. The region keeps no state
-//! between pages, and each page reads the current view.
+//! A page is read from one view, on a blocking thread unless it is short. It ends at the requested limit, at
+//! [`PAGE_BYTES_MAX`], or when it has examined enough, so only a missing cursor marks the last page. The region
+//! keeps no state between pages, and each page reads the current view.
 //!
 //! A cursor carries the first page's changes that some region may lack, and later pages wait a while for them.
 //! Otherwise a page could miss an item that the feed from the first page's position has passed.
@@ -34,6 +34,10 @@ use crate::host::permits::run_blocking;
 const PAGE_BYTES_MAX: usize = 4 << 20;
 /// The most rows that one call examines, including tombstones.
 const ROWS_MAX: usize = 4_096;
+/// A page of up to this many items is first tried on the worker, which saves two changes of thread.
+const SHORT_PAGE_ITEMS: usize = 100;
+/// The worker gives a page up after rows of this size.
+const SHORT_PAGE_BYTES: usize = 256 << 10;
 /// The size that an item adds to a page beside its key and value: its version, time and region.
 const ITEM_BYTES: usize = 256;
 
@@ -81,20 +85,29 @@ impl Client<'_> {
         let granted = KeyRange::all().with_prefix(&self.context.grant().key_prefix);
         let direction = if range.is_reverse { Direction::Descending } else { Direction::Ascending };
         let order = ScanOrder { direction, ..ScanOrder::by_key(table.id) };
-        let (mut page, folds) = run_blocking(permit, move || {
+        let is_short = range.index.is_none() && range.limit <= SHORT_PAGE_ITEMS;
+        let read = move |budget_bytes| {
             Scan {
                 view: &view,
                 table: &table,
                 range: &range,
                 granted: &granted,
                 now_ms,
-                items: Vec::new(),
+                items: Vec::with_capacity(range.limit.min(SHORT_PAGE_ITEMS)),
                 folds: Folds::default(),
                 bytes: 0,
+                budget_bytes,
             }
             .page(direction)
-        })
-        .await??;
+        };
+        let short = is_short.then(|| read(SHORT_PAGE_BYTES)).transpose()?;
+        let ReadPage { mut page, folds, .. } = match short.filter(|it| it.is_complete) {
+            Some(short) => {
+                drop((permit, read));
+                short
+            }
+            None => run_blocking(permit, move || read(usize::MAX)).await??,
+        };
         let items = page.items.iter_mut().enumerate();
         if let Some(end) = folds.resolve(self.region, items, 1, usize::MAX).await? {
             // A table with a function has no index, so the page is in key order.
@@ -117,10 +130,19 @@ struct Scan<'a> {
     items: Vec<Item>,
     folds: Folds,
     bytes: usize,
+    /// The size of the rows that may still be read in key order.
+    budget_bytes: usize,
+}
+
+struct ReadPage {
+    page: Page,
+    folds: Folds,
+    /// False if the budget ended first.
+    is_complete: bool,
 }
 
 impl Scan<'_> {
-    fn page(mut self, direction: Direction) -> Result<(Page, Folds), RequestError> {
+    fn page(mut self, direction: Direction) -> Result<ReadPage, RequestError> {
         let ScanRange { prefix, from, to, index, .. } = self.range;
         let mut keys = KeyRange::all().with_prefix(prefix).starting_at(from);
         if let Some(to) = to {
@@ -131,7 +153,8 @@ impl Scan<'_> {
             Some(query) => self.read_index(&self.search(query, direction)?, &keys)?,
         };
         let position = (**self.view.vector()).clone();
-        Ok((Page { items: self.items, next, position }, self.folds))
+        let page = Page { items: self.items, next, position };
+        Ok(ReadPage { page, folds: self.folds, is_complete: self.budget_bytes > 0 })
     }
 
     /// Fills the page in key order. Returns the cursor of the next page.
@@ -148,7 +171,9 @@ impl Scan<'_> {
         let mut last = None;
         for (nth, row) in self.view.scan(&order.table, &keys.in_order(direction))?.enumerate() {
             let (key, state) = row?;
-            if nth == ROWS_MAX || !self.try_add(key.clone(), &state) {
+            self.budget_bytes =
+                self.budget_bytes.saturating_sub(ITEM_BYTES + state.footprint().bytes);
+            if nth == ROWS_MAX || self.budget_bytes == 0 || !self.try_add(key.clone(), &state) {
                 return Ok(last.map(|last| match direction {
                     Direction::Ascending => ScanCursor::between(&order.table, &last, &key),
                     Direction::Descending => ScanCursor::after(&order, last.as_str().as_bytes()),

@@ -151,6 +151,8 @@ impl Homes {
                     [spawn(Arc::clone(&self).keep_catalog_trusted()), vetting].map(TaskGuard)
                 });
             }
+            let failovers = known.values().filter_map(|it| it.settings.failover_after_ms);
+            self.replicas.links.cadence.set_failover_after_ms(failovers.min());
             tasks.retain(|duty, _| duties.contains_key(duty));
             for (duty, tables) in duties {
                 let (sender, _) = tasks.entry(duty).or_insert_with(|| {

@@ -34,6 +34,7 @@ pub(crate) fn store_options(settings: &Settings) -> Result<StoreOptions, StartEr
             recent_bytes_max: settings.overlay.recent_bytes_max,
         },
         cache_bytes: settings.state.cache_bytes,
+        runs_max: settings.state.runs_max,
         has_state_thread: !host::is_simulated(),
         requests: LedgerLimits {
             ttl_ms: u64::try_from(settings.requests.idempotency_ttl.as_millis())

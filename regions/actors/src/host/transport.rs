@@ -9,7 +9,7 @@ use std::io;
 use std::net::SocketAddr;
 
 use socket2::{SockRef, TcpKeepalive};
-use tokio::io::{AsyncRead, ReadBuf};
+use tokio::io::{AsyncRead, BufReader, ReadBuf};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::watch;
 use tokio::time::Instant;
@@ -19,6 +19,9 @@ use super::{Accept, Connection, Task, with_simulated};
 
 /// The idle time after which TCP probes a connection, so that firewalls on the way do not forget it.
 const KEEPALIVE: Duration = Duration::from_secs(30);
+
+/// One read of this size takes in small frames whole. Larger reads bypass the buffer.
+const READ_BUFFER_BYTES: usize = 4 << 10;
 
 /// The socket on which other regions connect.
 pub(crate) enum Socket {
@@ -90,6 +93,7 @@ pub(crate) fn plain(stream: TcpStream, tls: &Tls, reloads: watch::Receiver<()>) 
     let (reader, writer) = stream.into_split();
     let distrusted = Some(Box::pin(tls.distrusted(None, reloads)) as Task<_>);
     let reader = TrustedReader { reader, distrusted, _plain: Some(tls.count_plain()) };
+    let reader = BufReader::with_capacity(READ_BUFFER_BYTES, reader);
     Connection { reader: Box::new(reader), writer: Box::new(writer), peer: None }
 }
 

@@ -10,11 +10,16 @@ use actix::prelude::*;
 use tokio::sync::oneshot;
 use tombolo_replication::leader::{Batch, Effect, Run, WriteCommand, WriteRefusal};
 use tombolo_replication::request::ErrorCode;
+use tombolo_storage::Prefetched;
 
 use super::{AnsweredItems, LeaderActor, WriteAnswer, send_reply};
 use crate::error::SubmitError;
 use crate::host::clock::{instant, wall_ms};
 use crate::status::metrics::WriteTimes;
+
+/// A group closes once deciding its batches has taken as long as this many syncs. Otherwise it would gather all clients,
+/// and the workers and the leader would wait for each other in turn.
+const SYNC_TIMES_PER_GROUP: u32 = 5;
 
 /// The entries of a batch. The reply comes when they are durable, and lists the runs of each table.
 #[derive(Debug, Message)]
@@ -22,6 +27,7 @@ use crate::status::metrics::WriteTimes;
 pub(crate) struct SubmitBatch {
     /// The entries of each table.
     pub(crate) commands: Vec<WriteCommand>,
+    pub(crate) prefetched: Prefetched,
     /// The time at which the batch entered the mailbox.
     pub(crate) enqueued: Instant,
     pub(crate) reply: oneshot::Sender<Result<Vec<Vec<AnsweredRun>>, SubmitError>>,
@@ -42,9 +48,9 @@ impl Handler<SubmitBatch> for LeaderActor {
     type Result = ();
 
     fn handle(&mut self, submit: SubmitBatch, ctx: &mut Self::Context) {
-        let SubmitBatch { commands, enqueued, reply } = submit;
+        let SubmitBatch { commands, prefetched, enqueued, reply } = submit;
         let dequeued = instant();
-        let batches = commands.into_iter().map(|command| self.admit_batch(command));
+        let batches = commands.into_iter().map(|command| self.admit_batch(command, &prefetched));
         let batches: Vec<_> = match batches.collect() {
             Ok(batches) => batches,
             Err(error) => return self.decline(error, reply),
@@ -65,12 +71,21 @@ impl Handler<SubmitBatch> for LeaderActor {
             }
             send_reply(reply, result.map(|()| tables));
         });
+        self.group_batch_time += staged - dequeued;
+        if self.group_batch_time > SYNC_TIMES_PER_GROUP * self.journal.last_sync {
+            self.flush(ctx);
+            self.yield_thread(ctx);
+        }
     }
 }
 
 impl LeaderActor {
-    fn admit_batch(&mut self, command: WriteCommand) -> Result<Batch, SubmitError> {
-        let (command, states) = self.admit(command)?;
+    fn admit_batch(
+        &mut self,
+        command: WriteCommand,
+        prefetched: &Prefetched,
+    ) -> Result<Batch, SubmitError> {
+        let (command, states) = self.admit(command, prefetched)?;
         if command.tables().any(|id| self.machine.catalog().by_id(&id).is_none()) {
             return Err(WriteRefusal::NoSuchTable.into());
         }

@@ -6,7 +6,7 @@ use actix::prelude::*;
 use tokio::sync::oneshot;
 use tombolo_datatypes::ItemState;
 use tombolo_replication::leader::{Decided, DecidedItem, PerItem, WriteCommand, WriteRefusal};
-use tombolo_storage::{StorageError, with_causes};
+use tombolo_storage::{Prefetched, StorageError, with_causes};
 
 use super::{AnsweredItems, LeaderActor, Submit, Waiter, WriteAnswer, send_reply};
 use crate::error::SubmitError;
@@ -18,9 +18,9 @@ type States = PerItem<Option<Arc<ItemState>>>;
 
 impl LeaderActor {
     pub(super) fn submit(&mut self, submit: Submit, ctx: &mut Context<Self>) {
-        let Submit { command, enqueued, reply } = submit;
+        let Submit { command, prefetched, enqueued, reply } = submit;
         let dequeued = instant();
-        let (command, mut states) = match self.admit(command) {
+        let (command, mut states) = match self.admit(command, &prefetched) {
             Ok(admitted) => admitted,
             Err(error) => return self.decline(error, reply),
         };
@@ -110,6 +110,7 @@ impl LeaderActor {
     pub(super) fn admit(
         &mut self,
         command: WriteCommand,
+        prefetched: &Prefetched,
     ) -> Result<(WriteCommand, States), SubmitError> {
         if let Some(error) = self.admission_error() {
             if matches!(error, SubmitError::Overloaded) {
@@ -120,7 +121,7 @@ impl LeaderActor {
         if self.machine.is_fenced(&command) {
             return Err(SubmitError::NotHome(Box::new(command)));
         }
-        match self.states_for(&command) {
+        match self.states_for(&command, prefetched) {
             Ok(states) => Ok((command, states)),
             Err(error) => {
                 self.fail(&error);
@@ -159,10 +160,14 @@ impl LeaderActor {
     }
 
     /// Commits the writes up to the command's commit point, and returns the states of its items.
-    fn states_for(&mut self, command: &WriteCommand) -> Result<States, StorageError> {
+    fn states_for(
+        &mut self,
+        command: &WriteCommand,
+        prefetched: &Prefetched,
+    ) -> Result<States, StorageError> {
         if let Some(point) = command.commit_point {
             command.tables().try_for_each(|table| self.overlay.commit_tentative(&table, point))?;
         }
-        command.items.iter().map(|it| self.overlay.latest(&it.item)).collect()
+        command.items.iter().map(|it| self.overlay.latest_with(&it.item, prefetched)).collect()
     }
 }

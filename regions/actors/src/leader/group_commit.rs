@@ -3,6 +3,8 @@
 //! Messages queue in the mailbox during a sync and form the next group. A separate journal thread would let
 //! the leader decide meanwhile, but its two extra wake-ups per group take longer than deciding does.
 
+use core::time::Duration;
+
 use actix::prelude::*;
 use tokio::time::sleep;
 use tombolo_storage::journal::JournalPosition;
@@ -30,6 +32,7 @@ impl LeaderActor {
         if self.pending_group.is_some() || self.is_failed {
             return;
         }
+        self.group_batch_time = Duration::ZERO;
         match self.announce(ctx).and_then(|()| self.overlay.close_group(self.machine.catalog())) {
             Ok(None) => self.stop_if_done(ctx),
             Ok(Some(group)) => {

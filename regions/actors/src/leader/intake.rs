@@ -9,13 +9,16 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 
 use actix::prelude::*;
+use arc_swap::ArcSwap;
 use tokio::sync::oneshot;
 use tombolo_causality::ReplicaId;
 use tombolo_protocol::{Frame, RefusalCode};
 use tombolo_replication::StreamPosition;
 use tombolo_replication::intake::{BatchRefusal, DeliveredChange, Input, Intake, Output};
+use tombolo_storage::View;
 
 use crate::host::clock::monotonic_ms;
+use crate::leader::prefetch::prefetch;
 use crate::leader::{ApplyRun, LeaderActor, OpenRun, RejectedChange, send_reply};
 use crate::peers::links::Links;
 use crate::status::metrics::RegionMetrics;
@@ -24,6 +27,7 @@ use crate::status::metrics::RegionMetrics;
 pub(crate) struct IntakeActor {
     machine: Intake,
     leader: Addr<LeaderActor>,
+    views: Arc<ArcSwap<View>>,
     links: Arc<Links>,
     metrics: Arc<RegionMetrics>,
     /// The run that the leader has not accepted yet.
@@ -78,12 +82,14 @@ impl IntakeActor {
     pub(crate) fn new(
         machine: Intake,
         leader: Addr<LeaderActor>,
+        views: Arc<ArcSwap<View>>,
         links: Arc<Links>,
         metrics: Arc<RegionMetrics>,
     ) -> Self {
         Self {
             machine,
             leader,
+            views,
             links,
             metrics,
             handed_over: None,
@@ -223,13 +229,14 @@ impl IntakeActor {
     }
 
     fn hand_over(&mut self, run: Vec<DeliveredChange>, is_open: bool, ctx: &mut Context<Self>) {
+        let prefetched = prefetch(self.views.load_full(), &run);
         let run = OpenRun::new(run);
         self.handed_over = Some(if is_open { run.clone() } else { OpenRun::default() });
         self.added_bytes = 0;
         let leader = self.leader.clone();
         let reply = async move {
             let (reply, accepted) = oneshot::channel();
-            leader.send(ApplyRun { run, reply }).await.ok()?;
+            leader.send(ApplyRun { run, prefetched: prefetched.await?, reply }).await.ok()?;
             accepted.await.ok()
         };
         ctx.spawn(reply.into_actor(self).map(|reply, actor, ctx| {

@@ -7,6 +7,7 @@
 //! copy-on-write file system can also fill up during a write. The region then accepts nothing new, and an
 //! unwritten group waits.
 
+use core::time::Duration;
 use std::sync::Arc;
 
 use tombolo_protocol::encode_position;
@@ -24,6 +25,8 @@ pub(crate) struct LeaderJournal {
     disk_space: Arc<DiskSpace>,
     pub(crate) health: Arc<Health>,
     is_preparing: bool,
+    /// The duration of the last write with its sync.
+    pub(super) last_sync: Duration,
     /// Set while a resource is exhausted.
     shortage: Option<Shortage>,
 }
@@ -35,7 +38,15 @@ impl LeaderJournal {
         health: Arc<Health>,
         metrics: Arc<RegionMetrics>,
     ) -> Self {
-        Self { log, metrics, disk_space, health, is_preparing: false, shortage: None }
+        Self {
+            log,
+            metrics,
+            disk_space,
+            health,
+            is_preparing: false,
+            last_sync: Duration::ZERO,
+            shortage: None,
+        }
     }
 
     /// Makes a group durable, blocking on the disk. Returns the journal's new end, or the exhausted resource.
@@ -60,7 +71,8 @@ impl LeaderJournal {
         let began = instant();
         self.log.append(&[&group.payload], || head)?;
         self.log.sync()?;
-        self.metrics.sync.observe((instant() - began).as_secs_f64());
+        self.last_sync = instant() - began;
+        self.metrics.sync.observe(self.last_sync.as_secs_f64());
         self.metrics.journal_bytes.inc_by(group.payload.len() as u64);
         Ok(self.log.end())
     }

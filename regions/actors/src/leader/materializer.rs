@@ -2,15 +2,20 @@
 //!
 //! It runs on its own low-priority thread, so that requests come first on a busy machine.
 
+use core::time::Duration;
 use std::sync::Arc;
 
 use actix::prelude::*;
 use tokio::sync::oneshot;
+use tokio::time::sleep;
 use tombolo_storage::{MaterializedLayer, Materializer, RetiredLayer, SealedLayer, StorageError};
 
 use crate::host::clock::instant;
 use crate::host::lower_priority;
 use crate::status::metrics::RegionMetrics;
+
+/// The time in which requests usually let go of a retired layer. Freeing it would stall their worker.
+const READERS_GRACE: Duration = Duration::from_millis(10);
 
 #[derive(Debug)]
 pub(crate) struct MaterializerActor {
@@ -70,8 +75,10 @@ impl Handler<Materialize> for MaterializerActor {
 impl Handler<Retire> for MaterializerActor {
     type Result = ();
 
-    fn handle(&mut self, Retire(retired): Retire, _: &mut Self::Context) {
-        drop(retired);
+    fn handle(&mut self, Retire(mut retired): Retire, ctx: &mut Self::Context) {
+        if retired.release_view() {
+            ctx.wait(sleep(READERS_GRACE).into_actor(self).map(|(), _, _| drop(retired)));
+        }
     }
 }
 

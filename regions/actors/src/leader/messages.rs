@@ -14,6 +14,7 @@ use tombolo_replication::leader::{
     ExpiredChanges, MemberDecision, TableCommand, WriteCommand, WriteRefusal,
 };
 use tombolo_replication::{Change, MemberCommand, Streams, TableName};
+use tombolo_storage::Prefetched;
 
 use super::{LeaderActor, OpenRun, Waiter, WriteAnswer};
 use crate::error::SubmitError;
@@ -24,6 +25,7 @@ use crate::host::clock::wall_ms;
 #[rtype(result = "()")]
 pub(crate) struct Submit {
     pub(crate) command: WriteCommand,
+    pub(crate) prefetched: Prefetched,
     /// The time at which the command entered the mailbox.
     pub(crate) enqueued: Instant,
     pub(crate) reply: oneshot::Sender<Result<WriteAnswer, SubmitError>>,
@@ -35,6 +37,7 @@ pub(crate) struct Submit {
 #[rtype(result = "()")]
 pub(crate) struct ApplyRun {
     pub(crate) run: OpenRun,
+    pub(crate) prefetched: Prefetched,
     pub(crate) reply: oneshot::Sender<Result<(), Box<RejectedChange>>>,
 }
 
@@ -42,6 +45,7 @@ pub(crate) struct ApplyRun {
 #[derive(Debug)]
 pub(super) struct RemainingRun {
     pub(crate) changes: vec::IntoIter<DeliveredChange>,
+    pub(crate) prefetched: Prefetched,
     pub(crate) reply: oneshot::Sender<Result<(), Box<RejectedChange>>>,
 }
 

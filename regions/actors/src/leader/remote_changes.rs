@@ -8,21 +8,31 @@ use tombolo_protocol::RefusalCode;
 use tombolo_replication::intake::DeliveredChange;
 use tombolo_replication::leader::{AppliedChange, ApplyError};
 use tombolo_replication::{Change, ItemKey, SealedChange};
-use tombolo_storage::StorageError;
+use tombolo_storage::{Prefetched, StorageError};
 
 use super::messages::RemainingRun;
 use super::{ApplyRun, LeaderActor, RejectedChange, Waiter};
 use crate::host::clock::instant;
 use crate::status::observer::Applied;
 
-/// The number of changes applied at a time: about a millisecond's work, during which clients wait.
-const CHUNK_CHANGES: usize = 128;
+/// The number of items applied at a time: about half a millisecond's work, during which clients wait.
+const CHUNK_ITEMS: usize = 64;
+
+/// Returns the number of `changes` in the next chunk. A change is never split.
+fn chunk_len(changes: &[DeliveredChange]) -> usize {
+    let mut items = 0;
+    let last = changes.iter().position(|delivered| {
+        items += delivered.sealed.change.deltas().len().max(1);
+        items >= CHUNK_ITEMS
+    });
+    last.map_or(changes.len(), |last| last + 1)
+}
 
 impl Handler<ApplyRun> for LeaderActor {
     type Result = ();
 
-    fn handle(&mut self, ApplyRun { run, reply }: ApplyRun, ctx: &mut Self::Context) {
-        self.apply_chunk(RemainingRun { changes: run.take().into_iter(), reply }, ctx);
+    fn handle(&mut self, ApplyRun { run, prefetched, reply }: ApplyRun, ctx: &mut Self::Context) {
+        self.apply_chunk(RemainingRun { changes: run.take().into_iter(), prefetched, reply }, ctx);
     }
 }
 
@@ -34,8 +44,9 @@ impl LeaderActor {
             // Dropping the reply channel tells the intake that the leader has stopped.
             return;
         }
-        let RemainingRun { mut changes, reply } = apply;
-        if let Err(rejected) = self.apply(changes.by_ref().take(CHUNK_CHANGES), ctx) {
+        let RemainingRun { mut changes, prefetched, reply } = apply;
+        let count = chunk_len(changes.as_slice());
+        if let Err(rejected) = self.apply(changes.by_ref().take(count), &prefetched, ctx) {
             return super::send_reply(reply, Err(rejected));
         }
         if changes.len() == 0 {
@@ -45,7 +56,7 @@ impl LeaderActor {
         let (capacity, has_capacity) = oneshot::channel();
         self.when_capacity_available(move || super::send_reply(capacity, ()), ctx);
         Self::spawn_then(ctx, has_capacity, move |leader, _, ctx| {
-            leader.apply_chunk(RemainingRun { changes, reply }, ctx);
+            leader.apply_chunk(RemainingRun { changes, prefetched, reply }, ctx);
         });
     }
 
@@ -53,6 +64,7 @@ impl LeaderActor {
     fn apply(
         &mut self,
         changes: impl Iterator<Item = DeliveredChange>,
+        prefetched: &Prefetched,
         ctx: &mut Context<Self>,
     ) -> Result<(), Box<RejectedChange>> {
         for DeliveredChange { sender, sealed } in changes {
@@ -69,7 +81,8 @@ impl LeaderActor {
             let overlay = &self.overlay;
             #[cfg(feature = "planted-bugs")]
             let sealed = crate::planted::alter_change(sealed, overlay);
-            let applied = self.machine.apply(&sealed.change, |item| overlay.latest(item));
+            let applied =
+                self.machine.apply(&sealed.change, |item| overlay.latest_with(item, prefetched));
             let joined = match applied {
                 Ok(applied) => self.stage_remote(&sealed, applied),
                 Err(ApplyError::State(error)) => Err(error),

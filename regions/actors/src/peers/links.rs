@@ -4,6 +4,7 @@
 //! wait. When a member is removed, its link stays valid for its holders and reports that it has ended.
 
 mod breakers;
+mod cadence;
 mod clocks;
 mod forwarder;
 mod health;
@@ -27,6 +28,8 @@ use tombolo_tls::Tls;
 
 pub use self::breakers::BreakerStatus;
 pub(crate) use self::breakers::{Breakers, RequestPath};
+use self::cadence::Cadence;
+pub(crate) use self::cadence::CadenceState;
 pub use self::forwarder::{ForwardError, ForwardRequest};
 pub(crate) use self::forwarder::{ForwardJob, Forwarder, PROBES_IN_FLIGHT_MAX, ReplySlot};
 use self::health::LinkHealth;
@@ -49,6 +52,7 @@ pub(crate) struct Links {
     own: RegionId,
     pub(crate) tls: Tls,
     pub(crate) pubsub: PubSub,
+    pub(crate) cadence: Cadence,
     peers: ArcSwap<BTreeMap<RegionId, Arc<Link>>>,
     /// Signals when a peer's vector grows, a heartbeat is answered, or a peer is added or removed.
     acknowledged: watch::Sender<u64>,
@@ -106,6 +110,7 @@ impl Links {
             own,
             tls,
             pubsub: PubSub::new(own),
+            cadence: Cadence::default(),
             peers: ArcSwap::default(),
             acknowledged: watch::Sender::new(0),
             pause_file: Mutex::default(),
@@ -192,10 +197,8 @@ impl Links {
         self.peers.load().values().cloned().collect()
     }
 
-    /// Returns the other peers' vectors to pass on to `to`.
-    pub(crate) fn vectors_to_relay(&self, to: RegionId) -> Vec<(ReplicaId, VersionVector)> {
-        let vectors = self.all().into_iter().filter(|link| link.peer != to);
-        vectors.filter_map(|link| link.progress().known.report_to_relay()).collect()
+    pub(crate) fn count(&self) -> usize {
+        self.peers.load().len()
     }
 
     /// Records the vectors that a peer reports for other regions.

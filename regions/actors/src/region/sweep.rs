@@ -1,11 +1,24 @@
 //! A sweep lists all items of some data types, a page at a time.
 
+use std::sync::Weak;
+
 use tombolo_datatypes::DataType;
 use tombolo_replication::{ItemKey, Key, TableId};
 use tombolo_storage::{KeyRange, StorageError, View};
 
+use super::RegionParts;
+
 /// The items of one page.
 pub(super) const PAGE_ITEMS: usize = 256;
+
+/// Waits until the region has a table for a sweep to cover, or has stopped.
+pub(super) async fn await_table(region: &Weak<RegionParts>, covers: fn(DataType) -> bool) {
+    let Some(mut catalogs) = region.upgrade().map(|it| it.replicas.membership.watch_catalog())
+    else {
+        return;
+    };
+    catalogs.wait_for(|it| it.iter().any(|table| covers(table.shape.data_type))).await.ok();
+}
 
 #[derive(Debug, Default)]
 pub(super) struct Sweep {

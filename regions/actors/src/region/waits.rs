@@ -20,6 +20,9 @@ use crate::error::{RouteError, Shortfall};
 use crate::host::clock::{instant, monotonic_ms, ms};
 use crate::peers::forwarding::{ForwardError, ForwardHandler, ForwardReply, ForwardRequest};
 
+/// The longest time that a batch waits for the state file.
+const BATCH_DELAY_MAX: Duration = Duration::from_secs(1);
+
 /// The region that should answer a request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Routed {
@@ -36,6 +39,18 @@ pub struct WaitPermit(
 );
 
 impl Region {
+    /// Delays a batch while the state file is behind. A bulk load thus slows down before any write is refused.
+    pub(super) async fn wait_for_state_file(&self) {
+        if !self.0.views.load().is_state_behind() || self.0.disk_space.is_short() {
+            return;
+        }
+        let mut published = self.0.published.clone();
+        let caught_up =
+            async { while self.view().is_state_behind() && published.changed().await.is_ok() {} };
+        // After the longest delay the leader decides, and refuses the batch if the overlay is full.
+        tokio::time::timeout(BATCH_DELAY_MAX, caught_up).await.ok();
+    }
+
     /// Creates a router for a request that waits up to `wait` for the changes in `required`.
     pub fn router(&self, required: VersionVector, wait: Duration, hop: Hop) -> ReadRouter {
         ReadRouter::new(required, monotonic_ms().saturating_add(ms(wait)), hop)
@@ -43,6 +58,9 @@ impl Region {
 
     /// Chooses the region that answers a request, waiting if necessary. Drops required changes that are lost.
     pub async fn route(&self, router: &mut ReadRouter) -> Result<Routed, RouteError> {
+        if router.is_bounded() {
+            self.0.links.cadence.record_bounded_read();
+        }
         {
             let view = self.view();
             let staleness_ms = self.staleness(router, &view, HomeEvidence::Heartbeats).ms;
@@ -60,6 +78,9 @@ impl Region {
     async fn wait_for_route(&self, router: &mut ReadRouter) -> Result<Routed, RouteError> {
         let mut published = self.0.published.clone();
         let mut answered = self.0.links.watch_acknowledged();
+        if let Some(woken_at_ms) = self.0.links.cadence.woken_at_ms() {
+            router.await_heartbeats(woken_at_ms, ms(self.0.settings.replication.silence_max));
+        }
         let evidence = self.confirm_home(router).await;
         loop {
             published.mark_seen();

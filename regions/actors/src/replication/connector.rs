@@ -71,6 +71,7 @@ impl LinkConnector {
             published: self.published.clone(),
             observer_slot: self.observer_slot.clone(),
             heartbeat: settings.heartbeat,
+            identity_check: settings.identity_check,
             silence_max: settings.silence_max,
             dial_timeout: settings.dial_timeout,
             batch_bytes: settings.batch_bytes,

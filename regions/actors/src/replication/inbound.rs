@@ -5,6 +5,7 @@ mod intake_window;
 
 use core::cell::Cell;
 use core::mem::replace;
+use core::pin::pin;
 use core::time::Duration;
 use std::rc::Rc;
 use std::sync::Arc;
@@ -12,7 +13,7 @@ use std::sync::Arc;
 use actix::Addr;
 use arc_swap::ArcSwap;
 use tokio::sync::{Notify, mpsc};
-use tokio::time::{Instant, MissedTickBehavior, interval, timeout};
+use tokio::time::{Instant, sleep, timeout};
 use tombolo_causality::{ReplicaId, VersionVector};
 use tombolo_protocol::calls::UNAVAILABLE;
 use tombolo_protocol::{Echo, Frame, MemberReply, RefusalCode, TableReply};
@@ -232,8 +233,7 @@ impl InboundConnection {
         let (mut acknowledged, mut announcer) =
             (VersionVector::new(), QuarantineAnnouncer::default());
         let mut pacer = FramePacer::default();
-        let mut keepalive = interval(self.silence_max / 3);
-        keepalive.set_missed_tick_behavior(MissedTickBehavior::Delay);
+        let mut keepalive = pin!(sleep(Duration::ZERO));
         let mut bytes_read = 0;
         loop {
             let frame = tokio::select! {
@@ -246,7 +246,8 @@ impl InboundConnection {
                     None => return ConnectionError::Replaced,
                 },
                 () = echo.heartbeat.notified() => None,
-                _ = keepalive.tick() => {
+                () = &mut keepalive => {
+                    keepalive.set(sleep(self.silence_max / 3));
                     let before = replace(&mut bytes_read, echo.bytes_read.get());
                     if before < bytes_read {
                         self.link.health().record_activity();
@@ -291,7 +292,8 @@ impl InboundConnection {
                     Err(error) => return error,
                 }
             }
-            keepalive.reset();
+            // A timer that is only reset still wakes the thread at its former deadline.
+            keepalive.set(sleep(self.silence_max / 3));
         }
     }
 }

@@ -4,6 +4,7 @@
 //! together, also if the peer stays silent for too long.
 
 mod fork_check;
+mod heartbeats;
 mod pending_calls;
 
 use core::cell::Cell;
@@ -13,7 +14,7 @@ use std::sync::Arc;
 
 use arc_swap::ArcSwap;
 use tokio::sync::mpsc;
-use tokio::time::{Instant, MissedTickBehavior, interval};
+use tokio::time::Instant;
 use tombolo_causality::{ReplicaId, VersionVector};
 use tombolo_protocol::{BatchFrame, Frame, Protocols, Purpose, RefusalCode, Welcome};
 use tombolo_replication::clock_skew::RoundTrip;
@@ -21,6 +22,7 @@ use tombolo_replication::shipper::{BatchExtent, Input, Limits, Output, Shipper};
 use tombolo_storage::journal::JournalReader;
 use tombolo_storage::{LogRead, LogReader, View};
 
+use self::heartbeats::HeartbeatTimer;
 use self::pending_calls::PendingCalls;
 use crate::host::clock::{monotonic_us, wall_us};
 use crate::host::pacer::FramePacer;
@@ -48,6 +50,7 @@ pub(crate) struct OutboundConnection {
     pub(crate) published: watch::Receiver<u64>,
     pub(crate) observer_slot: ObserverSlot,
     pub(crate) heartbeat: Duration,
+    pub(crate) identity_check: Duration,
     pub(crate) silence_max: Duration,
     pub(crate) dial_timeout: Duration,
     pub(crate) batch_bytes: usize,
@@ -228,7 +231,9 @@ impl ReceiveHalf<'_> {
                         observer.acknowledged(self.link.peer, &vector);
                     }
                     self.link.acknowledge(&vector);
-                    self.acknowledged.send_modify(|acknowledged| acknowledged.join(&vector));
+                    if !self.acknowledged.borrow().descends(&vector) {
+                        self.acknowledged.send_modify(|acknowledged| acknowledged.join(&vector));
+                    }
                 }
                 Frame::Quarantined { dots } => {
                     self.link.record_quarantined(self.peer_replica, &dots);
@@ -275,27 +280,26 @@ impl SendHalf<'_> {
         first: Option<Output>,
     ) -> Result<core::convert::Infallible, ConnectionError> {
         let (mut announcer, mut pacer) = (QuarantineAnnouncer::default(), FramePacer::default());
-        let mut heartbeat = interval(outbound.heartbeat);
-        heartbeat.set_missed_tick_behavior(MissedTickBehavior::Delay);
+        let mut heartbeat = HeartbeatTimer::new(outbound);
         self.perform(outbound, first).await?;
         loop {
             let output = tokio::select! {
                 // Poll rare events first, so that frequent ones cannot starve them.
                 biased;
-                _ = heartbeat.tick() => {
+                () = heartbeat.tick() => {
                     let view = outbound.views.load_full();
                     if let Some(frame) = announcer.due(&view) {
                         self.write(outbound, &frame).await?;
                     }
                     let watermark = (**view.vector()).clone();
-                    let others = outbound.links.vectors_to_relay(outbound.link.peer);
+                    let others = heartbeat.vectors_to_relay(outbound.link.peer);
                     let sent_us = monotonic_us();
                     if let Some(publications) = &mut self.publications {
                         publications.record_heartbeat(sent_us, self.answered_us.get());
                     }
                     let frame = Frame::Heartbeat { sent_us, watermark, others };
                     self.write(outbound, &frame).await?;
-                    None
+                    continue;
                 }
                 frame = self.incoming.recv() => {
                     let frame = frame.ok_or(ConnectionError::Stopped)?;
@@ -322,6 +326,7 @@ impl SendHalf<'_> {
                     None
                 }
             };
+            heartbeat.record_activity();
             self.perform(outbound, output).await?;
         }
     }

@@ -17,6 +17,8 @@ pub(crate) const CLUSTER: &str = "simulated";
 
 /// The heartbeats between two proposals to collect tombstones.
 const COLLECTED_EVERY_HEARTBEATS: u64 = 5;
+/// The state file keeps few runs, so that worlds reach the limit.
+const RUNS: usize = 3;
 
 pub(crate) fn settings(env: &WorldEnv, region: RegionId) -> Settings {
     let tuning = &env.plan.tuning;
@@ -49,6 +51,7 @@ pub(crate) fn settings(env: &WorldEnv, region: RegionId) -> Settings {
     settings.overlay.replay_bytes = tuning.replay_bytes;
     settings.overlay.recent_bytes_max = tuning.seal_bytes;
     settings.state.cache_bytes = 1 << 16;
+    settings.state.runs_max = RUNS;
     let replication = &mut settings.replication;
     replication.heartbeat = ms(tuning.heartbeat_ms);
     replication.silence_max = ms(tuning.silence_ms_max);
@@ -80,6 +83,7 @@ pub(crate) fn store_options(env: &mut WorldEnv) -> StoreOptions {
             recent_bytes_max: tuning.seal_bytes,
         },
         cache_bytes: 1 << 16,
+        runs_max: RUNS,
         has_state_thread: false,
         requests: LedgerLimits::default(),
     }

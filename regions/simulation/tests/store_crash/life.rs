@@ -113,6 +113,19 @@ impl<'a> StoreProcess<'a> {
         }
     }
 
+    /// Takes all steps from `writes` commands to the installation of their layer.
+    pub(crate) fn write_layer(&mut self, writes: usize) -> Result<(), Failure> {
+        while missing_table(self.leader.catalog()).is_some() {
+            self.change_tables()?;
+        }
+        self.receive()?;
+        (0..writes).try_for_each(|_| self.submit())?;
+        self.flush()?;
+        self.make_durable()?;
+        self.materialize()?;
+        self.install()
+    }
+
     /// Stops cleanly, with everything durable and materialized.
     pub(crate) fn stop(mut self) -> Result<(), Failure> {
         while self.in_flight.is_some() || self.overlay.staged_records() > 0 {

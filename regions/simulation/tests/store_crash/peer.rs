@@ -6,7 +6,7 @@ use tombolo_causality::{HybridTimestamp, ReplicaId, VersionVector};
 use tombolo_datatypes::ItemState;
 use tombolo_protocol::{decode_change, seal};
 use tombolo_replication::{
-    Catalog, ItemKey,
+    Body, Catalog, Change, ItemKey,
     leader::{Applier, Leader},
 };
 use tombolo_simulation::Random;
@@ -14,7 +14,7 @@ use tombolo_simulation::Random;
 use crate::{
     failure::Failure,
     model::Written,
-    workload::{Draft, draft},
+    workload::{Draft, draft, missing_table},
 };
 
 /// A leader without a disk.
@@ -26,11 +26,13 @@ pub(crate) struct Peer {
     written: Vec<Written>,
 }
 
+fn empty_applier() -> Applier {
+    Applier::resume(VersionVector::new(), HybridTimestamp::ZERO, Catalog::default())
+}
+
 impl Peer {
     pub(crate) fn new(replica: ReplicaId) -> Self {
-        let nothing =
-            Applier::resume(VersionVector::new(), HybridTimestamp::ZERO, Catalog::default());
-        let leader = Leader::resume(replica, nothing);
+        let leader = Leader::resume(replica, empty_applier());
         Self { leader, states: BTreeMap::new(), written: Vec::new() }
     }
 
@@ -60,6 +62,18 @@ impl Peer {
         let added = added.map(|by| (states[0].0.clone(), by));
         self.states.extend(states);
         self.written.push(Written { sealed: seal(change)?, added });
+        Ok(())
+    }
+
+    /// Records the protocol from which a state file has runs. It must be the peer's first change.
+    pub(crate) fn record_protocol(&mut self) -> Result<(), Failure> {
+        let (name, shape) = missing_table(self.leader.catalog()).unwrap();
+        let first = Self::new(self.replica()).leader.define(1, &name, &shape).unwrap().unwrap();
+        let sealed = seal(Change { body: Body::Upgrade(4), ..first })?;
+        let mut applier = empty_applier();
+        applier.apply(&sealed.change, |_| Ok::<_, Infallible>(None)).unwrap();
+        self.leader = Leader::resume(self.replica(), applier);
+        self.written.push(Written { sealed, added: None });
         Ok(())
     }
 

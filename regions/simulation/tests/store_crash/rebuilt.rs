@@ -32,6 +32,7 @@ pub(crate) fn digests_agree(view: &View, model: &Model) -> Result<(), Failure> {
             recent_bytes_max: 0,
         },
         cache_bytes: 1 << 16,
+        runs_max: 0,
         has_state_thread: false,
         requests: LedgerLimits::default(),
     };

@@ -62,7 +62,7 @@ impl Overlay {
             let is_in_layers = self
                 .layers()
                 .into_iter()
-                .any(|layer| layer.iter(items.clone(), u64::MAX).next().is_some());
+                .any(|layer| layer.iter(&items, u64::MAX).next().is_some());
             if is_in_layers || self.snapshot.scan(&items)?.next().transpose()?.is_some() {
                 self.active.mark_unbuilt(index.id());
                 self.is_seal_requested = true;

@@ -9,16 +9,24 @@ use tombolo_causality::VersionVector;
 use tombolo_replication::Catalog;
 
 use super::{Overlay, StaleHints};
+use crate::View;
 use crate::layer::Layer;
 use crate::materializer::{MaterializedLayer, SealedLayer};
 use crate::state::Checkpoint;
-use crate::{StorageError, View};
 
 /// A materialized layer and the last view that held it. Dropping them may free many items and take a while.
 #[derive(Debug)]
 pub struct RetiredLayer {
-    _layer: Option<Arc<Layer>>,
-    _view: Arc<View>,
+    layer: Option<Arc<Layer>>,
+    view: Option<Arc<View>>,
+}
+
+impl RetiredLayer {
+    /// Drops the view. Returns true if a reader still holds the layer, and might have to free it.
+    pub fn release_view(&mut self) -> bool {
+        self.view = None;
+        self.layer.as_ref().is_some_and(|layer| Arc::strong_count(layer) > 1)
+    }
 }
 
 #[derive(Debug)]
@@ -69,6 +77,7 @@ impl Overlay {
         let next = View {
             commit: view.commit,
             layers: self.layers(),
+            is_state_behind: !self.has_room(),
             snapshot: Arc::clone(&self.snapshot),
             vector: Arc::clone(&view.vector),
             position: Arc::clone(&view.position),
@@ -79,7 +88,7 @@ impl Overlay {
         let commit = next.commit;
         let view = self.view.swap(Arc::new(next));
         self.oldest_read = self.readers.supersede(&view, commit);
-        RetiredLayer { _layer: layer, _view: view }
+        RetiredLayer { layer, view: Some(view) }
     }
 
     /// Seals the active layer for a graceful stop. Returns `None` if it is empty, a group is unpublished, or
@@ -127,14 +136,13 @@ impl Overlay {
     }
 
     /// Requests a seal if `catalog` has dropped a table, whose space a compaction may then return.
-    pub(super) fn follow_drops(&mut self, catalog: &Catalog) -> Result<(), StorageError> {
+    pub(super) fn follow_drops(&mut self, catalog: &Catalog) {
         if self.catalog.iter().any(|table| catalog.by_id(&table.id).is_none()) {
-            self.is_seal_requested |= self.snapshot.has_peak()?;
+            self.is_seal_requested |= self.snapshot.exceeds_cache;
         }
-        Ok(())
     }
 
-    fn has_room(&self) -> bool {
+    pub(super) fn has_room(&self) -> bool {
         self.pending.len() < self.options.sealed_layers_max
     }
 
@@ -152,6 +160,9 @@ impl Overlay {
         self.active_journaled_bytes = 0;
         self.is_seal_requested = false;
         self.stale = StaleHints::default();
-        core::mem::take(&mut self.active)
+        core::mem::replace(
+            &mut self.active,
+            Arc::new(Layer::with_capacity(self.options.seal_bytes)),
+        )
     }
 }

@@ -12,6 +12,7 @@ use tombolo_replication::{Body, Catalog, ItemKey, SealedChange};
 
 use super::Overlay;
 use crate::StorageError;
+use crate::filter::KeyHash;
 use crate::item_bytes::item_bytes;
 use crate::layer::weight;
 use crate::write_cache::CachedItem;
@@ -117,7 +118,15 @@ impl Overlay {
         let (active, number) = (&self.active, self.active_number);
         let (commit, oldest_read) = (self.commit, self.oldest_read);
         let Some(cached) = self.cache.get_mut(&key) else {
+            // Among millions of items most are not written again soon, and would only displace the others.
+            let is_rare = self.snapshot.exceeds_cache
+                && state.footprint().shared_bytes == 0
+                && !active.may_contain(KeyHash::of(&key));
             let versions = active.insert(&key, commit, Arc::clone(&state), oldest_read);
+            if is_rare {
+                return;
+            }
+            self.replaced.push(Arc::clone(&versions));
             let item = CachedItem { state, versions, layer: number, is_used: false };
             return self.cache.insert(&key, item);
         };

@@ -94,7 +94,7 @@ impl Overlay {
         }
         self.follow_indexes(catalog)?;
         self.follow_horizon(catalog);
-        self.follow_drops(catalog)?;
+        self.follow_drops(catalog);
         self.follow_functions(catalog)?;
         self.catalog = Arc::clone(catalog);
         self.tentative.0.retain(|id, index| index.bytes > 0 && catalog.by_id(id).is_some());

@@ -28,7 +28,7 @@ impl StateDatabase {
         let transaction = self.database.begin_write()?;
         let indexes = Indexes::default();
         let mut edits = Edits::new(&indexes);
-        let mut written = ItemTables::open(&transaction, &mut edits)?;
+        let mut written = ItemTables::open(self, &transaction, &mut edits)?;
         for (key, state, has_tombstones) in rows {
             written.put(key, state)?;
             if *has_tombstones {

@@ -25,6 +25,13 @@ impl StateDatabase {
     pub(super) fn chunk_bytes(&self) -> usize {
         PAGE_BYTES.max(self.cache_bytes / 4)
     }
+
+    /// Begins a transaction that the next durable commit covers.
+    pub(super) fn begin_chunk(&self) -> Result<WriteTransaction, StorageError> {
+        let mut transaction = self.database.begin_write()?;
+        transaction.set_durability(Durability::None)?;
+        Ok(transaction)
+    }
 }
 
 impl<'a> ChunkWriter<'a> {
@@ -32,21 +39,21 @@ impl<'a> ChunkWriter<'a> {
         Self { state, edits: Edits::new(indexes), chunk_bytes: state.chunk_bytes() }
     }
 
-    /// Calls `write_next` until it returns false, or has failed.
+    /// Calls `write_next` until it returns false, or has failed. The caller must write the edits that are left.
     pub(super) fn write_rows(
         &mut self,
         mut write_next: impl FnMut(&mut ItemTables<'_, '_>) -> Result<bool, StorageError>,
     ) -> Result<(), StorageError> {
         let mut has_more = true;
         while has_more {
-            let transaction = self.begin()?;
-            let mut rows = ItemTables::open(&transaction, &mut self.edits)?;
+            let transaction = self.state.begin_chunk()?;
+            let mut rows = ItemTables::open(self.state, &transaction, &mut self.edits)?;
             while has_more && !rows.has_changed(self.chunk_bytes) {
                 has_more = write_next(&mut rows)?;
             }
             drop(rows);
             transaction.commit()?;
-            if !has_more || self.edits.bytes() >= self.chunk_bytes {
+            if self.edits.bytes() >= self.chunk_bytes {
                 self.write_edits()?;
             }
         }
@@ -56,16 +63,10 @@ impl<'a> ChunkWriter<'a> {
     /// Writes the waiting edits.
     pub(super) fn write_edits(&mut self) -> Result<(), StorageError> {
         for chunk in self.edits.take().chunks(self.chunk_bytes / PAGE_BYTES) {
-            let transaction = self.begin()?;
+            let transaction = self.state.begin_chunk()?;
             edits::apply(&transaction, chunk)?;
             transaction.commit()?;
         }
         Ok(())
-    }
-
-    fn begin(&self) -> Result<WriteTransaction, StorageError> {
-        let mut transaction = self.state.database.begin_write()?;
-        transaction.set_durability(Durability::None)?;
-        Ok(transaction)
     }
 }

@@ -15,10 +15,9 @@ use redb::{
 
 use super::builds::BUILDS;
 use super::requests::REQUESTS;
+use super::runs::{RUN_PREFIX, RUNS};
 use super::tentative::VOID;
-use super::{
-    FILE, ITEMS, META, OpenMode, StateDatabase, StateSnapshot, catch_damage, open_if_present,
-};
+use super::{FILE, ITEMS, META, OpenMode, StateDatabase, StateSnapshot, catch_damage};
 use crate::disk::Disk;
 use crate::disk_space::WaitingDisk;
 use crate::{StorageError, small_file};
@@ -128,6 +127,10 @@ impl TableCopy<'_> {
                 name if name == VOID.name() => self.table(VOID),
                 name if name == REQUESTS.name() => self.table(REQUESTS),
                 name if name == BUILDS.name() => self.table(BUILDS),
+                name if name == RUNS.name() => self.table(RUNS),
+                run if run.starts_with(RUN_PREFIX) => {
+                    self.table(TableDefinition::<&[u8], &[u8]>::new(run))
+                }
                 list => self.table(TableDefinition::<&[u8], ()>::new(list)),
             }?;
         }
@@ -166,27 +169,12 @@ impl TableCopy<'_> {
     }
 }
 
-fn peak(meta: &impl ReadableTable<&'static str, &'static [u8]>) -> Result<u64, StorageError> {
+/// Returns the most rows that the file has held, or 0 if it has never outgrown the cache.
+pub(super) fn peak(
+    meta: &impl ReadableTable<&'static str, &'static [u8]>,
+) -> Result<u64, StorageError> {
     let bytes = meta.get(ROWS_PEAK)?;
     Ok(bytes.and_then(|it| it.value().try_into().ok()).map_or(0, u64::from_le_bytes))
-}
-
-/// Returns the number of rows if three quarters of them are gone.
-pub(super) fn sparse_rows(transaction: &ReadTransaction) -> Result<Option<u64>, StorageError> {
-    let tables = (open_if_present(transaction, ITEMS)?, open_if_present(transaction, META)?);
-    let (Some(items), Some(meta)) = tables else { return Ok(None) };
-    let rows = items.len()?;
-    Ok((rows < peak(&meta)? / 4).then_some(rows))
-}
-
-impl StateSnapshot {
-    /// Returns true if the file has outgrown the cache. No other file is compacted.
-    pub(crate) fn has_peak(&self) -> Result<bool, StorageError> {
-        catch_damage(|| {
-            let Some(meta) = open_if_present(&self.transaction, META)? else { return Ok(false) };
-            Ok(peak(&meta)? > 0)
-        })
-    }
 }
 
 impl StateDatabase {

@@ -108,6 +108,7 @@ impl ExpirySweep {
             }
             Ok(budget_bytes > 0)
         })?;
+        writer.write_edits()?;
         if self.batch.is_empty() {
             self.batch = Vec::new();
         }

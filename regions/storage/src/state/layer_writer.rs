@@ -1,6 +1,7 @@
 //! This module writes a layer to the state, together with one slice of the background work.
 //!
-//! The slice builds indexes, and removes expired items and tombstones. One commit makes both durable.
+//! The slice builds indexes, and removes expired items and tombstones. One commit makes both durable. A part of the runs is
+//! merged afterwards.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -11,10 +12,12 @@ use super::builds::Builds;
 use super::chunks::ChunkWriter;
 use super::deadlines::{self, ExpirySweep};
 use super::rows::ItemTables;
+use super::runs::{RunPlan, RunWriter};
 use super::tentative::write_void;
 use super::tombstones::Sweep;
 use super::{Checkpoint, StateDatabase, StateSnapshot, catch_damage, edits, requests, write_meta};
 use crate::StorageError;
+use crate::byte_range::ByteRange;
 use crate::indexes::Indexes;
 use crate::item_bytes::table_bytes;
 use crate::layer::Layer;
@@ -45,9 +48,10 @@ impl StateDatabase {
         before: &Catalog,
         after: &Checkpoint,
         sweeps: &mut Sweeps,
+        runs_max: usize,
     ) -> Result<u64, StorageError> {
         // A clean shutdown skips the integrity check, so damage may first appear here.
-        let result = catch_damage(|| self.write_layer(layer, before, after, sweeps));
+        let result = catch_damage(|| self.write_layer(layer, before, after, sweeps, runs_max));
         result.inspect_err(|error| {
             // Closing would make the partial layer durable. After an I/O error, redb writes nothing anyway.
             if !error.is_state_io_error() {
@@ -62,13 +66,19 @@ impl StateDatabase {
         before: &Catalog,
         after: &Checkpoint,
         sweeps: &mut Sweeps,
+        runs_max: usize,
     ) -> Result<u64, StorageError> {
         self.reclaim_pages()?;
         let indexes = Indexes::of(&after.catalog);
         let snapshot = self.snapshot()?;
         let mut builds = Builds::of(&indexes, &snapshot, layer)?;
         let mut writer = ChunkWriter::new(self, &indexes);
-        let (written, mut collected) = write_items(&mut writer, layer, &after.catalog)?;
+        let plan = RunPlan::new(&snapshot, &after.catalog, layer.item_count(), runs_max);
+        let has_run = plan.has_run(layer, &snapshot)?;
+        let run = has_run.then(|| RunWriter::new(self, layer.item_count())).transpose()?;
+        let may_expire = snapshot.earliest_deadline.is_some();
+        let (written, mut collected) =
+            write_items(&mut writer, run, layer, &after.catalog, may_expire)?;
         // A slice grows with its layer, so that it keeps pace with writes.
         let slice_bytes = self.cache_bytes.max(1) + layer.bytes();
         if sweeps.expiry.is_due(&after.catalog, snapshot.earliest_deadline) {
@@ -78,7 +88,7 @@ impl StateDatabase {
 
         let mut transaction = self.database.begin_write()?;
         self.record_peak(&transaction)?;
-        let mut rows = ItemTables::open(&transaction, &mut writer.edits)?;
+        let mut rows = ItemTables::open(self, &transaction, &mut writer.edits)?;
         let dropped = before.iter().filter(|table| after.catalog.by_id(&table.id).is_none());
         let dropped: BTreeSet<_> = dropped.map(|table| table_bytes(&table.id)).collect();
         dropped.iter().try_for_each(|table| rows.remove_all(*table))?;
@@ -96,6 +106,7 @@ impl StateDatabase {
         write_meta(&transaction, before, after)?;
         transaction.set_quick_repair(true);
         transaction.commit()?;
+        self.merge_runs(plan)?;
         Ok(collected)
     }
 
@@ -108,34 +119,42 @@ impl StateDatabase {
     }
 }
 
-/// Writes the items of `layer`. Returns their number, and the number of those that were collected entirely.
+/// Writes the items of `layer`, to `run` if there is one. Returns their number, and the number of those that were
+/// collected entirely.
 fn write_items(
     writer: &mut ChunkWriter<'_>,
+    mut run: Option<RunWriter<'_>>,
     layer: &Layer,
     catalog: &Catalog,
+    may_expire: bool,
 ) -> Result<(usize, u64), StorageError> {
     let collection_of = |table: &Arc<TableDefinition>| {
         (table_bytes(&table.id), (catalog.horizon_in(&table.id), table.collects_tombstones()))
     };
     let tables: BTreeMap<_, _> = catalog.iter().map(collection_of).collect();
-    let (mut items, mut written, mut collected) = (layer.newest(), 0, 0);
-    writer.write_rows(|rows| {
-        let Some((entry, state)) = items.next() else { return Ok(false) };
-        let key = entry.key();
-        // The table may have been created and dropped within this layer.
-        let table = key.first_chunk().and_then(|table| tables.get(table));
-        let Some((horizon, collects)) = table else { return Ok(true) };
-        written += 1;
-        if let Some(state) = state.without_tombstones(*horizon) {
-            rows.put(key, &state)?;
+    let mut items = layer.iter(&ByteRange::all(), u64::MAX).peekable();
+    let (mut written, mut collected) = (0, 0);
+    while items.peek().is_some() {
+        writer.write_rows(|rows| {
+            let Some((ref key, state)) = items.next() else { return Ok(false) };
+            // The table may have been created and dropped within this layer.
+            let table = key.first_chunk().and_then(|table| tables.get(table));
+            let Some((horizon, collects)) = table else { return Ok(true) };
+            written += 1;
+            let Some(state) = state.without_tombstones(*horizon) else {
+                collected += 1;
+                return rows.remove(key).map(|()| true);
+            };
             if *collects && state.may_have_tombstones() {
                 rows.tombstones.insert(&**key, ())?;
             }
-        } else {
-            collected += 1;
-            rows.remove(key)?;
-        }
-        Ok(true)
-    })?;
+            let Some(run) = &mut run else { return rows.put(key, &state).map(|()| true) };
+            rows.put_in_run(run, (key, &state), may_expire)?;
+            Ok(!run.is_full())
+        })?;
+        run.as_mut().map_or(Ok(()), RunWriter::flush)?;
+    }
+    run.map_or(Ok(()), RunWriter::finish)?;
+    writer.write_edits()?;
     Ok((written, collected))
 }

@@ -8,16 +8,17 @@ use tombolo_datatypes::ItemState;
 use tombolo_protocol::{RowReplicas, row_has_deadline, row_is_contested, row_is_tentative};
 
 use super::edits::Edits;
+use super::runs::{RowTables, RunWriter};
 use super::tentative::TENTATIVE;
 use super::tombstones::TOMBSTONES;
-use super::{CONTESTED, ITEMS, META};
+use super::{CONTESTED, META, StateDatabase};
 use crate::StorageError;
 use crate::item_bytes::after_prefix;
 
 const REPLICAS: &str = "replicas";
 
 pub(super) struct ItemTables<'a, 'b> {
-    items: Table<'a, &'static [u8], &'static [u8]>,
+    items: RowTables<Table<'a, &'static [u8], &'static [u8]>>,
     contested: Table<'a, &'static [u8], ()>,
     tentative: Table<'a, &'static [u8], ()>,
     /// The keys of items that may hold tombstones.
@@ -30,17 +31,20 @@ pub(super) struct ItemTables<'a, 'b> {
 
 /// Changing a row dirties at least one page.
 pub(super) const PAGE_BYTES: usize = 4096;
+/// A larger row shares its page with too few others to gain from a run. It is not prefetched either.
+pub(super) const SMALL_ROW_BYTES: usize = PAGE_BYTES / 4;
 
 impl<'a, 'b> ItemTables<'a, 'b> {
     /// Opens the tables. The caller must write the `edits` that its rows add.
     pub(super) fn open(
+        state: &StateDatabase,
         transaction: &'a WriteTransaction,
         edits: &'a mut Edits<'b>,
     ) -> Result<Self, StorageError> {
         let meta = transaction.open_table(META)?;
         let replicas = read_replicas(&meta)?;
         Ok(Self {
-            items: transaction.open_table(ITEMS)?,
+            items: RowTables::open(state, |table| transaction.open_table(table))?,
             contested: transaction.open_table(CONTESTED)?,
             tentative: transaction.open_table(TENTATIVE)?,
             tombstones: transaction.open_table(TOMBSTONES)?,
@@ -61,32 +65,73 @@ impl<'a, 'b> ItemTables<'a, 'b> {
         row.map(|row| decode(&self.replicas, row.value())).transpose()
     }
 
+    /// Writes a row to the main table.
     pub(super) fn put(&mut self, key: &[u8], state: &ItemState) -> Result<(), StorageError> {
+        let row = self.encode(state)?;
+        self.replace(key, Some((state, &row)))
+    }
+
+    /// Writes a row to `run` if it is small. Reads the row before only if a list may name it, for which `may_expire`
+    /// tells whether any stored row has a deadline.
+    pub(super) fn put_in_run(
+        &mut self,
+        run: &mut RunWriter<'_>,
+        (key, state): (&[u8], &ItemState),
+        may_expire: bool,
+    ) -> Result<(), StorageError> {
+        let row = self.encode(state)?;
+        if row.len() > SMALL_ROW_BYTES {
+            return self.replace(key, Some((state, &row)));
+        }
+        let is_flagged = self.contested.get(key)?.is_some() || self.tentative.get(key)?.is_some();
+        if is_flagged
+            || state.may_have_tombstones()
+            || row_is_contested(&row)
+            || row_is_tentative(&row)
+        {
+            self.changed_bytes += PAGE_BYTES;
+        }
+        let is_listed = is_flagged || may_expire || self.edits.is_indexed(key);
+        let before = if is_listed { self.items.get(key)? } else { None };
+        let before = before.as_ref().map_or(&[][..], AccessGuard::value);
+        add_edits(self.edits, &self.replicas, key, (before, Some(state)))?;
+        update_indexes([&mut self.contested, &mut self.tentative], key, (before, &row))?;
+        run.push(key, &row);
+        Ok(())
+    }
+
+    pub(super) fn remove(&mut self, key: &[u8]) -> Result<(), StorageError> {
+        self.replace(key, None)
+    }
+
+    fn encode(&mut self, state: &ItemState) -> Result<Vec<u8>, StorageError> {
         let known = self.replicas.count();
         let row = self.replicas.encode_row(state)?;
         if self.replicas.count() > known {
             self.meta.insert(REPLICAS, &*self.replicas.encode()?)?;
         }
-        self.changed_bytes += PAGE_BYTES + row.len();
-        let before = self.items.insert(key, &*row)?;
-        let before = before.as_ref().map_or(&[][..], AccessGuard::value);
-        add_edits(self.edits, &self.replicas, key, (before, Some(state)))?;
-        update_indexes([&mut self.contested, &mut self.tentative], key, (before, &row))
+        Ok(row)
     }
 
-    pub(super) fn remove(&mut self, key: &[u8]) -> Result<(), StorageError> {
-        self.changed_bytes += PAGE_BYTES;
-        let before = self.items.remove(key)?;
+    fn replace(
+        &mut self,
+        key: &[u8],
+        after: Option<(&ItemState, &[u8])>,
+    ) -> Result<(), StorageError> {
+        let (state, row) = after.unzip();
+        let before = self.items.replace(key, row)?;
         let before = before.as_ref().map_or(&[][..], AccessGuard::value);
-        add_edits(self.edits, &self.replicas, key, (before, None))?;
-        update_indexes([&mut self.contested, &mut self.tentative], key, (before, &[]))
+        let row = row.unwrap_or_default();
+        self.changed_bytes += PAGE_BYTES + row.len();
+        add_edits(self.edits, &self.replicas, key, (before, state))?;
+        update_indexes([&mut self.contested, &mut self.tentative], key, (before, row))
     }
 
     pub(super) fn remove_all(&mut self, prefix: [u8; 8]) -> Result<(), StorageError> {
         let start = Bound::Included(&prefix[..]);
         let end = after_prefix(prefix);
         let end = end.as_ref().map_or(Bound::Unbounded, |end| Bound::Excluded(&end[..]));
-        self.items.retain_in::<&[u8], _>((start, end), |_, _| false)?;
+        self.items.remove_range((start, end))?;
         self.contested.retain_in::<&[u8], _>((start, end), |_, ()| false)?;
         self.tentative.retain_in::<&[u8], _>((start, end), |_, ()| false)?;
         self.tombstones.retain_in::<&[u8], _>((start, end), |_, ()| false)?;

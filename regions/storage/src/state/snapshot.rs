@@ -11,16 +11,25 @@ use tombolo_replication::state_transfer::RecordPosition;
 
 use super::builds::Builds;
 use super::compaction::{self, ReplacedFile};
-use super::rows::{decode, read_replicas};
+use super::rows::{SMALL_ROW_BYTES, decode, read_replicas};
+use super::runs::RowTables;
 use super::tentative::TentativeTables;
 use super::{
-    CONTESTED, ITEMS, META, catch_damage, deadlines, guard_scan, open_if_present, requests,
+    CONTESTED, ITEMS, META, StateDatabase, catch_damage, deadlines, guard_scan, open_if_present,
+    requests,
 };
 use crate::StorageError;
 use crate::byte_range::ByteRange;
+use crate::merge::Row;
 
-pub(crate) type Row<T> = Result<(Box<[u8]>, T), StorageError>;
 pub(crate) type ScanEntry = Row<Arc<ItemState>>;
+
+/// The result of a lookup that decodes only a small row.
+pub(crate) enum SmallRow {
+    Found(Arc<ItemState>),
+    Absent,
+    TooLarge,
+}
 
 pub(crate) struct StateSnapshot {
     /// The tables, or `None` before the first layer.
@@ -30,6 +39,10 @@ pub(crate) struct StateSnapshot {
     pub(super) transaction: ReadTransaction,
     /// The earliest deadline of any row.
     pub(crate) earliest_deadline: Option<u64>,
+    /// True if the file has outgrown the cache. No other file gets runs, or is compacted.
+    pub(crate) exceeds_cache: bool,
+    /// The number of rows outside runs.
+    pub(super) main_rows: u64,
     /// The number of rows, if so few are left that the file should be compacted.
     pub(crate) sparse_rows: Option<u64>,
     /// It is dropped last, because it may close the file.
@@ -37,7 +50,7 @@ pub(crate) struct StateSnapshot {
 }
 
 pub(super) struct Tables {
-    items: ReadOnlyTable<&'static [u8], &'static [u8]>,
+    items: RowTables<ReadOnlyTable<&'static [u8], &'static [u8]>>,
     replicas: Arc<RowReplicas>,
     contested: ReadOnlyTable<&'static [u8], ()>,
     requests: Option<requests::RequestTable>,
@@ -51,21 +64,31 @@ impl core::fmt::Debug for StateSnapshot {
 }
 
 impl StateSnapshot {
-    pub(super) fn new(transaction: ReadTransaction) -> Result<Self, StorageError> {
-        let tables = |items| -> Result<_, StorageError> {
-            Ok(Tables {
+    pub(super) fn new(
+        state: &StateDatabase,
+        transaction: ReadTransaction,
+    ) -> Result<Self, StorageError> {
+        let (mut tables, mut main_rows, mut rows, mut peak) = (None, 0, 0, 0);
+        if open_if_present(&transaction, ITEMS)?.is_some() {
+            let items = RowTables::open(state, |table| transaction.open_table(table))?;
+            let meta = transaction.open_table(META)?;
+            main_rows = items.main_rows()?;
+            (rows, peak) = (main_rows + items.run_rows()?, compaction::peak(&meta)?);
+            tables = Some(Tables {
                 items,
-                replicas: Arc::new(read_replicas(&transaction.open_table(META)?)?),
+                replicas: Arc::new(read_replicas(&meta)?),
                 contested: transaction.open_table(CONTESTED)?,
                 requests: requests::open(&transaction)?,
                 tentative: TentativeTables::open(&transaction)?,
-            })
-        };
+            });
+        }
         Ok(Self {
-            tables: open_if_present(&transaction, ITEMS)?.map(tables).transpose()?,
+            tables,
             builds: Builds::read(&transaction)?,
             earliest_deadline: deadlines::earliest(&transaction, 0)?,
-            sparse_rows: compaction::sparse_rows(&transaction)?,
+            exceeds_cache: peak > 0,
+            main_rows,
+            sparse_rows: (rows < peak / 4).then_some(rows),
             transaction,
             _replaced: ReplacedFile::default(),
         })
@@ -77,6 +100,21 @@ impl StateSnapshot {
             let Some(row) = items.get(key)? else { return Ok(None) };
             decode(replicas, row.value()).map(Some)
         })
+    }
+
+    pub(crate) fn get_small(&self, key: &[u8]) -> Result<SmallRow, StorageError> {
+        let Some(Tables { items, replicas, .. }) = &self.tables else {
+            return Ok(SmallRow::Absent);
+        };
+        catch_damage(|| match items.get(key)? {
+            None => Ok(SmallRow::Absent),
+            Some(row) if row.value().len() > SMALL_ROW_BYTES => Ok(SmallRow::TooLarge),
+            Some(row) => decode(replicas, row.value()).map(SmallRow::Found),
+        })
+    }
+
+    pub(crate) fn run_count(&self) -> usize {
+        self.tables.as_ref().map_or(0, |tables| tables.items.run_count())
     }
 
     /// Iterates over the items within `range`.
@@ -104,10 +142,10 @@ impl StateSnapshot {
             return Ok(guard_scan(None));
         };
         let replicas = Arc::clone(replicas);
-        let rows = catch_damage(|| Ok(items.range::<&[u8]>(range.bounds())?))?;
-        Ok(guard_scan(Some(range.order(rows).map(move |entry| {
+        let rows = catch_damage(|| items.range(range))?;
+        Ok(guard_scan(Some(rows.map(move |entry| {
             let (key, row) = entry?;
-            Ok((key.value().into(), read(&replicas, row.value())?))
+            Ok((key, read(&replicas, row.value())?))
         }))))
     }
 

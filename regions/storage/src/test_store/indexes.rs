@@ -22,12 +22,17 @@ fn schema(fields: &[&str]) -> Arc<Schema> {
 }
 
 impl TestStore {
-    /// Records protocol 4, and defines a table of siblings with the index `i` on `fields`.
-    pub(crate) fn define_indexed(&mut self, name: &str, fields: &[&str]) -> TableId {
+    /// Records protocol 4.
+    pub(crate) fn record_protocol(&mut self) {
         let mut catalog = Catalog::clone(self.leader.catalog());
         catalog.upgrade(4);
         self.leader.replace_catalog(Arc::new(catalog));
         self.overlay.stage_catalog(self.leader.catalog()).unwrap();
+    }
+
+    /// Records protocol 4, and defines a table of siblings with the index `i` on `fields`.
+    pub(crate) fn define_indexed(&mut self, name: &str, fields: &[&str]) -> TableId {
+        self.record_protocol();
         let shape = TableShape {
             data_type: DataType::Register,
             resolver: ResolverKind::Siblings,

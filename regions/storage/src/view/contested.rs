@@ -11,10 +11,10 @@ use tombolo_datatypes::ItemState;
 use tombolo_replication::index::Direction;
 use tombolo_replication::{ItemKey, TableDefinition};
 
-use super::merge::{keys, merge};
 use super::{View, key_of};
 use crate::StorageError;
 use crate::item_bytes::{TABLE_BYTES, item_bytes, table_bytes};
+use crate::merge::{keys, merge};
 
 /// An item that may have conflicting live writes.
 #[derive(Clone, Debug)]

@@ -11,10 +11,10 @@ use tombolo_replication::index::{Index, IndexId, IndexSearch};
 use tombolo_replication::{ItemKey, Key, TableId};
 
 use super::View;
-use super::merge::{keys, merge};
 use crate::byte_range::ByteRange;
 use crate::item_bytes::parse_key;
 use crate::layer::weight;
+use crate::merge::{keys, merge};
 use crate::{KeyRange, StorageError};
 
 /// The cost of an entry beside its item.

@@ -125,5 +125,8 @@ section! {
         /// The size of the state file's page cache. Pending writes use another half of this size, which
         /// triples while the disk accepts no writes.
         "cache_bytes" cache_bytes: usize [Bytes] = 64 << 20, range(1 << 20, 1 << 40);
+        /// The maximum number of sorted runs, in which a large state file gathers write buffers before it merges them.
+        /// More runs make writes cheaper and scans slower. With 0, the next write buffer merges them all.
+        "runs_max" runs_max: usize [Count] = 32, range(0, 64);
     }
 }

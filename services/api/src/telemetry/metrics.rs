@@ -100,7 +100,7 @@ mod tests {
     #[test]
     fn names_end_in_their_unit() {
         const UNITS: [&str; 3] = ["_seconds", "_bytes", "_changes"];
-        const COUNTS: [&str; 14] = [
+        const COUNTS: [&str; 15] = [
             "_rooms",
             "_sockets",
             "_streams",
@@ -112,6 +112,7 @@ mod tests {
             "_connections",
             "_connections_max",
             "_layers",
+            "_runs",
             "_tables",
             "_indexes",
             "_items",

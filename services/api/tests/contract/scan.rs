@@ -199,8 +199,10 @@ async fn a_page_of_large_values_is_short_and_goes_on() {
     for key in ["a", "b", "c", "d", "e"] {
         assert_eq!(running.put(&format!("{ITEMS}/{key}"), &value).await.status, 201);
     }
-    let pages = pages(&running, "limit=1000").await;
-    assert_eq!(pages, [&["a", "b", "c"][..], &["d", "e"]]);
+    // A page with a low limit is tried on the worker first.
+    for query in ["limit=1000", "limit=10"] {
+        assert_eq!(pages(&running, query).await, [&["a", "b", "c"][..], &["d", "e"]]);
+    }
     running.stop().await;
 }
 

@@ -54,6 +54,20 @@ impl Node {
         packet.proposal.map_or(Ok(()), |proposal| self.append(proposal))
     }
 
+    /// Returns true if `packet` only repeats the report of a reachable peer. After receiving it, the caller
+    /// need not poll before the next tick.
+    pub fn is_repetition(&self, packet: &Packet) -> bool {
+        let from = packet.from;
+        let is_same = |it: &PeerNode| PacketOrigin { sequence: from.sequence, ..it.sender } == from;
+        packet.to == self.own.region
+            && packet.messages.is_empty()
+            && packet.proposal.is_none()
+            && packet.outdated.is_none()
+            && self.snapshot().is_some_and(|snapshot| Some(snapshot.group) == packet.group)
+            && self.peers.get(&from.region).is_some_and(is_same)
+            && self.report_of(from.region).is_some_and(|it| Some(it) == packet.report.as_ref())
+    }
+
     /// Records a sender. Returns false if the packet is a duplicate, late, or from an outdated process.
     fn admit(&mut self, from: PacketOrigin) -> bool {
         let mut report = None;

@@ -52,15 +52,23 @@ impl Driver {
         let mut reads = self.agreement.reads.subscribe();
         let mut catalog = member.as_ref().map(|member| member.membership.watch_catalog());
         let transport = Arc::clone(&self.agreement.transport);
-        let mut inputs = Vec::new();
+        let (mut inputs, mut ticked) = (Vec::new(), Duration::ZERO);
         loop {
             tokio::select! {
                 biased;
-                _ = ticks.tick() => {
+                due = ticks.tick() => {
+                    // A late tick shifts all later ones, and the links follow.
+                    ticked += self.tick;
+                    transport.links.cadence.set_origin(due.checked_sub(ticked));
                     self.node.tick();
                     transport.dial_missing();
                 }
-                _ = self.inputs.recv_many(&mut inputs, INPUTS_MAX) => {}
+                _ = self.inputs.recv_many(&mut inputs, INPUTS_MAX) => {
+                    if inputs.iter().all(|input| self.is_repetition(input)) {
+                        inputs.drain(..).try_for_each(|input| self.handle_input(input))?;
+                        continue;
+                    }
+                }
                 Ok(()) = reads.changed() => {}
                 Some(()) = async { catalog.as_mut()?.changed().await.ok() } => {}
             }
@@ -75,6 +83,10 @@ impl Driver {
             inputs.drain(..).try_for_each(|input| self.handle_input(input))?;
             self.perform().await?;
         }
+    }
+
+    fn is_repetition(&self, input: &Input) -> bool {
+        matches!(input, Input::Packet(_, packet) if self.node.is_repetition(packet))
     }
 
     fn handle_input(&mut self, input: Input) -> Result<(), AgreementError> {

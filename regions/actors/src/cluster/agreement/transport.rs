@@ -31,7 +31,7 @@ const OUTBOX_PACKETS_MAX: usize = 256;
 pub(crate) struct Transport {
     cluster: String,
     own: ReplicaId,
-    links: Arc<Links>,
+    pub(super) links: Arc<Links>,
     witnesses: BTreeMap<RegionId, Endpoint>,
     silence_max: Duration,
     dial_timeout: Duration,

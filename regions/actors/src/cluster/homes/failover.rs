@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use tokio::time::sleep;
+use tokio::time::{sleep, sleep_until};
 use tombolo_causality::RegionId;
 use tombolo_protocol::ProbeReply;
 use tombolo_replication::leader::ReignStep;
@@ -78,7 +78,7 @@ impl Homes {
         let (replicas, catalog_order) = (&self.replicas, &self.tables.catalog_order);
         let (own, after_ms) = (replicas.own.region, self.patience_ms());
         loop {
-            sleep(interval).await;
+            sleep_until(replicas.links.cadence.next_tick(interval)).await;
             let Some(leadership) = catalog_order.leadership() else { continue };
             if replicas.unfit_ms(leadership.leader) < after_ms || !replicas.is_fit(own) {
                 continue;

@@ -62,7 +62,7 @@ impl Replicas {
     pub(crate) async fn announce_impairments(self: Arc<Self>, interval: Duration) {
         let mut before = None;
         loop {
-            let (next, now) = (Instant::now() + interval, self.health.impairment());
+            let (next, now) = (self.links.cadence.next_tick(interval), self.health.impairment());
             if now == Some(Impairment::DiskStalled) && now != before {
                 tracing::error!("the disk is not responding; writes are waiting");
             } else if before == Some(Impairment::DiskStalled) && now != before {

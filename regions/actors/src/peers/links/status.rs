@@ -80,7 +80,7 @@ pub struct LinkStatus {
 }
 
 /// The lag above which a link counts as lagging. It allows for the latency and a few heartbeats.
-const LAGGING_MS: u64 = 1_000;
+pub(super) const LAGGING_MS: u64 = 1_000;
 
 impl Link {
     /// Returns the current status. `visible` is this region's vector, and `bytes_after` gives the size of a

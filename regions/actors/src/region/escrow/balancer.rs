@@ -19,7 +19,7 @@ use super::inheritance::Reports;
 use crate::boot::region_parts::RegionParts;
 use crate::error::RequestError;
 use crate::region::Region;
-use crate::region::sweep::{PAGE_ITEMS, Sweep};
+use crate::region::sweep::{PAGE_ITEMS, Sweep, await_table};
 use crate::status::health::Impairment;
 
 /// The time between two looks at the changed counters.
@@ -49,6 +49,7 @@ struct Conditions {
 
 impl Balancer {
     pub(super) async fn run(mut self, region: Weak<RegionParts>) {
+        await_table(&region, DataType::has_floor).await;
         loop {
             sleep(if self.sweep.is_running() { PAGE_PAUSE } else { INTERVAL }).await;
             let Some(region) = region.upgrade().map(Region) else { return };

@@ -15,7 +15,7 @@ use tombolo_replication::{ItemKey, text_compaction};
 use crate::boot::region_parts::RegionParts;
 use crate::error::RequestError;
 use crate::region::Region;
-use crate::region::sweep::Sweep;
+use crate::region::sweep::{Sweep, await_table};
 use crate::status::health::Impairment;
 use crate::status::text_status::WAITING_TEXTS_MAX;
 
@@ -41,6 +41,7 @@ struct Plan {
 impl Compactor {
     pub(super) async fn run(mut self, region: Weak<RegionParts>) {
         self.sweep.is_due = true;
+        await_table(&region, DataType::is_text).await;
         loop {
             sleep(INTERVAL).await;
             let Some(region) = region.upgrade().map(Region) else { return };

@@ -2,6 +2,8 @@
 
 use tombolo_causality::{Incarnation, ReplicaId};
 use tombolo_datatypes::{CounterDelta, DataType, DeltaBody, JsonText, Operation, Tally};
+use tombolo_replication::Exceptions;
+use tombolo_replication::leader::ApplyError;
 use tombolo_replication::leader::{ItemCommand, Leader};
 use tombolo_replication::{Body, Change, QuarantineReason, TableId};
 

@@ -80,6 +80,7 @@ fn change(directory: &Path, stage: impl FnOnce(&mut Store)) {
             recent_bytes_max: 1 << 20,
         },
         cache_bytes: 1 << 20,
+        runs_max: 0,
         has_state_thread: false,
         requests: LedgerLimits::default(),
     };

@@ -5,7 +5,7 @@ use prometheus::proto::MetricType::{COUNTER, GAUGE, HISTOGRAM};
 use super::super::Metric;
 use super::metric;
 
-pub(super) static METRICS: [Metric; 24] = [
+pub(super) static METRICS: [Metric; 25] = [
     metric(
         "tombolo_group_changes",
         HISTOGRAM,
@@ -55,6 +55,12 @@ pub(super) static METRICS: [Metric; 24] = [
         GAUGE,
         "In-memory layers of changes not yet in the state file, including the active one.",
         |scrape, out| out.value(&[], scrape.region.view().overlay_layers()),
+    ),
+    metric(
+        "tombolo_state_runs",
+        GAUGE,
+        "Sorted runs that wait in the state file to be merged.",
+        |scrape, out| out.value(&[], scrape.region.view().state_runs()),
     ),
     metric(
         "tombolo_materialize_duration_seconds",

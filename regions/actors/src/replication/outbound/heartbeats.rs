@@ -1,0 +1,74 @@
+//! The heartbeat timer runs the schedule of one outbound connection.
+
+use core::time::Duration;
+use std::sync::Arc;
+
+use tokio::time::{Interval, MissedTickBehavior, interval};
+use tombolo_causality::{RegionId, ReplicaId, VersionVector};
+use tombolo_replication::heartbeat::HeartbeatSchedule;
+
+use super::OutboundConnection;
+use crate::host::clock::{monotonic_ms, ms};
+use crate::host::watch;
+use crate::peers::links::{CadenceState, Links};
+
+pub(super) struct HeartbeatTimer {
+    schedule: HeartbeatSchedule,
+    links: Arc<Links>,
+    ticks: Interval,
+    woken: watch::Receiver<CadenceState>,
+    /// The shortest silence that opens a breaker, or hides this process from the check for a duplicate.
+    silence_ms_max: u64,
+    /// The interval, while the link is idle.
+    idle_ms: Option<u64>,
+}
+
+impl HeartbeatTimer {
+    pub(super) fn new(outbound: &OutboundConnection) -> Self {
+        let links = Arc::clone(&outbound.links);
+        let mut ticks = interval(outbound.heartbeat);
+        ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
+        let rank = links.all().partition_point(|link| link.peer < links.own());
+        Self {
+            schedule: HeartbeatSchedule::new(monotonic_ms(), ms(outbound.heartbeat), rank),
+            woken: links.cadence.subscribe(),
+            links,
+            ticks,
+            silence_ms_max: ms(outbound.silence_max.min(outbound.identity_check / 2)),
+            idle_ms: None,
+        }
+    }
+
+    /// Waits until a heartbeat is due. Cancel safe.
+    pub(super) async fn tick(&mut self) {
+        tokio::select! {
+            biased;
+            _ = self.ticks.tick() => {}
+            Ok(()) = self.woken.changed(), if self.idle_ms.is_some() => self.ticks.reset(),
+        }
+        self.woken.mark_seen();
+        let (cadence, peers) = (&self.links.cadence, self.links.count());
+        let silence_ms_max = self.silence_ms_max.min(cadence.silence_ms_max());
+        let idle_ms = self.schedule.idle_interval_ms(monotonic_ms(), peers, silence_ms_max);
+        self.idle_ms = idle_ms.filter(|_| cadence.try_idle());
+        if let Some(idle_ms) = self.idle_ms {
+            self.ticks.reset_at(cadence.next_tick(Duration::from_millis(idle_ms)));
+        }
+    }
+
+    /// Returns to the full rate.
+    pub(super) fn record_activity(&mut self) {
+        self.schedule.record_activity(monotonic_ms());
+        if self.idle_ms.take().is_some() {
+            self.ticks.reset_immediately();
+        }
+    }
+
+    /// Returns the other peers' vectors that the next heartbeat passes on to `to`.
+    pub(super) fn vectors_to_relay(&mut self, to: RegionId) -> Vec<(ReplicaId, VersionVector)> {
+        let mut others = self.links.all();
+        others.retain(|link| link.peer != to);
+        self.schedule.take_turn(&mut others, self.idle_ms);
+        others.iter().filter_map(|link| link.progress().known.report_to_relay()).collect()
+    }
+}

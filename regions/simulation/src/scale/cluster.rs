@@ -1,0 +1,209 @@
+//! This cluster runs any number of regions with the default timing, and no faults but a test's own.
+
+use core::time::Duration;
+use std::rc::Rc;
+use std::sync::Arc;
+
+use futures_util::future::join_all;
+use tokio::runtime::{Builder, Runtime};
+use tokio::sync::oneshot;
+use tokio::task::LocalSet;
+use tokio::time::sleep;
+use tombolo_actors::host::enter;
+use tombolo_actors::{
+    Client, ClientContext, ConfirmationScope, Guarantees, LinkState, LinkStatus, Region,
+};
+use tombolo_causality::{RegionId, Session};
+use tombolo_datatypes::{DataType, JsonText, Operation};
+use tombolo_replication::leader::{TableCommand, TableOperation};
+use tombolo_replication::read_router::Hop;
+use tombolo_replication::request::{ItemWrite, Ttl, WriteOptions};
+use tombolo_replication::{Consistency, Key, Strategy, TableName, TableShape};
+use tombolo_resolvers::ResolverKind;
+use tombolo_topology::settings::MemberSettings;
+use tombolo_topology::{LatencyMatrix, Settings};
+
+use crate::disk::SimulatedDisk;
+use crate::events::ProcessId;
+use crate::machine::{Hardware, Machine};
+use crate::network::{Network, NetworkConditions, RegionIndex};
+use crate::wire::Wire;
+use crate::world::choose_places;
+use crate::{Random, WorldPlan};
+
+pub(super) const TABLE: &str = "items";
+
+pub(super) struct Cluster {
+    pub(super) regions: Vec<Region>,
+    pub(super) disks: Vec<SimulatedDisk>,
+    pub(super) wire: Rc<Wire>,
+    machines: Vec<Rc<Machine>>,
+    random: Random,
+    tasks: Rc<LocalSet>,
+    runtime: Runtime,
+}
+
+/// Returns a network with measured delays. Regions share places once all are taken.
+fn network(count: usize) -> Network {
+    let (matrix, places) = (LatencyMatrix::measured(), choose_places(count));
+    let sites = || places.iter().cycle().take(count);
+    let delay_us = |from, to| u64::try_from(matrix.one_way(from, to).as_micros()).unwrap().max(100);
+    let delays = sites().map(|from| sites().map(|to| delay_us(from, to)).collect());
+    Network::new(
+        delays.collect(),
+        NetworkConditions { jitter_us_max: 2_000, ..NetworkConditions::default() },
+    )
+}
+
+fn settings(name: RegionId, names: &[RegionId]) -> Settings {
+    let member = |&name| MemberSettings { name, replication: format!("{name}:1").parse().unwrap() };
+    let mut settings = Settings::for_region(name, "/simulated");
+    settings.cluster.regions = names.iter().map(member).collect();
+    // The simulated disks are in memory.
+    settings.journal.segment_bytes = 1 << 20;
+    settings
+}
+
+impl Cluster {
+    /// Starts `count` regions. Each writes one item, so that all vectors have their full length.
+    pub(super) fn start(count: usize, seed: u64) -> Self {
+        let runtime =
+            Builder::new_current_thread().enable_time().start_paused(true).build().unwrap();
+        let (entered, tasks) = (runtime.enter(), Rc::new(LocalSet::new()));
+        let (plan, mut random) = (WorldPlan::single(seed, 1), Random::new(seed));
+        let names: Vec<_> =
+            (0..count).map(|nth| RegionId::new(&format!("region-{nth:02}")).unwrap()).collect();
+        let wire = Rc::new(Wire::new(network(count), names.clone(), random.next_u64(), None));
+        tasks.spawn_local(Rc::clone(&wire).run());
+        let machines = (0..count).map(|region| {
+            let (process, hardware) =
+                (ProcessId { region, generation: 0 }, Rc::new(Hardware::new(&plan)));
+            Machine::new(process, (&hardware, &wire), &tasks, &plan, random.next_u64())
+        });
+        let machines = machines.collect();
+        let disks = (0..count).map(|_| SimulatedDisk::new(random.next_u64())).collect();
+        drop(entered);
+        let mut cluster =
+            Self { regions: Vec::new(), disks, wire, machines, random, tasks, runtime };
+        cluster.regions = cluster.run_all(cluster.disks.iter().enumerate().map(|(at, disk)| {
+            let started =
+                Region::start_on(Arc::new(disk.for_this_process()), settings(names[at], &names));
+            (at, async { started.await.unwrap() })
+        }));
+        cluster.wait_until(Self::is_linked);
+        cluster.define(TABLE, Strategy::MultiLeader);
+        cluster.put(0..count, 1);
+        cluster.wait_until(Self::has_converged);
+        cluster
+    }
+
+    /// Runs each task in its region, all at once.
+    pub(super) fn run_all<T: 'static>(
+        &self,
+        tasks: impl IntoIterator<Item = (RegionIndex, impl Future<Output = T> + 'static)>,
+    ) -> Vec<T> {
+        let results = tasks.into_iter().map(async |(at, task)| {
+            let (done, result) = oneshot::channel();
+            self.machines[at].run(async { drop(done.send(task.await)) });
+            result.await.unwrap()
+        });
+        self.tasks.block_on(&self.runtime, join_all(results))
+    }
+
+    pub(super) fn wait(&self, ms: u64) {
+        self.tasks.block_on(&self.runtime, async { sleep(Duration::from_millis(ms)).await });
+    }
+
+    /// Returns the time that passed, in ms.
+    pub(super) fn wait_until(&self, holds: impl Fn(&Self) -> bool) -> u64 {
+        let mut passed_ms = 0;
+        while !holds(self) {
+            assert!(passed_ms < 30_000, "the condition never held");
+            self.wait(5);
+            passed_ms += 5;
+        }
+        passed_ms
+    }
+
+    pub(super) fn define(&self, name: &str, strategy: Strategy) {
+        let shape = TableShape {
+            data_type: DataType::Register,
+            resolver: ResolverKind::LastWriteWins,
+            strategy,
+            consistency: Consistency::Eventual,
+            schema: Arc::default(),
+        };
+        let (name, operation) = (TableName::new(name).unwrap(), TableOperation::Define(shape));
+        let command = TableCommand { name, operation, condition: None, request: None };
+        let region = self.regions[0].clone();
+        self.run_all([(0, async move {
+            region.call_table(command, ConfirmationScope::Everywhere).await.unwrap()
+        })]);
+    }
+
+    /// Writes a new item of 100 bytes in each of `writers`, and waits for `w` copies.
+    pub(super) fn put(&mut self, writers: impl IntoIterator<Item = RegionIndex>, w: usize) {
+        let puts = writers.into_iter().map(|at| {
+            let [key, value @ ..] =
+                [(); 8].map(|()| format!("{:014x}", self.random.next_u64() >> 8));
+            let write = ItemWrite {
+                table: TABLE.to_owned(),
+                key: Key::new(&key).unwrap(),
+                operation: Operation::Put(JsonText::from_checked(
+                    format!("{:?}", value.concat()).as_str(),
+                )),
+                condition: None,
+                ttl: Ttl::Unnamed,
+            };
+            let guarantees = Guarantees { w: Some(w), ..Guarantees::default() };
+            let region = self.regions[at].clone();
+            (at, async move {
+                let mut context = ClientContext::new(Hop::First, Session::new());
+                let options = WriteOptions { guarantees, ..WriteOptions::default() };
+                Client::new(&region, &mut context).write(&[write], &options).await.unwrap();
+            })
+        });
+        let puts: Vec<_> = puts.collect();
+        self.run_all(puts);
+    }
+
+    pub(super) fn links(&self, at: RegionIndex) -> Vec<LinkStatus> {
+        let _entered = (self.runtime.enter(), enter(Rc::<Machine>::clone(&self.machines[at])));
+        self.regions[at].links()
+    }
+
+    pub(super) fn is_linked(&self) -> bool {
+        (0..self.regions.len()).flat_map(|at| self.links(at)).all(|it| it.state == LinkState::Up)
+    }
+
+    pub(super) fn has_converged(&self) -> bool {
+        self.regions.windows(2).all(|pair| pair[0].view().vector() == pair[1].view().vector())
+    }
+
+    /// Cuts the links for which `is_cut` holds in either direction, and repairs all others.
+    pub(super) fn set_cuts(&self, is_cut: impl Fn(RegionIndex, RegionIndex) -> bool) {
+        let (_entered, count) = (self.runtime.enter(), self.regions.len());
+        for (from, to) in (0..count).flat_map(|from| (0..count).map(move |to| (from, to))) {
+            if is_cut(from, to) || is_cut(to, from) {
+                self.wire.with(|state| state.network.cut(from, to));
+            } else {
+                self.wire.repair(from, to);
+            }
+        }
+    }
+
+    /// Returns the frames that all regions send during `work`.
+    pub(super) fn traffic(&mut self, work: impl FnOnce(&mut Self)) -> super::Traffic {
+        self.wire.with(|state| state.network.traffic = super::Traffic::default());
+        work(self);
+        self.wire.with(|state| state.network.traffic)
+    }
+}
+
+impl Drop for Cluster {
+    fn drop(&mut self) {
+        let _entered = self.runtime.enter();
+        self.disks.iter().for_each(SimulatedDisk::process_end);
+        self.machines.iter().for_each(Machine::end);
+    }
+}

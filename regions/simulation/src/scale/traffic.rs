@@ -1,0 +1,39 @@
+//! The traffic counts the network's frames by their kind.
+
+use crate::versions::KIND;
+
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct Count {
+    pub(super) frames: u64,
+    pub(super) bytes: u64,
+}
+
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Traffic {
+    pub(super) all: Count,
+    pub(super) batches: Count,
+    pub(super) heartbeats: Count,
+    pub(super) acknowledgements: Count,
+}
+
+impl Count {
+    pub(super) fn bytes_each(self) -> u64 {
+        self.bytes / self.frames
+    }
+}
+
+impl Traffic {
+    pub(crate) fn record(&mut self, frame: &[u8]) {
+        // FORMAT.md lists the kinds.
+        let of_kind = match frame.get(KIND) {
+            Some(4) => Some(&mut self.batches),
+            Some(6) => Some(&mut self.heartbeats),
+            Some(7) => Some(&mut self.acknowledgements),
+            _ => None,
+        };
+        for count in of_kind.into_iter().chain([&mut self.all]) {
+            count.frames += 1;
+            count.bytes += frame.len() as u64;
+        }
+    }
+}

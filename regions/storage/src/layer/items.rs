@@ -1,0 +1,66 @@
+//! A layer keeps its items in a B-tree, which an insert searches with far fewer cache misses than a skip list.
+//!
+//! A write to a cached item takes no lock. A scan copies a few entries at a time, so no lock is held for long.
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard};
+
+use tombolo_datatypes::ItemState;
+use tombolo_replication::index::Direction;
+
+use crate::byte_range::ByteRange;
+use crate::item_bytes::ItemBytes;
+use crate::versions::Versions;
+
+/// The entries that a scan copies at a time. It starts with one, and doubles up to this.
+const STEP_ENTRIES: usize = 32;
+
+#[derive(Debug, Default)]
+pub(super) struct Items(RwLock<BTreeMap<ItemBytes, Arc<Versions>>>);
+
+impl Items {
+    pub(super) fn get_or_insert(
+        &self,
+        key: &[u8],
+        new: impl FnOnce() -> Versions,
+    ) -> Arc<Versions> {
+        let mut items = self.0.write().unwrap_or_else(PoisonError::into_inner);
+        Arc::clone(items.entry(ItemBytes::from_slice(key)).or_insert_with(|| Arc::new(new())))
+    }
+
+    pub(super) fn get(&self, key: &[u8], commit: u64) -> Option<Arc<ItemState>> {
+        self.read().get(key)?.at(commit)
+    }
+
+    pub(super) fn len(&self) -> usize {
+        self.read().len()
+    }
+
+    /// Returns the range from the first key up to the last.
+    pub(super) fn span(&self) -> Option<ByteRange> {
+        let items = self.read();
+        let ((first, _), (last, _)) = (items.first_key_value()?, items.last_key_value()?);
+        Some(ByteRange::new(first.to_vec()..last.to_vec(), Direction::Ascending))
+    }
+
+    pub(super) fn range(
+        &self,
+        mut rest: ByteRange,
+    ) -> impl Iterator<Item = (Box<[u8]>, Arc<Versions>)> {
+        let mut count = 1;
+        let steps = core::iter::from_fn(move || {
+            let items = self.read();
+            let entries = rest.order(items.range::<[u8], _>(rest.bounds())).take(count);
+            let step: Vec<(Box<[u8]>, _)> =
+                entries.map(|(key, it)| (key[..].into(), Arc::clone(it))).collect();
+            rest.pass(&step.last()?.0);
+            count = STEP_ENTRIES.min(2 * count);
+            Some(step)
+        });
+        steps.flatten()
+    }
+
+    fn read(&self) -> RwLockReadGuard<'_, BTreeMap<ItemBytes, Arc<Versions>>> {
+        self.0.read().unwrap_or_else(PoisonError::into_inner)
+    }
+}

@@ -1,0 +1,60 @@
+//! A merge reads several sorted sources as one sequence: layers, runs and tables.
+
+use core::cmp::Ordering;
+
+use tombolo_replication::index::Direction;
+
+use crate::StorageError;
+
+/// A stored key with its value, or the failure to read them.
+pub(crate) type Row<T> = Result<(Box<[u8]>, T), StorageError>;
+
+/// Entries with distinct keys, in the order of the merge.
+pub(crate) type Source<'a, T> = Box<dyn Iterator<Item = Row<T>> + 'a>;
+
+/// Merges `sources`. If several have a key, the first of them wins.
+pub(crate) fn merge<T>(
+    mut sources: Vec<Source<'_, T>>,
+    direction: Direction,
+) -> impl Iterator<Item = Row<T>> {
+    // The next entry of each source, with the source's place. The last one comes first.
+    let mut heads: Vec<(Box<[u8]>, usize, T)> = Vec::with_capacity(sources.len());
+    let mut without_head: Vec<usize> = (0..sources.len()).collect();
+    core::iter::from_fn(move || {
+        while let Some(at) = without_head.pop() {
+            let (key, value) = match sources[at].next() {
+                Some(Ok(entry)) => entry,
+                Some(Err(error)) => {
+                    without_head.push(at);
+                    return Some(Err(error));
+                }
+                None => continue,
+            };
+            // Most entries come from the source of the previous one, so search from the end.
+            let later = heads.iter().rposition(|(other, other_at, _)| {
+                compare(other, &key, direction).then(other_at.cmp(&at)).is_gt()
+            });
+            heads.insert(later.map_or(0, |later| later + 1), (key, at, value));
+        }
+        let (key, at, value) = heads.pop()?;
+        without_head.push(at);
+        while let Some((_, hidden_at, _)) = heads.pop_if(|(other, ..)| *other == key) {
+            without_head.push(hidden_at);
+        }
+        Some(Ok((key, value)))
+    })
+}
+
+fn compare(one: &[u8], other: &[u8], direction: Direction) -> Ordering {
+    match direction {
+        Direction::Ascending => one.cmp(other),
+        Direction::Descending => other.cmp(one),
+    }
+}
+
+/// Makes a source of keys without values.
+pub(crate) fn keys<'a>(
+    keys: impl Iterator<Item = Result<Box<[u8]>, StorageError>> + 'a,
+) -> Source<'a, ()> {
+    Box::new(keys.map(|key| Ok((key?, ()))))
+}

@@ -1,0 +1,184 @@
+//! A run holds the rows of one layer, in a table of its own, until they are merged into the main table.
+//!
+//! In a large main table each row of a layer would dirty another page. A run is written densely instead, and the rows of
+//! many runs later share their pages. The newest run that has a key decides, and then the main table.
+//!
+//! Runs are part of the state file, so its commits, snapshots and checksums cover them.
+
+mod merging;
+mod writer;
+
+use core::ops::Bound;
+use std::sync::{Arc, PoisonError};
+
+use redb::{AccessGuard, ReadableDatabase, ReadableTable, Table, TableDefinition, TableError};
+use tombolo_replication::index::Direction;
+
+pub(super) use self::merging::RunPlan;
+pub(super) use self::writer::RunWriter;
+use super::{ITEMS, StateDatabase, open_if_present};
+use crate::StorageError;
+use crate::byte_range::ByteRange;
+use crate::filter::{Filter, KeyHash};
+use crate::merge::{Row, Source, merge};
+
+/// The filter of each run, by the run's number. A later run has a higher one.
+pub(super) const RUNS: TableDefinition<'static, u64, &[u8]> = TableDefinition::new("runs");
+/// The start of the name of a run's table. Its number follows.
+pub(super) const RUN_PREFIX: &str = "run-";
+
+type Bytes = &'static [u8];
+type Bounds<'a> = (Bound<&'a [u8]>, Bound<&'a [u8]>);
+
+#[derive(Debug)]
+pub(super) struct Run {
+    number: u64,
+    name: String,
+    filter: Filter,
+}
+
+impl Run {
+    fn new(number: u64, filter: Filter) -> Self {
+        Self { number, name: format!("{RUN_PREFIX}{number}"), filter }
+    }
+
+    fn table(&self) -> TableDefinition<'_, Bytes, Bytes> {
+        TableDefinition::new(&self.name)
+    }
+}
+
+impl StateDatabase {
+    /// Returns the runs of the last commit, newest first.
+    pub(super) fn runs(&self) -> Result<Vec<Arc<Run>>, StorageError> {
+        let mut known = self.runs.lock().unwrap_or_else(PoisonError::into_inner);
+        if let Some(runs) = &*known {
+            return Ok(runs.clone());
+        }
+        let mut runs = Vec::new();
+        if let Some(filters) = open_if_present(&self.database.begin_read()?, RUNS)? {
+            for entry in filters.iter()?.rev() {
+                let (number, filter) = entry?;
+                let filter = Filter::decode(filter.value()).ok_or(StorageError::StateDamaged)?;
+                runs.push(Arc::new(Run::new(number.value(), filter)));
+            }
+        }
+        Ok(known.insert(runs).clone())
+    }
+
+    fn set_runs(&self, runs: Vec<Arc<Run>>) {
+        *self.runs.lock().unwrap_or_else(PoisonError::into_inner) = Some(runs);
+    }
+}
+
+/// The main table and the runs, which act as one table.
+pub(super) struct RowTables<T> {
+    main: T,
+    /// The runs, newest first.
+    runs: Vec<(Arc<Run>, T)>,
+}
+
+impl<T: ReadableTable<Bytes, Bytes>> RowTables<T> {
+    pub(super) fn open(
+        state: &StateDatabase,
+        open: impl Fn(TableDefinition<'_, Bytes, Bytes>) -> Result<T, TableError>,
+    ) -> Result<Self, StorageError> {
+        let runs = state.runs()?.into_iter().map(|run| open(run.table()).map(|rows| (run, rows)));
+        Ok(Self { main: open(ITEMS)?, runs: runs.collect::<Result<_, _>>()? })
+    }
+
+    fn into_runs(self) -> Vec<(Arc<Run>, T)> {
+        self.runs
+    }
+
+    pub(super) fn run_count(&self) -> usize {
+        self.runs.len()
+    }
+
+    /// Returns the number of rows in runs, including those that a newer one hides.
+    pub(super) fn run_rows(&self) -> Result<u64, StorageError> {
+        self.runs.iter().map(|(_, rows)| Ok(rows.len()?)).sum()
+    }
+
+    pub(super) fn main_rows(&self) -> Result<u64, StorageError> {
+        Ok(self.main.len()?)
+    }
+
+    pub(super) fn get(&self, key: &[u8]) -> Result<Option<AccessGuard<'_, Bytes>>, StorageError> {
+        let hash = KeyHash::of(key);
+        for (_, rows) in self.runs.iter().filter(|(run, _)| run.filter.may_contain(hash)) {
+            if let Some(row) = rows.get(key)? {
+                return Ok(Some(row));
+            }
+        }
+        Ok(self.main.get(key)?)
+    }
+
+    /// Iterates over the rows within `range`.
+    pub(super) fn range(
+        &self,
+        range: &ByteRange,
+    ) -> Result<Source<'_, AccessGuard<'_, Bytes>>, StorageError> {
+        let (bounds, direction) = (range.bounds(), range.direction());
+        if self.runs.is_empty() {
+            return scan(&self.main, bounds, direction);
+        }
+        let tables = self.runs.iter().map(|(_, rows)| rows).chain([&self.main]);
+        Ok(Box::new(scan_all(tables, bounds, direction)?))
+    }
+}
+
+impl RowTables<Table<'_, Bytes, Bytes>> {
+    /// Writes a row to the main table, or removes it. Returns the row that it replaces.
+    pub(super) fn replace(
+        &mut self,
+        key: &[u8],
+        row: Option<&[u8]>,
+    ) -> Result<Option<AccessGuard<'_, Bytes>>, StorageError> {
+        let (hash, mut newest) = (KeyHash::of(key), None);
+        for (_, rows) in self.runs.iter_mut().filter(|(run, _)| run.filter.may_contain(hash)) {
+            newest = newest.or(rows.remove(key)?);
+        }
+        Ok(newest.or(match row {
+            Some(row) => self.main.insert(key, row)?,
+            None => self.main.remove(key)?,
+        }))
+    }
+
+    pub(super) fn remove_range(&mut self, bounds: Bounds<'_>) -> Result<(), StorageError> {
+        self.remove_from_runs(bounds)?;
+        Ok(self.main.retain_in::<&[u8], _>(bounds, |_, _| false)?)
+    }
+
+    fn remove_from_runs(&mut self, bounds: Bounds<'_>) -> Result<(), StorageError> {
+        let mut runs = self.runs.iter_mut();
+        Ok(runs.try_for_each(|(_, rows)| rows.retain_in::<&[u8], _>(bounds, |_, _| false))?)
+    }
+}
+
+fn scan<'a>(
+    table: &'a impl ReadableTable<Bytes, Bytes>,
+    bounds: Bounds<'_>,
+    direction: Direction,
+) -> Result<Source<'a, AccessGuard<'a, Bytes>>, StorageError> {
+    let rows = table.range::<&[u8]>(bounds)?.map(|entry| {
+        let (key, row) = entry?;
+        Ok((key.value().into(), row))
+    });
+    Ok(match direction {
+        Direction::Ascending => Box::new(rows),
+        Direction::Descending => Box::new(rows.rev()),
+    })
+}
+
+/// Merges `tables`. If several have a key, the first of them wins.
+fn scan_all<'a, T: ReadableTable<Bytes, Bytes> + 'a, I: Iterator<Item = &'a T>>(
+    tables: I,
+    bounds: Bounds<'_>,
+    direction: Direction,
+) -> Result<impl Iterator<Item = Row<AccessGuard<'a, Bytes>>> + use<'a, T, I>, StorageError> {
+    let sources = tables.map(|table| scan(table, bounds, direction));
+    Ok(merge(sources.collect::<Result<_, _>>()?, direction))
+}
+
+#[cfg(test)]
+mod tests;

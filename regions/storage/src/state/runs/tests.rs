@@ -1,0 +1,178 @@
+//! These tests compare a state file that has runs with a map.
+
+use std::collections::BTreeMap;
+
+use tombolo_datatypes::{DataType, Operation};
+use tombolo_replication::index::Direction;
+use tombolo_replication::{ItemKey, TableId};
+
+use crate::KeyRange;
+use crate::item_bytes::mix;
+use crate::test_store::{NEVER_SEALS, RUNS, TestStore, item, number, visible};
+
+const ITEMS: u64 = 2_000;
+
+/// A store that has outgrown its cache, and the values that it must show.
+struct Large {
+    region: TestStore,
+    table: TableId,
+    expected: BTreeMap<ItemKey, i64>,
+    writes: i64,
+}
+
+impl Large {
+    fn new(has_protocol: bool) -> Self {
+        let mut region = TestStore::new(NEVER_SEALS);
+        if has_protocol {
+            region.record_protocol();
+        }
+        let table = region.define("notes", DataType::Register);
+        let mut large = Self { region, table, expected: BTreeMap::new(), writes: 0 };
+        large.write_layer(0..ITEMS);
+        large
+    }
+
+    fn item(&self, key: u64) -> ItemKey {
+        item(self.table, &format!("{key:0500}"))
+    }
+
+    fn write_layer(&mut self, keys: impl IntoIterator<Item = u64>) {
+        for key in keys {
+            self.writes += 1;
+            self.region.put(&self.item(key), self.writes);
+            self.expected.insert(self.item(key), self.writes);
+        }
+        self.region.commit();
+        self.region.install_active();
+    }
+
+    /// Writes layers of scattered keys, some of them new.
+    fn scatter(&mut self, layers: usize) {
+        for _ in 0..layers {
+            let seed = self.writes.unsigned_abs();
+            self.write_layer((seed..seed + 100).map(|nth| mix(nth) % (ITEMS + 100)));
+        }
+    }
+
+    fn runs(&self) -> usize {
+        self.region.view().state_runs()
+    }
+
+    fn assert_whole(&self) {
+        let view = self.region.view();
+        for (item, value) in &self.expected {
+            assert_eq!(visible(&view, item), Some(*value));
+        }
+        let mut values: Vec<_> = self.expected.values().copied().map(Some).collect();
+        for direction in [Direction::Ascending, Direction::Descending] {
+            let rows = view.scan(&self.table, &KeyRange::all().in_order(direction)).unwrap();
+            assert_eq!(rows.map(|row| number(&row.unwrap().1)).collect::<Vec<_>>(), values);
+            values.reverse();
+        }
+    }
+}
+
+#[test]
+fn runs_stay_within_their_limit_and_survive_reopening() {
+    let (mut large, mut most) = (Large::new(true), 0);
+    for _ in 0..12 {
+        large.scatter(1);
+        most = most.max(large.runs());
+        large.assert_whole();
+    }
+    assert!((RUNS - 1..=RUNS).contains(&most), "{most} runs");
+    let runs = large.runs();
+    large.region = large.region.reopen(NEVER_SEALS);
+    assert_eq!(large.runs(), runs);
+    large.assert_whole();
+}
+
+#[test]
+fn a_file_that_an_earlier_release_may_open_has_no_runs() {
+    let mut large = Large::new(false);
+    large.scatter(3);
+    assert_eq!(large.runs(), 0);
+}
+
+#[test]
+fn a_sorted_load_needs_no_runs() {
+    let mut large = Large::new(true);
+    large.write_layer(ITEMS..ITEMS + 100);
+    assert_eq!(large.runs(), 0);
+}
+
+#[test]
+fn a_dense_layer_replaces_the_rows_of_runs_and_merges_the_rest() {
+    let mut large = Large::new(true);
+    large.scatter(3);
+    assert!(large.runs() > 0);
+    large.write_layer((0..ITEMS).step_by(2));
+    assert_eq!(large.runs(), 0);
+    large.assert_whole();
+}
+
+#[test]
+fn a_collected_item_does_not_return_from_an_older_run() {
+    let mut large = Large::new(true);
+    large.write_layer(1_900..2_000);
+    let deleted = large.item(1_999);
+    large.region.operate(&deleted, Operation::Delete);
+    large.expected.remove(&deleted);
+    large.write_layer([]);
+    large.region.advance_horizon();
+    large.write_layer([]);
+    assert!(large.runs() > 0);
+    assert_eq!(large.region.view().get(&deleted).unwrap(), None);
+    large.assert_whole();
+}
+
+#[test]
+fn the_lists_are_exact_for_rows_in_runs() {
+    let mut large = Large::new(true);
+    large.write_layer(1_900..2_000);
+    large.region.set_index("notes", &[""]);
+    large.region.commit_and_install();
+    large.region.settle();
+    let mut other = large.region.other_region("there");
+    large.region.relay_blind(&mut other, &large.item(1_999), Operation::Put(0.into()));
+    let contested = |large: &Large| large.region.view().contested(None, None).unwrap().count();
+    large.write_layer([]);
+    assert_eq!((large.runs(), contested(&large)), (2, 1));
+    assert_eq!(large.region.view().stored_entries(), ITEMS);
+    large.region.operate(&large.item(1_998), Operation::Delete);
+    large.write_layer([]);
+    assert_eq!(large.region.view().stored_entries(), ITEMS - 1);
+}
+
+#[test]
+fn a_compaction_keeps_the_runs_of_the_tables_that_are_left() {
+    let mut large = Large::new(true);
+    large.scatter(2);
+    large.table = large.region.define("kept", DataType::Register);
+    large.expected.clear();
+    large.write_layer(0..160);
+    large.write_layer(0..160);
+    let before_bytes = large.region.used_bytes(crate::state::FILE);
+    large.region.drop_table("notes");
+    large.region.commit_and_install();
+    large.region.settle();
+    assert!(large.region.used_bytes(crate::state::FILE) < before_bytes / 2);
+    assert!(large.runs() > 0);
+    large.assert_whole();
+}
+
+#[test]
+fn a_prefetched_row_serves_only_until_its_item_is_written() {
+    let mut large = Large::new(true);
+    large.region =
+        large.region.reopen(crate::OverlayOptions { recent_bytes_max: 0, ..NEVER_SEALS });
+    let item = large.item(7);
+    let prefetched = large.region.view().prefetch([(&item.table, &item.key)].into_iter());
+    let latest =
+        |large: &Large| large.region.overlay.latest_with(&item, &prefetched).unwrap().unwrap();
+    assert!(std::sync::Arc::ptr_eq(&latest(&large), &latest(&large)), "the row was read again");
+    large.region.put(&item, -1);
+    assert_eq!(number(&latest(&large)), Some(-1));
+    large.write_layer([]);
+    assert_eq!(number(&latest(&large)), Some(-1));
+}

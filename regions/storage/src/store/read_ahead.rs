@@ -1,0 +1,73 @@
+//! A second thread decodes the journal and reads the old rows, while replay applies the changes before them.
+
+use std::sync::mpsc::sync_channel;
+use std::thread;
+
+use arc_swap::ArcSwap;
+use tombolo_protocol::{JournalFrame, JournalRecord, decode_change};
+use tombolo_replication::SealedChange;
+
+use crate::journal::{JournalPosition, JournalReader, ReadError, StoredFrame};
+use crate::log::malformed;
+use crate::{Prefetched, StorageError, View};
+
+/// A window ends with the frame that reaches this size.
+const WINDOW_BYTES: usize = 256 << 10;
+
+/// Consecutive frames, their changes, and the stored rows of their items.
+pub(super) struct Window {
+    pub(super) frames: Vec<StoredFrame>,
+    pub(super) changes: Vec<SealedChange>,
+    pub(super) prefetched: Prefetched,
+}
+
+/// Iterates over the journal, starting at `from`.
+pub(super) fn windows(
+    reader: &JournalReader,
+    from: JournalPosition,
+    views: &ArcSwap<View>,
+) -> impl Iterator<Item = Result<Window, StorageError>> + Send {
+    let mut frames = reader.frames(from);
+    core::iter::from_fn(move || read_window(&mut frames, views).transpose())
+}
+
+fn read_window(
+    journal: &mut impl Iterator<Item = Result<StoredFrame, ReadError>>,
+    views: &ArcSwap<View>,
+) -> Result<Option<Window>, StorageError> {
+    let (mut frames, mut changes, mut window_bytes) = (Vec::new(), Vec::new(), 0);
+    while window_bytes < WINDOW_BYTES
+        && let Some(frame) = journal.next().transpose()?
+    {
+        for record in JournalFrame::decode(&frame.payload).map_err(malformed)?.records() {
+            if let JournalRecord::Change(bytes) = record.map_err(malformed)? {
+                let change = decode_change(bytes).map_err(malformed)?;
+                changes.push(SealedChange { change, bytes: bytes.into() });
+            }
+        }
+        window_bytes += frame.payload.len();
+        frames.push(frame);
+    }
+    let deltas = changes.iter().flat_map(|sealed| sealed.change.deltas());
+    let prefetched = views.load_full().prefetch(deltas.map(|it| (&it.table, &it.key)));
+    Ok((!frames.is_empty()).then_some(Window { frames, changes, prefetched }))
+}
+
+/// Passes `apply` each window, up to the first error. Without a thread, the order of I/O is deterministic.
+pub(super) fn for_each(
+    mut windows: impl Iterator<Item = Result<Window, StorageError>> + Send,
+    has_thread: bool,
+    mut apply: impl FnMut(Window) -> Result<(), StorageError>,
+) -> Result<(), StorageError> {
+    if !has_thread {
+        return windows.try_for_each(|window| apply(window?));
+    }
+    thread::scope(|scope| {
+        let (sender, receiver) = sync_channel(1);
+        // Sending fails only once replay has ended with an error.
+        let read = move || windows.all(|window| sender.send(window).is_ok());
+        let reader = thread::Builder::new().name("replay".to_owned());
+        reader.spawn_scoped(scope, read).map_err(StorageError::Disk)?;
+        receiver.into_iter().try_for_each(|window| apply(window?))
+    })
+}

@@ -1,0 +1,192 @@
+//! Replay applies the journal to the overlay as the leader did.
+//!
+//! To start sooner, it leaves sealed layers to the materializer unless the overlay is full.
+
+use std::sync::Arc;
+
+use tombolo_protocol::{
+    JoinedItem, JournalFrame, JournalRecord, RegionPosition, decode_catalog, decode_exceptions,
+    decode_joined_item, decode_ledger_record, decode_position,
+};
+use tombolo_replication::idempotency::Ledger;
+use tombolo_replication::leader::{Applier, ApplyError};
+use tombolo_replication::{Exceptions, SealedChange};
+
+use super::read_ahead::{self, Window};
+use super::{OverflowPolicy, StoreOptions};
+use crate::journal::{JournalPosition, JournalReader, StoredFrame};
+use crate::log::malformed;
+use crate::materializer::{Materializer, SealedLayer};
+use crate::overlay::Overlay;
+use crate::state::{Checkpoint, Compactor, StateDatabase};
+use crate::{Prefetched, StorageError};
+
+fn replay_from(
+    materialized: &Checkpoint,
+    reader: &JournalReader,
+) -> Result<JournalPosition, StorageError> {
+    let (first, end) = (reader.first(), reader.end());
+    match materialized.replay_from {
+        // Without a checkpoint, the journal must still have its first segment.
+        None if first.segment > 1 => Err(StorageError::Lost { what: "state" }),
+        None => Ok(first),
+        Some(from) if from > end => Err(StorageError::Lost { what: "journal" }),
+        Some(from) if from.segment < first.segment => {
+            let detail =
+                format!("the state file ends at {from}, but the journal starts at {first}");
+            Err(StorageError::Mismatched { detail })
+        }
+        Some(from) => Ok(from),
+    }
+}
+
+pub(super) struct Replay {
+    pub(super) applier: Applier,
+    pub(super) overlay: Overlay,
+    pub(super) materializer: Materializer,
+    pub(super) sealed: Option<SealedLayer>,
+    pub(super) materialized: Option<JournalPosition>,
+    overflow: OverflowPolicy,
+}
+
+impl Replay {
+    pub(super) fn from_checkpoint(
+        state: &Arc<StateDatabase>,
+        compactor: Compactor,
+        reader: &JournalReader,
+        options: &StoreOptions,
+        overflow: OverflowPolicy,
+    ) -> Result<Self, StorageError> {
+        let materialized = state.checkpoint()?;
+        let from = replay_from(&materialized, reader)?;
+        let mut replay = Self::new(state, compactor, materialized, (from, overflow), options)?;
+        let views = replay.overlay.views();
+        let windows = read_ahead::windows(reader, from, &views);
+        read_ahead::for_each(
+            windows,
+            options.has_state_thread,
+            |Window { frames, changes, prefetched }| {
+                let mut changes = changes.into_iter();
+                frames
+                    .iter()
+                    .try_for_each(|frame| replay.apply_frame(frame, &mut changes, &prefetched))
+            },
+        )?;
+        Ok(replay)
+    }
+
+    fn new(
+        state: &Arc<StateDatabase>,
+        compactor: Compactor,
+        materialized: Checkpoint,
+        (from, overflow): (JournalPosition, OverflowPolicy),
+        options: &StoreOptions,
+    ) -> Result<Self, StorageError> {
+        let applier = Applier::resume(
+            materialized.position.streams.vector(),
+            materialized.position.stamp_floor,
+            materialized.catalog.clone(),
+        )
+        .with_exceptions(Exceptions::clone(&materialized.exceptions));
+        let mut applier = applier.with_ledger(Ledger::new(options.requests));
+        state.requests()?.into_iter().for_each(|record| applier.insert_record(record));
+        let writer =
+            Materializer::new(Arc::clone(state), materialized.clone(), compactor, options.runs_max);
+        let (snapshot, at) = (Arc::new(writer.snapshot()?), materialized.replay_from);
+        let mut overlay = Overlay::new(options.overlay, snapshot, materialized, from);
+        overlay.load_tentative()?;
+        Ok(Self {
+            applier,
+            overlay,
+            materializer: writer,
+            sealed: None,
+            materialized: at,
+            overflow,
+        })
+    }
+
+    /// Applies a frame. `changes` has its decoded changes next.
+    fn apply_frame(
+        &mut self,
+        frame: &StoredFrame,
+        changes: &mut impl Iterator<Item = SealedChange>,
+        prefetched: &Prefetched,
+    ) -> Result<(), StorageError> {
+        for record in JournalFrame::decode(&frame.payload).map_err(malformed)?.records() {
+            match record.map_err(malformed)? {
+                JournalRecord::Change(_) => {
+                    changes
+                        .take(1)
+                        .try_for_each(|sealed| self.apply_change(&sealed, prefetched))?;
+                }
+                JournalRecord::Joined(bytes) => self.apply_joined(bytes)?,
+                JournalRecord::Catalog(bytes) => {
+                    let catalog = Arc::new(decode_catalog(bytes).map_err(malformed)?);
+                    self.overlay.stage_catalog(&catalog)?;
+                    self.applier.replace_catalog(catalog);
+                }
+                JournalRecord::Request(bytes) => {
+                    let kept = decode_ledger_record(bytes).map_err(malformed)?;
+                    self.overlay.stage_request(kept.clone())?;
+                    self.applier.insert_record(kept);
+                }
+                JournalRecord::Position(bytes) => {
+                    let RegionPosition { streams, stamp_floor } =
+                        decode_position(bytes).map_err(malformed)?;
+                    self.overlay.stage_position(&streams, stamp_floor)?;
+                    self.applier.adopt(&streams, stamp_floor);
+                }
+                JournalRecord::Exceptions(bytes) => {
+                    let exceptions = decode_exceptions(bytes).map_err(malformed)?;
+                    self.overlay.stage_exceptions(&exceptions)?;
+                    self.applier.adopt_exceptions(&exceptions);
+                }
+                JournalRecord::Dropped(_) | JournalRecord::Unknown { .. } => {}
+            }
+        }
+        let Some(group) = self.overlay.close_group(self.applier.catalog())? else { return Ok(()) };
+        if let Some(sealed) = self.overlay.publish(&group, frame.next) {
+            self.sealed = Some(sealed);
+        }
+        let must_materialize =
+            self.overflow == OverflowPolicy::Materialize && self.overlay.is_full();
+        if must_materialize { self.materialize() } else { Ok(()) }
+    }
+
+    fn apply_change(
+        &mut self,
+        sealed: &SealedChange,
+        prefetched: &Prefetched,
+    ) -> Result<(), StorageError> {
+        let overlay = &self.overlay;
+        let applied =
+            self.applier.apply(&sealed.change, |item| overlay.latest_with(item, prefetched));
+        let applied = applied.map_err(|error| match error {
+            ApplyError::State(error) => error,
+            other => StorageError::Mismatched { detail: other.to_string() },
+        })?;
+        if applied.is_new {
+            self.overlay.replay_announcement(&sealed.change);
+            self.overlay.stage_applied(sealed, applied, self.applier.catalog())?;
+        }
+        Ok(())
+    }
+
+    /// Replays a joined item. The record holds the result, so the join is not repeated.
+    fn apply_joined(&mut self, bytes: &[u8]) -> Result<(), StorageError> {
+        let JoinedItem { item, state } = decode_joined_item(bytes).map_err(malformed)?;
+        if self.applier.catalog().by_id(&item.table).is_some() {
+            self.overlay.stage_joined(&item, Arc::new(state))?;
+        }
+        Ok(())
+    }
+
+    fn materialize(&mut self) -> Result<(), StorageError> {
+        let Some(sealed) = self.sealed.take() else { return Ok(()) };
+        let installed = self.materializer.materialize(&sealed)?;
+        self.materialized = installed.replay_from;
+        drop(self.overlay.install(installed));
+        self.sealed = self.overlay.next_layer();
+        Ok(())
+    }
+}

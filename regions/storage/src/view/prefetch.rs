@@ -1,0 +1,76 @@
+//! Another thread can read the stored rows of a write's items, so that the leader need not wait for the file.
+//!
+//! The leader still looks into the layers first. It uses a prefetched row only while the snapshot is the same, so the
+//! row equals the one that it would read itself.
+
+use std::sync::{Arc, Weak};
+
+use tombolo_datatypes::ItemState;
+use tombolo_replication::{Key, TableId};
+
+use super::View;
+use crate::StorageError;
+use crate::filter::KeyHash;
+use crate::item_bytes::{ItemBytes, stored_key};
+use crate::layer::weight;
+use crate::state::{SmallRow, StateSnapshot};
+
+/// A state that takes more memory is not kept. A short row of a set can take forty times its length.
+const STATE_BYTES: usize = 2 << 10;
+
+/// Rows that were read ahead of a write.
+#[derive(Debug, Default)]
+pub struct Prefetched {
+    snapshot: Weak<StateSnapshot>,
+    /// The states in key order. An item without a row has none.
+    rows: Vec<(ItemBytes, Option<Arc<ItemState>>)>,
+}
+
+impl Prefetched {
+    /// Returns the state that `snapshot` has for `key`.
+    pub(crate) fn get_or_read(
+        &self,
+        snapshot: &Arc<StateSnapshot>,
+        key: &[u8],
+    ) -> Result<Option<Arc<ItemState>>, StorageError> {
+        match self.rows.binary_search_by(|(known, _)| known[..].cmp(key)) {
+            Ok(at) if self.snapshot.as_ptr() == Arc::as_ptr(snapshot) => {
+                Ok(self.rows[at].1.clone())
+            }
+            _ => snapshot.get(key),
+        }
+    }
+}
+
+impl View {
+    /// Returns true if the state file has outgrown its cache, so that prefetching pays.
+    pub fn needs_prefetch(&self) -> bool {
+        self.snapshot.exceeds_cache
+    }
+
+    /// Reads the small rows of those `items` that are in no layer, in key order.
+    pub fn prefetch<'a>(&self, items: impl Iterator<Item = (&'a TableId, &'a Key)>) -> Prefetched {
+        if !self.needs_prefetch() {
+            return Prefetched::default();
+        }
+        self.prefetch_keys(items.map(|(table, key)| stored_key(table, key)).collect())
+    }
+
+    fn prefetch_keys(&self, mut keys: Vec<ItemBytes>) -> Prefetched {
+        keys.retain(|key| {
+            let hash = KeyHash::of(key);
+            !self.layers.iter().any(|layer| layer.may_contain(hash))
+        });
+        keys.sort_unstable();
+        keys.dedup();
+        // The leader reads a failed row again, and reports the error.
+        let rows = keys.into_iter().filter_map(|key| match self.snapshot.get_small(&key) {
+            Ok(SmallRow::Found(state)) => {
+                (weight(&state) <= STATE_BYTES).then_some((key, Some(state)))
+            }
+            Ok(SmallRow::Absent) => Some((key, None)),
+            Ok(SmallRow::TooLarge) | Err(_) => None,
+        });
+        Prefetched { snapshot: Arc::downgrade(&self.snapshot), rows: rows.collect() }
+    }
+}
