@@ -196,8 +196,9 @@ impl Region {
     pub(crate) async fn submit_batch(
         &self,
         mut commands: Vec<WriteCommand>,
+        deadline: tokio::time::Instant,
     ) -> Result<Vec<Vec<AnsweredRun>>, SubmitError> {
-        self.wait_for_state_file().await;
+        self.wait_for_state_file(deadline).await;
         let clock_ms = self.clock_ms();
         for command in &mut commands {
             command.clock_ms = clock_ms;

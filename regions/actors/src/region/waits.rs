@@ -7,7 +7,7 @@ use core::time::Duration;
 use std::sync::Arc;
 
 use tokio::sync::OwnedSemaphorePermit;
-use tokio::time::sleep;
+use tokio::time::{Instant, sleep, timeout_at};
 use tombolo_causality::{Dot, RegionId, VersionVector};
 use tombolo_replication::acknowledgements::{ConcernStatus, WriteConcern};
 use tombolo_replication::read_router::{
@@ -40,7 +40,7 @@ pub struct WaitPermit(
 
 impl Region {
     /// Delays a batch while the state file is behind. A bulk load thus slows down before any write is refused.
-    pub(super) async fn wait_for_state_file(&self) {
+    pub(super) async fn wait_for_state_file(&self, deadline: Instant) {
         if !self.0.views.load().is_state_behind() || self.0.disk_space.is_short() {
             return;
         }
@@ -48,7 +48,7 @@ impl Region {
         let caught_up =
             async { while self.view().is_state_behind() && published.changed().await.is_ok() {} };
         // After the longest delay the leader decides, and refuses the batch if the overlay is full.
-        tokio::time::timeout(BATCH_DELAY_MAX, caught_up).await.ok();
+        timeout_at(deadline.min(Instant::now() + BATCH_DELAY_MAX), caught_up).await.ok();
     }
 
     /// Creates a router for a request that waits up to `wait` for the changes in `required`.

@@ -139,7 +139,7 @@ impl Call<'_> {
                 }
                 WriteCommand { items: core::mem::take(&mut command.items), ..command.clone() }
             });
-            match self.region.submit_batch(commands.collect()).await {
+            match self.region.submit_batch(commands.collect(), deadline).await {
                 Err(SubmitError::TooManyUnconfirmed) => self.wait_for_room(deadline).await?,
                 submitted => break submitted?,
             }

@@ -80,7 +80,7 @@ impl Client<'_> {
         let request =
             identity.map(|it| it.of_table(&first.table, [&first.key].into_iter()).of_run(index));
         let command = WriteCommand { items, request, returns, span, ..WriteCommand::default() };
-        let run = region.submit_batch(vec![command]).await?.into_iter().flatten().next();
+        let run = region.submit_batch(vec![command], deadline).await?.into_iter().flatten().next();
 
         let mut strings = Strings::default();
         let (items, unconfirmed) = match run.ok_or(SubmitError::Unknown)? {
