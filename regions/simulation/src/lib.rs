@@ -24,6 +24,8 @@ pub mod disk;
 mod engine;
 mod env;
 mod events;
+#[cfg(test)]
+mod fork_replay;
 pub mod history;
 mod invariant;
 mod log_lines;
@@ -45,6 +47,8 @@ mod scheduled_event;
 mod seeds;
 mod strategies;
 mod survey;
+#[cfg(test)]
+mod test_cluster;
 pub mod timeline;
 mod trace;
 mod versions;

@@ -100,7 +100,7 @@ pub(crate) struct Network {
     /// The time of the last frame fault, by sender and receiver.
     damaged_us: BTreeMap<(RegionIndex, RegionIndex), u64>,
     #[cfg(test)]
-    pub(crate) traffic: crate::scale::Traffic,
+    pub(crate) traffic: crate::test_cluster::Traffic,
 }
 
 const CAPTURED_MAX: usize = 32;
@@ -131,7 +131,7 @@ impl Network {
             frames,
             damaged_us: BTreeMap::new(),
             #[cfg(test)]
-            traffic: crate::scale::Traffic::default(),
+            traffic: crate::test_cluster::Traffic::default(),
         }
     }
 

@@ -2,15 +2,12 @@
 //!
 //! `TOMBOLO_SCALE_REGIONS` lists the sizes, and `TOMBOLO_SEED` gives the seed.
 
-mod cluster;
 mod idle;
-mod traffic;
 
 use std::{env, fs};
 
-use self::cluster::Cluster;
-pub(crate) use self::traffic::Traffic;
 use crate::disk::SimulatedDisk;
+use crate::test_cluster::Cluster;
 
 const PAGE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/design/scale.md");
 

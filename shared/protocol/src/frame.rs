@@ -154,6 +154,11 @@ pub enum Frame {
     Part(Part),
     /// A message for subscribers, since [`Protocols::WITH_PUBSUB`](crate::Protocols::WITH_PUBSUB).
     Publication(Publication),
+    /// Begins or ends a hold on collection, since [`Protocols::WITH_HOLDS`](crate::Protocols::WITH_HOLDS).
+    CollectionHold {
+        /// True if the next heartbeats of this connection must not count for the collection horizon.
+        is_held: bool,
+    },
 }
 
 /// A message that is never stored and may be lost.

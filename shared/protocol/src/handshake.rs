@@ -38,6 +38,9 @@ impl Protocols {
     /// The first protocol with [publications](crate::Publication).
     pub const WITH_PUBSUB: u8 = 4;
 
+    /// The first protocol in which a region can [hold collection](crate::Frame::CollectionHold).
+    pub const WITH_HOLDS: u8 = 4;
+
     /// Refuses a region that cannot read what `gate` lets into the log.
     pub fn require(region: RegionId, protocol: u8, gate: Gate) -> Result<(), HandshakeRefusal> {
         let needed = gate.protocol();

@@ -96,7 +96,7 @@ impl PeerWatermark {
         is_new_incarnation
     }
 
-    /// Discards the watermarks, because a region's start invalidates them.
+    /// Discards the watermarks, because a region has started or holds collection.
     pub fn reset(&mut self) {
         (self.pending, self.stable) = (None, None);
     }

@@ -56,6 +56,7 @@ impl HorizonProposer {
         if !is_sequencer()
             || catalog_order.wait_until_ready(None, CallOrigin::Here).await.is_err()
             || !is_sequencer()
+            || catalog_order.links.is_collection_held()
         {
             return None;
         }

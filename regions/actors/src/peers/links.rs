@@ -18,6 +18,7 @@ mod state_change;
 mod status;
 
 use std::collections::BTreeMap;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 
 use arc_swap::ArcSwap;
@@ -53,6 +54,7 @@ pub(crate) struct Links {
     pub(crate) tls: Tls,
     pub(crate) pubsub: PubSub,
     pub(crate) cadence: Cadence,
+    is_collection_held: AtomicBool,
     peers: ArcSwap<BTreeMap<RegionId, Arc<Link>>>,
     /// Signals when a peer's vector grows, a heartbeat is answered, or a peer is added or removed.
     acknowledged: watch::Sender<u64>,
@@ -111,6 +113,7 @@ impl Links {
             tls,
             pubsub: PubSub::new(own),
             cadence: Cadence::default(),
+            is_collection_held: AtomicBool::new(false),
             peers: ArcSwap::default(),
             acknowledged: watch::Sender::new(0),
             pause_file: Mutex::default(),
@@ -122,6 +125,16 @@ impl Links {
     pub(crate) fn plain(own: RegionId) -> Self {
         let settings = tombolo_topology::Settings::for_region(own, "/unused");
         Self::new(own, Tls::load(&settings).unwrap())
+    }
+
+    /// Begins or ends a hold, during which this region's vector does not count for the collection horizon.
+    pub(crate) fn hold_collection(&self, is_held: bool) {
+        self.is_collection_held.store(is_held, Ordering::Release);
+    }
+
+    /// Returns true during a hold. Call it before loading the view that it applies to.
+    pub(crate) fn is_collection_held(&self) -> bool {
+        self.is_collection_held.load(Ordering::Acquire)
     }
 
     /// Adds a link to `peer`, replacing any earlier one.

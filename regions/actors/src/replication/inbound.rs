@@ -61,6 +61,8 @@ struct ReadProgress {
     bytes_read: Rc<Cell<u64>>,
     /// True while a frame waits for the intake.
     is_busy: Cell<bool>,
+    /// True while the peer holds collection.
+    is_held: Cell<bool>,
 }
 
 impl InboundConnection {
@@ -77,6 +79,7 @@ impl InboundConnection {
             heartbeat: Notify::new(),
             bytes_read: reader.bytes_read(),
             is_busy: Cell::default(),
+            is_held: Cell::default(),
         };
         let receiver = self.clone();
         let ended = tokio::select! {
@@ -143,12 +146,16 @@ impl InboundConnection {
                 window.send(&self.intake, Input::Received { peer: self.link.peer, batch }).await
             }
             Frame::Heartbeat { sent_us, watermark, others } => {
-                self.record_watermark(&watermark);
+                self.record_watermark(&watermark, echo.is_held.get());
                 self.links.record_relayed_vectors(&others);
                 echo.sent_us.set(Some(sent_us));
                 echo.heartbeat.notify_one();
                 let input = Input::Heartbeat { peer: self.link.peer, vector: watermark };
                 window.send(&self.intake, input).await
+            }
+            Frame::CollectionHold { is_held } => {
+                echo.is_held.set(is_held);
+                Ok(())
             }
             Frame::Sequencer { region } => {
                 self.link.health().sequencer = Some(region);
@@ -202,7 +209,7 @@ impl InboundConnection {
         }
     }
 
-    fn record_watermark(&self, watermark: &VersionVector) {
+    fn record_watermark(&self, watermark: &VersionVector, is_held: bool) {
         let view = self.views.load();
         let peer = self.link.peer;
         let own = watermark.iter().filter(|(replica, _)| replica.region == peer).collect();
@@ -212,6 +219,9 @@ impl InboundConnection {
         progress.lag.record_heartbeat(monotonic_ms(), one_way_ms, own, view.vector());
         let is_new_incarnation =
             progress.announced.record_heartbeat(self.peer_replica, watermark, view.vector());
+        if is_held {
+            progress.announced.reset();
+        }
         drop(progress);
         if is_new_incarnation {
             self.links.reset_announcements();

@@ -149,6 +149,7 @@ impl OutboundConnection {
             acknowledged: from_acknowledged,
             incoming: from_reader,
             publications: has_pubsub.then(|| self.links.pubsub.connect()),
+            announced_hold: (welcome.protocol >= Protocols::WITH_HOLDS).then_some(false),
             answered_us,
         };
         let peer_replica = welcome.replica;
@@ -261,6 +262,8 @@ struct SendHalf<'a> {
     calls: &'a mut mpsc::Receiver<CatalogCall>,
     pending_calls: PendingCalls,
     publications: Option<PeerQueue>,
+    /// The state of the hold on collection as the peer knows it, or `None` if its protocol has no holds.
+    announced_hold: Option<bool>,
     answered_us: &'a Cell<u64>,
 }
 
@@ -287,6 +290,11 @@ impl SendHalf<'_> {
                 // Poll rare events first, so that frequent ones cannot starve them.
                 biased;
                 () = heartbeat.tick() => {
+                    let is_held = outbound.links.is_collection_held();
+                    if self.announced_hold == Some(!is_held) {
+                        self.announced_hold = Some(is_held);
+                        self.write(outbound, &Frame::CollectionHold { is_held }).await?;
+                    }
                     let view = outbound.views.load_full();
                     if let Some(frame) = announcer.due(&view) {
                         self.write(outbound, &frame).await?;

@@ -7,7 +7,7 @@ use tombolo_causality::Session;
 use tombolo_replication::read_router::Hop;
 use tombolo_replication::{Acks, Consistency, Key, LeaderFollower, Strategy};
 
-use super::cluster::{Cluster, TABLE};
+use crate::test_cluster::{Cluster, TABLE};
 use crate::{WorldPlan, run};
 
 /// The smallest cluster to which the rules apply.

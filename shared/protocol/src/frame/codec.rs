@@ -95,6 +95,7 @@ mod kind {
     pub(super) const AGREEMENT: u8 = 50;
     pub(super) const PART: u8 = 51;
     pub(super) const PUBLICATION: u8 = 52;
+    pub(super) const COLLECTION_HOLD: u8 = 53;
 }
 
 /// Encodes a frame with its header.
@@ -166,6 +167,7 @@ pub fn encode_frame(frame: &Frame) -> Result<Vec<u8>, EncodeError> {
             at_most("bytes of a publication", message.bytes(), Publication::BYTES_MAX)?;
             append("publication", begin(kind::PUBLICATION), &(&message.channel, &message.payload))
         }
+        Frame::CollectionHold { is_held } => append("hold", begin(kind::COLLECTION_HOLD), is_held),
         Frame::Pull(pull) => encode_pull(begin(kind::PULL), pull),
         Frame::Pulled(pulled) => {
             let kind = match &pulled.content {
@@ -281,6 +283,7 @@ fn decode_content(kind: u8, body: &[u8]) -> Result<Frame, DecodeError> {
             )?;
             Frame::Publication(Publication { channel: channel.to_vec(), payload: payload.to_vec() })
         }
+        kind::COLLECTION_HOLD => Frame::CollectionHold { is_held: decode_exact("hold", body)? },
         kind::PULL => Frame::Pull(decode_pull(body)?),
         kind::PULLED | kind::PULLED_WITH_HORIZON => {
             Frame::Pulled(decode_pulled(body, kind == kind::PULLED_WITH_HORIZON)?)

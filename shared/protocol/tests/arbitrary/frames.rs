@@ -289,6 +289,7 @@ pub(crate) fn frame() -> impl Strategy<Value = Frame> {
         request_changes,
         heartbeat,
         replica().prop_map(|replica| Frame::Sequencer { region: replica.region }),
+        any::<bool>().prop_map(|is_held| Frame::CollectionHold { is_held }),
         acknowledge,
         table_frame(),
         member_frame(),

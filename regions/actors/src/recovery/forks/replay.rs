@@ -6,6 +6,7 @@
 //! A rewritten change waits here until its dependencies are applied, and is then made to depend on everything
 //! applied. Its author had not seen the tombstones that the members have collected meanwhile, so every region
 //! must collect them before it applies the change.
+//! For the same reason, the region holds collection meanwhile: no new horizon may be concurrent with the change.
 
 use core::time::Duration;
 use std::collections::BTreeMap;
@@ -52,11 +53,12 @@ impl ForkReplay {
                 );
             }
             // The region is stopping. The file remains for the next start.
-            Ok(false) => {}
+            Ok(false) => return,
             Err(error) => {
                 tracing::error!(%error, "fork recovery cannot apply the writes made after the fork");
             }
         }
+        self.links.hold_collection(false);
     }
 
     /// Returns true if the whole file was applied.
@@ -70,11 +72,26 @@ impl ForkReplay {
         Ok(true)
     }
 
+    /// Returns true if the next change of `batch` depends on one that no member has. It may then wait forever.
+    fn has_lost_dependency(&self, batch: &Batch) -> bool {
+        let mut available = (**self.views.load().vector()).clone();
+        let next = batch.changes.iter().find(|sealed| !available.contains(&sealed.change.dot));
+        for link in self.links.all() {
+            let known = &link.progress().known;
+            if known.replica().is_none() {
+                return false;
+            }
+            available.join(&known.vector());
+        }
+        next.is_some_and(|sealed| !available.descends(&sealed.change.deps))
+    }
+
     /// Returns true once `batch` is applied, or false if the region stops.
     async fn apply_batch(&mut self, batch: &Batch) -> Result<bool, StorageError> {
         let last = batch.changes.last().map(|sealed| sealed.change.dot);
         let Some(last) = last else { return Ok(true) };
         while !self.views.load().vector().contains(&last) {
+            self.links.hold_collection(!self.has_lost_dependency(batch));
             let batch = if batch.origin.region == self.own {
                 let view = self.views.load();
                 let at = view.position().streams.get(&batch.origin);

@@ -3,21 +3,21 @@
 use crate::versions::KIND;
 
 #[derive(Clone, Copy, Debug, Default)]
-pub(super) struct Count {
-    pub(super) frames: u64,
-    pub(super) bytes: u64,
+pub(crate) struct Count {
+    pub(crate) frames: u64,
+    pub(crate) bytes: u64,
 }
 
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Traffic {
-    pub(super) all: Count,
-    pub(super) batches: Count,
-    pub(super) heartbeats: Count,
-    pub(super) acknowledgements: Count,
+    pub(crate) all: Count,
+    pub(crate) batches: Count,
+    pub(crate) heartbeats: Count,
+    pub(crate) acknowledgements: Count,
 }
 
 impl Count {
-    pub(super) fn bytes_each(self) -> u64 {
+    pub(crate) fn bytes_each(self) -> u64 {
         self.bytes / self.frames
     }
 }

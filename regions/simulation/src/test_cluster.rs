@@ -1,5 +1,7 @@
 //! This cluster runs any number of regions with the default timing, and no faults but a test's own.
 
+mod traffic;
+
 use core::time::Duration;
 use std::rc::Rc;
 use std::sync::Arc;
@@ -23,6 +25,7 @@ use tombolo_resolvers::ResolverKind;
 use tombolo_topology::settings::MemberSettings;
 use tombolo_topology::{LatencyMatrix, Settings};
 
+pub(crate) use self::traffic::Traffic;
 use crate::disk::SimulatedDisk;
 use crate::events::ProcessId;
 use crate::machine::{Hardware, Machine};
@@ -31,12 +34,12 @@ use crate::wire::Wire;
 use crate::world::choose_places;
 use crate::{Random, WorldPlan};
 
-pub(super) const TABLE: &str = "items";
+pub(crate) const TABLE: &str = "items";
 
-pub(super) struct Cluster {
-    pub(super) regions: Vec<Region>,
-    pub(super) disks: Vec<SimulatedDisk>,
-    pub(super) wire: Rc<Wire>,
+pub(crate) struct Cluster {
+    pub(crate) regions: Vec<Region>,
+    pub(crate) disks: Vec<SimulatedDisk>,
+    pub(crate) wire: Rc<Wire>,
     machines: Vec<Rc<Machine>>,
     random: Random,
     tasks: Rc<LocalSet>,
@@ -66,30 +69,8 @@ fn settings(name: RegionId, names: &[RegionId]) -> Settings {
 
 impl Cluster {
     /// Starts `count` regions. Each writes one item, so that all vectors have their full length.
-    pub(super) fn start(count: usize, seed: u64) -> Self {
-        let runtime =
-            Builder::new_current_thread().enable_time().start_paused(true).build().unwrap();
-        let (entered, tasks) = (runtime.enter(), Rc::new(LocalSet::new()));
-        let (plan, mut random) = (WorldPlan::single(seed, 1), Random::new(seed));
-        let names: Vec<_> =
-            (0..count).map(|nth| RegionId::new(&format!("region-{nth:02}")).unwrap()).collect();
-        let wire = Rc::new(Wire::new(network(count), names.clone(), random.next_u64(), None));
-        tasks.spawn_local(Rc::clone(&wire).run());
-        let machines = (0..count).map(|region| {
-            let (process, hardware) =
-                (ProcessId { region, generation: 0 }, Rc::new(Hardware::new(&plan)));
-            Machine::new(process, (&hardware, &wire), &tasks, &plan, random.next_u64())
-        });
-        let machines = machines.collect();
-        let disks = (0..count).map(|_| SimulatedDisk::new(random.next_u64())).collect();
-        drop(entered);
-        let mut cluster =
-            Self { regions: Vec::new(), disks, wire, machines, random, tasks, runtime };
-        cluster.regions = cluster.run_all(cluster.disks.iter().enumerate().map(|(at, disk)| {
-            let started =
-                Region::start_on(Arc::new(disk.for_this_process()), settings(names[at], &names));
-            (at, async { started.await.unwrap() })
-        }));
+    pub(crate) fn start(count: usize, seed: u64) -> Self {
+        let mut cluster = Self::boot(count, &WorldPlan::single(seed, 1), |_, _, _| {});
         cluster.wait_until(Self::is_linked);
         cluster.define(TABLE, Strategy::MultiLeader);
         cluster.put(0..count, 1);
@@ -97,8 +78,41 @@ impl Cluster {
         cluster
     }
 
+    /// Starts `count` regions without tables. `prepare` may first change the disk and the settings of each.
+    pub(crate) fn boot(
+        count: usize,
+        plan: &WorldPlan,
+        prepare: impl Fn(RegionIndex, &SimulatedDisk, &mut Settings),
+    ) -> Self {
+        let runtime =
+            Builder::new_current_thread().enable_time().start_paused(true).build().unwrap();
+        let (entered, tasks) = (runtime.enter(), Rc::new(LocalSet::new()));
+        let mut random = Random::new(plan.seed);
+        let names: Vec<_> =
+            (0..count).map(|nth| RegionId::new(&format!("region-{nth:02}")).unwrap()).collect();
+        let wire = Rc::new(Wire::new(network(count), names.clone(), random.next_u64(), None));
+        tasks.spawn_local(Rc::clone(&wire).run());
+        let machines = (0..count).map(|region| {
+            let (process, hardware) =
+                (ProcessId { region, generation: 0 }, Rc::new(Hardware::new(plan)));
+            Machine::new(process, (&hardware, &wire), &tasks, plan, random.next_u64())
+        });
+        let machines = machines.collect();
+        let disks = (0..count).map(|_| SimulatedDisk::new(random.next_u64())).collect();
+        drop(entered);
+        let mut cluster =
+            Self { regions: Vec::new(), disks, wire, machines, random, tasks, runtime };
+        cluster.regions = cluster.run_all(cluster.disks.iter().enumerate().map(|(at, disk)| {
+            let mut settings = settings(names[at], &names);
+            prepare(at, disk, &mut settings);
+            let started = Region::start_on(Arc::new(disk.for_this_process()), settings);
+            (at, async { started.await.unwrap() })
+        }));
+        cluster
+    }
+
     /// Runs each task in its region, all at once.
-    pub(super) fn run_all<T: 'static>(
+    pub(crate) fn run_all<T: 'static>(
         &self,
         tasks: impl IntoIterator<Item = (RegionIndex, impl Future<Output = T> + 'static)>,
     ) -> Vec<T> {
@@ -110,12 +124,12 @@ impl Cluster {
         self.tasks.block_on(&self.runtime, join_all(results))
     }
 
-    pub(super) fn wait(&self, ms: u64) {
+    pub(crate) fn wait(&self, ms: u64) {
         self.tasks.block_on(&self.runtime, async { sleep(Duration::from_millis(ms)).await });
     }
 
     /// Returns the time that passed, in ms.
-    pub(super) fn wait_until(&self, holds: impl Fn(&Self) -> bool) -> u64 {
+    pub(crate) fn wait_until(&self, holds: impl Fn(&Self) -> bool) -> u64 {
         let mut passed_ms = 0;
         while !holds(self) {
             assert!(passed_ms < 30_000, "the condition never held");
@@ -125,7 +139,7 @@ impl Cluster {
         passed_ms
     }
 
-    pub(super) fn define(&self, name: &str, strategy: Strategy) {
+    pub(crate) fn define(&self, name: &str, strategy: Strategy) {
         let shape = TableShape {
             data_type: DataType::Register,
             resolver: ResolverKind::LastWriteWins,
@@ -142,7 +156,7 @@ impl Cluster {
     }
 
     /// Writes a new item of 100 bytes in each of `writers`, and waits for `w` copies.
-    pub(super) fn put(&mut self, writers: impl IntoIterator<Item = RegionIndex>, w: usize) {
+    pub(crate) fn put(&mut self, writers: impl IntoIterator<Item = RegionIndex>, w: usize) {
         let puts = writers.into_iter().map(|at| {
             let [key, value @ ..] =
                 [(); 8].map(|()| format!("{:014x}", self.random.next_u64() >> 8));
@@ -167,21 +181,21 @@ impl Cluster {
         self.run_all(puts);
     }
 
-    pub(super) fn links(&self, at: RegionIndex) -> Vec<LinkStatus> {
+    pub(crate) fn links(&self, at: RegionIndex) -> Vec<LinkStatus> {
         let _entered = (self.runtime.enter(), enter(Rc::<Machine>::clone(&self.machines[at])));
         self.regions[at].links()
     }
 
-    pub(super) fn is_linked(&self) -> bool {
+    pub(crate) fn is_linked(&self) -> bool {
         (0..self.regions.len()).flat_map(|at| self.links(at)).all(|it| it.state == LinkState::Up)
     }
 
-    pub(super) fn has_converged(&self) -> bool {
+    pub(crate) fn has_converged(&self) -> bool {
         self.regions.windows(2).all(|pair| pair[0].view().vector() == pair[1].view().vector())
     }
 
     /// Cuts the links for which `is_cut` holds in either direction, and repairs all others.
-    pub(super) fn set_cuts(&self, is_cut: impl Fn(RegionIndex, RegionIndex) -> bool) {
+    pub(crate) fn set_cuts(&self, is_cut: impl Fn(RegionIndex, RegionIndex) -> bool) {
         let (_entered, count) = (self.runtime.enter(), self.regions.len());
         for (from, to) in (0..count).flat_map(|from| (0..count).map(move |to| (from, to))) {
             if is_cut(from, to) || is_cut(to, from) {
@@ -193,8 +207,8 @@ impl Cluster {
     }
 
     /// Returns the frames that all regions send during `work`.
-    pub(super) fn traffic(&mut self, work: impl FnOnce(&mut Self)) -> super::Traffic {
-        self.wire.with(|state| state.network.traffic = super::Traffic::default());
+    pub(crate) fn traffic(&mut self, work: impl FnOnce(&mut Self)) -> Traffic {
+        self.wire.with(|state| state.network.traffic = Traffic::default());
         work(self);
         self.wire.with(|state| state.network.traffic)
     }
