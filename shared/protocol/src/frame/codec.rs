@@ -100,11 +100,6 @@ mod kind {
 
 /// Encodes a frame with its header.
 pub fn encode_frame(frame: &Frame) -> Result<Vec<u8>, EncodeError> {
-    let begin = |kind: u8| {
-        let mut out = vec![0; FRAME_HEADER_BYTES];
-        out.extend_from_slice(&[VERSION, kind]);
-        out
-    };
     let mut out = match frame {
         Frame::Hello(hello) => append("hello", begin(kind::HELLO), &encode_hello(hello)?),
         Frame::Welcome(welcome) => {
@@ -201,6 +196,13 @@ pub fn encode_frame(frame: &Frame) -> Result<Vec<u8>, EncodeError> {
     header[..4].copy_from_slice(&length("a frame", payload.len())?.to_le_bytes());
     header[4..].copy_from_slice(&crc32c::crc32c(payload).to_le_bytes());
     Ok(out)
+}
+
+/// Begins a frame of this kind, with room for its header.
+fn begin(kind: u8) -> Vec<u8> {
+    let mut out = vec![0; FRAME_HEADER_BYTES];
+    out.extend_from_slice(&[VERSION, kind]);
+    out
 }
 
 /// Picks the frame kind with a horizon, unless `horizon` is empty.
