@@ -30,7 +30,7 @@ use worker::{MeasuredWindow, Worker};
 pub(crate) const KEYS: u32 = 100_000;
 /// The overrun after which the server counts as stuck.
 const GRACE: Duration = Duration::from_mins(1);
-/// The request rate that sets the timeout of a counted load.
+/// The rate of items that sets the timeout of a counted load.
 const PER_SECOND_MIN: u64 = 500;
 
 /// A load on one server.
@@ -110,7 +110,7 @@ impl Load {
         for _ in 0..self.connections {
             clients.push(StoreClient::open(self.server, protocol).await?);
         }
-        let bound = GRACE + self.length.duration();
+        let bound = GRACE + self.length.duration(self.work);
         let done = timeout(bound, self.run_with(clients)).await;
         done.unwrap_or_else(|_| {
             Err(anyhow!("the server is stuck: the load did not finish within {bound:?}"))
@@ -152,10 +152,11 @@ impl LoadLength {
     }
 
     /// Returns the planned duration, or its upper bound.
-    fn duration(self) -> Duration {
+    fn duration(self, work: Work) -> Duration {
+        let items = if let Work::Batch(items) = work { u64::from(items) } else { 1 };
         match self {
             Self::Time { warm_up, measured } => warm_up + measured,
-            Self::Requests(requests) => Duration::from_secs(requests / PER_SECOND_MIN),
+            Self::Requests(requests) => Duration::from_secs(requests * items / PER_SECOND_MIN),
             Self::UntilKilled { after } => after,
         }
     }
@@ -168,4 +169,15 @@ pub(crate) fn histogram() -> anyhow::Result<Histogram<u64>> {
 
 pub(crate) fn record(times_ns: &mut Histogram<u64>, time: Duration) {
     times_ns.saturating_record(u64::try_from(time.as_nanos()).unwrap_or(u64::MAX));
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_counted_load_gets_time_for_each_item_of_its_batches() {
+        let batched = LoadLength::Requests(1_000).duration(Work::Batch(100));
+        assert_eq!(batched, LoadLength::Requests(100_000).duration(Work::Put));
+    }
 }
