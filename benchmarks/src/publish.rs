@@ -30,7 +30,7 @@ const RUNS: [&str; 16] = [
     "application",
     "workloads --items 20000 --seconds 2 --rounds 3",
     "heal",
-    "growth --items 10000,1000000,10000000 --updates 10 --rounds 4 --only-goals",
+    "growth --items 10000,1000000,10000000 --updates 10 --rounds 10 --only-goals",
     "batches",
     "scans",
     "idle",

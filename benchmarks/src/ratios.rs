@@ -36,7 +36,7 @@ const RUNS: [&str; 23] = [
     WRITE,
     LATENCY,
     REDIS,
-    "growth --items 10000,1000000,10000000 --updates 10 --rounds 4 --only-goals",
+    "growth --items 10000,1000000,10000000 --updates 10 --rounds 10 --only-goals",
     DRAIN,
     "batches",
     "scans",
@@ -49,7 +49,7 @@ const RUNS: [&str; 23] = [
 
 /// The runs of `--only scale`.
 const SCALE: [&str; 7] = [
-    "growth --items 10000,10000000 --updates 0 --only-goals",
+    "growth --items 10000,10000000 --updates 0 --rounds 10 --only-goals",
     "batches",
     DRAIN,
     "scans",
