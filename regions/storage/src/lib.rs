@@ -14,6 +14,7 @@ pub mod applied_at;
 pub mod audit;
 pub mod backup;
 mod byte_range;
+pub mod database;
 pub mod disk;
 mod disk_space;
 mod error;
