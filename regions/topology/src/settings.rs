@@ -12,6 +12,8 @@ mod admin_url;
 mod backup;
 mod cluster;
 mod coordinates;
+mod database;
+mod database_url;
 mod effective;
 mod error;
 mod field;
@@ -48,6 +50,8 @@ pub use cluster::{
     ClusterId, ClusterIdError, ClusterSettings, MemberSettings, SessionSecret, SessionSecretError,
 };
 pub use coordinates::{Coordinates, CoordinatesError};
+pub use database::Storage;
+pub use database_url::{DatabaseUrl, DatabaseUrlError, SslMode};
 pub use effective::EffectiveSetting;
 pub use error::{Origin, SettingsError};
 pub use field::CONFIG_DIR;
@@ -104,6 +108,8 @@ pub struct Settings {
     pub overlay: Overlay,
     /// The state file.
     pub state: State,
+    /// The database, if one holds this region.
+    pub storage: Storage,
     /// The location and the schedule of backups.
     pub backup: Backup,
     /// The shipping of changes between regions.
@@ -178,6 +184,7 @@ impl Settings {
             changes: Changes::default(),
             overlay: Overlay::default(),
             state: State::default(),
+            storage: Storage::default(),
             backup: Backup::default(),
             replication: Replication::default(),
             log: Log::default(),
@@ -196,6 +203,7 @@ impl Settings {
         }
         self.cluster.check(self.region.name)?;
         self.listen.check()?;
+        self.check_storage()?;
         self.backup.check()?;
         self.check_security()?;
         self.check_memory()?;
@@ -230,13 +238,14 @@ impl Settings {
         self.changes.overlay(layers)?;
         self.overlay.overlay(layers)?;
         self.state.overlay(layers)?;
+        self.storage.overlay(layers)?;
         self.backup.overlay(layers)?;
         self.replication.overlay(layers)?;
         self.log.overlay(layers)?;
         self.telemetry.overlay(layers)
     }
 
-    fn sections(&self) -> [SectionValues; 20] {
+    fn sections(&self) -> [SectionValues; 21] {
         [
             self.region.values(),
             self.cluster.values(),
@@ -254,6 +263,7 @@ impl Settings {
             self.changes.values(),
             self.overlay.values(),
             self.state.values(),
+            self.storage.values(),
             self.backup.values(),
             self.replication.values(),
             self.log.values(),
@@ -262,7 +272,7 @@ impl Settings {
     }
 }
 
-fn default_sections() -> [SectionValues; 20] {
+fn default_sections() -> [SectionValues; 21] {
     [
         RegionSettings::default_values(),
         ClusterSettings::default_values(),
@@ -280,6 +290,7 @@ fn default_sections() -> [SectionValues; 20] {
         Changes::default().values(),
         Overlay::default().values(),
         State::default().values(),
+        Storage::default().values(),
         Backup::default().values(),
         Replication::default().values(),
         Log::default().values(),
@@ -287,7 +298,7 @@ fn default_sections() -> [SectionValues; 20] {
     ]
 }
 
-const SECTIONS: [(&str, &[Fact]); 20] = [
+const SECTIONS: [(&str, &[Fact]); 21] = [
     (RegionSettings::NAME, RegionSettings::FACTS),
     (ClusterSettings::NAME, ClusterSettings::FACTS),
     (Listen::NAME, Listen::FACTS),
@@ -304,6 +315,7 @@ const SECTIONS: [(&str, &[Fact]); 20] = [
     (Changes::NAME, Changes::FACTS),
     (Overlay::NAME, Overlay::FACTS),
     (State::NAME, State::FACTS),
+    (Storage::NAME, Storage::FACTS),
     (Backup::NAME, Backup::FACTS),
     (Replication::NAME, Replication::FACTS),
     (Log::NAME, Log::FACTS),

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::cluster::{REGIONS, SESSION_SECRET};
+use super::database::URL_KEY;
 use super::field::Field;
 use super::layers::Layers;
 use super::{Origin, Settings, SettingsError, Unit, facts};
@@ -26,6 +27,7 @@ const PER_REGION: &[&str] = &[
     "admin.url",
     "admin.hosts_allowed",
     "admin.coordinates",
+    "storage.",
     "backup.",
     "telemetry.otlp_endpoint",
 ];
@@ -83,6 +85,7 @@ impl Settings {
         let mut values: BTreeMap<_, _> =
             entries.filter_map(|entry| Some((entry.fact.key, entry.value?))).collect();
         values.insert(REGIONS.key, self.cluster.regions.value(Unit::None));
+        values.extend(self.storage.url.as_ref().map(|url| (URL_KEY, url.to_string().into())));
         let settings = facts().filter_map(|fact| {
             Some(EffectiveSetting {
                 key: fact.key,

@@ -132,7 +132,8 @@ pub(super) use written_as_text;
 macro_rules! words {
     ($name:ident: $($variant:ident = $word:literal),+) => {
         impl $name {
-            const WORDS: &'static [&'static str] = &[$($word),+];
+            /// All words.
+            pub const WORDS: &'static [&'static str] = &[$($word),+];
 
             /// Returns the word used in the settings.
             pub fn as_str(self) -> &'static str {

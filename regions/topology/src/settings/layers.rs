@@ -94,10 +94,10 @@ impl Layers {
     }
 }
 
-/// Describes a syntax error. It quotes the line, unless that holds the secret.
+/// Describes a syntax error. It quotes the line, unless that may hold a secret.
 fn describe(error: &toml::de::Error, text: &str) -> String {
     let quoting = error.to_string();
-    if !quoting.contains(SESSION_SECRET.name()) {
+    if !quoting.contains(SESSION_SECRET.name()) && !quoting.contains("postgres") {
         return quoting;
     }
     let before = error.span().and_then(|span| text.get(..span.start)).unwrap_or_default();

@@ -3,6 +3,7 @@
 use config::{Value, ValueKind};
 
 use super::cluster::SESSION_SECRET;
+use super::database::URL_KEY;
 use super::effective::HIDDEN;
 use super::error::{Origin, SettingsError, quoted, readable};
 use super::field::Field;
@@ -30,7 +31,7 @@ impl<'a> RawSetting<'a> {
     /// Builds the error that lists the allowed values.
     pub(super) fn refuse(&self, key: &str, allowed: String) -> SettingsError {
         let given = match &self.value.kind {
-            _ if key == SESSION_SECRET.key => HIDDEN.to_owned(),
+            _ if key == SESSION_SECRET.key || key == URL_KEY => HIDDEN.to_owned(),
             ValueKind::String(text) => quoted(text),
             ValueKind::Table(_) => "a table".to_owned(),
             ValueKind::Array(_) => "an array".to_owned(),
