@@ -53,6 +53,7 @@ pub use self::changes::Subscription;
 pub use self::rehearsal::{Rehearsal, Rehearsed};
 use crate::error::{RequestError, SubmitError};
 use crate::folding::Rendering;
+use crate::host::reads::{fetch_items, read_item};
 use crate::peers::forwarding::ForwardRequest;
 use crate::region::Region;
 use crate::status::metrics::WriteTimes;
@@ -157,7 +158,7 @@ impl<'a> Client<'a> {
         let table = find_table(&view, table)?;
         let (id, applied) =
             (ItemKey { table: table.id, key: key.clone() }, Arc::clone(view.vector()));
-        let Some(state) = view.get(&id)? else {
+        let Some(state) = read_item(&view, &id).await? else {
             return Ok(Found { item: Item::absent(id), applied });
         };
         // The session records deletions too, so that the item cannot reappear.
@@ -243,7 +244,14 @@ impl<'a> Client<'a> {
             (None, _) => {}
         }
         match self.call(guarantees, None)?.read(table, key, None).await? {
-            Served::Here(view) => self.check_caught_up().map(|()| view),
+            Served::Here(view) => {
+                self.check_caught_up()?;
+                let item = || {
+                    Some(ItemKey { table: view.catalog().by_name(table?)?.id, key: key?.clone() })
+                };
+                fetch_items(&view, &item()).await?;
+                Ok(view)
+            }
             Served::Elsewhere(reply) => Err(reply.relayed()),
         }
     }
@@ -279,9 +287,10 @@ impl<'a> Client<'a> {
         Ok(Call { region: self.region, client: self.context, guarantees, typed, http })
     }
 
-    /// Refuses a request during a state transfer. A read checks again once it has its view, which may hold the
-    /// first items of a transfer that has just begun.
+    /// Refuses a request during a state transfer or a lapse of the lease. A read checks again once it has its view, which
+    /// may hold the first items of a transfer that has just begun.
     fn check_caught_up(&self) -> Result<(), RequestError> {
+        self.region.0.replicas.health.check_lease().map_err(SubmitError::from)?;
         if self.region.is_catching_up() { Err(SubmitError::CatchingUp.into()) } else { Ok(()) }
     }
 

@@ -10,6 +10,7 @@ use std::net::SocketAddr;
 
 use tombolo_causality::RegionId;
 use tombolo_replication::leader::{WriteCommand, WriteRefusal};
+use tombolo_storage::database::DatabaseError;
 use tombolo_storage::disk::DiskOpenError;
 use tombolo_storage::{Exhausted, StorageError};
 use tombolo_tls::TlsError;
@@ -74,6 +75,12 @@ pub enum StartError {
 }
 
 impl StartError {
+    /// Returns true if the region's database has failed in a way that may pass, so that the node should try again.
+    pub fn is_transient(&self) -> bool {
+        let Self::Storage(error) = self else { return false };
+        error.database().is_some_and(|cause| !matches!(cause, DatabaseError::Refused(_)))
+    }
+
     /// Returns the exhausted resource, if a retry may succeed.
     pub(crate) fn exhausted(&self) -> Option<Exhausted> {
         match self {
@@ -94,6 +101,9 @@ pub enum SubmitError {
     /// The disk is full. Nothing was done.
     #[error("the disk is full; writes are refused until space is freed")]
     StorageFull,
+    /// The region's database is away, or this node has lost the lease. Nothing was done.
+    #[error(transparent)]
+    Database(#[from] DatabaseError),
     /// The region's clock is far ahead of most others'. Only release 0.1 returns this; the code stays
     /// documented for its clients.
     #[error("this region's clock is too far ahead of the other regions; correct the clock")]
@@ -135,7 +145,7 @@ pub enum SubmitError {
         detail: String,
     },
     /// The commit failed, so the write may or may not be durable. The region stops.
-    #[error("the disk failed during the write; the outcome is unknown")]
+    #[error("the storage failed during the write; the outcome is unknown")]
     Unknown,
 }
 

@@ -10,6 +10,7 @@ mod batches;
 mod commands;
 mod continuation;
 mod drafts;
+mod fetching;
 mod group_commit;
 pub(crate) mod intake;
 pub(crate) mod journal;
@@ -33,13 +34,17 @@ use tombolo_datatypes::ItemState;
 use tombolo_protocol::seal;
 use tombolo_replication::leader::{Leader, WriteRefusal};
 use tombolo_replication::{Change, ItemKey};
+use tombolo_storage::database::DatabaseError;
 use tombolo_storage::journal::JournalPosition;
-use tombolo_storage::{DiskSpace, Overlay, SPACE_RETRY_INTERVAL, SealedLayer, StorageError};
+use tombolo_storage::{
+    DiskSpace, Overlay, SPACE_RETRY_INTERVAL, SealedLayer, StorageError, with_causes,
+};
 
 pub(crate) use self::answer::AnsweredItems;
 pub use self::answer::WriteAnswer;
 pub(crate) use self::batches::{AnsweredRun, SubmitBatch};
 pub(crate) use self::drafts::{CheckWritable, DraftChange, Drafted};
+use self::fetching::FetchQueue;
 use self::group_commit::PendingGroup;
 pub(crate) use self::group_commit::ReleaseSegments;
 use self::journal::LeaderJournal;
@@ -109,6 +114,7 @@ pub(crate) struct LeaderActor {
     metrics: Arc<RegionMetrics>,
     observer_slot: ObserverSlot,
     disk_space: Arc<DiskSpace>,
+    fetch_queue: FetchQueue,
     group_waiters: Waiters,
     /// The time that the open group's batches took to decide.
     group_batch_time: Duration,
@@ -169,6 +175,7 @@ impl LeaderActor {
             metrics: parts.metrics,
             observer_slot: parts.observer_slot,
             disk_space: parts.disk_space,
+            fetch_queue: FetchQueue::default(),
             group_waiters: Vec::new(),
             group_batch_time: Duration::ZERO,
             pending_group: None,
@@ -191,7 +198,9 @@ impl LeaderActor {
 
     /// Returns the reason why writes are refused now, if any.
     fn admission_error(&self) -> Option<SubmitError> {
-        if self.is_failed {
+        if let Err(cause) = self.journal.health.check_lease() {
+            Some(cause.into())
+        } else if self.is_failed {
             Some(SubmitError::Unknown)
         } else if self.stopping.is_some() {
             Some(SubmitError::Stopping)
@@ -340,6 +349,9 @@ impl LeaderActor {
     fn fail(&mut self, error: &(dyn std::error::Error + 'static)) {
         tracing::error!(error, "cannot commit writes; stopping the region");
         self.is_failed = true;
+        if let Some(lease) = &self.journal.health.lease {
+            lease.end(DatabaseError::Unavailable(with_causes(error)));
+        }
         self.supervisor.fail("write path");
         let pending_group = self.pending_group.take().map(|pending_group| pending_group.waiters);
         let waiting = pending_group.into_iter().flatten().chain(self.group_waiters.drain(..));

@@ -28,18 +28,19 @@ use tombolo_resolvers::Engine;
 use tombolo_storage::backup::LastBackups;
 use tombolo_storage::disk::{Disk, RealDisk};
 use tombolo_storage::journal::JournalReader;
-use tombolo_storage::{Exhausted, Prefetched, StorageError, View};
+use tombolo_storage::{Candidate, Exhausted, Lease, Prefetched, StorageError, View};
 use tombolo_tls::Tls;
 use tombolo_topology::Settings;
 
 use crate::boot;
 use crate::boot::region_parts::RegionParts;
+use crate::boot::storage::Storage;
 use crate::cluster::catalog_order::ConfirmationScope;
 use crate::cluster::homes::Homes;
 use crate::cluster::tables::TableAnswer;
 use crate::error::{StartError, SubmitError, TableError, UnknownPeer};
 use crate::folding::NoEngine;
-use crate::host::clock;
+use crate::host::{clock, node};
 use crate::leader::{AnsweredRun, LeaderActor, Recall, Stop, Submit, SubmitBatch, WriteAnswer};
 use crate::peers::links::{Link, LinkStatus};
 use crate::peers::pubsub::PubSub;
@@ -70,8 +71,36 @@ impl Region {
     ) -> Result<Self, StartError> {
         let disk =
             boot::retry_while_exhausted(async || Ok(RealDisk::open(&settings.region.data_dir)?));
-        let running = Box::pin(boot::start(Arc::new(disk.await?), settings, tls, engine)).await?;
-        Ok(Self(Arc::new(running)).with_escrow())
+        let disk = disk.await?;
+        Candidate::refuse_directory(&disk)?;
+        Self::boot(Storage::local(Arc::new(disk)), settings, tls, engine).await
+    }
+
+    /// Starts the region in the database of `lease`, and fails when that ends. A failed start releases it.
+    pub async fn start_leased(
+        lease: Arc<Lease>,
+        settings: Settings,
+        tls: Tls,
+        engine: Arc<dyn Engine>,
+    ) -> Result<Self, StartError> {
+        let start = async {
+            Self::boot(Storage::leased(Arc::clone(&lease)).await?, settings, tls, engine).await
+        };
+        let started = start.await;
+        if started.is_err() {
+            node::release(lease).await;
+        }
+        started
+    }
+
+    async fn boot(
+        storage: Storage,
+        settings: Settings,
+        tls: Tls,
+        engine: Arc<dyn Engine>,
+    ) -> Result<Self, StartError> {
+        Ok(Self(Arc::new(Box::pin(boot::start(storage, settings, tls, engine)).await?))
+            .with_escrow())
     }
 
     /// Starts a region on the given disk, such as a simulated one. It refuses every function.
@@ -86,7 +115,12 @@ impl Region {
         engine: Arc<dyn Engine>,
     ) -> Result<Self, StartError> {
         let tls = Tls::load(&settings)?;
-        Ok(Self(Arc::new(Box::pin(boot::start(disk, settings, tls, engine)).await?)).with_escrow())
+        Self::boot(Storage::local(disk), settings, tls, engine).await
+    }
+
+    /// The lease, if the region's storage is a database.
+    pub fn lease(&self) -> Option<&Arc<Lease>> {
+        self.0.replicas.health.lease.as_ref()
     }
 
     /// The region's name.
@@ -211,8 +245,8 @@ impl Region {
 
     /// Reads the items' stored rows on this thread, to spare the leader's.
     fn prefetch(&self, commands: &[WriteCommand]) -> Prefetched {
-        if self.0.disk_space.is_short() {
-            // The write is refused, and a read might wait for space.
+        if self.0.disk_space.is_short() || self.lease().is_some() {
+            // A read might wait for space, or for the database.
             return Prefetched::default();
         }
         let items = commands.iter().flat_map(|command| &command.items);
@@ -226,6 +260,7 @@ impl Region {
     where
         LeaderActor: Handler<M>,
     {
+        self.0.replicas.health.check_lease()?;
         if let Some(exhausted) = self.0.disk_space.exhausted() {
             // Check here too, because a leader that waits for the disk may not read its mailbox.
             return Err(exhausted.into());
@@ -411,11 +446,16 @@ impl Region {
         self.stop_waiting_for_space();
         self.0.backups.stop().await;
         let (done, stopped) = oneshot::channel();
-        // If the leader has already ended, all acknowledged writes are in the journal.
-        if self.0.leader.send(Stop { done }).await.is_ok() {
+        // If the leader or the lease has already ended, all acknowledged writes are in the journal.
+        if !self.lease().is_some_and(|lease| lease.has_ended())
+            && self.0.leader.send(Stop { done }).await.is_ok()
+        {
             stopped.await.ok();
         }
         self.0.threads.stop();
+        if let Some(lease) = self.lease() {
+            node::release(Arc::clone(lease)).await;
+        }
     }
 }
 

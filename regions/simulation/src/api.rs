@@ -292,6 +292,7 @@ fn failed(failure: Failure) -> SimulatedReply {
         ErrorCode::NoSuchTable => SimulatedReply::NoSuchTable,
         ErrorCode::Starting
         | ErrorCode::Stopping
+        | ErrorCode::StorageUnavailable
         | ErrorCode::SettingsDiffer
         | ErrorCode::StorageUnreadable => SimulatedReply::Unreachable,
         code if code.is_unavailable() => SimulatedReply::Unavailable(failure.detail),

@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 use crate::disk::Disk;
 use crate::small_file;
 
-const FOLDER: &str = "audit";
+pub(crate) const FOLDER: &str = "audit";
 
 /// The size at which a file replaces the previous one.
 pub const FILE_BYTES_MAX: u64 = 8 << 20;

@@ -12,6 +12,7 @@
 //! later writes of the old one.
 
 mod last_backups;
+mod loading;
 mod manifest;
 mod permissions;
 mod restoring;
@@ -24,6 +25,7 @@ use tombolo_replication::Digester;
 use tombolo_replication::state_transfer::RecordPosition;
 
 pub use self::last_backups::LastBackups;
+pub use self::loading::load;
 pub use self::manifest::{BackupManifest, ManifestError};
 pub use self::permissions::make_backups_private;
 pub(crate) use self::restoring::is_half_restored;

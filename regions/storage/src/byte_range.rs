@@ -24,6 +24,26 @@ impl ByteRange {
         Self::new(Vec::new()..vec![u8::MAX; 9], Direction::Ascending)
     }
 
+    /// Returns the keys that start with `prefix`, ascending. Its first byte must be below 255.
+    pub(crate) fn with_prefix(prefix: &[u8]) -> Self {
+        let last = prefix.iter().rposition(|byte| *byte < u8::MAX).unwrap_or_default();
+        let end = [&prefix[..last], &[prefix[last] + 1]].concat();
+        Self::new(prefix.to_vec()..end, Direction::Ascending)
+    }
+
+    /// Returns the parts of [`Self::all`] before and after this range.
+    pub(crate) fn outside(self) -> [Self; 2] {
+        [Self { end: self.start, ..Self::all() }, Self::all().starting_at(self.end)]
+    }
+
+    pub(crate) fn starting_at(self, start: Vec<u8>) -> Self {
+        Self::new(start..self.end, self.direction)
+    }
+
+    pub(crate) fn ends(&self) -> (&[u8], &[u8]) {
+        (&self.start, &self.end)
+    }
+
     /// Returns this range among the keys that start with `prefix`.
     pub(crate) fn under(&self, prefix: &[u8]) -> Self {
         let [start, end] = [&self.start, &self.end].map(|bound| [prefix, bound].concat());

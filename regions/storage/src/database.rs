@@ -4,9 +4,14 @@
 //! and ends in bounded time. It may come from any thread, also from one that runs tokio. The caller repeats a failed
 //! write, and an earlier attempt may still arrive afterwards. So every write is idempotent and conditional.
 
+mod memory;
+pub(crate) mod pages;
+
 use core::fmt::Debug;
 use core::ops::Range;
 use std::io;
+
+pub use self::memory::MemoryDatabase;
 
 /// An ordered map of byte strings. It has a revision, which starts at 0 and counts its commits.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -56,6 +61,12 @@ pub struct Batch {
     pub removed: Vec<Vec<u8>>,
     /// The entries to insert or replace. Their keys are distinct.
     pub written: Vec<Entry>,
+}
+
+impl Batch {
+    pub(crate) fn is_empty(&self) -> bool {
+        self.cleared.is_empty() && self.removed.is_empty() && self.written.is_empty()
+    }
 }
 
 /// The entries that a read asks for.

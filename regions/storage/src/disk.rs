@@ -14,6 +14,7 @@ mod file_error;
 mod log_file;
 mod private;
 mod real;
+mod records;
 
 use std::{fmt::Debug, io, sync::Arc};
 
@@ -22,6 +23,7 @@ pub(crate) use file_error::{AtPath, original};
 pub(crate) use private::{create_directory, make_private};
 pub(crate) use real::LOCK_NAME;
 pub use real::{DiskOpenError, RealDisk, sync_parent};
+pub use records::RecordDisk;
 
 /// The most data that background work writes per sync. Clients wait for journal syncs, which queue behind it.
 pub(crate) const SYNC_CHUNK_BYTES: u64 = 256 << 10;

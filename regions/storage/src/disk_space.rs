@@ -88,7 +88,10 @@ impl DiskSpace {
     }
 
     /// Retries `attempt` while a resource is exhausted and waiting is enabled. Blocks.
-    fn retry<T>(self: &Arc<Self>, mut attempt: impl FnMut() -> io::Result<T>) -> io::Result<T> {
+    pub(crate) fn retry<T>(
+        self: &Arc<Self>,
+        mut attempt: impl FnMut() -> io::Result<T>,
+    ) -> io::Result<T> {
         let mut shortage = None;
         loop {
             let (error, resource) = match attempt() {

@@ -6,6 +6,7 @@ use std::io;
 use tombolo_protocol::{DecodeError, EncodeError};
 
 use crate::Exhausted;
+use crate::database::DatabaseError;
 use crate::journal::{self, OpenError, ReadError};
 
 /// A failure to open, read or write the store.
@@ -79,6 +80,15 @@ pub enum StorageError {
         /// The format found.
         format: u32,
     },
+    /// The directory was used with the other kind of storage.
+    #[error("the data directory {found}; a backup moves a region (see docs/postgres.md)")]
+    OtherEngine {
+        /// The conflict with the settings.
+        found: &'static str,
+    },
+    /// The region's database failed.
+    #[error(transparent)]
+    Database(#[from] DatabaseError),
     /// Another disk operation failed.
     #[error("disk error")]
     Disk(#[source] io::Error),
@@ -99,6 +109,22 @@ impl StorageError {
                 _ => None,
             },
             Self::JournalAppend(error) => error.exhausted(),
+            Self::Database(DatabaseError::Full(_)) => Some(Exhausted::Space),
+            _ => None,
+        }
+    }
+
+    /// Returns the failure of the region's database that has caused this error, if any.
+    pub fn database(&self) -> Option<&DatabaseError> {
+        match self {
+            Self::Database(error) | Self::JournalAppend(journal::AppendError::Database(error)) => {
+                Some(error)
+            }
+            Self::Disk(error)
+            | Self::Identity(error)
+            | Self::JournalRead(ReadError::Io { source: error, .. }) => {
+                error.get_ref()?.downcast_ref()
+            }
             _ => None,
         }
     }

@@ -23,10 +23,13 @@
 //! Damage to the very last durable frame looks like a torn tail. The owner can still detect it: a position
 //! stored elsewhere then lies past the end, and reading it fails.
 //!
+//! A journal in a database has the same reader, and the same [`JournalStore`].
+//!
 //! Deliberately absent: payload formats, compression, timers, threads and expiry by age.
 
 mod cache;
 mod error;
+mod files;
 mod frame;
 mod options;
 mod position;
@@ -35,7 +38,10 @@ mod probe;
 mod read_ahead;
 mod reader;
 mod recovery;
+mod remote;
+mod rows;
 pub(crate) mod segment;
+mod store;
 mod tail;
 mod view;
 mod writer;
@@ -49,7 +55,9 @@ pub use options::{
 pub use position::JournalPosition;
 pub use preparer::Preparer;
 pub use reader::{JournalReader, StoredFrame, StoredFrames};
+pub(crate) use remote::{FollowedJournal, RemoteJournal};
 pub use segment::SegmentInfo;
+pub use store::JournalStore;
 pub use writer::Journal;
 
 #[cfg(test)]

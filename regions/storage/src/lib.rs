@@ -7,7 +7,8 @@
 //! ```
 //!
 //! A change is durable once it is journaled and fdatasynced. All I/O goes through [`disk`], so tests can
-//! substitute a simulated disk. redb's types stay inside this crate.
+//! substitute a simulated disk. redb's types stay inside this crate. A region may instead keep all of it in a
+//! [`database`], under a [`Lease`].
 
 mod amnesia;
 pub mod applied_at;
@@ -30,6 +31,7 @@ pub mod journal;
 mod key_range;
 mod last_caught_up;
 mod layer;
+mod lease;
 mod log;
 mod materializer;
 mod merge;
@@ -56,6 +58,7 @@ pub mod voter_record;
 mod write_cache;
 
 pub use amnesia::Amnesia;
+pub use disk::RecordDisk;
 pub use disk_space::{DiskSpace, SPACE_RETRY_INTERVAL, Shortage};
 pub use error::{StorageError, with_causes};
 pub use exhausted::Exhausted;
@@ -63,6 +66,7 @@ pub use identity::Identity;
 pub use importer::{Repaired, StateImportError, StateImporter};
 pub use key_range::KeyRange;
 pub use last_caught_up::LastCaughtUp;
+pub use lease::{Candidate, Lease, LeaseOptions};
 pub use log::{ChangeRun, FeedRead, FeedReader, LogRead, LogReader, RetainedChange};
 pub use materializer::{MaterializedLayer, Materializer, SealedLayer};
 pub use outage::mark_running;
@@ -74,9 +78,9 @@ pub use read_alarm::ReadAlarm;
 pub use reauthored::{ReauthoredReader, ReauthoredWriter};
 pub use redb_backend::{RedbBackend, WriteBufferOptions};
 pub use removal::Removal;
-pub use state::OpenMode;
-pub use store::{OverlayOptions, Store, StoreOptions};
+pub use state::{DatabaseReads, OpenMode, allow_database_reads};
+pub use store::{Followed, Follower, OverlayOptions, Store, StoreOptions};
 pub use view::{
-    ContestedItem, IndexProgress, IndexRow, ListingLimits, OfferAnswered, Prefetched, RequestPage,
-    StatePage, View,
+    ContestedItem, Fetch, IndexProgress, IndexRow, ListingLimits, OfferAnswered, Prefetched,
+    RequestPage, StatePage, View,
 };

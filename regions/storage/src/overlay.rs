@@ -20,22 +20,22 @@ use arc_swap::ArcSwap;
 use tombolo_causality::VersionVector;
 use tombolo_datatypes::ItemState;
 use tombolo_protocol::{JournalFrameBuilder, RegionPosition};
-use tombolo_replication::{Catalog, Exceptions, ItemKey};
+use tombolo_replication::{Catalog, Exceptions, ItemKey, Key, TableId};
 
 use self::indexing::StaleHints;
 use self::sealing::PendingLayer;
 pub use self::sealing::RetiredLayer;
 use self::tentative::TentativeItems;
 use crate::indexes::Indexes;
-use crate::item_bytes::item_bytes;
+use crate::item_bytes::{item_bytes, stored_key};
 use crate::journal::JournalPosition;
 use crate::layer::Layer;
 use crate::materializer::SealedLayer;
 use crate::readers::Readers;
-use crate::state::{Checkpoint, StateSnapshot, Sweeps};
+use crate::state::{Checkpoint, StateSource, Sweeps};
 use crate::versions::Versions;
 use crate::write_cache::WriteCache;
-use crate::{OverlayOptions, Prefetched, StorageError, View};
+use crate::{Fetch, OverlayOptions, Prefetched, StorageError, View};
 
 /// A closed group: a journal payload and the state to publish once it is durable.
 #[derive(Debug)]
@@ -89,7 +89,7 @@ pub struct Overlay {
     is_seal_requested: bool,
     /// True if the state has a slice of work left.
     has_work: bool,
-    snapshot: Arc<StateSnapshot>,
+    snapshot: Arc<dyn StateSource>,
     /// The commit of the open group.
     commit: u64,
     /// The region's position, including staged changes.
@@ -120,7 +120,7 @@ pub struct Overlay {
 impl Overlay {
     pub(crate) fn new(
         options: OverlayOptions,
-        snapshot: Arc<StateSnapshot>,
+        snapshot: Arc<dyn StateSource>,
         recovered: Checkpoint,
         durable_end: JournalPosition,
     ) -> Self {
@@ -145,8 +145,8 @@ impl Overlay {
             indexes: Indexes::of(&view.catalog),
             stale: StaleHints::default(),
             is_seal_requested: false,
-            has_work: Sweeps::default().has_work(&snapshot, &view.catalog)
-                || snapshot.sparse_rows.is_some(),
+            has_work: Sweeps::default().has_work(&*snapshot, &view.catalog)
+                || snapshot.has_garbage(),
             tentative: TentativeItems::default(),
             staged_void: 0,
             staged_counters: Vec::new(),
@@ -192,14 +192,30 @@ impl Overlay {
         prefetched: &Prefetched,
     ) -> Result<Option<Arc<ItemState>>, StorageError> {
         let key = item_bytes(item);
-        if let Some(state) = self.cache.state(&key) {
-            return Ok(Some(Arc::clone(state)));
-        }
-        let sealed = self.pending.iter().rev().map(|it| &it.layer);
-        match Layer::find(core::iter::once(&self.active).chain(sealed), &key, u64::MAX) {
+        match self.in_memory(&key) {
             Some(state) => Ok(Some(state)),
             None => prefetched.get_or_read(&self.snapshot, &key),
         }
+    }
+
+    fn in_memory(&self, key: &[u8]) -> Option<Arc<ItemState>> {
+        let sealed = self.pending.iter().rev().map(|it| &it.layer);
+        let layers = core::iter::once(&self.active).chain(sealed);
+        self.cache.state(key).cloned().or_else(|| Layer::find(layers, key, u64::MAX))
+    }
+
+    /// Returns the fetch after which [`Self::latest`] does not wait for a database, if `items` need one.
+    pub fn missing<'a>(
+        &self,
+        items: impl Iterator<Item = (&'a TableId, &'a Key)>,
+    ) -> Option<Fetch> {
+        let keys = items.map(|(table, key)| stored_key(table, key));
+        Fetch::of(&self.snapshot, &mut keys.filter(|key| self.in_memory(key).is_none()))
+    }
+
+    /// Returns the journal position after the last published group.
+    pub(crate) fn durable_end(&self) -> JournalPosition {
+        self.durable_end
     }
 
     /// Returns true if items reflect changes beyond the region's position. This is valid only during a state

@@ -5,16 +5,20 @@
 
 mod builds;
 mod bulk_load;
+mod checkpoint;
 mod chunks;
 mod compaction;
 mod deadlines;
 mod edits;
+mod file;
 mod layer_writer;
 mod open_database;
+mod remote;
 mod requests;
 mod rows;
 mod runs;
 mod snapshot;
+mod source;
 mod tentative;
 mod tombstones;
 
@@ -23,22 +27,21 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::{Arc, Mutex};
 
 use redb::{Database, ReadOnlyTable, ReadTransaction, ReadableDatabase, WriteTransaction};
-use serde::{Deserialize, Serialize};
-use tombolo_causality::VersionVector;
-use tombolo_protocol::{
-    RegionPosition, decode_catalog, decode_exceptions, decode_position, decode_version,
-    encode_catalog, encode_exceptions, encode_position, encode_version,
-};
+
+use tombolo_replication::Catalog;
 use tombolo_replication::idempotency::LedgerRecord;
-use tombolo_replication::{Catalog, Exceptions};
 
 pub(crate) use self::bulk_load::BulkRow;
+pub(crate) use self::checkpoint::Checkpoint;
 pub(crate) use self::compaction::Compactor;
+pub(crate) use self::file::StateFile;
 pub(crate) use self::layer_writer::Sweeps;
 use self::open_database::OpenDatabase;
+pub use self::remote::{DatabaseReads, allow_database_reads};
+pub(crate) use self::remote::{RemoteSnapshot, RemoteState};
 pub(crate) use self::snapshot::{ScanEntry, SmallRow, StateSnapshot};
+pub(crate) use self::source::{Engine, Scan, StateSource, StateStore};
 use crate::disk::{Disk, DiskFile};
-use crate::journal::JournalPosition;
 use crate::outage::RunMarker;
 use crate::redb_backend::PagesHandle;
 use crate::{RedbBackend, StorageError, WriteBufferOptions};
@@ -47,11 +50,7 @@ const ITEMS: redb::TableDefinition<'static, &[u8], &[u8]> = redb::TableDefinitio
 const CONTESTED: redb::TableDefinition<'static, &[u8], ()> =
     redb::TableDefinition::new("contested");
 const META: redb::TableDefinition<'static, &str, &[u8]> = redb::TableDefinition::new("meta");
-const POSITION: &str = "position";
-const REPLAY_FROM: &str = "replay_from";
-const CATALOG: &str = "catalog";
-const EXCEPTIONS: &str = "exceptions";
-const JOINED: &str = "joined";
+
 pub(crate) const FILE: &str = "state.redb";
 
 /// The choice between opening an existing store and creating one.
@@ -70,24 +69,6 @@ pub(crate) struct StateDatabase {
     cache_bytes: usize,
     /// The runs of the last commit, once they are read.
     runs: Mutex<Option<Vec<Arc<runs::Run>>>>,
-}
-
-/// The position and the metadata of the materialized state.
-#[derive(Clone, Debug, PartialEq, Eq, Default)]
-pub(crate) struct Checkpoint {
-    pub(crate) position: RegionPosition,
-    pub(crate) catalog: Catalog,
-    pub(crate) exceptions: Arc<Exceptions>,
-    /// The combined context of joined states, if a state transfer has put it ahead of `position`.
-    pub(crate) joined: VersionVector,
-    /// The start of replay, or `None` if no layer was ever materialized.
-    pub(crate) replay_from: Option<JournalPosition>,
-}
-
-#[derive(Serialize, Deserialize)]
-struct ReplayFrom {
-    segment: u64,
-    offset: u64,
 }
 
 /// Runs `work` and reports a panic as damage, because redb may panic on a corrupt file. The caller must not
@@ -197,31 +178,7 @@ impl StateDatabase {
             Err(redb::TableError::TableDoesNotExist(_)) => return Ok(Checkpoint::default()),
             meta => meta?,
         };
-        let decode = |what| move |source| StorageError::Decode { what, source };
-        let mut checkpoint = Checkpoint::default();
-        if let Some(bytes) = meta.get(POSITION)? {
-            checkpoint.position = decode_position(bytes.value()).map_err(decode("position"))?;
-        }
-        if let Some(bytes) = meta.get(CATALOG)? {
-            checkpoint.catalog = decode_catalog(bytes.value()).map_err(decode("catalog"))?;
-        }
-        if let Some(bytes) = meta.get(EXCEPTIONS)? {
-            let exceptions = decode_exceptions(bytes.value()).map_err(decode("exceptions"))?;
-            checkpoint.exceptions = Arc::new(exceptions);
-        }
-        if let Some(bytes) = meta.get(JOINED)? {
-            let text = str::from_utf8(bytes.value()).unwrap_or_default();
-            checkpoint.joined = decode_version(text).map_err(decode("joined"))?;
-        }
-        if let Some(bytes) = meta.get(REPLAY_FROM)? {
-            let at: ReplayFrom = postcard::from_bytes(bytes.value()).map_err(|_| {
-                let detail = "the state file has a malformed journal position".to_owned();
-                StorageError::Mismatched { detail }
-            })?;
-            checkpoint.replay_from =
-                Some(JournalPosition { segment: at.segment, offset: at.offset });
-        }
-        Ok(checkpoint)
+        Checkpoint::read(|name| Ok(meta.get(name)?.map(|bytes| bytes.value().to_vec())))
     }
 
     /// Returns the idempotency records, oldest first.
@@ -252,27 +209,11 @@ fn write_meta(
     after: &Checkpoint,
 ) -> Result<(), StorageError> {
     let mut meta = transaction.open_table(META)?;
-    let position = encode_position(&after.position)?;
-    meta.insert(POSITION, &*position)?;
-    if *before != after.catalog {
-        let catalog = encode_catalog(&after.catalog)?;
-        meta.insert(CATALOG, &*catalog)?;
-    }
-    // Exceptions are few and never removed, so rewrite them all.
-    if !after.exceptions.is_empty() {
-        meta.insert(EXCEPTIONS, &*encode_exceptions(&after.exceptions)?)?;
-    }
-    if after.joined.is_empty() {
-        meta.remove(JOINED)?;
-    } else {
-        meta.insert(JOINED, encode_version(&after.joined)?.as_bytes())?;
-    }
-    if let Some(JournalPosition { segment, offset }) = after.replay_from {
-        let bytes = postcard::to_stdvec(&ReplayFrom { segment, offset });
-        let bytes = bytes.map_err(|_| StorageError::Mismatched {
-            detail: "cannot encode the journal position".to_owned(),
-        })?;
-        meta.insert(REPLAY_FROM, &*bytes)?;
+    for (name, value) in after.values(before)? {
+        match value {
+            Some(value) => meta.insert(name, &*value)?,
+            None => meta.remove(name)?,
+        };
     }
     Ok(())
 }

@@ -1,6 +1,8 @@
 //! The store opens a region's state and replays the journal from the state's checkpoint.
 
+mod follower;
 mod read_ahead;
+mod remote;
 mod replay;
 mod verification;
 
@@ -10,16 +12,17 @@ use tombolo_protocol::{RegionPosition, encode_position};
 use tombolo_replication::idempotency::LedgerLimits;
 use tombolo_replication::leader::Applier;
 
+pub use self::follower::{Followed, Follower};
 use self::replay::Replay;
 use crate::disk::Disk;
 use crate::disk_space::{DiskSpace, WaitingDisk};
 use crate::journal::segment::FOLDER;
-use crate::journal::{Journal, JournalOptions, JournalPosition, JournalReader};
+use crate::journal::{Journal, JournalOptions, JournalPosition, JournalReader, JournalStore};
 use crate::log::LogReader;
 use crate::materializer::{Materializer, SealedLayer};
 use crate::outage::{self, RunMarker};
 use crate::overlay::Overlay;
-use crate::state::{Compactor, OpenMode, StateDatabase, catch_damage};
+use crate::state::{Compactor, OpenMode, StateDatabase, StateFile, catch_damage};
 use crate::suspect::{SyncWatchDisk, rewrite_if_suspect};
 use crate::{PendingTransfer, ReadAlarm, StorageError};
 
@@ -44,7 +47,7 @@ pub struct StoreOptions {
     pub journal: JournalOptions,
     /// The overlay limits.
     pub overlay: OverlayOptions,
-    /// The size of redb's page cache.
+    /// The size of the cache of redb's pages, or of a database's rows.
     pub cache_bytes: usize,
     /// The most sorted runs in the state file. Below 2, layers go straight to its main table.
     pub runs_max: usize,
@@ -60,7 +63,7 @@ pub struct Store {
     /// The overlay, owned by the leader.
     pub overlay: Overlay,
     /// The journal, to which the leader appends.
-    pub journal: Journal,
+    pub journal: Box<dyn JournalStore>,
     /// The materializer, for a background thread.
     pub materializer: Materializer,
     /// The first layer to materialize, if replay sealed one.
@@ -172,9 +175,9 @@ impl Store {
         let is_marked = marker.is_marked();
         let (state, compactor) = (Arc::new(state.with_run_marker(marker)), Compactor::new(waiting));
         compactor.remove_copy()?;
-        let replayed =
-            catch_damage(|| Replay::from_checkpoint(&state, compactor, &reader, options, overflow));
-        let Replay { applier: recovered, overlay, materializer, sealed, materialized, .. } =
+        let file = Box::new(StateFile::new(&state, compactor, options.runs_max));
+        let replayed = catch_damage(|| Replay::from_checkpoint(file, &reader, options, overflow));
+        let (Replay { applier: recovered, overlay, sealed, materialized }, materializer) =
             replayed.inspect_err(|error| state.abandon_if_damaged(error))?;
         // The disk lost synced data: items would be visible without their causes.
         if overlay.is_ahead() && PendingTransfer::read(&*disk)?.is_none() {
@@ -182,7 +185,7 @@ impl Store {
         }
         Ok(Self {
             overlay,
-            journal,
+            journal: Box::new(journal),
             materializer,
             sealed,
             reader,

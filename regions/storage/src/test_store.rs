@@ -1,5 +1,6 @@
 //! This fixture lets unit tests step a store and a leader in a temporary directory.
 
+pub(crate) mod database;
 mod indexes;
 
 use std::os::unix::fs::MetadataExt;
@@ -18,7 +19,7 @@ use tombolo_replication::{
 use tombolo_resolvers::{ResolverKind, VisibleItem, VisibleValue};
 
 use crate::disk::{Disk, RealDisk};
-use crate::journal::{Journal, JournalOptions, JournalReader, SEGMENT_BYTES_MIN};
+use crate::journal::{JournalOptions, JournalReader, JournalStore, SEGMENT_BYTES_MIN};
 use crate::{
     CommitGroup, Materializer, OpenMode, Overlay, OverlayOptions, SealedLayer, StorageError, Store,
     StoreOptions, View,
@@ -38,7 +39,7 @@ pub(crate) const SEALS_EACH_GROUP: OverlayOptions =
 
 pub(crate) struct TestStore {
     pub(crate) overlay: Overlay,
-    pub(crate) journal: Journal,
+    pub(crate) journal: Box<dyn JournalStore>,
     pub(crate) materializer: Materializer,
     pub(crate) reader: JournalReader,
     pub(crate) leader: Leader,
@@ -259,7 +260,7 @@ impl TestStore {
     /// Journals and publishes a group.
     pub(crate) fn publish(&mut self, group: &CommitGroup) -> Option<SealedLayer> {
         let head = encode_position(group.before()).unwrap();
-        self.journal.append(&[&group.payload], || head).unwrap();
+        self.journal.append(&[&group.payload], &head).unwrap();
         self.journal.sync().unwrap();
         self.overlay.publish(group, self.journal.end())
     }

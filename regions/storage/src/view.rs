@@ -1,9 +1,10 @@
 //! An immutable view serves every read, scan, token and digest.
 //!
-//! It combines overlay layers, a redb snapshot, a vector and a catalog. Each durable group publishes a new
+//! It combines overlay layers, a snapshot of the state, a vector and a catalog. Each durable group publishes a new
 //! view atomically. A reader sees one consistent state for as long as it holds a view.
 
 mod contested;
+mod fetch;
 mod index;
 mod listing;
 mod peer_requests;
@@ -18,6 +19,7 @@ use tombolo_replication::tentative::VoidWrite;
 use tombolo_replication::{Catalog, Digest, Digester, Exceptions, ItemKey, Key, TableId};
 
 pub use self::contested::ContestedItem;
+pub use self::fetch::Fetch;
 pub use self::index::{IndexProgress, IndexRow};
 pub use self::listing::{ListingLimits, RequestPage, StatePage};
 pub use self::peer_requests::OfferAnswered;
@@ -26,7 +28,7 @@ use crate::byte_range::ByteRange;
 use crate::item_bytes::{item_bytes, key_of, table_bytes};
 use crate::layer::Layer;
 use crate::merge::{Source, merge};
-use crate::state::{ScanEntry, StateSnapshot};
+use crate::state::{Engine, ScanEntry, StateSource};
 use crate::{KeyRange, StorageError};
 
 /// A consistent snapshot of a region's durable data.
@@ -36,7 +38,7 @@ pub struct View {
     /// The overlay layers, newest first.
     pub(crate) layers: Vec<Arc<Layer>>,
     pub(crate) is_state_behind: bool,
-    pub(crate) snapshot: Arc<StateSnapshot>,
+    pub(crate) snapshot: Arc<dyn StateSource>,
     pub(crate) position: Arc<RegionPosition>,
     pub(crate) vector: Arc<VersionVector>,
     pub(crate) catalog: Arc<Catalog>,
@@ -86,7 +88,10 @@ impl View {
 
     /// Returns the number of sorted runs in the state file.
     pub fn state_runs(&self) -> usize {
-        self.snapshot.run_count()
+        match self.snapshot.engine() {
+            Engine::File(file) => file.run_count(),
+            Engine::Database(_) => 0,
+        }
     }
 
     /// Returns the earliest [deadline](ItemState::collectable_at) after the time of the collection horizon. It may
@@ -136,9 +141,9 @@ impl View {
     }
 
     /// Iterates over the writes to `table` that this region has voided.
-    pub fn void_writes(
-        &self,
-        table: &TableId,
+    pub fn void_writes<'a>(
+        &'a self,
+        table: &'a TableId,
     ) -> Result<impl Iterator<Item = Result<VoidWrite, StorageError>>, StorageError> {
         let recent = self.layers.iter().rev().flat_map(|layer| layer.void_writes(self.commit));
         let recent = recent.filter(move |void| void.item.table == *table);
@@ -181,7 +186,7 @@ impl View {
         for layer in &self.layers {
             sources.push(Box::new(layer.iter(range, self.commit).map(Ok)));
         }
-        sources.push(Box::new(self.snapshot.scan(range)?));
+        sources.push(self.snapshot.scan(range)?);
         Ok(merge(sources, range.direction()))
     }
 }

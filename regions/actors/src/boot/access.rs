@@ -42,8 +42,8 @@ pub(super) fn start(
 }
 
 /// Learns the tokens of the operator and of the peers before the region serves.
-pub(super) async fn catch_up(region: &RegionParts, thread: &Thread) {
-    let RegionParts { tokens, audit, disk, settings, .. } = region;
+pub(super) async fn catch_up(region: &RegionParts, disk: &Arc<dyn Disk>, thread: &Thread) {
+    let RegionParts { tokens, audit, settings, .. } = region;
     if settings.security.tokens {
         if let Err(error) = tokens.take_pending(disk, audit).await {
             tracing::warn!(error = with_causes(&error), "cannot read the pending tokens; retrying");

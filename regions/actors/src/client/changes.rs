@@ -15,7 +15,7 @@ use tombolo_replication::feed::{
 use tombolo_replication::read_level::ReadSource;
 use tombolo_replication::request::{Guarantees, ItemValue};
 use tombolo_replication::{Consistency, TableDefinition};
-use tombolo_storage::View;
+use tombolo_storage::{Fetch, View};
 
 use super::call::Served;
 use super::folds::Folds;
@@ -204,6 +204,8 @@ fn entries(
     folds: &mut Folds,
 ) -> Result<(Vec<FeedEntry>, VersionVector), RequestError> {
     let (mut entries, mut bytes) = (Vec::new(), 0);
+    let wanted = batch.changes.iter().flat_map(|it| &it.changed).filter_map(|it| it.item.as_ref());
+    view.missing(wanted.map(|item| (&item.table, &item.key))).map_or(Ok(()), Fetch::run)?;
     for change in batch.changes {
         let (first, after) = (entries.len(), change.after());
         for Changed { table, item } in change.changed {

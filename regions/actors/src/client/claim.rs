@@ -18,6 +18,7 @@ use super::call::{Call, ConfirmedWrite, Served};
 use super::forwarding::{ForwardOutcome, misdirected};
 use crate::cluster::replicas::RETRY;
 use crate::error::{RequestError, SubmitError, TableError};
+use crate::host::reads::read_item;
 
 pub(super) const ONLY_SINGLE: &str =
     "without a leader_follower table, `scope=global` supports only a single write";
@@ -87,7 +88,7 @@ impl Call<'_> {
         let mut waiting = self.region.0.escrow.wait_for(item.clone());
         waiting.want(1);
         let is_idempotent = command.request.is_some();
-        let found = self.region.view().get(&item)?;
+        let found = read_item(&self.region.view(), &item).await?;
         let submitted = self.submit(WriteCommand { claim: leadership.term, ..command }).await;
         let view = self.region.view();
         let state = view.get(&item)?;

@@ -19,6 +19,7 @@ use super::session::Demand;
 use super::write::named_by;
 use crate::cluster::replicas::{RETRY, Replicas};
 use crate::error::{RequestError, Shortfall, SubmitError};
+use crate::host::reads::fetch_items;
 use crate::leader::WriteAnswer;
 
 pub(super) const MOVING: &str = "the table is moving to another home region";
@@ -224,6 +225,7 @@ impl Call<'_> {
             self.unavailable(own, "no majority confirms that it is still the home".to_owned())
         })?;
         let read = self.region.view();
+        fetch_items(&read, item).await?;
         let changes = Replicas::changes(&read, item)?;
         for table in tables {
             let is_committed = |view: &View| match view.catalog().by_id(&table.id) {

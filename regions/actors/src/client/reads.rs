@@ -14,7 +14,7 @@ use tombolo_replication::leader::WriteRefusal;
 use tombolo_replication::read_level::ReadSource;
 use tombolo_replication::request::{Guarantees, Item, ItemValue};
 use tombolo_replication::{ItemKey, Key, TableDefinition};
-use tombolo_storage::View;
+use tombolo_storage::{Fetch, View};
 
 use super::call::{Call, Served};
 use super::folds::Folds;
@@ -153,6 +153,9 @@ fn items(
 ) -> Result<(Vec<Item>, Folds, VersionVector), RequestError> {
     let (mut items, mut read) = (Vec::with_capacity(reads.len()), VersionVector::new());
     let (mut bytes, mut folds) = (0, Folds::default());
+    let wanted =
+        reads.iter().filter_map(|(name, key)| Some((&view.catalog().by_name(name)?.id, key)));
+    view.missing(wanted).map_or(Ok(()), Fetch::run)?;
     for (index, (name, key)) in reads.into_iter().enumerate() {
         let table = find_table(view, &name).map_err(|error| error.at_entry(index))?;
         let id = ItemKey { table: table.id, key };

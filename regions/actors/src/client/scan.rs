@@ -85,7 +85,8 @@ impl Client<'_> {
         let granted = KeyRange::all().with_prefix(&self.context.grant().key_prefix);
         let direction = if range.is_reverse { Direction::Descending } else { Direction::Ascending };
         let order = ScanOrder { direction, ..ScanOrder::by_key(table.id) };
-        let is_short = range.index.is_none() && range.limit <= SHORT_PAGE_ITEMS;
+        let is_short =
+            range.index.is_none() && range.limit <= SHORT_PAGE_ITEMS && !view.is_remote();
         let read = move |budget_bytes| {
             Scan {
                 view: &view,

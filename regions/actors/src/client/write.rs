@@ -20,6 +20,7 @@ use super::forwarding::PeerReply;
 use super::session::Demand;
 use super::text::{Strings, needs_engine};
 use crate::error::{RequestError, SubmitError, TableError};
+use crate::host::reads::fetch_items;
 use crate::leader::WriteAnswer;
 use crate::region::WaitPermit;
 
@@ -43,6 +44,8 @@ impl Call<'_> {
         }
         let (mut command, mut borrower) = (self.command(writes, options)?, None);
         if is_creation(self.region, writes) {
+            Box::pin(fetch_items(&self.region.view(), command.items.iter().map(|it| &it.item)))
+                .await?;
             self.claim_counter(&mut command)?;
         }
         loop {

@@ -129,6 +129,7 @@ impl Admission {
             record(HandshakeError::PlainText);
         }
         let (mut reader, mut writer) = (FrameReader::new(reader), FrameWriter::new(writer));
+        writer.lease.clone_from(&self.links.lease);
         let first = timeout_at(deadline, reader.read(HELLO_BYTES_MAX, self.hello_timeout));
         let Frame::Hello(hello) = first.await.map_err(|_| ConnectionError::Silent)?? else {
             return Err(ConnectionError::Unexpected { what: "expected a handshake" });

@@ -8,8 +8,10 @@ use std::sync::Arc;
 use tokio::time::{Instant, MissedTickBehavior, interval_at};
 use tombolo_causality::VersionVector;
 use tombolo_replication::collection;
+use tombolo_storage::View;
 
 use crate::cluster::catalog_order::{CallOrigin, CatalogOrder, SequencerLocation};
+use crate::host::reads::read_view;
 use crate::leader::ProposeHorizon;
 use crate::status::transfer_status::TransferStatus;
 
@@ -27,7 +29,7 @@ impl HorizonProposer {
         loop {
             due.tick().await;
             let Some(horizon) = self.horizon().await else { continue };
-            let proposal = ProposeHorizon { horizon, due_ms: self.due_ms() };
+            let proposal = ProposeHorizon { horizon, due_ms: self.due_ms().await };
             if self.catalog_order.leader.send(proposal).await.is_err() {
                 return;
             }
@@ -35,9 +37,10 @@ impl HorizonProposer {
     }
 
     /// Returns the time that a majority of clocks has reached, if an item has expired since the horizon's time.
-    fn due_ms(&self) -> Option<u64> {
-        let earliest =
-            self.catalog_order.views.load().earliest_deadline().unwrap_or_else(|error| {
+    async fn due_ms(&self) -> Option<u64> {
+        let earliest = read_view(self.catalog_order.views.load_full(), View::earliest_deadline)
+            .await
+            .unwrap_or_else(|error| {
                 let error = &error as &dyn std::error::Error;
                 tracing::warn!(error, "cannot read the deadlines; expired items keep their space");
                 None

@@ -19,6 +19,9 @@ impl RequestError {
             }
             Self::Submit(error) => error.failure(),
             Self::Table(error) => error.failure(),
+            Self::Unreadable(error) if error.database().is_some() => {
+                plain(ErrorCode::StorageUnavailable)
+            }
             Self::Unreadable(_) => plain(ErrorCode::StorageUnreadable),
             Self::Unsupported(_) => plain(ErrorCode::StrategyMismatch),
             Self::HomeUnavailable { home, .. } => {
@@ -69,6 +72,7 @@ impl SubmitError {
         let code = match self {
             Self::Overloaded => ErrorCode::Overloaded,
             Self::StorageFull => ErrorCode::StorageFull,
+            Self::Database(_) => ErrorCode::StorageUnavailable,
             Self::ClockAhead => ErrorCode::ClockAhead,
             Self::Starting => ErrorCode::Starting,
             Self::CatchingUp => ErrorCode::CatchingUp,

@@ -12,6 +12,7 @@ use tombolo_replication::leader::{Batch, Effect, Run, WriteCommand, WriteRefusal
 use tombolo_replication::request::ErrorCode;
 use tombolo_storage::Prefetched;
 
+use super::fetching::{Items, ReadsItems};
 use super::{AnsweredItems, LeaderActor, WriteAnswer, send_reply};
 use crate::error::SubmitError;
 use crate::host::clock::{instant, wall_ms};
@@ -48,6 +49,27 @@ impl Handler<SubmitBatch> for LeaderActor {
     type Result = ();
 
     fn handle(&mut self, submit: SubmitBatch, ctx: &mut Self::Context) {
+        if self.is_fetch_queue_full() {
+            send_reply(submit.reply, Err(SubmitError::Overloaded));
+        } else if let Some(submit) = self.unless_fetching(submit, ctx) {
+            self.submit_batch(submit, ctx);
+        }
+    }
+}
+
+impl ReadsItems for SubmitBatch {
+    fn items(&self) -> Items<'_> {
+        let items = self.commands.iter().flat_map(|command| &command.items);
+        Box::new(items.map(|it| (&it.item.table, &it.item.key)))
+    }
+
+    fn resume(self: Box<Self>, leader: &mut LeaderActor, ctx: &mut Context<LeaderActor>) {
+        leader.submit_batch(*self, ctx);
+    }
+}
+
+impl LeaderActor {
+    fn submit_batch(&mut self, submit: SubmitBatch, ctx: &mut Context<Self>) {
         let SubmitBatch { commands, prefetched, enqueued, reply } = submit;
         let dequeued = instant();
         let batches = commands.into_iter().map(|command| self.admit_batch(command, &prefetched));
@@ -77,9 +99,7 @@ impl Handler<SubmitBatch> for LeaderActor {
             self.yield_thread(ctx);
         }
     }
-}
 
-impl LeaderActor {
     fn admit_batch(
         &mut self,
         command: WriteCommand,

@@ -8,6 +8,7 @@ use tombolo_datatypes::ItemState;
 use tombolo_replication::leader::{Decided, DecidedItem, PerItem, WriteCommand, WriteRefusal};
 use tombolo_storage::{Prefetched, StorageError, with_causes};
 
+use super::fetching::{Items, ReadsItems};
 use super::{AnsweredItems, LeaderActor, Submit, Waiter, WriteAnswer, send_reply};
 use crate::error::SubmitError;
 use crate::host::clock::{instant, wall_ms};
@@ -15,6 +16,16 @@ use crate::status::metrics::WriteTimes;
 
 /// The current state of each item of a command.
 type States = PerItem<Option<Arc<ItemState>>>;
+
+impl ReadsItems for Submit {
+    fn items(&self) -> Items<'_> {
+        Box::new(self.command.items.iter().map(|it| (&it.item.table, &it.item.key)))
+    }
+
+    fn resume(self: Box<Self>, leader: &mut LeaderActor, ctx: &mut Context<LeaderActor>) {
+        leader.submit(*self, ctx);
+    }
+}
 
 impl LeaderActor {
     pub(super) fn submit(&mut self, submit: Submit, ctx: &mut Context<Self>) {
@@ -125,7 +136,8 @@ impl LeaderActor {
             Ok(states) => Ok((command, states)),
             Err(error) => {
                 self.fail(&error);
-                Err(SubmitError::Unreadable { detail: with_causes(&error) })
+                let unreadable = || SubmitError::Unreadable { detail: with_causes(&error) };
+                Err(error.database().cloned().map_or_else(unreadable, SubmitError::from))
             }
         }
     }

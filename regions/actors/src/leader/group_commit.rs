@@ -29,6 +29,7 @@ pub(crate) struct ReleaseSegments {
 impl LeaderActor {
     /// Closes and commits the current group, unless the previous one still waits for the disk.
     pub(super) fn flush(&mut self, ctx: &mut Context<Self>) {
+        self.begin_fetch(ctx);
         if self.pending_group.is_some() || self.is_failed {
             return;
         }

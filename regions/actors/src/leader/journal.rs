@@ -11,7 +11,7 @@ use core::time::Duration;
 use std::sync::Arc;
 
 use tombolo_protocol::encode_position;
-use tombolo_storage::journal::{Journal, JournalPosition, Preparer};
+use tombolo_storage::journal::{JournalPosition, JournalStore, Preparer};
 use tombolo_storage::{CommitGroup, DiskSpace, Exhausted, Shortage, StorageError};
 
 use crate::host::clock::instant;
@@ -20,7 +20,7 @@ use crate::status::metrics::RegionMetrics;
 
 #[derive(Debug)]
 pub(crate) struct LeaderJournal {
-    log: Journal,
+    log: Box<dyn JournalStore>,
     metrics: Arc<RegionMetrics>,
     disk_space: Arc<DiskSpace>,
     pub(crate) health: Arc<Health>,
@@ -33,7 +33,7 @@ pub(crate) struct LeaderJournal {
 
 impl LeaderJournal {
     pub(crate) fn new(
-        log: Journal,
+        log: Box<dyn JournalStore>,
         disk_space: Arc<DiskSpace>,
         health: Arc<Health>,
         metrics: Arc<RegionMetrics>,
@@ -69,7 +69,7 @@ impl LeaderJournal {
     fn write(&mut self, group: &CommitGroup) -> Result<JournalPosition, StorageError> {
         let head = encode_position(group.before())?;
         let began = instant();
-        self.log.append(&[&group.payload], || head)?;
+        self.log.append(&[&group.payload], &head)?;
         self.log.sync()?;
         self.last_sync = instant() - began;
         self.metrics.sync.observe(self.last_sync.as_secs_f64());

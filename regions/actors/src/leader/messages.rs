@@ -134,7 +134,11 @@ impl Handler<Submit> for LeaderActor {
     type Result = ();
 
     fn handle(&mut self, submit: Submit, ctx: &mut Self::Context) {
-        self.submit(submit, ctx);
+        if self.is_fetch_queue_full() {
+            super::send_reply(submit.reply, Err(SubmitError::Overloaded));
+        } else if let Some(submit) = self.unless_fetching(submit, ctx) {
+            self.submit(submit, ctx);
+        }
     }
 }
 
@@ -273,6 +277,7 @@ impl Handler<Stop> for LeaderActor {
             return ctx.stop();
         }
         self.stopping = Some(done);
+        self.resume_fetched(ctx);
         self.flush(ctx);
     }
 }

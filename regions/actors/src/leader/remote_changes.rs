@@ -10,6 +10,7 @@ use tombolo_replication::leader::{AppliedChange, ApplyError};
 use tombolo_replication::{Change, ItemKey, SealedChange};
 use tombolo_storage::{Prefetched, StorageError};
 
+use super::fetching::{Items, ReadsItems};
 use super::messages::RemainingRun;
 use super::{ApplyRun, LeaderActor, RejectedChange, Waiter};
 use crate::host::clock::instant;
@@ -32,11 +33,29 @@ impl Handler<ApplyRun> for LeaderActor {
     type Result = ();
 
     fn handle(&mut self, ApplyRun { run, prefetched, reply }: ApplyRun, ctx: &mut Self::Context) {
-        self.apply_chunk(RemainingRun { changes: run.take().into_iter(), prefetched, reply }, ctx);
+        self.continue_run(RemainingRun { changes: run.take().into_iter(), prefetched, reply }, ctx);
+    }
+}
+
+impl ReadsItems for RemainingRun {
+    fn items(&self) -> Items<'_> {
+        let chunk = &self.changes.as_slice()[..chunk_len(self.changes.as_slice())];
+        let deltas = chunk.iter().flat_map(|delivered| delivered.sealed.change.deltas());
+        Box::new(deltas.map(|it| (&it.table, &it.key)))
+    }
+
+    fn resume(self: Box<Self>, leader: &mut LeaderActor, ctx: &mut Context<LeaderActor>) {
+        leader.apply_chunk(*self, ctx);
     }
 }
 
 impl LeaderActor {
+    fn continue_run(&mut self, run: RemainingRun, ctx: &mut Context<Self>) {
+        if let Some(run) = self.unless_fetching(run, ctx) {
+            self.apply_chunk(run, ctx);
+        }
+    }
+
     /// Applies one chunk and requeues the rest, so that waiting client commands are decided and committed
     /// first. Without such commands, the chunks share a sync.
     fn apply_chunk(&mut self, apply: RemainingRun, ctx: &mut Context<Self>) {
@@ -56,7 +75,7 @@ impl LeaderActor {
         let (capacity, has_capacity) = oneshot::channel();
         self.when_capacity_available(move || super::send_reply(capacity, ()), ctx);
         Self::spawn_then(ctx, has_capacity, move |leader, _, ctx| {
-            leader.apply_chunk(RemainingRun { changes, prefetched, reply }, ctx);
+            leader.continue_run(RemainingRun { changes, prefetched, reply }, ctx);
         });
     }
 

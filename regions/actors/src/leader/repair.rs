@@ -10,6 +10,7 @@ use tombolo_replication::{Key, TableId};
 use tombolo_storage::StateImporter;
 
 use super::LeaderActor;
+use super::fetching::{Items, ReadsItems};
 use crate::error::SubmitError;
 
 /// Joins a peer's states of distinct items. `reply` fires once the result is durable, and `capacity` once the
@@ -45,6 +46,24 @@ impl Handler<RepairItems> for LeaderActor {
     type Result = ();
 
     fn handle(&mut self, repair: RepairItems, ctx: &mut Self::Context) {
+        if let Some(repair) = self.unless_fetching(repair, ctx) {
+            self.repair_items(repair, ctx);
+        }
+    }
+}
+
+impl ReadsItems for RepairItems {
+    fn items(&self) -> Items<'_> {
+        Box::new(self.items.iter().map(|(key, _)| (&self.table, key)))
+    }
+
+    fn resume(self: Box<Self>, leader: &mut LeaderActor, ctx: &mut Context<LeaderActor>) {
+        leader.repair_items(*self, ctx);
+    }
+}
+
+impl LeaderActor {
+    fn repair_items(&mut self, repair: RepairItems, ctx: &mut Context<Self>) {
         if self.disk_space.is_short() {
             // The region may not write now, and a repair must be durable together with its announcement.
             let (wake, has_space) = oneshot::channel();
@@ -66,9 +85,7 @@ impl Handler<RepairItems> for LeaderActor {
         }
         self.when_capacity_available(move || super::send_reply(capacity, ()), ctx);
     }
-}
 
-impl LeaderActor {
     /// Joins and stages `items`. Stages none if one is refused.
     fn repair(
         &mut self,

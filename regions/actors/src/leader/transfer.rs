@@ -7,6 +7,7 @@ use tombolo_replication::state_transfer::{CausalBound, Donor, PartContent, State
 use tombolo_storage::StateImportError;
 
 use super::LeaderActor;
+use super::fetching::{Items, ReadsItems};
 use crate::error::SubmitError;
 
 /// `reply` returns the adopted streams once the step is durable. `capacity` fires once the leader can take
@@ -52,6 +53,29 @@ impl Handler<RunTransferStep> for LeaderActor {
     type Result = ();
 
     fn handle(&mut self, message: RunTransferStep, ctx: &mut Self::Context) {
+        if let Some(message) = self.unless_fetching(message, ctx) {
+            self.run_step(message, ctx);
+        }
+    }
+}
+
+impl ReadsItems for RunTransferStep {
+    fn items(&self) -> Items<'_> {
+        match &self.step {
+            TransferStep::JoinPart { content: PartContent::Items { table, items, .. }, .. } => {
+                Box::new(items.iter().map(move |(key, _)| (table, key)))
+            }
+            _ => Box::new(core::iter::empty()),
+        }
+    }
+
+    fn resume(self: Box<Self>, leader: &mut LeaderActor, ctx: &mut Context<LeaderActor>) {
+        leader.run_step(*self, ctx);
+    }
+}
+
+impl LeaderActor {
+    fn run_step(&mut self, message: RunTransferStep, ctx: &mut Context<Self>) {
         let RunTransferStep { mut step, reply, capacity } = message;
         let dropped = self.drop_unlisted(&mut step);
         if matches!(dropped, Ok(true)) {
@@ -80,9 +104,7 @@ impl Handler<RunTransferStep> for LeaderActor {
         }
         self.when_capacity_available(move || super::send_reply(capacity, ()), ctx);
     }
-}
 
-impl LeaderActor {
     /// Drops some of the items that the donor has removed, before a part is joined. Returns true if more
     /// remain.
     fn drop_unlisted(&mut self, step: &mut TransferStep) -> Result<bool, TransferStepError> {

@@ -13,13 +13,15 @@ use core::num::NonZeroUsize;
 use core::time::Duration;
 use std::io;
 use std::rc::Rc;
+use std::sync::Arc;
 
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
-use tokio::time::timeout;
+use tokio::time::{sleep, timeout};
 use tombolo_protocol::{
     DecodeError, EncodeError, FRAME_HEADER_BYTES, Frame, FrameError, FrameHeader, HandshakeRefusal,
     RefusalCode, decode_frame, encode_frame,
 };
+use tombolo_storage::Lease;
 
 pub(crate) use self::parts::item_bytes_max;
 use crate::host::Task;
@@ -210,11 +212,13 @@ pub(crate) struct FrameWriter {
     part_bytes: Option<NonZeroUsize>,
     /// The source of [`Self::outdated`], on a real connection that this region has dialled.
     pub(super) outdated: Option<Task>,
+    /// A frame waits while this is lapsed. Another node may speak for the region by then.
+    pub(crate) lease: Option<Arc<Lease>>,
 }
 
 impl FrameWriter {
     pub(crate) fn new(half: Box<dyn AsyncWrite + Unpin>) -> Self {
-        Self { half, bytes_written: Rc::default(), part_bytes: None, outdated: None }
+        Self { half, bytes_written: Rc::default(), part_bytes: None, outdated: None, lease: None }
     }
 
     /// Returns, once, a future that ends when the connection should be replaced, because TLS has been turned on
@@ -225,6 +229,12 @@ impl FrameWriter {
 
     /// Sends a frame and returns its size on the wire.
     pub(crate) async fn write(&mut self, frame: &Frame) -> Result<u64, ConnectionError> {
+        while let Some(lease) = self.lease.as_ref().filter(|lease| lease.check().is_err()) {
+            if lease.has_ended() {
+                return Err(ConnectionError::Stopped);
+            }
+            sleep(lease.options().interval()).await;
+        }
         let before = self.bytes_written.get();
         match self.part_bytes {
             Some(part_bytes) => self.write_parts(frame, part_bytes).await?,

@@ -15,6 +15,7 @@ use std::thread;
 
 use tokio::time::{Instant, timeout, timeout_at};
 use tombolo_causality::RegionId;
+use tombolo_storage::Lease;
 use tombolo_tls::{HandshakeError, Side, Tls};
 use tombolo_topology::settings::{Listener, TlsMode};
 
@@ -40,6 +41,7 @@ pub(crate) struct Endpoint {
     resolver: Option<Arc<Resolver>>,
     state: watch::Sender<State>,
     tls: Tls,
+    pub(super) lease: Option<Arc<Lease>>,
 }
 
 /// The protection of one connection.
@@ -88,7 +90,14 @@ impl Endpoint {
             return Self::with_resolver(host, port, tls, Arc::new(resolver));
         };
         let state = State { addresses: vec![(address, port).into()], ..State::default() };
-        Self { host: host.into(), port, resolver: None, state: watch::Sender::new(state), tls }
+        Self {
+            host: host.into(),
+            port,
+            resolver: None,
+            state: watch::Sender::new(state),
+            tls,
+            lease: None,
+        }
     }
 
     fn with_resolver(host: &str, port: u16, tls: Tls, resolver: Arc<Resolver>) -> Self {
@@ -98,6 +107,7 @@ impl Endpoint {
             resolver: Some(resolver),
             state: watch::Sender::default(),
             tls,
+            lease: None,
         }
     }
 

@@ -64,6 +64,7 @@ async fn dial_with(
         Protocols::check_region(peer, expected)?;
     }
     let (mut reader, mut writer) = (FrameReader::new(reader), FrameWriter::new(writer));
+    writer.lease.clone_from(&endpoint.lease);
     let purpose = hello.purpose;
     let answer = timeout_at(attempt.deadline, async {
         writer.write(&Frame::Hello(hello)).await?;

@@ -25,6 +25,7 @@ use arc_swap::ArcSwap;
 use tokio::sync::Semaphore;
 use tombolo_causality::{Dot, RegionId, ReplicaId, VersionVector};
 use tombolo_protocol::Standing;
+use tombolo_storage::Lease;
 use tombolo_tls::Tls;
 
 pub use self::breakers::BreakerStatus;
@@ -52,6 +53,8 @@ pub(crate) const CALLS_MAX: usize = 64;
 pub(crate) struct Links {
     own: RegionId,
     pub(crate) tls: Tls,
+    /// The lease, if the storage is a database. Nothing is sent while it is lapsed.
+    pub(crate) lease: Option<Arc<Lease>>,
     pub(crate) pubsub: PubSub,
     pub(crate) cadence: Cadence,
     is_collection_held: AtomicBool,
@@ -111,6 +114,7 @@ impl Links {
         Self {
             own,
             tls,
+            lease: None,
             pubsub: PubSub::new(own),
             cadence: Cadence::default(),
             is_collection_held: AtomicBool::new(false),
@@ -137,6 +141,16 @@ impl Links {
         self.is_collection_held.load(Ordering::Acquire)
     }
 
+    pub(crate) fn with_lease(self, lease: Option<Arc<Lease>>) -> Self {
+        Self { lease, ..self }
+    }
+
+    pub(crate) fn endpoint(&self, host: &str, port: u16) -> Endpoint {
+        let mut endpoint = Endpoint::new(host, port, self.tls.clone());
+        endpoint.lease.clone_from(&self.lease);
+        endpoint
+    }
+
     /// Adds a link to `peer`, replacing any earlier one.
     pub(crate) fn add(
         &self,
@@ -148,7 +162,7 @@ impl Links {
         let link = Arc::new(Link {
             own: self.own,
             peer,
-            endpoint: Endpoint::new(&host, port, self.tls.clone()),
+            endpoint: self.endpoint(&host, port),
             since,
             health: Mutex::new(LinkHealth::new()),
             progress: Mutex::new(LinkProgress::new()),

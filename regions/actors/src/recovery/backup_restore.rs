@@ -3,13 +3,17 @@
 use std::path::Path;
 use std::sync::Arc;
 
+use tokio::time::timeout;
 use tombolo_storage::backup::{self, BackupManifest, RestoreError, RestoreOptions};
+use tombolo_storage::database::Database;
 use tombolo_storage::disk::{Disk, RealDisk};
-use tombolo_storage::{Identity, OpenMode, Store};
+use tombolo_storage::{Identity, OpenMode, StorageError, Store};
 use tombolo_topology::Settings;
 
 use crate::error::StartError;
+use crate::host;
 use crate::host::data_directory::{new_incarnation, store_options};
+use crate::host::node::{self, Node};
 
 /// The reason why a restore failed.
 #[derive(Debug, thiserror::Error)]
@@ -43,6 +47,36 @@ pub fn restore(
     let store = store_options(settings.unwrap_or(&by_default))?;
     let options = RestoreOptions { region, allows_foreign, incarnation: new_incarnation()?, store };
     Ok(backup::restore(from, to, &options)?)
+}
+
+/// Works like [`restore`], into a `database` that does not have the region. It unpacks the backup in the empty
+/// directory `scratch` first. Runs in an actix system.
+pub async fn restore_to_database(
+    from: &Path,
+    scratch: &Path,
+    database: Arc<dyn Database>,
+    settings: &Settings,
+    allows_foreign: bool,
+) -> Result<(BackupManifest, Identity), RegionRestoreError> {
+    // Fail before the long work if the database is out of reach.
+    database.lease().map_err(|error| StartError::from(StorageError::from(error)))?;
+    let open =
+        |name| Ok::<Arc<dyn Disk>, RestoreError>(Arc::new(RealDisk::open(scratch.join(name))?));
+    let (manifest, identity) =
+        restore(from, &scratch.join("region"), Some(settings), allows_foreign)?;
+    let (restored, options) = (open("region")?, store_options(settings)?);
+    let node = Node::new(database, open("node")?, settings)?;
+    let lease = timeout(3 * settings.storage.lease, node.acquire()).await;
+    let lease = lease.map_err(|_| RestoreError::DatabaseInUse)??;
+    let held = Arc::clone(&lease);
+    let load = move || backup::load(&restored, &manifest, &held, &options).map(|()| manifest);
+    let loaded = host::blocking(load).await;
+    node::release(lease).await;
+    match loaded.map_err(|_| StartError::Thread)? {
+        // No data directory is at fault.
+        Err(RestoreError::Storage(error)) => Err(StartError::from(error).into()),
+        loaded => Ok((loaded?, identity)),
+    }
 }
 
 /// Opens a verified copy of the backup in `from`, made in the empty directory `scratch`. Opening a state

@@ -10,7 +10,7 @@ mod pending_calls;
 use core::cell::Cell;
 use core::pin::pin;
 use core::time::Duration;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex, PoisonError};
 
 use arc_swap::ArcSwap;
 use tokio::sync::mpsc;
@@ -26,6 +26,7 @@ use self::heartbeats::HeartbeatTimer;
 use self::pending_calls::PendingCalls;
 use crate::host::clock::{monotonic_us, wall_us};
 use crate::host::pacer::FramePacer;
+use crate::host::reads::read_view;
 use crate::host::watch;
 use crate::peers::connection::{ConnectionError, FrameReader, FrameWriter, HELLO_BYTES_MAX};
 use crate::peers::handshake::{dial, hello};
@@ -142,7 +143,7 @@ impl OutboundConnection {
         let has_pubsub = welcome.protocol >= Protocols::WITH_PUBSUB;
         let sender = SendHalf {
             shipper,
-            log,
+            log: Arc::new(log.into()),
             writer,
             calls,
             pending_calls: PendingCalls::default(),
@@ -255,7 +256,7 @@ impl ReceiveHalf<'_> {
 
 struct SendHalf<'a> {
     shipper: Shipper,
-    log: LogReader,
+    log: Arc<Mutex<LogReader>>,
     writer: FrameWriter,
     acknowledged: watch::Receiver<VersionVector>,
     incoming: mpsc::Receiver<Frame>,
@@ -401,7 +402,11 @@ impl SendHalf<'_> {
         after: u64,
         up_to: u64,
     ) -> Result<Input, ConnectionError> {
-        let run = match self.log.read(origin, after, up_to, outbound.batch_bytes)? {
+        let (log, bytes_max) = (Arc::clone(&self.log), outbound.batch_bytes);
+        let read = read_view(outbound.views.load_full(), move |_| {
+            log.lock().unwrap_or_else(PoisonError::into_inner).read(origin, after, up_to, bytes_max)
+        });
+        let run = match read.await? {
             LogRead::ChangeRun(run) => run,
             // Treat an applied change that the log lacks as released, or it would be read for ever.
             LogRead::Released | LogRead::Nothing => return Ok(Input::Released { origin, after }),

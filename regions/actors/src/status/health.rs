@@ -6,7 +6,8 @@ use core::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use core::time::Duration;
 use std::sync::Arc;
 
-use tombolo_storage::{DiskSpace, Exhausted};
+use tombolo_storage::database::DatabaseError;
+use tombolo_storage::{DiskSpace, Exhausted, Lease};
 
 use crate::host::clock::{monotonic_ms, ms};
 
@@ -19,7 +20,7 @@ pub enum Impairment {
     /// It cannot open files.
     #[error("it has run out of file descriptors")]
     OutOfDescriptors,
-    /// A commit has waited for longer than `replication.silence_ms_max`.
+    /// A commit has waited for longer than `replication.silence_ms_max`, or its lease has lapsed.
     #[error("its disk does not respond")]
     DiskStalled,
     /// It hands its duties over, and then stops.
@@ -55,6 +56,8 @@ const IDLE: u64 = u64::MAX;
 #[derive(Debug)]
 pub(crate) struct Health {
     disk_space: Arc<DiskSpace>,
+    /// The lease, if the storage is a database.
+    pub(crate) lease: Option<Arc<Lease>>,
     stall_ms: u64,
     /// The start of the running commit, in monotonic ms.
     committing_since_ms: AtomicU64,
@@ -63,15 +66,25 @@ pub(crate) struct Health {
 }
 
 impl Health {
-    pub(crate) fn new(disk_space: &Arc<DiskSpace>, stall: Duration) -> Self {
+    pub(crate) fn new(
+        disk_space: &Arc<DiskSpace>,
+        lease: Option<Arc<Lease>>,
+        stall: Duration,
+    ) -> Self {
         let (disk_space, stall_ms) = (Arc::clone(disk_space), ms(stall));
         Self {
             disk_space,
             stall_ms,
+            lease,
             committing_since_ms: IDLE.into(),
             is_stopping: false.into(),
             has_given_up_lead: false.into(),
         }
+    }
+
+    /// Fails if another node may have taken over.
+    pub(crate) fn check_lease(&self) -> Result<(), DatabaseError> {
+        self.lease.as_deref().map_or(Ok(()), Lease::check)
     }
 
     pub(crate) fn begin_commit(&self) {
@@ -97,7 +110,7 @@ impl Health {
 
     pub(crate) fn is_stalled(&self) -> bool {
         let since_ms = self.committing_since_ms.load(Ordering::Relaxed);
-        monotonic_ms().saturating_sub(since_ms) > self.stall_ms
+        monotonic_ms().saturating_sub(since_ms) > self.stall_ms || self.check_lease().is_err()
     }
 
     pub(crate) fn impairment(&self) -> Option<Impairment> {

@@ -252,7 +252,7 @@ fn write_rows(
     }
     if let Some(group) = overlay.close_group(recovered.catalog())? {
         let head = encode_position(group.before())?;
-        journal.append(&[&group.payload], || head)?;
+        journal.append(&[&group.payload], &head)?;
         journal.sync()?;
     }
     Ok(())

@@ -9,7 +9,7 @@ use tombolo_replication::{Change, Consistency, ItemKey, leader::Leader};
 use tombolo_simulation::Random;
 use tombolo_storage::{
     CommitGroup, LogReader, MaterializedLayer, Materializer, Overlay, SealedLayer, Store, View,
-    journal::{Journal, JournalPosition, JournalReader},
+    journal::{JournalPosition, JournalReader, JournalStore},
 };
 
 use crate::{
@@ -28,7 +28,7 @@ pub(crate) struct StoreProcess<'a> {
     random: &'a mut Random,
     leader: Leader,
     overlay: Overlay,
-    journal: Journal,
+    journal: Box<dyn JournalStore>,
     materializer: Materializer,
     reader: JournalReader,
     log: LogReader,
@@ -276,7 +276,7 @@ impl<'a> StoreProcess<'a> {
     fn make_durable(&mut self) -> Result<(), Failure> {
         let Some(group) = self.in_flight.take() else { return Ok(()) };
         let head = encode_position(group.before())?;
-        let position = self.journal.append(&[&group.payload], || head)?;
+        let position = self.journal.append(&[&group.payload], &head)?;
         self.model.appended(position.segment);
         self.journal.sync()?;
         self.sealed.extend(self.overlay.publish(&group, self.journal.end()));

@@ -48,7 +48,7 @@ pub(crate) fn digests_agree(view: &View, model: &Model) -> Result<(), Failure> {
         }
         if let Some(group) = overlay.close_group(recovered.catalog())? {
             let head = encode_position(group.before())?;
-            journal.append(&[&group.payload], || head)?;
+            journal.append(&[&group.payload], &head)?;
             journal.sync()?;
             overlay.publish(&group, journal.end());
         }

@@ -26,7 +26,7 @@ use crate::journal::{Journal, OpenError};
 use crate::state::{FILE, OpenMode, StateDatabase};
 use crate::{Identity, StorageError, Store, StoreOptions, small_file, token_file};
 
-const MARKER: &str = "restoring";
+pub(super) const MARKER: &str = "restoring";
 
 const MANIFEST_BYTES_MAX: u64 = 64 << 10;
 
@@ -83,6 +83,11 @@ pub enum RestoreError {
         /// The directory.
         path: PathBuf,
     },
+    /// The database holds the region, or a node of it is running.
+    #[error(
+        "the database already has this region; stop its nodes, and restore into an empty database"
+    )]
+    DatabaseInUse,
     /// The data directory could not be opened, or another process holds its lock.
     #[error(transparent)]
     Directory(#[from] DiskOpenError),

@@ -6,6 +6,7 @@ use thiserror::Error;
 
 use super::{JournalPosition, frame::PAYLOAD_BYTES_MAX, options::SEGMENT_BYTES_MIN};
 use crate::Exhausted;
+use crate::database::DatabaseError;
 
 /// A failure to open a journal. Durable data is unchanged.
 #[derive(Debug, Error)]
@@ -111,6 +112,9 @@ pub enum AppendError {
     /// A write or a sync failed earlier. Nothing was done.
     #[error("the journal refuses writes after an earlier disk error; restart the region")]
     Poisoned,
+    /// The database failed, and the lease has ended. The frame may be durable.
+    #[error(transparent)]
+    Database(DatabaseError),
 }
 
 impl AppendError {

@@ -40,25 +40,43 @@ const HEADROOM_BYTES: u64 = 1 << 20;
 /// A handle that prepares and retires segments on any thread.
 #[derive(Clone, Debug)]
 pub struct Preparer {
-    pool: Arc<SegmentPool>,
+    work: Arc<dyn Preparation>,
+}
+
+/// The background work of a journal.
+pub(super) trait Preparation: Send + Sync + core::fmt::Debug {
+    fn has_work(&self) -> bool;
+
+    /// Does one step. Returns false if none was left.
+    fn step(&self) -> Result<bool, AppendError>;
 }
 
 impl Preparer {
-    pub(super) fn new(pool: Arc<SegmentPool>) -> Self {
-        Self { pool }
+    pub(super) fn new(work: Arc<dyn Preparation>) -> Self {
+        Self { work }
     }
 
     /// Returns true if [`Self::prepare`] has work. Cheap enough to call after every append, sync and release.
     pub fn has_work(&self) -> bool {
-        let queue = lock(&self.pool.queue);
-        queue.ready.is_none() || !queue.released.is_empty()
+        self.work.has_work()
     }
 
     /// Runs all pending steps. May be retried after [exhaustion](AppendError::exhausted) or
     /// [`AppendError::Prepare`].
     pub fn prepare(&self) -> Result<(), AppendError> {
-        while self.pool.step()? {}
+        while self.work.step()? {}
         Ok(())
+    }
+}
+
+impl Preparation for SegmentPool {
+    fn has_work(&self) -> bool {
+        let queue = lock(&self.queue);
+        queue.ready.is_none() || !queue.released.is_empty()
+    }
+
+    fn step(&self) -> Result<bool, AppendError> {
+        self.step()
     }
 }
 

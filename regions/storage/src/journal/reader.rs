@@ -1,11 +1,10 @@
 //! The reader returns durable frames on any thread, concurrently with appends.
 //!
-//! Each frame names its segment, so a segment that is recycled during a read yields [`ReadError::Released`],
-//! never wrong bytes. Reads through one clone are serialized: give each thread its own.
+//! Reads through one clone are serialized: give each thread its own.
 
 use std::{
     io,
-    sync::{Arc, Mutex, PoisonError},
+    sync::{Arc, Mutex, MutexGuard, PoisonError},
 };
 
 use arc_swap::ArcSwap;
@@ -13,13 +12,8 @@ use arc_swap::ArcSwap;
 use super::{
     JournalPosition, ReadError, SegmentInfo,
     cache::FrameCache,
-    frame::FrameRole,
-    probe,
-    read_ahead::{ReadAhead, ReadAheadBuffer},
-    segment::FileKind,
     view::{FrameLocation, JournalView},
 };
-use crate::disk::{Disk, DiskFile};
 
 /// A payload and its position in the journal.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -32,39 +26,36 @@ pub struct StoredFrame {
     pub payload: Vec<u8>,
 }
 
+/// The stored frames, in files or in a database.
+pub(super) trait FrameSource: Send + core::fmt::Debug {
+    /// Returns the frame at `location`, or `None` if no intact one starts there.
+    fn read(&mut self, location: FrameLocation) -> io::Result<Option<StoredFrame>>;
+
+    /// Returns a source for another reader.
+    fn reopen(&self) -> Box<dyn FrameSource>;
+}
+
 /// The read side of a journal.
 #[derive(Debug)]
 pub struct JournalReader {
-    disk: Arc<dyn Disk>,
+    source: Mutex<Box<dyn FrameSource>>,
     view: Arc<ArcSwap<JournalView>>,
     cache: Arc<FrameCache>,
-    nonce: u64,
-    /// The most recently read segment. Most readers are sequential, so one open file is enough.
-    open: Mutex<Option<OpenSegment>>,
-}
-
-#[derive(Debug)]
-struct OpenSegment {
-    segment: u64,
-    file: Arc<dyn DiskFile>,
-    buffer: ReadAheadBuffer,
 }
 
 impl Clone for JournalReader {
     fn clone(&self) -> Self {
-        let (disk, view) = (Arc::clone(&self.disk), Arc::clone(&self.view));
-        Self::new(disk, view, Arc::clone(&self.cache), self.nonce)
+        Self::new(self.source().reopen(), Arc::clone(&self.view), Arc::clone(&self.cache))
     }
 }
 
 impl JournalReader {
     pub(super) fn new(
-        disk: Arc<dyn Disk>,
+        source: Box<dyn FrameSource>,
         view: Arc<ArcSwap<JournalView>>,
         cache: Arc<FrameCache>,
-        nonce: u64,
     ) -> Self {
-        Self { disk, view, cache, nonce, open: Mutex::new(None) }
+        Self { source: Mutex::new(source), view, cache }
     }
 
     /// Returns the oldest readable position.
@@ -85,7 +76,7 @@ impl JournalReader {
     /// Returns the total file size of the retained segments. Spares and the prepared segment add at most
     /// `spares_max` + 1 files.
     pub fn retained_bytes(&self) -> u64 {
-        self.view.load().durable().map(|segment| segment.file_bytes).sum()
+        self.view.load().durable().map(|segment| segment.file_bytes.max(segment.end.offset)).sum()
     }
 
     /// Returns the frame at `position`, or `None` at the durable end. The end of one segment is equivalent to
@@ -95,7 +86,7 @@ impl JournalReader {
         if let Some(frame) = self.cache.at(location.position) {
             return Ok(Some(frame));
         }
-        match self.read(location) {
+        match self.source().read(location) {
             Ok(Some(frame)) => Ok(Some(frame)),
             Ok(None) => Err(self
                 .released_or(location.position, |position| ReadError::FrameDamaged { position })),
@@ -111,39 +102,8 @@ impl JournalReader {
         StoredFrames { reader: self, next: Some(position) }
     }
 
-    fn read(
-        &self,
-        FrameLocation { position, limit }: FrameLocation,
-    ) -> io::Result<Option<StoredFrame>> {
-        let mut open = self.open.lock().unwrap_or_else(PoisonError::into_inner);
-        let OpenSegment { file, buffer, .. } = match &mut *open {
-            Some(open) if open.segment == position.segment => open,
-            other => other.insert(self.open(position.segment)?),
-        };
-        let mut ahead = ReadAhead { file: &**file, limit, buffer };
-        let expected = |tag: super::frame::FrameTag| {
-            (tag.role, tag.segment, tag.nonce) == (FrameRole::Payload, position.segment, self.nonce)
-        };
-        let header = probe::header(&mut ahead, position.offset, limit)?;
-        let frame = match header.filter(|header| expected(header.tag)) {
-            Some(header) => {
-                let next =
-                    JournalPosition { offset: position.offset + header.frame_bytes(), ..position };
-                let payload = probe::payload(&mut ahead, position.offset, &header)?;
-                payload.map(|payload| StoredFrame { position, next, payload })
-            }
-            None => None,
-        };
-        if frame.is_none() {
-            // Drop the buffer, so that a retry reads the disk again.
-            *open = None;
-        }
-        Ok(frame)
-    }
-
-    fn open(&self, segment: u64) -> io::Result<OpenSegment> {
-        let file = self.disk.open(&FileKind::Log(segment).name())?;
-        Ok(OpenSegment { segment, file, buffer: ReadAheadBuffer::default() })
+    fn source(&self) -> MutexGuard<'_, Box<dyn FrameSource>> {
+        self.source.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Attributes a failed read to a concurrent release if the segment is gone.

@@ -12,6 +12,7 @@ use arc_swap::ArcSwap;
 use super::{
     AppendError, JournalOptions, JournalPosition, JournalReader, OpenError, Preparer, SegmentInfo,
     cache::FrameCache,
+    files::SegmentFiles,
     frame::{self, FrameRole, FrameTag},
     preparer::{PreparedSegment, SegmentPool},
     recovery::{self, RecoveredJournal},
@@ -161,13 +162,13 @@ impl Journal {
 
     /// Creates another reader.
     pub fn reader(&self) -> JournalReader {
-        let (disk, view) = (Arc::clone(&self.disk), Arc::clone(&self.view));
-        JournalReader::new(disk, view, Arc::clone(&self.cache), self.nonce)
+        let files = Box::new(SegmentFiles::new(&self.disk, self.nonce));
+        JournalReader::new(files, Arc::clone(&self.view), Arc::clone(&self.cache))
     }
 
     /// Returns a preparer for a background thread. Without one, appends prepare segments themselves.
     pub fn preparer(&self) -> Preparer {
-        Preparer::new(Arc::clone(&self.pool))
+        Preparer::new(self.pool.clone())
     }
 
     fn append_to_next(

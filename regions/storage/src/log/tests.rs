@@ -194,7 +194,7 @@ fn only_durable_changes_are_read() {
     let mut log = region.reader.log();
     own.push(region.operate(&k, Operation::Increment(1)));
     let group = region.group();
-    region.journal.append(&[&group.payload], Vec::new).unwrap();
+    region.journal.append(&[&group.payload], &[]).unwrap();
     let origin = region.leader.replica();
     assert_eq!(log.read(origin, 0, u64::MAX, usize::MAX).unwrap(), run(&own, 0, 1));
     region.journal.sync().unwrap();

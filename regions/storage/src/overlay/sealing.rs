@@ -130,7 +130,7 @@ impl Overlay {
     pub(super) fn follow_horizon(&mut self, catalog: &Catalog) {
         if catalog.collected() != self.catalog.collected() {
             let recent = self.layers().into_iter().filter_map(|layer| layer.earliest_deadline());
-            let mut earliest = recent.chain(self.snapshot.earliest_deadline);
+            let mut earliest = recent.chain(self.snapshot.earliest_deadline());
             self.is_seal_requested |= earliest.any(|it| it <= catalog.expiry_times().expired_ms);
         }
     }
@@ -138,7 +138,7 @@ impl Overlay {
     /// Requests a seal if `catalog` has dropped a table, whose space a compaction may then return.
     pub(super) fn follow_drops(&mut self, catalog: &Catalog) {
         if self.catalog.iter().any(|table| catalog.by_id(&table.id).is_none()) {
-            self.is_seal_requested |= self.snapshot.exceeds_cache;
+            self.is_seal_requested |= self.snapshot.exceeds_cache();
         }
     }
 

@@ -119,7 +119,7 @@ impl Overlay {
         let (commit, oldest_read) = (self.commit, self.oldest_read);
         let Some(cached) = self.cache.get_mut(&key) else {
             // Among millions of items most are not written again soon, and would only displace the others.
-            let is_rare = self.snapshot.exceeds_cache
+            let is_rare = self.snapshot.exceeds_cache()
                 && state.footprint().shared_bytes == 0
                 && !active.may_contain(KeyHash::of(&key));
             let versions = active.insert(&key, commit, Arc::clone(&state), oldest_read);

@@ -11,8 +11,8 @@ use tombolo_replication::tentative::{CommitPoint, Fate, VoidWrite, resolve};
 use tombolo_replication::{Catalog, ItemKey, Key, TableDefinition, TableId};
 
 use super::Overlay;
-use crate::StorageError;
 use crate::layer::weight;
+use crate::{Fetch, StorageError};
 
 /// A table takes no write while its items with tentative writes have this size.
 const TABLE_BYTES_MAX: usize = 256 << 20;
@@ -62,7 +62,9 @@ impl Overlay {
     /// Indexes the tentative writes of the state file. Call it before anything is staged.
     pub(crate) fn load_tentative(&mut self) -> Result<(), StorageError> {
         for table in self.catalog.iter().map(|table| table.id) {
-            for key in self.snapshot.tentative_keys(&table)? {
+            let keys = self.snapshot.tentative_keys(&table)?;
+            self.missing(keys.iter().map(|key| (&table, key))).map_or(Ok(()), Fetch::run)?;
+            for key in keys {
                 let item = ItemKey { table, key };
                 if let Some(state) = self.latest(&item)? {
                     self.tentative.update(&item, &state);

@@ -10,10 +10,10 @@ use redb::{ReadTransaction, ReadableTable, TableDefinition, WriteTransaction};
 use serde::{Deserialize, Serialize};
 use tombolo_replication::index::{Index, IndexId};
 
-use super::chunks::ChunkWriter;
-use super::edits::List;
-use super::{StateSnapshot, catch_damage, guard_scan, open_if_present};
+use super::edits::{Edits, List};
+use super::{StateSource, open_if_present};
 use crate::byte_range::ByteRange;
+use crate::database::Entry;
 use crate::indexes::{Edit, Indexes};
 use crate::item_bytes::TABLE_BYTES;
 use crate::layer::{Layer, weight};
@@ -40,16 +40,28 @@ enum Phase {
     Ready,
 }
 
+type ChangedBuild = (IndexId, Option<Vec<u8>>);
+
 /// The builds of all indexes, finished ones included.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Builds(BTreeMap<IndexId, Build>);
+pub(crate) struct Builds(BTreeMap<IndexId, Build>);
 
 impl Builds {
     pub(super) fn read(transaction: &ReadTransaction) -> Result<Self, StorageError> {
         let Some(table) = open_if_present(transaction, BUILDS)? else { return Ok(Self::default()) };
-        let builds = table.iter()?.map(|entry| {
+        Self::decode(table.iter()?.map(|entry| {
             let (id, build) = entry?;
-            Ok((IndexId(*id.value()), postcard::from_bytes(build.value()).map_err(malformed)?))
+            Ok((id.value().to_vec(), build.value().to_vec()))
+        }))
+    }
+
+    pub(super) fn decode(
+        entries: impl Iterator<Item = Result<Entry, StorageError>>,
+    ) -> Result<Self, StorageError> {
+        let builds = entries.map(|entry| {
+            let (id, build) = entry?;
+            let id = IndexId(id.try_into().map_err(|_| StorageError::StateDamaged)?);
+            Ok((id, postcard::from_bytes(&build).map_err(malformed)?))
         });
         builds.collect::<Result<_, StorageError>>().map(Self)
     }
@@ -57,11 +69,11 @@ impl Builds {
     /// Returns the builds of `indexes`, before `layer` is written on top of `snapshot`.
     pub(super) fn of(
         indexes: &Indexes,
-        snapshot: &StateSnapshot,
+        snapshot: &dyn StateSource,
         layer: &Layer,
     ) -> Result<Self, StorageError> {
         let builds = indexes.iter().map(|(table, index)| {
-            if let Some(build) = snapshot.builds.0.get(&index.id()) {
+            if let Some(build) = snapshot.builds().0.get(&index.id()) {
                 return Ok((index.id(), build.clone()));
             }
             let mut rows = snapshot.row_sizes(&KeyRange::all().bytes().under(&table))?;
@@ -79,24 +91,20 @@ impl Builds {
     /// Continues the builds until they have read about `budget_bytes`.
     pub(super) fn advance(
         &mut self,
-        indexes: &Indexes,
-        writer: &mut ChunkWriter<'_>,
+        snapshot: &dyn StateSource,
+        edits: &mut Edits<'_>,
         mut budget_bytes: usize,
     ) -> Result<(), StorageError> {
-        if self.are_finished() {
-            return Ok(());
-        }
-        let snapshot = writer.state.snapshot()?;
-        for (table, index) in indexes.iter() {
+        for (table, index) in edits.indexes.iter() {
             let Some(build) = self.0.get_mut(&index.id()) else { continue };
             while build.phase != Phase::Ready && budget_bytes > 0 {
                 let mut rest = KeyRange::all().bytes().under(&table);
                 rest.pass(&build.after);
                 let next = if build.phase == Phase::Counting {
-                    build.count(&snapshot, &rest, &mut budget_bytes)?;
+                    build.count(snapshot, &rest, &mut budget_bytes)?;
                     Phase::Filling
                 } else {
-                    build.fill(&snapshot, &rest, index, writer, &mut budget_bytes)?;
+                    build.fill(snapshot, &rest, index, edits, &mut budget_bytes)?;
                     Phase::Ready
                 };
                 if budget_bytes > 0 {
@@ -104,8 +112,16 @@ impl Builds {
                 }
             }
         }
-        drop(snapshot);
-        writer.write_edits()
+        Ok(())
+    }
+
+    /// Returns the builds that differ from `before`. An index that only `before` has comes without one.
+    pub(super) fn changes(&self, before: &Self) -> Result<Vec<ChangedBuild>, StorageError> {
+        let changed = self.0.iter().filter(|(id, build)| before.0.get(id) != Some(build));
+        let changed = changed
+            .map(|(id, build)| Ok((*id, Some(postcard::to_stdvec(build).map_err(malformed)?))));
+        let dropped = before.0.keys().filter(|id| !self.0.contains_key(id));
+        changed.chain(dropped.map(|id| Ok((*id, None)))).collect()
     }
 
     /// Stores the builds that differ from `before`, and deletes the indexes that only `before` has.
@@ -118,12 +134,13 @@ impl Builds {
             return Ok(());
         }
         let mut table = transaction.open_table(BUILDS)?;
-        for (id, build) in self.0.iter().filter(|(id, build)| before.0.get(id) != Some(build)) {
-            table.insert(&id.0, &*postcard::to_stdvec(build).map_err(malformed)?)?;
-        }
-        for id in before.0.keys().filter(|id| !self.0.contains_key(id)) {
-            table.remove(&id.0)?;
-            List::Index(*id).with(|entries| transaction.delete_table(entries))?;
+        for (id, build) in self.changes(before)? {
+            if let Some(build) = build {
+                table.insert(&id.0, &*build)?;
+            } else {
+                table.remove(&id.0)?;
+                List::Index(id).with(|entries| transaction.delete_table(entries))?;
+            }
         }
         Ok(())
     }
@@ -133,7 +150,7 @@ impl Build {
     /// Counts rows until `rest` or the budget ends.
     fn count(
         &mut self,
-        snapshot: &StateSnapshot,
+        snapshot: &dyn StateSource,
         rest: &ByteRange,
         budget_bytes: &mut usize,
     ) -> Result<(), StorageError> {
@@ -151,21 +168,21 @@ impl Build {
     /// Indexes rows until `rest` or the budget ends.
     fn fill(
         &mut self,
-        snapshot: &StateSnapshot,
+        snapshot: &dyn StateSource,
         rest: &ByteRange,
         index: &Index,
-        writer: &mut ChunkWriter<'_>,
+        edits: &mut Edits<'_>,
         budget_bytes: &mut usize,
     ) -> Result<(), StorageError> {
         let mut rows = snapshot.scan(rest)?;
         while *budget_bytes > 0
             && let Some(row) = rows.next()
         {
-            let ((key, state), waiting) = (row?, writer.edits.bytes());
+            let ((key, state), waiting) = (row?, edits.bytes());
             for entry in index.entries(&key[TABLE_BYTES..], &state) {
-                writer.edits.add(List::Index(index.id()), entry, Edit::Insert);
+                edits.add(List::Index(index.id()), entry, Edit::Insert);
             }
-            let cost_bytes = weight(&state) + writer.edits.bytes() - waiting;
+            let cost_bytes = weight(&state) + edits.bytes() - waiting;
             *budget_bytes = budget_bytes.saturating_sub(cost_bytes);
             (self.after, self.filled) = (key.into(), self.filled + 1);
         }
@@ -177,10 +194,10 @@ fn malformed(_: postcard::Error) -> StorageError {
     StorageError::Mismatched { detail: "corrupt index record in the state file".to_owned() }
 }
 
-impl StateSnapshot {
-    /// Returns the progress of `index`, or `None` if the file does not have it.
-    pub(crate) fn index_progress(&self, index: IndexId) -> Option<IndexProgress> {
-        let &Build { phase, counted, filled, .. } = self.builds.0.get(&index)?;
+impl Builds {
+    /// Returns the progress of `index`, or `None` if the state does not have it.
+    pub(crate) fn progress(&self, index: IndexId) -> Option<IndexProgress> {
+        let &Build { phase, counted, filled, .. } = self.0.get(&index)?;
         let items_total = match phase {
             Phase::Counting => None,
             // Writes may have added rows since the count.
@@ -188,18 +205,5 @@ impl StateSnapshot {
             Phase::Ready => Some(filled),
         };
         Some(IndexProgress { is_ready: phase == Phase::Ready, items_done: filled, items_total })
-    }
-
-    /// Iterates over the entries of `index` within `range`.
-    pub(crate) fn index_entries(
-        &self,
-        index: IndexId,
-        range: &ByteRange,
-    ) -> Result<impl Iterator<Item = Result<Box<[u8]>, StorageError>> + use<'_>, StorageError> {
-        let entries = catch_damage(|| {
-            let table = List::Index(index).with(|it| open_if_present(&self.transaction, it))?;
-            Ok(table.map(|table| table.range::<&[u8]>(range.bounds())).transpose()?)
-        })?;
-        Ok(guard_scan(entries.map(|it| range.order(it).map(|entry| Ok(entry?.0.value().into())))))
     }
 }

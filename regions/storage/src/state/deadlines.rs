@@ -14,7 +14,7 @@ use tombolo_datatypes::Horizon;
 use tombolo_replication::{AgreedHorizon, Catalog};
 
 use super::chunks::ChunkWriter;
-use super::{StateDatabase, StateSnapshot, catch_damage, open_if_present};
+use super::{StateDatabase, open_if_present};
 use crate::StorageError;
 use crate::item_bytes::TABLE_BYTES;
 use crate::layer::weight;
@@ -31,7 +31,7 @@ pub(super) fn deadline_entry(deadline_ms: u64, key: &[u8]) -> Box<[u8]> {
     [&deadline_ms.to_be_bytes(), key].concat().into()
 }
 
-fn split(entry: &[u8]) -> Result<(u64, &[u8]), StorageError> {
+pub(super) fn split(entry: &[u8]) -> Result<(u64, &[u8]), StorageError> {
     let split = entry.split_first_chunk::<DEADLINE_BYTES>();
     let (deadline, key) = split.ok_or(StorageError::StateDamaged)?;
     Ok((u64::from_be_bytes(*deadline), key))
@@ -45,13 +45,6 @@ pub(super) fn earliest(
     let Some(list) = open_if_present(transaction, DEADLINES)? else { return Ok(None) };
     let first = list.range::<&[u8]>(&from_ms.to_be_bytes()[..]..)?.next().transpose()?;
     first.map(|(entry, _)| Ok(split(entry.value())?.0)).transpose()
-}
-
-impl StateSnapshot {
-    /// Returns the earliest deadline of any row that is later than `time_ms`.
-    pub(crate) fn deadline_after(&self, time_ms: u64) -> Result<Option<u64>, StorageError> {
-        catch_damage(|| earliest(&self.transaction, time_ms.saturating_add(1)))
-    }
 }
 
 /// Removes the deadlines of the tables with the prefixes `dropped`.

@@ -40,7 +40,7 @@ pub(super) type ListEdit = (List, Box<[u8]>, Edit);
 /// The edits that written rows have caused.
 #[derive(Debug)]
 pub(super) struct Edits<'a> {
-    indexes: &'a Indexes,
+    pub(super) indexes: &'a Indexes,
     waiting: Vec<ListEdit>,
     bytes: usize,
 }

@@ -15,7 +15,7 @@ use super::rows::ItemTables;
 use super::runs::{RunPlan, RunWriter};
 use super::tentative::write_void;
 use super::tombstones::Sweep;
-use super::{Checkpoint, StateDatabase, StateSnapshot, catch_damage, edits, requests, write_meta};
+use super::{Checkpoint, StateDatabase, StateSource, catch_damage, edits, requests, write_meta};
 use crate::StorageError;
 use crate::byte_range::ByteRange;
 use crate::indexes::Indexes;
@@ -31,8 +31,9 @@ pub(crate) struct Sweeps {
 
 impl Sweeps {
     /// Returns true if `snapshot`, whose catalog is `catalog`, has work that must not wait for a layer.
-    pub(crate) fn has_work(&self, snapshot: &StateSnapshot, catalog: &Catalog) -> bool {
-        !snapshot.builds.are_finished() || self.expiry.is_due(catalog, snapshot.earliest_deadline)
+    pub(crate) fn has_work(&self, snapshot: &dyn StateSource, catalog: &Catalog) -> bool {
+        !snapshot.builds().are_finished()
+            || self.expiry.is_due(catalog, snapshot.earliest_deadline())
     }
 }
 
@@ -84,7 +85,10 @@ impl StateDatabase {
         if sweeps.expiry.is_due(&after.catalog, snapshot.earliest_deadline) {
             collected += sweeps.expiry.advance(&mut writer, &after.catalog, slice_bytes)?;
         }
-        builds.advance(&indexes, &mut writer, slice_bytes)?;
+        if !builds.are_finished() {
+            builds.advance(&self.snapshot()?, &mut writer.edits, slice_bytes)?;
+            writer.write_edits()?;
+        }
 
         let mut transaction = self.database.begin_write()?;
         self.record_peak(&transaction)?;

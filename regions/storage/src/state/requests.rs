@@ -56,12 +56,12 @@ pub(super) fn scan(
     Ok(found.map(|entry| decode(entry?.1.value())))
 }
 
-fn decode(record: &[u8]) -> Result<LedgerRecord, StorageError> {
+pub(super) fn decode(record: &[u8]) -> Result<LedgerRecord, StorageError> {
     let decoded = decode_ledger_record(record);
     decoded.map_err(|source| StorageError::Decode { what: "idempotency record", source })
 }
 
-fn key(stamp: HybridTimestamp, key_hash: [u8; 16]) -> [u8; KEY_BYTES] {
+pub(super) fn key(stamp: HybridTimestamp, key_hash: [u8; 16]) -> [u8; KEY_BYTES] {
     let mut key = [0; KEY_BYTES];
     key[..8].copy_from_slice(&stamp.to_bits().to_be_bytes());
     key[8..].copy_from_slice(&key_hash);

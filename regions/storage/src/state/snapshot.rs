@@ -7,12 +7,17 @@ use redb::{ReadOnlyTable, ReadTransaction};
 use tombolo_datatypes::ItemState;
 use tombolo_protocol::RowReplicas;
 use tombolo_replication::idempotency::LedgerRecord;
+use tombolo_replication::index::IndexId;
 use tombolo_replication::state_transfer::RecordPosition;
+use tombolo_replication::tentative::VoidWrite;
+use tombolo_replication::{Key, TableId};
 
 use super::builds::Builds;
 use super::compaction::{self, ReplacedFile};
+use super::edits::List;
 use super::rows::{SMALL_ROW_BYTES, decode, read_replicas};
 use super::runs::RowTables;
+use super::source::{Engine, Scan, StateSource};
 use super::tentative::TentativeTables;
 use super::{
     CONTESTED, ITEMS, META, StateDatabase, catch_damage, deadlines, guard_scan, open_if_present,
@@ -20,7 +25,7 @@ use super::{
 };
 use crate::StorageError;
 use crate::byte_range::ByteRange;
-use crate::merge::Row;
+use crate::merge::{Row, Source};
 
 pub(crate) type ScanEntry = Row<Arc<ItemState>>;
 
@@ -94,14 +99,6 @@ impl StateSnapshot {
         })
     }
 
-    pub(crate) fn get(&self, key: &[u8]) -> Result<Option<Arc<ItemState>>, StorageError> {
-        let Some(Tables { items, replicas, .. }) = &self.tables else { return Ok(None) };
-        catch_damage(|| {
-            let Some(row) = items.get(key)? else { return Ok(None) };
-            decode(replicas, row.value()).map(Some)
-        })
-    }
-
     pub(crate) fn get_small(&self, key: &[u8]) -> Result<SmallRow, StorageError> {
         let Some(Tables { items, replicas, .. }) = &self.tables else {
             return Ok(SmallRow::Absent);
@@ -115,22 +112,6 @@ impl StateSnapshot {
 
     pub(crate) fn run_count(&self) -> usize {
         self.tables.as_ref().map_or(0, |tables| tables.items.run_count())
-    }
-
-    /// Iterates over the items within `range`.
-    pub(crate) fn scan(
-        &self,
-        range: &ByteRange,
-    ) -> Result<impl Iterator<Item = ScanEntry> + use<'_>, StorageError> {
-        self.rows(range, decode)
-    }
-
-    /// Iterates over the keys within `range`, each with the size of its row. It decodes nothing.
-    pub(super) fn row_sizes(
-        &self,
-        range: &ByteRange,
-    ) -> Result<impl Iterator<Item = Row<usize>> + use<'_>, StorageError> {
-        self.rows(range, |_, row| Ok(row.len()))
     }
 
     fn rows<T>(
@@ -148,35 +129,93 @@ impl StateSnapshot {
             Ok((key, read(&replicas, row.value())?))
         }))))
     }
+}
 
-    /// Returns the number of entries in the tables whose names start with `prefix`.
+impl StateSource for StateSnapshot {
+    fn engine(&self) -> Engine<'_> {
+        Engine::File(self)
+    }
+
+    fn builds(&self) -> &Builds {
+        &self.builds
+    }
+
+    fn earliest_deadline(&self) -> Option<u64> {
+        self.earliest_deadline
+    }
+
+    fn exceeds_cache(&self) -> bool {
+        self.exceeds_cache
+    }
+
+    fn has_garbage(&self) -> bool {
+        self.sparse_rows.is_some()
+    }
+
+    fn get(&self, key: &[u8]) -> Result<Option<Arc<ItemState>>, StorageError> {
+        let Some(Tables { items, replicas, .. }) = &self.tables else { return Ok(None) };
+        catch_damage(|| {
+            let Some(row) = items.get(key)? else { return Ok(None) };
+            decode(replicas, row.value()).map(Some)
+        })
+    }
+
+    fn scan(&self, range: &ByteRange) -> Result<Source<'_, Arc<ItemState>>, StorageError> {
+        Ok(Box::new(self.rows(range, decode)?))
+    }
+
+    fn row_sizes(&self, range: &ByteRange) -> Result<Source<'_, usize>, StorageError> {
+        Ok(Box::new(self.rows(range, |_, row| Ok(row.len()))?))
+    }
+
+    fn requests(
+        &self,
+        after: Option<RecordPosition>,
+    ) -> Result<Scan<'_, LedgerRecord>, StorageError> {
+        let records = self.tables.as_ref().and_then(|tables| tables.requests.as_ref());
+        let found =
+            catch_damage(|| records.map(|records| requests::scan(records, after)).transpose())?;
+        Ok(Box::new(guard_scan(found)))
+    }
+
+    fn contested(&self, from: Bound<&[u8]>) -> Result<Scan<'_, Box<[u8]>>, StorageError> {
+        let Some(Tables { contested, .. }) = &self.tables else {
+            return Ok(Box::new(core::iter::empty()));
+        };
+        let range = catch_damage(|| Ok(contested.range::<&[u8]>((from, Bound::Unbounded))?))?;
+        Ok(Box::new(guard_scan(Some(range.map(|entry| Ok(entry?.0.value().into()))))))
+    }
+
+    fn index_entries(
+        &self,
+        index: IndexId,
+        range: &ByteRange,
+    ) -> Result<Scan<'_, Box<[u8]>>, StorageError> {
+        let entries = catch_damage(|| {
+            let table = List::Index(index).with(|it| open_if_present(&self.transaction, it))?;
+            Ok(table.map(|table| table.range::<&[u8]>(range.bounds())).transpose()?)
+        })?;
+        let entries = entries.map(|it| range.order(it).map(|entry| Ok(entry?.0.value().into())));
+        Ok(Box::new(guard_scan(entries)))
+    }
+
+    fn tentative_keys(&self, table: &TableId) -> Result<Vec<Key>, StorageError> {
+        self.read_tentative_keys(table)
+    }
+
+    fn void_writes<'a>(&'a self, table: &'a TableId) -> Result<Scan<'a, VoidWrite>, StorageError> {
+        Ok(Box::new(self.read_void_writes(table)?))
+    }
+
+    fn deadline_after(&self, time_ms: u64) -> Result<Option<u64>, StorageError> {
+        catch_damage(|| deadlines::earliest(&self.transaction, time_ms.saturating_add(1)))
+    }
+
     #[cfg(test)]
-    pub(crate) fn count_entries(&self, prefix: &str) -> u64 {
+    fn count_entries(&self, prefix: &str) -> u64 {
         use redb::{ReadableTableMetadata, TableHandle};
         let tables = self.transaction.list_tables().unwrap();
         let named = tables.filter(|table| table.name().starts_with(prefix));
         named.map(|table| self.transaction.open_untyped_table(table).unwrap().len().unwrap()).sum()
-    }
-
-    /// Iterates over the idempotency records after `after`, oldest first.
-    pub(crate) fn requests(
-        &self,
-        after: Option<RecordPosition>,
-    ) -> Result<impl Iterator<Item = Result<LedgerRecord, StorageError>> + use<'_>, StorageError>
-    {
-        let records = self.tables.as_ref().and_then(|tables| tables.requests.as_ref());
-        let found =
-            catch_damage(|| records.map(|records| requests::scan(records, after)).transpose())?;
-        Ok(guard_scan(found))
-    }
-
-    /// Iterates in order over the keys of contested items, starting at `from`.
-    pub(crate) fn contested(
-        &self,
-        from: Bound<&[u8]>,
-    ) -> Result<impl Iterator<Item = Result<Box<[u8]>, StorageError>> + use<'_>, StorageError> {
-        let Some(Tables { contested, .. }) = &self.tables else { return Ok(guard_scan(None)) };
-        let range = catch_damage(|| Ok(contested.range::<&[u8]>((from, Bound::Unbounded))?))?;
-        Ok(guard_scan(Some(range.map(|entry| Ok(entry?.0.value().into())))))
     }
 }

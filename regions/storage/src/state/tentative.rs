@@ -2,7 +2,7 @@
 //!
 //! A void write stays for as long as its table remembers the cut.
 
-use core::ops::Bound;
+use core::ops::{Bound, Range};
 
 use redb::{ReadOnlyTable, ReadTransaction, TableDefinition, Value, WriteTransaction};
 use tombolo_protocol::{decode_void_write, encode_void_write};
@@ -34,7 +34,7 @@ impl TentativeTables {
 }
 
 /// Returns the table's prefix, the big-endian epoch and sequence, and the item's key.
-fn void_key(VoidWrite { item, write }: &VoidWrite) -> Vec<u8> {
+pub(super) fn void_key(VoidWrite { item, write }: &VoidWrite) -> Vec<u8> {
     let epoch = epoch_bytes(&item.table, write.written.stamp.epoch().reign);
     [&epoch[..], &write.written.dot.seq.to_be_bytes(), item.key.as_str().as_bytes()].concat()
 }
@@ -50,39 +50,55 @@ pub(super) fn write_void(
     (before, after): (&Catalog, &Catalog),
 ) -> Result<(), StorageError> {
     let mut stored = transaction.open_table(VOID)?;
-    let forgotten = |id| after.by_id(id).map_or(u32::MAX, |table| table.reign.forgotten);
-    for void in void {
-        if void.write.written.stamp.epoch().reign > forgotten(&void.item.table) {
-            stored.insert(&*void_key(void), &*encode_void_write(void)?)?;
-        }
+    for void in void.iter().filter(|void| is_kept(void, after)) {
+        stored.insert(&*void_key(void), &*encode_void_write(void)?)?;
     }
-    for table in before.iter().filter(|table| table.reign.forgotten < forgotten(&table.id)) {
-        let first = epoch_bytes(&table.id, 0);
-        let kept = epoch_bytes(&table.id, forgotten(&table.id).saturating_add(1));
-        stored.retain_in::<&[u8], _>(&first[..]..&kept[..], |_, _| false)?;
+    for keys in forgotten_keys(before, after) {
+        stored.retain_in::<&[u8], _>(&keys.start[..]..&keys.end[..], |_, _| false)?;
     }
     Ok(())
 }
 
+/// Returns the last epoch of `table` whose cut `catalog` has forgotten.
+fn forgotten(catalog: &Catalog, table: &TableId) -> u32 {
+    catalog.by_id(table).map_or(u32::MAX, |table| table.reign.forgotten)
+}
+
+pub(super) fn is_kept(void: &VoidWrite, catalog: &Catalog) -> bool {
+    void.write.written.stamp.epoch().reign > forgotten(catalog, &void.item.table)
+}
+
+/// Iterates over the keys of the void writes whose cuts `after` has lost since `before`.
+pub(super) fn forgotten_keys(
+    before: &Catalog,
+    after: &Catalog,
+) -> impl Iterator<Item = Range<Vec<u8>>> {
+    before.iter().filter_map(|table| {
+        let last = forgotten(after, &table.id);
+        (table.reign.forgotten < last)
+            .then(|| epoch_bytes(&table.id, 0)..epoch_bytes(&table.id, last.saturating_add(1)))
+    })
+}
+
+pub(super) fn decode(bytes: &[u8]) -> Result<VoidWrite, StorageError> {
+    let what = "write that a failover discarded";
+    decode_void_write(bytes).map_err(|source| StorageError::Decode { what, source })
+}
+
 impl StateSnapshot {
     /// Returns the keys of the items of `table` that have tentative writes.
-    pub(crate) fn tentative_keys(&self, table: &TableId) -> Result<Vec<Key>, StorageError> {
+    pub(super) fn read_tentative_keys(&self, table: &TableId) -> Result<Vec<Key>, StorageError> {
         let keys = self.tables.as_ref().and_then(|tables| tables.tentative.keys.as_ref());
         scan(keys, table, |key, ()| key_of(key))?.collect()
     }
 
     /// Iterates over the void writes of `table`, in the order of [`void_key`].
-    pub(crate) fn void_writes(
+    pub(super) fn read_void_writes(
         &self,
         table: &TableId,
     ) -> Result<impl Iterator<Item = Result<VoidWrite, StorageError>>, StorageError> {
         let void = self.tables.as_ref().and_then(|tables| tables.tentative.void.as_ref());
-        scan(void, table, |_, bytes| {
-            decode_void_write(bytes).map_err(|source| StorageError::Decode {
-                what: "write that a failover discarded",
-                source,
-            })
-        })
+        scan(void, table, |_, bytes| decode(bytes))
     }
 }
 

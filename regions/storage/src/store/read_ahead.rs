@@ -65,7 +65,10 @@ pub(super) fn for_each(
     thread::scope(|scope| {
         let (sender, receiver) = sync_channel(1);
         // Sending fails only once replay has ended with an error.
-        let read = move || windows.all(|window| sender.send(window).is_ok());
+        let read = move || {
+            crate::allow_database_reads();
+            windows.all(|window| sender.send(window).is_ok())
+        };
         let reader = thread::Builder::new().name("replay".to_owned());
         reader.spawn_scoped(scope, read).map_err(StorageError::Disk)?;
         receiver.into_iter().try_for_each(|window| apply(window?))

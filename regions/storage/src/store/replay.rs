@@ -8,17 +8,17 @@ use tombolo_protocol::{
     JoinedItem, JournalFrame, JournalRecord, RegionPosition, decode_catalog, decode_exceptions,
     decode_joined_item, decode_ledger_record, decode_position,
 };
-use tombolo_replication::idempotency::Ledger;
+use tombolo_replication::idempotency::{Ledger, LedgerLimits};
 use tombolo_replication::leader::{Applier, ApplyError};
 use tombolo_replication::{Exceptions, SealedChange};
 
 use super::read_ahead::{self, Window};
-use super::{OverflowPolicy, StoreOptions};
+use super::{OverflowPolicy, OverlayOptions, StoreOptions};
 use crate::journal::{JournalPosition, JournalReader, StoredFrame};
 use crate::log::malformed;
 use crate::materializer::{Materializer, SealedLayer};
 use crate::overlay::Overlay;
-use crate::state::{Checkpoint, Compactor, StateDatabase};
+use crate::state::{Checkpoint, StateSource, StateStore};
 use crate::{Prefetched, StorageError};
 
 fn replay_from(
@@ -40,69 +40,70 @@ fn replay_from(
     }
 }
 
+#[derive(Debug)]
 pub(super) struct Replay {
     pub(super) applier: Applier,
     pub(super) overlay: Overlay,
-    pub(super) materializer: Materializer,
     pub(super) sealed: Option<SealedLayer>,
     pub(super) materialized: Option<JournalPosition>,
-    overflow: OverflowPolicy,
 }
 
 impl Replay {
     pub(super) fn from_checkpoint(
-        state: &Arc<StateDatabase>,
-        compactor: Compactor,
+        state: Box<dyn StateStore>,
         reader: &JournalReader,
         options: &StoreOptions,
         overflow: OverflowPolicy,
-    ) -> Result<Self, StorageError> {
-        let materialized = state.checkpoint()?;
-        let from = replay_from(&materialized, reader)?;
-        let mut replay = Self::new(state, compactor, materialized, (from, overflow), options)?;
+    ) -> Result<(Self, Materializer), StorageError> {
+        let checkpoint = state.checkpoint()?;
+        let (from, requests) = (replay_from(&checkpoint, reader)?, state.requests()?);
+        let (snapshot, _) = state.snapshot(&checkpoint.catalog)?;
+        let mut materializer = Materializer::new(state, checkpoint.clone());
+        let mut replay =
+            Self::new(snapshot, checkpoint, from, (options.overlay, options.requests))?;
+        for record in requests {
+            replay.applier.insert_record(record);
+        }
         let views = replay.overlay.views();
         let windows = read_ahead::windows(reader, from, &views);
-        read_ahead::for_each(
-            windows,
-            options.has_state_thread,
-            |Window { frames, changes, prefetched }| {
-                let mut changes = changes.into_iter();
-                frames
-                    .iter()
-                    .try_for_each(|frame| replay.apply_frame(frame, &mut changes, &prefetched))
-            },
-        )?;
-        Ok(replay)
+        read_ahead::for_each(windows, options.has_state_thread, |window| {
+            let writer = (overflow == OverflowPolicy::Materialize).then_some(&mut materializer);
+            replay.apply_window(window, writer)
+        })?;
+        Ok((replay, materializer))
     }
 
-    fn new(
-        state: &Arc<StateDatabase>,
-        compactor: Compactor,
-        materialized: Checkpoint,
-        (from, overflow): (JournalPosition, OverflowPolicy),
-        options: &StoreOptions,
+    pub(super) fn new(
+        snapshot: Arc<dyn StateSource>,
+        checkpoint: Checkpoint,
+        from: JournalPosition,
+        (overlay, requests): (OverlayOptions, LedgerLimits),
     ) -> Result<Self, StorageError> {
-        let applier = Applier::resume(
-            materialized.position.streams.vector(),
-            materialized.position.stamp_floor,
-            materialized.catalog.clone(),
-        )
-        .with_exceptions(Exceptions::clone(&materialized.exceptions));
-        let mut applier = applier.with_ledger(Ledger::new(options.requests));
-        state.requests()?.into_iter().for_each(|record| applier.insert_record(record));
-        let writer =
-            Materializer::new(Arc::clone(state), materialized.clone(), compactor, options.runs_max);
-        let (snapshot, at) = (Arc::new(writer.snapshot()?), materialized.replay_from);
-        let mut overlay = Overlay::new(options.overlay, snapshot, materialized, from);
+        let Checkpoint { position, catalog, exceptions, .. } = &checkpoint;
+        let applier =
+            Applier::resume(position.streams.vector(), position.stamp_floor, catalog.clone())
+                .with_exceptions(Exceptions::clone(exceptions))
+                .with_ledger(Ledger::new(requests));
+        let materialized = checkpoint.replay_from;
+        let mut overlay = Overlay::new(overlay, snapshot, checkpoint, from);
         overlay.load_tentative()?;
-        Ok(Self {
-            applier,
-            overlay,
-            materializer: writer,
-            sealed: None,
-            materialized: at,
-            overflow,
-        })
+        Ok(Self { applier, overlay, sealed: None, materialized })
+    }
+
+    /// Applies the frames of a window. `materializer` writes a layer whenever the overlay is full.
+    pub(super) fn apply_window(
+        &mut self,
+        Window { frames, changes, prefetched }: Window,
+        mut materializer: Option<&mut Materializer>,
+    ) -> Result<(), StorageError> {
+        let mut changes = changes.into_iter();
+        for frame in &frames {
+            self.apply_frame(frame, &mut changes, &prefetched)?;
+            if let Some(materializer) = materializer.as_mut().filter(|_| self.overlay.is_full()) {
+                self.materialize(materializer)?;
+            }
+        }
+        Ok(())
     }
 
     /// Applies a frame. `changes` has its decoded changes next.
@@ -148,9 +149,7 @@ impl Replay {
         if let Some(sealed) = self.overlay.publish(&group, frame.next) {
             self.sealed = Some(sealed);
         }
-        let must_materialize =
-            self.overflow == OverflowPolicy::Materialize && self.overlay.is_full();
-        if must_materialize { self.materialize() } else { Ok(()) }
+        Ok(())
     }
 
     fn apply_change(
@@ -181,9 +180,9 @@ impl Replay {
         Ok(())
     }
 
-    fn materialize(&mut self) -> Result<(), StorageError> {
+    fn materialize(&mut self, materializer: &mut Materializer) -> Result<(), StorageError> {
         let Some(sealed) = self.sealed.take() else { return Ok(()) };
-        let installed = self.materializer.materialize(&sealed)?;
+        let installed = materializer.materialize(&sealed)?;
         self.materialized = installed.replay_from;
         drop(self.overlay.install(installed));
         self.sealed = self.overlay.next_layer();

@@ -80,7 +80,8 @@ impl View {
     ) -> Result<impl Iterator<Item = Result<Box<[u8]>, StorageError>> + use<'_>, StorageError> {
         let layers =
             self.layers.iter().map(|it| keys(Arc::clone(it).contested(from.clone()).map(Ok)));
-        let stored = keys(self.snapshot.contested(from.as_ref().map(|key| &**key))?);
+        let stored = self.snapshot.contested(from.as_ref().map(|key| &**key))?;
+        let stored = keys(self.fetching(stored, |key| Some(key.into())));
         let merged = merge(layers.chain([stored]).collect(), Direction::Ascending);
         Ok(merged.map(|entry| Ok(entry?.0)))
     }

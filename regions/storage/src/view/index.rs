@@ -12,7 +12,7 @@ use tombolo_replication::{ItemKey, Key, TableId};
 
 use super::View;
 use crate::byte_range::ByteRange;
-use crate::item_bytes::parse_key;
+use crate::item_bytes::{parse_key, table_bytes};
 use crate::layer::weight;
 use crate::merge::{keys, merge};
 use crate::{KeyRange, StorageError};
@@ -60,7 +60,7 @@ impl View {
         }
         // An index that the state does not know yet was added to an empty table.
         let complete = IndexProgress { is_ready: true, items_done: 0, items_total: Some(0) };
-        self.snapshot.index_progress(index).unwrap_or(complete)
+        self.snapshot.builds().progress(index).unwrap_or(complete)
     }
 
     /// Iterates over the entries that `search` must examine, beyond the entry `after`. The index must be
@@ -83,7 +83,10 @@ impl View {
             }
             let hints =
                 self.layers.iter().map(|it| keys(Arc::clone(it).hints(index, &range).map(Ok)));
-            let stored = keys(self.snapshot.index_entries(index, &range)?);
+            let item = move |entry: &[u8]| {
+                Some([&table_bytes(&table), Index::key_of(entry)?].concat().into())
+            };
+            let stored = keys(self.fetching(self.snapshot.index_entries(index, &range)?, item));
             sections.push(merge(hints.chain([stored]).collect(), search.direction()));
         }
         let within = within.bytes();

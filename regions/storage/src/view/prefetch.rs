@@ -8,12 +8,12 @@ use std::sync::{Arc, Weak};
 use tombolo_datatypes::ItemState;
 use tombolo_replication::{Key, TableId};
 
-use super::View;
+use super::{Fetch, View};
 use crate::StorageError;
 use crate::filter::KeyHash;
 use crate::item_bytes::{ItemBytes, stored_key};
 use crate::layer::weight;
-use crate::state::{SmallRow, StateSnapshot};
+use crate::state::{Engine, SmallRow, StateSource};
 
 /// A state that takes more memory is not kept. A short row of a set can take forty times its length.
 const STATE_BYTES: usize = 2 << 10;
@@ -21,7 +21,7 @@ const STATE_BYTES: usize = 2 << 10;
 /// Rows that were read ahead of a write.
 #[derive(Debug, Default)]
 pub struct Prefetched {
-    snapshot: Weak<StateSnapshot>,
+    snapshot: Option<Weak<dyn StateSource>>,
     /// The states in key order. An item without a row has none.
     rows: Vec<(ItemBytes, Option<Arc<ItemState>>)>,
 }
@@ -30,13 +30,12 @@ impl Prefetched {
     /// Returns the state that `snapshot` has for `key`.
     pub(crate) fn get_or_read(
         &self,
-        snapshot: &Arc<StateSnapshot>,
+        snapshot: &Arc<dyn StateSource>,
         key: &[u8],
     ) -> Result<Option<Arc<ItemState>>, StorageError> {
+        let is_same = |it: &Weak<_>| core::ptr::addr_eq(it.as_ptr(), Arc::as_ptr(snapshot));
         match self.rows.binary_search_by(|(known, _)| known[..].cmp(key)) {
-            Ok(at) if self.snapshot.as_ptr() == Arc::as_ptr(snapshot) => {
-                Ok(self.rows[at].1.clone())
-            }
+            Ok(at) if self.snapshot.as_ref().is_some_and(is_same) => Ok(self.rows[at].1.clone()),
             _ => snapshot.get(key),
         }
     }
@@ -45,7 +44,7 @@ impl Prefetched {
 impl View {
     /// Returns true if the state file has outgrown its cache, so that prefetching pays.
     pub fn needs_prefetch(&self) -> bool {
-        self.snapshot.exceeds_cache
+        self.snapshot.exceeds_cache()
     }
 
     /// Reads the small rows of those `items` that are in no layer, in key order.
@@ -57,6 +56,11 @@ impl View {
     }
 
     fn prefetch_keys(&self, mut keys: Vec<ItemBytes>) -> Prefetched {
+        let Engine::File(file) = self.snapshot.engine() else {
+            // The rows wait in the cache. The leader reads a failed one again, and reports the error.
+            self.missing_keys(keys.into_iter()).map(Fetch::run);
+            return Prefetched::default();
+        };
         keys.retain(|key| {
             let hash = KeyHash::of(key);
             !self.layers.iter().any(|layer| layer.may_contain(hash))
@@ -64,13 +68,13 @@ impl View {
         keys.sort_unstable();
         keys.dedup();
         // The leader reads a failed row again, and reports the error.
-        let rows = keys.into_iter().filter_map(|key| match self.snapshot.get_small(&key) {
+        let rows = keys.into_iter().filter_map(|key| match file.get_small(&key) {
             Ok(SmallRow::Found(state)) => {
                 (weight(&state) <= STATE_BYTES).then_some((key, Some(state)))
             }
             Ok(SmallRow::Absent) => Some((key, None)),
             Ok(SmallRow::TooLarge) | Err(_) => None,
         });
-        Prefetched { snapshot: Arc::downgrade(&self.snapshot), rows: rows.collect() }
+        Prefetched { snapshot: Some(Arc::downgrade(&self.snapshot)), rows: rows.collect() }
     }
 }

@@ -15,6 +15,7 @@ use tombolo_replication::access::Denial;
 use tombolo_replication::leader::WriteRefusal;
 use tombolo_replication::request::ErrorCode;
 use tombolo_storage::backup::BackupTargetError;
+use tombolo_storage::database::DatabaseError;
 
 use crate::http::percent::{Plus, decode};
 use crate::http::route::RouteClass;
@@ -35,7 +36,7 @@ pub(super) const GUARDED_CALL: Codes = &[
 /// The errors of any call, since each may carry a session token.
 pub(super) const EVERY_CALL: Codes = &["bad_session_token", "bad_parameter", "tls_required"];
 /// The errors of any call that needs the region's data.
-pub(super) const DATA_CALL: Codes = &["catching_up", "overloaded"];
+pub(super) const DATA_CALL: Codes = &["catching_up", "overloaded", "storage_unavailable"];
 pub(super) const V1_CALL: Codes = &["unknown_parameter"];
 pub(super) const TABLE_PATH: Codes = &["bad_path", "bad_table_name", "no_such_table"];
 pub(super) const TABLE_QUERY: Codes =
@@ -360,6 +361,7 @@ fn submit_samples() -> Vec<Problem> {
     let errors = [
         SubmitError::Overloaded,
         SubmitError::StorageFull,
+        SubmitError::Database(DatabaseError::Fenced),
         SubmitError::ClockAhead,
         SubmitError::Starting,
         SubmitError::Stopping,

@@ -156,6 +156,9 @@ impl Problem {
             Self::Stopping => usual(ErrorCode::Stopping),
             Self::Verify(error) | Self::Resync(ResyncError::Verify(error)) => verify(*error),
             Self::Backup(error) => backup(error),
+            Self::Unreadable(error) if error.database().is_some() => {
+                usual(ErrorCode::StorageUnavailable)
+            }
             Self::Unreadable(_) => usual(ErrorCode::StorageUnreadable),
             Self::Version(_) => {
                 ProblemEntry { code: "version_unwritable", ..usual(ErrorCode::StorageFailed) }

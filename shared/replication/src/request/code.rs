@@ -72,6 +72,7 @@ error_codes! {
     Stopping = "stopping",
     StorageFailed = "storage_failed",
     StorageFull = "storage_full",
+    StorageUnavailable = "storage_unavailable",
     StorageUnreadable = "storage_unreadable",
     StrategyMismatch = "strategy_mismatch",
     StrongNeedsHome = "strong_needs_home",
@@ -112,6 +113,7 @@ impl ErrorCode {
                 | Self::StaleReplica
                 | Self::Starting
                 | Self::Stopping
+                | Self::StorageUnavailable
                 | Self::UpgradeNeeded
         )
     }

@@ -10,6 +10,7 @@ use tombolo_resolvers::Edited;
 use super::Strings;
 use crate::error::{RequestError, SubmitError};
 use crate::folding::{Loaded, Turn, in_time};
+use crate::host::reads::read_item;
 use crate::region::Region;
 
 pub(in crate::client) struct Draft<'a> {
@@ -37,7 +38,9 @@ impl<'a> Draft<'a> {
             .catalog()
             .by_id(&item.table)
             .ok_or(SubmitError::Refused(WriteRefusal::NoSuchTable))?;
-        let state = view.get(item)?.unwrap_or_else(|| ItemState::new(table.shape.data_type).into());
+        let state = read_item(&view, item)
+            .await?
+            .unwrap_or_else(|| ItemState::new(table.shape.data_type).into());
         Ok(Self { region, turn, state, edited: None })
     }
 

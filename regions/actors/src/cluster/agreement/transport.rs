@@ -60,7 +60,7 @@ impl Transport {
     ) -> Self {
         let witnesses = settings.cluster.witnesses.iter().map(|witness| {
             let (host, port) = (witness.replication.host(), witness.replication.port());
-            (witness.name, Endpoint::new(host, port, links.tls.clone()))
+            (witness.name, links.endpoint(host, port))
         });
         Self {
             cluster: settings.cluster.id.as_str().to_owned(),

@@ -14,6 +14,7 @@ use tombolo_storage::View;
 use super::Replicas;
 use super::amnesia::AMNESIA;
 use crate::error::Shortfall;
+use crate::host::reads::fetch_items;
 use crate::peers::forwarding::{
     ForwardAnswer, ForwardHandler, ForwardReply, ForwardRequest, NOT_DONE,
 };
@@ -138,14 +139,31 @@ impl Replicas {
 impl ForwardHandler for Replicas {
     fn answer(self: Arc<Self>, from: RegionId, request: ForwardRequest) -> ForwardAnswer {
         self.record_headers(from, &request.headers);
+        if self.health.lease.is_none() {
+            return Box::pin(core::future::ready(self.reply(from, &request.body)));
+        }
+        Box::pin(async move {
+            let item = Probe::decode(&request.body).ok().and_then(|probe| probe.item);
+            match fetch_items(&self.views.load_full(), &item).await {
+                Ok(()) => self.reply(from, &request.body),
+                Err(error) => self.refuse(from, &error),
+            }
+        })
+    }
+}
+
+impl Replicas {
+    fn reply(&self, from: RegionId, body: &[u8]) -> ForwardReply {
         let headers = self.own_headers();
         let status = if self.has_amnesia() { NOT_AUTHORITATIVE } else { ANSWERED };
-        Box::pin(core::future::ready(match self.reply_to(&request.body) {
+        match self.reply_to(body) {
             Ok(body) => ForwardReply { status, headers, body },
-            Err(error) => {
-                tracing::debug!(%from, %error, "refused a peer's quorum read");
-                ForwardReply { headers, ..ForwardReply::without_content(NOT_DONE) }
-            }
-        }))
+            Err(error) => self.refuse(from, &*error),
+        }
+    }
+
+    fn refuse(&self, from: RegionId, error: &dyn std::error::Error) -> ForwardReply {
+        tracing::debug!(%from, %error, "refused a peer's quorum read");
+        ForwardReply { headers: self.own_headers(), ..ForwardReply::without_content(NOT_DONE) }
     }
 }

@@ -18,6 +18,7 @@ use tombolo_storage::View;
 use super::inheritance::Reports;
 use crate::boot::region_parts::RegionParts;
 use crate::error::RequestError;
+use crate::host::reads::fetch_items;
 use crate::region::Region;
 use crate::region::sweep::{PAGE_ITEMS, Sweep, await_table};
 use crate::status::health::Impairment;
@@ -107,6 +108,7 @@ impl Balancer {
         if items.iter().any(|item| view.catalog().by_id(&item.table).is_none()) {
             return Ok(());
         }
+        fetch_items(&view, items).await?;
         let can_inherit = holders.is_complete() && members.joining().is_empty();
         let (mut transfers, mut inactive, mut unreported) = (Vec::new(), Vec::new(), Vec::new());
         for item in items {

@@ -9,6 +9,7 @@ use tombolo_replication::escrow::loan;
 
 use crate::boot::region_parts::RegionParts;
 use crate::cluster::replicas::Replicas;
+use crate::host::reads::fetch_items;
 use crate::peers::forwarding::{
     ForwardAnswer, ForwardHandler, ForwardReply, ForwardRequest, NOT_DONE,
 };
@@ -31,6 +32,7 @@ impl Lender {
         if borrower.region != from {
             return Err("the request names another region".into());
         }
+        fetch_items(&region.view(), [&item]).await?;
         if let Some(stock) = region.stock(&item)?.filter(Stock::is_active) {
             let wanted = region.0.escrow.wanted(&item).unwrap_or(0);
             let lent = loan(&stock, (region.replica(), wanted), (borrower, amount.into()));

@@ -16,7 +16,7 @@ use super::{Bytes, RUNS, RowTables, scan_all};
 use crate::StorageError;
 use crate::layer::Layer;
 use crate::state::rows::PAGE_BYTES;
-use crate::state::{StateDatabase, StateSnapshot};
+use crate::state::{StateDatabase, StateSnapshot, StateSource as _};
 
 /// Earlier releases know no runs, and refuse a state file whose catalog has recorded this protocol.
 const PROTOCOL_MIN: u8 = 4;

@@ -8,6 +8,7 @@ use std::sync::{Arc, OnceLock};
 use actix_web::web::Bytes;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tombolo_actors::Region;
+use tombolo_actors::host::reads::fetch_items;
 use tombolo_causality::VersionVector;
 use tombolo_datatypes::WriteId;
 use tombolo_protocol::encode_version;
@@ -83,6 +84,7 @@ impl SharedEntry {
         let Changed { table, item } = &self.changed;
         let found = {
             let view = region.feed_view()?;
+            fetch_items(&view, item).await?;
             item.as_ref().map(|id| region.feed_item(&view, id)).transpose()?
         };
         let item = match found {

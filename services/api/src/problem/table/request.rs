@@ -71,6 +71,7 @@ fn row(code: ErrorCode) -> (StatusCode, &'static str) {
         C::Stopping => unavailable("The region is stopping"),
         C::StorageFailed => (S::INTERNAL_SERVER_ERROR, "Storage error; the outcome is unknown"),
         C::StorageFull => (S::INSUFFICIENT_STORAGE, "The region's disk is full"),
+        C::StorageUnavailable => unavailable("The region's database is unavailable"),
         C::StorageUnreadable => (S::INTERNAL_SERVER_ERROR, "Stored data cannot be read"),
         C::StrategyMismatch => unfit("Invalid strategy for this request"),
         C::StrongNeedsHome => unfit("The table has no home region"),

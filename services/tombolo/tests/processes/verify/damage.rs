@@ -89,6 +89,6 @@ fn change(directory: &Path, stage: impl FnOnce(&mut Store)) {
     stage(&mut store);
     let group = store.overlay.close_group(&catalog).unwrap().unwrap();
     let head = tombolo_protocol::encode_position(group.before()).unwrap();
-    store.journal.append(&[&group.payload], || head).unwrap();
+    store.journal.append(&[&group.payload], &head).unwrap();
     store.journal.sync().unwrap();
 }

@@ -5,7 +5,7 @@ use prometheus::proto::MetricType::{COUNTER, GAUGE, HISTOGRAM};
 use super::super::Metric;
 use super::metric;
 
-pub(super) static METRICS: [Metric; 25] = [
+pub(super) static METRICS: [Metric; 26] = [
     metric(
         "tombolo_group_changes",
         HISTOGRAM,
@@ -61,6 +61,16 @@ pub(super) static METRICS: [Metric; 25] = [
         GAUGE,
         "Sorted runs that wait in the state file to be merged.",
         |scrape, out| out.value(&[], scrape.region.view().state_runs()),
+    ),
+    metric(
+        "tombolo_database_reads_total",
+        COUNTER,
+        "Statements that read the state in a database, by thread: background, or serving, where clients or peers wait.",
+        |scrape, out| {
+            let reads = scrape.region.view().database_reads();
+            out.value(&[("thread", "background")], reads.background);
+            out.value(&[("thread", "serving")], reads.inline);
+        },
     ),
     metric(
         "tombolo_materialize_duration_seconds",

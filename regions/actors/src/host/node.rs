@@ -1,0 +1,182 @@
+//! A node is one process of a region whose storage is a database. It takes the lease, and keeps it renewed.
+
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+use tokio::time::{Instant, sleep, sleep_until};
+use tombolo_storage::database::{Database, DatabaseError};
+use tombolo_storage::disk::Disk;
+use tombolo_storage::{Candidate, Lease, LeaseOptions, StorageError, with_causes};
+use tombolo_topology::Settings;
+
+use super::reads::in_background;
+use super::supervisor::Supervisor;
+use super::{Thread, clock, is_simulated};
+use crate::error::StartError;
+
+/// The longest time between two looks at the lease.
+const POLL_INTERVAL: core::time::Duration = core::time::Duration::from_millis(100);
+
+/// A node of a region. Cloning shares it.
+#[derive(Clone, Debug)]
+pub struct Node {
+    database: Arc<dyn Database>,
+    options: LeaseOptions,
+    candidate: Arc<Mutex<Candidate>>,
+    status: Arc<Mutex<Status>>,
+}
+
+#[derive(Debug)]
+struct Status {
+    id: u64,
+    /// True if a lease was taken under `id`.
+    is_used: bool,
+    holder: Result<Option<u64>, DatabaseError>,
+}
+
+impl Node {
+    /// Creates the node that owns the data `directory`. It does not call the database yet.
+    pub fn new(
+        database: Arc<dyn Database>,
+        directory: Arc<dyn Disk>,
+        settings: &Settings,
+    ) -> Result<Self, StartError> {
+        #[expect(clippy::disallowed_methods, reason = "a simulated node does not pause")]
+        let pause = if is_simulated() { drop } else { std::thread::sleep };
+        let options = LeaseOptions { duration: settings.storage.lease, now: clock::instant, pause };
+        let candidate = Candidate::new(Arc::clone(&database), directory, options)?;
+        let status = Status { id: new_id()?, is_used: false, holder: Ok(None) };
+        Ok(Self {
+            database,
+            options,
+            candidate: Arc::new(candidate.into()),
+            status: Arc::new(status.into()),
+        })
+    }
+
+    /// The region's database.
+    pub fn database(&self) -> &Arc<dyn Database> {
+        &self.database
+    }
+
+    /// Returns the id under which this node holds the lease, or asks for it.
+    pub fn id(&self) -> u64 {
+        lock(&self.status).id
+    }
+
+    /// Returns the holder that this node has last found.
+    pub fn holder(&self) -> Option<u64> {
+        lock(&self.status).holder.clone().ok().flatten()
+    }
+
+    /// Returns the error of this node's last look at the lease.
+    pub fn outage(&self) -> Option<DatabaseError> {
+        lock(&self.status).holder.clone().err()
+    }
+
+    /// Waits until this node holds the lease, and renews it until it ends. An earlier lease must have ended.
+    pub async fn acquire(&self) -> Result<Arc<Lease>, StartError> {
+        if lock(&self.status).is_used {
+            *lock(&self.status) = Status { id: new_id()?, is_used: false, holder: Ok(None) };
+        }
+        let mut saved = Instant::now();
+        loop {
+            if let Some(lease) = self.try_acquire().await? {
+                return Ok(lease);
+            }
+            if saved.elapsed() >= self.options.duration {
+                saved = Instant::now();
+                self.save().await;
+            }
+            sleep(POLL_INTERVAL.min(self.options.interval())).await;
+        }
+    }
+
+    async fn try_acquire(&self) -> Result<Option<Arc<Lease>>, StorageError> {
+        let (candidate, id) = (Arc::clone(&self.candidate), self.id());
+        let polled = in_background(move || {
+            let mut candidate = lock(&candidate);
+            Ok((candidate.poll(id)?, candidate.holder()))
+        });
+        let (polled, mut status) = (polled.await, lock(&self.status));
+        match polled {
+            Ok((Some(lease), _)) => {
+                tracing::info!("this node has taken the lease");
+                *status = Status { id, is_used: true, holder: Ok(Some(id)) };
+                self.keep(&lease);
+                return Ok(Some(lease));
+            }
+            Ok((None, holder)) => status.holder = Ok(holder),
+            Err(error) => match error.database() {
+                None | Some(DatabaseError::Refused(_)) => return Err(error),
+                Some(cause) => {
+                    if core::mem::replace(&mut status.holder, Err(cause.clone())).is_ok() {
+                        tracing::error!(%cause, "cannot read or take the lease; retrying");
+                    }
+                }
+            },
+        }
+        Ok(None)
+    }
+
+    /// Renews `lease` on a thread of its own, which no other work can delay.
+    fn keep(&self, lease: &Arc<Lease>) {
+        let (thread, renewed, watched) =
+            (Thread::start("lease", &Supervisor::default()), Arc::clone(lease), Arc::clone(lease));
+        thread.run(move || renew(renewed));
+        let (node, own) = (self.clone(), thread.clone());
+        thread.run(move || async move {
+            while !watched.has_ended() {
+                node.save().await;
+                sleep(node.options.duration).await;
+            }
+            own.stop();
+        });
+    }
+
+    async fn save(&self) {
+        let candidate = Arc::clone(&self.candidate);
+        if let Err(error) = in_background(move || lock(&candidate).save()).await {
+            let error = with_causes(&error);
+            tracing::warn!(error, "cannot store the lease's revision in the data directory");
+        }
+    }
+}
+
+async fn renew(lease: Arc<Lease>) {
+    let mut has_failed = false;
+    while !lease.has_ended() {
+        let (next, result) = (Instant::now() + lease.options().interval(), lease.renew());
+        match (&result, core::mem::replace(&mut has_failed, result.is_err())) {
+            (Err(cause), false) => tracing::error!(%cause, "cannot renew the lease"),
+            (Ok(()), true) => {
+                // This renewal counts from its first attempt, so the next is due.
+                tracing::info!("renewed the lease again");
+                continue;
+            }
+            _ => {}
+        }
+        sleep_until(next).await;
+    }
+}
+
+/// Returns once `lease` has ended.
+pub(crate) async fn ended(lease: Arc<Lease>) {
+    while !lease.has_ended() {
+        sleep(POLL_INTERVAL).await;
+    }
+}
+
+/// Frees `lease` for the next node.
+pub(crate) async fn release(lease: Arc<Lease>) {
+    if let Err(error) = in_background(move || lease.release()).await {
+        tracing::warn!(error = with_causes(&error), "cannot release the lease; it will expire");
+    }
+}
+
+fn new_id() -> Result<u64, StartError> {
+    Ok(clock::random().map_err(StartError::Random)?.max(1))
+}
+
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}

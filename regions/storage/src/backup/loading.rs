@@ -1,0 +1,95 @@
+//! A restore into a database copies a restored directory there, in layers.
+//!
+//! As in a directory, a marker keeps nodes from starting until the copy matches the manifest. A second restore
+//! replaces a marked one.
+
+use std::sync::Arc;
+
+use tombolo_protocol::encode_position;
+use tombolo_replication::Catalog;
+
+use super::restoring::MARKER;
+use super::{BackupManifest, CHUNK_BYTES, RestoreError, is_half_restored};
+use crate::byte_range::ByteRange;
+use crate::database::{Batch, Space, pages};
+use crate::disk::Disk;
+use crate::journal::RemoteJournal;
+use crate::layer::{Layer, weight};
+use crate::state::{Checkpoint, RemoteState, StateStore as _};
+use crate::{
+    Identity, Lease, OpenMode, RecordDisk, StorageError, Store, StoreOptions, View, small_file,
+    token_file,
+};
+
+/// Copies `restored`, the directory that a restore of `manifest` has made, into the empty database of `lease`.
+pub fn load(
+    restored: &Arc<dyn Disk>,
+    manifest: &BackupManifest,
+    lease: &Arc<Lease>,
+    options: &StoreOptions,
+) -> Result<(), RestoreError> {
+    let records = RecordDisk::open(lease).map_err(StorageError::from)?;
+    if Identity::read(&records)?.is_some()
+        && !is_half_restored(&records).map_err(StorageError::Disk)?
+    {
+        return Err(RestoreError::DatabaseInUse);
+    }
+    let source = Store::open(restored, OpenMode::Existing, options)?;
+    let view = source.overlay.views().load_full();
+    RemoteJournal::create(lease, &encode_position(view.position()).map_err(StorageError::from)?)?;
+    small_file::replace(&records, MARKER, b"").map_err(StorageError::Disk)?;
+    clear_state(lease)?;
+    copy_state(&view, RemoteState::open(lease, &Arc::default(), CHUNK_BYTES)?)?;
+    token_file::write(&records, &token_file::read(&**restored)?)?;
+    Identity::read(&**restored)?.ok_or(StorageError::Lost { what: "identity" })?.write(&records)?;
+    // Without its records, the store opens despite the marker.
+    let copy = Store::open_leased(lease, &RecordDisk::default(), OpenMode::Existing, options)?;
+    if copy.overlay.views().load().digest(None)? != (manifest.digest, manifest.items) {
+        return Err(RestoreError::ContentMismatch);
+    }
+    Ok(small_file::remove(&records, MARKER).map_err(StorageError::Disk)?)
+}
+
+/// Removes what an unfinished restore has left.
+fn clear_state(lease: &Lease) -> Result<(), StorageError> {
+    let mut rest = ByteRange::all();
+    loop {
+        let mut page = pages::first_page(lease, Space::State, &rest, pages::PAGE_ENTRIES)?;
+        let Some((last, _)) = page.entries.last() else { return Ok(()) };
+        rest.pass(last);
+        let removed = page.entries.into_iter().map(|(key, _)| key).collect();
+        lease.commit(Space::State, &mut page.revision, &Batch { removed, ..Batch::default() })?;
+    }
+}
+
+fn copy_state(view: &View, mut state: RemoteState) -> Result<(), StorageError> {
+    let after = Checkpoint {
+        position: (**view.position()).clone(),
+        catalog: (**view.catalog()).clone(),
+        exceptions: Arc::clone(view.exceptions()),
+        ..Checkpoint::default()
+    };
+    state.write_layer(&Layer::default(), &Catalog::default(), &after)?;
+    let mut layer = Layer::default();
+    let mut write_if = |layer: &mut Layer, bytes_min| {
+        let full = (layer.bytes() >= bytes_min).then(|| core::mem::take(layer));
+        full.map(|full| state.write_layer(&full, &after.catalog, &after)).transpose()
+    };
+    for entry in view.snapshot.scan(&ByteRange::all())? {
+        let (key, item) = entry?;
+        layer.add_weight(weight(&item));
+        layer.insert(&key, 1, item, 1);
+        write_if(&mut layer, CHUNK_BYTES)?;
+    }
+    for record in view.snapshot.requests(None)? {
+        layer.add_request(1, record?);
+        write_if(&mut layer, CHUNK_BYTES)?;
+    }
+    for table in after.catalog.iter() {
+        for void in view.void_writes(&table.id)? {
+            layer.add_void(1, void?);
+            write_if(&mut layer, CHUNK_BYTES)?;
+        }
+    }
+    write_if(&mut layer, 0).map(drop)
+}

@@ -1,0 +1,163 @@
+//! This engine keeps a database in memory, for tests and simulated worlds.
+
+use core::ops::Bound;
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+use super::{
+    Batch, Database, DatabaseError, DatabaseReader, Entry, Fence, LeaseRecord, Page, Selection,
+    Space,
+};
+
+/// A database in memory.
+#[derive(Debug, Default)]
+pub struct MemoryDatabase(Mutex<Content>);
+
+#[derive(Clone, Debug, Default)]
+struct Content {
+    holder: u64,
+    /// Copies share a space until it is written.
+    spaces: [Arc<SpaceContent>; Space::ALL.len()],
+}
+
+#[derive(Clone, Debug, Default)]
+struct SpaceContent {
+    revision: u64,
+    entries: BTreeMap<Arc<[u8]>, Arc<[u8]>>,
+}
+
+impl MemoryDatabase {
+    /// Returns a copy that later writes do not change.
+    #[must_use]
+    pub fn copy(&self) -> Self {
+        Self(Mutex::new(self.lock().clone()))
+    }
+
+    /// Replaces everything by the content of `copy`.
+    pub fn restore(&self, copy: &Self) {
+        let content = copy.lock().clone();
+        *self.lock() = content;
+    }
+
+    fn lock(&self) -> MutexGuard<'_, Content> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl Content {
+    fn lease(&self) -> LeaseRecord {
+        LeaseRecord { holder: self.holder, revision: self.spaces[Space::Nodes as usize].revision }
+    }
+
+    fn space(&mut self, space: Space) -> &mut SpaceContent {
+        Arc::make_mut(&mut self.spaces[space as usize])
+    }
+
+    fn check(&self, fence: Fence<'_>) -> Result<(), DatabaseError> {
+        let last = self.spaces[Space::Journal as usize].entries.keys().next_back();
+        let has_journal = last.map_or(&[][..], |key| key) >= fence.journal_key;
+        if self.holder == fence.holder && has_journal { Ok(()) } else { Err(DatabaseError::Fenced) }
+    }
+}
+
+impl SpaceContent {
+    fn write(&mut self, entries: &[Entry]) {
+        self.entries.extend(entries.iter().map(|(key, value)| (key[..].into(), value[..].into())));
+    }
+}
+
+impl DatabaseReader for MemoryDatabase {
+    fn read(
+        &self,
+        space: Space,
+        selection: Selection<'_>,
+        bytes_max: usize,
+    ) -> Result<Page, DatabaseError> {
+        let content = self.lock();
+        let SpaceContent { revision, entries } = &*content.spaces[space as usize];
+        let found: Vec<_> = match selection {
+            Selection::Keys(keys) => {
+                keys.iter().filter_map(|key| entries.get_key_value(&key[..])).collect()
+            }
+            Selection::Range { start, end, is_descending, limit } => {
+                let range = entries
+                    .range::<[u8], _>((Bound::Included(start), Bound::Excluded(end.max(start))));
+                if is_descending {
+                    range.rev().take(limit).collect()
+                } else {
+                    range.take(limit).collect()
+                }
+            }
+        };
+        let (mut page, mut bytes) = (Page { revision: *revision, entries: Vec::new() }, 0);
+        for (key, value) in found {
+            page.entries.push((key.to_vec(), value.to_vec()));
+            bytes += value.len();
+            if bytes >= bytes_max {
+                break;
+            }
+        }
+        Ok(page)
+    }
+}
+
+impl Database for MemoryDatabase {
+    fn lease(&self) -> Result<LeaseRecord, DatabaseError> {
+        Ok(self.lock().lease())
+    }
+
+    fn transfer(&self, expected: LeaseRecord, holder: u64) -> Result<(), DatabaseError> {
+        let mut content = self.lock();
+        if content.lease() != expected {
+            return Err(DatabaseError::Fenced);
+        }
+        content.holder = holder;
+        content.space(Space::Nodes).revision += 1;
+        Ok(())
+    }
+
+    fn append(&self, fence: Fence<'_>, entries: &[Entry]) -> Result<(), DatabaseError> {
+        let mut content = self.lock();
+        content.check(fence)?;
+        content.space(Space::Journal).write(entries);
+        Ok(())
+    }
+
+    fn commit(
+        &self,
+        fence: Fence<'_>,
+        space: Space,
+        revision: u64,
+        batch: &Batch,
+    ) -> Result<(), DatabaseError> {
+        let mut content = self.lock();
+        content.check(fence)?;
+        let space = content.space(space);
+        if !(space.revision..=space.revision + 1).contains(&revision) {
+            return Err(DatabaseError::Fenced);
+        }
+        space.revision = revision;
+        for range in &batch.cleared {
+            space.entries.retain(|key, _| !(&range.start[..]..&range.end[..]).contains(&&**key));
+        }
+        for key in &batch.removed {
+            space.entries.remove(&key[..]);
+        }
+        space.write(&batch.written);
+        Ok(())
+    }
+
+    fn announce(&self, key: &[u8], value: Option<&[u8]>) -> Result<(), DatabaseError> {
+        let mut content = self.lock();
+        let entries = &mut content.space(Space::Nodes).entries;
+        match value {
+            Some(value) => entries.insert(key.into(), value.into()),
+            None => entries.remove(key),
+        };
+        Ok(())
+    }
+
+    fn pin(&self) -> Result<Box<dyn DatabaseReader>, DatabaseError> {
+        Ok(Box::new(self.copy()))
+    }
+}

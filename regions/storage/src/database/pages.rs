@@ -1,0 +1,60 @@
+//! A scan reads a range of a database in pages. They grow, so that a short scan reads little.
+
+use tombolo_replication::index::Direction;
+
+use super::{DatabaseError, DatabaseReader, Entry, Page, Selection, Space};
+use crate::byte_range::ByteRange;
+
+/// The entries of a scan's first page. It serves a client's page of the default size.
+const FIRST_PAGE_ENTRIES: usize = 128;
+/// The entries of the largest page.
+pub(crate) const PAGE_ENTRIES: usize = 2_048;
+/// A page ends with the value that reaches this size.
+pub(crate) const PAGE_BYTES: usize = 1 << 20;
+
+impl Page {
+    /// Returns true if the page may have ended at [`PAGE_BYTES`].
+    pub(crate) fn is_full(&self) -> bool {
+        self.entries.iter().map(|(_, value)| value.len()).sum::<usize>() >= PAGE_BYTES
+    }
+}
+
+/// Reads up to `limit` entries of `range`.
+pub(crate) fn first_page(
+    reader: &dyn DatabaseReader,
+    space: Space,
+    range: &ByteRange,
+    limit: usize,
+) -> Result<Page, DatabaseError> {
+    let (start, end) = range.ends();
+    let is_descending = range.direction() == Direction::Descending;
+    reader.read(space, Selection::Range { start, end, is_descending, limit }, PAGE_BYTES)
+}
+
+/// Returns the revision of `space`.
+pub(crate) fn revision(reader: &dyn DatabaseReader, space: Space) -> Result<u64, DatabaseError> {
+    Ok(reader.read(space, Selection::Keys(&[]), PAGE_BYTES)?.revision)
+}
+
+/// Iterates over the entries of `range`, up to the first error.
+pub(crate) fn scan(
+    reader: &dyn DatabaseReader,
+    space: Space,
+    range: ByteRange,
+) -> impl Iterator<Item = Result<Entry, DatabaseError>> {
+    let (mut rest, mut limit, mut entries) =
+        (Some(range), FIRST_PAGE_ENTRIES, Vec::new().into_iter());
+    core::iter::from_fn(move || {
+        if entries.len() == 0 {
+            let mut range = rest.take()?;
+            let page = match first_page(reader, space, &range, limit) {
+                Ok(page) => page,
+                Err(error) => return Some(Err(error)),
+            };
+            range.pass(&page.entries.last()?.0);
+            rest = (page.entries.len() == limit || page.is_full()).then_some(range);
+            (limit, entries) = (PAGE_ENTRIES.min(4 * limit), page.entries.into_iter());
+        }
+        entries.next().map(Ok)
+    })
+}

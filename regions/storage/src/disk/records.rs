@@ -1,0 +1,198 @@
+//! This disk keeps a region's small files in its database, and a copy of them in memory.
+//!
+//! A sync commits all pending edits at once. The key of a chunk is its file's name, a zero byte, and its big-endian
+//! number. Every file has a chunk 0.
+
+use std::collections::BTreeMap;
+use std::io;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+use super::{Disk, DiskFile};
+use crate::byte_range::ByteRange;
+use crate::database::{Batch, DatabaseError, DatabaseReader, Space, pages};
+use crate::{Lease, audit};
+
+/// An append rewrites at most this much of the earlier content.
+const CHUNK_BYTES: usize = 16 << 10;
+
+/// The small files of a region in a database. Cloning shares them.
+#[derive(Clone, Debug, Default)]
+pub struct RecordDisk(Arc<Records>);
+
+#[derive(Debug, Default)]
+struct Records {
+    /// A follower has no lease, and cannot sync.
+    lease: Option<Arc<Lease>>,
+    /// Held during a sync. Lock it before `files`.
+    stored: Mutex<Stored>,
+    files: Mutex<BTreeMap<String, Arc<Content>>>,
+}
+
+/// The files as the database has them.
+#[derive(Debug, Default)]
+struct Stored {
+    revision: u64,
+    files: BTreeMap<String, Arc<Vec<u8>>>,
+}
+
+/// A file's bytes, which it shares with [`Stored`] until it is written.
+type Content = Mutex<Arc<Vec<u8>>>;
+
+#[derive(Debug)]
+struct RecordFile {
+    disk: RecordDisk,
+    content: Arc<Content>,
+}
+
+impl RecordDisk {
+    /// Reads the files for the holder of `lease`.
+    pub fn open(lease: &Arc<Lease>) -> Result<Self, DatabaseError> {
+        let disk = Self(Arc::new(Records { lease: Some(Arc::clone(lease)), ..Records::default() }));
+        disk.load(&**lease, &[ByteRange::all()])?;
+        Ok(disk)
+    }
+
+    /// Reads all files but the audit log from a pinned `reader`. Returns false if nothing was committed.
+    pub(crate) fn follow(&self, reader: &dyn DatabaseReader) -> Result<bool, DatabaseError> {
+        self.load(reader, &ByteRange::with_prefix(audit::FOLDER.as_bytes()).outside())
+    }
+
+    fn load(
+        &self,
+        reader: &dyn DatabaseReader,
+        ranges: &[ByteRange],
+    ) -> Result<bool, DatabaseError> {
+        let (mut stored, revision) =
+            (lock(&self.0.stored), pages::revision(reader, Space::Records)?);
+        if revision == stored.revision {
+            return Ok(false);
+        }
+        let mut files = BTreeMap::<String, Arc<Vec<u8>>>::new();
+        for entry in ranges.iter().flat_map(|it| pages::scan(reader, Space::Records, it.clone())) {
+            let (key, chunk) = entry?;
+            let name = String::from_utf8_lossy(key.split(|byte| *byte == 0).next().unwrap_or(&key));
+            Arc::make_mut(files.entry(name.into_owned()).or_default()).extend(chunk);
+        }
+        let shared = files.iter().map(|(name, it)| (name.clone(), Arc::new(Arc::clone(it).into())));
+        *lock(&self.0.files) = shared.collect();
+        *stored = Stored { revision, files };
+        Ok(true)
+    }
+
+    fn sync(&self) -> io::Result<()> {
+        let lease = self.0.lease.as_ref().ok_or(io::ErrorKind::ReadOnlyFilesystem)?;
+        let (mut stored, mut batch) = (lock(&self.0.stored), Batch::default());
+        let files: BTreeMap<_, _> = lock(&self.0.files)
+            .iter()
+            .map(|(name, it)| (name.clone(), Arc::clone(&lock(it))))
+            .collect();
+        for (name, before) in &stored.files {
+            let kept = files.get(name).map_or(0, |bytes| chunks(bytes).count());
+            batch.removed.extend((kept..chunks(before).count()).map(|number| key(name, number)));
+        }
+        for (name, bytes) in files.iter().filter(|(name, it)| stored.files.get(*name) != Some(it)) {
+            let mut before = stored.files.get(name).into_iter().flat_map(|it| chunks(it));
+            let changed = chunks(bytes).enumerate().filter(|(_, it)| before.next() != Some(it));
+            batch.written.extend(changed.map(|(number, it)| (key(name, number), it.to_vec())));
+        }
+        if !batch.is_empty() {
+            lease.commit(Space::Records, &mut stored.revision, &batch)?;
+        }
+        stored.files = files;
+        Ok(())
+    }
+}
+
+fn chunks(bytes: &[u8]) -> impl Iterator<Item = &[u8]> {
+    bytes.chunks(CHUNK_BYTES).chain(bytes.is_empty().then_some(bytes))
+}
+
+fn key(name: &str, number: usize) -> Vec<u8> {
+    [name.as_bytes(), &[0], &(number as u64).to_be_bytes()].concat()
+}
+
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+impl Disk for RecordDisk {
+    fn create_folder(&self, _: &str) -> io::Result<()> {
+        Ok(())
+    }
+
+    fn create(&self, name: &str) -> io::Result<Arc<dyn DiskFile>> {
+        let mut files = lock(&self.0.files);
+        if files.contains_key(name) {
+            return Err(io::ErrorKind::AlreadyExists.into());
+        }
+        let content = Arc::clone(files.entry(name.to_owned()).or_default());
+        Ok(Arc::new(RecordFile { disk: self.clone(), content }))
+    }
+
+    fn open(&self, name: &str) -> io::Result<Arc<dyn DiskFile>> {
+        let content = lock(&self.0.files).get(name).cloned().ok_or(io::ErrorKind::NotFound)?;
+        Ok(Arc::new(RecordFile { disk: self.clone(), content }))
+    }
+
+    fn exists(&self, name: &str) -> io::Result<bool> {
+        Ok(lock(&self.0.files).contains_key(name))
+    }
+
+    fn list(&self, folder: &str) -> io::Result<Vec<String>> {
+        let files = lock(&self.0.files);
+        let paths = files.keys().map(|path| path.split_once('/').unwrap_or(("", path)));
+        Ok(paths.filter(|path| path.0 == folder).map(|(_, name)| name.to_owned()).collect())
+    }
+
+    fn remove(&self, name: &str) -> io::Result<()> {
+        lock(&self.0.files).remove(name).map(drop).ok_or(io::ErrorKind::NotFound.into())
+    }
+
+    fn rename(&self, from: &str, to: &str) -> io::Result<()> {
+        let mut files = lock(&self.0.files);
+        let content = files.remove(from).ok_or(io::ErrorKind::NotFound)?;
+        files.insert(to.to_owned(), content);
+        Ok(())
+    }
+
+    fn sync_dir(&self, _: &str) -> io::Result<()> {
+        self.sync()
+    }
+
+    fn boot_id(&self) -> Option<String> {
+        None
+    }
+}
+
+impl DiskFile for RecordFile {
+    fn read_exact_at(&self, bytes: &mut [u8], offset: u64) -> io::Result<()> {
+        let (content, start) =
+            (lock(&self.content), usize::try_from(offset).map_err(io::Error::other)?);
+        let found = content.get(start..start + bytes.len()).ok_or(io::ErrorKind::UnexpectedEof)?;
+        bytes.copy_from_slice(found);
+        Ok(())
+    }
+
+    fn write_all_at(&self, bytes: &[u8], offset: u64) -> io::Result<()> {
+        let (mut content, start) =
+            (lock(&self.content), usize::try_from(offset).map_err(io::Error::other)?);
+        let (content, end) = (Arc::make_mut(&mut content), start + bytes.len());
+        content.resize(end.max(content.len()), 0);
+        content[start..end].copy_from_slice(bytes);
+        Ok(())
+    }
+
+    fn set_len(&self, len_bytes: u64) -> io::Result<()> {
+        let len_bytes = usize::try_from(len_bytes).map_err(io::Error::other)?;
+        Arc::make_mut(&mut lock(&self.content)).resize(len_bytes, 0);
+        Ok(())
+    }
+
+    fn len_bytes(&self) -> io::Result<u64> {
+        Ok(lock(&self.content).len() as u64)
+    }
+
+    fn sync_data(&self) -> io::Result<()> {
+        self.disk.sync()
+    }
+}

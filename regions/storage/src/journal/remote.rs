@@ -1,0 +1,202 @@
+//! The holder appends to the journal in a database with one fenced statement per frame. A follower tracks its end.
+
+use std::collections::VecDeque;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+use arc_swap::ArcSwap;
+
+use super::cache::FrameCache;
+use super::preparer::Preparation;
+use super::rows::{self, FrameRows, frame_key, head_key, start_of};
+use super::view::JournalView;
+use super::{AppendError, JournalOptions, JournalPosition, JournalReader, JournalStore, Preparer};
+use crate::database::{Batch, DatabaseError, DatabaseReader, Space};
+use crate::{Lease, StorageError};
+
+/// The journal of the holder.
+#[derive(Debug)]
+pub(crate) struct RemoteJournal {
+    lease: Arc<Lease>,
+    view: Arc<ArcSwap<JournalView>>,
+    cache: Arc<FrameCache>,
+    segment_bytes: u64,
+    deletion: Arc<Deletion>,
+}
+
+/// The deletion of released segments, one per commit.
+#[derive(Debug)]
+struct Deletion {
+    lease: Arc<Lease>,
+    view: Arc<ArcSwap<JournalView>>,
+    first_stored: AtomicU64,
+    revision: Mutex<u64>,
+}
+
+fn reader(
+    reader: Arc<dyn DatabaseReader>,
+    view: &Arc<ArcSwap<JournalView>>,
+    cache: Arc<FrameCache>,
+) -> JournalReader {
+    JournalReader::new(
+        Box::new(FrameRows { reader, ahead: VecDeque::new() }),
+        Arc::clone(view),
+        cache,
+    )
+}
+
+impl RemoteJournal {
+    /// Writes the first segment's head. Refuses a journal that has frames.
+    pub(crate) fn create(lease: &Lease, head: &[u8]) -> Result<(), StorageError> {
+        let (None, mut revision) = rows::last_frame(lease, start_of(1))? else {
+            return Err(StorageError::Lost { what: "identity" });
+        };
+        let batch = Batch { written: vec![rows::encode_head(1, 0, head)], ..Batch::default() };
+        Ok(lease.commit(Space::Journal, &mut revision, &batch)?)
+    }
+
+    pub(crate) fn open(
+        lease: &Arc<Lease>,
+        options: &JournalOptions,
+    ) -> Result<(Self, JournalReader), StorageError> {
+        let (last, revision) = rows::last_frame(&**lease, start_of(1))?;
+        let view = rows::view(&**lease, last.as_ref().map_or(start_of(1), |frame| frame.next))?;
+        // The takeover was a later commit than this frame, so the frame is durable too.
+        lease.set_journal_key(last.map(|frame| frame_key(frame.position)).unwrap_or_default());
+        let (first_stored, view) =
+            (view.first().segment.into(), Arc::new(ArcSwap::from_pointee(view)));
+        let (lease, cache) =
+            (Arc::clone(lease), Arc::new(FrameCache::new(options.newest_bytes_max)));
+        let reader = reader(lease.clone(), &view, Arc::clone(&cache));
+        let deletion = Deletion {
+            lease: Arc::clone(&lease),
+            view: Arc::clone(&view),
+            first_stored,
+            revision: revision.into(),
+        };
+        let segment_bytes = options.segment_bytes;
+        Ok((Self { lease, view, cache, segment_bytes, deletion: Arc::new(deletion) }, reader))
+    }
+}
+
+impl JournalStore for RemoteJournal {
+    fn append(&mut self, pieces: &[&[u8]], head: &[u8]) -> Result<(), AppendError> {
+        let JournalView { mut segments, end: mut at } = JournalView::clone(&self.view.load());
+        let mut new_head = None;
+        if at.offset >= self.segment_bytes {
+            new_head = Some(rows::encode_head(at.segment + 1, at.offset, head));
+            rows::add_segment(Arc::make_mut(&mut segments), at.segment + 1, at.offset, head);
+            at = start_of(at.segment + 1);
+        }
+        let frame = rows::encode_frame(at, pieces);
+        let end = JournalPosition { offset: at.offset + frame.1.len() as u64, ..at };
+        let appended = match new_head {
+            None => self.lease.append(&[frame]),
+            // With a revision, no late attempt can bring back the head of a deleted segment.
+            Some(head) => {
+                let batch = Batch { written: vec![head, frame], ..Batch::default() };
+                self.lease.commit(Space::Journal, &mut self.deletion.revision(), &batch)
+            }
+        };
+        appended.map_err(|error| failure(error, at.segment))?;
+        self.lease.set_journal_key(frame_key(at));
+        self.cache.push(at, end, pieces);
+        self.view.store(Arc::new(JournalView { segments, end }));
+        Ok(())
+    }
+
+    /// Every append is durable at once.
+    fn sync(&mut self) -> Result<(), AppendError> {
+        Ok(())
+    }
+
+    fn end(&self) -> JournalPosition {
+        self.view.load().end
+    }
+
+    fn release_before(&mut self, segment: u64) {
+        let mut view = JournalView::clone(&self.view.load());
+        Arc::make_mut(&mut view.segments).retain(|it| it.number >= segment.min(view.end.segment));
+        self.view.store(Arc::new(view));
+    }
+
+    fn preparer(&self) -> Preparer {
+        Preparer::new(self.deletion.clone())
+    }
+}
+
+fn failure(error: DatabaseError, segment: u64) -> AppendError {
+    match error {
+        DatabaseError::Full(_) => AppendError::DiskFull { segment },
+        error => AppendError::Database(error),
+    }
+}
+
+impl Deletion {
+    fn revision(&self) -> MutexGuard<'_, u64> {
+        self.revision.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl Preparation for Deletion {
+    fn has_work(&self) -> bool {
+        self.first_stored.load(Ordering::Relaxed) < self.view.load().first().segment
+    }
+
+    fn step(&self) -> Result<bool, AppendError> {
+        let mut revision = self.revision();
+        if !self.has_work() {
+            return Ok(false);
+        }
+        // The ranges start at 0, since a late attempt of an append may have brought a frame back.
+        let end = self.first_stored.load(Ordering::Relaxed) + 1;
+        let frames = frame_key(start_of(0))..frame_key(start_of(end));
+        let batch = Batch { cleared: vec![head_key(0)..head_key(end), frames], ..Batch::default() };
+        self.lease.commit(Space::Journal, &mut revision, &batch).map_err(|it| failure(it, end))?;
+        self.first_stored.store(end, Ordering::Relaxed);
+        Ok(true)
+    }
+}
+
+/// The journal as a node without the lease sees it.
+#[derive(Debug)]
+pub(crate) struct FollowedJournal {
+    database: Arc<dyn DatabaseReader>,
+    view: Arc<ArcSwap<JournalView>>,
+    revision: u64,
+}
+
+impl FollowedJournal {
+    /// Opens the journal up to `durable`, or up to its start.
+    pub(crate) fn open(
+        database: Arc<dyn DatabaseReader>,
+
+        durable: Option<JournalPosition>,
+    ) -> Result<(Self, JournalReader), StorageError> {
+        let view = Arc::new(ArcSwap::from_pointee(rows::view(
+            &*database,
+            durable.unwrap_or(start_of(1)),
+        )?));
+        let reader = reader(Arc::clone(&database), &view, Arc::new(FrameCache::new(0)));
+        Ok((Self { database, view, revision: 0 }, reader))
+    }
+
+    /// Moves the end past each frame that has a successor or is `confirmed`. A failover of the database may still
+    /// lose any other frame.
+    pub(crate) fn advance(&mut self, confirmed: &[u8]) -> Result<(), StorageError> {
+        let view = self.view.load_full();
+        let (last, revision) = rows::last_frame(&*self.database, view.end)?;
+        let end = last.map_or(view.end, |last| {
+            if *frame_key(last.position) <= *confirmed { last.next } else { last.position }
+        });
+        self.view.store(Arc::new(
+            if (revision, end.segment) == (self.revision, view.end.segment) {
+                JournalView { segments: Arc::clone(&view.segments), end }
+            } else {
+                rows::view(&*self.database, end)?
+            },
+        ));
+        self.revision = revision;
+        Ok(())
+    }
+}

@@ -1,0 +1,45 @@
+//! The leader appends to a journal in files or in a database through one trait.
+
+use core::fmt::Debug;
+
+use super::{AppendError, Journal, JournalPosition, Preparer};
+
+/// The write side of a journal. [`Journal`] documents each method.
+pub trait JournalStore: Send + Debug {
+    /// Appends one frame. `head` is stored only if the frame starts a segment.
+    fn append(&mut self, pieces: &[&[u8]], head: &[u8]) -> Result<(), AppendError>;
+
+    /// Makes all appended frames durable and readable.
+    fn sync(&mut self) -> Result<(), AppendError>;
+
+    /// Returns the position of the next frame.
+    fn end(&self) -> JournalPosition;
+
+    /// Releases the segments before `segment`, except the current one.
+    fn release_before(&mut self, segment: u64);
+
+    /// Returns a preparer for a background thread.
+    fn preparer(&self) -> Preparer;
+}
+
+impl JournalStore for Journal {
+    fn append(&mut self, pieces: &[&[u8]], head: &[u8]) -> Result<(), AppendError> {
+        self.append(pieces, || head.to_vec()).map(drop)
+    }
+
+    fn sync(&mut self) -> Result<(), AppendError> {
+        self.sync()
+    }
+
+    fn end(&self) -> JournalPosition {
+        self.end()
+    }
+
+    fn release_before(&mut self, segment: u64) {
+        self.release_before(segment);
+    }
+
+    fn preparer(&self) -> Preparer {
+        self.preparer()
+    }
+}

@@ -1,0 +1,282 @@
+//! The lease makes one node the writer of its region's database.
+//!
+//! The database checks the holder with every write, so no clock decides what is stored. Time matters only for what the
+//! holder answers from memory. A candidate waits for one duration after it has seen a renewal. The holder trusts that
+//! renewal for seven eighths of the duration, from before it was sent.
+//!
+//! ```text
+//!  valid ── no renewal in time ──▶ lapsed ── two more durations ──▶ ended ◀── fenced
+//!    ▲────────── renewal ────────────┘
+//! ```
+
+mod candidate;
+
+use core::time::Duration;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Instant;
+
+pub use self::candidate::Candidate;
+use crate::StorageError;
+use crate::database::{
+    Batch, Database, DatabaseError, DatabaseReader, Entry, Fence, LeaseRecord, Page, Selection,
+    Space,
+};
+use crate::disk::Disk;
+
+/// The key of the last [`Renewal`].
+const RENEWAL_KEY: [u8; 1] = [0];
+const RENEWALS_PER_DURATION: u32 = 8;
+/// A lease ends after it has been lapsed for this many durations.
+const LAPSED_DURATIONS: u32 = 2;
+/// The attempts of one call. Their pauses add up to about four durations.
+const ATTEMPTS: u32 = 40;
+const FIRST_PAUSE: Duration = Duration::from_millis(2);
+
+/// The duration of a lease, and the clock that measures it.
+#[derive(Clone, Copy, Debug)]
+pub struct LeaseOptions {
+    /// The time without a renewal after which another node takes over.
+    pub duration: Duration,
+    /// Reads a monotonic clock.
+    pub now: fn() -> Instant,
+    /// Blocks the thread between two attempts.
+    pub pause: fn(Duration),
+}
+
+impl LeaseOptions {
+    /// Returns the time between two renewals.
+    pub fn interval(&self) -> Duration {
+        self.duration / RENEWALS_PER_DURATION
+    }
+}
+
+/// The facts that a holder stores with each renewal.
+#[derive(Debug, Default)]
+pub(crate) struct Renewal {
+    duration: Duration,
+    /// The key of the last frame that is known to be durable.
+    pub(crate) journal_key: Vec<u8>,
+}
+
+impl Renewal {
+    /// Returns the last renewal and the lease's revision.
+    pub(crate) fn read(database: &dyn Database) -> Result<(Self, u64), DatabaseError> {
+        let page = database.read(Space::Nodes, Selection::Keys(&[RENEWAL_KEY.to_vec()]), 1)?;
+        let stored = page.entries.first().and_then(|(_, value)| value.split_first_chunk());
+        let renewal = stored.map(|(duration_ms, key)| Self {
+            duration: Duration::from_millis(u64::from_be_bytes(*duration_ms)),
+            journal_key: key.to_vec(),
+        });
+        Ok((renewal.unwrap_or_default(), page.revision))
+    }
+
+    fn batch(&self) -> Batch {
+        let duration_ms = u64::try_from(self.duration.as_millis()).unwrap_or(u64::MAX);
+        let value = [&duration_ms.to_be_bytes()[..], &self.journal_key].concat();
+        Batch { written: vec![(RENEWAL_KEY.to_vec(), value)], ..Batch::default() }
+    }
+}
+
+/// One node's time as the holder. Its reads and writes repeat failed calls.
+#[derive(Debug)]
+pub struct Lease {
+    database: Arc<dyn Database>,
+    directory: Arc<dyn Disk>,
+    holder: u64,
+    options: LeaseOptions,
+    status: Mutex<Status>,
+}
+
+#[derive(Debug)]
+struct Status {
+    revision: u64,
+    valid_until: Instant,
+    /// The first attempt at the next revision. A candidate may have seen it, although it seemed to fail.
+    renewing_since: Option<Instant>,
+    journal_key: Vec<u8>,
+    /// The error of the last renewal.
+    failure: Option<DatabaseError>,
+    ended_by: Option<DatabaseError>,
+}
+
+impl Lease {
+    /// Creates a lease that is lapsed until its first renewal.
+    fn new(
+        database: Arc<dyn Database>,
+        directory: Arc<dyn Disk>,
+        record: LeaseRecord,
+        options: LeaseOptions,
+    ) -> Self {
+        let status = Status {
+            revision: record.revision,
+            valid_until: (options.now)(),
+            renewing_since: None,
+            journal_key: Vec::new(),
+            failure: None,
+            ended_by: None,
+        };
+        Self { database, directory, holder: record.holder, options, status: Mutex::new(status) }
+    }
+
+    /// Returns the data directory of the holder's node.
+    pub fn directory(&self) -> &Arc<dyn Disk> {
+        &self.directory
+    }
+
+    /// Returns the options.
+    pub fn options(&self) -> LeaseOptions {
+        self.options
+    }
+
+    /// Succeeds if no other node can have taken over yet. Call it after reading what an answer rests on.
+    pub fn check(&self) -> Result<(), DatabaseError> {
+        let (mut status, now) = (self.status(), (self.options.now)());
+        if let Some(cause) = &status.ended_by {
+            return Err(cause.clone());
+        }
+        if now < status.valid_until {
+            return Ok(());
+        }
+        let late = || DatabaseError::Unavailable("the lease was not renewed in time".to_owned());
+        let cause = status.failure.clone().unwrap_or_else(late);
+        if now > status.valid_until + LAPSED_DURATIONS * self.options.duration {
+            status.ended_by = Some(cause.clone());
+        }
+        Err(cause)
+    }
+
+    /// Returns true if the lease will never be valid again. The node must discard its memory of the region.
+    pub fn has_ended(&self) -> bool {
+        self.check().is_err() && self.status().ended_by.is_some()
+    }
+
+    /// Makes one attempt to renew the lease. Only one thread may do so.
+    pub fn renew(&self) -> Result<(), DatabaseError> {
+        let renewal = Renewal { duration: self.options.duration, journal_key: self.journal_key()? };
+        let (revision, since) = {
+            let mut status = self.status();
+            (status.revision + 1, *status.renewing_since.get_or_insert_with(self.options.now))
+        };
+        let fence = Fence { holder: self.holder, journal_key: &renewal.journal_key };
+        let result = self.database.commit(fence, Space::Nodes, revision, &renewal.batch());
+        let mut status = self.status();
+        match &result {
+            Ok(()) => {
+                (status.revision, status.renewing_since) = (revision, None);
+                status.valid_until = since + (RENEWALS_PER_DURATION - 1) * self.options.interval();
+                status.failure = None;
+            }
+            Err(DatabaseError::Fenced) => {
+                status.ended_by.get_or_insert(DatabaseError::Fenced);
+            }
+            Err(error) => status.failure = Some(error.clone()),
+        }
+        result
+    }
+
+    /// Ends the lease, unless it has ended before.
+    pub fn end(&self, cause: DatabaseError) {
+        self.status().ended_by.get_or_insert(cause);
+    }
+
+    /// Ends a valid lease and frees it, so that no candidate has to wait.
+    pub fn release(&self) -> Result<(), StorageError> {
+        let was_valid = self.check().is_ok();
+        self.end(DatabaseError::Unavailable("this node has released the lease".to_owned()));
+        if !was_valid {
+            return Ok(());
+        }
+        let free = || match self.database.lease()? {
+            record if record.holder == self.holder => self.database.transfer(record, 0),
+            _ => Ok(()),
+        };
+        // A last renewal may come between the two calls.
+        Ok(free()
+            .or_else(|error| if error == DatabaseError::Fenced { free() } else { Err(error) })?)
+    }
+
+    /// Makes every later write depend on the frame with this key.
+    pub(crate) fn set_journal_key(&self, key: Vec<u8>) {
+        self.status().journal_key = key;
+    }
+
+    pub(crate) fn append(&self, entries: &[Entry]) -> Result<(), DatabaseError> {
+        self.write(&|fence| self.database.append(fence, entries))
+    }
+
+    /// Commits `batch` after `revision`, and advances that.
+    pub(crate) fn commit(
+        &self,
+        space: Space,
+        revision: &mut u64,
+        batch: &Batch,
+    ) -> Result<(), DatabaseError> {
+        self.write(&|fence| self.database.commit(fence, space, *revision + 1, batch))?;
+        *revision += 1;
+        Ok(())
+    }
+
+    pub(crate) fn pin(&self) -> Result<Box<dyn DatabaseReader>, DatabaseError> {
+        self.retry(|_| self.database.pin())
+    }
+
+    /// Ends the lease if the outcome stays unknown, because another write in its place could be overwritten.
+    fn write(
+        &self,
+        write: &dyn Fn(Fence<'_>) -> Result<(), DatabaseError>,
+    ) -> Result<(), DatabaseError> {
+        let journal_key = self.journal_key()?;
+        let fence = Fence { holder: self.holder, journal_key: &journal_key };
+        let result = self.retry(|attempt| match write(fence) {
+            Err(DatabaseError::Full(cause)) if attempt > 1 => {
+                Err(DatabaseError::Unavailable(cause))
+            }
+            result => result,
+        });
+        result.inspect_err(|error| {
+            if !matches!(error, DatabaseError::Full(_)) {
+                self.end(error.clone());
+            }
+        })
+    }
+
+    fn retry<T>(&self, call: impl Fn(u32) -> Result<T, DatabaseError>) -> Result<T, DatabaseError> {
+        let (mut attempt, mut pause) = (1, FIRST_PAUSE);
+        loop {
+            match call(attempt) {
+                Err(DatabaseError::Unavailable(cause))
+                    if attempt < ATTEMPTS && !self.has_ended() =>
+                {
+                    tracing::debug!(cause, attempt, "repeating a call of the database");
+                    (self.options.pause)(pause);
+                    (attempt, pause) = (attempt + 1, self.options.interval().min(2 * pause));
+                }
+                result => return result,
+            }
+        }
+    }
+
+    /// Returns the key for a fence, unless the lease has ended.
+    fn journal_key(&self) -> Result<Vec<u8>, DatabaseError> {
+        let status = self.status();
+        status.ended_by.clone().map_or_else(|| Ok(status.journal_key.clone()), Err)
+    }
+
+    fn status(&self) -> MutexGuard<'_, Status> {
+        self.status.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl DatabaseReader for Lease {
+    fn read(
+        &self,
+        space: Space,
+        selection: Selection<'_>,
+        bytes_max: usize,
+    ) -> Result<Page, DatabaseError> {
+        self.retry(|_| self.database.read(space, selection, bytes_max))
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,147 @@
+//! A candidate watches the lease, and takes it once it is free or no longer renewed.
+//!
+//! It also notices a database that was restored to an earlier time: the lease's revision is below one that this node
+//! has seen, or the fence has refused a holder whom nobody replaced. A file in the node's directory keeps that revision.
+
+use std::sync::Arc;
+use std::time::Instant;
+
+use serde::{Deserialize, Serialize};
+
+use super::{Lease, LeaseOptions, Renewal};
+use crate::database::{Database, DatabaseError, LeaseRecord};
+use crate::disk::Disk;
+use crate::{RecordDisk, StorageError, identity, small_file};
+
+/// The file in a node's directory.
+const FILE: &str = "lease";
+/// The record that marks a restored database until the region has a new incarnation.
+const ROLLED_BACK: &str = "rolled-back";
+
+#[derive(Default, Serialize, Deserialize)]
+struct File {
+    revision: u64,
+}
+
+/// A node that may become the holder.
+#[derive(Debug)]
+pub struct Candidate {
+    database: Arc<dyn Database>,
+    directory: Arc<dyn Disk>,
+    options: LeaseOptions,
+    /// The lease, and the time since which every poll has found it.
+    seen: Option<(LeaseRecord, Instant)>,
+    /// The least revision of a database that has lost nothing.
+    revision: u64,
+    is_rolled_back: bool,
+    /// This node's latest lease.
+    own: Option<Arc<Lease>>,
+}
+
+impl Candidate {
+    /// Creates the candidate of the node that owns `directory`.
+    pub fn new(
+        database: Arc<dyn Database>,
+        directory: Arc<dyn Disk>,
+        options: LeaseOptions,
+    ) -> Result<Self, StorageError> {
+        if directory.exists(identity::FILE).map_err(StorageError::Disk)? {
+            return Err(StorageError::OtherEngine {
+                found: "holds a region, but storage.url is set",
+            });
+        }
+        let File { revision } =
+            small_file::read_toml(&*directory, FILE, "file")?.unwrap_or_default();
+        Ok(Self {
+            database,
+            directory,
+            options,
+            seen: None,
+            revision,
+            is_rolled_back: false,
+            own: None,
+        })
+    }
+
+    /// Refuses to create a store in a node's directory, where the region would seem to have lost its data.
+    pub fn refuse_directory(directory: &dyn Disk) -> Result<(), StorageError> {
+        if directory.exists(FILE).map_err(StorageError::Disk)? {
+            let found = "belongs to a region in a database, but storage.url is not set";
+            return Err(StorageError::OtherEngine { found });
+        }
+        Ok(())
+    }
+
+    /// Returns the holder that the last poll has found.
+    pub fn holder(&self) -> Option<u64> {
+        self.seen.map(|(record, _)| record.holder).filter(|holder| *holder != 0)
+    }
+
+    /// Reads the lease, and takes it under the random `id` if it may. An id serves for one lease.
+    pub fn poll(&mut self, id: u64) -> Result<Option<Arc<Lease>>, StorageError> {
+        // A failed poll begins the wait again, because the holder could not renew either.
+        let before = self.seen.take();
+        let (record, now) = (self.database.lease()?, (self.options.now)());
+        let since = before.filter(|(it, _)| *it == record).map_or(now, |(_, since)| since);
+        self.seen = Some((record, since));
+        let own = self.own.as_ref().filter(|own| own.holder == record.holder && own.has_ended());
+        let is_free = record.holder == 0 || record.holder == id || own.is_some();
+        if !is_free && before.is_some_and(|(it, _)| it.revision < record.revision) {
+            // Another holder is at work, and has decided about the incarnation.
+            (self.revision, self.is_rolled_back, self.own) = (record.revision, false, None);
+            return Ok(None);
+        }
+        self.is_rolled_back |= record.revision < self.least_revision()
+            || own.is_some_and(|own| own.check() == Err(DatabaseError::Fenced));
+        let waited = now - since;
+        let may_take = is_free
+            || waited >= self.options.duration
+                && waited >= Renewal::read(&*self.database)?.0.duration;
+        if !may_take {
+            return Ok(None);
+        }
+        match self.take(record, id) {
+            Err(error) if error.database() == Some(&DatabaseError::Fenced) => Ok(None),
+            taken => taken.map(Some),
+        }
+    }
+
+    fn take(&mut self, record: LeaseRecord, id: u64) -> Result<Arc<Lease>, StorageError> {
+        self.database.transfer(record, id)?;
+        let record = LeaseRecord { holder: id, revision: record.revision + 1 };
+        let lease = Arc::new(Lease::new(
+            Arc::clone(&self.database),
+            Arc::clone(&self.directory),
+            record,
+            self.options,
+        ));
+        lease.renew()?;
+        if self.is_rolled_back {
+            tracing::warn!("the database was restored to an earlier time, or has lost commits");
+            let records = RecordDisk::open(&lease)?;
+            small_file::replace(&records, ROLLED_BACK, &[]).map_err(StorageError::Disk)?;
+        }
+        (self.revision, self.is_rolled_back) = (record.revision, false);
+        (self.seen, self.own) = (None, Some(Arc::clone(&lease)));
+        Ok(lease)
+    }
+
+    fn least_revision(&self) -> u64 {
+        self.own.as_ref().map_or(self.revision, |own| own.status().revision)
+    }
+
+    /// Stores the latest revision in the node's directory; durable at return.
+    pub fn save(&self) -> Result<(), StorageError> {
+        small_file::replace_toml(&*self.directory, FILE, &File { revision: self.least_revision() })
+    }
+
+    /// Returns true if the database of `records` has lost commits, so that the incarnation must end.
+    pub fn is_rolled_back(records: &dyn Disk) -> Result<bool, StorageError> {
+        records.exists(ROLLED_BACK).map_err(StorageError::Disk)
+    }
+
+    /// Removes that mark, once a new incarnation is stored.
+    pub fn clear_rolled_back(records: &dyn Disk) -> Result<(), StorageError> {
+        small_file::remove(records, ROLLED_BACK).map_err(StorageError::Disk)
+    }
+}

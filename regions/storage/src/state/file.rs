@@ -1,0 +1,59 @@
+//! The writer of the state file compacts it when it is sparse and no slice is left.
+
+use std::sync::Arc;
+
+use tombolo_replication::Catalog;
+use tombolo_replication::idempotency::LedgerRecord;
+
+use super::{Checkpoint, Compactor, StateDatabase, StateSource, StateStore, Sweeps};
+use crate::StorageError;
+use crate::layer::Layer;
+
+#[derive(Debug)]
+pub(crate) struct StateFile {
+    state: Arc<StateDatabase>,
+    sweeps: Sweeps,
+    compactor: Compactor,
+    runs_max: usize,
+}
+
+impl StateFile {
+    pub(crate) fn new(state: &Arc<StateDatabase>, compactor: Compactor, runs_max: usize) -> Self {
+        Self { state: Arc::clone(state), sweeps: Sweeps::default(), compactor, runs_max }
+    }
+}
+
+impl StateStore for StateFile {
+    fn checkpoint(&self) -> Result<Checkpoint, StorageError> {
+        self.state.checkpoint()
+    }
+
+    fn requests(&self) -> Result<Vec<LedgerRecord>, StorageError> {
+        self.state.requests()
+    }
+
+    fn snapshot(&self, catalog: &Catalog) -> Result<(Arc<dyn StateSource>, bool), StorageError> {
+        let snapshot = self.compactor.snapshot(&self.state)?;
+        let has_work = self.sweeps.has_work(&snapshot, catalog) || self.compactor.is_due(&snapshot);
+        Ok((Arc::new(snapshot), has_work))
+    }
+
+    fn write_layer(
+        &mut self,
+        layer: &Layer,
+        before: &Catalog,
+        after: &Checkpoint,
+    ) -> Result<u64, StorageError> {
+        self.state.materialize(layer, before, after, &mut self.sweeps, self.runs_max)
+    }
+
+    fn write_slice(&mut self, checkpoint: &Checkpoint) -> Result<u64, StorageError> {
+        let snapshot = self.compactor.snapshot(&self.state)?;
+        if !self.sweeps.has_work(&snapshot, &checkpoint.catalog) && self.compactor.is_due(&snapshot)
+        {
+            return self.compactor.compact(&mut self.state, &snapshot).map(|()| 0);
+        }
+        drop(snapshot);
+        self.write_layer(&Layer::default(), &checkpoint.catalog, checkpoint)
+    }
+}

@@ -1,0 +1,197 @@
+//! The state in a database is one space, in which a key's first byte names its section.
+//!
+//! A layer and its checkpoint are one commit, as in the file. Each part of a slice is a commit of its own. Before a
+//! commit the writer pins the database for the views that still read the revision before.
+
+mod cache;
+mod draft;
+mod fetching;
+mod slices;
+mod snapshot;
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use tombolo_protocol::{encode_ledger_record, encode_void_write};
+use tombolo_replication::Catalog;
+use tombolo_replication::idempotency::LedgerRecord;
+
+use self::draft::Draft;
+pub use self::fetching::{DatabaseReads, allow_database_reads};
+use self::slices::Passes;
+pub(crate) use self::snapshot::RemoteSnapshot;
+use super::builds::Builds;
+use super::{Checkpoint, StateSource, StateStore, requests, tentative};
+use crate::byte_range::ByteRange;
+use crate::database::{Batch, Space, pages};
+use crate::indexes::Indexes;
+use crate::item_bytes::table_bytes;
+use crate::layer::Layer;
+use crate::{DiskSpace, Lease, StorageError};
+
+/// The first byte of a key. The rest, and the value, are as in the file's table of that name.
+#[derive(Clone, Copy, Debug)]
+#[repr(u8)]
+enum Section {
+    Builds = b'b',
+    Contested = b'c',
+    Deadlines = b'd',
+    /// The prefixes of dropped tables and indexes, whose keys the slices remove.
+    Garbage = b'g',
+    /// Its rows name their replicas themselves.
+    Items = b'i',
+    Meta = b'm',
+    Requests = b'q',
+    Tombstones = b'r',
+    Tentative = b't',
+    Void = b'v',
+    /// An index's id, and an entry.
+    Indexes = b'x',
+}
+
+impl Section {
+    fn key(self, rest: &[u8]) -> Vec<u8> {
+        [&[self as u8], rest].concat()
+    }
+
+    fn all(self) -> ByteRange {
+        ByteRange::with_prefix(&[self as u8])
+    }
+}
+
+/// The holder's writer of the state.
+#[derive(Debug)]
+pub(crate) struct RemoteState {
+    lease: Arc<Lease>,
+    disk_space: Arc<DiskSpace>,
+    latest: Arc<RemoteSnapshot>,
+    passes: Passes,
+    slice_bytes: usize,
+}
+
+impl RemoteState {
+    pub(crate) fn open(
+        lease: &Arc<Lease>,
+        disk_space: &Arc<DiskSpace>,
+        cache_bytes: usize,
+    ) -> Result<Self, StorageError> {
+        Ok(Self {
+            latest: Arc::new(RemoteSnapshot::open(lease.clone(), None, cache_bytes)?),
+            lease: Arc::clone(lease),
+            disk_space: Arc::clone(disk_space),
+            passes: Passes::default(),
+            slice_bytes: (cache_bytes / 8).clamp(1, 8 * pages::PAGE_BYTES),
+        })
+    }
+
+    fn commit(&mut self, batch: &Batch) -> Result<(), StorageError> {
+        if batch.is_empty() {
+            return Ok(());
+        }
+        if Arc::strong_count(&self.latest) > 1 {
+            self.latest.set_pin(self.lease.pin()?);
+        }
+        let mut revision = self.latest.revision();
+        let commit = || Ok(self.lease.commit(Space::State, &mut revision, batch)?);
+        self.disk_space.retry(commit).map_err(StorageError::Disk)?;
+        self.latest = Arc::new(self.latest.after(batch)?);
+        Ok(())
+    }
+
+    /// Adds the items of `layer`. Returns the number of those that were collected entirely.
+    fn add_items(
+        &self,
+        draft: &mut Draft<'_>,
+        layer: &Layer,
+        catalog: &Catalog,
+    ) -> Result<u64, StorageError> {
+        let tables: BTreeMap<_, _> = catalog.iter().map(|it| (table_bytes(&it.id), it)).collect();
+        let has_lists = self.latest.earliest_deadline().is_some()
+            || self.latest.first_key(&Section::Contested.all())?.is_some()
+            || self.latest.first_key(&Section::Tentative.all())?.is_some();
+        let (mut listed, mut collected) = (BTreeMap::new(), 0);
+        for (key, state) in layer.iter(&ByteRange::all(), u64::MAX) {
+            // The table may have been dropped within this layer.
+            let Some(table) = key.first_chunk().and_then(|table| tables.get(table)) else {
+                continue;
+            };
+            let state = state.without_tombstones(catalog.horizon_in(&table.id));
+            collected += u64::from(state.is_none());
+            if table.collects_tombstones()
+                && state.as_ref().is_some_and(|it| it.may_have_tombstones())
+            {
+                draft.set(Section::Tombstones, &key, Some(Vec::new()));
+            }
+            // The row before matters only if a list may name it.
+            if has_lists || draft.edits.is_indexed(&key) {
+                listed.insert(key, state);
+            } else {
+                draft.replace(&key, None, state.as_deref())?;
+            }
+        }
+        self.latest.visit(listed.keys().map(|key| &**key).collect(), &mut |key, before| {
+            draft
+                .replace(key, before.as_deref(), listed.get(key).and_then(Option::as_deref))
+                .map(|()| true)
+        })?;
+        Ok(collected)
+    }
+}
+
+impl StateStore for RemoteState {
+    fn checkpoint(&self) -> Result<Checkpoint, StorageError> {
+        self.latest.checkpoint()
+    }
+
+    fn requests(&self) -> Result<Vec<LedgerRecord>, StorageError> {
+        self.latest.requests(None)?.collect()
+    }
+
+    fn snapshot(&self, catalog: &Catalog) -> Result<(Arc<dyn StateSource>, bool), StorageError> {
+        Ok((self.latest.clone(), self.has_work(catalog)))
+    }
+
+    fn write_layer(
+        &mut self,
+        layer: &Layer,
+        before: &Catalog,
+        after: &Checkpoint,
+    ) -> Result<u64, StorageError> {
+        let (catalog, indexes) = (&after.catalog, Indexes::of(&after.catalog));
+        let mut draft = Draft::new(&indexes);
+        let collected = self.add_items(&mut draft, layer, catalog)?;
+        draft.set_builds(self.latest.builds(), &Builds::of(&indexes, &*self.latest, layer)?)?;
+        for table in before.iter().filter(|table| catalog.by_id(&table.id).is_none()) {
+            draft.set(
+                Section::Garbage,
+                &Section::Items.key(&table_bytes(&table.id)),
+                Some(Vec::new()),
+            );
+        }
+        for entry in layer.requests_after(None, u64::MAX) {
+            let key = requests::key(entry.stamp, entry.record.request.key.0);
+            draft.set(Section::Requests, &key, Some(encode_ledger_record(&entry)?));
+        }
+        for expired in layer.expired_requests() {
+            draft.set(Section::Requests, &requests::key(expired.stamp, expired.key.0), None);
+        }
+        for void in layer.void_writes(u64::MAX).iter().filter(|it| tentative::is_kept(it, catalog))
+        {
+            draft.set(Section::Void, &tentative::void_key(void), Some(encode_void_write(void)?));
+        }
+        for (name, value) in after.values(before)? {
+            draft.set(Section::Meta, name.as_bytes(), value);
+        }
+        let forgotten = tentative::forgotten_keys(before, catalog);
+        let cleared = forgotten.map(|it| Section::Void.key(&it.start)..Section::Void.key(&it.end));
+        self.commit(&Batch { cleared: cleared.collect(), ..draft.finish() })?;
+        Ok(collected + self.slice(catalog, layer)?)
+    }
+
+    fn write_slice(&mut self, checkpoint: &Checkpoint) -> Result<u64, StorageError> {
+        self.slice(&checkpoint.catalog, &Layer::default())
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,60 @@
+//! The row cache serves all snapshots of a node, so that a commit does not empty it.
+//!
+//! An entry holds from its revision on, because each commit replaces the entries that it changes. One that a
+//! superseded snapshot has read holds only for that. An entry can also record that an item has no row.
+
+use core::ops::Range;
+use std::hash::RandomState;
+use std::sync::Arc;
+
+use lru::LruCache;
+
+use crate::item_bytes::ItemBytes;
+
+/// The memory of an entry beside its key and row.
+pub(super) const ENTRY_BYTES: usize = 160;
+
+/// An encoded item. It is empty if the item has no row.
+pub(super) type CachedRow = Arc<[u8]>;
+
+#[derive(Debug)]
+pub(super) struct RowCache {
+    rows: LruCache<ItemBytes, (Range<u64>, CachedRow), RandomState>,
+    /// The latest revision.
+    pub(super) revision: u64,
+    bytes: usize,
+    pub(super) bytes_max: usize,
+}
+
+impl RowCache {
+    pub(super) fn new(revision: u64, bytes_max: usize) -> Self {
+        // Clients choose the keys, so seed the hash randomly.
+        Self {
+            rows: LruCache::unbounded_with_hasher(RandomState::new()),
+            revision,
+            bytes: 0,
+            bytes_max,
+        }
+    }
+
+    pub(super) fn get(&mut self, key: &[u8], revision: u64) -> Option<CachedRow> {
+        self.rows
+            .get(key)
+            .filter(|(revisions, _)| revisions.contains(&revision))
+            .map(|(_, row)| Arc::clone(row))
+    }
+
+    /// Keeps a row that was read at `revision`.
+    pub(super) fn insert(&mut self, key: &[u8], row: CachedRow, revision: u64) {
+        let revisions = revision..if revision == self.revision { u64::MAX } else { revision + 1 };
+        self.bytes += ENTRY_BYTES + key.len() + row.len();
+        let mut removed = self.rows.push(ItemBytes::from_slice(key), (revisions, row));
+        loop {
+            self.bytes -= removed.map_or(0, |(key, (_, row))| ENTRY_BYTES + key.len() + row.len());
+            if self.bytes <= self.bytes_max {
+                return;
+            }
+            removed = self.rows.pop_lru();
+        }
+    }
+}

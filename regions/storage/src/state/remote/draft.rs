@@ -1,0 +1,85 @@
+//! A draft gathers the edits of one commit, and keeps the lists in step with the items.
+
+use std::collections::BTreeMap;
+
+use tombolo_datatypes::ItemState;
+use tombolo_protocol::encode_row;
+
+use super::Section;
+use crate::StorageError;
+use crate::database::Batch;
+use crate::indexes::{Edit, Indexes};
+use crate::state::builds::Builds;
+use crate::state::edits::{Edits, List};
+
+pub(super) struct Draft<'a> {
+    /// The new value of each key. A removed key has none.
+    pub(super) entries: BTreeMap<Vec<u8>, Option<Vec<u8>>>,
+    pub(super) edits: Edits<'a>,
+}
+
+impl<'a> Draft<'a> {
+    pub(super) fn new(indexes: &'a Indexes) -> Self {
+        Self { entries: BTreeMap::new(), edits: Edits::new(indexes) }
+    }
+
+    pub(super) fn set(&mut self, section: Section, key: &[u8], value: Option<Vec<u8>>) {
+        self.entries.insert(section.key(key), value);
+    }
+
+    /// Writes or removes an item. `before` may be left out if no list names it.
+    pub(super) fn replace(
+        &mut self,
+        key: &[u8],
+        before: Option<&ItemState>,
+        after: Option<&ItemState>,
+    ) -> Result<(), StorageError> {
+        self.set(Section::Items, key, after.map(encode_row).transpose()?);
+        self.edits.add_row(key, [before, after]);
+        let contested = [before, after].map(|state| state.is_some_and(ItemState::is_contested));
+        let tentative = [before, after].map(|state| state.and_then(ItemState::undo_log).is_some());
+        for (list, [was_listed, is_listed]) in
+            [(Section::Contested, contested), (Section::Tentative, tentative)]
+        {
+            if was_listed != is_listed {
+                self.set(list, key, is_listed.then(Vec::new));
+            }
+        }
+        Ok(())
+    }
+
+    /// Stores the builds. A dropped index is garbage until it is added again: views skip its stale entries.
+    pub(super) fn set_builds(
+        &mut self,
+        before: &Builds,
+        after: &Builds,
+    ) -> Result<(), StorageError> {
+        for (id, build) in after.changes(before)? {
+            self.set(
+                Section::Garbage,
+                &Section::Indexes.key(&id.0),
+                build.is_none().then(Vec::new),
+            );
+            self.set(Section::Builds, &id.0, build);
+        }
+        Ok(())
+    }
+
+    pub(super) fn finish(mut self) -> Batch {
+        for (list, entry, edit) in self.edits.take() {
+            let value = (edit == Edit::Insert).then(Vec::new);
+            match list {
+                List::Deadlines => self.set(Section::Deadlines, &entry, value),
+                List::Index(id) => self.set(Section::Indexes, &[&id.0[..], &entry].concat(), value),
+            }
+        }
+        let mut batch = Batch::default();
+        for (key, value) in self.entries {
+            match value {
+                Some(value) => batch.written.push((key, value)),
+                None => batch.removed.push(key),
+            }
+        }
+        batch
+    }
+}

@@ -1,0 +1,186 @@
+//! These methods fetch rows in batches, through the cache.
+//!
+//! Threads that each want one row share a statement: while one of them reads, the keys of the others gather.
+
+use core::cell::Cell;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
+
+use tombolo_datatypes::ItemState;
+use tombolo_protocol::decode_row;
+
+use super::cache::{CachedRow, ENTRY_BYTES, RowCache};
+use super::{RemoteSnapshot, Section};
+use crate::StorageError;
+use crate::database::pages::{PAGE_BYTES, PAGE_ENTRIES};
+use crate::database::{DatabaseError, DatabaseReader, Selection, Space};
+use crate::item_bytes::ItemBytes;
+
+/// One fetch fills at most this part of the cache, so that its rows last until they are used.
+const FETCHED_SHARE: usize = 4;
+
+thread_local! {
+    static MAY_READ: Cell<bool> = const { Cell::new(false) };
+}
+
+/// Declares that this thread serves no clients and no peers, so that it may wait for the database.
+pub fn allow_database_reads() {
+    MAY_READ.set(true);
+}
+
+/// The number of statements that have read the state in a database.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct DatabaseReads {
+    /// Those of threads that [may wait](allow_database_reads).
+    pub background: u64,
+    /// Those of other threads.
+    pub inline: u64,
+}
+
+/// A callback for a key and its row. It returns false to stop.
+type Visitor<'a, T, E> = &'a mut dyn FnMut(&[u8], T) -> Result<bool, E>;
+
+/// The database and the cache that a node's snapshots share.
+#[derive(Debug)]
+pub(super) struct Fetcher {
+    pub(super) database: Arc<dyn DatabaseReader>,
+    cache: Mutex<RowCache>,
+    gathering: Mutex<SharedFetch>,
+    /// Held during a shared fetch.
+    turn: Mutex<()>,
+    background_reads: AtomicU64,
+    inline_reads: AtomicU64,
+}
+
+#[derive(Debug, Default)]
+struct SharedFetch {
+    keys: Vec<ItemBytes>,
+    result: Arc<OnceLock<Result<(), DatabaseError>>>,
+}
+
+impl Fetcher {
+    pub(super) fn new(database: Arc<dyn DatabaseReader>, cache: RowCache) -> Self {
+        Self {
+            database,
+            cache: Mutex::new(cache),
+            gathering: Mutex::default(),
+            turn: Mutex::default(),
+            background_reads: 0.into(),
+            inline_reads: 0.into(),
+        }
+    }
+
+    pub(super) fn cache(&self) -> MutexGuard<'_, RowCache> {
+        lock(&self.cache)
+    }
+
+    pub(super) fn count_read(&self) {
+        let reads = if MAY_READ.get() { &self.background_reads } else { &self.inline_reads };
+        reads.fetch_add(1, Ordering::Relaxed);
+    }
+}
+
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+pub(super) fn decode(row: &[u8]) -> Result<Arc<ItemState>, StorageError> {
+    decode_row(row).map(Arc::new).map_err(|source| StorageError::Decode { what: "item", source })
+}
+
+fn decode_cached(row: &[u8]) -> Result<Option<Arc<ItemState>>, StorageError> {
+    (!row.is_empty()).then(|| decode(row)).transpose()
+}
+
+impl RemoteSnapshot {
+    pub(crate) fn reads(&self) -> DatabaseReads {
+        DatabaseReads {
+            background: self.fetcher.background_reads.load(Ordering::Relaxed),
+            inline: self.fetcher.inline_reads.load(Ordering::Relaxed),
+        }
+    }
+
+    pub(crate) fn is_cached(&self, key: &[u8]) -> bool {
+        self.cached(key).is_some()
+    }
+
+    fn cached(&self, key: &[u8]) -> Option<CachedRow> {
+        self.fetcher.cache().get(key, self.revision())
+    }
+
+    pub(super) fn read_item(&self, key: &[u8]) -> Result<Option<Arc<ItemState>>, StorageError> {
+        if let Some(row) = self.cached(key) {
+            return decode_cached(&row);
+        }
+        let result = {
+            let mut gathering = lock(&self.fetcher.gathering);
+            gathering.keys.push(key.into());
+            Arc::clone(&gathering.result)
+        };
+        let fetch = || {
+            let _turn = lock(&self.fetcher.turn);
+            let SharedFetch { keys, .. } = core::mem::take(&mut *lock(&self.fetcher.gathering));
+            self.fetch(&keys)
+        };
+        result.get_or_init(fetch).clone()?;
+        let mut found = None;
+        self.visit(vec![key], &mut |_, state| {
+            found = state;
+            Ok(true)
+        })?;
+        Ok(found)
+    }
+
+    /// Brings the rows of `keys` into the cache, as far as they fit.
+    pub(crate) fn fetch(&self, keys: &[ItemBytes]) -> Result<(), DatabaseError> {
+        let mut budget_bytes = self.fetcher.cache().bytes_max / FETCHED_SHARE;
+        self.visit_rows(keys.iter().map(|key| &**key).collect(), &mut |key, row| {
+            budget_bytes = budget_bytes.saturating_sub(ENTRY_BYTES + key.len() + row.len());
+            self.fetcher.cache().insert(key, row, self.revision());
+            Ok(budget_bytes > 0)
+        })
+    }
+
+    /// Passes `visit` the state of each of `keys`, in any order.
+    pub(super) fn visit(
+        &self,
+        keys: Vec<&[u8]>,
+        visit: Visitor<'_, Option<Arc<ItemState>>, StorageError>,
+    ) -> Result<(), StorageError> {
+        self.visit_rows(keys, &mut |key, row| visit(key, decode_cached(&row)?))
+    }
+
+    fn visit_rows<E: From<DatabaseError>>(
+        &self,
+        mut keys: Vec<&[u8]>,
+        visit: Visitor<'_, CachedRow, E>,
+    ) -> Result<(), E> {
+        keys.sort_unstable();
+        keys.dedup();
+        let mut missing = Vec::new();
+        for key in keys {
+            match self.cached(key).map(|row| visit(key, row)).transpose()? {
+                None => missing.push(Section::Items.key(key)),
+                Some(true) => {}
+                Some(false) => return Ok(()),
+            }
+        }
+        let mut rest = &missing[..];
+        while !rest.is_empty() {
+            let mut asked = &rest[..rest.len().min(PAGE_ENTRIES)];
+            let page = self.read(Space::State, Selection::Keys(asked), PAGE_BYTES)?;
+            if let Some((last, _)) = page.entries.last().filter(|_| page.is_full()) {
+                asked = &asked[..asked.partition_point(|key| key <= last)];
+            }
+            let mut found = page.entries.into_iter().peekable();
+            for key in asked {
+                let row = found.next_if(|(it, _)| it == key).map(|(_, row)| row.into());
+                if !visit(&key[1..], row.unwrap_or_default())? {
+                    return Ok(());
+                }
+            }
+            rest = &rest[asked.len()..];
+        }
+        Ok(())
+    }
+}

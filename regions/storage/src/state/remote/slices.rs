@@ -1,0 +1,182 @@
+//! A slice removes dropped tables and indexes, expired items and tombstones, and builds indexes.
+//!
+//! It follows the rules of the file's [expiry](crate::state::deadlines) and [tombstone](crate::state::tombstones) sweeps.
+//! Each pass goes on after its last key, so that it does not read the database's dead rows again.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use tombolo_causality::VersionVector;
+use tombolo_datatypes::Horizon;
+use tombolo_replication::index::Direction;
+use tombolo_replication::{AgreedHorizon, Catalog};
+
+use super::draft::Draft;
+use super::fetching::decode;
+use super::{RemoteSnapshot, RemoteState, Section};
+use crate::StorageError;
+use crate::byte_range::ByteRange;
+use crate::database::{Space, pages};
+use crate::indexes::Indexes;
+use crate::layer::{Layer, weight};
+use crate::state::{StateSource, deadlines};
+
+/// The keys that a pass visits per slice, in addition to one for each item written.
+const SLICE_KEYS: usize = 4_096;
+
+/// The keys that each running pass has left. A restart begins new passes.
+#[derive(Debug, Default)]
+pub(super) struct Passes {
+    /// The last key that was removed as garbage.
+    removed: Vec<u8>,
+    expiry: Option<ByteRange>,
+    expiry_horizon: Option<Arc<AgreedHorizon>>,
+    tombstones: Option<ByteRange>,
+    tombstone_horizon: VersionVector,
+}
+
+#[derive(Clone, Copy)]
+struct Slice<'a> {
+    catalog: &'a Catalog,
+    keys: usize,
+    bytes: usize,
+}
+
+impl RemoteState {
+    pub(super) fn has_work(&self, catalog: &Catalog) -> bool {
+        self.latest.has_garbage()
+            || !self.latest.builds().are_finished()
+            || self.passes.expiry.is_some()
+            || self.is_expiry_due(catalog)
+    }
+
+    fn is_expiry_due(&self, catalog: &Catalog) -> bool {
+        self.passes.expiry_horizon.as_ref() != catalog.collected()
+            && self
+                .latest
+                .earliest_deadline()
+                .is_some_and(|it| it <= catalog.expiry_times().expired_ms)
+    }
+
+    /// Writes a slice that grows with `layer`, so that it keeps pace with writes. Returns the collected rows.
+    pub(super) fn slice(&mut self, catalog: &Catalog, layer: &Layer) -> Result<u64, StorageError> {
+        let (indexes, mut collected) = (Indexes::of(catalog), 0);
+        let (keys, bytes) = (SLICE_KEYS + layer.item_count(), self.slice_bytes + layer.bytes());
+        for part in
+            [Self::remove_garbage, Self::remove_expired, Self::build, Self::collect_tombstones]
+        {
+            let mut draft = Draft::new(&indexes);
+            collected += part(self, &mut draft, Slice { catalog, keys, bytes })?;
+            self.commit(&draft.finish())?;
+        }
+        Ok(collected)
+    }
+
+    fn remove_garbage(
+        &mut self,
+        draft: &mut Draft<'_>,
+        slice: Slice<'_>,
+    ) -> Result<u64, StorageError> {
+        let removed = core::mem::take(&mut self.passes.removed);
+        let Some(prefix) = &self.latest.garbage else { return Ok(0) };
+        let (mut rest, mut bytes) = (ByteRange::with_prefix(prefix), 0);
+        if rest.contains(&removed) {
+            rest.pass(&removed);
+        }
+        for (count, entry) in pages::scan(&*self.latest, Space::State, rest).enumerate() {
+            let (key, row) = entry?;
+            match key.strip_prefix(&[Section::Items as u8]) {
+                Some(key) => draft.replace(key, Some(&*decode(&row)?), None)?,
+                None => drop(draft.entries.insert(key.clone(), None)),
+            }
+            bytes += row.len();
+            if count >= slice.keys || bytes >= slice.bytes {
+                self.passes.removed = key;
+                return Ok(0);
+            }
+        }
+        draft.set(Section::Garbage, prefix, None);
+        Ok(0)
+    }
+
+    fn build(&mut self, draft: &mut Draft<'_>, slice: Slice<'_>) -> Result<u64, StorageError> {
+        let mut builds = self.latest.builds().clone();
+        builds.advance(&*self.latest, &mut draft.edits, slice.bytes)?;
+        draft.set_builds(self.latest.builds(), &builds).map(|()| 0)
+    }
+
+    fn remove_expired(
+        &mut self,
+        draft: &mut Draft<'_>,
+        slice: Slice<'_>,
+    ) -> Result<u64, StorageError> {
+        let (vector, expired_ms) =
+            (slice.catalog.horizon(), slice.catalog.expiry_times().expired_ms);
+        if self.passes.expiry.is_none() && self.is_expiry_due(slice.catalog) {
+            let [start, end] = [0, expired_ms.saturating_add(1)]
+                .map(|it| Section::Deadlines.key(&it.to_be_bytes()));
+            self.passes.expiry = Some(ByteRange::new(start..end, Direction::Ascending));
+            self.passes.expiry_horizon = slice.catalog.collected().cloned();
+        }
+        let (entries, mut deleted) =
+            (next_keys(&self.latest, &mut self.passes.expiry, slice.keys)?, 0);
+        let keys = entries.iter().map(|entry| Ok(deadlines::split(&entry[1..])?.1));
+        self.latest.visit(keys.collect::<Result<_, StorageError>>()?, &mut |key, state| {
+            if state
+                .clone()
+                .is_some_and(|it| it.without_tombstones(Horizon { vector, expired_ms }).is_none())
+            {
+                draft.replace(key, state.as_deref(), None)?;
+                deleted += 1;
+            }
+            Ok(true)
+        })?;
+        Ok(deleted)
+    }
+
+    fn collect_tombstones(
+        &mut self,
+        draft: &mut Draft<'_>,
+        slice: Slice<'_>,
+    ) -> Result<u64, StorageError> {
+        let (horizon, pass) = (slice.catalog.horizon(), &mut self.passes.tombstones);
+        if pass.is_none() && self.passes.tombstone_horizon != *horizon {
+            (*pass, self.passes.tombstone_horizon) =
+                (Some(Section::Tombstones.all()), horizon.clone());
+        }
+        let (entries, mut deleted, mut bytes) = (next_keys(&self.latest, pass, slice.keys)?, 0, 0);
+        let mut unvisited: BTreeSet<_> = entries.iter().map(|entry| &entry[1..]).collect();
+        self.latest.visit(unvisited.iter().copied().collect(), &mut |key, before| {
+            let after = before.clone().and_then(|state| state.without_tombstones(horizon.into()));
+            if after != before {
+                draft.replace(key, before.as_deref(), after.as_deref())?;
+                deleted += u64::from(after.is_none());
+                bytes += after.as_deref().map_or(0, weight);
+            }
+            if !after.is_some_and(|state| state.may_have_tombstones()) {
+                draft.set(Section::Tombstones, key, None);
+            }
+            unvisited.remove(key);
+            Ok(bytes < slice.bytes)
+        })?;
+        if let Some(first) = unvisited.first() {
+            *pass = Some(Section::Tombstones.all().starting_at(Section::Tombstones.key(first)));
+        }
+        Ok(deleted)
+    }
+}
+
+/// Takes up to `count` keys from `pass`, and ends it after the last.
+fn next_keys(
+    snapshot: &RemoteSnapshot,
+    pass: &mut Option<ByteRange>,
+    count: usize,
+) -> Result<Vec<Vec<u8>>, StorageError> {
+    let Some(mut rest) = pass.take() else { return Ok(Vec::new()) };
+    let entries = pages::first_page(snapshot, Space::State, &rest, count)?.entries;
+    if let Some((last, _)) = entries.get(count - 1) {
+        rest.pass(last);
+        *pass = Some(rest);
+    }
+    Ok(entries.into_iter().map(|(key, _)| key).collect())
+}

@@ -1,0 +1,277 @@
+//! A snapshot reads the state in a database as of one revision.
+//!
+//! Every read also returns the database's revision, so the latest snapshot needs no open transaction. An earlier one
+//! reads through its pin.
+
+use core::ops::Bound;
+use std::collections::BTreeMap;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, OnceLock};
+
+use arc_swap::ArcSwapOption;
+use tombolo_datatypes::ItemState;
+use tombolo_replication::idempotency::LedgerRecord;
+use tombolo_replication::index::IndexId;
+use tombolo_replication::state_transfer::RecordPosition;
+use tombolo_replication::tentative::VoidWrite;
+use tombolo_replication::{Key, TableId};
+
+use super::Section;
+use super::cache::RowCache;
+use super::fetching::{Fetcher, decode};
+use crate::StorageError;
+use crate::byte_range::ByteRange;
+use crate::database::{Batch, DatabaseError, DatabaseReader, Page, Selection, Space, pages};
+use crate::item_bytes::{key_of, table_bytes};
+use crate::merge::Source;
+use crate::state::builds::Builds;
+use crate::state::source::{Engine, Scan};
+use crate::state::{Checkpoint, StateSource, deadlines, requests, tentative};
+
+#[derive(Debug)]
+pub(crate) struct RemoteSnapshot {
+    pub(super) fetcher: Arc<Fetcher>,
+    revision: u64,
+    pin: ArcSwapOption<Box<dyn DatabaseReader>>,
+    is_superseded: AtomicBool,
+    builds: Builds,
+    earliest_deadline: Option<u64>,
+    /// The prefix of the next keys to remove.
+    pub(super) garbage: Option<Vec<u8>>,
+    /// The stored keys of all tentative rows. A start asks for those of every table.
+    tentative: OnceLock<Vec<Box<[u8]>>>,
+}
+
+impl RemoteSnapshot {
+    /// Opens the state of `pin`. Only the holder, for whom the state stands still, needs none.
+    pub(crate) fn open(
+        database: Arc<dyn DatabaseReader>,
+        pin: Option<Box<dyn DatabaseReader>>,
+        cache_bytes: usize,
+    ) -> Result<Self, StorageError> {
+        let revision = pages::revision(pin.as_deref().unwrap_or(&*database), Space::State)?;
+        Self::at(
+            Arc::new(Fetcher::new(database, RowCache::new(revision, cache_bytes))),
+            revision,
+            pin,
+        )
+    }
+
+    /// Returns the state after this node has committed `batch`.
+    pub(super) fn after(&self, batch: &Batch) -> Result<Self, StorageError> {
+        let revision = self.revision + 1;
+        self.fetcher.cache().revision = revision;
+        let removed = batch.removed.iter().map(|key| (key, &[][..]));
+        for (key, row) in removed.chain(batch.written.iter().map(|(key, row)| (key, &row[..]))) {
+            if let Some(key) = key.strip_prefix(&[Section::Items as u8]) {
+                self.fetcher.cache().insert(key, row.into(), revision);
+            }
+        }
+        Self::at(Arc::clone(&self.fetcher), revision, None)
+    }
+
+    /// Returns the state of `pin`, which another node has brought to the later `revision`.
+    pub(crate) fn successor(
+        &self,
+        pin: Box<dyn DatabaseReader>,
+        revision: u64,
+    ) -> Result<Self, StorageError> {
+        let empty = RowCache::new(revision, self.fetcher.cache().bytes_max);
+        let outdated = core::mem::replace(&mut *self.fetcher.cache(), empty);
+        // Free the rows outside the lock.
+        drop(outdated);
+        Self::at(Arc::clone(&self.fetcher), revision, Some(pin))
+    }
+
+    fn at(
+        fetcher: Arc<Fetcher>,
+        revision: u64,
+        pin: Option<Box<dyn DatabaseReader>>,
+    ) -> Result<Self, StorageError> {
+        let bare = Self {
+            fetcher,
+            revision,
+            pin: pin.map(Arc::new).into(),
+            is_superseded: false.into(),
+            builds: Builds::default(),
+            earliest_deadline: None,
+            garbage: None,
+            tentative: OnceLock::new(),
+        };
+        let builds =
+            bare.entries(Section::Builds.all(), |id, build| Ok((id.to_vec(), build.to_vec())));
+        let builds = Builds::decode(builds)?;
+        let (earliest_deadline, garbage) =
+            (bare.deadline_from(0)?, bare.first_key(&Section::Garbage.all())?);
+        Ok(Self { builds, earliest_deadline, garbage, ..bare })
+    }
+
+    pub(crate) fn revision(&self) -> u64 {
+        self.revision
+    }
+
+    /// Keeps this revision readable through later commits.
+    pub(crate) fn set_pin(&self, pin: Box<dyn DatabaseReader>) {
+        self.pin.store(Some(Arc::new(pin)));
+    }
+
+    pub(crate) fn checkpoint(&self) -> Result<Checkpoint, StorageError> {
+        let values =
+            self.entries(Section::Meta.all(), |name, value| Ok((name.to_vec(), value.to_vec())));
+        let values: BTreeMap<_, _> = values.collect::<Result<_, _>>()?;
+        Checkpoint::read(|name| Ok(values.get(name.as_bytes()).cloned()))
+    }
+
+    /// Iterates over `range`. `read` gets each key without its section, and the value.
+    pub(super) fn entries<T: 'static>(
+        &self,
+        range: ByteRange,
+        read: fn(&[u8], &[u8]) -> Result<T, StorageError>,
+    ) -> Scan<'_, T> {
+        Box::new(pages::scan(self, Space::State, range).map(move |entry| {
+            let (key, value) = entry?;
+            read(&key[1..], &value)
+        }))
+    }
+
+    /// Returns the first key of `range`, without its section.
+    pub(super) fn first_key(&self, range: &ByteRange) -> Result<Option<Vec<u8>>, StorageError> {
+        let page = pages::first_page(self, Space::State, range, 1)?;
+        Ok(page.entries.first().map(|(key, _)| key[1..].to_vec()))
+    }
+
+    fn deadline_from(&self, time_ms: u64) -> Result<Option<u64>, StorageError> {
+        let first =
+            self.first_key(&rest_of(Section::Deadlines, Bound::Included(&time_ms.to_be_bytes())))?;
+        first.map(|entry| Ok(deadlines::split(&entry)?.0)).transpose()
+    }
+}
+
+/// Returns the keys of `section` that begin at `from`.
+fn rest_of(section: Section, from: Bound<&[u8]>) -> ByteRange {
+    section.all().starting_at(match from {
+        Bound::Included(key) => section.key(key),
+        Bound::Excluded(key) => section.key(&[key, &[0]].concat()),
+        Bound::Unbounded => section.key(&[]),
+    })
+}
+
+impl DatabaseReader for RemoteSnapshot {
+    fn read(
+        &self,
+        space: Space,
+        selection: Selection<'_>,
+        bytes_max: usize,
+    ) -> Result<Page, DatabaseError> {
+        self.fetcher.count_read();
+        if !self.is_superseded.load(Ordering::Relaxed) {
+            let page = self.fetcher.database.read(space, selection, bytes_max)?;
+            if page.revision == self.revision {
+                return Ok(page);
+            }
+            self.is_superseded.store(true, Ordering::Relaxed);
+        }
+        let page =
+            self.pin.load_full().map(|pin| pin.read(space, selection, bytes_max)).transpose()?;
+        page.filter(|page| page.revision == self.revision).ok_or(DatabaseError::Fenced)
+    }
+}
+
+impl StateSource for RemoteSnapshot {
+    fn engine(&self) -> Engine<'_> {
+        Engine::Database(self)
+    }
+
+    fn builds(&self) -> &Builds {
+        &self.builds
+    }
+
+    fn earliest_deadline(&self) -> Option<u64> {
+        self.earliest_deadline
+    }
+
+    fn exceeds_cache(&self) -> bool {
+        true
+    }
+
+    fn has_garbage(&self) -> bool {
+        self.garbage.is_some()
+    }
+
+    fn get(&self, key: &[u8]) -> Result<Option<Arc<ItemState>>, StorageError> {
+        self.read_item(key)
+    }
+
+    fn scan(&self, range: &ByteRange) -> Result<Source<'_, Arc<ItemState>>, StorageError> {
+        Ok(self.entries(range.under(&Section::Items.key(&[])), |key, row| {
+            Ok((key.into(), decode(row)?))
+        }))
+    }
+
+    fn row_sizes(&self, range: &ByteRange) -> Result<Source<'_, usize>, StorageError> {
+        Ok(self
+            .entries(range.under(&Section::Items.key(&[])), |key, row| Ok((key.into(), row.len()))))
+    }
+
+    fn requests(
+        &self,
+        after: Option<RecordPosition>,
+    ) -> Result<Scan<'_, LedgerRecord>, StorageError> {
+        let after = after.map(|after| requests::key(after.stamp, after.key.0));
+        let from = after.as_ref().map_or(Bound::Unbounded, |key| Bound::Excluded(&key[..]));
+        Ok(self.entries(rest_of(Section::Requests, from), |_, record| requests::decode(record)))
+    }
+
+    fn contested(&self, from: Bound<&[u8]>) -> Result<Scan<'_, Box<[u8]>>, StorageError> {
+        Ok(self.entries(rest_of(Section::Contested, from), |key, _| Ok(key.into())))
+    }
+
+    fn index_entries(
+        &self,
+        index: IndexId,
+        range: &ByteRange,
+    ) -> Result<Scan<'_, Box<[u8]>>, StorageError> {
+        let range = range.under(&Section::Indexes.key(&index.0));
+        Ok(self.entries(range, |key, _| Ok(key[size_of::<IndexId>()..].into())))
+    }
+
+    fn tentative_keys(&self, table: &TableId) -> Result<Vec<Key>, StorageError> {
+        let keys = if let Some(keys) = self.tentative.get() {
+            keys
+        } else {
+            let keys = self.entries(Section::Tentative.all(), |key, _| Ok(key.into()));
+            let keys = keys.collect::<Result<_, _>>()?;
+            self.tentative.get_or_init(|| keys)
+        };
+        let prefix = table_bytes(table);
+        let rest = &keys[keys.partition_point(|key| **key < prefix[..])..];
+        rest.iter().take_while(|key| key.starts_with(&prefix)).map(|key| key_of(key)).collect()
+    }
+
+    fn void_writes<'a>(&'a self, table: &'a TableId) -> Result<Scan<'a, VoidWrite>, StorageError> {
+        let range = ByteRange::with_prefix(&Section::Void.key(&table_bytes(table)));
+        Ok(self.entries(range, |_, write| tentative::decode(write)))
+    }
+
+    fn deadline_after(&self, time_ms: u64) -> Result<Option<u64>, StorageError> {
+        match self.earliest_deadline {
+            Some(earliest_ms) if earliest_ms <= time_ms => {
+                self.deadline_from(time_ms.saturating_add(1))
+            }
+            earliest => Ok(earliest),
+        }
+    }
+
+    #[cfg(test)]
+    fn count_entries(&self, prefix: &str) -> u64 {
+        let section = match prefix {
+            "items" => Section::Items,
+            "deadlines" => Section::Deadlines,
+            "contested" => Section::Contested,
+            "indexes" => Section::Builds,
+            "index-" => Section::Indexes,
+            other => panic!("no section is named {other}"),
+        };
+        self.entries(section.all(), |_, _| Ok(())).count() as u64
+    }
+}

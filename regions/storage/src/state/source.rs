@@ -1,0 +1,103 @@
+//! Views read the state, and the materializer writes it, through these traits. A file and a database implement them.
+
+use core::fmt::Debug;
+use core::ops::Bound;
+use std::sync::Arc;
+
+use tombolo_datatypes::ItemState;
+use tombolo_replication::idempotency::LedgerRecord;
+use tombolo_replication::index::IndexId;
+use tombolo_replication::state_transfer::RecordPosition;
+use tombolo_replication::tentative::VoidWrite;
+use tombolo_replication::{Catalog, Key, TableId};
+
+use super::builds::Builds;
+use super::{Checkpoint, RemoteSnapshot, StateSnapshot};
+use crate::StorageError;
+use crate::byte_range::ByteRange;
+use crate::layer::Layer;
+use crate::merge::Source;
+
+/// The results of a scan, up to its first error.
+pub(crate) type Scan<'a, T> = Box<dyn Iterator<Item = Result<T, StorageError>> + 'a>;
+
+/// The snapshot of one engine, for what only that one has.
+pub(crate) enum Engine<'a> {
+    File(&'a StateSnapshot),
+    Database(&'a RemoteSnapshot),
+}
+
+/// The state as of one commit. Every read may block.
+pub(crate) trait StateSource: Send + Sync + Debug {
+    fn engine(&self) -> Engine<'_>;
+
+    fn builds(&self) -> &Builds;
+
+    /// Returns the earliest deadline of any row, without a read.
+    fn earliest_deadline(&self) -> Option<u64>;
+
+    /// Returns true if many rows are not in memory.
+    fn exceeds_cache(&self) -> bool;
+
+    /// Returns true if space waits to be freed.
+    fn has_garbage(&self) -> bool;
+
+    fn get(&self, key: &[u8]) -> Result<Option<Arc<ItemState>>, StorageError>;
+
+    /// Iterates over the items within `range`.
+    fn scan(&self, range: &ByteRange) -> Result<Source<'_, Arc<ItemState>>, StorageError>;
+
+    /// Iterates over the keys within `range`, each with the size of its row. It decodes nothing.
+    fn row_sizes(&self, range: &ByteRange) -> Result<Source<'_, usize>, StorageError>;
+
+    /// Iterates over the idempotency records after `after`, oldest first.
+    fn requests(
+        &self,
+        after: Option<RecordPosition>,
+    ) -> Result<Scan<'_, LedgerRecord>, StorageError>;
+
+    /// Iterates in order over the keys of contested items, starting at `from`.
+    fn contested(&self, from: Bound<&[u8]>) -> Result<Scan<'_, Box<[u8]>>, StorageError>;
+
+    /// Iterates over the entries of `index` within `range`.
+    fn index_entries(
+        &self,
+        index: IndexId,
+        range: &ByteRange,
+    ) -> Result<Scan<'_, Box<[u8]>>, StorageError>;
+
+    /// Returns the keys of the items of `table` that have tentative writes.
+    fn tentative_keys(&self, table: &TableId) -> Result<Vec<Key>, StorageError>;
+
+    /// Iterates over the void writes of `table`, by epoch and sequence.
+    fn void_writes<'a>(&'a self, table: &'a TableId) -> Result<Scan<'a, VoidWrite>, StorageError>;
+
+    /// Returns the earliest deadline of any row that is later than `time_ms`.
+    fn deadline_after(&self, time_ms: u64) -> Result<Option<u64>, StorageError>;
+
+    /// Returns the number of entries in the tables whose names start with `prefix`.
+    #[cfg(test)]
+    fn count_entries(&self, prefix: &str) -> u64;
+}
+
+/// The single writer of the state. A write is durable at return, and gives the number of collected rows.
+pub(crate) trait StateStore: Send + Debug {
+    fn checkpoint(&self) -> Result<Checkpoint, StorageError>;
+
+    /// Returns the idempotency records, oldest first.
+    fn requests(&self) -> Result<Vec<LedgerRecord>, StorageError>;
+
+    /// Returns the latest state, and true if a slice is due under `catalog`.
+    fn snapshot(&self, catalog: &Catalog) -> Result<(Arc<dyn StateSource>, bool), StorageError>;
+
+    /// Writes `layer` together with the checkpoint `after`, and one slice of index builds and garbage collection.
+    fn write_layer(
+        &mut self,
+        layer: &Layer,
+        before: &Catalog,
+        after: &Checkpoint,
+    ) -> Result<u64, StorageError>;
+
+    /// Writes a slice alone.
+    fn write_slice(&mut self, checkpoint: &Checkpoint) -> Result<u64, StorageError>;
+}

@@ -1,0 +1,172 @@
+//! A node without the lease replays the journal into an overlay of its own, above the holder's state.
+//!
+//! It keeps the state pinned, because the holder may commit at any time. Each renewal of the lease makes it take a new
+//! pin. It adopts a later state once it has replayed that far, and drops the layers that the state covers.
+
+use std::sync::Arc;
+
+use arc_swap::ArcSwap;
+use tombolo_replication::idempotency::Ledger;
+
+use super::read_ahead;
+use super::replay::Replay;
+use super::{OverlayOptions, StoreOptions};
+use crate::backup::is_half_restored;
+use crate::database::{Database, DatabaseError, LeaseRecord, Space, pages};
+use crate::disk::Disk;
+use crate::journal::{FollowedJournal, JournalPosition, JournalReader};
+use crate::lease::Renewal;
+use crate::state::RemoteSnapshot;
+use crate::{Identity, MaterializedLayer, RecordDisk, StorageError, View};
+
+/// The result of a poll.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Followed {
+    /// True if a view was published.
+    pub has_new_view: bool,
+    /// True if the small files may have changed.
+    pub has_new_records: bool,
+}
+
+/// A read-only copy of a region's store, for as long as one node holds the lease. Its calls block.
+#[derive(Debug)]
+pub struct Follower {
+    database: Arc<dyn Database>,
+    options: StoreOptions,
+    lease: LeaseRecord,
+    records: RecordDisk,
+    journal: FollowedJournal,
+    reader: JournalReader,
+    replay: Replay,
+    /// The latest state that was found.
+    snapshot: Arc<RemoteSnapshot>,
+    /// The journal position of `snapshot`, until the overlay has adopted it.
+    awaited: Option<JournalPosition>,
+}
+
+impl Follower {
+    /// Opens the region in `database`, or returns `None` if no holder has created it yet.
+    pub fn open(
+        database: Arc<dyn Database>,
+        options: &StoreOptions,
+    ) -> Result<Option<Self>, StorageError> {
+        let (lease, pin, records) = (database.lease()?, database.pin()?, RecordDisk::default());
+        records.follow(&*pin)?;
+        if Identity::read(&records)?.is_none()
+            || is_half_restored(&records).map_err(StorageError::Disk)?
+        {
+            return Ok(None);
+        }
+        let snapshot =
+            Arc::new(RemoteSnapshot::open(database.clone(), Some(pin), options.cache_bytes)?);
+        let checkpoint = snapshot.checkpoint()?;
+        let (journal, reader) = FollowedJournal::open(database.clone(), checkpoint.replay_from)?;
+        // A layer that adds an index must end no later than the holder's, so no seal may wait.
+        let overlay = OverlayOptions { sealed_layers_max: usize::MAX, ..options.overlay };
+        let replay =
+            Replay::new(snapshot.clone(), checkpoint, reader.end(), (overlay, options.requests))?;
+        let (options, awaited) = (options.clone(), None);
+        let mut follower =
+            Self { database, options, lease, records, journal, reader, replay, snapshot, awaited };
+        follower.catch_up(usize::MAX)?;
+        Ok(Some(follower))
+    }
+
+    /// Returns the cell in which views are published.
+    pub fn views(&self) -> Arc<ArcSwap<View>> {
+        self.replay.overlay.views()
+    }
+
+    /// Returns a reader of the journal.
+    pub fn reader(&self) -> JournalReader {
+        self.reader.clone()
+    }
+
+    /// Returns the small files, without the audit log. They cannot be synced.
+    pub fn records(&self) -> Arc<dyn Disk> {
+        Arc::new(self.records.clone())
+    }
+
+    /// Applies what the holder has written. After an error, such as a new holder, open another follower.
+    pub fn poll(&mut self) -> Result<Followed, StorageError> {
+        // This is twice what a holder with these options has.
+        let OverlayOptions { seal_bytes, sealed_layers_max, .. } = self.options.overlay;
+        self.catch_up(seal_bytes.saturating_mul(4 * (sealed_layers_max + 1)).max(pages::PAGE_BYTES))
+    }
+
+    fn catch_up(&mut self, overlay_bytes_max: usize) -> Result<Followed, StorageError> {
+        let ((renewal, revision), mut followed) =
+            (Renewal::read(&*self.database)?, Followed::default());
+        if revision != self.lease.revision {
+            followed.has_new_records = self.pin()?;
+        }
+        let (from, views) = (self.reader.end(), self.views());
+        self.journal.advance(&renewal.journal_key)?;
+        for window in read_ahead::windows(&self.reader.clone(), from, &views) {
+            let window = window?;
+            self.check_holder()?;
+            self.replay.apply_window(window, None)?;
+            followed.has_new_view = true;
+            self.adopt_snapshot();
+            if self.replay.overlay.bytes() > overlay_bytes_max {
+                return Err(DatabaseError::Unavailable(
+                    "this node fell behind the journal".to_owned(),
+                )
+                .into());
+            }
+        }
+        followed.has_new_view |= self.adopt_snapshot();
+        Ok(followed)
+    }
+
+    /// Fails if what was read may belong to another history. A restored database always gets another holder.
+    fn check_holder(&self) -> Result<LeaseRecord, DatabaseError> {
+        let is_same =
+            |it: &LeaseRecord| it.holder == self.lease.holder && it.revision >= self.lease.revision;
+        Some(self.database.lease()?).filter(is_same).ok_or(DatabaseError::Fenced)
+    }
+
+    /// Replaces the pin, which would otherwise hold back the database's vacuum. Returns true for new records.
+    fn pin(&mut self) -> Result<bool, StorageError> {
+        let pin = self.database.pin()?;
+        self.lease = self.check_holder()?;
+        let (has_new_records, revision) =
+            (self.records.follow(&*pin)?, pages::revision(&*pin, Space::State)?);
+        match revision.cmp(&self.snapshot.revision()) {
+            core::cmp::Ordering::Less => return Err(DatabaseError::Fenced.into()),
+            core::cmp::Ordering::Equal => self.snapshot.set_pin(pin),
+            core::cmp::Ordering::Greater => {
+                self.snapshot = Arc::new(self.snapshot.successor(pin, revision)?);
+                self.awaited =
+                    self.snapshot.checkpoint()?.replay_from.or(Some(self.reader.first()));
+            }
+        }
+        Ok(has_new_records)
+    }
+
+    /// Installs the awaited state if replay has reached it.
+    fn adopt_snapshot(&mut self) -> bool {
+        let Replay { overlay, sealed, applier, .. } = &mut self.replay;
+        let Some(covered) = self.awaited.take_if(|it| *it <= overlay.durable_end()) else {
+            return false;
+        };
+
+        let mut has_layer = true;
+        while has_layer {
+            has_layer = sealed.take_if(|it| it.after.replay_from <= Some(covered)).is_some();
+            let snapshot = self.snapshot.clone();
+            overlay.install(MaterializedLayer {
+                snapshot,
+                has_layer,
+                has_work: false,
+                replay_from: None,
+                collected: 0,
+            });
+            *sealed = sealed.take().or_else(|| overlay.next_layer());
+        }
+        // Only the holder answers repeated requests, and announces items.
+        *applier = applier.clone().with_ledger(Ledger::new(self.options.requests));
+        overlay.take_unannounced(usize::MAX);
+        true
+    }
+}
