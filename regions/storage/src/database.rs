@@ -4,6 +4,7 @@
 //! and ends in bounded time. It may come from any thread, also from one that runs tokio. The caller repeats a failed
 //! write, and an earlier attempt may still arrive afterwards. So every write is idempotent and conditional.
 
+pub mod contract;
 mod memory;
 pub(crate) mod pages;
 

@@ -2,14 +2,17 @@
 
 use std::path::Path;
 
+use rustls::pki_types::CertificateDer;
 use ureq::tls::{Certificate, RootCerts, TlsConfig};
 
 use crate::TlsError;
 use crate::certificate::PemFile;
 use crate::credentials::provider;
 
-/// Returns the TLS configuration of a client that calls `https` URLs.
-pub fn client_config(ca_file: Option<&Path>) -> Result<TlsConfig, TlsError> {
+/// Returns the certificates in `ca_file`, or else the system's.
+pub(crate) fn authorities(
+    ca_file: Option<&Path>,
+) -> Result<Vec<CertificateDer<'static>>, TlsError> {
     let authorities = match ca_file {
         Some(path) => PemFile::read(path)?.certificates()?,
         // A system's store often has a few entries that cannot be read.
@@ -18,6 +21,12 @@ pub fn client_config(ca_file: Option<&Path>) -> Result<TlsConfig, TlsError> {
     if authorities.is_empty() {
         return Err(TlsError::NoSystemRoots);
     }
+    Ok(authorities)
+}
+
+/// Returns the TLS configuration of a client that calls `https` URLs.
+pub fn client_config(ca_file: Option<&Path>) -> Result<TlsConfig, TlsError> {
+    let authorities = authorities(ca_file)?;
     let roots = RootCerts::from(authorities.iter().map(|it| Certificate::from_der(it).to_owned()));
     Ok(TlsConfig::builder()
         .root_certs(roots)

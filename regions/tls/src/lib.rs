@@ -13,6 +13,7 @@ mod authority;
 mod certificate;
 mod client;
 mod credentials;
+mod database;
 mod error;
 mod handshake;
 mod refusals;
@@ -21,6 +22,7 @@ mod verifier;
 
 pub use authority::{Authority, IssuedFiles, Validity};
 pub use client::{client_config, probe_config};
+pub use database::database_config;
 pub use error::{HandshakeError, TlsError};
 pub use handshake::{Accepted, PeerStream, PlainConnection, Side, TlsStream};
 pub use refusals::{Refusal, Throttle};

@@ -39,7 +39,7 @@ pub(crate) use self::operators::{
     RegionsArgs, Watch,
 };
 pub(crate) use self::resolvers::{Install, ResolversArgs, ResolversSubcommand};
-pub(crate) use self::setup::{Doctor, Init};
+pub(crate) use self::setup::{Doctor, Init, StorageCheck};
 pub(crate) use self::simulate::Simulate;
 pub(crate) use self::strategy::{Failover, StrategyArgs};
 pub(crate) use self::tables::{Alter, Define, SchemaArgs, TablesArgs, TablesSubcommand};
@@ -76,6 +76,8 @@ pub(crate) enum CliCommand {
     #[command(args = ClientArgs::hidden_except(&["output"]))]
     Init(Init),
     Doctor(Doctor),
+    #[command(args = ClientArgs::hidden_except(&[]))]
+    StorageCheck(StorageCheck),
     /// Read an item, or several from one view.
     Get(Get),
     /// Write an item, or load items from a file.

@@ -94,6 +94,7 @@ fn execute(options: &ClientArgs, command: &CliCommand) -> Result<(), CliError> {
         | CliCommand::Demo(_)
         | CliCommand::Simulate(_)
         | CliCommand::Health(_)
+        | CliCommand::StorageCheck(_)
         | CliCommand::Man { .. }
         | CliCommand::Completions { .. } => Ok(()),
     };

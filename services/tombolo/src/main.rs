@@ -17,6 +17,7 @@ mod reload;
 mod serve;
 mod signals;
 mod simulate;
+mod storage_check;
 mod systemd;
 
 use std::process::ExitCode;
@@ -39,6 +40,7 @@ fn main() -> ExitCode {
         CliCommand::Completions { shell } => cli::completions(shell),
         CliCommand::Man { dir } => cli::manual_pages(&dir),
         CliCommand::Health(arguments) => health::run(&arguments),
+        CliCommand::StorageCheck(arguments) => storage_check::run(&arguments),
         other => return commands::run(&asking, &other),
     };
     let code = match done {

@@ -6,13 +6,14 @@ use crate::Tree;
 use crate::code::{code, is_word, line_of, without_tests};
 
 /// The product's folders. Limits of tools, tests and the simulation are not listed.
-const PRODUCT: [&str; 8] = [
+const PRODUCT: [&str; 9] = [
     "shared/",
     "regions/topology/",
     "regions/tls/",
     "regions/scripts/",
     "regions/text/",
     "regions/storage/",
+    "regions/postgres/",
     "regions/actors/",
     "services/",
 ];

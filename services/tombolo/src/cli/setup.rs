@@ -46,3 +46,22 @@ pub(crate) struct Doctor {
     #[arg(long, value_name = "DIR")]
     pub(crate) data_dir: Option<PathBuf>,
 }
+
+/// Check that a database can hold a region.
+///
+/// It runs the storage contract in a schema of its own, and removes that. Exits with 1 if a check fails.
+#[derive(Debug, Args)]
+pub(crate) struct StorageCheck {
+    /// The database, as in the setting storage.url.
+    #[arg(value_name = "URL", env = "TOMBOLO__STORAGE__URL", hide_env_values = true)]
+    pub(crate) database: String,
+    /// A file with the password.
+    #[arg(long, value_name = "FILE", env = "TOMBOLO__STORAGE__PASSWORD_FILE")]
+    pub(crate) password_file: Option<PathBuf>,
+    /// The authority that signed the database's certificate.
+    #[arg(long, value_name = "FILE", env = "TOMBOLO__STORAGE__CA_FILE")]
+    pub(crate) ca_file: Option<PathBuf>,
+    /// Accept a database without synchronous standbys.
+    #[arg(long, env = "TOMBOLO__STORAGE__SINGLE_COPY")]
+    pub(crate) single_copy: bool,
+}

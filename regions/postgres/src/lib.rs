@@ -1,0 +1,111 @@
+//! This crate implements [`Database`] on PostgreSQL's protocol.
+//!
+//! ```text
+//!  caller's thread: Postgres ─▶ Pool ─▶ Connection ═▶ I/O thread ═▶ primary
+//!                                 └─▶ Dialer: TLS, password, durability, schema
+//! ```
+//!
+//! A call encodes and decodes on its own thread, and parks while it waits. A statement is never cancelled,
+//! because a cancelled commit reports success without its standbys. After a timeout the connection is closed.
+
+mod connection;
+mod dialer;
+mod engine;
+mod failure;
+mod pool;
+mod reads;
+mod schema;
+mod writes;
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use tombolo_storage::database::{
+    Batch, Database, DatabaseError, DatabaseReader, Entry, Fence, LeaseRecord, Page, Selection,
+    Space,
+};
+use tombolo_topology::Settings;
+
+use crate::dialer::Dialer;
+use crate::pool::{Lane, Pool};
+use crate::reads::Pin;
+use crate::writes::Transaction;
+
+/// A thread of low priority commits the state, so it gets at least this time between two statements.
+const STATE_IDLE_MIN: Duration = Duration::from_secs(3);
+
+/// One region's schema in a database.
+#[derive(Debug)]
+pub struct Postgres {
+    pool: Arc<Pool>,
+    lease: Duration,
+}
+
+impl Postgres {
+    /// Checks `[storage]` and its files, without using the network. The first call connects and creates the schema.
+    pub fn new(settings: &Settings) -> Result<Self, DatabaseError> {
+        Ok(Self { pool: Pool::new(Dialer::new(settings)?), lease: settings.storage.lease })
+    }
+
+    /// Removes the region's schema with all its data.
+    pub fn remove(self) -> Result<(), DatabaseError> {
+        let connection = self.pool.take(Lane::StateWrite)?;
+        connection.run(&format!("DROP SCHEMA {} CASCADE", connection.schema))
+    }
+}
+
+impl DatabaseReader for Postgres {
+    fn read(
+        &self,
+        space: Space,
+        selection: Selection<'_>,
+        bytes_max: usize,
+    ) -> Result<Page, DatabaseError> {
+        let lane = if space == Space::State { Lane::StateRead } else { Lane::Read };
+        self.pool.take(lane)?.read(space, selection, bytes_max)
+    }
+}
+
+impl Database for Postgres {
+    fn lease(&self) -> Result<LeaseRecord, DatabaseError> {
+        self.pool.take(Lane::Lease)?.lease()
+    }
+
+    fn transfer(&self, expected: LeaseRecord, holder: u64) -> Result<(), DatabaseError> {
+        self.pool.take(Lane::Lease)?.transfer(expected, holder)
+    }
+
+    fn append(&self, fence: Fence<'_>, entries: &[Entry]) -> Result<(), DatabaseError> {
+        let connection = self.pool.take(Lane::Append)?;
+        Transaction { connection: &connection, fence, space: Space::Journal, idle_max: self.lease }
+            .append(entries)
+    }
+
+    fn commit(
+        &self,
+        fence: Fence<'_>,
+        space: Space,
+        revision: u64,
+        batch: &Batch,
+    ) -> Result<(), DatabaseError> {
+        let (lane, idle_max) = match space {
+            Space::Nodes => (Lane::Lease, self.lease),
+            Space::Journal | Space::Records => (Lane::Write, self.lease),
+            Space::State => (Lane::StateWrite, self.lease.max(STATE_IDLE_MIN)),
+        };
+        let connection = self.pool.take(lane)?;
+        Transaction { connection: &connection, fence, space, idle_max }.commit(revision, batch)
+    }
+
+    fn announce(&self, key: &[u8], value: Option<&[u8]>) -> Result<(), DatabaseError> {
+        let connection = self.pool.take(Lane::Write)?;
+        match value {
+            Some(value) => connection.upsert(Space::Nodes, &[(key.into(), value.into())]),
+            None => connection.delete(Space::Nodes, &[key.into()]),
+        }
+    }
+
+    fn pin(&self) -> Result<Box<dyn DatabaseReader>, DatabaseError> {
+        Ok(Box::new(Pin::new(self.pool.take(Lane::Pin)?)?))
+    }
+}

@@ -1,0 +1,123 @@
+//! The pool bounds the sessions of each kind of call, so that no kind waits for another. It opens them on demand.
+
+use std::ops::Deref;
+use std::sync::{Arc, Condvar, Mutex, PoisonError};
+
+use tombolo_storage::database::DatabaseError;
+
+use crate::connection::{Connection, STATEMENT_TIME_MAX, lock};
+use crate::dialer::{Dialer, Session};
+
+const LANE_SESSIONS_MAX: usize = 3;
+const PINS_MAX: usize = 12;
+
+/// A kind of call.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Lane {
+    Lease,
+    Append,
+    Write,
+    Read,
+    StateWrite,
+    StateRead,
+    Pin,
+}
+
+const LANES: usize = Lane::Pin as usize + 1;
+
+#[derive(Debug, Default)]
+struct Sessions {
+    busy: [usize; LANES],
+    idle: [Vec<Session>; 3],
+}
+
+impl Sessions {
+    /// The lease and the appends keep their sessions, and the other lanes share theirs.
+    fn idle(&mut self, lane: Lane) -> &mut Vec<Session> {
+        let [lease, append, shared] = &mut self.idle;
+        match lane {
+            Lane::Lease => lease,
+            Lane::Append => append,
+            _ => shared,
+        }
+    }
+}
+
+#[derive(Debug)]
+pub(crate) struct Pool {
+    sessions: Mutex<Sessions>,
+    freed: [Condvar; LANES],
+    dialer: Dialer,
+}
+
+impl Pool {
+    pub(crate) fn new(dialer: Dialer) -> Arc<Self> {
+        Arc::new(Self { sessions: Mutex::default(), freed: Default::default(), dialer })
+    }
+
+    /// Returns a connection outside any transaction.
+    pub(crate) fn take(self: &Arc<Self>, lane: Lane) -> Result<Pooled, DatabaseError> {
+        let limit = if lane == Lane::Pin { PINS_MAX } else { LANE_SESSIONS_MAX };
+        let is_full = |sessions: &mut Sessions| sessions.busy[lane as usize] == limit;
+        let waited = self.freed[lane as usize].wait_timeout_while(
+            lock(&self.sessions),
+            STATEMENT_TIME_MAX,
+            is_full,
+        );
+        let (mut sessions, wait) = waited.unwrap_or_else(PoisonError::into_inner);
+        if wait.timed_out() {
+            return Err(DatabaseError::Unavailable(format!(
+                "all {limit} connections for this kind of call are busy"
+            )));
+        }
+        sessions.busy[lane as usize] += 1;
+        sessions.idle(lane).retain(|session| self.dialer.is_current(session));
+        let mut pooled =
+            Pooled { session: sessions.idle(lane).pop(), lane, pool: Arc::clone(self) };
+        drop(sessions);
+        match &mut pooled.session {
+            Some(session) => self.dialer.recheck(session)?,
+            None => pooled.session = Some(self.dialer.dial()?),
+        }
+        pooled.reset();
+        Ok(pooled)
+    }
+}
+
+/// A connection that returns to the pool, unless a statement has failed.
+#[derive(Debug)]
+pub(crate) struct Pooled {
+    session: Option<Session>,
+    lane: Lane,
+    pool: Arc<Pool>,
+}
+
+impl Deref for Pooled {
+    type Target = Connection;
+
+    fn deref(&self) -> &Connection {
+        let Some(session) = &self.session else {
+            unreachable!("the pool hands out only open sessions")
+        };
+        &session.connection
+    }
+}
+
+impl Drop for Pooled {
+    fn drop(&mut self) {
+        let mut sessions = lock(&self.pool.sessions);
+        match self.session.take() {
+            // Each idle session with a silent host would cost another timeout.
+            Some(session) if session.connection.has_timed_out() => {
+                self.pool.dialer.avoid(&session);
+                sessions.idle = Default::default();
+            }
+            Some(session) if session.connection.is_reusable() => {
+                sessions.idle(self.lane).push(session);
+            }
+            _ => {}
+        }
+        sessions.busy[self.lane as usize] -= 1;
+        self.pool.freed[self.lane as usize].notify_one();
+    }
+}

@@ -1,0 +1,96 @@
+//! A read is one statement, so its entries and its revision come from one snapshot.
+
+use tombolo_storage::database::{
+    DatabaseError, DatabaseReader, LeaseRecord, Page, Selection, Space,
+};
+
+use crate::connection::{Connection, column};
+use crate::pool::Pooled;
+use crate::schema::table;
+
+impl Connection {
+    pub(crate) fn lease(&self) -> Result<LeaseRecord, DatabaseError> {
+        let sql =
+            format!("SELECT holder, revision FROM {}.spaces WHERE space = 'nodes'", self.schema);
+        let rows = self.query(&sql, &[])?;
+        let number = |nth| column(rows.first(), nth).map(i64::cast_unsigned);
+        Ok(LeaseRecord { holder: number(0)?, revision: number(1)? })
+    }
+
+    /// The server visits all selected rows, but fetches large values only up to `bytes_max`.
+    pub(crate) fn read(
+        &self,
+        space: Space,
+        selection: Selection<'_>,
+        bytes_max: usize,
+    ) -> Result<Page, DatabaseError> {
+        let (schema, table) = (&self.schema, table(space));
+        let is_descending = matches!(selection, Selection::Range { is_descending: true, .. });
+        let order = if is_descending { "ORDER BY key DESC" } else { "ORDER BY key" };
+        let sql = |condition: &str| {
+            format!(
+                "SELECT key, value, NULL::bigint FROM (\
+                SELECT key, value, sum(octet_length(value)) OVER ({order} ROWS UNBOUNDED PRECEDING) AS total \
+                FROM (SELECT key, value FROM {schema}.{table} WHERE {condition}) AS selected\
+             ) AS summed WHERE total - octet_length(value) < $1::bigint \
+             UNION ALL SELECT NULL, NULL, revision FROM {schema}.spaces WHERE space = '{table}'"
+            )
+        };
+        let signed = |number| i64::try_from(number).unwrap_or(i64::MAX);
+        let bytes_max = signed(bytes_max.max(1));
+        let rows = match selection {
+            Selection::Keys(keys) => {
+                self.query(&sql("key = ANY($2::bytea[])"), &[&bytes_max, &keys])?
+            }
+            Selection::Range { start, end, limit, .. } => {
+                let sql = sql(&format!("key >= $2 AND key < $3 {order} LIMIT $4"));
+                self.query(&sql, &[&bytes_max, &start, &end, &signed(limit)])?
+            }
+        };
+        let (mut entries, mut revision) = (Vec::with_capacity(rows.len()), None);
+        for row in rows {
+            match column::<Option<Vec<u8>>>(Some(&row), 0)? {
+                Some(key) => entries.push((key, column(Some(&row), 1)?)),
+                None => revision = Some(row),
+            }
+        }
+        // SQL promises no order for a union. Rows that arrive in order cost one pass.
+        entries.sort_unstable();
+        if is_descending {
+            entries.reverse();
+        }
+        Ok(Page { revision: column::<i64>(revision.as_ref(), 2)?.cast_unsigned(), entries })
+    }
+}
+
+/// A read-only transaction. It never reconnects. While it lasts, vacuum keeps the rows that it sees.
+#[derive(Debug)]
+pub(crate) struct Pin(Pooled);
+
+impl Pin {
+    pub(crate) fn new(connection: Pooled) -> Result<Self, DatabaseError> {
+        // The first read takes the snapshot.
+        connection.run(&format!(
+            "BEGIN ISOLATION LEVEL REPEATABLE READ, READ ONLY; SELECT version FROM {}.version",
+            connection.schema
+        ))?;
+        Ok(Self(connection))
+    }
+}
+
+impl DatabaseReader for Pin {
+    fn read(
+        &self,
+        space: Space,
+        selection: Selection<'_>,
+        bytes_max: usize,
+    ) -> Result<Page, DatabaseError> {
+        self.0.read(space, selection, bytes_max)
+    }
+}
+
+impl Drop for Pin {
+    fn drop(&mut self) {
+        self.0.roll_back();
+    }
+}

@@ -1,0 +1,168 @@
+//! A fenced write locks its row of `spaces` until it has committed, and a transfer waits for all those rows.
+//!
+//! The statement that takes this lock travels together with its commit. So a frozen holder never holds it. A fence
+//! fails by setting a revision to NULL: the error stops the commit that follows.
+
+use std::ops::Range;
+use std::time::Duration;
+
+use tombolo_storage::database::{Batch, DatabaseError, Entry, Fence, LeaseRecord, Space};
+
+use crate::connection::{Connection, column};
+use crate::schema::table;
+
+/// The size of one statement, unless a single entry is larger. `CockroachDB` takes messages of up to 16 MiB.
+const CHUNK_BYTES: usize = 4 << 20;
+/// The rows of one statement. It must end within its timeout even if each row is read from the disk.
+const CHUNK_ROWS: usize = 2_048;
+
+const ENTRIES: &str = "unnest($1::bytea[], $2::bytea[]) AS entry (key, value)";
+const REPLACE: &str = "ON CONFLICT (key) DO UPDATE SET value = excluded.value";
+
+/// Returns the keys and the values of the first entries, as many as fit one statement.
+fn chunk(entries: &[Entry]) -> (Vec<&[u8]>, Vec<&[u8]>) {
+    let (mut keys, mut values, mut bytes) = (Vec::new(), Vec::new(), 0);
+    for (key, value) in entries.iter().take(CHUNK_ROWS) {
+        bytes += key.len() + value.len();
+        if bytes > CHUNK_BYTES && !keys.is_empty() {
+            break;
+        }
+        keys.push(&key[..]);
+        values.push(&value[..]);
+    }
+    (keys, values)
+}
+
+impl Connection {
+    pub(crate) fn transfer(&self, expected: LeaseRecord, holder: u64) -> Result<(), DatabaseError> {
+        let schema = &self.schema;
+        let [old, revision, new] =
+            [expected.holder, expected.revision, holder].map(u64::cast_signed);
+        self.run(&format!(
+            "BEGIN; UPDATE {schema}.spaces SET revision = \
+             CASE WHEN holder = {old} AND revision = {revision} THEN revision + 1 END WHERE space = 'nodes'; \
+             UPDATE {schema}.spaces SET holder = {new}; COMMIT"
+        ))?;
+        self.confirm()
+    }
+
+    pub(crate) fn upsert(&self, space: Space, mut entries: &[Entry]) -> Result<(), DatabaseError> {
+        let sql = format!(
+            "INSERT INTO {}.{} SELECT key, value FROM {ENTRIES} {REPLACE}",
+            self.schema,
+            table(space)
+        );
+        while !entries.is_empty() {
+            let (keys, values) = chunk(entries);
+            self.query(&sql, &[&keys, &values])?;
+            entries = &entries[keys.len()..];
+        }
+        self.confirm()
+    }
+
+    pub(crate) fn delete(&self, space: Space, keys: &[Vec<u8>]) -> Result<(), DatabaseError> {
+        let sql =
+            format!("DELETE FROM {}.{} WHERE key = ANY($1::bytea[])", self.schema, table(space));
+        for keys in keys.chunks(CHUNK_ROWS) {
+            self.query(&sql, &[&keys])?;
+        }
+        self.confirm()
+    }
+
+    fn clear(&self, space: Space, range: &Range<Vec<u8>>) -> Result<(), DatabaseError> {
+        let (schema, table) = (&self.schema, table(space));
+        let find = format!(
+            "SELECT key FROM {schema}.{table} WHERE key >= $1 AND key < $2 ORDER BY key LIMIT 1 OFFSET {CHUNK_ROWS}"
+        );
+        let delete = format!("DELETE FROM {schema}.{table} WHERE key >= $1 AND key < $2");
+        let mut start = range.start.clone();
+        while start < range.end {
+            let found = self.query(&find, &[&start, &range.end])?;
+            let end = if found.is_empty() { range.end.clone() } else { column(found.first(), 0)? };
+            self.query(&delete, &[&start, &end])?;
+            start = end;
+        }
+        Ok(())
+    }
+}
+
+/// One fenced write.
+pub(crate) struct Transaction<'a> {
+    pub(crate) connection: &'a Connection,
+    pub(crate) fence: Fence<'a>,
+    pub(crate) space: Space,
+    /// The silence after which the server rolls back, and so frees the rows for the next holder.
+    pub(crate) idle_max: Duration,
+}
+
+impl Transaction<'_> {
+    /// Takes one round trip, unless the entries exceed a statement.
+    pub(crate) fn append(&self, entries: &[Entry]) -> Result<(), DatabaseError> {
+        let Self { connection, fence, .. } = self;
+        let (keys, values) = chunk(entries);
+        if keys.len() < entries.len() {
+            return self.run("true", "revision", &|| connection.upsert(self.space, entries));
+        }
+        let sql = format!(
+            "WITH fence AS ({} FOR SHARE), \
+             written AS (INSERT INTO {}.journal SELECT key, value FROM fence, {ENTRIES} {REPLACE} RETURNING 1) \
+             SELECT 1 FROM fence",
+            self.check("$3", "$4"),
+            connection.schema
+        );
+        if connection
+            .query(&sql, &[&keys, &values, &fence.holder.cast_signed(), &fence.journal_key])?
+            .is_empty()
+        {
+            return Err(DatabaseError::Fenced);
+        }
+        connection.confirm()
+    }
+
+    pub(crate) fn commit(&self, revision: u64, batch: &Batch) -> Result<(), DatabaseError> {
+        let Self { connection, space, .. } = *self;
+        let [before, revision] = [revision.saturating_sub(1), revision].map(u64::cast_signed);
+        self.run(&format!("revision IN ({before}, {revision})"), &revision.to_string(), &|| {
+            batch.cleared.iter().try_for_each(|range| connection.clear(space, range))?;
+            connection.delete(space, &batch.removed)?;
+            connection.upsert(space, &batch.written)
+        })
+    }
+
+    /// Commits `edit` and sets the space's `revision`, if its row meets the fence and `condition`.
+    fn run(
+        &self,
+        condition: &str,
+        revision: &str,
+        edit: &dyn Fn() -> Result<(), DatabaseError>,
+    ) -> Result<(), DatabaseError> {
+        let Self { connection, fence, .. } = self;
+        let (schema, table, holder) =
+            (&connection.schema, table(self.space), fence.holder.cast_signed());
+        // The lock keeps a late attempt from interleaving with a later commit.
+        connection.run(&format!(
+            "BEGIN; SET LOCAL idle_in_transaction_session_timeout = '{}ms'; \
+             SELECT 1 FROM {schema}.locks WHERE space = '{table}' FOR UPDATE",
+            self.idle_max.as_millis()
+        ))?;
+        // The edits may change the journal, so its key is checked before them. A restore would end the session.
+        let is_fenced =
+            connection.query(&self.check("$1", "$2"), &[&holder, &fence.journal_key])?.is_empty();
+        let edited = if is_fenced { Err(DatabaseError::Fenced) } else { edit() };
+        edited.inspect_err(|_| connection.roll_back())?;
+        connection.run(&format!(
+            "UPDATE {schema}.spaces SET revision = CASE WHEN holder = {holder} AND {condition} THEN {revision} END \
+             WHERE space = '{table}'; COMMIT"
+        ))?;
+        connection.confirm()
+    }
+
+    /// Returns a query that has a row if the fence in these parameters holds.
+    fn check(&self, holder: &str, key: &str) -> String {
+        let (schema, table) = (&self.connection.schema, table(self.space));
+        format!(
+            "SELECT 1 FROM {schema}.spaces WHERE space = '{table}' AND holder = {holder} \
+             AND (octet_length({key}::bytea) = 0 OR EXISTS (SELECT 1 FROM {schema}.journal WHERE key >= {key}::bytea))"
+        )
+    }
+}
