@@ -20,6 +20,7 @@ mod campaign;
 mod clients;
 mod clock;
 mod coverage;
+mod database;
 pub mod disk;
 mod engine;
 mod env;

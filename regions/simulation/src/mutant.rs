@@ -1,6 +1,6 @@
 //! Mutants are known bugs, planted one at a time to prove that the invariants find them.
 //!
-//! They live outside the region: in its disk, the wire and the simulated API. Bugs inside the region are in
+//! They live outside the region: in its disk or database, the wire and the simulated API. Bugs inside the region are in
 //! `tombolo_actors::planted`, which only tests build. No check knows about any bug.
 
 use core::fmt;
@@ -17,12 +17,19 @@ pub enum Mutant {
     UnknownPassedOver,
     /// A read is answered at once, regardless of its session.
     SessionIgnored,
+    /// The database's fence does not check the holder.
+    HolderUnchecked,
 }
 
 impl Mutant {
     /// All mutants.
-    pub const ALL: &'static [Self] =
-        &[Self::DroppedSync, Self::RetryDoneTwice, Self::UnknownPassedOver, Self::SessionIgnored];
+    pub const ALL: &'static [Self] = &[
+        Self::DroppedSync,
+        Self::RetryDoneTwice,
+        Self::UnknownPassedOver,
+        Self::SessionIgnored,
+        Self::HolderUnchecked,
+    ];
 
     /// Returns the name of the scenario that shows it.
     pub fn scenario(self) -> &'static str {
@@ -31,6 +38,7 @@ impl Mutant {
             Self::RetryDoneTwice => "lost answers",
             Self::UnknownPassedOver => "a damaged last batch",
             Self::SessionIgnored => "a conflict",
+            Self::HolderUnchecked => "a frozen holder",
         }
     }
 
@@ -41,6 +49,7 @@ impl Mutant {
             Self::RetryDoneTwice => "retry done twice",
             Self::UnknownPassedOver => "unknown frame passed over",
             Self::SessionIgnored => "session ignored",
+            Self::HolderUnchecked => "holder not checked",
         }
     }
 }

@@ -1,5 +1,6 @@
 //! A plan derives a world's size, faults and region settings from a seed.
 
+mod databases;
 mod stock;
 mod strategies;
 
@@ -73,6 +74,8 @@ pub struct WorldPlan {
     pub(crate) devices_w: Option<usize>,
     /// The one lasting fault of a world that has no others.
     pub(crate) outage: Option<Outage>,
+    /// True if some regions keep their storage in databases.
+    pub(crate) has_databases: bool,
     /// True if a witness votes beside the regions. Such a world changes no members.
     pub(crate) has_witness: bool,
     /// The scenario whose steps replace the random faults, if any.
@@ -167,6 +170,7 @@ impl WorldPlan {
             stock_w: None,
             devices_w: None,
             outage: None,
+            has_databases: false,
             has_witness: false,
             scenario: None,
             down_ms_max: 10_000,

@@ -1,13 +1,14 @@
 //! A simulated region has a disk, a clock and a current process, which runs the production
 //! `tombolo_actors::Region`.
 
+mod nodes;
 mod settings;
 
 use std::rc::Rc;
 use std::sync::Arc;
 
 use tokio::task::LocalSet;
-use tombolo_actors::host::enter;
+use tombolo_actors::host::{Task, enter};
 use tombolo_actors::{LinkState, LinkStatus, Observer, StartError};
 use tombolo_causality::RegionId;
 use tombolo_protocol::Protocols;
@@ -27,6 +28,7 @@ use crate::opened_region::OpenedRegion;
 use crate::plan::WorldPlan;
 use crate::wire::Wire;
 
+use self::nodes::Nodes;
 pub(crate) use self::settings::{CLUSTER, settings, store_options};
 
 /// The reason why a process ended.
@@ -81,6 +83,8 @@ pub(crate) struct SimulatedRegion {
     pub(crate) index: RegionIndex,
     pub(crate) name: RegionId,
     pub(crate) disk: SimulatedDisk,
+    /// The nodes, if the storage is a database.
+    pub(crate) nodes: Option<Nodes>,
     pub(crate) hardware: Rc<Hardware>,
     /// The number of the current process. Events scheduled for earlier ones are ignored.
     pub(crate) generation: u64,
@@ -121,6 +125,7 @@ impl SimulatedRegion {
             name,
             disk: SimulatedDisk::new(seed),
             hardware: Rc::new(hardware),
+            nodes: None,
             generation: 0,
             state: ProcessState::Down,
             disk_is_bad: false,
@@ -154,8 +159,13 @@ impl SimulatedRegion {
         let (disk, settings) = (self.disk(), settings(env, self.name));
         let (events, engine) = (handles.events.clone(), Arc::new(SimulatedEngine));
         let has_texts = env.plan.devices_w.is_some();
+        let start: Task<_> = if env.plan.has_database(self.index) {
+            Box::pin(self.nodes.get_or_insert_with(|| Nodes::new(seed, mutant)).start(settings))
+        } else {
+            Box::pin(tombolo_actors::Region::start_with(disk, settings, engine))
+        };
         machine.run(async move {
-            let region = match tombolo_actors::Region::start_with(disk, settings, engine).await {
+            let region = match start.await {
                 Ok(region) if has_texts => region.with_text(Arc::new(tombolo_text::Yrs)),
                 Ok(region) => region,
                 Err(error) => return events.push(ObservedEvent::Started(process, Err(error))),

@@ -5,6 +5,7 @@
 //! scenarios meet every fault and path of a swarm, and each planted bug has one that shows it.
 
 mod cluster;
+mod databases;
 mod disks;
 mod links;
 mod step;
@@ -33,7 +34,9 @@ const RUN_MS_MAX: u64 = 60_000;
 impl Scenario {
     /// Returns all scenarios.
     pub fn all() -> impl Iterator<Item = &'static Self> {
-        [disks::ALL, links::ALL, cluster::ALL, strategies::ALL, stock::ALL].into_iter().flatten()
+        [disks::ALL, links::ALL, cluster::ALL, strategies::ALL, stock::ALL, databases::ALL]
+            .into_iter()
+            .flatten()
     }
 
     /// Returns the scenario of that name.

@@ -50,4 +50,8 @@ pub(crate) enum FaultFollowUp {
     Before { region: RegionIndex },
     /// Restores a region from its backup.
     Backup { region: RegionIndex },
+    /// Restores an earlier state of a database.
+    DatabaseCopy { region: RegionIndex },
+    /// Starts another node beside a frozen holder.
+    Takeover(ProcessId),
 }

@@ -4,6 +4,7 @@ mod backups;
 mod checks;
 mod convergence;
 mod copies;
+mod databases;
 mod director;
 mod duplicates;
 mod faults;
@@ -365,6 +366,9 @@ impl World {
         self.end_duplicates(None);
         for region in 0..self.regions.len() {
             self.regions[region].disk.process_end();
+            if let Some(nodes) = &mut self.regions[region].nodes {
+                nodes.end_frozen();
+            }
             self.end_process(region, false);
         }
         self.end_witness(false);

@@ -71,6 +71,8 @@ pub(crate) fn run(arguments: &Simulate) -> ExitCode {
             WorldPlan::stock(seed)
         } else if arguments.devices {
             WorldPlan::devices(seed)
+        } else if arguments.databases {
+            WorldPlan::databases(seed)
         } else if arguments.strategies {
             WorldPlan::occasional_outage(seed).unwrap_or_else(|| WorldPlan::strategies(seed))
         } else {
@@ -263,6 +265,8 @@ fn explain(arguments: &Simulate, plan: &WorldPlan, failed: &FailedWorld) -> io::
         format!("--stock --run-ms {}", smallest.run_ms)
     } else if arguments.devices {
         format!("--devices --run-ms {}", smallest.run_ms)
+    } else if arguments.databases {
+        format!("--databases --run-ms {}", smallest.run_ms)
     } else if arguments.strategies {
         format!("--strategies --run-ms {}", smallest.run_ms)
     } else {

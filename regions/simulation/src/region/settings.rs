@@ -50,7 +50,8 @@ pub(crate) fn settings(env: &WorldEnv, region: RegionId) -> Settings {
     settings.overlay.sealed_layers_max = tuning.sealed_layers_max;
     settings.overlay.replay_bytes = tuning.replay_bytes;
     settings.overlay.recent_bytes_max = tuning.seal_bytes;
-    settings.state.cache_bytes = 1 << 16;
+    // With few cached rows, a region reads its database.
+    settings.state.cache_bytes = if env.plan.has_databases { 1 << 13 } else { 1 << 16 };
     settings.state.runs_max = RUNS;
     let replication = &mut settings.replication;
     replication.heartbeat = ms(tuning.heartbeat_ms);

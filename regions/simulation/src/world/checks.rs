@@ -24,16 +24,23 @@ impl World {
         let members = Arc::clone(self.env.oracle.members());
         let mut digests = Vec::new();
         let mut violations = Vec::new();
+        (0..self.regions.len()).for_each(|region| self.follow(region));
         for region in &self.regions {
             // A region in a state transfer has items without their causes, and serves no reads.
             let Some(view) = region.view().filter(|_| region.is_serving()) else { continue };
-            match view.digest(None) {
-                Ok(digest) if members.contains(region.name) => digests.push(digest),
-                Ok(_) => {}
-                Err(error) => violations.push(unreadable(&error)),
-            }
-            if !self.env.oracle.has_partial_streams {
-                violations.extend(self.check_items(region.name, &view));
+            let followed = region
+                .nodes
+                .as_ref()
+                .and_then(|it| Some(it.follower.as_ref()?.views().load_full()));
+            for view in [view].into_iter().chain(followed) {
+                match view.digest(None) {
+                    Ok(digest) if members.contains(region.name) => digests.push(digest),
+                    Ok(_) => {}
+                    Err(error) => violations.push(unreadable(&error)),
+                }
+                if !self.env.oracle.has_partial_streams {
+                    violations.extend(self.check_items(region.name, &view));
+                }
             }
         }
         if digests.windows(2).any(|pair| pair[0] != pair[1]) {

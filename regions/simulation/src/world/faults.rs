@@ -160,6 +160,10 @@ impl World {
             | FaultKind::ClockJumpedAhead
             | FaultKind::ClockJumpedBack
             | FaultKind::ClockDrifted => self.inject_clock_fault(fault, region),
+            FaultKind::DatabaseAnswersLost
+            | FaultKind::DatabaseRestarted
+            | FaultKind::DatabaseRolledBack
+            | FaultKind::HolderFrozen => return self.inject_database_fault(fault, region),
             // These rows are restored after writes have stopped.
             FaultKind::RowSetBack => {
                 self.save_rows(region);
@@ -375,6 +379,8 @@ impl World {
             FaultFollowUp::Backup { region } => self.restore_backup(region),
             FaultFollowUp::Before { region } => self.roll_back(region),
             FaultFollowUp::Image { region } => self.restore_directory(region),
+            FaultFollowUp::DatabaseCopy { region } => self.roll_database_back(region),
+            FaultFollowUp::Takeover(process) => self.take_over(process),
         }
     }
 }

@@ -28,8 +28,7 @@ impl World {
             ObservedEvent::Failed(process)
                 if self.is_current(process) && self.regions[process.region].open().is_some() =>
             {
-                let reason = self.regions[process.region].last_error.clone();
-                self.on_failure(process.region, ProcessFailure { reason, is_damage: true });
+                self.on_region_failed(process.region);
             }
             ObservedEvent::Stopped(process) if self.is_current(process) => {
                 self.on_stopped(process.region);
@@ -40,9 +39,9 @@ impl World {
             ObservedEvent::Rewritten(process, result, disk) if self.is_current(process) => {
                 self.on_fork_rewritten(process.region, result, &disk);
             }
+            ObservedEvent::Failed(process) => self.on_earlier_failure(process),
             // Ignore the events of ended processes.
             ObservedEvent::Started(..)
-            | ObservedEvent::Failed(_)
             | ObservedEvent::Stopped(_)
             | ObservedEvent::Rewritten(..)
             | ObservedEvent::Compared(..) => {}
@@ -109,10 +108,19 @@ impl World {
         }
     }
 
+    fn on_region_failed(&mut self, region: RegionIndex) {
+        let cause = self.regions[region].open().and_then(|open| open.lease()?.check().err());
+        if !cause.is_some_and(|cause| self.on_lease_ended(region, &cause)) {
+            let reason = self.regions[region].last_error.clone();
+            self.on_failure(region, ProcessFailure { reason, is_damage: true });
+        }
+    }
+
     /// Checks a group that became durable and visible.
     fn on_committed(&mut self, region: RegionIndex, payload: &[u8]) {
         self.check_quarantined(region);
         self.check_floors(region);
+        self.follow(region);
         let Self { regions, env, handles, .. } = self;
         let committing = &regions[region];
         let Some(open) = committing.handle() else { return };

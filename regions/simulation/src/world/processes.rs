@@ -9,6 +9,7 @@ use tombolo_storage::disk::Disk;
 use tombolo_storage::{Identity, OpenMode, Removal, Store};
 
 use super::World;
+use super::databases::stored_vector;
 use super::verification::SavedRow;
 use crate::coverage::{FaultKind, PathKind};
 use crate::disk::DiskFault;
@@ -73,6 +74,9 @@ impl World {
             format!("{name} is down{}", if is_power_cut { ", the power is cut" } else { "" })
         });
         ending.generation += 1;
+        if let Some(nodes) = &ending.nodes {
+            nodes.current.take();
+        }
         ending.hardware.stopped_until.set(None);
         handles.wire.on_process_end(region, is_power_cut);
         // Invalidate the disk first, so that dropping the process and its database writes nothing.
@@ -173,6 +177,10 @@ impl World {
         let image: Arc<dyn Disk> = Arc::new(self.regions[region].disk.image());
         let options = store_options(&mut self.env);
         let vector = match Identity::read(&*image) {
+            _ if let Some(nodes) = &self.regions[region].nodes => {
+                let Ok(vector) = stored_vector(&nodes.database.memory, &options) else { return };
+                vector
+            }
             Ok(None) => VersionVector::new(),
             Ok(Some(_)) => match Store::open(&image, OpenMode::Existing, &options) {
                 Ok(store) => (**store.overlay.views().load().vector()).clone(),
@@ -233,6 +241,11 @@ impl World {
     fn on_start_failed(&mut self, region: RegionIndex, error: &StartError) {
         if matches!(error, StartError::Forked { .. }) {
             self.env.record_path(PathKind::ForkFound);
+        }
+        if let StartError::Storage(error) = error
+            && error.database().is_some_and(|cause| self.on_lease_ended(region, cause))
+        {
+            return;
         }
         match error {
             // The earlier process's last frames may still be in flight, so the operator retries.
@@ -305,6 +318,9 @@ impl World {
         self.env.oracle.cancel_rewrites(region);
         let lost = &mut self.regions[region];
         lost.disk.erase();
+        if let Some(mut nodes) = lost.nodes.take() {
+            nodes.end_frozen();
+        }
         lost.disk_is_excused = excused;
         lost.disk_may_be_damaged = false;
         self.refresh_settings(region);

@@ -32,6 +32,9 @@ pub(crate) struct Simulate {
     /// Test offline devices and shared text in random worlds.
     #[arg(long, group = "drawn")]
     pub(crate) devices: bool,
+    /// Test regions in databases: lost answers, restarts, rollbacks and frozen holders.
+    #[arg(long, group = "drawn")]
+    pub(crate) databases: bool,
     /// Run a scripted scenario, such as "a fork", to reach a state that random worlds seldom do.
     #[arg(long, value_name = "NAME", conflicts_with_all = ["drawn", "mutants"])]
     pub(crate) scenario: Option<String>,

@@ -1,0 +1,197 @@
+//! A simulated database loses answers, applies writes late, and goes away.
+//!
+//! Only a region's own calls meet these faults. The world's checks read past them.
+
+use core::fmt;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+use tokio::time::Instant;
+use tombolo_actors::host::is_simulated;
+use tombolo_storage::database::{
+    Batch, Database, DatabaseError, DatabaseReader, Entry, Fence, LeaseRecord, MemoryDatabase,
+    Page, Selection, Space,
+};
+
+use crate::Random;
+
+/// The cause of every injected failure.
+pub(crate) const INJECTED: &str = "injected fault";
+
+type Write = Box<dyn Fn(&MemoryDatabase) -> Result<(), DatabaseError> + Send>;
+
+/// One region's database.
+#[derive(Debug)]
+pub(crate) struct SimulatedDatabase {
+    pub(crate) memory: Arc<MemoryDatabase>,
+    /// True if the planted bug lets any node write.
+    ignores_holder: bool,
+    faults: Arc<Mutex<Faults>>,
+}
+
+struct Faults {
+    random: Random,
+    lossy_until: Option<Instant>,
+    away_until: Option<Instant>,
+    /// The number of times that all connections have ended.
+    restarts: u64,
+    /// The attempts that have failed for their callers, and may still arrive.
+    late: Vec<Write>,
+}
+
+/// A pin, which ends with its connection.
+#[derive(Debug)]
+struct Pin {
+    pinned: Box<dyn DatabaseReader>,
+    faults: Arc<Mutex<Faults>>,
+    restarts: u64,
+}
+
+fn injected<T>() -> Result<T, DatabaseError> {
+    Err(DatabaseError::Unavailable(INJECTED.to_owned()))
+}
+
+fn lock(faults: &Mutex<Faults>) -> MutexGuard<'_, Faults> {
+    faults.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+impl Faults {
+    fn is_away(&self) -> bool {
+        is_simulated() && self.away_until > Some(Instant::now())
+    }
+
+    fn loses_call(&mut self) -> bool {
+        is_simulated() && self.lossy_until > Some(Instant::now()) && self.random.one_in(4)
+    }
+}
+
+impl fmt::Debug for Faults {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Faults").finish_non_exhaustive()
+    }
+}
+
+impl SimulatedDatabase {
+    pub(crate) fn new(seed: u64, ignores_holder: bool) -> Self {
+        let faults = Faults {
+            random: Random::new(seed),
+            lossy_until: None,
+            away_until: None,
+            restarts: 0,
+            late: Vec::new(),
+        };
+        Self { memory: Arc::default(), ignores_holder, faults: Arc::new(faults.into()) }
+    }
+
+    /// Fails a quarter of the calls. Half of such writes apply at once, and the others later.
+    pub(crate) fn lose_answers(&self, until: Instant) {
+        lock(&self.faults).lossy_until = Some(until);
+    }
+
+    /// Ends all connections, and refuses new ones for a time.
+    pub(crate) fn restart(&self, until: Instant) {
+        let mut faults = lock(&self.faults);
+        (faults.away_until, faults.restarts) = (Some(until), faults.restarts + 1);
+        faults.late.clear();
+    }
+
+    /// Goes back to `copy`.
+    pub(crate) fn restore(&self, copy: &MemoryDatabase) {
+        self.restart(Instant::now());
+        self.memory.restore(copy);
+    }
+
+    fn call<T>(&self, read: impl FnOnce() -> Result<T, DatabaseError>) -> Result<T, DatabaseError> {
+        let mut faults = lock(&self.faults);
+        if faults.is_away() || faults.loses_call() { injected() } else { read() }
+    }
+
+    fn write(&self, write: Write) -> Result<(), DatabaseError> {
+        let faults = &mut *lock(&self.faults);
+        if faults.is_away() {
+            return injected();
+        }
+        // Nobody waits for the results of these.
+        for late in faults.late.extract_if(.., |_| faults.random.one_in(8)) {
+            late(&self.memory).ok();
+        }
+        if !faults.loses_call() {
+            return write(&self.memory);
+        }
+        if faults.random.one_in(2) {
+            write(&self.memory).ok();
+        } else {
+            faults.late.push(write);
+        }
+        injected()
+    }
+
+    /// Returns the parts of `fence` for a write that may outlive its call.
+    fn own(&self, fence: Fence<'_>) -> Result<(u64, Vec<u8>), DatabaseError> {
+        let holder = if self.ignores_holder { self.memory.lease()?.holder } else { fence.holder };
+        Ok((holder, fence.journal_key.to_vec()))
+    }
+}
+
+impl DatabaseReader for SimulatedDatabase {
+    fn read(
+        &self,
+        space: Space,
+        selection: Selection<'_>,
+        bytes_max: usize,
+    ) -> Result<Page, DatabaseError> {
+        self.call(|| self.memory.read(space, selection, bytes_max))
+    }
+}
+
+impl DatabaseReader for Pin {
+    fn read(
+        &self,
+        space: Space,
+        selection: Selection<'_>,
+        bytes_max: usize,
+    ) -> Result<Page, DatabaseError> {
+        if is_simulated() && lock(&self.faults).restarts != self.restarts {
+            return injected();
+        }
+        self.pinned.read(space, selection, bytes_max)
+    }
+}
+
+impl Database for SimulatedDatabase {
+    fn lease(&self) -> Result<LeaseRecord, DatabaseError> {
+        self.call(|| self.memory.lease())
+    }
+
+    fn transfer(&self, expected: LeaseRecord, holder: u64) -> Result<(), DatabaseError> {
+        self.write(Box::new(move |memory| memory.transfer(expected, holder)))
+    }
+
+    fn append(&self, fence: Fence<'_>, entries: &[Entry]) -> Result<(), DatabaseError> {
+        let ((holder, key), entries) = (self.own(fence)?, entries.to_vec());
+        self.write(Box::new(move |memory| {
+            memory.append(Fence { holder, journal_key: &key }, &entries)
+        }))
+    }
+
+    fn commit(
+        &self,
+        fence: Fence<'_>,
+        space: Space,
+        revision: u64,
+        batch: &Batch,
+    ) -> Result<(), DatabaseError> {
+        let ((holder, key), batch) = (self.own(fence)?, batch.clone());
+        self.write(Box::new(move |memory| {
+            memory.commit(Fence { holder, journal_key: &key }, space, revision, &batch)
+        }))
+    }
+
+    fn announce(&self, key: &[u8], value: Option<&[u8]>) -> Result<(), DatabaseError> {
+        self.call(|| self.memory.announce(key, value))
+    }
+
+    fn pin(&self) -> Result<Box<dyn DatabaseReader>, DatabaseError> {
+        let (pinned, faults) = (self.call(|| self.memory.pin())?, Arc::clone(&self.faults));
+        Ok(Box::new(Pin { pinned, faults, restarts: lock(&self.faults).restarts }))
+    }
+}

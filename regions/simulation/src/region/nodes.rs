@@ -1,0 +1,62 @@
+//! A region in a database has one node that serves or asks for the lease, and may have a frozen one beside it.
+
+use std::cell::RefCell;
+use std::rc::Rc;
+use std::sync::Arc;
+
+use tombolo_actors::host::enter;
+use tombolo_actors::{Node, Region, StartError};
+use tombolo_storage::Follower;
+use tombolo_storage::database::MemoryDatabase;
+use tombolo_tls::Tls;
+use tombolo_topology::Settings;
+
+use crate::database::SimulatedDatabase;
+use crate::disk::SimulatedDisk;
+use crate::engine::SimulatedEngine;
+use crate::machine::Machine;
+use crate::mutant::Mutant;
+use crate::opened_region::OpenedRegion;
+
+pub(crate) struct Nodes {
+    pub(crate) database: Arc<SimulatedDatabase>,
+    /// The node of the current process. The next one keeps it if only the lease has ended.
+    pub(crate) current: Rc<RefCell<Option<Node>>>,
+    /// A holder that another node has replaced.
+    pub(crate) frozen: Option<(Rc<Machine>, OpenedRegion)>,
+    /// The store of a node without the lease, which the world polls.
+    pub(crate) follower: Option<Follower>,
+    /// The state to which the database will be restored.
+    pub(crate) copy: Option<MemoryDatabase>,
+}
+
+impl Nodes {
+    pub(super) fn new(seed: u64, mutant: Option<Mutant>) -> Self {
+        let database =
+            Arc::new(SimulatedDatabase::new(seed, mutant == Some(Mutant::HolderUnchecked)));
+        Self { database, current: Rc::default(), frozen: None, follower: None, copy: None }
+    }
+
+    /// Waits for the lease, and starts the region. A new node has an empty directory.
+    pub(super) fn start(
+        &self,
+        settings: Settings,
+    ) -> impl Future<Output = Result<Region, StartError>> + use<> {
+        let (database, current) = (Arc::clone(&self.database), Rc::clone(&self.current));
+        async move {
+            let new = || Node::new(database, Arc::new(SimulatedDisk::new(0)), &settings);
+            let node = current.take().map_or_else(new, Ok)?;
+            current.replace(Some(node.clone()));
+            let (lease, tls) = (node.acquire().await?, Tls::load(&settings)?);
+            Region::start_leased(lease, settings, tls, Arc::new(SimulatedEngine)).await
+        }
+    }
+
+    pub(crate) fn end_frozen(&mut self) {
+        if let Some((machine, opened)) = self.frozen.take() {
+            machine.end();
+            let _entered = enter(machine);
+            drop(opened);
+        }
+    }
+}
