@@ -2,6 +2,7 @@
 //!
 //! A user chooses the bytes and their type. So a browser gets them in a sandbox, without scripts and outside our origin.
 
+use core::iter::once;
 use std::sync::Arc;
 
 use actix_web::HttpResponse;
@@ -31,6 +32,7 @@ pub(crate) async fn get(
     query: &Query,
     request: &MountRequest<'_>,
 ) -> Result<HttpResponse, CouchError> {
+    db.fetch(&mut once(id)).await?;
     let (tree, rev) = (db.tree(&*db.view().await?, id, Scope::Read)?, query.revision("rev")?);
     let document = Document::find(id, &tree, rev.as_ref())?;
     serve(document.body.attachments.get(name).ok_or_else(missing)?, request.headers())
@@ -84,6 +86,7 @@ pub(crate) async fn write(
 ) -> Result<HttpResponse, CouchError> {
     submission::check_name(&name)?;
     let rev = documents::named_revision(query, request)?;
+    db.fetch(&mut once(&*id)).await?;
     let mut draft = draft(&db, &id, rev.as_deref())?;
     let bytes_max = db.limits().attachments_bytes_max;
     let is_named = rev.is_some();

@@ -63,6 +63,7 @@ async fn write(
     mode: Mode,
 ) -> Result<Vec<Outcome>, CouchError> {
     let ids: Vec<_> = submissions.iter().map(|it| it.id.clone().unwrap_or_default()).collect();
+    db.fetch(&mut ids.iter().map(String::as_str)).await?;
     let (mut rest, mut outcomes) = (submissions.into_iter(), Vec::new());
     while outcomes.len() < ids.len() {
         let db = db.clone();

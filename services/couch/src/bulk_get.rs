@@ -56,6 +56,7 @@ pub(crate) async fn answer(
     db.view().await?;
     let Body { docs } = body::json(request).await?;
     request.admit_entries(docs.len())?;
+    db.fetch(&mut docs.iter().map(|it| it.id.as_str())).await?;
     let mut results = Results {
         db,
         options: Options::of(query)?,

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use tombolo_actors::host::reads::fetch_items;
 use tombolo_actors::{Guarantees, RequestError, SubmitError};
 use tombolo_api::mount::Caller;
 use tombolo_datatypes::{Checkpoint, DataType, ItemState, Revise, RevisionsState};
@@ -59,6 +60,21 @@ impl Database {
             return Err(RequestError::from(SubmitError::CatchingUp).into());
         }
         self.checked(view)
+    }
+
+    /// Fetches the documents `ids` in one batch, so that reading them does not wait for the region's database.
+    pub(crate) async fn fetch(
+        &self,
+        ids: &mut dyn Iterator<Item = &str>,
+    ) -> Result<(), CouchError> {
+        let view = self.latest_view()?;
+        if !view.is_remote() {
+            return Ok(());
+        }
+        // The read refuses an invalid id.
+        let keys = ids.filter_map(|id| key(self.key_prefix(), id).ok());
+        let items: Vec<_> = keys.map(|key| ItemKey { table: self.table.id, key }).collect();
+        Ok(fetch_items(&view, &items).await?)
     }
 
     /// Returns the state of the document `id`. It fails if the caller may not read it.

@@ -1,5 +1,6 @@
 //! These calls read and write one document. Design documents are plain documents.
 
+use core::iter::once;
 use std::collections::BTreeSet;
 
 use actix_web::HttpResponse;
@@ -26,6 +27,7 @@ pub(crate) async fn get(
     query: &Query,
     request: &MountRequest<'_>,
 ) -> Result<HttpResponse, CouchError> {
+    db.fetch(&mut once(&*id)).await?;
     let tree = db.tree(&*db.view().await?, &id, Scope::Read)?;
     if let Some(checkpoint) = tree.checkpoint() {
         return Ok(HttpResponse::Ok().content_type(JSON).body(render::local(&id, checkpoint)));
@@ -159,6 +161,7 @@ pub(crate) async fn delete(
     request: &MountRequest<'_>,
 ) -> Result<HttpResponse, CouchError> {
     let rev = named_revision(query, request)?;
+    db.fetch(&mut once(&*id)).await?;
     let tree = db.tree(&*db.latest_view()?, &id, Scope::Write)?;
     if tree.checkpoint().is_none() && (rev.is_none() || tree.winner().is_none()) {
         Document::find(&id, &tree, None)?;

@@ -15,7 +15,7 @@ use tombolo_causality::VersionVector;
 use tombolo_datatypes::ItemState;
 use tombolo_replication::feed::FeedFilter;
 use tombolo_replication::{ItemKey, Key, TableId};
-use tombolo_storage::{FeedRead, FeedReader, KeyRange, View};
+use tombolo_storage::{FeedRead, FeedReader, Fetch, KeyRange, View};
 
 use crate::database::Database;
 use crate::error::CouchError;
@@ -178,7 +178,9 @@ impl Source for Slice<'_> {
                 .into_iter()
                 .filter_map(move |it| Some((change.written.dot, it.item?.key)))
         });
-        let touched = touched.filter(|(_, key)| self.selection.contains(key)).collect();
+        let touched: Vec<_> = touched.filter(|(_, key)| self.selection.contains(key)).collect();
+        let items = touched.iter().map(|(_, key)| (&self.selection.table, key));
+        self.view.missing(items).map_or(Ok(()), Fetch::run)?;
         Ok(Some(JournalPart { touched, next: batch.next }))
     }
 

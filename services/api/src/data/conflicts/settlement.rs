@@ -6,12 +6,13 @@
 use actix_web::HttpResponse;
 use actix_web::http::StatusCode;
 use tombolo_actors::host::permits::run_blocking;
+use tombolo_actors::host::reads::fetch_items;
 use tombolo_datatypes::{Operation, SettleAction, Settlement};
 use tombolo_protocol::encode_version;
 use tombolo_replication::access::Grant;
 use tombolo_replication::leader::Condition;
 use tombolo_replication::request::{ItemWrite, Ttl, WriteOptions, Written, WrittenItem};
-use tombolo_replication::{ConflictId, Key};
+use tombolo_replication::{ConflictId, ItemKey, Key};
 
 use super::ConflictBody;
 use super::page::{self, FoundConflict};
@@ -79,9 +80,9 @@ async fn find(
     let key = query.key().ok().flatten().and_then(|key| Key::new(&key).ok());
     if let (Ok(Some(table)), Some(key)) = (query.non_empty("table"), key) {
         let view = cx.region.view();
-        if let Some(found) =
-            page::find(&view, &grant, id, view.catalog().by_name(&table), Some(&key), expiry_ms)?
-        {
+        let table = view.catalog().by_name(&table);
+        fetch_items(&view, &table.map(|it| ItemKey { table: it.id, key: key.clone() })).await?;
+        if let Some(found) = page::find(&view, &grant, id, table, Some(&key), expiry_ms)? {
             return Ok(found);
         }
     }
