@@ -30,6 +30,7 @@ struct Status {
     id: u64,
     /// True if a lease was taken under `id`.
     is_used: bool,
+    has_connected: bool,
     holder: Result<Option<u64>, DatabaseError>,
 }
 
@@ -44,7 +45,8 @@ impl Node {
         let pause = if is_simulated() { drop } else { std::thread::sleep };
         let options = LeaseOptions { duration: settings.storage.lease, now: clock::instant, pause };
         let candidate = Candidate::new(Arc::clone(&database), directory, options)?;
-        let status = Status { id: new_id()?, is_used: false, holder: Ok(None) };
+        let status =
+            Status { id: new_id()?, is_used: false, has_connected: false, holder: Ok(None) };
         Ok(Self {
             database,
             options,
@@ -76,7 +78,8 @@ impl Node {
     /// Waits until this node holds the lease, and renews it until it ends. An earlier lease must have ended.
     pub async fn acquire(&self) -> Result<Arc<Lease>, StartError> {
         if lock(&self.status).is_used {
-            *lock(&self.status) = Status { id: new_id()?, is_used: false, holder: Ok(None) };
+            *lock(&self.status) =
+                Status { id: new_id()?, is_used: false, has_connected: true, holder: Ok(None) };
         }
         let mut saved = Instant::now();
         loop {
@@ -101,13 +104,15 @@ impl Node {
         match polled {
             Ok((Some(lease), _)) => {
                 tracing::info!("this node has taken the lease");
-                *status = Status { id, is_used: true, holder: Ok(Some(id)) };
+                *status = Status { id, is_used: true, has_connected: true, holder: Ok(Some(id)) };
                 self.keep(&lease);
                 return Ok(Some(lease));
             }
-            Ok((None, holder)) => status.holder = Ok(holder),
+            Ok((None, holder)) => (status.has_connected, status.holder) = (true, Ok(holder)),
             Err(error) => match error.database() {
-                None | Some(DatabaseError::Refused(_)) => return Err(error),
+                None => return Err(error),
+                // Wrong settings end a start. A node that has once reached the database waits for the operator.
+                Some(DatabaseError::Refused(_)) if !status.has_connected => return Err(error),
                 Some(cause) => {
                     if core::mem::replace(&mut status.holder, Err(cause.clone())).is_ok() {
                         tracing::error!(%cause, "cannot read or take the lease; retrying");
