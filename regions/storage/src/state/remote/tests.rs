@@ -222,3 +222,22 @@ fn released_segments_leave_the_database() {
     assert_eq!((next.reader.first().segment, next.reader.end()), (end.segment, end));
     assert_eq!(entries(), 1 + next.reader.frames(next.reader.first()).map(Result::unwrap).count());
 }
+
+#[test]
+fn a_region_has_these_bytes_in_its_database() {
+    let (database, lease, mut region, table) = with_table();
+    let put = Operation::Put(JsonText::parse(br#"{"n":1}"#).unwrap());
+    region.submit(ItemCommand { ttl: Ttl::After(5), ..ItemCommand::new(item(table, "k"), put) });
+    commit(&mut region);
+    lease.renew().unwrap();
+    let database = &*database;
+    let entries = Space::ALL.into_iter().flat_map(|space| {
+        pages::scan(database, space, ByteRange::all()).map(Result::unwrap).map(
+            move |(key, value)| {
+                format!("{space:?} \"{}\" \"{}\"", key.escape_ascii(), value.escape_ascii())
+            },
+        )
+    });
+    let found = entries.collect::<Vec<_>>().join("\n");
+    assert!(found == include_str!("golden.txt").trim_end(), "\n{found}");
+}
