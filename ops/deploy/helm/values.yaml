@@ -22,6 +22,12 @@ services:
   admin: { type: ClusterIP, annotations: {}, loadBalancerSourceRanges: [] }
   replication: { type: ClusterIP, annotations: {}, loadBalancerSourceRanges: [] }
 
+# With a database, the region can have several nodes. Spread them over machines with `affinity`.
+database:
+  # The Secret whose key `url` holds storage.url.
+  urlSecret: ""
+  nodes: 2
+
 # The volume holds the data and the backups. Uninstalling keeps it.
 storage:
   size: 50Gi

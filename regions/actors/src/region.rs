@@ -6,8 +6,11 @@ mod definitions;
 mod escrow;
 mod expiry;
 mod feed;
+mod follower;
 mod functions;
 mod members;
+mod nodes;
+mod peer_relay;
 mod staleness;
 mod sweep;
 mod texts;
@@ -53,6 +56,7 @@ use crate::status::observer::Observer;
 pub use self::escrow::{Deficit, Deficits};
 pub use self::feed::ConsumerPermit;
 pub use self::members::MembershipReport;
+pub use self::nodes::{NodeMetrics, Nodes};
 pub use self::waits::{Routed, WaitPermit};
 
 /// A running region. Cloning shares it.

@@ -177,7 +177,7 @@ impl Store {
         compactor.remove_copy()?;
         let file = Box::new(StateFile::new(&state, compactor, options.runs_max));
         let replayed = catch_damage(|| Replay::from_checkpoint(file, &reader, options, overflow));
-        let (Replay { applier: recovered, overlay, sealed, materialized }, materializer) =
+        let (Replay { applier: recovered, overlay, sealed, materialized, .. }, materializer) =
             replayed.inspect_err(|error| state.abandon_if_damaged(error))?;
         // The disk lost synced data: items would be visible without their causes.
         if overlay.is_ahead() && PendingTransfer::read(&*disk)?.is_none() {

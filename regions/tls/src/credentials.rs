@@ -15,7 +15,7 @@ use tombolo_topology::Settings;
 use tombolo_topology::settings::{TlsMode, TlsSettings};
 
 use crate::certificate::{self, Certificate, PemFile};
-use crate::verifier::ListenerVerifier;
+use crate::verifier::{ListenerVerifier, Trust, fingerprint};
 use crate::{CertificateExpiry, HandshakeError, Side, TlsError};
 
 /// The application protocols that a dialler offers. The second one only makes its first record longer than 255
@@ -36,6 +36,7 @@ pub(crate) struct Credentials {
     pub(crate) files: Files,
     pub(crate) peers: Option<PeerCredentials>,
     pub(crate) https: Option<Arc<ServerConfig>>,
+    pub(crate) https_fingerprint: Option<String>,
     pub(crate) expiries: Vec<CertificateExpiry>,
 }
 
@@ -81,6 +82,7 @@ impl Credentials {
             files: Files::default(),
             peers: None,
             https: None,
+            https_fingerprint: None,
             expiries: Vec::new(),
         };
         let mut expire = |certificate, end_s: Option<i64>| {
@@ -102,6 +104,7 @@ impl Credentials {
         }
         if let Some([own, key]) = &files.https {
             let own = certified_key(own, key)?;
+            credentials.https_fingerprint = own.cert.first().map(fingerprint);
             expire("https", earliest_end_s(&own.cert));
             let mut config = ServerConfig::builder_with_provider(provider())
                 .with_safe_default_protocol_versions()?
@@ -142,7 +145,10 @@ impl PeerCredentials {
             roots.add(authority).map_err(|_| malformed())?;
         }
         let (roots, algorithms) = (Arc::new(roots), provider.signature_verification_algorithms);
-        let listeners = Arc::new(ListenerVerifier { roots: Arc::clone(&roots), algorithms });
+        let listeners = Arc::new(ListenerVerifier {
+            trust: Trust::Authorities(Arc::clone(&roots)),
+            algorithms,
+        });
         let diallers = WebPkiClientVerifier::builder_with_provider(roots, Arc::clone(&provider));
         let diallers = diallers.build().map_err(|_| malformed())?;
         let resolver = || Arc::new(SingleCertAndKey::from(Arc::clone(&own)));

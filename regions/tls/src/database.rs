@@ -13,7 +13,7 @@ use tombolo_topology::settings::SslMode;
 use crate::TlsError;
 use crate::client::authorities;
 use crate::credentials::provider;
-use crate::verifier::ListenerVerifier;
+use crate::verifier::{ListenerVerifier, Trust};
 
 /// Returns the TLS configuration of a database's client. It trusts `ca_file`, or else the system's authorities.
 pub fn database_config(ca_file: Option<&Path>, mode: SslMode) -> Result<ClientConfig, TlsError> {
@@ -24,7 +24,7 @@ pub fn database_config(ca_file: Option<&Path>, mode: SslMode) -> Result<ClientCo
         roots.add_parsable_certificates(authorities(ca_file)?);
     }
     let algorithms = provider().signature_verification_algorithms;
-    let chain = ListenerVerifier { roots: roots.into(), algorithms };
+    let chain = ListenerVerifier { trust: Trust::Authorities(roots.into()), algorithms };
     let verifier = Arc::new(DatabaseVerifier { chain, checks_chain, checks_name });
     let builder =
         ClientConfig::builder_with_provider(provider()).with_safe_default_protocol_versions()?;

@@ -13,8 +13,19 @@ use rustls::{DigitallySignedStruct, Error, RootCertStore, SignatureScheme};
 
 #[derive(Debug)]
 pub(crate) struct ListenerVerifier {
-    pub(crate) roots: Arc<RootCertStore>,
+    pub(crate) trust: Trust,
     pub(crate) algorithms: WebPkiSupportedAlgorithms,
+}
+
+#[derive(Debug)]
+pub(crate) enum Trust {
+    Authorities(Arc<RootCertStore>),
+    /// Only the certificate with this fingerprint.
+    Fingerprint(String),
+}
+
+pub(crate) fn fingerprint(certificate: &CertificateDer<'_>) -> String {
+    blake3::hash(certificate).to_string()
 }
 
 impl ListenerVerifier {
@@ -24,8 +35,15 @@ impl ListenerVerifier {
         intermediates: &[CertificateDer<'_>],
         now: UnixTime,
     ) -> Result<(), Error> {
+        let roots = match &self.trust {
+            Trust::Authorities(roots) => roots,
+            Trust::Fingerprint(expected) if *expected == fingerprint(own) => return Ok(()),
+            Trust::Fingerprint(_) => {
+                return Err(Error::General("the certificate is not the announced one".to_owned()));
+            }
+        };
         let (own, algorithms) = (ParsedCertificate::try_from(own)?, self.algorithms.all);
-        verify_server_cert_signed_by_trust_anchor(&own, &self.roots, intermediates, now, algorithms)
+        verify_server_cert_signed_by_trust_anchor(&own, roots, intermediates, now, algorithms)
     }
 }
 

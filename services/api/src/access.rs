@@ -138,8 +138,10 @@ impl Access {
             verified.as_ref().is_err_and(|it| it.refusal() == Some(AccessRefusal::Invalid));
         if let (true, Some(connection)) = (is_guess, request.connection()) {
             // A valid token from the same address is not delayed.
-            Box::pin(tokio::time::sleep(self.guesses.record(connection.from).min(GUESS_DELAY_MAX)))
-                .await;
+            Box::pin(tokio::time::sleep(
+                self.guesses.record(connection.from()).min(GUESS_DELAY_MAX),
+            ))
+            .await;
         }
         verified
     }

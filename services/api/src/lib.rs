@@ -29,7 +29,8 @@ mod telemetry;
 
 pub use request::bodies;
 pub use server::{
-    Listeners, RunningServers, StartingServers, UNAUTHENTICATED_DIVISOR, open, serve, serve_witness,
+    Listeners, NodeServers, RunningServers, ServedRegion, StartingServers, UNAUTHENTICATED_DIVISOR,
+    open, serve, serve_witness,
 };
 pub use telemetry::metrics::DROPPED_LOG_LINES;
 pub use tombolo_causality::rfc3339::text as rfc3339;

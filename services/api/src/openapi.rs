@@ -163,9 +163,15 @@ fn describe(operation: &OperationSpec, listener: ListenerKind) -> Operation {
     let contract: &[&str] =
         if operation.class.refuses_unknown_parameters() { problems::V1_CALL } else { &[] };
     let data: &[&str] = if operation.class.needs_data() { problems::DATA_CALL } else { &[] };
+    // Any node may have to relay the call.
+    let relayed: &[&str] = match operation.class {
+        RouteClass::Live | RouteClass::Ready => &[],
+        class if class.is_read(operation.verb) => &["starting", "storage_unavailable"],
+        _ => &["starting", "storage_unavailable", "forward_unanswered"],
+    };
     let common =
         problems::EVERY_CALL.iter().chain(contract).chain(operators).chain(access).chain(data);
-    let codes = operation.problems.iter().copied().flatten().chain(common).copied();
+    let codes = operation.problems.iter().copied().flatten().chain(common).chain(relayed).copied();
     for (status, meaning) in problems::by_status(operation.class, codes) {
         described = described
             .response(status.to_string(), error_response(operation.verb, status, &meaning));

@@ -218,6 +218,18 @@ pub(crate) enum Problem {
     Request(RequestError),
     #[error("region {region} is not ready for writes{}", cause.map(|it| format!(": {it}")).unwrap_or_default())]
     NotReady { region: RegionId, cause: Option<Impairment> },
+    #[error("this node is not ready: {cause}")]
+    NodeNotReady { cause: String },
+    #[error("a node is taking over the region's lease; retry later")]
+    Takeover,
+    #[error(
+        "the request was relayed to a process that does not hold the lease; if this lasts, check storage.node_host"
+    )]
+    Misrelayed,
+    #[error("node {node}, which holds the lease, is unreachable: {cause}")]
+    HolderUnreachable { node: String, cause: String },
+    #[error("node {node} did not answer the relayed request: {cause}; the outcome is unknown")]
+    HolderUnanswered { node: String, cause: String },
     #[error("the region is stopping")]
     Stopping,
     #[error("cannot read stored data: {0}")]

@@ -35,7 +35,7 @@ use self::audit::AuditTrail;
 use self::body::{BodyLimits, Media, parse_json};
 use self::context::ApiContext;
 use self::query::Query;
-use crate::http::connections::ClientConnection;
+use crate::http::connections::{ClientConnection, Relayed};
 use crate::http::percent::{Plus, decode};
 use crate::http::route::{KeyLocation, ListenerKind, Route};
 use crate::problem::{Expected, Problem, Subject};
@@ -90,6 +90,11 @@ impl<'a> ApiRequest<'a> {
             Source::Client(connection) => Some(connection),
             Source::Console | Source::Peer => None,
         }
+    }
+
+    /// Returns the node that the client has called, if it is another one.
+    pub(crate) fn relayed(&self) -> Option<&'a Relayed> {
+        self.connection()?.relayed.get()
     }
 
     /// Adds to the audit log's target what the path does not tell.

@@ -8,6 +8,7 @@ mod framing;
 pub(crate) mod host_check;
 mod http2;
 mod listener;
+mod node;
 pub(crate) mod send_budget;
 pub(crate) mod startup_gate;
 
@@ -27,6 +28,7 @@ use self::api::Api;
 use self::capacity::Capacity;
 pub use self::capacity::UNAUTHENTICATED_DIVISOR;
 use self::listener::server;
+pub use self::node::{NodeServers, ServedRegion};
 use self::startup_gate::{Service, StartupGate};
 use crate::access::Access;
 use crate::http::connections::Connections;
@@ -65,7 +67,7 @@ pub struct StartingServers {
     handles: [ServerHandle; 2],
     tasks: [JoinHandle<io::Result<()>>; 2],
     gate: StartupGate,
-    access: Access,
+    access: Arc<Access>,
     connections: [Arc<Connections>; 2],
     admin_address: SocketAddr,
     supervisor: Supervisor,
@@ -77,7 +79,7 @@ pub struct StartingServers {
 pub fn open(settings: &Settings, tls: &Tls, listeners: Listeners) -> io::Result<StartingServers> {
     let Capacity { workers, api, admin } = Capacity::for_process(settings)?;
     let connections = [api, admin].map(Connections::new);
-    let (gate, access) = (StartupGate::new(settings, tls), Access::new(settings)?);
+    let (gate, access) = (StartupGate::new(settings, tls), Arc::new(Access::new(settings)?));
     let [api_connections, admin_connections] = connections.each_ref();
     let admin_address = listeners.admin.local_addr()?;
     let servers = [
@@ -106,7 +108,7 @@ impl StartingServers {
     /// Serves `region` from now on, through REST and through `mounts`.
     pub fn serve(self, region: Region, mounts: Vec<Box<dyn Mount>>) -> io::Result<RunningServers> {
         let Self { handles, tasks, gate, access, connections, admin_address, supervisor } = self;
-        let api = Api::new(region, access, connections, admin_address, mounts);
+        let api = Api::new(region, None, access, connections, admin_address, mounts);
         let forward_handler: Arc<dyn ForwardHandler> = Arc::new(api.clone());
         api.cx().region.set_forward_handler(&forward_handler);
         gate.open(Service::Region(api.clone()));
@@ -146,15 +148,27 @@ impl RunningServers {
         self.statistics.abort();
         self.api.console().stop();
         self.api.streams().stop();
-        for handle in &self.handles {
-            handle.stop(true).await;
-        }
-        for task in self.tasks {
-            task.await.map_err(io::Error::other)??;
-        }
-        if timeout(FLUSH_TIMEOUT, self.api.cx().tracer.flush()).await.is_err() {
-            tracing::warn!("timed out sending the last traces");
-        }
+        finish(&self.handles, self.tasks).await?;
+        flush_traces(&self.api).await;
         Ok(())
+    }
+}
+
+async fn finish(
+    handles: &[ServerHandle],
+    tasks: [JoinHandle<io::Result<()>>; 2],
+) -> io::Result<()> {
+    for handle in handles {
+        handle.stop(true).await;
+    }
+    for task in tasks {
+        task.await.map_err(io::Error::other)??;
+    }
+    Ok(())
+}
+
+async fn flush_traces(api: &Api) {
+    if timeout(FLUSH_TIMEOUT, api.cx().tracer.flush()).await.is_err() {
+        tracing::warn!("timed out sending the last traces");
     }
 }

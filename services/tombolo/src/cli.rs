@@ -204,6 +204,12 @@ pub(crate) struct Demo {
     /// Use TLS and tokens. Prints the file of the authority as ca=FILE, and a new token as token=TOKEN.
     #[arg(long)]
     pub(crate) secure: bool,
+    /// Keep the regions in this database, which needs no standby.
+    #[arg(long, value_name = "URL")]
+    pub(crate) postgres: Option<String>,
+    /// The nodes of each region, from 1 to 9. Each further node adds 100 to its region's ports.
+    #[arg(long, default_value_t = 1, value_name = "N", requires = "postgres", value_parser = clap::value_parser!(u16).range(1..=9))]
+    pub(crate) nodes: u16,
     /// List the available regions and exit.
     #[arg(long)]
     pub(crate) list: bool,

@@ -3,6 +3,7 @@
 //! This process starts and stops the regions and hosts the relay between them. They are unaware of both.
 //! SIGHUP keeps its default here: a closed terminal ends the demo, and its regions end with it.
 
+mod balancer;
 mod pages;
 mod plan;
 mod regions;
@@ -14,6 +15,8 @@ use std::fs;
 use std::io::Write as _;
 
 use anyhow::{Context as _, bail};
+use tombolo_postgres::Postgres;
+use tombolo_storage::database::Database as _;
 use tombolo_storage::disk::RealDisk;
 use tombolo_topology::places::PLACES;
 
@@ -41,19 +44,24 @@ async fn demo(plan: &DemoPlan) -> anyhow::Result<()> {
     let mut signals = Signals::catch().context("cannot install signal handlers")?;
     // Lock the folder first: a demo that already runs there needs its settings files for restarts.
     let _folder = RealDisk::open(plan.data_dir())?;
-    let relay = plan.relay()?;
+    let addresses = plan.replication_addresses().await?;
+    let relay = plan.relay(&addresses)?;
     fs::create_dir_all(plan.backups())
         .with_context(|| format!("cannot create {}", plan.backups().display()))?;
-    let mut all = plan.settings(relay.as_ref())?;
+    let mut all = plan.settings(&addresses, relay.as_ref())?;
     for settings in &all {
+        if settings.storage.url.is_some() {
+            // A node would wait for ever for a database that is absent.
+            Postgres::new(settings).and_then(|it| it.lease()).context("cannot use the database")?;
+        }
         let directory = &settings.region.data_dir;
         fs::create_dir_all(directory)
             .with_context(|| format!("cannot create {}", directory.display()))?;
     }
     let credentials =
         if plan.is_secure { security::secure(plan.data_dir(), &mut all)? } else { None };
-    for settings in all {
-        settings_file::update(&plan.settings_file(settings.region.name), settings)?;
+    for (process, settings) in plan.processes.iter().zip(all) {
+        settings_file::update(&plan.settings_file(process), settings)?;
     }
     let mut regions = DemoProcesses::start(plan, credentials)?;
     let ended = tokio::select! {

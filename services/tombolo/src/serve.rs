@@ -1,5 +1,7 @@
 //! `tombolo serve` runs one region until it gets a shutdown signal or fails.
 
+mod node;
+
 use std::net::{SocketAddr, TcpListener};
 use std::path::Path;
 use std::sync::Arc;
@@ -98,6 +100,9 @@ async fn serve(settings: Settings, config: &Path, pages: Option<Pages>) -> anyho
         api: bind("api", settings.listen.api)?,
         admin: bind("admin", settings.listen.admin)?,
     };
+    if settings.storage.url.is_some() {
+        return Box::pin(node::run((settings, tls), listeners, (backups, pages), signals)).await;
+    }
     let (api, admin) = (
         url(settings.tls.api, listeners.api.local_addr()?),
         url(settings.tls.admin, listeners.admin.local_addr()?),
@@ -119,12 +124,7 @@ async fn serve(settings: Settings, config: &Path, pages: Option<Pages>) -> anyho
             };
         }
     };
-    let mut mounts: Vec<Box<dyn Mount>> =
-        vec![Box::new(Couch::new(&region)), Box::new(Yjs::new(&region))];
-    if let Some(pages) = pages {
-        mounts.push(Box::new(pages));
-    }
-    let server = gate.serve(region.clone(), mounts)?;
+    let server = gate.serve(region.clone(), mounts(&region, pages))?;
     announce(&format!(
         "{} {READY} api={api} admin={admin} replication={} pid={}",
         region.name(),
@@ -166,6 +166,15 @@ async fn serve(settings: Settings, config: &Path, pages: Option<Pages>) -> anyho
     bail!(
         "the region stopped because its {part} failed; restart it (no acknowledged write is lost)"
     )
+}
+
+fn mounts(region: &Region, pages: Option<Pages>) -> Vec<Box<dyn Mount>> {
+    let mut mounts: Vec<Box<dyn Mount>> =
+        vec![Box::new(Couch::new(region)), Box::new(Yjs::new(region))];
+    if let Some(pages) = pages {
+        mounts.push(Box::new(pages));
+    }
+    mounts
 }
 
 /// Tells the user and systemd that the process accepts requests.

@@ -4,8 +4,14 @@ metadata:
   name: {{ .Release.Name }}
   labels: {{- include "tombolo.labels" . | nindent 4 }}
 spec:
-  # A region is one process. For more copies of the data, add regions.
+  {{- if .Values.database.urlSecret }}
+  replicas: {{ .Values.database.nodes }}
+  # A node must be able to start while another one is not ready.
+  podManagementPolicy: Parallel
+  {{- else }}
+  # Without a database, a region is one process.
   replicas: 1
+  {{- end }}
   serviceName: {{ .Release.Name }}-replication
   selector:
     matchLabels: {{- include "tombolo.selector" . | nindent 6 }}
@@ -37,9 +43,14 @@ spec:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true
             capabilities: { drop: [ALL] }
-          {{- with .Values.env }}
+          {{- if or .Values.env .Values.database.urlSecret }}
           env:
-            {{- range $name, $value := . }}
+            {{- with .Values.database.urlSecret }}
+            - { name: TOMBOLO__STORAGE__URL, valueFrom: { secretKeyRef: { name: {{ quote . }}, key: url } } }
+            - { name: TOMBOLO__STORAGE__NODE, valueFrom: { fieldRef: { fieldPath: metadata.name } } }
+            - { name: TOMBOLO__STORAGE__NODE_HOST, valueFrom: { fieldRef: { fieldPath: status.podIP } } }
+            {{- end }}
+            {{- range $name, $value := .Values.env }}
             - { name: {{ quote $name }}, value: {{ quote $value }} }
             {{- end }}
           {{- end }}

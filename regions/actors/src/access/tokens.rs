@@ -212,6 +212,16 @@ impl Tokens {
         }
     }
 
+    /// Takes over the file that the holder of the lease has stored.
+    pub(crate) fn replace(&self, file: &TokenFile) {
+        let set = TokenSet::default().joined(&file.tokens, wall_ms()).unwrap_or_default();
+        self.known.store(Arc::new(Known {
+            set,
+            is_outdated: file.is_outdated,
+            local: BTreeSet::new(),
+        }));
+    }
+
     async fn publish(&self, token: Token) -> Result<(), SubmitError> {
         self.join(core::slice::from_ref(&token));
         tokio::join!(biased; self.stored(), self.push(token)).0

@@ -62,6 +62,8 @@ pub(crate) struct RegionParts {
     pub(crate) transfer: Arc<TransferStatus>,
     pub(crate) observer_slot: ObserverSlot,
     pub(crate) published: watch::Receiver<u64>,
+    /// On a node without the lease, the time until which it takes requests.
+    pub(crate) current_until: Option<watch::Receiver<tokio::time::Instant>>,
     /// The permits for requests that wait for other regions.
     pub(crate) wait_permits: Arc<Semaphore>,
     pub(crate) scan_permits: ReadPermits,

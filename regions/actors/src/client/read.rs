@@ -105,6 +105,9 @@ impl Call<'_> {
         version: Option<&VersionVector>,
     ) -> Result<Served<Arc<View>>, RequestError> {
         let (level, source) = self.source(table);
+        if source != ReadSource::Any {
+            self.region.require_links()?;
+        }
         let demand = self.demand_of_read(table, level, version);
         let item = || Some(ItemKey { table: table?.id, key: key?.clone() });
         if source == ReadSource::Home {

@@ -85,6 +85,9 @@ impl Call<'_> {
             let (mut strong, mut r, mut levels) = (Vec::new(), None, Vec::new());
             for (index, table) in tables(&self.region.view(), reads)? {
                 let (level, source) = self.source(Some(&table));
+                if source != ReadSource::Any {
+                    self.region.require_links()?;
+                }
                 match source {
                     ReadSource::Home if table.shape.strategy.home().is_none() => {
                         let refusal = SubmitError::Refused(WriteRefusal::NoHome);

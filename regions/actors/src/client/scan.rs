@@ -56,6 +56,7 @@ impl Client<'_> {
         if let Some(first) = &mut first {
             let mut router = self.region.router(first.clone(), guarantees.wait, Hop::Forwarded);
             if self.region.route(&mut router).await.is_err() {
+                self.region.require_links()?;
                 // A cursor promises no freshness, so only a session or a read level refuses the page.
                 *first = VersionVector::new();
             }

@@ -60,7 +60,8 @@ impl Call<'_> {
         if is_free && self.client.session.is_empty() {
             return Ok(None);
         }
-        if let Some(table) = demand.table {
+        // A node without the lease cannot tell which regions are reachable.
+        if let Some(table) = demand.table.filter(|_| !self.region.is_follower()) {
             self.drop_stranded(table);
         }
         let met = Box::pin(self.route(demand, self.guarantees.wait)).await;
@@ -68,7 +69,8 @@ impl Call<'_> {
         let is_mismatch = demand.version.is_some()
             && matches!(met, Err(RequestError::Route(RouteError::Stale)))
             && (demand.is_pinned || self.client.hop == Hop::First)
-            && !demand.needs_version;
+            && !demand.needs_version
+            && !self.region.is_follower();
         if is_mismatch {
             return Box::pin(self.route(Demand { version: None, ..demand }, Duration::ZERO)).await;
         }

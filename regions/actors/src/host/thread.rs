@@ -27,6 +27,7 @@ pub(crate) struct Thread {
 enum Jobs {
     Real(ArbiterHandle),
     Simulated(mpsc::UnboundedSender<Job>),
+    Absent,
 }
 
 type Job = Box<dyn FnOnce() + Send>;
@@ -52,6 +53,11 @@ impl Thread {
         Self { name, supervisor: supervisor.clone(), jobs }
     }
 
+    /// Returns a thread that drops its jobs, like one that has ended.
+    pub(crate) fn absent() -> Self {
+        Self { name: "absent", supervisor: Supervisor::default(), jobs: Jobs::Absent }
+    }
+
     #[cfg(test)]
     pub(crate) fn current() -> Self {
         Self {
@@ -67,6 +73,7 @@ impl Thread {
         match &self.jobs {
             Jobs::Real(arbiter) => arbiter.spawn_fn(job),
             Jobs::Simulated(jobs) => jobs.send(job).is_ok(),
+            Jobs::Absent => false,
         }
     }
 

@@ -82,7 +82,7 @@ pub(crate) async fn connect(address: SocketAddr) -> io::Result<TcpStream> {
     configure(TcpStream::connect(address).await?)
 }
 
-fn configure(stream: TcpStream) -> io::Result<TcpStream> {
+pub(crate) fn configure(stream: TcpStream) -> io::Result<TcpStream> {
     stream.set_nodelay(true)?;
     SockRef::from(&stream).set_tcp_keepalive(&TcpKeepalive::new().with_time(KEEPALIVE))?;
     Ok(stream)

@@ -59,6 +59,7 @@ impl Region {
     /// Chooses the region that answers a request, waiting if necessary. Drops required changes that are lost.
     pub async fn route(&self, router: &mut ReadRouter) -> Result<Routed, RouteError> {
         if router.is_bounded() {
+            self.require_links()?;
             self.0.links.cadence.record_bounded_read();
         }
         {
@@ -68,6 +69,7 @@ impl Region {
                 return Ok(Routed::Here);
             }
         }
+        self.require_links()?;
         let _permit = self.wait_permit().ok_or(RouteError::Overloaded)?;
         let began = instant();
         let found = self.wait_for_route(router).await;
@@ -241,6 +243,9 @@ impl Region {
 
     /// Returns the changes that every region is known to have applied.
     pub fn applied_everywhere(&self) -> VersionVector {
+        if self.is_follower() {
+            return VersionVector::new();
+        }
         let mut everywhere = (**self.view().vector()).clone();
         for link in self.0.links.all() {
             everywhere.meet(&link.progress().known.vector());

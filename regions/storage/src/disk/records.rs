@@ -57,6 +57,10 @@ impl RecordDisk {
         self.load(reader, &ByteRange::with_prefix(audit::FOLDER.as_bytes()).outside())
     }
 
+    pub(crate) fn revision(&self) -> u64 {
+        lock(&self.0.stored).revision
+    }
+
     fn load(
         &self,
         reader: &dyn DatabaseReader,

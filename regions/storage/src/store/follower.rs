@@ -17,7 +17,10 @@ use crate::disk::Disk;
 use crate::journal::{FollowedJournal, JournalPosition, JournalReader};
 use crate::lease::Renewal;
 use crate::state::RemoteSnapshot;
-use crate::{Identity, MaterializedLayer, RecordDisk, StorageError, View};
+use crate::{Identity, MaterializedLayer, PendingTransfer, RecordDisk, StorageError, View};
+
+/// The second renewal from now confirms every frame so far. The first may be under way.
+const CONFIRMING_RENEWALS: u64 = 2;
 
 /// The result of a poll.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -42,6 +45,8 @@ pub struct Follower {
     snapshot: Arc<RemoteSnapshot>,
     /// The journal position of `snapshot`, until the overlay has adopted it.
     awaited: Option<JournalPosition>,
+    /// The lease's revision whose renewal confirms the end of any state transfer, until replay has reached it.
+    incomplete_until: Option<u64>,
 }
 
 impl Follower {
@@ -65,9 +70,20 @@ impl Follower {
         let overlay = OverlayOptions { sealed_layers_max: usize::MAX, ..options.overlay };
         let replay =
             Replay::new(snapshot.clone(), checkpoint, reader.end(), (overlay, options.requests))?;
+        let incomplete_until = Some(database.lease()?.revision + CONFIRMING_RENEWALS);
         let (options, awaited) = (options.clone(), None);
-        let mut follower =
-            Self { database, options, lease, records, journal, reader, replay, snapshot, awaited };
+        let mut follower = Self {
+            database,
+            options,
+            lease,
+            records,
+            journal,
+            reader,
+            replay,
+            snapshot,
+            awaited,
+            incomplete_until,
+        };
         follower.catch_up(usize::MAX)?;
         Ok(Some(follower))
     }
@@ -87,6 +103,11 @@ impl Follower {
         Arc::new(self.records.clone())
     }
 
+    /// Returns false while the view may hold only a part of a state transfer. Clients must not see it then.
+    pub fn is_complete(&self) -> bool {
+        self.incomplete_until.is_none()
+    }
+
     /// Applies what the holder has written. After an error, such as a new holder, open another follower.
     pub fn poll(&mut self) -> Result<Followed, StorageError> {
         // This is twice what a holder with these options has.
@@ -95,6 +116,7 @@ impl Follower {
     }
 
     fn catch_up(&mut self, overlay_bytes_max: usize) -> Result<Followed, StorageError> {
+        let was_pending = PendingTransfer::read(&self.records)?.is_some();
         let ((renewal, revision), mut followed) =
             (Renewal::read(&*self.database)?, Followed::default());
         if revision != self.lease.revision {
@@ -115,7 +137,18 @@ impl Follower {
                 .into());
             }
         }
+        // The records are read last, so that they are never older than the view.
+        if pages::revision(&*self.database, Space::Records)? != self.records.revision() {
+            followed.has_new_records |= self.pin()?;
+        }
         followed.has_new_view |= self.adopt_snapshot();
+        if core::mem::take(&mut self.replay.has_imported)
+            || was_pending
+            || PendingTransfer::read(&self.records)?.is_some()
+        {
+            self.incomplete_until = Some(self.check_holder()?.revision + CONFIRMING_RENEWALS);
+        }
+        self.incomplete_until.take_if(|until| *until <= revision);
         Ok(followed)
     }
 

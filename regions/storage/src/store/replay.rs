@@ -46,6 +46,8 @@ pub(super) struct Replay {
     pub(super) overlay: Overlay,
     pub(super) sealed: Option<SealedLayer>,
     pub(super) materialized: Option<JournalPosition>,
+    /// Set by each record of a state transfer or a repair.
+    pub(super) has_imported: bool,
 }
 
 impl Replay {
@@ -87,7 +89,7 @@ impl Replay {
         let materialized = checkpoint.replay_from;
         let mut overlay = Overlay::new(overlay, snapshot, checkpoint, from);
         overlay.load_tentative()?;
-        Ok(Self { applier, overlay, sealed: None, materialized })
+        Ok(Self { applier, overlay, sealed: None, has_imported: false, materialized })
     }
 
     /// Applies the frames of a window. `materializer` writes a layer whenever the overlay is full.
@@ -122,6 +124,7 @@ impl Replay {
                 }
                 JournalRecord::Joined(bytes) => self.apply_joined(bytes)?,
                 JournalRecord::Catalog(bytes) => {
+                    self.has_imported = true;
                     let catalog = Arc::new(decode_catalog(bytes).map_err(malformed)?);
                     self.overlay.stage_catalog(&catalog)?;
                     self.applier.replace_catalog(catalog);
@@ -173,6 +176,7 @@ impl Replay {
 
     /// Replays a joined item. The record holds the result, so the join is not repeated.
     fn apply_joined(&mut self, bytes: &[u8]) -> Result<(), StorageError> {
+        self.has_imported = true;
         let JoinedItem { item, state } = decode_joined_item(bytes).map_err(malformed)?;
         if self.applier.catalog().by_id(&item.table).is_some() {
             self.overlay.stage_joined(&item, Arc::new(state))?;

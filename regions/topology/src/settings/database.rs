@@ -26,10 +26,11 @@ section! {
         "single_copy" single_copy: bool [None] = false, FLAG;
         /// The time without a renewal of the lease after which another node takes over.
         "lease_ms" lease: Duration [Milliseconds] = Duration::from_secs(2), range(200, 600_000);
-        /// This node's name in reports.
+        /// This node's name in reports. The default is the host and port of its API listener.
         "node" node: Option<String> [None] = None,
             Allowed::Form("up to 253 letters, digits, dots, - and _, or an empty string for the default");
-        /// The host at which the other nodes reach this node's listeners.
+        /// The host at which the other nodes reach this node's listeners. The default is each listener's
+        /// address, or the machine's host name if that is a wildcard.
         "node_host" node_host: Option<String> [None] = None,
             Allowed::Form("a host name or an IP address, or an empty string for the default");
     }

@@ -1,5 +1,6 @@
 //! These handlers report the region's identity, progress and health.
 
+mod nodes;
 mod resources;
 
 use std::collections::BTreeMap;
@@ -14,17 +15,20 @@ use tombolo_storage::View;
 use tombolo_topology::settings::{AdminUrl, Listener};
 use utoipa::ToSchema;
 
+use self::nodes::NodeBody;
 use self::resources::Resources;
 use crate::admin::resolvers::{self, ResolverFailureBody};
 use crate::http::reply::ResponseHeaders;
 use crate::http::rfc3339;
 use crate::problem::Problem;
+use crate::request::ApiRequest;
 use crate::request::context::ApiContext;
 use crate::telemetry::series::Load;
 
 /// A region and its progress.
 #[derive(Serialize, ToSchema)]
 #[schema(as = Region)]
+#[expect(clippy::struct_excessive_bools, reason = "they are independent members of a report")]
 pub(crate) struct RegionBody<'a> {
     region: &'a str,
     /// False if the region was removed. It then accepts no writes.
@@ -35,8 +39,14 @@ pub(crate) struct RegionBody<'a> {
     membership_epoch: u64,
     /// The random id of its data directory. It changes if the directory may have lost writes.
     incarnation: String,
-    /// The id of its process.
+    /// The name of the node that was called.
+    node: String,
+    /// The id of that node's process.
     pid: u32,
+    /// True if that node holds the lease, as it always does without a database. The rest is the holder's report.
+    holds_lease: bool,
+    /// The live nodes. The first one holds the lease.
+    nodes: Vec<NodeBody>,
     /// The highest visible sequence of each replica.
     version_vector: BTreeMap<String, u64>,
     /// The quarantined (set aside) changes.
@@ -128,6 +138,9 @@ struct Security {
 #[derive(Serialize, ToSchema)]
 pub(crate) struct Health {
     status: &'static str,
+    /// For a ready node of a region in a database: true if it holds the lease.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    holds_lease: Option<bool>,
 }
 
 /// A change that the region has and could not apply.
@@ -157,11 +170,12 @@ pub(crate) fn vector_object(vector: &VersionVector) -> BTreeMap<String, u64> {
 /// Answers `GET /v1/region`.
 pub(crate) fn get(
     cx: &ApiContext,
-    grant: &Grant,
+    request: &ApiRequest<'_>,
     admin_url: Option<AdminUrl>,
     load: Option<Load>,
 ) -> HttpResponse {
-    let region = &cx.region;
+    let (region, grant) = (&cx.region, request.context.grant());
+    let (nodes, relayed) = (nodes::list(cx), request.relayed());
     let backup_ms = region.last_backups().succeeded_at_ms;
     let (name, view) = (region.name(), region.view());
     let (members, tls) = (region.members(), region.tls());
@@ -172,7 +186,10 @@ pub(crate) fn get(
         members: members.listed().iter().map(|member| member.region.to_string()).collect(),
         membership_epoch: members.epoch(),
         incarnation: format!("{:016x}", region.replica().incarnation.0),
-        pid: std::process::id(),
+        node: relayed.map_or(&nodes[0].name, |it| &it.node).clone(),
+        pid: relayed.map_or_else(std::process::id, |it| it.pid),
+        holds_lease: relayed.is_none(),
+        nodes,
         version_vector: vector_object(view.vector()),
         exceptions: exceptions(&view),
         deficits: DeficitsBody::new(&region.deficits(), grant),
@@ -200,13 +217,14 @@ pub(crate) fn get(
 
 /// Answers `GET /livez`.
 pub(crate) fn live(responses: &ResponseHeaders) -> HttpResponse {
-    responses.serialize(StatusCode::OK, &Health { status: "live" })
+    responses.serialize(StatusCode::OK, &Health { status: "live", holds_lease: None })
 }
 
 /// Answers `GET /readyz` with 200 if the region accepts commands. Peers do not affect it.
-pub(crate) fn ready(cx: &ApiContext) -> Result<HttpResponse, Problem> {
+pub(crate) fn ready(cx: &ApiContext, request: &ApiRequest<'_>) -> Result<HttpResponse, Problem> {
     if cx.region.is_ready() {
-        Ok(cx.responses.serialize(StatusCode::OK, &Health { status: "ready" }))
+        let holds_lease = cx.nodes.as_ref().map(|_| request.relayed().is_none());
+        Ok(cx.responses.serialize(StatusCode::OK, &Health { status: "ready", holds_lease }))
     } else {
         Err(Problem::NotReady { region: cx.region.name(), cause: cx.region.impairment() })
     }

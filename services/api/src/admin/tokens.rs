@@ -128,6 +128,9 @@ pub(crate) async fn revoke(
         request.note("name", &issued.principal.name);
     }
     cx.region.tokens().revoke(id).await?;
+    if let Some(nodes) = &cx.nodes {
+        nodes.outlast_followers().await;
+    }
     Ok(cx.responses.no_content())
 }
 

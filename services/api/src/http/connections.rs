@@ -1,11 +1,13 @@
 //! Each listener counts its open connections, and each request knows the one on which it came.
 
-use core::cell::RefCell;
+use core::cell::{OnceCell, RefCell};
 use core::net::{IpAddr, SocketAddr};
 use core::sync::atomic::{AtomicUsize, Ordering};
+use std::rc::Rc;
 use std::sync::Arc;
 
 use super::route::ListenerKind;
+use super::upstream::Upstreams;
 
 #[derive(Debug)]
 pub(crate) struct Connections {
@@ -23,16 +25,39 @@ pub(crate) struct OpenConnection(Arc<Connections>);
 pub(crate) struct ClientConnection {
     pub(crate) listener: ListenerKind,
     /// The address to which the listener is bound.
-    pub(crate) own_host: IpAddr,
-    /// The client's address, unless the connection broke at once.
-    pub(crate) from: Option<SocketAddr>,
+    pub(crate) bound: IpAddr,
+    /// The address of the other end, unless the connection broke at once.
+    pub(crate) remote: Option<SocketAddr>,
     pub(crate) is_tls: bool,
     /// Counts the connection for the last principal that used it, if that has a limit.
     pub(crate) counted: RefCell<Option<OpenConnection>>,
+    /// Set if another node of this region has opened the connection for a client.
+    pub(crate) relayed: OnceCell<Relayed>,
+    /// The connections on which this node relays the client's requests.
+    pub(crate) upstreams: OnceCell<Rc<Upstreams>>,
     pub(crate) _open: OpenConnection,
 }
 
+/// The node that a client has called, and its facts about that connection.
+#[derive(Debug)]
+pub(crate) struct Relayed {
+    pub(crate) node: String,
+    pub(crate) pid: u32,
+    pub(crate) own_host: IpAddr,
+    pub(crate) from: Option<SocketAddr>,
+}
+
 impl ClientConnection {
+    /// Returns the client's address.
+    pub(crate) fn from(&self) -> Option<SocketAddr> {
+        self.relayed.get().map_or(self.remote, |it| it.from)
+    }
+
+    /// Returns the address of the listener that the client has called.
+    pub(crate) fn own_host(&self) -> IpAddr {
+        self.relayed.get().map_or(self.bound, |it| it.own_host)
+    }
+
     pub(crate) fn scheme(&self) -> &'static str {
         if self.is_tls { "https" } else { "http" }
     }

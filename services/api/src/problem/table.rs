@@ -152,7 +152,13 @@ impl Problem {
                 malformed("bad_home", "Invalid failover request")
             }
             Self::Request(error) => entry(&error.failure()),
-            Self::NotReady { .. } => unavailable("not_ready", "The region is not ready"),
+            Self::NotReady { .. } | Self::NodeNotReady { .. } => {
+                unavailable("not_ready", "The region is not ready")
+            }
+            Self::Takeover | Self::Misrelayed | Self::HolderUnreachable { .. } => {
+                usual(ErrorCode::Starting)
+            }
+            Self::HolderUnanswered { .. } => usual(ErrorCode::ForwardUnanswered),
             Self::Stopping => usual(ErrorCode::Stopping),
             Self::Verify(error) | Self::Resync(ResyncError::Verify(error)) => verify(*error),
             Self::Backup(error) => backup(error),

@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use tokio::sync::Semaphore;
-use tombolo_actors::Region;
 use tombolo_actors::host::permits::ReadPermits;
+use tombolo_actors::{Nodes, Region};
 use tombolo_causality::RegionId;
 
 use crate::http::connections::Connections;
@@ -17,6 +17,8 @@ use crate::telemetry::traces::Tracer;
 #[derive(Debug)]
 pub(crate) struct ApiContext {
     pub(crate) region: Region,
+    /// The region's nodes, if it is in a database.
+    pub(crate) nodes: Option<Arc<Nodes>>,
     pub(crate) responses: ResponseHeaders,
     pub(crate) body_limits: BodyLimits,
     pub(crate) body_budget: BodyBudget,
@@ -32,7 +34,11 @@ pub(crate) struct ApiContext {
 }
 
 impl ApiContext {
-    pub(crate) fn new(region: Region, connections: [Arc<Connections>; 2]) -> Self {
+    pub(crate) fn new(
+        region: Region,
+        nodes: Option<Arc<Nodes>>,
+        connections: [Arc<Connections>; 2],
+    ) -> Self {
         let (http, shares) = (&region.settings().http, region.settings().memory_shares());
         Self {
             responses: ResponseHeaders::new(region.name()),
@@ -44,6 +50,7 @@ impl ApiContext {
             body_budget: BodyBudget::new(shares, &region.metrics().refused_bodies),
             wait_limits: WaitLimits { wait_max: http.wait_max, timeout_max: http.timeout_max },
             connections,
+            nodes,
             tracer: Tracer::start(&region),
             conflict_page_permits: ReadPermits::for_pages(shares),
             conflict_search_permits: ReadPermits::new(1),

@@ -5,6 +5,7 @@
 
 mod admission;
 mod console_backend;
+mod follower;
 mod forwarded;
 mod mounts;
 mod peer_calls;
@@ -19,7 +20,7 @@ use actix_web::HttpResponse;
 use actix_web::dev::Payload;
 use actix_web::http::header::HeaderMap;
 use actix_web::http::{Method, StatusCode, Uri};
-use tombolo_actors::{ClientContext, Region, RequestError, SubmitError};
+use tombolo_actors::{ClientContext, Nodes, Region, RequestError, SubmitError};
 use tombolo_causality::Session;
 use tombolo_replication::read_router::Hop;
 use tombolo_topology::settings::{AdminUrl, Listener};
@@ -132,7 +133,8 @@ struct Shared {
 impl Api {
     pub(crate) fn new(
         region: Region,
-        access: Access,
+        nodes: Option<Arc<Nodes>>,
+        access: Arc<Access>,
         connections: [Arc<Connections>; 2],
         admin_address: SocketAddr,
         mounts: Vec<Box<dyn Mount>>,
@@ -141,7 +143,7 @@ impl Api {
         let [_, admin_connections] = &connections;
         Self(Arc::new(Shared {
             console: ConsoleMount::new(settings, admin_connections.limit),
-            access: Arc::new(access),
+            access,
             streams: Streams::new(settings),
             counts: Counts::new(),
             events: EventLog::new(region.name()),
@@ -152,7 +154,7 @@ impl Api {
             mounts,
             cors: Cors::new(settings.http.cors_allow_origins.clone()),
             admin_address,
-            cx: ApiContext::new(region, connections),
+            cx: ApiContext::new(region, nodes, connections),
         }))
     }
 
@@ -289,15 +291,13 @@ impl Api {
             Route::Conflict { id, action } => {
                 Box::pin(conflicts::settle(cx, request, id, action)).await
             }
-            Route::Region => {
-                Ok(region::get(cx, request.context.grant(), self.admin_url(), series.load()))
-            }
+            Route::Region => Ok(region::get(cx, request, self.admin_url(), series.load())),
             Route::Cluster => {
                 Ok(Box::pin(cluster::get(cx, ConsoleBackend::new(self.clone(), request.headers)))
                     .await)
             }
             Route::Live => Ok(region::live(&cx.responses)),
-            Route::Ready => region::ready(cx),
+            Route::Ready => region::ready(cx, request),
             Route::OpenApi => Ok(openapi::get(cx, request)),
             Route::Root => Ok(pages::root(cx, request.listener, self.0.admin_address)),
             Route::Docs => Ok(pages::docs(cx)),
@@ -311,7 +311,14 @@ impl Api {
             Route::Series => Ok(cx.responses.serialize(StatusCode::OK, &series.body())),
             Route::Metrics => {
                 let tally = cx.tracer.tally();
-                Ok(metrics::get(&cx.region, requests, &cx.connections, tally, &cx.responses))
+                Ok(metrics::get(
+                    &cx.region,
+                    cx.nodes.as_deref(),
+                    requests,
+                    &cx.connections,
+                    tally,
+                    &cx.responses,
+                ))
             }
             Route::Digests => Box::pin(digests::get(cx, request)).await,
             Route::Verify => Box::pin(verify::run(cx)).await,

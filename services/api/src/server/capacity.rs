@@ -58,7 +58,10 @@ impl Capacity {
             0 => available_parallelism().map_or(1, NonZero::get).min(workers_max),
             workers => workers,
         };
-        let capacity = Self::within(files_max, requested, settings);
+        // A node keeps half of its files for connections to the holder and to the database.
+        let own_files =
+            if settings.storage.url.is_some() { FILES_MIN.max(files_max / 2) } else { files_max };
+        let capacity = Self::within(own_files, requested, settings);
         let Self { workers, api, admin } = capacity;
         tracing::info!(files_max, api, admin, "connection limits");
         let connections_max = settings.http.connections_max;

@@ -24,7 +24,7 @@ pub(crate) fn check(
     connection: &ClientConnection,
     names: &[HostName],
 ) -> Result<(), Problem> {
-    check_at(headers, (connection.own_host, if connection.is_tls { 443 } else { 80 }), names)
+    check_at(headers, (connection.own_host(), if connection.is_tls { 443 } else { 80 }), names)
 }
 
 fn check_at(

@@ -2,7 +2,7 @@
 //!
 //! It is assembled from parts, because actix-web's `HttpServer` accepts no custom stream ([`ClientStream`]).
 
-use core::cell::RefCell;
+use core::cell::{OnceCell, RefCell};
 use core::time::Duration;
 use std::io;
 use std::net::TcpListener;
@@ -97,8 +97,10 @@ pub(super) fn server(
                 };
                 let connection = Rc::new(ClientConnection {
                     listener: kind,
-                    own_host: address.ip(),
-                    from,
+                    bound: address.ip(),
+                    remote: from,
+                    relayed: OnceCell::new(),
+                    upstreams: OnceCell::new(),
                     is_tls: matches!(accepted, Accepted::Tls(_)),
                     counted: RefCell::default(),
                     _open: open,
@@ -172,7 +174,7 @@ async fn answer_http1(
 }
 
 /// Disables send delays, and lets the kernel close a stalled connection, which actix-http never does.
-fn set_options(stream: &TcpStream, stall_timeout: Duration) {
+pub(super) fn set_options(stream: &TcpStream, stall_timeout: Duration) {
     let stall_ms = u32::try_from(stall_timeout.as_millis()).unwrap_or(u32::MAX);
     let set =
         stream.set_nodelay(true).and(set_tcp_user_timeout(stream, stall_ms).map_err(Into::into));

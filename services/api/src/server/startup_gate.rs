@@ -22,6 +22,7 @@ use crate::request::query::Query;
 use crate::request::sessions::Sessions;
 use crate::server::api::{Api, RequestHead};
 use crate::server::cors::Cors;
+use crate::server::node::{NodeGate, RELAY};
 
 /// The entry point of every HTTP request. Cloning shares it.
 #[derive(Clone, Debug)]
@@ -42,6 +43,7 @@ struct StartupGateState {
 #[derive(Debug)]
 pub(crate) enum Service {
     Region(Api),
+    Node(Arc<NodeGate>),
     Witness(Witness),
 }
 
@@ -67,25 +69,31 @@ impl StartupGate {
         &self.0.tls
     }
 
-    pub(crate) async fn answer(&self, head: RequestHead<'_>, payload: Payload) -> HttpResponse {
+    pub(crate) async fn answer(&self, head: RequestHead<'_>, mut payload: Payload) -> HttpResponse {
         let listener = head.connection.listener;
         // The mode may have changed since the connection began.
         let is_refused =
             !head.connection.is_tls && self.0.tls.mode(listener.into()) == TlsMode::Required;
         let reply = match self.0.service.get() {
             _ if is_refused => Problem::TlsRequired.reply(&self.0.responses),
+            Some(Service::Node(node)) => {
+                let answered = Box::pin(node.answer(head, &mut payload)).await;
+                answered.unwrap_or_else(|problem| self.refuse(head, &problem))
+            }
+            _ if head.headers.contains_key(&RELAY) => self.refuse(head, &Problem::Misrelayed),
             Some(Service::Region(api)) => return api.answer(head, payload).await,
             Some(Service::Witness(witness)) => agreement::answer_for_witness(
                 witness,
                 Route::parse(head.uri.path(), listener),
                 head.method,
             ),
-            None => self.answer_starting(head),
+            None => self.refuse(head, &SubmitError::Starting.into()),
         };
         unread::close_if_unread(reply, payload)
     }
 
-    fn answer_starting(&self, head: RequestHead<'_>) -> HttpResponse {
+    /// Answers a request that reaches no region.
+    fn refuse(&self, head: RequestHead<'_>, problem: &Problem) -> HttpResponse {
         let StartupGateState { region, responses, sessions, cors, .. } = &*self.0;
         let RequestHead { connection, method, uri, headers } = head;
         let listener = connection.listener;
@@ -95,10 +103,13 @@ impl StartupGate {
             .and_then(|cors| cors.preflight(route.map(Route::allow), method, headers, responses));
         let mut reply = preflight.unwrap_or_else(|| match route {
             Some(Route::Live) => region::live(responses),
-            Some(Route::Ready) => {
+            Some(Route::Ready) if matches!(problem, Problem::Submit(SubmitError::Starting)) => {
                 Problem::NotReady { region: *region, cause: None }.reply(responses)
             }
-            _ => Problem::Submit(SubmitError::Starting).reply(responses),
+            Some(Route::Ready) => {
+                Problem::NodeNotReady { cause: problem.to_string() }.reply(responses)
+            }
+            _ => problem.reply(responses),
         });
         sessions.echo(headers, Query(uri.query().unwrap_or_default()), &mut reply);
         if let Some(cors) = cors {

@@ -16,7 +16,7 @@ use actix_web::HttpResponse;
 use actix_web::http::StatusCode;
 use actix_web::http::header::HeaderValue;
 use prometheus::proto::MetricType;
-use tombolo_actors::{LinkStatus, Region};
+use tombolo_actors::{LinkStatus, Nodes, Region};
 use tombolo_tls::Tls;
 
 pub(crate) use self::requests::RequestMetrics;
@@ -41,6 +41,13 @@ struct Metric<Collect = fn(&Scrape<'_>, &mut Samples)> {
 
 type ProcessMetric = Metric<fn(&Tls, &mut Samples)>;
 
+type NodeMetric = Metric<fn(&NodeScrape<'_>, &mut Samples)>;
+
+struct NodeScrape<'a> {
+    nodes: Option<&'a Nodes>,
+    holds_lease: bool,
+}
+
 /// The sources that one scrape reads.
 struct Scrape<'a> {
     region: &'a Region,
@@ -54,23 +61,43 @@ struct Scrape<'a> {
 /// Answers `GET /metrics`. `connections` are those of the API listener and of the admin listener.
 pub(crate) fn get(
     region: &Region,
+    nodes: Option<&Nodes>,
     requests: &RequestMetrics,
     connections: &[Arc<Connections>; 2],
     tally: &TraceTally,
     responses: &ResponseHeaders,
 ) -> HttpResponse {
+    if let Some(nodes) = nodes.filter(|_| region.is_follower()) {
+        return get_for_node(nodes, region.tls());
+    }
     let [applications, operators] = connections;
     let connections = [("api", &**applications), ("admin", &**operators)];
     let scrape = Scrape { region, links: region.links(), requests, connections, tally };
     let own =
         catalog::of_region().map(|metric| encode(metric, |out| (metric.collect)(&scrape, out)));
-    let page = own.collect::<String>() + &process_page(region.tls());
+    let page = own.collect::<String>()
+        + &node_page(&NodeScrape { nodes, holds_lease: true })
+        + &process_page(region.tls());
     responses.reply(StatusCode::OK, CONTENT_TYPE, page.into_bytes())
 }
 
 /// Answers `GET /metrics` of a witness, which has only the metrics of its process.
 pub(crate) fn get_for_witness(tls: &Tls) -> HttpResponse {
     HttpResponse::Ok().content_type(CONTENT_TYPE).body(process_page(tls))
+}
+
+/// Answers `GET /metrics` of a node without the lease. Only the holder reports on the region.
+pub(crate) fn get_for_node(nodes: &Nodes, tls: &Tls) -> HttpResponse {
+    let page =
+        node_page(&NodeScrape { nodes: Some(nodes), holds_lease: false }) + &process_page(tls);
+    HttpResponse::Ok().content_type(CONTENT_TYPE).body(page)
+}
+
+fn node_page(scrape: &NodeScrape<'_>) -> String {
+    catalog::nodes::METRICS
+        .iter()
+        .map(|metric| encode(metric, |out| (metric.collect)(scrape, out)))
+        .collect()
 }
 
 fn process_page(tls: &Tls) -> String {
@@ -100,7 +127,8 @@ mod tests {
     #[test]
     fn names_end_in_their_unit() {
         const UNITS: [&str; 3] = ["_seconds", "_bytes", "_changes"];
-        const COUNTS: [&str; 15] = [
+        const COUNTS: [&str; 16] = [
+            "_nodes",
             "_rooms",
             "_sockets",
             "_streams",

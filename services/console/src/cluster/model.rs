@@ -27,6 +27,18 @@ pub(crate) struct Region {
     pub(super) resolver_failures: Vec<ResolverFailure>,
     pub(super) resources: Option<Resources>,
     pub(super) last_backup_at: Option<String>,
+    #[serde(default)]
+    pub(super) nodes: Vec<Node>,
+}
+
+#[derive(Debug, Deserialize)]
+pub(super) struct Node {
+    pub(super) name: String,
+    pub(super) holds_lease: bool,
+    pub(super) serves_reads: bool,
+    pub(super) version: String,
+    /// Only the nodes of a region in a database have one.
+    pub(super) address: Option<String>,
 }
 
 /// The bounded counters that are below their floor.

@@ -34,6 +34,15 @@ pub(super) struct Report {
 }
 
 impl ClusterStatus {
+    /// Returns true if a region is in a database.
+    pub(super) fn has_nodes(&self) -> bool {
+        self.reports
+            .iter()
+            .filter_map(Report::current)
+            .flat_map(|it| &it.nodes)
+            .any(|node| node.address.is_some())
+    }
+
     /// Reads this region's state and the cached state of its peers. It waits for no peer.
     pub(super) async fn read(cx: &Context) -> Result<Self, Error> {
         let own = cx.region().to_owned();

@@ -7,6 +7,7 @@ mod differences;
 mod finding;
 mod links;
 mod machine;
+mod nodes;
 mod report;
 mod stopped;
 mod survival;
@@ -71,6 +72,7 @@ fn examine_cluster(cluster: &Cluster, tables: &[Table]) -> Examination {
         links::clocks(cluster),
         agreement::check(cluster),
         cluster.regions.iter().flat_map(machine::check).collect(),
+        cluster.regions.iter().flat_map(nodes::check).collect(),
         machine::backups(cluster),
         differences::versions(cluster),
         differences::settings(cluster),
@@ -82,8 +84,10 @@ fn examine_cluster(cluster: &Cluster, tables: &[Table]) -> Examination {
     };
     let (regions, tables) =
         (counted(cluster.regions.len(), "region"), counted(tables.len(), "table"));
+    let notes: Vec<_> =
+        [backup].into_iter().chain(cluster.regions.iter().filter_map(nodes::summary)).collect();
     Examination {
-        subject: format!("{regions} and {tables} ({backup})"),
+        subject: format!("{regions} and {tables} ({})", notes.join("; ")),
         findings: findings.concat(),
     }
 }

@@ -15,6 +15,10 @@ pub(super) fn recover(
 ) -> Result<(), CliError> {
     let settings = Settings::load(&arguments.config, std::env::vars_os());
     let settings = settings.map_err(CliError::Settings)?;
+    if settings.storage.url.is_some() {
+        let detail = "recover-fork works only on a data directory, but storage.url is set";
+        return Err(CliError::Usage { detail: detail.to_owned() });
+    }
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
     let runtime = runtime.map_err(CliError::Runtime)?;
     let recovered = runtime.block_on(recover_fork(&settings, &arguments.without));

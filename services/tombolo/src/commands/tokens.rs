@@ -139,7 +139,9 @@ fn recover(
     let file =
         token_file::add_pending(directory, token).map_err(|error| failed(with_causes(&error)))?;
     await_removal(&file);
-    if file.exists() {
+    if file.exists() && settings.storage.url.is_some() {
+        print_note("the token holds once this node has the lease, with security.tokens = true");
+    } else if file.exists() {
         print_note(&format!(
             "the token holds once {} runs with security.tokens = true",
             settings.region.name

@@ -57,7 +57,7 @@ impl FromStr for PageRegion {
     }
 }
 
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(crate) struct Pages {
     regions_json: Bytes,
     policy: String,

@@ -42,17 +42,17 @@ impl<'a> DemoProcesses<'a> {
         credentials: Option<DemoCredentials>,
     ) -> anyhow::Result<Self> {
         let (sender, events) = mpsc::channel(64);
-        let pids = vec![None; plan.regions.len()];
+        let pids = vec![None; plan.processes.len()];
         let mut regions = Self { plan, credentials, pids, running: JoinSet::new(), events, sender };
-        for nth in 0..plan.regions.len() {
+        for nth in 0..plan.processes.len() {
             regions.spawn(nth)?;
         }
         Ok(regions)
     }
 
     fn spawn(&mut self, nth: usize) -> anyhow::Result<()> {
-        let region = &self.plan.regions[nth];
-        let name = region.name;
+        let region = &self.plan.processes[nth];
+        let name = region.label();
         let program =
             std::env::current_exe().context("cannot find the path of the tombolo executable")?;
         let offer = |it: &DemoRegion| format!("--demo-region={}={}", it.name, it.api.port());
@@ -60,7 +60,7 @@ impl<'a> DemoProcesses<'a> {
             .arg("serve")
             .arg("--end-with-parent")
             .arg("--config")
-            .arg(self.plan.settings_file(name))
+            .arg(self.plan.settings_file(region))
             .args(self.plan.regions.iter().map(offer))
             .stdin(Stdio::null())
             .stdout(Stdio::piped())
@@ -77,7 +77,7 @@ impl<'a> DemoProcesses<'a> {
 
     /// Announces the regions once all are ready, then supervises them while any runs.
     pub(super) async fn watch(&mut self) -> anyhow::Result<()> {
-        let mut starting = self.plan.regions.len();
+        let mut starting = self.plan.processes.len();
         let mut ready = vec![false; starting];
         loop {
             let Some(event) = self.events.recv().await else { return Ok(()) };
@@ -90,10 +90,10 @@ impl<'a> DemoProcesses<'a> {
                     }
                 }
                 Event::Ready { nth, pid } => {
-                    print_status(&line(self.plan, &self.plan.regions[nth], pid));
+                    print_status(&line(self.plan, &self.plan.processes[nth], pid));
                 }
                 Event::Ended { nth, exit } => {
-                    let name = self.plan.regions[nth].name;
+                    let name = self.plan.processes[nth].label();
                     self.pids[nth] = None;
                     if !ready[nth] {
                         bail!(
@@ -115,7 +115,7 @@ impl<'a> DemoProcesses<'a> {
     }
 
     fn announce(&self) {
-        for (region, pid) in self.plan.regions.iter().zip(&self.pids) {
+        for (region, pid) in self.plan.processes.iter().zip(&self.pids) {
             print_status(&line(self.plan, region, pid.unwrap_or_default()));
         }
         if let Some(DemoCredentials { ca_file, token }) = &self.credentials {
@@ -135,7 +135,10 @@ impl<'a> DemoProcesses<'a> {
             let urls: Vec<_> = self.plan.regions.iter().take(2).map(url).collect();
             print_note(&format!("{title} at {}", urls.join(" and ")));
         }
-        if let Some(text) = walkthrough::text(&self.plan.regions, &self.pids) {
+        if self.plan.processes.len() > self.plan.regions.len() {
+            let url = self.plan.url(self.plan.regions[0].api);
+            print_note(&format!("try a takeover: kill the first of the nodes in {url}/v1/region"));
+        } else if let Some(text) = walkthrough::text(&self.plan.regions, &self.pids) {
             print_note(&text);
         }
         print_status("ready");
@@ -180,8 +183,9 @@ async fn supervise(
 }
 
 fn line(plan: &DemoPlan, region: &DemoRegion, pid: u32) -> String {
+    let node = region.node.map(|_| format!(" node={}", region.label())).unwrap_or_default();
     format!(
-        "{} api={} admin={} replication={} pid={pid}",
+        "{} api={} admin={} replication={}{node} pid={pid}",
         region.name,
         plan.url(region.api),
         plan.url(region.admin),

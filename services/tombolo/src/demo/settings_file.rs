@@ -47,6 +47,7 @@ fn merge(mut edited: Settings, planned: Settings) -> anyhow::Result<Settings> {
     if planned.security.tokens || edited.tls.ca_file == Some(own_ca) {
         (edited.tls, edited.security.tokens) = (planned.tls, planned.security.tokens);
     }
+    edited.storage.url = planned.storage.url.or(edited.storage.url);
     edited.region = planned.region;
     edited.listen = planned.listen;
     edited.cluster.id = planned.cluster.id;

@@ -43,6 +43,7 @@ mod manual;
 mod members;
 mod memory;
 mod mixed_load;
+mod nodes;
 mod partial_cut;
 mod rest;
 mod roaming;

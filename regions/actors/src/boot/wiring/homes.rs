@@ -10,10 +10,31 @@ use crate::boot::threads::Threads;
 use crate::cluster::homes::Homes;
 use crate::cluster::replicas::Replicas;
 use crate::host::clock::{monotonic_ms, ms};
+use crate::host::watch;
 use crate::peers::forwarding::ForwardHandlers;
 use crate::replication::listener::OpenRegion;
 
 impl Wiring<'_> {
+    pub(in crate::boot) fn replicas(
+        &self,
+        published: &watch::Receiver<u64>,
+        has_amnesia: bool,
+    ) -> Arc<Replicas> {
+        Arc::new(Replicas {
+            own: self.replica,
+            links: Arc::clone(self.links),
+            membership: Arc::clone(self.membership),
+            views: Arc::clone(self.views),
+            transfer: Arc::clone(self.transfer),
+            health: Arc::clone(self.health),
+            published: published.clone(),
+            amnesia: has_amnesia.into(),
+            copied_ms: monotonic_ms().into(),
+            started_ms: monotonic_ms(),
+            silence_ms_max: ms(self.settings.replication.silence_max),
+        })
+    }
+
     /// Starts answering probes, and starts the task that watches the homes.
     pub(in crate::boot) fn start_homes(
         &self,
@@ -23,19 +44,7 @@ impl Wiring<'_> {
         threads: &Threads,
         has_amnesia: bool,
     ) -> (Arc<Replicas>, Arc<Homes>) {
-        let replicas = Arc::new(Replicas {
-            own: self.replica,
-            links: Arc::clone(self.links),
-            membership: Arc::clone(self.membership),
-            views: Arc::clone(self.views),
-            transfer: Arc::clone(self.transfer),
-            health: Arc::clone(self.health),
-            published: open.published.clone(),
-            amnesia: has_amnesia.into(),
-            copied_ms: monotonic_ms().into(),
-            started_ms: monotonic_ms(),
-            silence_ms_max: ms(self.settings.replication.silence_max),
-        });
+        let replicas = self.replicas(&open.published, has_amnesia);
         handlers.set_probe_handler(Arc::<Replicas>::downgrade(&replicas));
         let homes =
             Arc::new(Homes::new(Arc::clone(&replicas), open.tables.clone(), journal.clone()));

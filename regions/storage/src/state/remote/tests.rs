@@ -241,3 +241,25 @@ fn a_region_has_these_bytes_in_its_database() {
     let found = entries.collect::<Vec<_>>().join("\n");
     assert!(found == include_str!("golden.txt").trim_end(), "\n{found}");
 }
+
+#[test]
+fn a_follower_is_incomplete_until_the_end_of_a_state_transfer_is_confirmed() {
+    let (database, lease, mut region, _) = with_table();
+    let (mut follower, records) = (follow(&database), crate::RecordDisk::open(&lease).unwrap());
+    let mut renew = || {
+        lease.renew().unwrap();
+        follower.poll().unwrap();
+        follower.is_complete()
+    };
+    assert_eq!([renew(), renew()], [false, true]);
+    crate::PendingTransfer::new("b".parse().unwrap()).write(&records).unwrap();
+    assert_eq!([renew(), renew(), renew()], [false; 3]);
+    crate::PendingTransfer::remove(&records).unwrap();
+    assert_eq!([renew(), renew(), renew()], [false, false, true]);
+    // This transfer begins and ends between two polls.
+    region.overlay.stage_catalog(region.leader.catalog()).unwrap();
+    commit(&mut region);
+    assert_eq!([renew(), renew(), renew()], [false, false, true]);
+    crate::Amnesia::mark(&records).unwrap();
+    assert!(follower.poll().unwrap().has_new_records);
+}

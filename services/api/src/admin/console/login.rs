@@ -6,6 +6,7 @@ use actix_web::http::header::{self, HeaderValue};
 
 use super::{read_form, text};
 use crate::access::Access;
+use crate::http::connections::ClientConnection;
 use crate::problem::Problem;
 use crate::request::ApiRequest;
 use crate::request::audit::AuditTrail;
@@ -20,7 +21,7 @@ pub(super) async fn log_in(
     access: &Access,
     request: &mut ApiRequest<'_>,
 ) -> Result<HttpResponse, Problem> {
-    let from = request.connection().and_then(|connection| connection.from);
+    let from = request.connection().and_then(ClientConnection::from);
     let form = read_form(cx, request, LOGIN_BYTES_MAX).await?;
     let token = form_urlencoded::parse(&form).find(|(name, _)| name == "token");
     let token = token.as_ref().map_or("", |(_, token)| token.trim());
@@ -51,7 +52,7 @@ pub(super) async fn log_out(
 
 fn begin<'r>(cx: &ApiContext, request: &'r mut ApiRequest<'_>, action: &str) -> &'r mut AuditTrail {
     let mut audit = AuditTrail::begin(cx.region.audit(), action.to_owned(), "/console");
-    if let Some(from) = request.connection().and_then(|connection| connection.from) {
+    if let Some(from) = request.connection().and_then(ClientConnection::from) {
         audit.note("from", &from.ip().to_string());
     }
     request.audit.insert(Box::new(audit))

@@ -6,6 +6,7 @@ use actix_web::HttpResponse;
 
 use super::Api;
 use super::peer_calls::CONSOLE_HEADER;
+use crate::http::connections::ClientConnection;
 use crate::http::route::{ListenerKind, Route, RouteClass, Rule, Verb};
 use crate::problem::{AccessRefusal, Problem};
 use crate::request::audit::AuditTrail;
@@ -93,7 +94,8 @@ impl Api {
         error: &dyn Display,
     ) {
         if let Some(total) = self.0.requests.refusals[kind as usize].count() {
-            let address = request.connection().and_then(|it| it.from).map(tracing::field::display);
+            let address =
+                request.connection().and_then(ClientConnection::from).map(tracing::field::display);
             let who = request.context.principal.as_ref().map(|principal| &*principal.name);
             let reason = kind.name();
             tracing::warn!(address, who, route, reason, %error, total, "refused a request");

@@ -4,6 +4,7 @@ mod data;
 mod editors;
 mod feed;
 mod links;
+pub(super) mod nodes;
 mod region;
 mod requests;
 mod resolvers;
@@ -54,5 +55,8 @@ pub(super) fn all() -> impl Iterator<Item = Metric<()>> {
     fn described<C>(&Metric { name, kind, help, .. }: &Metric<C>) -> Metric<()> {
         Metric { name, kind, help, collect: () }
     }
-    of_region().map(described).chain(PROCESS.iter().map(described))
+    of_region()
+        .map(described)
+        .chain(nodes::METRICS.iter().map(described))
+        .chain(PROCESS.iter().map(described))
 }

@@ -46,6 +46,16 @@ pub(super) struct Status {
     pub(super) security: Security,
     #[serde(default)]
     pub(super) resources: Resources,
+    #[serde(default)]
+    nodes: Vec<Node>,
+}
+
+#[derive(Debug, Deserialize)]
+pub(super) struct Node {
+    pub(super) name: String,
+    pub(super) version: String,
+    pub(super) serves_reads: bool,
+    pub(super) address: Option<String>,
 }
 
 #[derive(Debug, Default, Deserialize)]
@@ -151,6 +161,15 @@ impl Report {
 
     pub(super) fn settings(&self) -> &[Setting] {
         &self.settings.settings
+    }
+
+    /// Returns the nodes, beginning with the holder of the lease. It is empty for a region without a database.
+    pub(super) fn nodes(&self) -> &[Node] {
+        if self.status.nodes.iter().any(|it| it.address.is_some()) {
+            &self.status.nodes
+        } else {
+            &[]
+        }
     }
 
     /// Returns the value of a numeric setting.

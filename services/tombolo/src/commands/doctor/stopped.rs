@@ -8,6 +8,8 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use tombolo_actors::{DirectoryReport, StartError, inspect_directory};
+use tombolo_postgres::Postgres;
+use tombolo_storage::database::Database as _;
 use tombolo_storage::disk::{CopyOnWriteDisk, DiskOpenError};
 use tombolo_storage::{StorageError, with_causes};
 use tombolo_tls::Tls;
@@ -41,6 +43,20 @@ pub(super) fn examine_region(
     let peers = settings.cluster.regions.iter().chain(&settings.cluster.witnesses);
     findings.extend(peers.filter(|peer| peer.name != name).filter_map(reachability));
     let directory = data_dir.unwrap_or(&settings.region.data_dir);
+    if let Some(url) = &settings.storage.url {
+        findings.extend(database(&settings));
+        if directory.join("identity").exists() {
+            findings.push(Finding::error(
+                "directory",
+                format!("{} holds a region, but storage.url is set", directory.display()),
+                "Give the node an empty directory. A backup moves the region into the database.",
+            ));
+        }
+        return Ok(Examination {
+            subject: format!("{subject} and the connection to {url}"),
+            findings,
+        });
+    }
     if data_dir.is_none() && matches!(directory.try_exists(), Ok(false)) {
         let subject = format!("{subject} (the first start creates {})", directory.display());
         return Ok(Examination { subject, findings });
@@ -48,6 +64,15 @@ pub(super) fn examine_region(
     let stored = examine_directory(directory, Some(&settings))?;
     findings.extend(stored.findings);
     Ok(Examination { subject: format!("{subject} and {}", stored.subject), findings })
+}
+
+fn database(settings: &Settings) -> Option<Finding> {
+    let error = Postgres::new(settings).and_then(|it| it.lease()).err()?;
+    Some(Finding::error(
+        "database",
+        error.to_string(),
+        "Check [storage] and the database; see docs/postgres.md.",
+    ))
 }
 
 fn certificates(settings: &Settings) -> Option<Finding> {
@@ -110,7 +135,7 @@ pub(super) fn examine_directory(
         Ok(Ok(None)) => findings.push(Finding::error(
             "directory",
             format!("{name} holds no region's data"),
-            "Name the directory that region.data_dir names.",
+            "Name the directory that region.data_dir names. Examine a region in a database with --config.",
         )),
         Ok(Err(error @ StartError::Storage(StorageError::Lost { what: "state" })))
             if settings.is_none() =>

@@ -167,3 +167,17 @@ fn only_tables_that_need_one_particular_region_or_all_are_named() {
         assert_eq!(problems(healthy(&NAMES[..regions]), &[table]).join("\n"), problem);
     }
 }
+
+#[test]
+fn a_fault_of_a_node_is_named() {
+    let node = |version, address, serves_reads| json!({"name": "n", "version": version, "address": address, "serves_reads": serves_reads});
+    for (second, problem) in [
+        (node("1", "y:1", true), ""),
+        (node("2", "y:1", true), "node n of b runs 2, but the holder of the lease runs 1"),
+        (node("1", "x:1", true), "node n of b has the same address as the holder of the lease"),
+        (node("1", "y:1", false), "node n of b passes all reads to the holder of the lease"),
+    ] {
+        let nodes = json!({"nodes": [node("1", "x:1", true), second]});
+        assert_eq!(after(&[("/1/region", &nodes)]), problem);
+    }
+}

@@ -134,6 +134,11 @@ impl Cluster {
         NAMES.map(|name| self.at(name))
     }
 
+    /// Returns the three processes, whichever regions their settings name.
+    pub(crate) fn processes(&mut self) -> &mut [Region; 3] {
+        self.regions.first_chunk_mut().unwrap()
+    }
+
     pub(crate) fn wan(&self) -> &Wan {
         self.wan.as_ref().unwrap()
     }

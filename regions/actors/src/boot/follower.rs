@@ -1,0 +1,122 @@
+//! A follower has the parts of a region, but no thread, no link and no running actor.
+//!
+//! Its mailboxes are closed, so every command fails without effect.
+
+use std::sync::Arc;
+
+use actix::Addr;
+use actix::dev::channel::channel;
+use arc_swap::ArcSwap;
+use tokio::sync::Semaphore;
+use tokio::time::Instant;
+use tombolo_agreement::VoterRecord;
+use tombolo_resolvers::Engine;
+use tombolo_storage::{Follower, Identity, StorageError, token_file};
+use tombolo_tls::Tls;
+use tombolo_topology::Settings;
+
+use super::region_parts::{FeedParts, RegionParts};
+use super::threads::Threads;
+use super::wiring::Wiring;
+use crate::access::audit::Audit;
+use crate::access::tokens::Tokens;
+use crate::cluster::agreement::{AgreementHandle, Voter};
+use crate::cluster::homes::Homes;
+use crate::cluster::members::MemberCalls;
+use crate::cluster::tables::TableCalls;
+use crate::error::StartError;
+use crate::folding::{Folding, Texts};
+use crate::host::permits::ReadPermits;
+use crate::host::supervisor::Supervisor;
+use crate::host::{clock, watch};
+use crate::peers::forwarding::ForwardHandlers;
+use crate::peers::links::Links;
+use crate::recovery::backups::Backups;
+use crate::recovery::verification::Verifier;
+use crate::status::health::Health;
+use crate::status::membership_status::MembershipStatus;
+use crate::status::membership_view::MembershipView;
+use crate::status::metrics::RegionMetrics;
+use crate::status::observer::ObserverSlot;
+use crate::status::transfer_status::TransferStatus;
+
+/// Creates the parts with the current view and tokens of `follower`. The caller keeps both up to date.
+pub(crate) fn parts(
+    follower: &Follower,
+    settings: Settings,
+    tls: Tls,
+    engine: Arc<dyn Engine>,
+    (published, current_until): (watch::Receiver<u64>, watch::Receiver<Instant>),
+) -> Result<RegionParts, StartError> {
+    clock::shift(settings.clock.offset_ms);
+    let (disk, journal, threads) = (follower.records(), follower.reader(), Threads::absent());
+    let identity = Identity::read(&*disk)?.ok_or(StorageError::Lost { what: "identity" })?;
+    let (own, views) = (identity.replica, Arc::new(ArcSwap::new(follower.views().load_full())));
+    let membership = Arc::new(MembershipView::new(&settings, Arc::clone(&views)));
+    let membership_status =
+        Arc::new(MembershipStatus::new(own.region, disk.clone(), membership.clone(), None));
+    let (links, metrics) = (Arc::new(Links::new(own.region, tls)), Arc::new(RegionMetrics::new()));
+    let (transfer, disk_space) = (TransferStatus::new(None).0, Arc::default());
+    let (observer_slot, leader) = (ObserverSlot::default(), Addr::new(channel(1).0));
+    let voter = Voter { own, record: VoterRecord::default(), is_confirmed: false };
+    let wiring = Wiring {
+        settings: &settings,
+        replica: own,
+        links: &links,
+        membership: &membership,
+        membership_status: &membership_status,
+        views: &views,
+        metrics: &metrics,
+        transfer: &transfer,
+        observer_slot: &observer_slot,
+        agreement: &AgreementHandle::new(&settings, voter, &links, &disk)?.0,
+        health: &Arc::new(Health::new(&disk_space, None, settings.replication.silence_max)),
+        escrow: Arc::default(),
+        text_status: Arc::default(),
+        awaits_states: false,
+    };
+    let (catalog_order, replicas) =
+        (wiring.catalog_order(&leader, &published), wiring.replicas(&published, true));
+    let tables = TableCalls { catalog_order: catalog_order.clone(), metrics: Arc::clone(&metrics) };
+    let (file, shares) = (token_file::read(&*disk)?, settings.memory_shares());
+    let tokens = Arc::new(Tokens::new(&settings, &links, &file, false));
+    tokens.replace(&file);
+    Ok(RegionParts {
+        escrow: wiring.escrow,
+        text_status: wiring.text_status,
+        texts: Texts::new(shares.cache_bytes),
+        folding: Folding::new(engine, shares.cache_bytes),
+        audit: Arc::new(Audit::start(&disk, &threads.links)),
+        backups: Backups::new(&identity.cluster, own, None, &disk),
+        started_at_ms: clock::wall_ms(),
+        replication_address: settings.listen.replication,
+        feed: FeedParts::new(journal.clone(), &settings),
+        homes: Arc::new(Homes::new(Arc::clone(&replicas), tables.clone(), journal.clone())),
+        members: MemberCalls { catalog_order },
+        handlers: ForwardHandlers::default(),
+        verifier: Verifier::new().0,
+        scan_permits: ReadPermits::for_pages(shares),
+        // No request waits for other regions here.
+        wait_permits: Arc::new(Semaphore::new(0)),
+        supervisor: Supervisor::default(),
+        current_until: Some(current_until),
+        identity,
+        disk,
+        disk_space,
+        views,
+        journal,
+        metrics,
+        leader,
+        links,
+        membership,
+        membership_status,
+        tables,
+        replicas,
+        tokens,
+        transfer,
+        observer_slot,
+        published,
+        threads,
+        settings,
+    })
+}

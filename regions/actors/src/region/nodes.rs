@@ -1,0 +1,208 @@
+//! A node announces itself in its region's database, and learns there which node holds the lease.
+
+use core::time::Duration;
+use std::net::SocketAddr;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+use prometheus::IntCounter;
+use tokio::sync::Notify;
+use tokio::time::{Instant, sleep, timeout};
+use tombolo_storage::database::DatabaseError;
+use tombolo_storage::{NodeRecord, Registry};
+use tombolo_tls::Tls;
+use tombolo_topology::Settings;
+
+use crate::error::StartError;
+use crate::host::node::Node;
+use crate::host::{self, clock, watch};
+use crate::status::metrics::counter;
+
+/// The longest time between two looks at the registry.
+const POLL_INTERVAL: Duration = Duration::from_millis(200);
+/// A holder gives its lease up after an outage of this many lease durations.
+const OUTAGE_DURATIONS: u32 = 3;
+/// The time for a former holder's last answers to arrive.
+const LAST_ANSWERS_WAIT: Duration = Duration::from_millis(250);
+
+/// This node's knowledge of its region's nodes.
+#[derive(Debug)]
+pub struct Nodes {
+    /// The counters of this process, over all its roles.
+    pub metrics: NodeMetrics,
+    pub(super) node: Node,
+    pub(super) settings: Settings,
+    pub(super) tls: Tls,
+    own: Mutex<NodeRecord>,
+    own_changed: Notify,
+    known: watch::Sender<Known>,
+}
+
+/// The counters of a node.
+#[derive(Debug)]
+pub struct NodeMetrics {
+    /// The times that it has taken the lease.
+    pub leases: IntCounter,
+    /// The reads that it has answered without the lease.
+    pub local_reads: IntCounter,
+    /// The requests that the holder has answered for it.
+    pub relayed: IntCounter,
+    /// The requests that it could neither answer nor get answered.
+    pub failed: IntCounter,
+}
+
+#[derive(Debug, Default, PartialEq, Eq)]
+struct Known {
+    /// The id in the lease, or 0.
+    holder: u64,
+    nodes: Vec<Arc<NodeRecord>>,
+    outage: Option<DatabaseError>,
+}
+
+impl Nodes {
+    /// Describes `node`. The listeners in `settings` must have their real ports.
+    pub fn new(node: Node, settings: Settings, tls: Tls) -> Result<Self, StartError> {
+        let machine = std::fs::read_to_string("/proc/sys/kernel/hostname");
+        let machine = machine.as_deref().map_or("localhost", str::trim);
+        let address = |listener: SocketAddr| match (&settings.storage.node_host, listener.port()) {
+            (Some(host), port) if host.contains(':') => format!("[{host}]:{port}"),
+            (Some(host), port) => format!("{host}:{port}"),
+            (None, port) if listener.ip().is_unspecified() => format!("{machine}:{port}"),
+            (None, _) => listener.to_string(),
+        };
+        let own = NodeRecord {
+            name: settings.storage.node.clone().unwrap_or_else(|| address(settings.listen.api)),
+            relay_key: clock::random().map_err(StartError::Random)?,
+            pid: std::process::id(),
+            version: env!("CARGO_PKG_VERSION").to_owned(),
+            api: address(settings.listen.api),
+            admin: address(settings.listen.admin),
+            replication: address(settings.listen.replication),
+            ..NodeRecord::default()
+        };
+        let metrics = NodeMetrics {
+            leases: counter(),
+            local_reads: counter(),
+            relayed: counter(),
+            failed: counter(),
+        };
+        let (own, own_changed, known) = (Mutex::new(own), Notify::new(), watch::Sender::default());
+        Ok(Self { metrics, node, settings, tls, own, own_changed, known })
+    }
+
+    /// The node's settings.
+    pub fn settings(&self) -> &Settings {
+        &self.settings
+    }
+
+    /// Returns what this node announces.
+    pub fn own(&self) -> NodeRecord {
+        NodeRecord {
+            id: self.node.id(),
+            certificate: self.tls.https_fingerprint(),
+            ..self.record().clone()
+        }
+    }
+
+    /// Returns the other live nodes, by name.
+    pub fn others(&self) -> Vec<Arc<NodeRecord>> {
+        self.known.borrow().nodes.clone()
+    }
+
+    /// Returns the other node that holds the lease, if there is one.
+    pub fn holder(&self) -> Option<Arc<NodeRecord>> {
+        self.known.borrow().holder().cloned()
+    }
+
+    /// Returns the reason why this node cannot use the database, if it cannot.
+    pub fn outage(&self) -> Option<DatabaseError> {
+        self.node.outage().or_else(|| self.known.borrow().outage.clone())
+    }
+
+    /// Waits until another node holds the lease and has started the region.
+    pub async fn await_holder(&self) {
+        let is_serving =
+            |it: &Known| it.outage.is_none() && it.holder().is_some_and(|it| it.serves_reads);
+        // The sender lives as long as `self`.
+        self.known.subscribe().wait_for(is_serving).await.ok();
+    }
+
+    /// Waits until no more answers are expected from the holder with this `id`.
+    pub async fn deposed(&self, id: u64) {
+        self.known.subscribe().wait_for(|it| it.holder != id).await.ok();
+        sleep(LAST_ANSWERS_WAIT).await;
+    }
+
+    /// Announces whether this node answers reads itself.
+    pub fn set_serves_reads(&self, serves_reads: bool) {
+        if core::mem::replace(&mut self.record().serves_reads, serves_reads) != serves_reads {
+            self.own_changed.notify_one();
+        }
+    }
+
+    /// Announces this node and reads the others, until `leaving` ends. Then it removes its entry.
+    pub async fn run(&self, leaving: &Notify) -> Result<(), StartError> {
+        let lease = self.settings.storage.lease;
+        let mut registry = Registry::new(Arc::clone(self.node.database()), lease);
+        let (mut read_at, mut has_failed) = (Instant::now(), false);
+        loop {
+            let (own, database) = (self.own(), Arc::clone(self.node.database()));
+            let polled = host::blocking(move || {
+                // A full database refuses the entry, and still tells who the holder is.
+                let announced = registry.announce(own, clock::instant());
+                let read = database
+                    .lease()
+                    .and_then(|it| Ok((it.holder, registry.read(clock::instant())?)));
+                (registry, announced, read)
+            });
+            let (announced, read);
+            (registry, announced, read) = polled.await.map_err(|_| StartError::Thread)?;
+            if let (Err(cause), false) =
+                (&announced, core::mem::replace(&mut has_failed, announced.is_err()))
+            {
+                tracing::warn!(%cause, "cannot announce this node; retrying");
+            }
+            if read.is_ok() {
+                read_at = Instant::now();
+            }
+            self.learn(read, read_at.elapsed());
+            tokio::select! {
+                biased;
+                () = leaving.notified() => break,
+                _ = timeout(POLL_INTERVAL.min(lease / 8), self.own_changed.notified()) => {}
+            }
+        }
+        if let Err(cause) =
+            host::blocking(move || registry.leave()).await.map_err(|_| StartError::Thread)?
+        {
+            tracing::warn!(%cause, "cannot remove this node's entry; it will expire");
+        }
+        Ok(())
+    }
+
+    fn learn(&self, read: Result<(u64, Vec<NodeRecord>), DatabaseError>, outage: Duration) {
+        let own = self.record().relay_key;
+        self.known.send_if_modified(|known| {
+            let next = match read {
+                Ok((holder, nodes)) => {
+                    let others = nodes.into_iter().filter(|it| it.relay_key != own);
+                    Known { holder, nodes: others.map(Arc::new).collect(), outage: None }
+                }
+                Err(cause) if outage < OUTAGE_DURATIONS * self.settings.storage.lease => {
+                    Known { holder: known.holder, nodes: known.nodes.clone(), outage: Some(cause) }
+                }
+                Err(cause) => Known { outage: Some(cause), ..Known::default() },
+            };
+            core::mem::replace(known, next) != *known
+        });
+    }
+
+    fn record(&self) -> MutexGuard<'_, NodeRecord> {
+        self.own.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl Known {
+    fn holder(&self) -> Option<&Arc<NodeRecord>> {
+        self.nodes.iter().find(|node| node.id == self.holder)
+    }
+}

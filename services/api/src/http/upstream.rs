@@ -1,0 +1,68 @@
+//! A node without the lease keeps connections to the holder for each of its clients' connections.
+//!
+//! No two clients share one, so the holder counts a token's connections as it does for its own clients.
+
+use core::cell::RefCell;
+use core::time::Duration;
+use std::rc::Rc;
+
+use futures_util::FutureExt as _;
+use tokio::io::AsyncReadExt as _;
+use tokio::net::TcpStream;
+use tokio::task::spawn_local;
+use tokio::time::{Instant, sleep};
+use tokio_util::either::Either;
+use tombolo_tls::TlsStream;
+
+use super::connections::OpenConnection;
+
+pub(crate) type Socket = Either<TcpStream, Box<TlsStream>>;
+
+/// A connection to a holder.
+#[derive(Debug)]
+pub(crate) struct Upstream {
+    pub(crate) socket: Socket,
+    pub(crate) holder: u64,
+    pub(crate) open: OpenConnection,
+}
+
+/// The idle connections of one client's connection.
+#[derive(Debug)]
+pub(crate) struct Upstreams {
+    /// The oldest comes first.
+    idle: RefCell<Vec<(Upstream, Instant)>>,
+    lifetime: Duration,
+}
+
+impl Upstreams {
+    /// Closes connections that have been idle for `lifetime`.
+    pub(crate) fn new(lifetime: Duration) -> Rc<Self> {
+        let upstreams = Rc::new(Self { idle: RefCell::default(), lifetime });
+        let weak = Rc::downgrade(&upstreams);
+        spawn_local(async move {
+            while weak.upgrade().inspect(|it| it.expire()).is_some() {
+                sleep(Duration::from_secs(1)).await;
+            }
+        });
+        upstreams
+    }
+
+    /// Returns a connection that `holder` has not closed.
+    pub(crate) fn take(&self, holder: u64) -> Option<Upstream> {
+        self.expire();
+        loop {
+            let (mut upstream, _) = self.idle.borrow_mut().pop()?;
+            if upstream.holder == holder && upstream.socket.read_u8().now_or_never().is_none() {
+                return Some(upstream);
+            }
+        }
+    }
+
+    pub(crate) fn keep(&self, upstream: Upstream) {
+        self.idle.borrow_mut().push((upstream, Instant::now()));
+    }
+
+    fn expire(&self) {
+        self.idle.borrow_mut().retain(|(_, since)| since.elapsed() < self.lifetime);
+    }
+}

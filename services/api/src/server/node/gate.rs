@@ -1,0 +1,107 @@
+//! The node gate gives each request to this node's current region, or to the relay.
+//!
+//! A follower's own answer counts only if it is a success. The holder decides every error, because the follower
+//! may lack a new token, table or item.
+
+use std::sync::Arc;
+
+use actix_web::HttpResponse;
+use actix_web::dev::Payload;
+use arc_swap::ArcSwapOption;
+use tombolo_actors::SubmitError;
+
+use super::exchange::content_length;
+use super::relay::{RELAY, Relay, read_mark};
+use crate::http::route::{Route, Verb};
+use crate::problem::Problem;
+use crate::request::body::{self, BodyLimits};
+use crate::server::api::{Api, RequestHead};
+use crate::telemetry::metrics;
+
+/// The largest body of a read that a follower answers. It keeps a copy for the holder.
+const LOCAL_BODY_BYTES_MAX: usize = 64 << 10;
+
+#[derive(Debug)]
+pub(crate) struct NodeGate {
+    /// The API of the holder or of a follower. Each running request has a reference.
+    pub(super) api: ArcSwapOption<Api>,
+    pub(super) relay: Relay,
+    pub(super) tls: tombolo_tls::Tls,
+}
+
+impl NodeGate {
+    /// Answers a request, or returns the reason why no node does.
+    pub(crate) async fn answer(
+        &self,
+        head: RequestHead<'_>,
+        payload: &mut Payload,
+    ) -> Result<HttpResponse, Problem> {
+        let (api, mark, nodes) =
+            (self.api.load_full(), head.headers.get(&RELAY), &self.relay.nodes);
+        if let Some(mark) = mark.filter(|_| head.connection.relayed.get().is_none()) {
+            let relayed = read_mark(mark, self.relay.own.relay_key).ok_or(Problem::Misrelayed)?;
+            head.connection.relayed.get_or_init(|| relayed);
+        }
+        if let Some(holder) = api.as_ref().filter(|it| !it.cx().region.is_follower()) {
+            return Ok(holder.answer(head, payload.take()).await);
+        }
+        let absent =
+            || nodes.outage().map_or(Problem::Takeover, |cause| SubmitError::from(cause).into());
+        match (Route::parse(head.uri.path(), head.connection.listener), api) {
+            _ if mark.is_some() => Err(absent()),
+            // These two describe the process, so they are never relayed.
+            (Some(Route::Live | Route::Metrics), Some(api)) => {
+                Ok(api.answer(head, payload.take()).await)
+            }
+            (Some(Route::Metrics), None) if !nodes.settings().security.tokens => {
+                Ok(metrics::get_for_node(nodes, &self.tls))
+            }
+            (Some(Route::Live | Route::Metrics), None) => Err(absent()),
+            (route, api) => {
+                let answered = Box::pin(self.answer_without_lease(api, route, head, payload)).await;
+                answered.inspect_err(|_| nodes.metrics.failed.inc())
+            }
+        }
+    }
+
+    async fn answer_without_lease(
+        &self,
+        follower: Option<Arc<Api>>,
+        route: Option<Route<'_>>,
+        head: RequestHead<'_>,
+        payload: &mut Payload,
+    ) -> Result<HttpResponse, Problem> {
+        let nodes = &self.relay.nodes;
+        if let Some(api) = follower.filter(|_| is_local(route, head, payload)) {
+            let mut copy = Payload::None;
+            if !matches!(payload, Payload::None) {
+                let limits = BodyLimits { bytes_max: LOCAL_BODY_BYTES_MAX, ..api.cx().body_limits };
+                let body = body::read(head.headers, payload, limits).await?;
+                (*payload, copy) = (body.clone().into(), body.into());
+            }
+            if let Some(reply) = api.answer_as_follower(head, route, copy).await {
+                nodes.metrics.local_reads.inc();
+                *payload = Payload::None;
+                return Ok(reply);
+            }
+        }
+        if let Some(cause) = nodes.outage() {
+            return Err(SubmitError::from(cause).into());
+        }
+        self.relay.pass_on(head, payload).await.inspect(|_| nodes.metrics.relayed.inc())
+    }
+}
+
+/// Returns true if a follower tries to answer the request.
+fn is_local(route: Option<Route<'_>>, head: RequestHead<'_>, payload: &Payload) -> bool {
+    match (route, Verb::from_method(head.method)) {
+        (
+            Some(Route::Item { .. } | Route::Items { .. } | Route::Index { .. } | Route::Changes),
+            Some(verb),
+        ) => verb.is_safe() && matches!(payload, Payload::None),
+        (Some(Route::Reads), Some(Verb::Post)) => {
+            content_length(head.headers).is_some_and(|bytes| bytes <= LOCAL_BODY_BYTES_MAX as u64)
+        }
+        _ => false,
+    }
+}

@@ -1,0 +1,46 @@
+//! This check examines the nodes of a region in a database.
+
+use super::finding::{Finding, counted};
+use super::report::Report;
+
+pub(super) fn summary(report: &Report) -> Option<String> {
+    let (holder, nodes) = (report.nodes().first()?, counted(report.nodes().len(), "node"));
+    Some(format!("{} has {nodes}, and {} holds its lease", report.name(), holder.name))
+}
+
+pub(super) fn check(report: &Report) -> Vec<Finding> {
+    let (region, mut findings) = (report.name(), Vec::new());
+    let [holder, others @ ..] = report.nodes() else { return findings };
+    let mut warn = |problem, remedy| findings.push(Finding::warning("nodes", problem, remedy));
+    if others.is_empty() {
+        warn(
+            format!("{region} has only the node {}, so none can take over", holder.name),
+            "Start another node; see docs/nodes.md.",
+        );
+    }
+    for node in others {
+        let name = format!("node {} of {region}", node.name);
+        if node.version != holder.version {
+            warn(
+                format!(
+                    "{name} runs {}, but the holder of the lease runs {}",
+                    node.version, holder.version
+                ),
+                "Run one release on all nodes.",
+            );
+        }
+        if node.address == holder.address {
+            warn(
+                format!("{name} has the same address as the holder of the lease"),
+                "Set storage.node_host on each node, and listen on that address.",
+            );
+        }
+        if !node.serves_reads {
+            warn(
+                format!("{name} passes all reads to the holder of the lease"),
+                "If that lasts, read the node's log.",
+            );
+        }
+    }
+    findings
+}

@@ -1,0 +1,72 @@
+//! Tests the nodes of a region that do not hold its lease.
+
+mod reads;
+mod relay;
+mod roles;
+
+use std::time::Duration;
+
+use tombolo_postgres_fixture::Server;
+use tombolo_topology::Settings;
+
+use crate::support::{Cluster, Distance, Region, eventually};
+
+/// A lease that a busy machine does not lose.
+const LEASE: Duration = Duration::from_secs(4);
+
+/// The processes `a` and `b` of a cluster as the nodes of the region `a`.
+struct Pair {
+    cluster: Cluster,
+    database: Server,
+}
+
+impl Pair {
+    /// Writes the settings. With `peers` = `["c"]`, that region dials the second node.
+    fn unstarted(peers: &[&str], change: &dyn Fn(&mut Settings)) -> Self {
+        let database = Server::new().unwrap();
+        let cluster = Cluster::unstarted(Distance::None, &|settings| {
+            let (members, name) = (&mut settings.cluster.regions, settings.region.name);
+            members[0].replication = members.remove(1).replication;
+            if name.as_str() != "c" {
+                members.truncate(1 + peers.len());
+                settings.region.name = members[0].name;
+                settings.storage.url = Some(database.url().parse().unwrap());
+                settings.storage.node = Some(name.to_string());
+                (settings.storage.single_copy, settings.storage.lease) = (true, LEASE);
+            }
+            change(settings);
+        });
+        Self { cluster, database }
+    }
+
+    /// Starts both nodes, with the register table `t`.
+    fn start() -> Self {
+        let mut pair = Self::unstarted(&[], &|_| {});
+        let [holder, follower, _] = pair.cluster.processes();
+        holder.start();
+        follower.start();
+        follower.define("t", "register");
+        pair
+    }
+}
+
+/// Returns true if `node` has answered the request of `call` itself.
+fn is_local(node: &Region, call: impl FnOnce()) -> bool {
+    let count = || node.metric(r#"tombolo_node_requests_total{result="local"}"#);
+    let before = count();
+    call();
+    count() > before
+}
+
+fn await_following(node: &Region) {
+    eventually("the node serves reads", || {
+        node.call_admin("GET", "/metrics").status == 200
+            && is_local(node, || drop(node.call("GET", "/v1/changes", None)))
+    });
+}
+
+fn await_role(node: &Region, holds_lease: bool) {
+    eventually("the node has its role", || {
+        node.call("GET", "/readyz", None).body["holds_lease"] == holds_lease
+    });
+}

@@ -1,0 +1,107 @@
+//! A node without the lease passes every protocol to the holder.
+
+use std::io::{Read as _, Write as _};
+use std::net::TcpStream;
+
+use serde_json::json;
+use tombolo_tls::{Authority, Validity};
+use tombolo_topology::settings::TlsMode;
+
+use super::{Pair, await_following};
+use crate::support::{CliRun, Client, Credentials, Editor, Events, converge, eventually, item};
+
+#[test]
+fn bodies_streams_and_sockets_pass_through_a_node() {
+    let mut pair = Pair::start();
+    let [holder, node, _] = &*pair.cluster.processes();
+    let mut events = Events::open(node, "max_staleness_ms=9000", "");
+    let large = "x".repeat(900_000);
+    node.put("t", "large", &*large);
+    assert_eq!(events.entry().unwrap()["value"], large);
+    assert_eq!(node.value("t", "large?max_staleness_ms=9000"), large);
+    node.call("PUT", &item("t", "k"), Some(&large.repeat(2).into())).expect(413);
+
+    let (mut socket, mut replies) = (TcpStream::connect(node.api).unwrap(), String::new());
+    let requests = "PUT /v1/tables/t/items/k HTTP/1.1\r\nHost: x\r\nTransfer-Encoding: chunked\r\n\r\n\
+        1\r\n4\r\n1\r\n2\r\n0\r\n\r\n";
+    socket.write_all(requests.as_bytes()).unwrap();
+    eventually("the chunks arrive", || holder.value("t", "k") == 42);
+    socket.write_all(b"HEAD /v1/tables HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n").unwrap();
+    socket.read_to_string(&mut replies).unwrap();
+    assert!(replies.contains("HTTP/1.1 200") && replies.ends_with("\r\n\r\n"), "{replies}");
+
+    node.define("docs", "text");
+    let [mut near, mut far] = [holder, node].map(|it| Editor::join(it, "docs/k"));
+    far.send(Editor::UPDATE, &Editor::insertion(1, "a"));
+    assert_eq!(near.receive(Editor::UPDATE), Editor::insertion(1, "a"));
+    assert_eq!(far.document(), near.document());
+    assert_eq!(
+        Editor::connect(node, "missing/k", None).err(),
+        Editor::connect(holder, "missing/k", None).err()
+    );
+    node.call("PUT", "/couch/notes", None).expect(201);
+
+    for process in [holder, node] {
+        let forged = [("tombolo-relay", "1 b 1 127.0.0.1 -")];
+        process.client().send("DELETE", &item("t", "k"), &forged, b"").unwrap().expect(503);
+    }
+    assert_eq!(holder.value("t", "k"), 42);
+}
+
+#[test]
+fn tls_tokens_and_peers_work_through_a_node() {
+    let folder = tempfile::tempdir().unwrap();
+    let ca = Authority::files(folder.path()).certificate;
+    let authority =
+        Authority::create(folder.path(), &"n".parse().unwrap(), Validity::days(99)).unwrap();
+    let mut pair = Pair::unstarted(&["c"], &|settings| {
+        let files = authority.issue(settings.region.name, &[], Validity::days(99)).unwrap();
+        (settings.cluster.id, settings.security.tokens) = ("n".parse().unwrap(), true);
+        let tls = &mut settings.tls;
+        [tls.replication, tls.api, tls.admin] = [TlsMode::Required; 3];
+        [tls.ca_file, tls.cert_file, tls.key_file] =
+            [ca.clone(), files.certificate, files.key].map(Some);
+    });
+    let processes = pair.cluster.processes();
+    for process in &mut *processes {
+        process.start();
+    }
+    let file = processes[0].settings_file.to_str().unwrap();
+    let root = CliRun::standalone(&["tokens", "recover", "--config", file, "-o", "json"]).json();
+    let with =
+        |token: Option<&str>| Credentials { ca: Some(ca.clone()), token: token.map(str::to_owned) };
+    for process in &mut *processes {
+        process.credentials = with(root["token"].as_str());
+        eventually("it knows the token", || process.call("GET", "/v1/tables", None).status == 200);
+    }
+    let [holder, node, peer] = &*processes;
+    node.define("t", "register");
+    peer.put("t", "k", 1);
+    assert_eq!(converge(&[holder, node, peer]).items, 1);
+    await_following(node);
+
+    let new = json!({"name": "reader", "scopes": ["read"]});
+    let created = node.send_admin("POST", "/v1/tokens", Some(&new)).expect(201);
+    let status = |token, method| {
+        Client::with(node.api, with(token)).call(method, &item("t", "k"), None).unwrap().status
+    };
+    let reader = created["token"].as_str();
+    assert_eq!(
+        [status(reader, "GET"), status(reader, "DELETE"), status(None, "GET")],
+        [200, 403, 401]
+    );
+    eventually("the node knows the token", || {
+        super::is_local(node, || assert_eq!(status(reader, "GET"), 200))
+    });
+    holder
+        .call_admin("DELETE", &format!("/v1/tokens/{}", created["id"].as_str().unwrap()))
+        .expect(204);
+    assert_eq!(status(reader, "GET"), 401);
+
+    let handshake = |fingerprint| async {
+        tombolo_tls::connect_pinned(tokio::net::TcpStream::connect(holder.api).await?, fingerprint)
+            .await
+    };
+    let refused = actix::System::new().block_on(handshake("0".repeat(64))).unwrap_err();
+    assert!(refused.to_string().ends_with("not the announced one"), "{refused}");
+}
