@@ -185,7 +185,13 @@ impl Nodes {
             let next = match read {
                 Ok((holder, nodes)) => {
                     let others = nodes.into_iter().filter(|it| it.relay_key != own);
-                    Known { holder, nodes: others.map(Arc::new).collect(), outage: None }
+                    let mut next =
+                        Known { holder, nodes: others.map(Arc::new).collect(), outage: None };
+                    if holder == known.holder && next.holder().is_none() {
+                        // A holder whose announcements are late can still answer.
+                        next.nodes.extend(known.holder().cloned());
+                    }
+                    next
                 }
                 Err(cause) if outage < OUTAGE_DURATIONS * self.settings.storage.lease => {
                     Known { holder: known.holder, nodes: known.nodes.clone(), outage: Some(cause) }

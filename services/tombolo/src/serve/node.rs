@@ -146,21 +146,9 @@ impl Roles {
             self.nodes.follow((Arc::new(QuickJs), Arc::new(Yrs)), serve).await
         };
         tokio::select! {
-            lease = self.acquire() => lease,
+            lease = self.node.acquire() => lease,
             never = follow => match never {},
             never = self.nodes.relay_peers(peers) => match never {},
-        }
-    }
-
-    async fn acquire(&self) -> Result<Arc<Lease>, StartError> {
-        loop {
-            match self.node.acquire().await {
-                Err(error) if self.may_pass(&error) => {
-                    tracing::error!(error = with_causes(&error), "cannot take the lease; retrying");
-                    sleep(self.nodes.settings().storage.lease).await;
-                }
-                ended => return ended,
-            }
         }
     }
 
