@@ -31,6 +31,11 @@ impl Region {
         self.0.current_until.is_some()
     }
 
+    /// Returns true if no other node can be writing. That is always so without a database.
+    pub fn holds_lease(&self) -> bool {
+        !self.is_follower() && self.lease().is_none_or(|lease| lease.check().is_ok())
+    }
+
     /// Returns false if this is a follower that may lack revocations, or has stopped following.
     pub fn is_current(&self) -> bool {
         self.0.current_until.as_ref().is_none_or(|until| Instant::now() < *until.borrow())

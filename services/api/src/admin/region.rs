@@ -45,7 +45,7 @@ pub(crate) struct RegionBody<'a> {
     pid: u32,
     /// True if that node holds the lease, as it always does without a database. The rest is the holder's report.
     holds_lease: bool,
-    /// The live nodes. The first one holds the lease.
+    /// The live nodes. The first one holds the lease, unless that has lapsed.
     nodes: Vec<NodeBody>,
     /// The highest visible sequence of each replica.
     version_vector: BTreeMap<String, u64>,
@@ -188,7 +188,7 @@ pub(crate) fn get(
         incarnation: format!("{:016x}", region.replica().incarnation.0),
         node: relayed.map_or(&nodes[0].name, |it| &it.node).clone(),
         pid: relayed.map_or_else(std::process::id, |it| it.pid),
-        holds_lease: relayed.is_none(),
+        holds_lease: relayed.is_none() && region.holds_lease(),
         nodes,
         version_vector: vector_object(view.vector()),
         exceptions: exceptions(&view),

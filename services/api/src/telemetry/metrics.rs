@@ -76,7 +76,7 @@ pub(crate) fn get(
     let own =
         catalog::of_region().map(|metric| encode(metric, |out| (metric.collect)(&scrape, out)));
     let page = own.collect::<String>()
-        + &node_page(&NodeScrape { nodes, holds_lease: true })
+        + &node_page(&NodeScrape { nodes, holds_lease: region.holds_lease() })
         + &process_page(region.tls());
     responses.reply(StatusCode::OK, CONTENT_TYPE, page.into_bytes())
 }

@@ -17,6 +17,7 @@ fn a_write_to_a_frozen_holder_ends_as_unknown_and_that_node_then_follows() {
     await_role(second, true);
     second.put("t", "k", 2);
     first.process().signal(Signal::CONT);
+    assert_ne!(first.call("GET", "/v1/region", None).body["holds_lease"], true);
     await_role(first, false);
     await_following(first);
     assert_eq!(first.value("t", "k"), 2);
