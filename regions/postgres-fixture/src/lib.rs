@@ -1,8 +1,7 @@
 //! This crate runs temporary PostgreSQL servers on loopback, for tests and benchmarks.
 //!
-//! It finds the programs in Debian's folder, or else on the `PATH`. A server ends with the thread that started it.
+//! It finds the programs on the `PATH`, or else in Debian's folder. A server ends with the thread that started it.
 
-use std::ffi::OsString;
 use std::fs::{self, File, Permissions};
 use std::io::{self, BufRead as _, BufReader, Write as _};
 use std::net::{Ipv4Addr, TcpListener};
@@ -168,8 +167,12 @@ impl Server {
                 "--clear-groups",
             ]);
         }
-        command.args(["--pdeathsig=QUIT", program]).current_dir(&self.folder).stdin(Stdio::null());
-        command.env_clear().env("PATH", search_path()).env("PGDATA", "data");
+        command
+            .arg("--pdeathsig=QUIT")
+            .arg(find(program))
+            .current_dir(&self.folder)
+            .stdin(Stdio::null());
+        command.env_clear().env("PGDATA", "data");
         command
     }
 }
@@ -185,13 +188,13 @@ fn user() -> Option<u32> {
     getuid().is_root().then_some(NOBODY)
 }
 
-fn search_path() -> OsString {
+/// Returns the program from the first installation that has a server.
+fn find(program: &str) -> PathBuf {
+    let path = std::env::var_os("PATH").unwrap_or_default();
     let versions = fs::read_dir("/usr/lib/postgresql").into_iter().flatten().flatten();
-    let newest =
-        versions.map(|entry| entry.path()).filter(|path| path.join("bin/initdb").exists()).max();
-    let mut path = newest.map(|path| path.join("bin:").into_os_string()).unwrap_or_default();
-    path.extend(std::env::var_os("PATH"));
-    path
+    let mut folders =
+        std::env::split_paths(&path).chain(versions.map(|entry| entry.path().join("bin")));
+    folders.find(|folder| folder.join("initdb").exists()).unwrap_or_default().join(program)
 }
 
 /// Returns a port below the ephemeral range, so that no connection takes it during a restart.

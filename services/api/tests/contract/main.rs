@@ -15,6 +15,7 @@ mod counters;
 mod data_types;
 mod details;
 mod documents;
+mod engine;
 mod entries;
 mod examples;
 mod expiry;

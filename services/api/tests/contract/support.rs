@@ -17,11 +17,11 @@ use tombolo_api::{Listeners, RunningServers, serve};
 use tombolo_causality::{Incarnation, RegionId, ReplicaId, VersionVector};
 use tombolo_protocol::{Frame, Welcome, encode_frame};
 use tombolo_replication::StreamPosition;
-use tombolo_scripts::QuickJs;
 use tombolo_storage::disk::Disk;
-use tombolo_tls::Tls;
 use tombolo_topology::Settings;
 use tombolo_topology::settings::MemberSettings;
+
+use crate::engine;
 
 /// A test that hangs fails after this long.
 const TIMEOUT: Duration = Duration::from_secs(30);
@@ -107,15 +107,13 @@ impl Running {
         settings.cluster.regions = vec![absent(name.as_str())];
         settings.http.workers = 1;
         settings.journal.segment_bytes = 1 << 20;
+        if disk.is_none() {
+            engine::select(&mut settings);
+        }
         set(&mut settings);
         let region = match disk {
             Some(disk) => Region::start_on(disk, settings).await.unwrap(),
-            None => {
-                Region::start(settings.clone(), Tls::load(&settings).unwrap(), Arc::new(QuickJs))
-                    .await
-                    .unwrap()
-                    .with_text(Arc::new(tombolo_text::Yrs))
-            }
+            None => Box::pin(engine::start(settings)).await.with_text(Arc::new(tombolo_text::Yrs)),
         };
         let bind = || TcpListener::bind("127.0.0.1:0").unwrap();
         let listeners = Listeners { api: bind(), admin: bind() };
