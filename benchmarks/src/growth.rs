@@ -15,7 +15,7 @@ use crate::load::{KEYS_MAX, LoadLength, Work};
 use crate::noise::MachineNoise;
 use crate::report::whole;
 use crate::run::{BenchRun, Benchmark};
-use region::GrowingRegion;
+pub(crate) use region::GrowingRegion;
 use size::{FOOTPRINT_GOAL_ITEMS, SPEED_GOAL_ITEMS, Size};
 
 const CONNECTIONS: u32 = 64;

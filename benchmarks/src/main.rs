@@ -7,6 +7,7 @@ mod application;
 mod arrivals;
 mod binary;
 mod cluster;
+mod database;
 mod disk;
 mod floor;
 mod growth;
@@ -73,6 +74,8 @@ enum Measure {
     Write(BenchCommand<write::Options>),
     /// Speed, memory, disk and restarts of one region as the number of items grows.
     Growth(BenchCommand<growth::Options>),
+    /// Writes, memory and takeovers of a region on Postgres.
+    Database(BenchCommand<database::Options>),
     /// The cost of an add to a set of 100 and of 100,000 elements, in the writer and in a peer.
     Sets(BenchCommand<sets::Options>),
     /// Loading a file, updates of documents, streams of the change feed, expiry, and bounded counters.
@@ -157,6 +160,7 @@ impl Measure {
         match self {
             Self::Write(command) => command.run().await,
             Self::Growth(command) => command.run().await,
+            Self::Database(command) => command.run().await,
             Self::Sets(command) => command.run().await,
             Self::Application(command) => command.run().await,
             Self::Versus(command) => command.run().await,

@@ -24,6 +24,7 @@ use anyhow::Context as _;
 use clap::Args;
 use serde::Serialize;
 
+pub(crate) use self::postgres::POSTGRES_TABLE;
 use crate::load::{self, KEYS, Load, LoadLength, StoreClient, Work};
 use crate::report;
 use crate::run::{BenchRun, Benchmark};

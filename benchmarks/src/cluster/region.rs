@@ -13,7 +13,7 @@ use tokio::time::{Instant, sleep};
 use tombolo_topology::Settings;
 use tombolo_topology::settings::LogLevel;
 
-use super::{POLL_INTERVAL, ReportedVector, ServerProcess};
+use super::{POLL_INTERVAL, ReportedVector, ServerProcess, hold_addresses, settings_of};
 use crate::binary::Binary;
 use crate::http::{self, ClientCredentials, KeepAliveConnection};
 use crate::tether::{ChildOptions, ProcessSession};
@@ -92,6 +92,17 @@ impl BenchRegion {
         })
     }
 
+    /// Starts another node of this region in the new `folder`, and waits until it is ready.
+    pub(crate) async fn start_node(&self, binary: &Binary, folder: &Path) -> anyhow::Result<Self> {
+        fs::create_dir(folder)?;
+        let mut settings = self.settings.clone();
+        let place = settings_of(&[&self.name], folder, &hold_addresses(3)?)?.remove(0);
+        (settings.listen, settings.region.data_dir) = (place.listen, place.region.data_dir);
+        let mut node = Self::start(binary, folder, settings, self.session)?;
+        node.wait_ready().await?;
+        Ok(node)
+    }
+
     pub(crate) async fn wait_ready(&mut self) -> anyhow::Result<()> {
         let probe =
             async || http::call_as(&self.credentials, self.api, "GET", "/readyz", None).await;
@@ -147,6 +158,12 @@ impl BenchRegion {
 
     /// Waits until no sealed layer remains, and the process is idle.
     pub(crate) async fn wait_at_rest(&self) -> anyhow::Result<()> {
+        self.wait_flushed().await?;
+        self.process.wait_idle().await
+    }
+
+    /// Waits until no sealed layer remains.
+    pub(crate) async fn wait_flushed(&self) -> anyhow::Result<()> {
         let started = Instant::now();
         while self.metric("tombolo_overlay_layers").await? > 1 {
             if started.elapsed() > MATERIALIZE_TIMEOUT {
@@ -157,7 +174,7 @@ impl BenchRegion {
             }
             sleep(POLL_INTERVAL).await;
         }
-        self.process.wait_idle().await
+        Ok(())
     }
 
     pub(crate) async fn links(&self) -> anyhow::Result<Vec<ReportedLink>> {

@@ -18,8 +18,8 @@ const FILL_CONNECTIONS: u32 = 4;
 const FILL_BATCH_ITEMS: u32 = 1_000;
 const PROGRESS_ITEMS: u32 = 1_000_000;
 
-pub(super) struct GrowingRegion {
-    pub(super) region: BenchRegion,
+pub(crate) struct GrowingRegion {
+    pub(crate) region: BenchRegion,
     items: u32,
     /// The number of loads so far.
     trials: Cell<u32>,
@@ -35,11 +35,16 @@ impl GrowingRegion {
             }
         });
         let region = cluster.await?.regions.pop().context("the cluster has no regions")?;
-        Ok(Self { region, items: 0, trials: Cell::default() })
+        Ok(Self::new(region))
+    }
+
+    /// Takes an empty region.
+    pub(crate) fn new(region: BenchRegion) -> Self {
+        Self { region, items: 0, trials: Cell::default() }
     }
 
     /// Adds items in key order until there are `items`. Returns their rate, up to the region's rest.
-    pub(super) async fn fill(&mut self, items: u32) -> anyhow::Result<f64> {
+    pub(crate) async fn fill(&mut self, items: u32) -> anyhow::Result<f64> {
         let before = std::mem::replace(&mut self.items, items);
         let (next, started) = (Cell::new(before), Instant::now());
         let rate = |written: u32| per_second((written - before).into(), started.elapsed());
@@ -61,7 +66,7 @@ impl GrowingRegion {
     }
 
     /// Runs a load and reads back its last writes.
-    pub(super) async fn run(&self, work: Work, length: LoadLength) -> anyhow::Result<LoadTrial> {
+    pub(crate) async fn run(&self, work: Work, length: LoadLength) -> anyhow::Result<LoadTrial> {
         let cpu_before = self.region.process.cpu()?;
         let outcome = self.load(work, length).run().await?;
         let cpu = self.region.process.cpu()?.saturating_sub(cpu_before);
@@ -112,7 +117,7 @@ impl GrowingRegion {
         Ok(peak)
     }
 
-    pub(super) fn progress(&self, step: &str) {
+    pub(crate) fn progress(&self, step: &str) {
         report::progress(&format!("{} items: {step}", whole(self.items.into())));
     }
 
@@ -121,7 +126,7 @@ impl GrowingRegion {
         self.region.crash_and_start().await
     }
 
-    async fn client(&self) -> anyhow::Result<StoreClient> {
+    pub(crate) async fn client(&self) -> anyhow::Result<StoreClient> {
         StoreClient::open(self.region.api, &StoreProtocol::Tombolo).await
     }
 

@@ -14,7 +14,8 @@ use crate::cluster::{ServerProcess, free_address};
 use crate::load::{StoreProtocol, postgres};
 use crate::tether::{ChildOptions, ProcessSession};
 
-const TABLE: &str = "CREATE TABLE bench (key text PRIMARY KEY, value jsonb NOT NULL)";
+pub(crate) const POSTGRES_TABLE: &str =
+    "CREATE TABLE bench (key text PRIMARY KEY, value jsonb NOT NULL)";
 
 /// Postgres refuses to run as root, so root runs it as this user.
 const NOBODY: u32 = 65_534;
@@ -109,7 +110,7 @@ async fn start(
     let process = ServerProcess::start("PostgreSQL", &mut command, folder.join("log"))?;
     let mut process = process.with_stop_signal(tether.signal);
     process.wait_answer(async || postgres::execute(server, "SELECT 1").await).await?;
-    postgres::execute(server, TABLE).await?;
+    postgres::execute(server, POSTGRES_TABLE).await?;
     check_ready(server, &StoreProtocol::Postgres).await?;
     Ok((server, process))
 }
