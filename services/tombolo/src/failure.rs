@@ -209,7 +209,9 @@ impl CliError {
             Self::Restore { source, .. } => match **source {
                 RegionRestoreError::Restore(RestoreError::NoBackup { .. }) => 3,
                 RegionRestoreError::Restore(
-                    RestoreError::NotEmpty { .. } | RestoreError::Foreign { .. },
+                    RestoreError::NotEmpty { .. }
+                    | RestoreError::Foreign { .. }
+                    | RestoreError::DatabaseInUse,
                 ) => 4,
                 _ => 1,
             },

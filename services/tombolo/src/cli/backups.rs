@@ -25,9 +25,10 @@ pub(crate) struct Backups {
 /// Restore a data directory, or one table, from a backup.
 ///
 /// Restore a directory while its region is stopped. When it starts again, its peers send it the writes made
-/// since the backup. With --table, the items go into a new table of the running cluster at --url.
+/// since the backup. With --table, the items go into a new table of the running cluster at --url. If --config
+/// sets storage.url and --to is absent, the region is restored into that database.
 ///
-/// Exits with 3 if there is no such backup or table. Exits with 4 if the directory is not empty, the backup is
+/// Exits with 3 if there is no such backup or table. Exits with 4 if the target is not empty, the backup is
 /// another region's, or the new table exists.
 #[derive(Debug, Args)]
 pub(crate) struct Restore {

@@ -1,6 +1,7 @@
 //! `tombolo backup` copies a region's data, `tombolo backups` lists the copies, and `tombolo restore` creates a
 //! data directory or a table from one.
 
+mod database;
 mod source;
 mod table;
 mod table_export;
@@ -88,10 +89,23 @@ pub(super) fn restore(cx: &mut CommandContext<'_>, arguments: &Restore) -> Resul
     if let (Some(target), Some(table)) = (target, table) {
         return target.restore(cx, local, table);
     }
+    if let (None, Some(settings)) = (to, settings)
+        && let Some(url) = &settings.storage.url
+    {
+        let to = PathBuf::from(url.to_string());
+        return match with_spinner("restoring", || database::restore(local, settings, *foreign)) {
+            Ok((manifest, identity)) => {
+                print_restored(cx, ("database", "DATABASE", &to), &manifest, &identity)
+            }
+            Err(error) => Err(CliError::Restore { from, to, source: Box::new(error) }),
+        };
+    }
     let configured_dir = || settings.map(|settings| settings.region.data_dir.clone());
     let to = to.clone().or_else(configured_dir).unwrap_or_default();
     match with_spinner("restoring", || tombolo_actors::restore(local, &to, settings, *foreign)) {
-        Ok((manifest, identity)) => print_restored(cx, &to, &manifest, &identity),
+        Ok((manifest, identity)) => {
+            print_restored(cx, ("data_dir", "DATA DIRECTORY", &to), &manifest, &identity)
+        }
         Err(error) => Err(CliError::Restore { from, to, source: Box::new(error) }),
     }
 }
@@ -134,7 +148,7 @@ fn latest(arguments: &Restore, settings: Option<&Settings>) -> Result<PathBuf, C
 
 fn print_restored(
     cx: &mut CommandContext<'_>,
-    to: &Path,
+    (member, heading, to): (&str, &'static str, &Path),
     manifest: &BackupManifest,
     identity: &Identity,
 ) -> Result<(), CliError> {
@@ -143,7 +157,7 @@ fn print_restored(
     if cx.printer.format == Format::Json {
         let seqs = manifest.vector.iter().map(|(replica, seq)| (replica.to_string(), json!(seq)));
         let line = json!({
-            "data_dir": to.display().to_string(),
+            member: to.display().to_string(),
             "cluster": identity.cluster,
             "region": replica.region.as_str(),
             "incarnation": replica.incarnation.to_string(),
@@ -154,7 +168,7 @@ fn print_restored(
         });
         return Ok(cx.printer.line(&line.to_string())?);
     }
-    let mut grid = Grid::new(["REGION", "INCARNATION", "AS OF", "ITEMS", "DATA DIRECTORY"]);
+    let mut grid = Grid::new(["REGION", "INCARNATION", "AS OF", "ITEMS", heading]);
     grid.row([
         replica.region.to_string(),
         replica.incarnation.to_string(),

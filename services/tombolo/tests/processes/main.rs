@@ -45,6 +45,7 @@ mod memory;
 mod mixed_load;
 mod nodes;
 mod partial_cut;
+mod postgres;
 mod rest;
 mod roaming;
 mod rooms;

@@ -11,7 +11,7 @@ use tombolo_simulation::Random;
 
 use super::http::CallError;
 use super::region::item;
-use super::{Client, Cluster, Counter, Region, throttle};
+use super::{Client, Cluster, Counter, Region, Reply, throttle};
 
 /// Clients of each region.
 const CLIENTS: u64 = 2;
@@ -38,6 +38,9 @@ enum Outcome {
     Unknown,
 }
 
+/// Returns the outcome of a refused write, or panics if the refusal is not allowed.
+type Judge = fn(&Reply) -> Outcome;
+
 impl Load {
     /// Defines the tables that [`Load::begin`] writes to.
     pub(crate) fn prepare(cluster: &Cluster) {
@@ -53,14 +56,26 @@ impl Load {
 
     /// Starts clients in these regions only.
     pub(crate) fn begin_in(regions: &[&Region], seed: u64) -> Self {
+        Self::start(regions, seed, not_applied)
+    }
+
+    /// Starts clients whose writes may be answered with an unknown outcome, as when a database or a node fails.
+    pub(crate) fn begin_on_nodes(nodes: &[&Region]) -> Self {
+        Self::start(nodes, 0, |reply| match (reply.status, reply.body["outcome"].as_str()) {
+            (500 | 503 | 504, Some("unknown")) => Outcome::Unknown,
+            _ => not_applied(reply),
+        })
+    }
+
+    fn start(regions: &[&Region], seed: u64, judge: Judge) -> Self {
         let is_over = Arc::new(AtomicBool::new(false));
         let mut seeds = Random::new(seed);
-        let places = regions.iter().flat_map(|region| (0..CLIENTS).map(move |nth| (region, nth)));
-        let clients = places.map(|(region, nth)| {
+        let places = regions.iter().flat_map(|region| (0..CLIENTS).map(move |_| region));
+        let clients = places.enumerate().map(|(nth, region)| {
             let (client, is_over) = (region.client(), Arc::clone(&is_over));
             let client_id = format!("{seed}-{}-{nth}", region.name);
             let random = Random::new(seeds.next_u64());
-            thread::spawn(move || work(client, &client_id, random, &is_over))
+            thread::spawn(move || work(client, &client_id, random, &is_over, judge))
         });
         let clients = clients.collect();
         Self { is_over, clients }
@@ -75,21 +90,27 @@ impl Load {
     }
 }
 
-fn work(mut client: Client, client_id: &str, mut random: Random, is_over: &AtomicBool) -> Tally {
+fn work(
+    mut client: Client,
+    client_id: &str,
+    mut random: Random,
+    is_over: &AtomicBool,
+    judge: Judge,
+) -> Tally {
     let mut tally = Tally::default();
     for nth in 0_u64.. {
         if is_over.load(Ordering::Relaxed) {
             break;
         }
         let mark = format!("{client_id}-{nth}");
-        let put = attempt(&mut client, "PUT", &item("marks", &mark), &json!(mark));
+        let put = attempt(&mut client, "PUT", &item("marks", &mark), &json!(mark), judge);
         if let Outcome::Acknowledged = put {
             tally.registers.push(mark);
         }
         for counter in ["everyone", client_id] {
             let by = i64::try_from(1 + random.below(1_000)).unwrap();
             let body = json!({"increment": by});
-            let outcome = attempt(&mut client, "PATCH", &item("hits", counter), &body);
+            let outcome = attempt(&mut client, "PATCH", &item("hits", counter), &body, judge);
             let counter = tally.counters.entry(counter.to_owned()).or_default();
             match outcome {
                 Outcome::Acknowledged => counter.acknowledged += by,
@@ -101,17 +122,19 @@ fn work(mut client: Client, client_id: &str, mut random: Random, is_over: &Atomi
     tally
 }
 
-fn attempt(client: &mut Client, method: &str, path: &str, body: &Value) -> Outcome {
+fn attempt(client: &mut Client, method: &str, path: &str, body: &Value, judge: Judge) -> Outcome {
     match client.call(method, path, Some(body)) {
         Ok(reply) if reply.status < 300 => Outcome::Acknowledged,
-        Ok(reply) => {
-            assert_eq!(reply.status, 503, "{reply:?}");
-            assert_eq!(reply.body["outcome"], "not_applied", "{reply:?}");
-            Outcome::NotApplied
-        }
+        Ok(reply) => judge(&reply),
         Err(CallError::NotSent(_)) => Outcome::NotApplied,
         Err(CallError::Unanswered(_)) => Outcome::Unknown,
     }
+}
+
+fn not_applied(reply: &Reply) -> Outcome {
+    assert_eq!(reply.status, 503, "{reply:?}");
+    assert_eq!(reply.body["outcome"], "not_applied", "{reply:?}");
+    Outcome::NotApplied
 }
 
 impl Tally {

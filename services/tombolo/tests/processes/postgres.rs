@@ -1,0 +1,27 @@
+//! Tests regions on PostgreSQL, beside regions on their own disks.
+
+mod faults;
+mod setup;
+
+use tombolo_postgres_fixture::Server;
+use tombolo_topology::Settings;
+
+use crate::support::{Cluster, Distance};
+
+/// Puts the region into the database at `url`. Small layers make it write and read its state there.
+fn use_database(settings: &mut Settings, url: &str) {
+    settings.storage.url = Some(url.parse().unwrap());
+    settings.storage.single_copy = true;
+    settings.overlay.seal_bytes = 64 << 10;
+    settings.overlay.sealed_layers_max = 64;
+    settings.overlay.recent_bytes_max = 0;
+}
+
+/// Returns unstarted regions on `server` that have no peers.
+fn lone_regions(server: &Server) -> Cluster {
+    Cluster::unstarted(Distance::None, &|settings| {
+        settings.cluster.regions.retain(|member| member.name == settings.region.name);
+        use_database(settings, &server.url());
+        settings.storage.lease *= 10;
+    })
+}
