@@ -153,6 +153,7 @@ counted! {
         ForkRecovered => "forked history recovered",
         LeaseEnded => "lease ended and asked for again",
         HolderDeposed => "replaced holder stopped by itself",
+        IncarnationInherited => "incarnation kept by a takeover while a peer was silent",
         RollbackNoticed => "restored database noticed by a node",
         Transferred => "transfer committed at a home",
         IndexCompared => "index compared with a scan",

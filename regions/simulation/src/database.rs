@@ -3,6 +3,7 @@
 //! Only a region's own calls meet these faults. The world's checks read past them.
 
 use core::fmt;
+use core::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use tokio::time::Instant;
@@ -24,7 +25,9 @@ type Write = Box<dyn Fn(&MemoryDatabase) -> Result<(), DatabaseError> + Send>;
 pub(crate) struct SimulatedDatabase {
     pub(crate) memory: Arc<MemoryDatabase>,
     /// True if the planted bug lets any node write.
-    ignores_holder: bool,
+    skips_holder: bool,
+    /// True while its node must lose every race for the lease.
+    pub(crate) refuses_transfers: AtomicBool,
     faults: Arc<Mutex<Faults>>,
 }
 
@@ -71,7 +74,7 @@ impl fmt::Debug for Faults {
 }
 
 impl SimulatedDatabase {
-    pub(crate) fn new(seed: u64, ignores_holder: bool) -> Self {
+    pub(crate) fn new(seed: u64, skips_holder: bool) -> Self {
         let faults = Faults {
             random: Random::new(seed),
             lossy_until: None,
@@ -79,7 +82,18 @@ impl SimulatedDatabase {
             restarts: 0,
             late: Vec::new(),
         };
-        Self { memory: Arc::default(), ignores_holder, faults: Arc::new(faults.into()) }
+        Self {
+            memory: Arc::default(),
+            skips_holder,
+            refuses_transfers: false.into(),
+            faults: Arc::new(faults.into()),
+        }
+    }
+
+    /// Returns the same database for a node that may not take the lease yet.
+    pub(crate) fn for_standby(&self) -> Self {
+        let (memory, faults) = (Arc::clone(&self.memory), Arc::clone(&self.faults));
+        Self { memory, faults, refuses_transfers: true.into(), ..*self }
     }
 
     /// Fails a quarter of the calls. Half of such writes apply at once, and the others later.
@@ -127,7 +141,7 @@ impl SimulatedDatabase {
 
     /// Returns the parts of `fence` for a write that may outlive its call.
     fn own(&self, fence: Fence<'_>) -> Result<(u64, Vec<u8>), DatabaseError> {
-        let holder = if self.ignores_holder { self.memory.lease()?.holder } else { fence.holder };
+        let holder = if self.skips_holder { self.memory.lease()?.holder } else { fence.holder };
         Ok((holder, fence.journal_key.to_vec()))
     }
 }
@@ -163,6 +177,9 @@ impl Database for SimulatedDatabase {
     }
 
     fn transfer(&self, expected: LeaseRecord, holder: u64) -> Result<(), DatabaseError> {
+        if self.refuses_transfers.load(Ordering::Relaxed) {
+            return Err(DatabaseError::Fenced);
+        }
         self.write(Box::new(move |memory| memory.transfer(expected, holder)))
     }
 

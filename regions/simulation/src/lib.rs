@@ -49,6 +49,8 @@ mod seeds;
 mod strategies;
 mod survey;
 #[cfg(test)]
+mod takeovers;
+#[cfg(test)]
 mod test_cluster;
 pub mod timeline;
 mod trace;

@@ -14,7 +14,8 @@ use crate::events::{Events, ObservedEvent};
 use crate::network::RegionIndex;
 
 /// The message prefix and the substring of the fields that identify each path.
-const PATH_PATTERNS: [(&str, &str, PathKind); 35] = [
+const PATH_PATTERNS: [(&str, &str, PathKind); 36] = [
+    ("the database has all writes", "", PathKind::IncarnationInherited),
     ("the database lacks earlier writes", "", PathKind::RollbackNoticed),
     ("home region is taking over", "Unplanned", PathKind::FailoverSeen),
     ("a failover discarded unconfirmed writes", "", PathKind::WriteVoided),

@@ -160,7 +160,13 @@ impl SimulatedRegion {
         let (events, engine) = (handles.events.clone(), Arc::new(SimulatedEngine));
         let has_texts = env.plan.devices_w.is_some();
         let start: Task<_> = if env.plan.has_database(self.index) {
-            Box::pin(self.nodes.get_or_insert_with(|| Nodes::new(seed, mutant)).start(settings))
+            let spare = (!seed.is_multiple_of(4) || env.plan.scenario.is_some()).then(|| {
+                let on = (&Rc::new(Hardware::new(&env.plan)), &handles.wire);
+                Machine::new(process, on, &handles.tasks, &env.plan, !seed)
+            });
+            Box::pin(
+                self.nodes.get_or_insert_with(|| Nodes::new(seed, mutant)).start(settings, spare),
+            )
         } else {
             Box::pin(tombolo_actors::Region::start_with(disk, settings, engine))
         };

@@ -124,6 +124,14 @@ impl Cluster {
         self.tasks.block_on(&self.runtime, join_all(results))
     }
 
+    /// Gives a region a new process for its next tasks. Returns the old one, which still runs.
+    pub(crate) fn replace_process(&mut self, at: RegionIndex, plan: &WorldPlan) -> Rc<Machine> {
+        let (_entered, hardware) = (self.runtime.enter(), Rc::new(Hardware::new(plan)));
+        let (process, seed) = (self.machines[at].process, self.random.next_u64());
+        let new = Machine::new(process, (&hardware, &self.wire), &self.tasks, plan, seed);
+        core::mem::replace(&mut self.machines[at], new)
+    }
+
     pub(crate) fn wait(&self, ms: u64) {
         self.tasks.block_on(&self.runtime, async { sleep(Duration::from_millis(ms)).await });
     }

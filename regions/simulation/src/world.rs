@@ -368,6 +368,7 @@ impl World {
             self.regions[region].disk.process_end();
             if let Some(nodes) = &mut self.regions[region].nodes {
                 nodes.end_frozen();
+                nodes.standby = None;
             }
             self.end_process(region, false);
         }

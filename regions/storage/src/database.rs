@@ -134,6 +134,8 @@ pub trait Database: DatabaseReader {
     fn announce(&self, key: &[u8], value: Option<&[u8]>) -> Result<(), DatabaseError>;
 
     /// Returns a reader of the database as it is now. Once a read has failed, all later ones may.
+    ///
+    /// Each read asks the server, and fails if that has restarted or was restored since.
     fn pin(&self) -> Result<Box<dyn DatabaseReader>, DatabaseError>;
 }
 

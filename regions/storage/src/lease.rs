@@ -10,10 +10,13 @@
 //! ```
 
 mod candidate;
+mod watch;
 
 use core::time::Duration;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Instant;
+
+use tombolo_causality::Incarnation;
 
 pub use self::candidate::Candidate;
 use crate::StorageError;
@@ -54,6 +57,10 @@ impl LeaseOptions {
 #[derive(Debug, Default)]
 pub(crate) struct Renewal {
     duration: Duration,
+    /// The revision that this renewal gave the lease.
+    revision: u64,
+    /// The incarnation whose changes are all in the database, if the holder knows one.
+    incarnation: Option<Incarnation>,
     /// The key of the last frame that is known to be durable.
     pub(crate) journal_key: Vec<u8>,
 }
@@ -62,17 +69,24 @@ impl Renewal {
     /// Returns the last renewal and the lease's revision.
     pub(crate) fn read(database: &dyn Database) -> Result<(Self, u64), DatabaseError> {
         let page = database.read(Space::Nodes, Selection::Keys(&[RENEWAL_KEY.to_vec()]), 1)?;
-        let stored = page.entries.first().and_then(|(_, value)| value.split_first_chunk());
-        let renewal = stored.map(|(duration_ms, key)| Self {
-            duration: Duration::from_millis(u64::from_be_bytes(*duration_ms)),
-            journal_key: key.to_vec(),
-        });
+        let renewal = page.entries.first().and_then(|(_, value)| Self::decode(value));
         Ok((renewal.unwrap_or_default(), page.revision))
+    }
+
+    fn decode(mut bytes: &[u8]) -> Option<Self> {
+        let mut number = || Some(u64::from_be_bytes(bytes.split_off(..8)?.try_into().ok()?));
+        Some(Self {
+            duration: Duration::from_millis(number()?),
+            revision: number()?,
+            incarnation: Some(Incarnation(number()?)).filter(|it| it.0 != 0),
+            journal_key: bytes.to_vec(),
+        })
     }
 
     fn batch(&self) -> Batch {
         let duration_ms = u64::try_from(self.duration.as_millis()).unwrap_or(u64::MAX);
-        let value = [&duration_ms.to_be_bytes()[..], &self.journal_key].concat();
+        let numbers = [duration_ms, self.revision, self.incarnation.map_or(0, |it| it.0)];
+        let value = [numbers.map(u64::to_be_bytes).as_flattened(), &self.journal_key].concat();
         Batch { written: vec![(RENEWAL_KEY.to_vec(), value)], ..Batch::default() }
     }
 }
@@ -94,6 +108,7 @@ struct Status {
     /// The first attempt at the next revision. A candidate may have seen it, although it seemed to fail.
     renewing_since: Option<Instant>,
     journal_key: Vec<u8>,
+    incarnation: Option<Incarnation>,
     /// The error of the last renewal.
     failure: Option<DatabaseError>,
     ended_by: Option<DatabaseError>,
@@ -112,6 +127,7 @@ impl Lease {
             valid_until: (options.now)(),
             renewing_since: None,
             journal_key: Vec::new(),
+            incarnation: None,
             failure: None,
             ended_by: None,
         };
@@ -126,6 +142,16 @@ impl Lease {
     /// Returns the options.
     pub fn options(&self) -> LeaseOptions {
         self.options
+    }
+
+    /// Returns the incarnation whose changes are known to be all in the database. A new lease may have inherited one.
+    pub fn incarnation(&self) -> Option<Incarnation> {
+        self.status().incarnation
+    }
+
+    /// Names that incarnation in all later renewals, for the next holder.
+    pub fn set_incarnation(&self, incarnation: Incarnation) {
+        self.status().incarnation = Some(incarnation);
     }
 
     /// Succeeds if no other node can have taken over yet. Call it after reading what an answer rests on.
@@ -152,11 +178,13 @@ impl Lease {
 
     /// Makes one attempt to renew the lease. Only one thread may do so.
     pub fn renew(&self) -> Result<(), DatabaseError> {
-        let renewal = Renewal { duration: self.options.duration, journal_key: self.journal_key()? };
+        let (incarnation, journal_key) = (self.incarnation(), self.journal_key()?);
         let (revision, since) = {
             let mut status = self.status();
             (status.revision + 1, *status.renewing_since.get_or_insert_with(self.options.now))
         };
+        let renewal =
+            Renewal { duration: self.options.duration, revision, incarnation, journal_key };
         let fence = Fence { holder: self.holder, journal_key: &renewal.journal_key };
         let result = self.database.commit(fence, Space::Nodes, revision, &renewal.batch());
         let mut status = self.status();

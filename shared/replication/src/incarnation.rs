@@ -4,8 +4,11 @@
 //! Keeping the incarnation would then reuse dots. Each peer therefore reports how much of the region's stream
 //! it knows.
 
+mod continuity;
+
 use tombolo_causality::{ReplicaId, VersionVector};
 
+pub use self::continuity::Continuity;
 use crate::{RunningHash, StreamPosition};
 
 /// One peer's evidence about the stream of a starting region.
@@ -30,7 +33,7 @@ pub enum PeerEvidence {
 pub enum IncarnationVerdict {
     /// The incarnation continues.
     LivesOn,
-    /// A new incarnation starts, because a peer did not respond or was not asked.
+    /// A peer did not respond or was not asked. A new incarnation starts, unless a takeover [keeps](Self::keeps) it.
     Unanswered,
     /// A new incarnation starts, because a peer knows changes that the directory lacks.
     Outdated,

@@ -1,4 +1,6 @@
-//! A region in a database has one node that serves or asks for the lease, and may have a frozen one beside it.
+//! A region in a database has one node that serves or asks for the lease. A standby and a frozen one may run beside it.
+
+mod standby;
 
 use std::cell::RefCell;
 use std::rc::Rc;
@@ -11,6 +13,7 @@ use tombolo_storage::database::MemoryDatabase;
 use tombolo_tls::Tls;
 use tombolo_topology::Settings;
 
+use self::standby::Standby;
 use crate::database::SimulatedDatabase;
 use crate::disk::SimulatedDisk;
 use crate::engine::SimulatedEngine;
@@ -22,6 +25,8 @@ pub(crate) struct Nodes {
     pub(crate) database: Arc<SimulatedDatabase>,
     /// The node of the current process. The next one keeps it if only the lease has ended.
     pub(crate) current: Rc<RefCell<Option<Node>>>,
+    /// The node of the next process, if that is not a new one.
+    pub(crate) standby: Option<Standby>,
     /// A holder that another node has replaced.
     pub(crate) frozen: Option<(Rc<Machine>, OpenedRegion)>,
     /// The store of a node without the lease, which the world polls.
@@ -34,15 +39,25 @@ impl Nodes {
     pub(super) fn new(seed: u64, mutant: Option<Mutant>) -> Self {
         let database =
             Arc::new(SimulatedDatabase::new(seed, mutant == Some(Mutant::HolderUnchecked)));
-        Self { database, current: Rc::default(), frozen: None, follower: None, copy: None }
+        Self {
+            database,
+            current: Rc::default(),
+            standby: None,
+            frozen: None,
+            follower: None,
+            copy: None,
+        }
     }
 
-    /// Waits for the lease, and starts the region. A new node has an empty directory.
+    /// Waits for the lease, and starts the region. A new node has an empty directory. The next standby runs on `spare`.
     pub(super) fn start(
-        &self,
+        &mut self,
         settings: Settings,
+        spare: Option<Rc<Machine>>,
     ) -> impl Future<Output = Result<Region, StartError>> + use<> {
         let (database, current) = (Arc::clone(&self.database), Rc::clone(&self.current));
+        current.replace(current.take().or(self.standby.take().map(Standby::promote)));
+        self.standby = spare.and_then(|machine| Standby::start(&database, &settings, machine));
         async move {
             let new = || Node::new(database, Arc::new(SimulatedDisk::new(0)), &settings);
             let node = current.take().map_or_else(new, Ok)?;

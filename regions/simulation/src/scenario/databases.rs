@@ -1,6 +1,6 @@
 //! These scenarios freeze the holder of a lease, and fail and restore its database.
 
-use super::Step::{Inject, Ready, Until, Wait};
+use super::Step::{Cut, Inject, Kill, Mend, Ready, Start, Until, Wait};
 use super::{Scenario, short_logs};
 use crate::coverage::{FaultKind as F, PathKind as P};
 
@@ -15,6 +15,14 @@ pub(super) const ALL: &[Scenario] = &[
             (plan.think_ms, plan.clients_per_region) = (200, 2);
         },
         steps: &[Ready, Wait(500), Inject(F::HolderFrozen, 0), Until(&[P::HolderDeposed]), Ready, Wait(500)],
+    },
+    Scenario {
+        name: "a takeover during a partition",
+        regions: 2,
+        tune: |plan| plan.has_databases = true,
+        steps: &[
+            Ready, Wait(1_000), Cut(0, 1), Kill(0), Start(0), Until(&[P::IncarnationInherited]), Wait(500), Mend, Ready,
+        ],
     },
     Scenario {
         name: "a failing database",

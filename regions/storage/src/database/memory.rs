@@ -2,7 +2,7 @@
 
 use core::ops::Bound;
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 
 use super::{
     Batch, Database, DatabaseError, DatabaseReader, Entry, Fence, LeaseRecord, Page, Selection,
@@ -11,7 +11,17 @@ use super::{
 
 /// A database in memory.
 #[derive(Debug, Default)]
-pub struct MemoryDatabase(Mutex<Content>);
+pub struct MemoryDatabase {
+    content: Mutex<Content>,
+    /// A restore replaces it, which ends the pins.
+    server: Mutex<Arc<()>>,
+}
+
+#[derive(Debug)]
+struct Pin {
+    copy: MemoryDatabase,
+    server: Weak<()>,
+}
 
 #[derive(Clone, Debug, Default)]
 struct Content {
@@ -30,17 +40,22 @@ impl MemoryDatabase {
     /// Returns a copy that later writes do not change.
     #[must_use]
     pub fn copy(&self) -> Self {
-        Self(Mutex::new(self.lock().clone()))
+        Self { content: Mutex::new(self.lock().clone()), server: Mutex::default() }
     }
 
-    /// Replaces everything by the content of `copy`.
+    /// Replaces everything by the content of `copy`, and ends all pins.
     pub fn restore(&self, copy: &Self) {
         let content = copy.lock().clone();
-        *self.lock() = content;
+        let mut server = self.server();
+        (*server, *self.lock()) = (Arc::default(), content);
+    }
+
+    fn server(&self) -> MutexGuard<'_, Arc<()>> {
+        self.server.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     fn lock(&self) -> MutexGuard<'_, Content> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.content.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
@@ -101,6 +116,20 @@ impl DatabaseReader for MemoryDatabase {
     }
 }
 
+impl DatabaseReader for Pin {
+    fn read(
+        &self,
+        space: Space,
+        selection: Selection<'_>,
+        bytes_max: usize,
+    ) -> Result<Page, DatabaseError> {
+        if self.server.strong_count() == 0 {
+            return Err(DatabaseError::Unavailable("it was restored".to_owned()));
+        }
+        self.copy.read(space, selection, bytes_max)
+    }
+}
+
 impl Database for MemoryDatabase {
     fn lease(&self) -> Result<LeaseRecord, DatabaseError> {
         Ok(self.lock().lease())
@@ -158,6 +187,6 @@ impl Database for MemoryDatabase {
     }
 
     fn pin(&self) -> Result<Box<dyn DatabaseReader>, DatabaseError> {
-        Ok(Box::new(self.copy()))
+        Ok(Box::new(Pin { server: Arc::downgrade(&self.server()), copy: self.copy() }))
     }
 }

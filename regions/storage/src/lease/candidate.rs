@@ -8,6 +8,7 @@ use std::time::Instant;
 
 use serde::{Deserialize, Serialize};
 
+use super::watch::Watch;
 use super::{Lease, LeaseOptions, Renewal};
 use crate::database::{Database, DatabaseError, LeaseRecord};
 use crate::disk::Disk;
@@ -31,6 +32,7 @@ pub struct Candidate {
     options: LeaseOptions,
     /// The lease, and the time since which every poll has found it.
     seen: Option<(LeaseRecord, Instant)>,
+    watch: Option<Watch>,
     /// The least revision of a database that has lost nothing.
     revision: u64,
     is_rolled_back: bool,
@@ -57,6 +59,7 @@ impl Candidate {
             directory,
             options,
             seen: None,
+            watch: None,
             revision,
             is_rolled_back: false,
             own: None,
@@ -80,10 +83,13 @@ impl Candidate {
     /// Reads the lease, and takes it under the random `id` if it may. An id serves for one lease.
     pub fn poll(&mut self, id: u64) -> Result<Option<Arc<Lease>>, StorageError> {
         // A failed poll begins the wait again, because the holder could not renew either.
-        let before = self.seen.take();
+        let (before, watch) = (self.seen.take(), self.watch.take());
         let (record, now) = (self.database.lease()?, (self.options.now)());
         let since = before.filter(|(it, _)| *it == record).map_or(now, |(_, since)| since);
         self.seen = Some((record, since));
+        self.watch = Watch::advance(watch, &*self.database, record.revision, self.options)
+            .inspect_err(|cause| tracing::debug!(%cause, "the watch of the lease was interrupted"))
+            .ok();
         let own = self.own.as_ref().filter(|own| own.holder == record.holder && own.has_ended());
         let is_free = record.holder == 0 || record.holder == id || own.is_some();
         if !is_free && before.is_some_and(|(it, _)| it.revision < record.revision) {
@@ -115,6 +121,10 @@ impl Candidate {
             record,
             self.options,
         ));
+        match self.watch.take().map_or(Ok(None), |it| it.inherit(&*self.database, self.options)) {
+            Ok(inherited) => lease.status().incarnation = inherited,
+            Err(cause) => tracing::debug!(%cause, "the watch of the lease was interrupted"),
+        }
         lease.renew()?;
         if self.is_rolled_back {
             tracing::warn!("the database was restored to an earlier time, or has lost commits");

@@ -229,6 +229,7 @@ fn a_region_has_these_bytes_in_its_database() {
     let put = Operation::Put(JsonText::parse(br#"{"n":1}"#).unwrap());
     region.submit(ItemCommand { ttl: Ttl::After(5), ..ItemCommand::new(item(table, "k"), put) });
     commit(&mut region);
+    lease.set_incarnation(tombolo_causality::Incarnation(7));
     lease.renew().unwrap();
     let database = &*database;
     let entries = Space::ALL.into_iter().flat_map(|space| {

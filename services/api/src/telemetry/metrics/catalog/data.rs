@@ -5,7 +5,7 @@ use prometheus::proto::MetricType::{COUNTER, GAUGE, HISTOGRAM};
 use super::super::Metric;
 use super::metric;
 
-pub(super) static METRICS: [Metric; 26] = [
+pub(super) static METRICS: [Metric; 27] = [
     metric(
         "tombolo_group_changes",
         HISTOGRAM,
@@ -133,6 +133,12 @@ pub(super) static METRICS: [Metric; 26] = [
         GAUGE,
         "Bounded counters that are below their floors, because a share was spent twice.",
         |scrape, out| out.value(&[], scrape.region.deficits().count),
+    ),
+    metric(
+        "tombolo_version_vector_entries",
+        GAUGE,
+        "Entries of the region's version vector. Each incarnation that writes adds one or two. The limit is 1,024.",
+        |scrape, out| out.value(&[], scrape.region.view().vector().len()),
     ),
     metric(
         "tombolo_uncollected_changes",

@@ -1,0 +1,68 @@
+//! A watch shows a candidate that the database has lost nothing since the holder's last renewal.
+//!
+//! A server that restarts or fails over may lose commits between two polls. It also ends its pins, so a watch always
+//! has one. It takes the next at each renewal, because an old pin holds back the database's vacuum.
+
+use std::time::Instant;
+
+use tombolo_causality::Incarnation;
+use tombolo_replication::incarnation::Continuity;
+
+use super::{LeaseOptions, Renewal};
+use crate::database::{Database, DatabaseError, DatabaseReader, Space, pages};
+
+#[derive(Debug)]
+pub(super) struct Watch {
+    continuity: Continuity,
+    polled_at: Instant,
+    pin: Box<dyn DatabaseReader>,
+    pinned_revision: u64,
+}
+
+impl Watch {
+    /// Continues `watch` after a poll that has found `revision`, or begins a new one.
+    pub(super) fn advance(
+        watch: Option<Self>,
+        database: &dyn Database,
+        revision: u64,
+        options: LeaseOptions,
+    ) -> Result<Self, DatabaseError> {
+        let polled_at = (options.now)();
+        let before = match watch.and_then(|it| it.extend(revision, polled_at)) {
+            Some(watch) if watch.pinned_revision == revision => return Ok(watch),
+            before => before,
+        };
+        let pin = database.pin()?;
+        let pinned_revision = pages::revision(&*pin, Space::Nodes)?;
+        let continuity = match before.and_then(|it| it.extend(pinned_revision, polled_at)) {
+            Some(before) => before.finish()?,
+            None => Continuity::new(pinned_revision, options.duration),
+        };
+        Ok(Self { continuity, polled_at, pin, pinned_revision })
+    }
+
+    /// Returns the incarnation whose changes are all in the database. Call it after the transfer of the lease.
+    pub(super) fn inherit(
+        self,
+        database: &dyn Database,
+        options: LeaseOptions,
+    ) -> Result<Option<Incarnation>, DatabaseError> {
+        let (renewal, revision) = Renewal::read(database)?;
+        let Some(watch) = self.extend(revision, (options.now)()) else { return Ok(None) };
+        let continuity = watch.finish()?;
+        Ok(renewal.incarnation.filter(|_| continuity.covers(renewal.revision)))
+    }
+
+    fn extend(self, revision: u64, now: Instant) -> Option<Self> {
+        let continuity = self.continuity.extend(revision, now - self.polled_at)?;
+        Some(Self { continuity, polled_at: now, ..self })
+    }
+
+    /// Fails unless the pin has lasted until now.
+    fn finish(self) -> Result<Continuity, DatabaseError> {
+        pages::revision(&*self.pin, Space::Nodes).map(|_| self.continuity)
+    }
+}
+
+#[cfg(test)]
+mod tests;
