@@ -194,7 +194,9 @@ fn find(program: &str) -> PathBuf {
     let versions = fs::read_dir("/usr/lib/postgresql").into_iter().flatten().flatten();
     let mut folders =
         std::env::split_paths(&path).chain(versions.map(|entry| entry.path().join("bin")));
-    folders.find(|folder| folder.join("initdb").exists()).unwrap_or_default().join(program)
+    // Only some of the programs may be linked into the `PATH`.
+    let initdb = folders.find_map(|folder| folder.join("initdb").canonicalize().ok());
+    initdb.unwrap_or_default().with_file_name(program)
 }
 
 /// Returns a port below the ephemeral range, so that no connection takes it during a restart.

@@ -24,6 +24,11 @@ pub(crate) fn select(settings: &mut Settings) {
     settings.state.cache_bytes = 0;
 }
 
+/// Lets a layer hold many writes, for a test that makes thousands or that watches the layers.
+pub(crate) fn share_layers(settings: &mut Settings) {
+    settings.overlay.seal_bytes = settings.overlay.seal_bytes.max(64 << 10);
+}
+
 pub(crate) async fn start(settings: Settings) -> Region {
     let (tls, engine) = (Tls::load(&settings).unwrap(), Arc::new(QuickJs));
     if settings.storage.url.is_none() {

@@ -97,7 +97,7 @@ async fn events_are_recorded_without_a_console_and_are_filtered_and_paged() {
 
 #[actix_rt::test]
 async fn counts_span_slices_and_follow_deletions_and_settlements() {
-    let running = Running::start().await;
+    let running = Running::start_with(crate::engine::share_layers).await;
     running.define("best", r#"{"type":"register","resolver":"max"}"#).await;
     let table = running.region().view().catalog().by_name("best").unwrap().id;
     for first in (0..1_100).step_by(100) {

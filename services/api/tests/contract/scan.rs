@@ -209,7 +209,8 @@ async fn a_page_of_large_values_is_short_and_goes_on() {
 #[actix_rt::test]
 async fn many_deleted_items_take_several_calls_and_end() {
     const ROWS: usize = 4_200;
-    let running = Running::with_tables().await;
+    let running = Running::start_with(crate::engine::share_layers).await;
+    running.define("reg", r#"{"type":"register"}"#).await;
     let table = running.region().view().catalog().by_name("reg").unwrap().id;
     let all = |operation: Operation| {
         let region = running.region().clone();

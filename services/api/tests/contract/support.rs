@@ -75,7 +75,11 @@ impl Running {
     /// Like `start_partitioned`, but a definition soon stops waiting for the peer.
     pub(crate) async fn start_partitioned_with_short_timeout() -> Self {
         let timeout = Duration::from_millis(750);
-        Self::start_partitioned(|settings| settings.replication.definition_timeout = timeout).await
+        Self::start_partitioned(|settings| {
+            settings.replication.definition_timeout = timeout;
+            engine::share_layers(settings);
+        })
+        .await
     }
 
     pub(crate) async fn start_as(name: &str, set: impl FnOnce(&mut Settings)) -> Self {
