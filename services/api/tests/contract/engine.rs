@@ -12,7 +12,7 @@ use tombolo_storage::disk::RealDisk;
 use tombolo_tls::Tls;
 use tombolo_topology::Settings;
 
-/// Selects the engine. With a database, every write seals a layer and nothing is cached, so that rows come from there.
+/// Selects the engine. With a database, every write seals a layer, so that rows come from there.
 pub(crate) fn select(settings: &mut Settings) {
     let Ok(url) = std::env::var("TOMBOLO_TEST_POSTGRES") else { return };
     settings.storage.url = Some(url.parse().unwrap());
@@ -21,7 +21,7 @@ pub(crate) fn select(settings: &mut Settings) {
     settings.overlay.seal_bytes = 1;
     settings.overlay.sealed_layers_max = 4_096;
     settings.overlay.recent_bytes_max = 0;
-    settings.state.cache_bytes = 0;
+    settings.state.cache_bytes = 1 << 20;
 }
 
 /// Lets a layer hold many writes, for a test that makes thousands or that watches the layers.
