@@ -54,4 +54,6 @@ pub(crate) enum FaultFollowUp {
     DatabaseCopy { region: RegionIndex },
     /// Starts another node beside a frozen holder.
     Takeover(ProcessId),
+    /// A frozen holder that has kept its lease is killed.
+    FrozenHolderKill(ProcessId),
 }

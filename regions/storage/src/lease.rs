@@ -13,7 +13,7 @@ mod candidate;
 mod watch;
 
 use core::time::Duration;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 use std::time::Instant;
 
 use tombolo_causality::Incarnation;
@@ -42,8 +42,8 @@ pub struct LeaseOptions {
     pub duration: Duration,
     /// Reads a monotonic clock.
     pub now: fn() -> Instant,
-    /// Blocks the thread between two attempts.
-    pub pause: fn(Duration),
+    /// Blocks the thread between two attempts, as [`Lease::await_renewal`] does.
+    pub pause: fn(&Lease, Duration),
 }
 
 impl LeaseOptions {
@@ -99,6 +99,7 @@ pub struct Lease {
     holder: u64,
     options: LeaseOptions,
     status: Mutex<Status>,
+    renewed: Condvar,
 }
 
 #[derive(Debug)]
@@ -131,7 +132,8 @@ impl Lease {
             failure: None,
             ended_by: None,
         };
-        Self { database, directory, holder: record.holder, options, status: Mutex::new(status) }
+        let (status, renewed) = (Mutex::new(status), Condvar::new());
+        Self { database, directory, holder: record.holder, options, status, renewed }
     }
 
     /// Returns the data directory of the holder's node.
@@ -193,6 +195,7 @@ impl Lease {
                 (status.revision, status.renewing_since) = (revision, None);
                 status.valid_until = since + (RENEWALS_PER_DURATION - 1) * self.options.interval();
                 status.failure = None;
+                self.renewed.notify_all();
             }
             Err(DatabaseError::Fenced) => {
                 status.ended_by.get_or_insert(DatabaseError::Fenced);
@@ -200,6 +203,11 @@ impl Lease {
             Err(error) => status.failure = Some(error.clone()),
         }
         result
+    }
+
+    /// Blocks until the next renewal, which shows that the database is back, or until `timeout`.
+    pub fn await_renewal(&self, timeout: Duration) {
+        drop(self.renewed.wait_timeout(self.status(), timeout));
     }
 
     /// Ends the lease, unless it has ended before.
@@ -276,7 +284,7 @@ impl Lease {
                     if attempt < ATTEMPTS && !self.has_ended() =>
                 {
                     tracing::debug!(cause, attempt, "repeating a call of the database");
-                    (self.options.pause)(pause);
+                    (self.options.pause)(self, pause);
                     (attempt, pause) = (attempt + 1, self.options.interval().min(2 * pause));
                 }
                 result => return result,

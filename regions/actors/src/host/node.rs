@@ -41,8 +41,7 @@ impl Node {
         directory: Arc<dyn Disk>,
         settings: &Settings,
     ) -> Result<Self, StartError> {
-        #[expect(clippy::disallowed_methods, reason = "a simulated node does not pause")]
-        let pause = if is_simulated() { drop } else { std::thread::sleep };
+        let pause: fn(&Lease, _) = if is_simulated() { |_, _| {} } else { Lease::await_renewal };
         let options = LeaseOptions { duration: settings.storage.lease, now: clock::instant, pause };
         let candidate = Candidate::new(Arc::clone(&database), directory, options)?;
         let status =

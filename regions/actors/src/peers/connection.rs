@@ -335,7 +335,7 @@ mod tests {
         let drip = async {
             loop {
                 far.write_all(&bytes).await.unwrap();
-                tokio::time::sleep(Duration::from_millis(100)).await;
+                sleep(Duration::from_millis(100)).await;
             }
         };
         let silence_max = Duration::from_secs(1);

@@ -24,6 +24,8 @@ use crate::scheduled_event::{FaultFollowUp, ScheduledEvent};
 
 /// The time for which clients still send their requests to a frozen holder, in µs.
 const UNNOTICED_US: u64 = 300_000;
+/// A frozen holder has woken after this time, in µs. If it still runs, no node has taken its lease, and it is killed.
+const FROZEN_LIFE_US: u64 = 10_000_000;
 
 impl World {
     /// Injects a fault of an open region's database. Returns false if that is not possible.
@@ -70,6 +72,8 @@ impl World {
         {
             nodes.end_frozen();
             nodes.frozen = Some((machine, opened));
+            let kill = ScheduledEvent::FollowUp(FaultFollowUp::FrozenHolderKill(process));
+            self.env.queue.schedule(self.env.now_us + FROZEN_LIFE_US, kill);
         }
         region.hardware = Rc::new(Hardware::new(&self.env.plan));
         self.end_process(process.region, false);
@@ -78,15 +82,22 @@ impl World {
 
     /// Ends a replaced holder, once it has noticed that.
     pub(super) fn on_earlier_failure(&mut self, process: ProcessId) {
-        let Some(nodes) = &mut self.regions[process.region].nodes else { return };
-        if nodes
-            .frozen
-            .as_ref()
-            .is_some_and(|(machine, _)| machine.process.generation == process.generation)
-        {
-            nodes.end_frozen();
+        if self.end_frozen(process) {
             self.env.record_path(PathKind::HolderDeposed);
         }
+    }
+
+    /// Ends `process` and returns true, if it is a holder that was frozen.
+    pub(super) fn end_frozen(&mut self, process: ProcessId) -> bool {
+        let Some(nodes) = &mut self.regions[process.region].nodes else { return false };
+        let is_frozen = nodes
+            .frozen
+            .as_ref()
+            .is_some_and(|(it, _)| it.process.generation == process.generation);
+        if is_frozen {
+            nodes.end_frozen();
+        }
+        is_frozen
     }
 
     /// Restores a database's copy, under a running holder or after its end.
@@ -147,7 +158,7 @@ pub(super) fn stored_vector(
     let now = || tokio::time::Instant::now().into_std();
     let (copy, timing) = (
         Arc::new(database.copy()),
-        LeaseOptions { duration: Duration::from_secs(1), now, pause: drop },
+        LeaseOptions { duration: Duration::from_secs(1), now, pause: |_, _| {} },
     );
     copy.transfer(copy.lease()?, 0)?;
     let lease = Candidate::new(copy, Arc::new(RecordDisk::default()), timing)?.poll(1)?;

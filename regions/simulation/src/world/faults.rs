@@ -380,6 +380,7 @@ impl World {
             FaultFollowUp::Before { region } => self.roll_back(region),
             FaultFollowUp::Image { region } => self.restore_directory(region),
             FaultFollowUp::DatabaseCopy { region } => self.roll_database_back(region),
+            FaultFollowUp::FrozenHolderKill(process) => _ = self.end_frozen(process),
             FaultFollowUp::Takeover(process) => self.take_over(process),
         }
     }

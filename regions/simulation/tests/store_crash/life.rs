@@ -276,8 +276,8 @@ impl<'a> StoreProcess<'a> {
     fn make_durable(&mut self) -> Result<(), Failure> {
         let Some(group) = self.in_flight.take() else { return Ok(()) };
         let head = encode_position(group.before())?;
-        let position = self.journal.append(&[&group.payload], &head)?;
-        self.model.appended(position.segment);
+        self.journal.append(&[&group.payload], &head)?;
+        self.model.appended(self.journal.end().segment);
         self.journal.sync()?;
         self.sealed.extend(self.overlay.publish(&group, self.journal.end()));
         self.model.acknowledge();

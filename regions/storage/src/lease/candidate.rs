@@ -92,7 +92,9 @@ impl Candidate {
             .ok();
         let own = self.own.as_ref().filter(|own| own.holder == record.holder && own.has_ended());
         let is_free = record.holder == 0 || record.holder == id || own.is_some();
-        if !is_free && before.is_some_and(|(it, _)| it.revision < record.revision) {
+        let is_renewed =
+            |it: LeaseRecord| it.holder == record.holder && it.revision < record.revision;
+        if !is_free && before.is_some_and(|(it, _)| is_renewed(it)) {
             // Another holder is at work, and has decided about the incarnation.
             (self.revision, self.is_rolled_back, self.own) = (record.revision, false, None);
             return Ok(None);
@@ -125,12 +127,13 @@ impl Candidate {
             Ok(inherited) => lease.status().incarnation = inherited,
             Err(cause) => tracing::debug!(%cause, "the watch of the lease was interrupted"),
         }
-        lease.renew()?;
         if self.is_rolled_back {
             tracing::warn!("the database was restored to an earlier time, or has lost commits");
             let records = RecordDisk::open(&lease)?;
             small_file::replace(&records, ROLLED_BACK, &[]).map_err(StorageError::Disk)?;
         }
+        // A renewal makes the other candidates forget a restore, so it follows the mark.
+        lease.renew()?;
         (self.revision, self.is_rolled_back) = (record.revision, false);
         (self.seen, self.own) = (None, Some(Arc::clone(&lease)));
         Ok(lease)

@@ -158,6 +158,22 @@ fn a_restarted_node_notices_a_restored_database() {
 }
 
 #[test]
+fn a_restore_is_remembered_if_the_next_holder_dies_before_its_first_renewal() {
+    let (database, lease, directory) = held();
+    let (mut node, earlier) = (candidate(&database, &directory), database.memory.copy());
+    for _ in 0..2 {
+        lease.renew().unwrap();
+        assert!(node.poll(9).unwrap().is_none());
+    }
+    database.memory.restore(&earlier);
+    assert!(node.poll(9).unwrap().is_none());
+    database.transfer(database.lease().unwrap(), 8).unwrap();
+    assert!(node.poll(9).unwrap().is_none());
+    pass(LEASE.duration);
+    assert!(is_rolled_back(&node.poll(9).unwrap().unwrap()));
+}
+
+#[test]
 fn the_next_holder_finds_the_small_files_as_they_were_last_synced() {
     let (database, mut lease, _) = held();
     for length in [0, 40_000, 16_384, 3, 0] {

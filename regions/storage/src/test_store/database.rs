@@ -16,8 +16,11 @@ use crate::{
     StoreOptions,
 };
 
-pub(crate) const LEASE: LeaseOptions =
-    LeaseOptions { duration: Duration::from_secs(8), now: || NOW.get(), pause: pass };
+pub(crate) const LEASE: LeaseOptions = LeaseOptions {
+    duration: Duration::from_secs(8),
+    now: || NOW.get(),
+    pause: |_, time| pass(time),
+};
 
 thread_local! {
     static NOW: Cell<Instant> = Cell::new(Instant::now());

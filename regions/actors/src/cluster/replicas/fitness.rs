@@ -60,13 +60,14 @@ impl Replicas {
 
     /// Tells the peers of this region's impairments and of their end, for as long as the region runs.
     pub(crate) async fn announce_impairments(self: Arc<Self>, interval: Duration) {
+        let storage = if self.health.lease.is_some() { "database" } else { "disk" };
         let mut before = None;
         loop {
             let (next, now) = (self.links.cadence.next_tick(interval), self.health.impairment());
             if now == Some(Impairment::DiskStalled) && now != before {
-                tracing::error!("the disk is not responding; writes are waiting");
+                tracing::error!("the {storage} is not responding; writes are waiting");
             } else if before == Some(Impairment::DiskStalled) && now != before {
-                tracing::info!("the disk is responding again");
+                tracing::info!("the {storage} is responding again");
             }
             if now.or(before).is_some() {
                 self.poll(None, interval).await;

@@ -62,7 +62,7 @@ fn step(region: &mut TestStore, number: u64, random: u64) {
         3..=4 => region.set_index("t", &["/n"]),
         5..=9 if number > 60 => collect(region, number),
         5..=19 if number <= 60 => {
-            region.relay_blind(&mut region.other_region(&format!("r{number}")), &item, put)
+            region.relay_blind(&mut region.other_region(&format!("r{number}")), &item, put);
         }
         10..=34 => {
             region.operate(&item, put);
@@ -148,14 +148,17 @@ fn a_database_and_its_follower_show_what_a_file_shows() {
 fn a_follower_shows_a_frame_only_once_it_is_known_to_be_durable() {
     let (database, lease, mut region, table) = with_table();
     let (mut follower, key) = (follow(&database), item(table, "k"));
-    let mut followed = || follower.poll().map(|_| visible(&follower.views().load(), &key)).unwrap();
+    let mut poll = || {
+        follower.poll().unwrap();
+        visible(&follower.views().load(), &key)
+    };
     for (value, shown) in [(1, None), (2, Some(1))] {
         region.put(&key, value);
         commit(&mut region);
-        assert_eq!(followed(), shown);
+        assert_eq!(poll(), shown);
     }
     lease.renew().unwrap();
-    assert_eq!(followed(), Some(2));
+    assert_eq!(poll(), Some(2));
 }
 
 #[test]
