@@ -31,6 +31,19 @@ tests:
           - exp_labels: { severity: critical, instance: a }
             exp_annotations: { summary: "a runs but takes no writes", runbook: docs/alerts/region-not-ready.md }
 
+  - name: TomboloDatabaseDown
+    interval: 1m
+    input_series:
+      - { series: 'tombolo_database_up{instance="a"}', values: 0x90 }
+      - { series: 'tombolo_database_up{instance="quiet"}', values: 0 1x89 }
+    alert_rule_test:
+      - { alertname: TomboloDatabaseDown, eval_time: 0m, exp_alerts: [] }
+      - alertname: TomboloDatabaseDown
+        eval_time: 1m
+        exp_alerts:
+          - exp_labels: { severity: critical, instance: a }
+            exp_annotations: { summary: "a cannot use its database", runbook: docs/alerts/database-down.md }
+
   - name: TomboloRegionRestarting
     interval: 1m
     input_series:

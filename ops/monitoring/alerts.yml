@@ -18,6 +18,14 @@ groups:
           summary: "{{ $labels.instance }} runs but takes no writes"
           runbook: docs/alerts/region-not-ready.md
 
+      - alert: TomboloDatabaseDown
+        expr: tombolo_database_up == 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.instance }} cannot use its database"
+          runbook: docs/alerts/database-down.md
+
       - alert: TomboloRegionRestarting
         expr: changes(tombolo_start_time_seconds[30m]) >= 3
         labels: { severity: warning }

@@ -127,7 +127,8 @@ mod tests {
     #[test]
     fn names_end_in_their_unit() {
         const UNITS: [&str; 3] = ["_seconds", "_bytes", "_changes"];
-        const COUNTS: [&str; 16] = [
+        const COUNTS: [&str; 17] = [
+            "_entries",
             "_nodes",
             "_rooms",
             "_sockets",
