@@ -231,12 +231,12 @@ impl Drop for Region {
     }
 }
 
-/// Finds a log line that reports a link up while it is already up.
+/// Finds a log line that reports a link up while it is already up. Each lease starts the region anew.
 fn second_connection(log: &str) -> Option<&str> {
     let mut up = BTreeSet::new();
     log.lines().find(|line| {
         let peer = line.split("peer=").nth(1).map(|rest| rest.split(' ').next().unwrap());
-        if *line == START_MARKER {
+        if *line == START_MARKER || line.contains("this node has taken the lease") {
             up.clear();
         } else if line.contains("the link is down") {
             up.remove(&peer);
