@@ -44,6 +44,20 @@ tests:
           - exp_labels: { severity: critical, instance: a }
             exp_annotations: { summary: "a cannot use its database", runbook: docs/alerts/database-down.md }
 
+  - name: TomboloManyIncarnations
+    interval: 1m
+    input_series:
+      - { series: 'tombolo_version_vector_entries{instance="a"}', values: 255 256 257x88 }
+      - { series: 'tombolo_version_vector_entries{instance="quiet"}', values: 300x90 }
+    alert_rule_test:
+      - { alertname: TomboloManyIncarnations, eval_time: 1m, exp_alerts: [] }
+      - alertname: TomboloManyIncarnations
+        eval_time: 2m
+        exp_alerts:
+          - exp_labels: { severity: warning, instance: a }
+            exp_annotations: { summary: "a uses 257 of 1,024 entries of a version vector", runbook: docs/alerts/many-incarnations.md }
+      - { alertname: TomboloManyIncarnations, eval_time: 62m, exp_alerts: [] }
+
   - name: TomboloRegionRestarting
     interval: 1m
     input_series:

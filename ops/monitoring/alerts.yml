@@ -26,6 +26,13 @@ groups:
           summary: "{{ $labels.instance }} cannot use its database"
           runbook: docs/alerts/database-down.md
 
+      - alert: TomboloManyIncarnations
+        expr: tombolo_version_vector_entries > 256 and delta(tombolo_version_vector_entries[1h]) > 0
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} uses {{ $value }} of 1,024 entries of a version vector"
+          runbook: docs/alerts/many-incarnations.md
+
       - alert: TomboloRegionRestarting
         expr: changes(tombolo_start_time_seconds[30m]) >= 3
         labels: { severity: warning }
