@@ -1,25 +1,26 @@
 //! A connection runs statements for a thread that blocks, and keeps them prepared.
 
 use std::collections::BTreeMap;
+use std::fmt;
 use std::future::poll_fn;
+use std::io::ErrorKind;
 use std::pin::{Pin, pin};
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
-use std::task::{Context, Poll, Wake, Waker};
-use std::thread::{self, Thread};
+use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::task::{Context, Poll, Waker};
 use std::time::{Duration, Instant};
 
 use futures_util::FutureExt as _;
 use tokio::io::{AsyncRead, AsyncWrite};
-use tokio::task::JoinHandle;
-use tokio::task::coop::unconstrained;
 use tokio_postgres::error::Severity;
+use tokio_postgres::tls::NoTlsStream;
 use tokio_postgres::types::{FromSql, ToSql};
 use tokio_postgres::{AsyncMessage, Client, Config, NoTls, Row, Statement};
 use tombolo_storage::database::DatabaseError;
 
 use crate::failure::{self, STANDBY_HINT};
 use crate::schema::Schema;
+use crate::socket::Socket;
 
 /// The time that the server has for one statement.
 pub(crate) const STATEMENT_TIME_MAX: Duration = Duration::from_secs(10);
@@ -34,27 +35,15 @@ pub(crate) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-struct Unpark(Thread);
-
-impl Wake for Unpark {
-    fn wake(self: Arc<Self>) {
-        self.0.unpark();
-    }
+/// Moves the messages of a session, as long as a caller polls it.
+struct Driver {
+    socket: Socket,
+    messages: tokio_postgres::Connection<Box<dyn Stream>, NoTlsStream>,
 }
 
-/// Polls `future` on this thread, for at most `timeout`. Unlike tokio's `block_on`, it works within a runtime.
-pub(crate) fn block_on<T>(
-    future: Pin<&mut dyn Future<Output = T>>,
-    timeout: Duration,
-) -> Option<T> {
-    let deadline = Instant::now() + timeout;
-    let waker = Waker::from(Arc::new(Unpark(thread::current())));
-    let mut future = unconstrained(future);
-    loop {
-        if let Poll::Ready(output) = future.poll_unpin(&mut Context::from_waker(&waker)) {
-            return Some(output);
-        }
-        thread::park_timeout(deadline.checked_duration_since(Instant::now())?);
+impl fmt::Debug for Driver {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.socket.fmt(f)
     }
 }
 
@@ -63,43 +52,28 @@ pub(crate) fn block_on<T>(
 pub(crate) struct Connection {
     pub(crate) schema: Schema,
     client: Client,
-    task: JoinHandle<()>,
+    /// `None` once the session has ended. Threads that share a pin take turns.
+    driver: Mutex<Option<Driver>>,
     statements: Mutex<BTreeMap<String, Statement>>,
     /// The server's latest warning, or the cause of the session's end.
-    complaint: Arc<Mutex<Option<String>>>,
+    complaint: Mutex<Option<String>>,
     has_failed: AtomicBool,
     has_timed_out: AtomicBool,
 }
 
 impl Connection {
-    /// Logs in over `stream`, and hands it to a task of the current runtime.
+    /// Logs in over `stream`, which wraps `socket`.
     pub(crate) async fn open(
         config: &Config,
+        socket: Socket,
         stream: Box<dyn Stream>,
         schema: Schema,
     ) -> Result<Self, DatabaseError> {
         let opened = config.connect_raw(stream, NoTls).await;
-        let (client, mut driver) = opened.map_err(|error| failure::of_login(&error))?;
-        let complaint = Arc::<Mutex<_>>::default();
-        let latest = Arc::clone(&complaint);
-        let task = tokio::spawn(async move {
-            while let Some(message) = poll_fn(|context| driver.poll_message(context)).await {
-                match message {
-                    Ok(AsyncMessage::Notice(notice))
-                        if notice.parsed_severity() == Some(Severity::Warning) =>
-                    {
-                        *lock(&latest) = Some(notice.message().to_owned());
-                    }
-                    Ok(_) => {}
-                    Err(error) => {
-                        lock(&latest).get_or_insert_with(|| tombolo_storage::with_causes(&error));
-                        break;
-                    }
-                }
-            }
-        });
-        let (statements, has_failed, has_timed_out) = Default::default();
-        Ok(Self { schema, client, task, statements, complaint, has_failed, has_timed_out })
+        let (client, messages) = opened.map_err(|error| failure::of_login(&error))?;
+        let driver = Mutex::new(Some(Driver { socket, messages }));
+        let (statements, complaint, has_failed, has_timed_out) = Default::default();
+        Ok(Self { schema, client, driver, statements, complaint, has_failed, has_timed_out })
     }
 
     /// Runs statements without parameters. They travel as one message, and the first failure ends them.
@@ -134,12 +108,18 @@ impl Connection {
         if let Some(Err(_)) = self.client.batch_execute("ROLLBACK").now_or_never() {
             self.has_failed.store(true, Ordering::Relaxed);
         }
+        self.exchange();
     }
 
     /// Forgets earlier warnings and failures. No transaction may be open.
     pub(crate) fn reset(&self) {
         *lock(&self.complaint) = None;
         self.has_failed.store(false, Ordering::Relaxed);
+    }
+
+    /// Sends what is queued, and notices if the server has ended the session. It does not wait.
+    pub(crate) fn exchange(&self) {
+        self.drive(&mut lock(&self.driver), &mut Context::from_waker(Waker::noop()));
     }
 
     pub(crate) fn is_reusable(&self) -> bool {
@@ -152,14 +132,55 @@ impl Connection {
 
     fn wait<T>(
         &self,
-        answer: Pin<&mut dyn Future<Output = Result<T, tokio_postgres::Error>>>,
+        mut answer: Pin<&mut dyn Future<Output = Result<T, tokio_postgres::Error>>>,
     ) -> Result<T, DatabaseError> {
-        let answer = block_on(answer, STATEMENT_TIME_MAX).ok_or_else(|| self.time_out())?;
-        answer.map_err(|error| self.fail(&error))
+        let mut driver = lock(&self.driver);
+        let Some(socket) = driver.as_ref().map(|driver| driver.socket.clone()) else {
+            return self.confirm().and(Err(DatabaseError::Unavailable("connection closed".into())));
+        };
+        let statement = poll_fn(|context| {
+            // The first poll queues the statement.
+            if let ready @ Poll::Ready(_) = answer.poll_unpin(context) {
+                return ready;
+            }
+            self.drive(&mut driver, context);
+            answer.poll_unpin(context)
+        });
+        match socket.block_on(pin!(statement), Instant::now() + STATEMENT_TIME_MAX) {
+            Ok(answer) => answer.map_err(|error| self.fail(&error)),
+            Err(error) => {
+                *driver = None;
+                Err(if error.kind() == ErrorKind::TimedOut {
+                    self.time_out()
+                } else {
+                    failure::of_socket(&error)
+                })
+            }
+        }
+    }
+
+    fn drive(&self, driver: &mut Option<Driver>, context: &mut Context<'_>) {
+        while let Some(Poll::Ready(message)) =
+            driver.as_mut().map(|it| it.messages.poll_message(context))
+        {
+            match message {
+                Some(Ok(AsyncMessage::Notice(notice)))
+                    if notice.parsed_severity() == Some(Severity::Warning) =>
+                {
+                    *lock(&self.complaint) = Some(notice.message().to_owned());
+                }
+                Some(Ok(_)) => {}
+                Some(Err(error)) => {
+                    lock(&self.complaint)
+                        .get_or_insert_with(|| tombolo_storage::with_causes(&error));
+                    *driver = None;
+                }
+                None => *driver = None,
+            }
+        }
     }
 
     fn time_out(&self) -> DatabaseError {
-        self.task.abort();
         self.has_failed.store(true, Ordering::Relaxed);
         self.has_timed_out.store(true, Ordering::Relaxed);
         DatabaseError::Unavailable(format!(
@@ -174,12 +195,6 @@ impl Connection {
             .err()
             .filter(|_| error.is_closed())
             .unwrap_or_else(|| failure::of_statement(error))
-    }
-}
-
-impl Drop for Connection {
-    fn drop(&mut self) {
-        self.task.abort();
     }
 }
 

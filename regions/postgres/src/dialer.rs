@@ -8,15 +8,10 @@ use std::net::IpAddr;
 use std::pin::pin;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::thread;
 use std::time::{Duration, Instant};
 
 use rustls::pki_types::ServerName;
-use socket2::{SockRef, TcpKeepalive};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
-use tokio::net::TcpStream;
-use tokio::runtime::{Builder, Handle};
-use tokio::sync::oneshot;
 use tokio_postgres::Config;
 use tokio_rustls::TlsConnector;
 use tombolo_storage::database::DatabaseError::{self, Refused, Unavailable};
@@ -24,17 +19,17 @@ use tombolo_storage::with_causes;
 use tombolo_topology::Settings;
 use tombolo_topology::settings::{DatabaseUrl, PeerAddress, SslMode, Storage};
 
-use crate::connection::{Connection, Stream, block_on};
+use crate::connection::{Connection, Stream};
 use crate::engine::Engine;
 use crate::failure;
 use crate::schema::Schema;
+use crate::socket::Socket;
 
 /// The time that one host has for the handshakes and the login.
 const LOGIN_TIME_MAX: Duration = Duration::from_secs(3);
 const PASSWORD_BYTES_MAX: u64 = 16 << 10;
 /// The server's settings can change under a session, so it checks them again after this time.
 const CHECK_INTERVAL: Duration = Duration::from_secs(5);
-const KEEPALIVE: Duration = Duration::from_secs(5);
 /// The message `SSLRequest`. We send it ourselves, because the driver knows no `verify-*` modes.
 const TLS_REQUEST: [u8; 8] = [0, 0, 0, 8, 4, 210, 22, 47];
 
@@ -54,20 +49,14 @@ pub(crate) struct Dialer {
     schema: Schema,
     /// The position in the URL of the host to try first.
     host: AtomicUsize,
-    runtime: Handle,
-    /// The I/O thread ends when this is dropped.
-    _running: oneshot::Sender<()>,
 }
 
 impl Dialer {
     pub(crate) fn new(settings: &Settings) -> Result<Self, DatabaseError> {
         let url =
             settings.storage.url.clone().ok_or_else(|| Refused("storage.url is not set".into()))?;
-        let (running, stopped) = oneshot::channel();
-        let runtime = start_thread(stopped)
-            .map_err(|error| Refused(format!("cannot start a thread: {error}")))?;
         let (schema, settings) = (Schema::of(settings), settings.storage.clone());
-        let dialer = Self { url, settings, schema, host: 0.into(), runtime, _running: running };
+        let dialer = Self { url, settings, schema, host: 0.into() };
         dialer.config()?;
         dialer.tls()?;
         Ok(dialer)
@@ -115,28 +104,30 @@ impl Dialer {
 
     fn open(&self, host: usize) -> Result<Session, DatabaseError> {
         let (config, tls) = (self.config()?, self.tls()?);
-        let _entered = self.runtime.enter();
+        let (address, deadline) = (&self.url.hosts()[host], Instant::now() + LOGIN_TIME_MAX);
+        let failed = |error: io::Error| match error.kind() {
+            io::ErrorKind::TimedOut => {
+                Unavailable(format!("no answer in {} s", LOGIN_TIME_MAX.as_secs()))
+            }
+            _ => failure::of_socket(&error),
+        };
+        let socket = Socket::connect(address, deadline).map_err(failed)?;
         let login = pin!(async {
-            let stream = self.connect(&self.url.hosts()[host], tls).await;
-            let stream = stream.map_err(|error| failure::of_socket(&error))?;
-            Connection::open(&config, stream, self.schema.clone()).await
+            let stream = self.negotiate_tls(socket.clone(), address, tls).await.map_err(failed)?;
+            Connection::open(&config, socket.clone(), stream, self.schema.clone()).await
         });
-        let silence = || Unavailable(format!("no answer in {} s", LOGIN_TIME_MAX.as_secs()));
-        let connection = block_on(login, LOGIN_TIME_MAX).ok_or_else(silence)??;
+        let connection = socket.block_on(login, deadline).map_err(failed)??;
         let engine = Engine::set_up(&connection, &self.settings)?;
         self.schema.migrate(&connection, engine)?;
         Ok(Session { connection, engine, host, checked: Instant::now() })
     }
 
-    async fn connect(
+    async fn negotiate_tls(
         &self,
+        mut socket: Socket,
         host: &PeerAddress,
         tls: Option<TlsConnector>,
     ) -> io::Result<Box<dyn Stream>> {
-        let mut socket = TcpStream::connect((host.host(), host.port())).await?;
-        socket.set_nodelay(true)?;
-        let keepalive = TcpKeepalive::new().with_time(KEEPALIVE).with_interval(KEEPALIVE);
-        SockRef::from(&socket).set_tcp_keepalive(&keepalive)?;
         let Some(tls) = tls else { return Ok(Box::new(socket)) };
         socket.write_all(&TLS_REQUEST).await?;
         match socket.read_u8().await? {
@@ -198,11 +189,4 @@ impl Dialer {
         }
         Ok(config)
     }
-}
-
-fn start_thread(stopped: oneshot::Receiver<()>) -> io::Result<Handle> {
-    let runtime = Builder::new_current_thread().enable_io().build()?;
-    let handle = runtime.handle().clone();
-    thread::Builder::new().name("postgres".into()).spawn(move || runtime.block_on(stopped))?;
-    Ok(handle)
 }

@@ -1,11 +1,11 @@
 //! This crate implements [`Database`] on PostgreSQL's protocol.
 //!
 //! ```text
-//!  caller's thread: Postgres ─▶ Pool ─▶ Connection ═▶ I/O thread ═▶ primary
+//!  caller's thread: Postgres ─▶ Pool ─▶ Connection ─▶ Socket ═▶ primary
 //!                                 └─▶ Dialer: TLS, password, durability, schema
 //! ```
 //!
-//! A call encodes and decodes on its own thread, and parks while it waits. A statement is never cancelled,
+//! A call does all its work on its own thread, and blocks while it waits. A statement is never cancelled,
 //! because a cancelled commit reports success without its standbys. After a timeout the connection is closed.
 
 mod connection;
@@ -15,6 +15,7 @@ mod failure;
 mod pool;
 mod reads;
 mod schema;
+mod socket;
 mod writes;
 
 use std::sync::Arc;

@@ -75,6 +75,11 @@ impl Pool {
         let mut pooled =
             Pooled { session: sessions.idle(lane).pop(), lane, pool: Arc::clone(self) };
         drop(sessions);
+        // The server may have ended the session while it was idle.
+        pooled.session.take_if(|session| {
+            session.connection.exchange();
+            !session.connection.is_reusable()
+        });
         match &mut pooled.session {
             Some(session) => self.dialer.recheck(session)?,
             None => pooled.session = Some(self.dialer.dial()?),

@@ -150,6 +150,44 @@ fn a_stalled_commit_delays_no_transfer_and_is_fenced_by_it() {
 }
 
 #[test]
+fn sessions_that_ended_while_idle_are_replaced_but_a_pin_is_not() {
+    let mut server = Server::new().unwrap();
+    let database = holder(&settings(&server.url()));
+    let (lease, pin) = (database.lease(), database.pin().unwrap());
+    server.crash().unwrap();
+    server.start().unwrap();
+    assert_eq!(database.lease(), lease);
+    for _ in 0..2 {
+        let read = pin.read(Space::State, Selection::Keys(&[]), 1);
+        assert!(matches!(read, Err(DatabaseError::Unavailable(_))), "{read:?}");
+    }
+}
+
+#[test]
+fn threads_share_a_pin_which_ends_without_another_call() {
+    let server = Server::new().unwrap();
+    let database = holder(&settings(&server.url()));
+    let written: Vec<_> = (0..4).map(|key| (vec![key], vec![key; 1 << 20])).collect();
+    let batch = Batch { written, ..Batch::default() };
+    database.commit(FENCE, Space::State, 1, &batch).unwrap();
+    let pin = database.pin().unwrap();
+    thread::scope(|scope| {
+        for entry in batch.written.chunks(1) {
+            scope.spawn(|| {
+                let page = pin
+                    .read(Space::State, Selection::Keys(std::slice::from_ref(&entry[0].0)), 1)
+                    .unwrap();
+                assert!(page.entries == *entry);
+            });
+        }
+    });
+    let open = "SELECT count(xact_start) FROM pg_stat_activity WHERE application_name = 'tombolo'";
+    assert_eq!(server.query(open).unwrap(), "1");
+    drop(pin);
+    eventually(|| server.query(open).unwrap() == "0");
+}
+
+#[test]
 fn a_silent_host_is_given_up() {
     let silent = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
     let address = silent.local_addr().unwrap();
@@ -188,6 +226,8 @@ fn certificates_and_passwords_are_checked() {
     server.configure("ssl = on\nlisten_addresses = '127.0.0.1,127.0.0.2'").unwrap();
     server.start().unwrap();
 
+    let encrypted = Postgres::new(&with("localhost", "", Some(&own))).unwrap();
+    contract::check(&encrypted, &mut |_, _| {}).unwrap();
     connect(&with("127.0.0.1", "", Some(&own))).unwrap();
     connect(&with("127.0.0.2", "?sslmode=verify-ca", Some(&own))).unwrap();
     connect(&with("127.0.0.2", "?sslmode=require", None)).unwrap();
