@@ -23,6 +23,7 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use actix::{Handler, Message};
+use futures_util::future::LocalBoxFuture;
 use tokio::sync::oneshot;
 use tombolo_causality::{RegionId, ReplicaId};
 use tombolo_replication::idempotency::RequestIdentity;
@@ -96,14 +97,17 @@ impl Region {
         started
     }
 
-    async fn boot(
+    /// Without the box, each crate that starts a region would compile all of this again.
+    fn boot(
         storage: Storage,
         settings: Settings,
         tls: Tls,
         engine: Arc<dyn Engine>,
-    ) -> Result<Self, StartError> {
-        Ok(Self(Arc::new(Box::pin(boot::start(storage, settings, tls, engine)).await?))
-            .with_escrow())
+    ) -> LocalBoxFuture<'static, Result<Self, StartError>> {
+        Box::pin(async {
+            Ok(Self(Arc::new(Box::pin(boot::start(storage, settings, tls, engine)).await?))
+                .with_escrow())
+        })
     }
 
     /// Starts a region on the given disk, such as a simulated one. It refuses every function.

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use futures_util::future::LocalBoxFuture;
 use tokio::sync::Semaphore;
 
 use crate::backend::Backend;
@@ -66,12 +67,14 @@ impl Console {
     }
 
     /// The alarms that follow from the reports of `region` alone. It must run where `spawn_local` works.
-    pub async fn alarms(
+    pub fn alarms(
         region: String,
         backend: Arc<dyn Backend>,
-    ) -> Result<Vec<AlarmSummary>, String> {
+    ) -> LocalBoxFuture<'static, Result<Vec<AlarmSummary>, String>> {
         let cx = Context::new(Self::new(region, Access::ReadOnly), backend, &Request::default());
-        cluster::alarm_summaries(&cx).await.map_err(|error| error.to_string())
+        Box::pin(
+            async move { cluster::alarm_summaries(&cx).await.map_err(|error| error.to_string()) },
+        )
     }
 
     /// The embedded file that a `GET` asks for, if any. Files hold no data and need no login.
@@ -88,7 +91,16 @@ impl Console {
     }
 
     /// Answers a request. It must run where `tokio::task::spawn_local` works.
-    pub async fn respond(&self, backend: Arc<dyn Backend>, request: Request) -> Response {
+    pub fn respond(
+        &self,
+        backend: Arc<dyn Backend>,
+        request: Request,
+    ) -> LocalBoxFuture<'_, Response> {
+        // Without the box, the caller's crate would compile every page again.
+        Box::pin(self.dispatch(backend, request))
+    }
+
+    async fn dispatch(&self, backend: Arc<dyn Backend>, request: Request) -> Response {
         if let Some(file) = self.asset(&request) {
             return file;
         }

@@ -1,55 +1,11 @@
-//! The tombolo binary: `serve` runs one region, `demo` runs a local cluster, and most other commands are
-//! clients of a running region.
-
-mod backups;
-mod cli;
-mod client;
-mod commands;
-mod demo;
-mod failure;
-mod files;
-mod health;
-mod logging;
-mod memory;
-mod open_files;
-mod output;
-mod reload;
-mod serve;
-mod signals;
-mod simulate;
-mod storage_check;
-mod systemd;
+//! The tombolo binary. Its code is in a library, which can compile before its dependencies have finished.
 
 use std::process::ExitCode;
-
-use clap::Parser;
-
-use crate::cli::{Cli, CliCommand};
 
 /// Serving threads allocate values and writing threads free them. This allocator handles that well.
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 fn main() -> ExitCode {
-    let Cli { command, asking } = Cli::parse();
-    asking.hide_token();
-    let done = match command {
-        CliCommand::Serve(arguments) => serve::run(&arguments),
-        CliCommand::Demo(arguments) => demo::run(&arguments),
-        CliCommand::Simulate(arguments) => return simulate::run(&arguments),
-        CliCommand::Completions { shell } => cli::completions(shell),
-        CliCommand::Man { dir } => cli::manual_pages(&dir),
-        CliCommand::Health(arguments) => health::run(&arguments),
-        CliCommand::StorageCheck(arguments) => storage_check::run(&arguments),
-        other => return commands::run(&asking, &other),
-    };
-    let code = match done {
-        Ok(()) => ExitCode::SUCCESS,
-        Err(error) => {
-            logging::print_error(&error);
-            ExitCode::FAILURE
-        }
-    };
-    logging::flush();
-    code
+    tombolo::run()
 }
