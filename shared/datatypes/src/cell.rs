@@ -8,7 +8,6 @@ pub(crate) mod map;
 pub(crate) mod path;
 pub(crate) mod repair;
 pub(crate) mod restoration;
-pub(crate) mod seek;
 pub(crate) mod settled;
 
 use tombolo_causality::{Dot, VersionVector};

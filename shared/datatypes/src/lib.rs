@@ -24,6 +24,7 @@ mod item;
 mod json;
 mod loss;
 mod operation;
+mod ordered_map;
 mod patch;
 mod pointer;
 mod repair;

@@ -13,15 +13,10 @@ use core::iter::Peekable;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use immutable_chunkmap::map::Map;
-use immutable_chunkmap::set::Set;
 use tombolo_causality::{Dot, HybridTimestamp, VersionVector};
 
-use super::seek::seek;
+use crate::ordered_map::OrderedMap;
 use crate::{Content, DeltaHeader, Entry, Live, Path, Presence, StoredDecision};
-
-/// The entries per node. A change copies one node's entries, and the smallest map reserves room for them.
-const CHUNK: usize = 16;
 
 /// The memory overhead of a cell, besides its path and its entries.
 const CELL_BYTES: usize = 128;
@@ -47,11 +42,11 @@ impl<T> Default for CellDelta<T> {
 /// The cells of an item by path. Every cell has at least one live write.
 #[derive(Clone)]
 pub struct CellMap<T> {
-    cells: Map<Path, Arc<Live<T>>, CHUNK>,
+    cells: OrderedMap<Path, Arc<Live<T>>>,
     /// The cells that are contested or hold a decision.
-    marked: Set<Path, CHUNK>,
+    marked: OrderedMap<Path>,
     /// The cells that hold only tombstones, by their latest change.
-    removed: Set<(Dot, Path), CHUNK>,
+    removed: OrderedMap<(Dot, Path)>,
     contested: usize,
     memory_bytes: usize,
     /// The [`Path::bytes`] and the values of the cells that have an add in effect.
@@ -78,7 +73,7 @@ impl<T: Content> CellMap<T> {
 
     /// Returns all cells in the order of their paths.
     pub fn iter(&self) -> impl DoubleEndedIterator<Item = (&Path, &Live<T>)> {
-        self.cells.into_iter().map(|(path, cell)| (path, &**cell))
+        self.cells.iter().map(|(path, cell)| (path, &**cell))
     }
 
     /// Returns the cells in order, without the leading ones for which `is_before` holds.
@@ -86,7 +81,7 @@ impl<T: Content> CellMap<T> {
         &self,
         is_before: impl Fn(&Path) -> bool,
     ) -> impl Iterator<Item = (&Path, &Live<T>)> {
-        seek(self.cells.root(), is_before).map(|(path, cell)| (path, &**cell))
+        self.cells.seek(&is_before).map(|(path, cell)| (path, &**cell))
     }
 
     /// Returns the cells for which `is_same` holds. They must sort next to `path`, as the spellings of a number do.
@@ -101,7 +96,7 @@ impl<T: Content> CellMap<T> {
 
     /// Returns the cells that are contested or hold a decision, in order.
     pub(crate) fn marked(&self) -> impl Iterator<Item = (&Path, &Live<T>)> {
-        self.marked.into_iter().filter_map(|path| Some((path, self.get(path)?)))
+        self.marked.keys().filter_map(|path| Some((path, self.get(path)?)))
     }
 
     /// Returns the [`Path::bytes`] and the values of the cells in which an add wins.
@@ -218,8 +213,8 @@ impl<T: Content> CellMap<T> {
         let has_writes = cell.all().len() > 0;
         let cell = has_writes.then(|| Arc::new(cell));
         let before = match &cell {
-            Some(cell) => self.cells.insert_cow(path.clone(), Arc::clone(cell)),
-            None => self.cells.remove_cow(path),
+            Some(cell) => self.cells.insert(path.clone(), Arc::clone(cell)),
+            None => self.cells.remove(path),
         };
         if let Some(before) = before {
             self.unindex(path, &before);
@@ -231,10 +226,10 @@ impl<T: Content> CellMap<T> {
 
     fn index(&mut self, path: &Path, cell: &Live<T>) {
         if cell.is_marked() {
-            self.marked.insert_cow(path.clone());
+            self.marked.add(path.clone());
         }
         if let Some(dot) = tombstones::removed_by(cell) {
-            self.removed.insert_cow((dot, path.clone()));
+            self.removed.add((dot, path.clone()));
         }
         let [contested, memory_bytes, added_bytes] = totals(path, cell);
         self.contested += contested;
@@ -245,10 +240,10 @@ impl<T: Content> CellMap<T> {
 
     fn unindex(&mut self, path: &Path, cell: &Live<T>) {
         if cell.is_marked() {
-            self.marked.remove_cow(path);
+            self.marked.remove(path);
         }
         if let Some(dot) = tombstones::removed_by(cell) {
-            self.removed.remove_cow(&(dot, path.clone()));
+            self.removed.remove(&(dot, path.clone()));
         }
         let [contested, memory_bytes, added_bytes] = totals(path, cell);
         self.contested -= contested;
@@ -277,9 +272,9 @@ fn totals<T: Content>(path: &Path, cell: &Live<T>) -> [usize; 3] {
 impl<T: Content> Default for CellMap<T> {
     fn default() -> Self {
         Self {
-            cells: Map::new(),
-            marked: Set::new(),
-            removed: Set::new(),
+            cells: OrderedMap::default(),
+            marked: OrderedMap::default(),
+            removed: OrderedMap::default(),
             contested: 0,
             memory_bytes: 0,
             added_bytes: 0,
@@ -292,9 +287,10 @@ impl<T: Content> Default for CellMap<T> {
 impl<T: Content> FromIterator<(Path, Live<T>)> for CellMap<T> {
     fn from_iter<I: IntoIterator<Item = (Path, Live<T>)>>(cells: I) -> Self {
         let cells = cells.into_iter().filter(|(_, cell)| cell.all().len() > 0);
-        let cells = Map::new().insert_many(cells.map(|(path, cell)| (path, Arc::new(cell))));
+        let cells =
+            OrderedMap::from_entries(cells.map(|(path, cell)| (path, Arc::new(cell))).collect());
         let mut map = Self { cells: cells.clone(), ..Self::default() };
-        for (path, cell) in &cells {
+        for (path, cell) in cells.iter() {
             map.index(path, cell);
         }
         map

@@ -20,13 +20,13 @@ mod write;
 
 use std::sync::Arc;
 
-use immutable_chunkmap::set::Set;
 use tombolo_causality::{Dot, ReplicaId, VersionVector};
 
 pub use self::conflicts::FieldConflict;
 pub use self::path::Step;
 pub use self::read::VisibleField;
 pub use self::write::{FieldKind, FieldWrite};
+use crate::ordered_map::OrderedMap;
 use crate::{
     Basis, CellDeltas, CellMap, Content, Crdt, Delta, DeltaHeader, Disputed, ItemLimits, ItemState,
     JsonText, Live, Operation, OperationError, Patch, PatchError, Path, Presence, Renaming, Repair,
@@ -49,7 +49,7 @@ pub struct DocumentState {
 struct Tree {
     cells: CellMap<FieldWrite>,
     /// The cells that hold a hidden write. It is a function of `cells`.
-    hidden: Set<Path, 16>,
+    hidden: OrderedMap<Path>,
 }
 
 /// One change's effect on a document.
@@ -64,7 +64,7 @@ pub struct DocumentDelta {
 impl DocumentState {
     /// Rebuilds a document from its stored parts.
     pub fn from_parts(cells: CellMap<FieldWrite>, live: Live<()>) -> Self {
-        let mut tree = Box::new(Tree { cells, hidden: Set::new() });
+        let mut tree = Box::new(Tree { cells, hidden: OrderedMap::default() });
         tree.reindex(&Path::document());
         Self { tree, live }
     }

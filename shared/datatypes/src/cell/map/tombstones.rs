@@ -5,7 +5,6 @@
 use tombolo_causality::{Dot, VersionVector};
 
 use super::CellMap;
-use crate::cell::seek::seek;
 use crate::{Content, Live, Outcome, Path};
 
 impl<T: Content> CellMap<T> {
@@ -18,7 +17,7 @@ impl<T: Content> CellMap<T> {
         let removed = self.removed.clone();
         for (replica, seq) in horizon.iter() {
             let last = Dot { replica, seq };
-            let from = seek(removed.root(), |(dot, _)| dot.replica < replica).map(|(key, ())| key);
+            let from = removed.seek(&|(dot, _)| dot.replica < replica).map(|(key, ())| key);
             for (_, path) in from.take_while(|(dot, _)| *dot <= last) {
                 let is_due = |cell: &Live<T>| {
                     cell.write_ids().all(|written| horizon.contains(&written.dot))
@@ -33,7 +32,7 @@ impl<T: Content> CellMap<T> {
 
     /// True if a cell holds only tombstones, and `other` holds one of them.
     pub(crate) fn shares_tombstones(&self, other: &Self) -> bool {
-        let mut paths = self.removed.into_iter().map(|(_, path)| path);
+        let mut paths = self.removed.keys().map(|(_, path)| path);
         paths.any(|path| self.get(path).is_some_and(|cell| other.holds_any(path, cell)))
     }
 

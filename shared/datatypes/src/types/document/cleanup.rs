@@ -24,7 +24,7 @@ impl DocumentState {
             }
         }
         let mut bytes = 0;
-        for path in &tree.hidden {
+        for path in tree.hidden.keys() {
             // The author's write would keep a hidden removal in its cell from being collected.
             if bytes < CLEANED_BYTES || body.touched.contains_key(path) {
                 let found = tree.field(path).needless();
@@ -39,7 +39,7 @@ impl DocumentState {
 
     /// Extends `delta` to replace all hidden writes, listed as conflicts or not.
     pub fn supersede_hidden(&self, delta: &mut Delta) {
-        for path in &self.tree.hidden {
+        for path in self.tree.hidden.keys() {
             let entries = self.tree.cells.get(path).into_iter().flat_map(Live::all);
             entries.for_each(|entry| delta.supersede(Some(path), entry.dot));
         }
@@ -84,9 +84,9 @@ impl Tree {
     ) {
         let is_shared = |path: &Path, cell: &_| theirs.is_some_and(|it| it.holds_any(path, cell));
         self.cells.collect(horizon, |path, cell| path.is_deletions() || is_shared(path, cell));
-        for path in &self.hidden.clone() {
+        for path in self.hidden.clone().keys() {
             if self.cells.get(path).is_none() {
-                self.hidden.remove_cow(path);
+                self.hidden.remove(path);
             }
         }
         let before = self.clone();

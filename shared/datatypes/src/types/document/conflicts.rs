@@ -108,7 +108,7 @@ impl<'a> Field<'a> {
 impl Tree {
     /// Returns the cells that may hold a conflict.
     pub(super) fn contested(&self) -> BTreeSet<&Path> {
-        let paths = self.cells.marked().map(|(path, _)| path).chain(&self.hidden);
+        let paths = self.cells.marked().map(|(path, _)| path).chain(self.hidden.keys());
         paths.filter(|path| !path.is_deletions()).collect()
     }
 

@@ -12,7 +12,6 @@ use tombolo_causality::Dot;
 
 use super::write::sorted;
 use super::{FieldKind, FieldWrite, Step, Tree};
-use crate::cell::seek::seek;
 use crate::{Entry, Live, Path};
 
 /// A cell with all that the fields above it decide. The cell need not exist.
@@ -58,8 +57,7 @@ impl Tree {
         &'a self,
         path: &Path,
     ) -> impl Iterator<Item = &'a Path> + use<'a> {
-        let (first, path) = (path.clone(), path.clone());
-        let hidden = seek(self.hidden.root(), move |other| *other < first);
+        let (hidden, path) = (self.hidden.seek(&|other| other < path), path.clone());
         hidden.map(|(other, ())| other).take_while(move |other| path.contains(other))
     }
 
@@ -76,7 +74,7 @@ impl Tree {
     pub(super) fn reindex(&mut self, path: &Path) {
         let mut hidden = self.hidden.clone();
         for path in self.hidden_within(path) {
-            hidden.remove_cow(path);
+            hidden.remove(path);
         }
         let mut way = vec![self.field(path)];
         for (other, cell) in self.subtree(path).filter(|(other, _)| !other.is_deletions()) {
@@ -85,7 +83,7 @@ impl Tree {
                 way.extend(way.last().map(|above| above.beneath(other.clone(), Some(cell))));
             }
             if way.last().is_some_and(|field| cell.all().any(|entry| field.hides(entry))) {
-                hidden.insert_cow(other.clone());
+                hidden.add(other.clone());
             }
         }
         self.hidden = hidden;

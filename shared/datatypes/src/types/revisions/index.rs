@@ -2,15 +2,9 @@
 
 use std::sync::Arc;
 
-use immutable_chunkmap::map::Map;
-use immutable_chunkmap::set::Set;
-
 use super::{Blob, Leaf, RevisionId, RevisionWrite};
-use crate::cell::seek::seek;
+use crate::ordered_map::OrderedMap;
 use crate::{CellMap, Live, Path};
-
-/// The entries per node. Most trees are small.
-const CHUNK: usize = 8;
 
 /// The place of a body in its tree. A higher one wins.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -24,11 +18,11 @@ enum Rank {
 #[derive(Clone, Debug, Default)]
 pub(super) struct Index {
     /// Each parent with each of its children.
-    links: Set<(RevisionId, RevisionId), CHUNK>,
+    links: OrderedMap<(RevisionId, RevisionId)>,
     /// The earliest write of each body. The last entry is the winner.
-    bodies: Map<(Rank, RevisionId), Arc<Leaf>, CHUNK>,
+    bodies: OrderedMap<(Rank, RevisionId), Arc<Leaf>>,
     /// Each blob with the number of attachments that hold it.
-    blobs: Map<[u8; 32], (Blob, usize), CHUNK>,
+    blobs: OrderedMap<[u8; 32], (Blob, usize)>,
     live_leaves: usize,
     blob_bytes: usize,
 }
@@ -40,7 +34,9 @@ impl Index {
         for (path, cell) in cells.iter() {
             for (nth, entry) in cell.all().enumerate() {
                 match &entry.value {
-                    RevisionWrite::Link(id, parent) => links.push((parent.clone(), id.clone())),
+                    RevisionWrite::Link(id, parent) => {
+                        links.push(((parent.clone(), id.clone()), ()))
+                    }
                     RevisionWrite::Body(..) if nth == 0 => bodies.push((path, cell)),
                     RevisionWrite::Body(..) | RevisionWrite::Released(_) => {}
                 }
@@ -48,7 +44,7 @@ impl Index {
         }
         links.sort();
         links.dedup();
-        let mut index = Self { links: Set::new().insert_many(links), ..Self::default() };
+        let mut index = Self { links: OrderedMap::from_entries(links), ..Self::default() };
         for (path, cell) in bodies {
             index.add(path, cell);
         }
@@ -57,18 +53,18 @@ impl Index {
 
     /// Returns all revisions that have a body, the winner first.
     pub(super) fn bodies(&self) -> impl Iterator<Item = &Leaf> {
-        self.bodies.into_iter().rev().map(|(_, it)| &**it)
+        self.bodies.iter().rev().map(|(_, it)| &**it)
     }
 
     /// Returns the leaves, the winner first.
     pub(super) fn leaves(&self) -> impl Iterator<Item = &Leaf> {
-        let bodies = self.bodies.into_iter().rev();
+        let bodies = self.bodies.iter().rev();
         bodies.map_while(|((rank, _), it)| (*rank > Rank::Replaced).then_some(&**it))
     }
 
     /// Returns the revisions that have a body and a child, in the order of their ids.
     pub(super) fn replaced(&self) -> impl Iterator<Item = &Leaf> {
-        let bodies = self.bodies.into_iter();
+        let bodies = self.bodies.iter();
         bodies.map_while(|((rank, _), it)| (*rank == Rank::Replaced).then_some(&**it))
     }
 
@@ -84,17 +80,17 @@ impl Index {
         &'a self,
         id: &'a RevisionId,
     ) -> impl Iterator<Item = &'a RevisionId> {
-        let links = seek(self.links.root(), move |(parent, _)| parent < id);
+        let links = self.links.seek(&|(parent, _)| parent < id);
         links.map_while(move |((parent, child), ())| (parent == id).then_some(child))
     }
 
     pub(super) fn has_link(&self, id: &RevisionId, parent: &RevisionId) -> bool {
-        self.links.contains(&(parent.clone(), id.clone()))
+        self.links.get(&(parent.clone(), id.clone())).is_some()
     }
 
     /// Returns each parent with each of its children, the deepest first.
     pub(super) fn links(&self) -> impl Iterator<Item = &(RevisionId, RevisionId)> {
-        self.links.into_iter().rev()
+        self.links.keys().rev()
     }
 
     /// Returns the bytes of `stub`, if a body holds them.
@@ -121,7 +117,7 @@ impl Index {
                     }
                 }
                 RevisionWrite::Link(id, parent) => {
-                    self.links.insert_cow((parent.clone(), id.clone()));
+                    self.links.add((parent.clone(), id.clone()));
                     self.rerank(parent);
                 }
                 RevisionWrite::Released(_) => {}
@@ -137,7 +133,7 @@ impl Index {
                     self.take(id);
                 }
                 RevisionWrite::Link(id, parent) => {
-                    self.links.remove_cow(&(parent.clone(), id.clone()));
+                    self.links.remove(&(parent.clone(), id.clone()));
                     self.rerank(parent);
                 }
                 RevisionWrite::Released(_) => {}
@@ -163,13 +159,13 @@ impl Index {
             None => Rank::LiveLeaf,
         };
         self.live_leaves += usize::from(rank == Rank::LiveLeaf);
-        self.bodies.insert_cow((rank, revision.id.clone()), revision);
+        self.bodies.insert((rank, revision.id.clone()), revision);
     }
 
     fn take(&mut self, id: &RevisionId) -> Option<Arc<Leaf>> {
         let (rank, _) = self.find(id)?;
         self.live_leaves -= usize::from(rank == Rank::LiveLeaf);
-        self.bodies.remove_cow(&(rank, id.clone()))
+        self.bodies.remove(&(rank, id.clone()))
     }
 
     fn count_holders(&mut self, blob: &Blob, by: isize) {
@@ -177,14 +173,14 @@ impl Index {
             return;
         }
         let mut holders = 0_usize;
-        if let Some((known, before)) = self.blobs.remove_cow(blob.hash()) {
+        if let Some((known, before)) = self.blobs.remove(blob.hash()) {
             self.blob_bytes -= known.length();
             holders = before;
         }
         holders = holders.saturating_add_signed(by);
         if holders > 0 {
             self.blob_bytes += blob.length();
-            self.blobs.insert_cow(*blob.hash(), (blob.clone(), holders));
+            self.blobs.insert(*blob.hash(), (blob.clone(), holders));
         }
     }
 }

@@ -3,12 +3,11 @@
 //! A replaced update leaves no tombstone: the item's context has seen it, and the store lacks it.
 
 use core::iter::successors;
-use core::ops::Bound::{Excluded, Included, Unbounded};
 use std::sync::Arc;
 
-use immutable_chunkmap::map::Map;
 use tombolo_causality::{Dot, ReplicaId, VersionVector};
 
+use crate::ordered_map::OrderedMap;
 use crate::{Content, Effect, Entry, Live, Operation, Path, Presence};
 
 /// The size of an update's dot, stamp and length in a row.
@@ -71,7 +70,7 @@ impl Content for TextUpdate {
 /// A text's live updates.
 #[derive(Clone, Debug, PartialEq, Eq, Default)]
 pub struct TextUpdates {
-    entries: Map<(ReplicaId, u64), Arc<Entry<TextUpdate>>, 16>,
+    entries: OrderedMap<(ReplicaId, u64), Arc<Entry<TextUpdate>>>,
     update_bytes: usize,
 }
 
@@ -88,7 +87,7 @@ impl TextUpdates {
 
     /// Returns the updates by replica, and then by sequence.
     pub fn iter(&self) -> impl Iterator<Item = &Entry<TextUpdate>> {
-        self.entries.into_iter().map(|(_, entry)| &**entry)
+        self.entries.iter().map(|(_, entry)| &**entry)
     }
 
     /// Returns the least vector that covers all updates.
@@ -118,16 +117,19 @@ impl TextUpdates {
     ) -> impl Iterator<Item = &'a Entry<TextUpdate>> {
         let first = self.iter().next().map(|entry| entry.dot.replica);
         let replicas = successors(first, |replica| {
-            let mut later = self.entries.range((Excluded((*replica, u64::MAX)), Unbounded));
+            let mut later = self.entries.seek(&|(other, _)| other <= replica);
             later.next().map(|((replica, _), _)| *replica)
         });
-        let ranges = replicas.map(|it| (Excluded((it, seen.get(&it))), Included((it, u64::MAX))));
-        ranges.flat_map(|range| self.entries.range(range)).map(|(_, entry)| &**entry)
+        replicas.flat_map(|replica| {
+            let last_seen = (replica, seen.get(&replica));
+            let unseen = self.entries.seek(&|dot| *dot <= last_seen).map(|(_, entry)| &**entry);
+            unseen.take_while(move |entry| entry.dot.replica == replica)
+        })
     }
 
     pub(super) fn insert(&mut self, entry: Entry<TextUpdate>) {
         self.update_bytes += entry.value.bytes.len();
-        let before = self.entries.insert_cow((entry.dot.replica, entry.dot.seq), Arc::new(entry));
+        let before = self.entries.insert((entry.dot.replica, entry.dot.seq), Arc::new(entry));
         self.update_bytes -= before.map_or(0, |entry| entry.value.bytes.len());
     }
 }

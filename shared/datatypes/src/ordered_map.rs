@@ -1,0 +1,302 @@
+//! An ordered map is a B+ tree whose clones share their nodes. A change copies only the way to its entry.
+//!
+//! Each node counts the entries beneath it, so finding the n-th entry or the rank of a key takes logarithmic time.
+
+use core::fmt;
+use core::ops::Range;
+use std::sync::Arc;
+
+/// The most entries or children of a node.
+const FANOUT: usize = 16;
+
+/// A persistent map, or a set if it has no values.
+#[derive(Clone)]
+pub(crate) struct OrderedMap<K, V = ()>(Option<Arc<Node<K, V>>>);
+
+/// A node that is not empty.
+#[derive(Clone)]
+enum Node<K, V> {
+    Leaf(Vec<(K, V)>),
+    Branch { first: K, len: usize, children: Vec<Arc<Self>> },
+}
+
+/// The entries of consecutive ranks.
+pub(crate) struct Iter<'a, K, V> {
+    root: Option<&'a Node<K, V>>,
+    ranks: Range<usize>,
+    /// The rest of the leaf at each end.
+    front: &'a [(K, V)],
+    back: &'a [(K, V)],
+}
+
+impl<K: Ord + Clone, V: Clone> OrderedMap<K, V> {
+    /// Takes linear time if the keys ascend.
+    pub(crate) fn from_entries(entries: Vec<(K, V)>) -> Self {
+        if !entries.is_sorted_by(|one, next| one.0 < next.0) {
+            let mut map = Self::default();
+            for (key, value) in entries {
+                map.insert(key, value);
+            }
+            return map;
+        }
+        let mut level = Node::level(entries, Node::Leaf);
+        while level.len() > 1 {
+            level = Node::level(level, Node::branch);
+        }
+        Self(level.pop())
+    }
+
+    pub(crate) fn len(&self) -> usize {
+        self.0.as_deref().map_or(0, Node::len)
+    }
+
+    pub(crate) fn get(&self, key: &K) -> Option<&V> {
+        let mut node = self.0.as_deref()?;
+        loop {
+            match node {
+                Node::Leaf(entries) => return Some(&entries[find(entries, key).ok()?].1),
+                Node::Branch { children, .. } => node = &children[Node::child_for(children, key)],
+            }
+        }
+    }
+
+    /// Counts the leading keys, for which `is_before` holds.
+    pub(crate) fn rank(&self, is_before: &dyn Fn(&K) -> bool) -> usize {
+        let (mut next, mut rank) = (self.0.as_ref(), 0);
+        while let Some(node) = next {
+            match &**node {
+                Node::Leaf(entries) => {
+                    return rank + entries.partition_point(|it| is_before(&it.0));
+                }
+                Node::Branch { children, .. } => {
+                    let at = children[1..].partition_point(|child| is_before(child.first()));
+                    rank += children[..at].iter().map(|child| child.len()).sum::<usize>();
+                    next = children.get(at);
+                }
+            }
+        }
+        rank
+    }
+
+    pub(crate) fn range(&self, ranks: Range<usize>) -> Iter<'_, K, V> {
+        let ranks = ranks.start..ranks.end.min(self.len());
+        Iter { root: self.0.as_deref(), ranks, front: &[], back: &[] }
+    }
+
+    pub(crate) fn iter(&self) -> Iter<'_, K, V> {
+        self.range(0..usize::MAX)
+    }
+
+    /// Iterates without the leading keys, for which `is_before` holds.
+    pub(crate) fn seek(&self, is_before: &dyn Fn(&K) -> bool) -> Iter<'_, K, V> {
+        self.range(self.rank(is_before)..usize::MAX)
+    }
+
+    pub(crate) fn keys(&self) -> impl DoubleEndedIterator<Item = &K> {
+        self.iter().map(|(key, _)| key)
+    }
+
+    /// Returns the value that it replaces.
+    pub(crate) fn insert(&mut self, key: K, value: V) -> Option<V> {
+        let Some(root) = &mut self.0 else {
+            self.0 = Some(Arc::new(Node::Leaf(vec![(key, value)])));
+            return None;
+        };
+        let before = Arc::make_mut(root).put(key, Some(value));
+        if let Some(upper) = Arc::make_mut(root).split() {
+            *root = Arc::new(Node::branch(vec![Arc::clone(root), upper]));
+        }
+        before
+    }
+
+    pub(crate) fn remove(&mut self, key: &K) -> Option<V> {
+        let root = Arc::make_mut(self.0.as_mut()?);
+        let before = root.put(key.clone(), None);
+        match root {
+            Node::Leaf(entries) if entries.is_empty() => self.0 = None,
+            Node::Branch { children, .. } if children.len() == 1 => self.0 = children.pop(),
+            Node::Leaf(_) | Node::Branch { .. } => {}
+        }
+        before
+    }
+}
+
+impl<K: Ord + Clone> OrderedMap<K> {
+    pub(crate) fn add(&mut self, key: K) {
+        self.insert(key, ());
+    }
+}
+
+fn find<K: Ord, V>(entries: &[(K, V)], key: &K) -> Result<usize, usize> {
+    entries.binary_search_by(|(other, _)| other.cmp(key))
+}
+
+impl<K: Ord + Clone, V: Clone> Node<K, V> {
+    fn branch(children: Vec<Arc<Self>>) -> Self {
+        let len = children.iter().map(|child| child.len()).sum();
+        Self::Branch { first: children[0].first().clone(), len, children }
+    }
+
+    /// Spreads `parts` evenly over as few nodes as hold them.
+    fn level<T>(mut parts: Vec<T>, node: fn(Vec<T>) -> Self) -> Vec<Arc<Self>> {
+        let (total, mut nodes) = (parts.len(), Vec::new());
+        let count = total.div_ceil(FANOUT);
+        for nth in (0..count).rev() {
+            nodes.push(Arc::new(node(parts.split_off(nth * total / count))));
+        }
+        nodes.reverse();
+        nodes
+    }
+
+    fn first(&self) -> &K {
+        match self {
+            Self::Leaf(entries) => &entries[0].0,
+            Self::Branch { first, .. } => first,
+        }
+    }
+
+    fn len(&self) -> usize {
+        match self {
+            Self::Leaf(entries) => entries.len(),
+            Self::Branch { len, .. } => *len,
+        }
+    }
+
+    fn width(&self) -> usize {
+        match self {
+            Self::Leaf(entries) => entries.len(),
+            Self::Branch { children, .. } => children.len(),
+        }
+    }
+
+    fn child_for(children: &[Arc<Self>], key: &K) -> usize {
+        children[1..].partition_point(|child| child.first() <= key)
+    }
+
+    /// Returns the leaf with the entry of `rank`, and the entry's place in it.
+    fn leaf(&self, mut rank: usize) -> (&[(K, V)], usize) {
+        match self {
+            Self::Leaf(entries) => (entries, rank),
+            Self::Branch { children, .. } => {
+                let mut at = 0;
+                while rank >= children[at].len() {
+                    rank -= children[at].len();
+                    at += 1;
+                }
+                children[at].leaf(rank)
+            }
+        }
+    }
+
+    /// Sets or removes an entry. The caller rebalances this node.
+    fn put(&mut self, key: K, value: Option<V>) -> Option<V> {
+        match self {
+            Self::Leaf(entries) => match (find(entries, &key), value) {
+                (Ok(at), Some(value)) => Some(core::mem::replace(&mut entries[at], (key, value)).1),
+                (Ok(at), None) => Some(entries.remove(at).1),
+                (Err(at), Some(value)) => {
+                    entries.reserve_exact(1);
+                    entries.insert(at, (key, value));
+                    None
+                }
+                (Err(_), None) => None,
+            },
+            Self::Branch { first, len, children } => {
+                let mut at = Self::child_for(children, &key);
+                *len += usize::from(value.is_some());
+                let before = Arc::make_mut(&mut children[at]).put(key, value);
+                *len -= usize::from(before.is_some());
+                if children[at].width() < FANOUT / 4 {
+                    at = at.saturating_sub(1);
+                    let upper = Arc::unwrap_or_clone(children.remove(at + 1));
+                    Arc::make_mut(&mut children[at]).append(upper);
+                }
+                if let Some(upper) = Arc::make_mut(&mut children[at]).split() {
+                    children.insert(at + 1, upper);
+                }
+                if at == 0 {
+                    first.clone_from(children[0].first());
+                }
+                before
+            }
+        }
+    }
+
+    fn append(&mut self, upper: Self) {
+        match (self, upper) {
+            (Self::Leaf(entries), Self::Leaf(mut more)) => entries.append(&mut more),
+            (
+                Self::Branch { len, children, .. },
+                Self::Branch { len: added, children: mut more, .. },
+            ) => {
+                *len += added;
+                children.append(&mut more);
+            }
+            _ => unreachable!("all leaves have one depth"),
+        }
+    }
+
+    /// Splits off the upper half of a node that is too wide.
+    fn split(&mut self) -> Option<Arc<Self>> {
+        let half = Some(self.width()).filter(|width| *width > FANOUT)? / 2;
+        Some(Arc::new(match self {
+            Self::Leaf(entries) => Self::Leaf(entries.split_off(half)),
+            Self::Branch { len, children, .. } => {
+                let upper = Self::branch(children.split_off(half));
+                *len -= upper.len();
+                upper
+            }
+        }))
+    }
+}
+
+impl<'a, K: Ord + Clone, V: Clone> Iterator for Iter<'a, K, V> {
+    type Item = &'a (K, V);
+
+    fn next(&mut self) -> Option<Self::Item> {
+        let rank = self.ranks.next()?;
+        if self.front.is_empty() {
+            let (leaf, at) = self.root?.leaf(rank);
+            self.front = &leaf[at..];
+        }
+        self.front.split_off_first()
+    }
+
+    fn size_hint(&self) -> (usize, Option<usize>) {
+        self.ranks.size_hint()
+    }
+}
+
+impl<K: Ord + Clone, V: Clone> DoubleEndedIterator for Iter<'_, K, V> {
+    fn next_back(&mut self) -> Option<Self::Item> {
+        let rank = self.ranks.next_back()?;
+        if self.back.is_empty() {
+            let (leaf, at) = self.root?.leaf(rank);
+            self.back = &leaf[..=at];
+        }
+        self.back.split_off_last()
+    }
+}
+
+impl<K, V> Default for OrderedMap<K, V> {
+    fn default() -> Self {
+        Self(None)
+    }
+}
+
+impl<K: Ord + Clone, V: Clone + PartialEq> PartialEq for OrderedMap<K, V> {
+    fn eq(&self, other: &Self) -> bool {
+        self.len() == other.len() && self.iter().eq(other.iter())
+    }
+}
+
+impl<K: Ord + Clone, V: Clone + Eq> Eq for OrderedMap<K, V> {}
+
+impl<K: Ord + Clone + fmt::Debug, V: Clone + fmt::Debug> fmt::Debug for OrderedMap<K, V> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_list().entries(self.iter()).finish()
+    }
+}
+
+#[cfg(test)]
+mod tests;
