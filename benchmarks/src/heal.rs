@@ -54,7 +54,6 @@ impl Benchmark for Options {
 
     /// Fails unless the region catches up from the log alone and ends with the same items.
     async fn measure(&self, run: &mut BenchRun) -> anyhow::Result<()> {
-        run.report.surroundings.sample().await?;
         let (cluster, wan) = BenchCluster::start_apart(
             &run.binary,
             run.folder(),

@@ -57,7 +57,6 @@ impl Benchmark for Options {
     const TITLE: &str = "Tombolo, latency within and between regions";
 
     async fn measure(&self, run: &mut BenchRun) -> anyhow::Result<()> {
-        run.report.surroundings.sample().await?;
         report::progress("starting the regions");
         let places = &PLACES[..self.regions.into()];
         let probe = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await?;

@@ -9,6 +9,8 @@ use std::thread::available_parallelism;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use humantime::format_rfc3339_seconds;
+use procfs::process::Process;
+use procfs::{CpuInfo, Current as _, Meminfo};
 use serde::{Deserialize, Serialize};
 
 use crate::binary::{Binary, workspace};
@@ -37,28 +39,24 @@ pub(crate) struct RunMetadata {
 
 impl RunMetadata {
     /// Collects the metadata of a run of `binary` with data in `folder`.
-    pub(crate) fn now(binary: &Binary, folder: &Path) -> Self {
-        let read = |path| fs::read_to_string(path).unwrap_or_default();
+    pub(crate) fn now(binary: &Binary, folder: &Path) -> anyhow::Result<Self> {
         let commit = git(&["log", "-1", "--format=%h %ct"]).unwrap_or_default();
         let (commit, committed_s) = commit.split_once(' ').unwrap_or(("unknown", ""));
         let status = git(&["status", "--porcelain", "--untracked-files=no"]);
         let committed = committed_s.parse().map(|s| UNIX_EPOCH + Duration::from_secs(s));
-        Self {
+        Ok(Self {
             cores: available_parallelism().map_or(1, NonZero::get),
-            processor: field(&read("/proc/cpuinfo"), "model name").unwrap_or("unknown").to_owned(),
-            memory_bytes: field(&read("/proc/meminfo"), "MemTotal")
-                .and_then(|text| text.strip_suffix(" kB")?.parse::<u64>().ok())
-                .map_or(0, |kilobytes| kilobytes << 10),
-            kernel: read("/proc/sys/kernel/osrelease").trim().to_owned(),
-            filesystem: filesystem_of(folder, &read("/proc/self/mountinfo"))
-                .unwrap_or_else(|| "unknown".to_owned()),
+            processor: CpuInfo::current()?.model_name(0).unwrap_or("unknown").to_owned(),
+            memory_bytes: Meminfo::current()?.mem_total,
+            kernel: fs::read_to_string("/proc/sys/kernel/osrelease")?.trim().to_owned(),
+            filesystem: filesystem_of(folder)?,
             commit: commit.to_owned(),
             has_uncommitted_changes: status.is_some_and(|status| !status.is_empty()),
             binary: binary.path.display().to_string(),
             built_at: format_rfc3339_seconds(binary.built).to_string(),
             is_older_than_commit: committed.is_ok_and(|at| binary.built < at),
             started_at: format_rfc3339_seconds(SystemTime::now()).to_string(),
-        }
+        })
     }
 
     /// Returns true if both runs measured the same binary.
@@ -97,47 +95,21 @@ fn git(arguments: &[&str]) -> Option<String> {
     output.status.success().then(|| String::from_utf8_lossy(&output.stdout).trim().to_owned())
 }
 
-/// Returns the value of the first line `name : value`.
-fn field<'a>(text: &'a str, name: &str) -> Option<&'a str> {
-    let lines = text.lines().filter_map(|line| line.split_once(':'));
-    lines.filter(|(found, _)| found.trim() == name).map(|(_, value)| value.trim()).next()
-}
-
-/// Finds the filesystem of `path` in `/proc/[pid]/mountinfo`. The longest mount point wins, and among equals
-/// the last, which hides the others.
-fn filesystem_of(path: &Path, mountinfo: &str) -> Option<String> {
-    let mounts = mountinfo.lines().filter_map(|line| {
-        let (mount, filesystem) = line.split_once(" - ")?;
-        let point = mount.split(' ').nth(4)?;
-        let mut fields = filesystem.split(' ');
-        let (kind, device) = (fields.next()?, fields.next()?);
-        path.starts_with(point).then(|| (point.len(), format!("{kind} on {device}")))
-    });
-    mounts.max_by_key(|(bytes, _)| *bytes).map(|(_, filesystem)| filesystem)
+/// Finds the filesystem of `path`. The longest mount point wins, and among equals the last, which hides the others.
+fn filesystem_of(path: &Path) -> anyhow::Result<String> {
+    let mounts = Process::myself()?.mountinfo()?;
+    let above = mounts.iter().filter(|it| path.starts_with(&it.mount_point));
+    Ok(above.max_by_key(|it| &it.mount_point).map_or("unknown".to_owned(), |it| {
+        format!("{} on {}", it.fs_type, it.mount_source.as_deref().unwrap_or("none"))
+    }))
 }
 
 #[cfg(test)]
 mod tests {
-    use super::*;
-
     #[test]
     fn the_filesystem_is_that_of_the_innermost_mount() {
-        let mountinfo = "\
-            22 1 254:0 / / rw,relatime - ext4 /dev/vda rw\n\
-            30 22 0:25 / /a rw shared:5 - tmpfs none rw\n\
-            31 22 0:26 / /a/b rw shared:5 master:1 - xfs /dev/vdb rw\n";
-        let of = |path| filesystem_of(Path::new(path), mountinfo);
-        assert_eq!(of("/x/y").as_deref(), Some("ext4 on /dev/vda"));
-        assert_eq!(of("/a/c").as_deref(), Some("tmpfs on none"));
-        assert_eq!(of("/a/b/c").as_deref(), Some("xfs on /dev/vdb"));
-        assert_eq!(of("/ab").as_deref(), Some("ext4 on /dev/vda"));
-        assert_eq!(filesystem_of(Path::new("/x"), "nonsense\n"), None);
-    }
-
-    #[test]
-    fn a_field_is_found_whatever_surrounds_its_name() {
-        assert_eq!(field("a\t: 1\nmodel name\t: X 2: y\n", "model name"), Some("X 2: y"));
-        assert_eq!(field("MemTotal:       24683 kB\n", "MemTotal"), Some("24683 kB"));
-        assert_eq!(field("MemTotals: 1\n", "MemTotal"), None);
+        let is_proc =
+            |path: &str| super::filesystem_of(path.as_ref()).unwrap().starts_with("proc on");
+        assert!(is_proc("/proc/self") && !is_proc("/processes"));
     }
 }

@@ -4,10 +4,10 @@
 //! machine's speed also varies by the minute, so compared sides alternate within [`MachineNoise::round`].
 
 use std::fmt;
-use std::fs;
 use std::time::Duration;
 
 use anyhow::Context as _;
+use procfs::{CurrentSI as _, KernelStats};
 use serde::{Deserialize, Serialize};
 use tokio::time::sleep;
 
@@ -133,9 +133,12 @@ fn order(nth: u32, sides: usize) -> Vec<usize> {
 
 impl Ticks {
     pub(crate) fn now() -> anyhow::Result<Self> {
-        let stat =
-            fs::read_to_string("/proc/stat").context("cannot read the machine's CPU statistics")?;
-        Self::parse(&stat).context("/proc/stat has no total for all CPUs")
+        let cpu = KernelStats::current().context("cannot read the CPU statistics")?.total;
+        let [iowait, irq, softirq, stolen] =
+            [cpu.iowait, cpu.irq, cpu.softirq, cpu.steal].map(Option::unwrap_or_default);
+        // The time of guests is already part of user and nice.
+        let busy = cpu.user + cpu.nice + cpu.system + irq + softirq + stolen;
+        Ok(Self { busy, stolen, all: busy + cpu.idle + iowait })
     }
 
     /// Returns the CPU utilization since `before`.
@@ -146,30 +149,11 @@ impl Ticks {
     fn stolen_share_since(self, before: Self) -> f64 {
         quotient(self.stolen.saturating_sub(before.stolen), self.all - before.all)
     }
-
-    /// Parses the first line of `/proc/stat`: user, nice, system, idle, iowait, irq, softirq, steal. Later
-    /// fields are already part of user and nice.
-    fn parse(stat: &str) -> Option<Self> {
-        let line = stat.lines().find_map(|line| line.strip_prefix("cpu "))?;
-        let ticks: Option<Vec<u64>> =
-            line.split_ascii_whitespace().take(8).map(|field| field.parse().ok()).collect();
-        let ticks = ticks.filter(|ticks| ticks.len() == 8)?;
-        let (all, idle) = (ticks.iter().sum::<u64>(), ticks[3] + ticks[4]);
-        Some(Self { busy: all - idle, stolen: ticks[7], all })
-    }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn waiting_for_the_disk_is_not_work_and_guests_are_counted_once() {
-        let stat = "cpu  10 1 5 100 20 2 3 4 9 9\ncpu0 1 1 1 1 1 1 1 1 0 0\n";
-        assert_eq!(Ticks::parse(stat), Some(Ticks { busy: 25, stolen: 4, all: 145 }));
-        assert_eq!(Ticks::parse("cpu  1 2 3\n"), None);
-        assert_eq!(Ticks::parse("cpu0 1 1 1 1 1 1 1 1\n"), None);
-    }
 
     #[test]
     fn a_busy_machine_is_named_and_a_single_burst_is_not() {

@@ -76,7 +76,7 @@ impl BenchReport {
 
     #[cfg(test)]
     pub(crate) fn for_tests(benchmark: &str) -> Self {
-        let circumstances = RunMetadata::now(&binary::for_tests(), Path::new("/"));
+        let circumstances = RunMetadata::now(&binary::for_tests(), Path::new("/")).unwrap();
         Self::new(benchmark, "", circumstances, &()).unwrap()
     }
 

@@ -66,10 +66,11 @@ impl<B: Benchmark> BenchCommand<B> {
         let binary = Binary::find(self.binary.as_deref())?;
         let prefix = format!("tombolo-{}-", B::NAME);
         let folder = tempfile::Builder::new().prefix(&prefix).tempdir_in(binary::target_dir()?)?;
-        let circumstances = RunMetadata::now(&binary, folder.path());
+        let circumstances = RunMetadata::now(&binary, folder.path())?;
         let report = BenchReport::new(B::NAME, B::TITLE, circumstances, &self.benchmark)?;
         report::show(&report.head())?;
         let mut run = BenchRun { binary, report, folder };
+        run.report.surroundings.sample().await?;
         let measured = self.benchmark.measure(&mut run).await;
         if let Err(error) = &measured {
             run.report.fail(error);
@@ -124,7 +125,7 @@ mod tests {
         let folder = tempfile::tempdir().unwrap();
         let (json, binary) = (folder.path().join("a.json"), std::env::current_exe().ok());
         let command = BenchCommand { benchmark: BreaksOff {}, json: Some(json.clone()), binary };
-        let runtime = tokio::runtime::Builder::new_current_thread().build().unwrap();
+        let runtime = tokio::runtime::Builder::new_current_thread().enable_time().build().unwrap();
         let done = runtime.block_on(command.run()).unwrap();
         assert_eq!(done.measured.unwrap_err().to_string(), "the disk is gone");
         let written = BenchReport::read(&json).unwrap();

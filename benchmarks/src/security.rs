@@ -35,7 +35,6 @@ impl Benchmark for Options {
     const TITLE: &str = "Tombolo, writes with and without TLS and tokens";
 
     async fn measure(&self, run: &mut BenchRun) -> anyhow::Result<()> {
-        run.report.surroundings.sample().await?;
         let names = &REGIONS[..self.regions.into()];
         let folders = [tempfile::tempdir_in(run.folder())?, tempfile::tempdir_in(run.folder())?];
         let plain = BenchCluster::start(&run.binary, folders[0].path(), names, |_| {}).await?;

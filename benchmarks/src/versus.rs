@@ -29,7 +29,6 @@ impl Benchmark for Options {
     const TITLE: &str = "Tombolo, writes beside those of an earlier binary";
 
     async fn measure(&self, run: &mut BenchRun) -> anyhow::Result<()> {
-        run.report.surroundings.sample().await?;
         let folders = [tempfile::tempdir_in(run.folder())?, tempfile::tempdir_in(run.folder())?];
         let side = async |name, binary: &Binary, nth: usize| {
             let cluster =

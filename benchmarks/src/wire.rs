@@ -45,7 +45,6 @@ impl Benchmark for Options {
     const TITLE: &str = "Tombolo, bytes between regions, and writes with live peers";
 
     async fn measure(&self, run: &mut BenchRun) -> anyhow::Result<()> {
-        run.report.surroundings.sample().await?;
         let folder = tempfile::tempdir_in(run.folder())?;
         self.count(&run.binary, folder.path(), &mut run.report).await?;
         run.report.surroundings.sample().await?;

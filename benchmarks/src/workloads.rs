@@ -63,7 +63,6 @@ impl Benchmark for Options {
 
     /// Fails if the regions end with different items.
     async fn measure(&self, run: &mut BenchRun) -> anyhow::Result<()> {
-        run.report.surroundings.sample().await?;
         let Self { items, regions, connections, seconds, warm_up_seconds, rounds, .. } = *self;
         let names = &PLACES[..usize::try_from(regions)?];
         let cluster = BenchCluster::start(&run.binary, run.folder(), names, |_| {}).await?;

@@ -3,11 +3,12 @@
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, Read as _, Seek as _, SeekFrom, Write as _};
 use std::net::SocketAddr;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::process::{Child, Command, Stdio};
 use std::time::Duration;
 
 use anyhow::{Context as _, bail};
+use procfs::process::{Process, Status};
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use rustix::io::retry_on_intr;
 use rustix::process::{Pid, PidfdFlags, Signal, kill_process, pidfd_open};
@@ -96,31 +97,24 @@ impl ServerProcess {
 
     /// Returns the resident memory, without that of descendants.
     pub(crate) fn resident_bytes(&self) -> anyhow::Result<u64> {
-        self.memory_bytes("VmRSS")
+        self.memory_bytes(|status| status.vmrss)
     }
 
     /// Returns the peak resident memory since the start or [`Self::reset_peak`].
     pub(crate) fn peak_bytes(&self) -> anyhow::Result<u64> {
-        self.memory_bytes("VmHWM")
+        self.memory_bytes(|status| status.vmhwm)
     }
 
     pub(crate) fn reset_peak(&self) -> anyhow::Result<()> {
         /// The reset command of `proc_pid_clear_refs(5)`.
         const PEAK: &str = "5";
-        let reset = fs::write(self.proc_path("clear_refs"), PEAK);
+        let reset = fs::write(format!("/proc/{}/clear_refs", self.child.id()), PEAK);
         reset.with_context(|| format!("cannot read the memory use of {}", self.name))
     }
 
-    fn memory_bytes(&self, field: &str) -> anyhow::Result<u64> {
-        let status = fs::read_to_string(self.proc_path("status"));
-        let status = status
-            .with_context(|| format!("cannot read the process statistics of {}", self.name))?;
-        bytes_in(&status, field)
-            .with_context(|| format!("the process status has no {field} for {}", self.name))
-    }
-
-    fn proc_path(&self, file: &str) -> PathBuf {
-        Path::new("/proc").join(self.child.id().to_string()).join(file)
+    fn memory_bytes(&self, kibibytes: fn(Status) -> Option<u64>) -> anyhow::Result<u64> {
+        let status = Process::new(self.child.id().cast_signed())?.status()?;
+        Ok(kibibytes(status).with_context(|| format!("{} has exited", self.name))? << 10)
     }
 
     /// Returns the resident memory with that of descendants. Shared pages are split among their users.
@@ -220,24 +214,9 @@ impl Drop for ServerProcess {
     }
 }
 
-/// Parses a memory field of `/proc/[pid]/status`.
-fn bytes_in(status: &str, field: &str) -> Option<u64> {
-    let value = status.lines().find_map(|line| line.strip_prefix(field)?.strip_prefix(':'))?;
-    let kilobytes: u64 = value.trim().strip_suffix("kB")?.trim().parse().ok()?;
-    Some(kilobytes << 10)
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn resident_memory_is_read_in_bytes() {
-        let status = "Name:\ta\nVmHWM:\t    9000 kB\nVmRSS:\t    2048 kB\nThreads:\t3\n";
-        assert_eq!(bytes_in(status, "VmRSS"), Some(2_097_152));
-        assert_eq!(bytes_in(status, "VmHWM"), Some(9_216_000));
-        assert_eq!(bytes_in("Name:\ta\n", "VmRSS"), None);
-    }
 
     #[test]
     fn a_process_ends_on_drop() {
@@ -246,7 +225,7 @@ mod tests {
         command.arg("1000");
         let process =
             ServerProcess::start("sleep", &mut command, folder.path().join("log")).unwrap();
-        let proc_path = Path::new("/proc").join(process.child.id().to_string());
+        let proc_path = PathBuf::from("/proc").join(process.child.id().to_string());
         // Its memory is unsettled until the program is loaded and sleeps.
         while !fs::read_to_string(proc_path.join("stat")).unwrap().contains("(sleep) S") {
             std::thread::yield_now();

@@ -35,7 +35,6 @@ impl Benchmark for Options {
 
     async fn measure(&self, run: &mut BenchRun) -> anyhow::Result<()> {
         let installed = StorePrograms::fetch()?;
-        run.report.surroundings.sample().await?;
         let mut names = vec!["Tombolo".to_owned()];
         let mut stores = vec![tombolo::alone(&run.binary, run.folder()).await?];
         for column in COLUMN_TYPES {

@@ -136,7 +136,8 @@ mod tests {
     use crate::report::GoalThreshold;
 
     fn report(benchmark: &str, binary: &Binary) -> BenchReport {
-        BenchReport::new(benchmark, "", RunMetadata::now(binary, Path::new("/")), &()).unwrap()
+        BenchReport::new(benchmark, "", RunMetadata::now(binary, Path::new("/")).unwrap(), &())
+            .unwrap()
     }
 
     fn write() -> BenchReport {

@@ -58,20 +58,16 @@ impl Etcd {
             sent: Vec::new(),
         }
     }
-}
 
-/// Encodes a complete request into `sent`.
-fn request<'a>(
-    call: &mut Call,
-    (key, stamp): (KeyNumber, WriteNumber),
-    stream: u32,
-    confirmations: &mut Vec<u8>,
-    sent: &'a mut Vec<u8>,
-) -> &'a [u8] {
-    sent.clear();
-    sent.append(confirmations);
-    http2::push_request(sent, stream, &call.headers, call.message.patch(key, stamp));
-    sent
+    fn request(&mut self, is_reading: bool, key: KeyNumber, stamp: WriteNumber) -> &[u8] {
+        self.stream += if self.stream == 0 { 1 } else { 2 };
+        self.is_reading = is_reading;
+        let Call { headers, message } = if is_reading { &mut self.range } else { &mut self.put };
+        self.sent.clear();
+        self.sent.append(&mut self.confirmations);
+        http2::push_request(&mut self.sent, self.stream, headers, message.patch(key, stamp));
+        &self.sent
+    }
 }
 
 impl Dialect for Etcd {
@@ -80,15 +76,11 @@ impl Dialect for Etcd {
     }
 
     fn put(&mut self, key: KeyNumber, stamp: WriteNumber) -> &[u8] {
-        (self.stream, self.is_reading) = (next(self.stream), false);
-        let Self { put, stream, confirmations, sent, .. } = self;
-        request(put, (key, stamp), *stream, confirmations, sent)
+        self.request(false, key, stamp)
     }
 
     fn get(&mut self, key: KeyNumber) -> &[u8] {
-        (self.stream, self.is_reading) = (next(self.stream), true);
-        let Self { range, stream, confirmations, sent, .. } = self;
-        request(range, (key, WriteNumber(0)), *stream, confirmations, sent)
+        self.request(true, key, WriteNumber(0))
     }
 
     fn answer(&mut self, received: &[u8]) -> anyhow::Result<Option<StoreReply>> {
@@ -144,10 +136,6 @@ impl Dialect for Etcd {
         let value = field(item, 5).context("the item has no value")?;
         serde_json::from_slice(value).context("the value is not JSON")
     }
-}
-
-fn next(stream: u32) -> u32 {
-    if stream == 0 { 1 } else { stream + 2 }
 }
 
 fn prefixed(message: &[u8]) -> Vec<u8> {
