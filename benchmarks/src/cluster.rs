@@ -206,7 +206,7 @@ fn settings_of(
         let replication = replication.local_addr()?;
         let name = RegionId::new(name)?;
         members.push(MemberSettings { name, replication: replication.into() });
-        places.push((name, Listen { api, admin, replication }));
+        places.push((name, Listen { api, admin, replication, redis: None }));
     }
     let settings = places.into_iter().map(|(name, listen)| {
         let mut settings = Settings::for_region(name, folder.join(name.as_str()));
@@ -242,7 +242,7 @@ mod tests {
         for settings in &all {
             settings.check().unwrap();
             assert_eq!(settings.cluster, all[0].cluster);
-            let Listen { api, admin, replication } = settings.listen;
+            let Listen { api, admin, replication, .. } = settings.listen;
             ports.extend([api, admin, replication].map(|address| address.port()));
             assert!(settings.cluster.regions.contains(&MemberSettings {
                 name: settings.region.name,

@@ -13,6 +13,8 @@ ports:
   api: 7401
   admin: 7402
   replication: 7403
+  # For Redis clients, set listen.redis, and add `redis` here and under `services`.
+  # redis: 7404
 # Use HTTP if tls.admin is off.
 probeScheme: HTTPS
 
@@ -21,6 +23,7 @@ services:
   api: { type: ClusterIP, annotations: {}, loadBalancerSourceRanges: [] }
   admin: { type: ClusterIP, annotations: {}, loadBalancerSourceRanges: [] }
   replication: { type: ClusterIP, annotations: {}, loadBalancerSourceRanges: [] }
+  # redis: { type: ClusterIP, annotations: {}, loadBalancerSourceRanges: [] }
 
 # With a database, the region can have several nodes. Spread them over machines with `affinity`.
 database:

@@ -1,6 +1,6 @@
 //! Lists the fuzz targets with their seeds and memory limits.
 
-use crate::{bodies, couch, editors, frames, journal, settings, tokens};
+use crate::{bodies, couch, editors, frames, journal, resp, settings, tokens};
 
 /// One family of decoders.
 #[derive(Debug, Clone, Copy)]
@@ -21,7 +21,7 @@ pub struct Target {
 
 impl Target {
     /// All targets.
-    pub const ALL: [Self; 7] = [
+    pub const ALL: [Self; 8] = [
         Self {
             name: "frames",
             run: frames,
@@ -93,6 +93,14 @@ impl Target {
             // This covers a selector's compiled patterns.
             memory_base_bytes_max: 4 << 20,
             memory_bytes_per_byte_max: 1 << 10,
+        },
+        Self {
+            name: "resp",
+            run: resp,
+            golden: &[],
+            files: &[],
+            memory_base_bytes_max: 4 << 10,
+            memory_bytes_per_byte_max: 256,
         },
         Self {
             name: "bodies",

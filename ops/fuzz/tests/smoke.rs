@@ -63,6 +63,11 @@ fn couchdb_requests_are_valid_or_refused() {
 }
 
 #[test]
+fn redis_requests_are_the_same_however_they_arrive() {
+    holds("resp");
+}
+
+#[test]
 fn request_bodies_are_valid_or_refused() {
     holds("bodies");
 }

@@ -9,7 +9,7 @@ use crate::{Finding, Tree};
 const ENUMS: [&str; 3] = ["DataType::", "TypeState::", "DeltaBody::"];
 
 /// The paths that may name a data type.
-const ALLOWED: [&str; 10] = [
+const ALLOWED: [&str; 11] = [
     "shared/datatypes/src/types/",
     // It lists each type's resolvers in an exhaustive `match`.
     "shared/resolvers/src/kind.rs",
@@ -24,6 +24,7 @@ const ALLOWED: [&str; 10] = [
     "regions/simulation/",
     // Each of these protocols serves one data type, and refuses all others.
     "services/couch/",
+    "services/redis/",
     "services/yjs/",
 ];
 

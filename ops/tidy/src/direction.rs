@@ -7,13 +7,15 @@ use crate::manifest::{CrateManifest, Dependency, DependencyKind, manifests};
 use crate::{Finding, Tree};
 
 /// A crate in shared may depend on those before it.
-const SHARED_ORDER: [&str; 6] = [
+const SHARED_ORDER: [&str; 8] = [
     "shared/causality",
     "shared/datatypes",
     "shared/resolvers",
     "shared/replication",
     "shared/agreement",
     "shared/protocol",
+    "shared/resp",
+    "shared/keyspace",
 ];
 const SIMULATION: &str = "regions/simulation";
 const BINARY: &str = "services/tombolo";

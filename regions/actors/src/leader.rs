@@ -19,6 +19,7 @@ pub(crate) mod materializer;
 mod messages;
 mod open_run;
 mod prefetch;
+mod procedures;
 pub(crate) mod record_expiry;
 mod remote_changes;
 mod repair;
@@ -54,6 +55,8 @@ pub(crate) use self::messages::{
     Recall, RejectedChange, Stop, Submit, TableDecision,
 };
 pub(crate) use self::open_run::OpenRun;
+pub(crate) use self::procedures::{Finished, ProcedureScope, RunProcedure};
+pub use self::procedures::{Items, Procedure};
 pub(crate) use self::repair::{ItemRepairError, RepairCounts, RepairItems};
 pub(crate) use self::transfer::{RunTransferStep, TransferStep, TransferStepError};
 use crate::error::SubmitError;

@@ -12,6 +12,7 @@ mod links;
 mod members;
 mod nodes;
 mod peer_relay;
+mod procedures;
 mod staleness;
 mod sweep;
 mod texts;
@@ -23,11 +24,12 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use actix::{Handler, Message};
-use futures_util::future::LocalBoxFuture;
+use futures_util::future::{LocalBoxFuture, TryFutureExt as _};
 use tokio::sync::oneshot;
 use tombolo_causality::{RegionId, ReplicaId};
 use tombolo_replication::idempotency::RequestIdentity;
 use tombolo_replication::leader::{TableCommand, WriteCommand};
+use tombolo_replication::{Key, TableId};
 use tombolo_resolvers::Engine;
 use tombolo_storage::backup::LastBackups;
 use tombolo_storage::disk::{Disk, RealDisk};
@@ -104,10 +106,10 @@ impl Region {
         tls: Tls,
         engine: Arc<dyn Engine>,
     ) -> LocalBoxFuture<'static, Result<Self, StartError>> {
-        Box::pin(async {
-            Ok(Self(Arc::new(Box::pin(boot::start(storage, settings, tls, engine)).await?))
-                .with_escrow())
-        })
+        Box::pin(
+            boot::start(storage, settings, tls, engine)
+                .map_ok(|parts| Self(Arc::new(parts)).with_escrow()),
+        )
     }
 
     /// Starts a region on the given disk, such as a simulated one. It refuses every function.
@@ -250,14 +252,21 @@ impl Region {
         enqueued?.await.unwrap_or(Err(SubmitError::Unknown))
     }
 
-    /// Reads the items' stored rows on this thread, to spare the leader's.
     fn prefetch(&self, commands: &[WriteCommand]) -> Prefetched {
+        let items = commands.iter().flat_map(|command| &command.items);
+        self.prefetch_items(&mut items.map(|it| (&it.item.table, &it.item.key)))
+    }
+
+    /// Reads the stored rows of `items` on this thread, if that spares the leader's.
+    pub fn prefetch_items<'a>(
+        &self,
+        items: &mut dyn Iterator<Item = (&'a TableId, &'a Key)>,
+    ) -> Prefetched {
         if self.0.disk_space.is_short() || self.lease().is_some() {
             // A read might wait for space, or for the database.
             return Prefetched::default();
         }
-        let items = commands.iter().flat_map(|command| &command.items);
-        self.0.views.load().prefetch(items.map(|it| (&it.item.table, &it.item.key)))
+        self.0.views.load().prefetch(items)
     }
 
     fn enqueue<T, M: Message<Result = ()> + Send + 'static>(

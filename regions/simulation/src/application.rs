@@ -13,6 +13,7 @@ mod consumer;
 mod devices;
 mod editors;
 mod profiles;
+mod redis;
 pub(crate) mod stock;
 
 use core::time::Duration;
@@ -33,6 +34,7 @@ use self::carts::Carts;
 use self::consumer::Consumer;
 use self::devices::Devices;
 use self::editors::Editors;
+use self::redis::RedisClients;
 use self::stock::Shop;
 use crate::Random;
 use crate::clients::short_key;
@@ -53,7 +55,10 @@ impl Application<'_> {
         let plan = &self.0.plan;
         if let Some(w) = plan.devices_w {
             let (devices, editors) = (Devices::new(self, w), Editors::new(self, w));
-            return try_join(devices.run_and_check(), editors.run_and_check()).await.map(drop);
+            let redis = RedisClients::new(self);
+            let all =
+                try_join3(devices.run_and_check(), editors.run_and_check(), redis.run_and_check());
+            return all.await.map(drop);
         }
         if let Some(w) = plan.stock_w {
             let (shop, carts) = (Shop::new(self, w), Carts::new(self, w));

@@ -276,6 +276,7 @@ impl SessionClient {
             }
             DataType::Document
             | DataType::Revisions
+            | DataType::Redis
             | DataType::Text
             | DataType::BoundedCounter => {
                 unreachable!("only the application writes these types")
@@ -293,11 +294,10 @@ mod tests {
 
     #[test]
     fn the_tables_have_every_type_under_every_resolver() {
-        // The oracle has no model of documents, floors or functions. The application's worlds check them.
-        for data_type in DataType::ALL
-            .into_iter()
-            .filter(|it| *it != DataType::Document && !it.has_floor() && !it.is_synced())
-        {
+        // The oracle has no model of documents, Redis keys, floors or functions. The application's worlds check them.
+        for data_type in DataType::ALL.into_iter().filter(|it| {
+            *it != DataType::Document && !it.is_redis() && !it.has_floor() && !it.is_synced()
+        }) {
             for resolver in
                 ResolverKind::for_type(data_type).iter().filter(|it| **it != ResolverKind::Custom)
             {

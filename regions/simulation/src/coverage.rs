@@ -173,6 +173,8 @@ counted! {
         TextEdited => "text edited",
         TextCompacted => "text compacted during edits",
         TextsCompared => "text compared with its acknowledged edits",
+        RedisKeyCompared => "Redis key compared with its commands",
+        PoppedAtHome => "Redis list popped at its home",
         HomeMoved => "home moved by an operator",
         FailoverSeen => "unplanned failover seen by a region",
         Promoted => "survivor promoted",

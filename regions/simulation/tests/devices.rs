@@ -21,6 +21,8 @@ fn regions_keep_every_acknowledged_revision_and_edit() {
         PathKind::BranchesCompared,
         PathKind::TextCompacted,
         PathKind::TextsCompared,
+        PathKind::RedisKeyCompared,
+        PathKind::PoppedAtHome,
     ] {
         assert!(coverage.paths().any(|(path, count)| path == goal && count > 0), "{goal:?}");
     }

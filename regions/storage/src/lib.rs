@@ -41,6 +41,7 @@ mod paused_links;
 mod pending_transfer;
 mod priority;
 mod read_alarm;
+mod read_cache;
 mod readers;
 mod reauthored;
 mod redb_backend;

@@ -31,6 +31,7 @@ use crate::item_bytes::{item_bytes, stored_key};
 use crate::journal::JournalPosition;
 use crate::layer::Layer;
 use crate::materializer::SealedLayer;
+use crate::read_cache::ReadCache;
 use crate::readers::Readers;
 use crate::state::{Checkpoint, StateSource, Sweeps};
 use crate::versions::Versions;
@@ -90,6 +91,7 @@ pub struct Overlay {
     /// True if the state has a slice of work left.
     has_work: bool,
     snapshot: Arc<dyn StateSource>,
+    read_cache: Arc<ReadCache>,
     /// The commit of the open group.
     commit: u64,
     /// The region's position, including staged changes.
@@ -131,6 +133,7 @@ impl Overlay {
             layers: vec![Arc::clone(&active)],
             is_state_behind: false,
             snapshot: Arc::clone(&snapshot),
+            read_cache: Arc::new(ReadCache::new(options.recent_bytes_max)),
             vector: Arc::new(position.streams.vector()),
             position: Arc::new(position.clone()),
             catalog: Arc::new(recovered.catalog),
@@ -139,6 +142,7 @@ impl Overlay {
         Self {
             options,
             closed: Arc::clone(&view.position),
+            read_cache: Arc::clone(&view.read_cache),
             exceptions: Arc::clone(&view.exceptions),
             joined: recovered.joined,
             catalog: Arc::clone(&view.catalog),
@@ -194,7 +198,9 @@ impl Overlay {
         let key = item_bytes(item);
         match self.in_memory(&key) {
             Some(state) => Ok(Some(state)),
-            None => prefetched.get_or_read(&self.snapshot, &key),
+            None => {
+                self.read_cache.get_or_read(&key, &|| prefetched.get_or_read(&self.snapshot, &key))
+            }
         }
     }
 
@@ -294,6 +300,7 @@ impl Overlay {
             layers: self.layers(),
             is_state_behind: !self.has_room(),
             snapshot: Arc::clone(&self.snapshot),
+            read_cache: Arc::clone(&self.read_cache),
             vector: Arc::new(group.position.streams.vector()),
             position: Arc::clone(&group.position),
             catalog: Arc::clone(&group.catalog),

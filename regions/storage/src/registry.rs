@@ -38,6 +38,9 @@ pub struct NodeRecord {
     pub admin: String,
     /// Its replication listener.
     pub replication: String,
+    /// Its Redis listener, if it has one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub redis: Option<String>,
     /// The fingerprint of its HTTPS certificate.
     pub certificate: Option<String>,
     /// True if it answers reads itself.

@@ -28,6 +28,7 @@ use crate::byte_range::ByteRange;
 use crate::item_bytes::{item_bytes, key_of, table_bytes};
 use crate::layer::Layer;
 use crate::merge::{Source, merge};
+use crate::read_cache::ReadCache;
 use crate::state::{Engine, ScanEntry, StateSource};
 use crate::{KeyRange, StorageError};
 
@@ -39,6 +40,7 @@ pub struct View {
     pub(crate) layers: Vec<Arc<Layer>>,
     pub(crate) is_state_behind: bool,
     pub(crate) snapshot: Arc<dyn StateSource>,
+    pub(crate) read_cache: Arc<ReadCache>,
     pub(crate) position: Arc<RegionPosition>,
     pub(crate) vector: Arc<VersionVector>,
     pub(crate) catalog: Arc<Catalog>,
@@ -121,7 +123,7 @@ impl View {
     ) -> Result<Option<Arc<ItemState>>, StorageError> {
         match Layer::find(self.layers.iter(), key, commit) {
             Some(state) => Ok(Some(state)),
-            None => self.snapshot.get(key),
+            None => self.read_cache.get_or_read(key, &|| self.snapshot.get(key)),
         }
     }
 

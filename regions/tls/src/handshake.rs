@@ -72,7 +72,7 @@ impl Drop for PlainConnection {
 }
 
 impl Tls {
-    /// Accepts a client of the API or the admin listener within `wait`.
+    /// Accepts a client of the API, admin or Redis listener within `wait`.
     pub async fn accept_https(
         &self,
         listener: Listener,

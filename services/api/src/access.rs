@@ -16,6 +16,7 @@ pub(crate) mod logins;
 mod penalties;
 mod signatures;
 
+use core::net::SocketAddr;
 use core::time::Duration;
 use std::io;
 use std::sync::Arc;
@@ -29,6 +30,7 @@ use tombolo_topology::Settings;
 pub(crate) use self::credential::bearer;
 use self::jwt::JwtVerifier;
 use self::limits::Limits;
+pub(crate) use self::limits::Usage;
 use self::logins::Logins;
 use self::penalties::Penalties;
 use crate::http::route::{ListenerKind, Route, Rule};
@@ -44,7 +46,7 @@ pub(crate) struct Access {
     pub(crate) is_on: bool,
     pub(crate) logins: Logins,
     jwt: Option<JwtVerifier>,
-    limits: Limits,
+    pub(crate) limits: Limits,
     guesses: Penalties,
 }
 
@@ -133,15 +135,23 @@ impl Access {
         request: &ApiRequest<'_>,
         credential: &str,
     ) -> Result<Arc<Principal>, Problem> {
+        match request.connection() {
+            Some(connection) => self.verify_from(region, connection.from(), credential).await,
+            None => self.verify(region, credential).await,
+        }
+    }
+
+    /// Verifies the credential of the client at `from`, and delays the answer to a guess.
+    pub(crate) async fn verify_from(
+        &self,
+        region: &Region,
+        from: Option<SocketAddr>,
+        credential: &str,
+    ) -> Result<Arc<Principal>, Problem> {
         let verified = self.verify(region, credential).await;
-        let is_guess =
-            verified.as_ref().is_err_and(|it| it.refusal() == Some(AccessRefusal::Invalid));
-        if let (true, Some(connection)) = (is_guess, request.connection()) {
+        if verified.as_ref().is_err_and(|it| it.refusal() == Some(AccessRefusal::Invalid)) {
             // A valid token from the same address is not delayed.
-            Box::pin(tokio::time::sleep(
-                self.guesses.record(connection.from()).min(GUESS_DELAY_MAX),
-            ))
-            .await;
+            Box::pin(tokio::time::sleep(self.guesses.record(from).min(GUESS_DELAY_MAX))).await;
         }
         verified
     }

@@ -3,6 +3,7 @@
 pub(crate) mod changes;
 pub(crate) mod conflicts;
 pub(crate) mod entries;
+pub(crate) mod form;
 pub(crate) mod history;
 pub(crate) mod indexes;
 pub(crate) mod item_json;

@@ -2,19 +2,27 @@
 //!
 //! It shares REST's connections, TLS, credentials, limits and memory. It does its own routing, and words its own
 //! errors. It reaches items only through [`Caller::client`], which checks the grant.
+//!
+//! A protocol without HTTP is a [`SocketService`], which gets whole connections from the Redis listener.
 
+mod admission;
 mod caller;
 mod request;
 mod tables;
 mod upgrade;
 
 use core::fmt::Debug;
+use std::sync::Arc;
 
 use actix_web::HttpResponse;
 use actix_web::http::StatusCode;
 use futures_util::future::LocalBoxFuture;
+use tokio::net::TcpStream;
+use tokio_util::either::Either;
 use tombolo_actors::RequestError;
+use tombolo_tls::TlsStream;
 
+pub use self::admission::Admission;
 pub use self::caller::Caller;
 pub use self::request::MountRequest;
 use crate::problem::{Problem, Subject};
@@ -26,6 +34,15 @@ pub trait Mount: Debug + Send + Sync {
 
     /// Answers a request on an HTTP worker. The request has no principal before [`MountRequest::admit`].
     fn answer<'a>(&'a self, request: &'a mut MountRequest<'_>) -> LocalBoxFuture<'a, HttpResponse>;
+}
+
+/// A client's connection, after any TLS handshake.
+pub type Socket = Either<TcpStream, Box<TlsStream>>;
+
+/// The server of a protocol with its own listener. All HTTP workers share it.
+pub trait SocketService: Debug + Send + Sync {
+    /// Serves one connection on an HTTP worker. It must return soon after [`Admission::ended`] does.
+    fn serve(self: Arc<Self>, socket: Socket, admission: Admission) -> LocalBoxFuture<'static, ()>;
 }
 
 /// An error as REST would report it.

@@ -9,6 +9,7 @@ pub(crate) mod host_check;
 mod http2;
 mod listener;
 mod node;
+mod redis;
 pub(crate) mod send_budget;
 pub(crate) mod startup_gate;
 
@@ -33,20 +34,22 @@ use self::startup_gate::{Service, StartupGate};
 use crate::access::Access;
 use crate::http::connections::Connections;
 use crate::http::route::ListenerKind;
-use crate::mount::Mount;
+use crate::mount::{Mount, SocketService};
 
 /// The most concurrent connections to a witness's health checks. Further ones wait.
 const WITNESS_CONNECTIONS_MAX: usize = 64;
 /// The time for the last traces at shutdown.
 const FLUSH_TIMEOUT: Duration = Duration::from_secs(3);
 
-/// A region's HTTP sockets. The caller binds them, so it knows the ports.
+/// A region's sockets for clients. The caller binds them, so it knows the ports.
 #[derive(Debug)]
 pub struct Listeners {
     /// The socket for applications.
     pub api: TcpListener,
     /// The socket for operators.
     pub admin: TcpListener,
+    /// The socket for Redis clients. It shares the threads and the connection limit of `api`.
+    pub redis: Option<TcpListener>,
 }
 
 /// The running servers of a region.
@@ -83,8 +86,24 @@ pub fn open(settings: &Settings, tls: &Tls, listeners: Listeners) -> io::Result<
     let [api_connections, admin_connections] = connections.each_ref();
     let admin_address = listeners.admin.local_addr()?;
     let servers = [
-        server(listeners.api, &gate, ListenerKind::Api, &settings.http, workers, api_connections)?,
-        server(listeners.admin, &gate, ListenerKind::Admin, &settings.http, 1, admin_connections)?,
+        server(
+            listeners.api,
+            listeners.redis,
+            &gate,
+            ListenerKind::Api,
+            &settings.http,
+            workers,
+            api_connections,
+        )?,
+        server(
+            listeners.admin,
+            None,
+            &gate,
+            ListenerKind::Admin,
+            &settings.http,
+            1,
+            admin_connections,
+        )?,
     ];
     let handles = servers.each_ref().map(Server::handle);
     let supervisor = Supervisor::default();
@@ -94,7 +113,7 @@ pub fn open(settings: &Settings, tls: &Tls, listeners: Listeners) -> io::Result<
 
 /// Starts the servers for a running region.
 pub fn serve(region: Region, listeners: Listeners) -> io::Result<RunningServers> {
-    open(region.settings(), region.tls(), listeners)?.serve(region, Vec::new())
+    open(region.settings(), region.tls(), listeners)?.serve(region, Vec::new(), None)
 }
 
 impl StartingServers {
@@ -105,10 +124,15 @@ impl StartingServers {
         }
     }
 
-    /// Serves `region` from now on, through REST and through `mounts`.
-    pub fn serve(self, region: Region, mounts: Vec<Box<dyn Mount>>) -> io::Result<RunningServers> {
+    /// Serves `region` from now on, through REST, `mounts` and `redis`. It keeps `redis` even without its listener.
+    pub fn serve(
+        self,
+        region: Region,
+        mounts: Vec<Box<dyn Mount>>,
+        redis: Option<Arc<dyn SocketService>>,
+    ) -> io::Result<RunningServers> {
         let Self { handles, tasks, gate, access, connections, admin_address, supervisor } = self;
-        let api = Api::new(region, None, access, connections, admin_address, mounts);
+        let api = Api::new(region, None, access, connections, admin_address, mounts, redis);
         let forward_handler: Arc<dyn ForwardHandler> = Arc::new(api.clone());
         api.cx().region.set_forward_handler(&forward_handler);
         gate.open(Service::Region(api.clone()));
@@ -134,7 +158,7 @@ pub fn serve_witness(
     let gate = StartupGate::new(settings, witness.tls());
     gate.open(Service::Witness(witness));
     let connections = Connections::new(WITNESS_CONNECTIONS_MAX);
-    server(listener, &gate, ListenerKind::Admin, &settings.http, 1, &connections)
+    server(listener, None, &gate, ListenerKind::Admin, &settings.http, 1, &connections)
 }
 
 impl RunningServers {

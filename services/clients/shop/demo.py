@@ -55,7 +55,7 @@ def free_base_port() -> int:
     for base in BASE_PORTS:
         with ExitStack() as listeners:
             try:
-                for offset in (1, 2, 3, 11, 12, 13, 21, 22, 23):
+                for offset in (1, 2, 3, 4, 11, 12, 13, 14, 21, 22, 23, 24):
                     listeners.enter_context(socket.create_server(("127.0.0.1", base + offset)))
             except OSError:
                 continue

@@ -9,6 +9,7 @@ mod forms;
 mod latency;
 mod pages;
 mod permissions;
+mod redis;
 mod regions;
 mod resolvers;
 mod routing;

@@ -28,9 +28,9 @@ async fn with_database(test: impl AsyncFnOnce(&Db)) {
     let tls = Tls::load(&settings).unwrap();
     let [api, admin] = [(); 2].map(|()| TcpListener::bind("127.0.0.1:0").unwrap());
     let address = api.local_addr().unwrap();
-    let gate = tombolo_api::open(&settings, &tls, Listeners { api, admin }).unwrap();
+    let gate = tombolo_api::open(&settings, &tls, Listeners { api, admin, redis: None }).unwrap();
     let region = Region::start(settings, tls, Arc::new(QuickJs)).await.unwrap();
-    let servers = gate.serve(region.clone(), vec![Box::new(Couch::new(&region))]).unwrap();
+    let servers = gate.serve(region.clone(), vec![Box::new(Couch::new(&region))], None).unwrap();
     let db = Db { address, region };
     assert_eq!(db.send("PUT /", 0, "").await.0, 201);
     test(&db).await;

@@ -5,6 +5,7 @@ mod backups;
 mod changes;
 mod client_args;
 mod forks;
+mod import;
 mod items;
 mod operators;
 mod resolvers;
@@ -31,6 +32,7 @@ pub(crate) use self::backups::{Backup, Backups, Restore};
 pub(crate) use self::changes::Changes;
 pub(crate) use self::client_args::{ClientArgs, DEFAULT_URL, Format};
 pub(crate) use self::forks::RecoverFork;
+pub(crate) use self::import::Import;
 pub(crate) use self::items::{
     Delete, Export, FileFormat, Get, Patch, Put, Scan, Selection, Transact,
 };
@@ -94,6 +96,7 @@ pub(crate) enum CliCommand {
     Changes(Changes),
     /// Write the items of a table to standard output, in a format that `put --from` loads.
     Export(Export),
+    Import(Import),
     /// List, create, alter and drop tables.
     Tables(TablesArgs),
     /// Show or move the home of a leader-follower table: the region that accepts its writes.
@@ -188,8 +191,8 @@ pub(crate) struct Demo {
         value_name = "A,B,C"
     )]
     pub(crate) regions: Vec<RegionId>,
-    /// The first region listens on PORT+1 (API), PORT+2 (admin) and PORT+3 (replication). Each further
-    /// region adds 10.
+    /// The first region listens on PORT+1 (API), PORT+2 (admin), PORT+3 (replication) and PORT+4 (Redis).
+    /// Each further region adds 10.
     #[arg(long, default_value_t = 7400, value_name = "PORT")]
     pub(crate) base_port: u16,
     /// The directory for each region's data and its settings file, REGION.toml, which you can edit.

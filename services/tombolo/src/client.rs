@@ -28,11 +28,11 @@ pub(crate) use self::token::TokenSource;
 use crate::failure::CliError;
 
 /// The timeout for connecting.
-const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
+pub(crate) const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 /// The timeout for a whole response. It exceeds a region's own waits for its peers.
-const ANSWER_TIMEOUT: Duration = Duration::from_mins(2);
+pub(crate) const ANSWER_TIMEOUT: Duration = Duration::from_mins(2);
 /// The largest accepted response: a page of a scan, plus the longest value.
-const ANSWER_BYTES_MAX: u64 = 64 << 20;
+pub(crate) const ANSWER_BYTES_MAX: u64 = 64 << 20;
 
 const SESSION: &str = "tombolo-session";
 

@@ -9,6 +9,7 @@ mod doctor;
 mod export;
 mod failover;
 mod forks;
+mod import;
 mod init;
 mod item_row;
 mod items;
@@ -71,6 +72,7 @@ fn execute(options: &ClientArgs, command: &CliCommand) -> Result<(), CliError> {
         CliCommand::Transact(arguments) => transact::run(&mut cx, arguments),
         CliCommand::Changes(arguments) => changes::run(&mut cx, arguments),
         CliCommand::Export(arguments) => export::run(&mut cx, arguments),
+        CliCommand::Import(arguments) => import::run(&mut cx, arguments),
         CliCommand::Tables(arguments) => tables::run(&mut cx, arguments),
         CliCommand::Failover(arguments) => failover::run(&mut cx, arguments),
         CliCommand::Links(arguments) => links::run(&mut cx, arguments),

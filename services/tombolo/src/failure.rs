@@ -88,6 +88,11 @@ pub(crate) enum CliError {
         /// The largest exit code of the failures.
         code: u8,
     },
+    /// A server of an import answered with an error.
+    #[error("{url} refused {what}: {error}")]
+    RedisRefused { url: String, what: String, error: String },
+    #[error("cannot connect to {url}: {cause}")]
+    RedisUnreachable { url: String, cause: String },
     /// A load ended early: the region was gone, full or overloaded, or failed.
     #[error(
         "loading stopped at {at}; run the command again when the region accepts writes (items \
@@ -200,12 +205,13 @@ impl CliError {
             Self::Refused(problem) if problem.code() == Some("allowance_exhausted") => 5,
             Self::Refused(ProblemReply { status: 400..=499, .. })
             | Self::Different { .. }
+            | Self::RedisRefused { .. }
             | Self::TableExists { .. }
             | Self::FolderExists { .. }
             | Self::Unhealthy { .. }
             | Self::FunctionFails { .. } => 4,
             Self::Advised { failure, .. } => failure.code(),
-            Self::Unreachable { .. } | Self::Handshake { .. } => 5,
+            Self::Unreachable { .. } | Self::Handshake { .. } | Self::RedisUnreachable { .. } => 5,
             Self::Restore { source, .. } => match **source {
                 RegionRestoreError::Restore(RestoreError::NoBackup { .. }) => 3,
                 RegionRestoreError::Restore(

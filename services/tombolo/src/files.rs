@@ -15,6 +15,7 @@ mod item;
 mod json_reader;
 mod members;
 mod position;
+mod redis;
 mod rows;
 mod seen_keys;
 mod source;

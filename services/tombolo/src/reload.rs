@@ -51,7 +51,12 @@ fn reload_settings(tls: &Tls, config: &Path) {
 fn warn_of_unprotected(tls: &Tls) {
     let settings = tls.settings();
     for listener in settings.unprotected() {
-        let (address, remedy) = (settings.address(listener), listener.protection());
-        tracing::warn!(listener = listener.name(), %address, "a listener beyond loopback is unprotected; set {remedy}");
+        let address = settings.address(listener).map(tracing::field::display);
+        let remedy = listener.protection();
+        tracing::warn!(
+            listener = listener.name(),
+            address,
+            "a listener beyond loopback is unprotected; set {remedy}"
+        );
     }
 }

@@ -11,9 +11,10 @@ use anyhow::{Context as _, anyhow, bail};
 use rustix::process::{Signal, getppid, set_parent_process_death_signal};
 use tokio::time::{sleep, timeout};
 use tombolo_actors::{Impairment, Region, StartError, Witness};
-use tombolo_api::mount::Mount;
+use tombolo_api::mount::{Mount, SocketService};
 use tombolo_api::{Listeners, UNAUTHENTICATED_DIVISOR};
 use tombolo_couch::Couch;
+use tombolo_redis::Redis;
 use tombolo_scripts::QuickJs;
 use tombolo_storage::{StorageError, with_causes};
 use tombolo_tls::Tls;
@@ -99,6 +100,7 @@ async fn serve(settings: Settings, config: &Path, pages: Option<Pages>) -> anyho
     let listeners = Listeners {
         api: bind("api", settings.listen.api)?,
         admin: bind("admin", settings.listen.admin)?,
+        redis: settings.listen.redis.map(|address| bind("redis", address)).transpose()?,
     };
     if settings.storage.url.is_some() {
         return Box::pin(node::run((settings, tls), listeners, (backups, pages), signals)).await;
@@ -107,6 +109,7 @@ async fn serve(settings: Settings, config: &Path, pages: Option<Pages>) -> anyho
         url(settings.tls.api, listeners.api.local_addr()?),
         url(settings.tls.admin, listeners.admin.local_addr()?),
     );
+    let redis = redis_field(listeners.redis.as_ref().map(TcpListener::local_addr).transpose()?);
     let directory = settings.region.data_dir.clone();
     let gate = tombolo_api::open(&settings, &tls, listeners)?;
     let started = tokio::select! {
@@ -124,9 +127,10 @@ async fn serve(settings: Settings, config: &Path, pages: Option<Pages>) -> anyho
             };
         }
     };
-    let server = gate.serve(region.clone(), mounts(&region, pages))?;
+    let (mounts, service) = mounts(&region, pages);
+    let server = gate.serve(region.clone(), mounts, service)?;
     announce(&format!(
-        "{} {READY} api={api} admin={admin} replication={} pid={}",
+        "{} {READY} api={api} admin={admin} replication={}{redis} pid={}",
         region.name(),
         region.replication_address(),
         std::process::id(),
@@ -168,13 +172,21 @@ async fn serve(settings: Settings, config: &Path, pages: Option<Pages>) -> anyho
     )
 }
 
-fn mounts(region: &Region, pages: Option<Pages>) -> Vec<Box<dyn Mount>> {
+/// The protocols beside REST: those on the API listener, and that of the Redis listener.
+type Protocols = (Vec<Box<dyn Mount>>, Option<Arc<dyn SocketService>>);
+
+fn mounts(region: &Region, pages: Option<Pages>) -> Protocols {
     let mut mounts: Vec<Box<dyn Mount>> =
         vec![Box::new(Couch::new(region)), Box::new(Yjs::new(region))];
     if let Some(pages) = pages {
         mounts.push(Box::new(pages));
     }
-    mounts
+    (mounts, Some(Redis::start(region)))
+}
+
+/// Returns the Redis listener's part of the ready line.
+fn redis_field(address: Option<SocketAddr>) -> String {
+    address.map(|address| format!(" redis={address}")).unwrap_or_default()
 }
 
 /// Tells the user and systemd that the process accepts requests.

@@ -102,6 +102,8 @@ data_types! { $
     Revisions(RevisionsState),
     /// A string that editors write together, in a Yjs document.
     Text(TextState),
+    /// A key of Redis: a string, a hash, a set, a sorted set or a list.
+    Redis(RedisState),
 }
 
 /// The state of a data type. `clone` and [`Self::footprint`] must not grow with the item.
@@ -191,6 +193,16 @@ pub trait Crdt: Clone + Default + Eq + 'static {
     /// Returns a winning write that the state keeps beside its root cell.
     fn kept(&self) -> Option<&Entry<Self::Root>> {
         None
+    }
+
+    /// Returns the item's deadline, if the data type merges deadlines by rules of its own.
+    fn own_deadline(&self) -> Option<u64> {
+        None
+    }
+
+    /// Offers `delta` the deadline of its write. Returns true if the data type has such rules.
+    fn take_deadline(_delta: &mut Self::Delta, _at_ms: u64) -> bool {
+        false
     }
 
     /// True if a write loses to one in another cell.

@@ -6,7 +6,7 @@
 
 use tombolo_causality::{Dot, ReplicaId, VersionVector};
 
-use crate::{Delta, Effect, ItemState, Outcome};
+use crate::{Crdt, Delta, Effect, ItemState, Outcome};
 
 /// The time of a deadline that a later write has superseded.
 const SUPERSEDED: u64 = 0;
@@ -34,8 +34,16 @@ impl ItemState {
         self.deadlines = deadlines;
     }
 
+    /// Returns false if neither the item nor any of its writes expires.
+    pub fn may_expire(&self) -> bool {
+        !self.deadlines.is_empty() || self.collectable_at().is_some()
+    }
+
     /// Returns the time at which all writes of the item have expired, or `None` if one never does.
     pub fn collectable_at(&self) -> Option<u64> {
+        if self.deadlines.is_empty() {
+            return dispatch!(&self.value, TypeState(state) => state.own_deadline());
+        }
         let mut replicas = self.context.iter().map(|(replica, _)| replica);
         let latest = replicas.try_fold(SUPERSEDED, |latest, it| Some(latest.max(self.stored(it)?)));
         latest.filter(|at_ms| *at_ms != SUPERSEDED)
@@ -110,6 +118,13 @@ impl ItemState {
 }
 
 impl Delta {
+    /// Makes the write on `state` expire at `at_ms`.
+    pub fn set_deadline(&mut self, state: &ItemState, at_ms: u64) {
+        if !dispatch!(&mut self.body, DeltaBody::<T>(body) => T::take_deadline(body, at_ms)) {
+            self.deadline = Some(state.next_deadline(at_ms));
+        }
+    }
+
     /// Returns the delta with the part of `state` within `horizon` added to the writes that its deadline
     /// supersedes, or `None` if that adds nothing.
     ///

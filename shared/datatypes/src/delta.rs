@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use tombolo_causality::{Dot, HybridTimestamp, ReplicaId, VersionVector};
 
+use crate::redis::Reset;
 use crate::{
     CellDeltas, ConflictDecisions, Content, Crdt, DataType, DeltaBody, Fields, ItemState, Outcome,
     Path, Presence, Tally, WriteId,
@@ -39,6 +40,17 @@ pub trait Renaming {
     /// Splits a running total of `replica` into its value at the fork and the successor's share. Returns
     /// `None` if the former is unknown.
     fn split(&self, replica: ReplicaId, total: Tally) -> Option<(Tally, Tally)>;
+
+    /// Returns the share that `replica` had at the fork in a leaf of a Redis key. The first write after the fork
+    /// has `found` it.
+    fn share_at_fork(
+        &self,
+        _path: &Path,
+        _replica: ReplicaId,
+        found: Option<Reset>,
+    ) -> Option<Reset> {
+        found
+    }
 }
 
 impl Delta {

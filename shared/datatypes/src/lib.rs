@@ -62,6 +62,7 @@ pub use types::document::{
     DocumentDelta, DocumentState, FieldConflict, FieldKind, FieldWrite, Step, VisibleField,
 };
 pub use types::flag::{FlagDelta, FlagState};
+pub use types::redis::{self, RedisDelta, RedisState};
 pub use types::register::{RegisterDelta, RegisterState, Write};
 pub use types::revisions::{
     Attachment, Blob, Checkpoint, DraftAttachment, Leaf, Revise, Revision, RevisionBody,

@@ -30,6 +30,8 @@ pub enum Operation {
     Revise(Box<crate::Revise>),
     /// Write to a text.
     Text(crate::TextOperation),
+    /// Write to a Redis key. No region forwards it.
+    Redis(Box<crate::redis::Edit>),
     /// Change nothing, and only check the write's condition. No data type receives it.
     Check,
     /// Move shares of a bounded counter. No client can ask for it.
@@ -120,6 +122,7 @@ impl Operation {
             Self::Patch(_) => "operations on fields",
             Self::Revise(_) => "revisions",
             Self::Text(_) => "insert or delete",
+            Self::Redis(_) => "Redis commands",
             Self::Check => "check",
             Self::Transfer(_) => "transfer",
         }
@@ -142,7 +145,7 @@ pub enum OperationError {
         operation: &'static str,
     },
     /// The value is valid JSON of the wrong kind for the data type.
-    #[error("the value of a {data_type} must be {holds}", holds = data_type.accepted_values())]
+    #[error("the value of a {} must be {}", data_type.noun(), data_type.accepted_values())]
     WrongValue {
         /// The table's data type.
         data_type: DataType,

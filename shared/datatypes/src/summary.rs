@@ -70,9 +70,6 @@ fn root_writes<T: Crdt>(state: &T) -> impl Iterator<Item = &Entry<T::Root>> {
 fn may_have_tombstones<T: Crdt>(state: &T) -> bool {
     let leaves = state.cells().1;
     leaves.is_some_and(CellMap::has_tombstones)
-        || if T::ROOT_KEEPS_ALIVE {
-            root_writes(state).map(|entry| &entry.value).all(Content::is_removal)
-        } else {
-            leaves.is_none_or(CellMap::is_empty)
-        }
+        || leaves.is_none_or(CellMap::is_empty)
+            && (!T::ROOT_KEEPS_ALIVE || root_writes(state).all(|entry| entry.value.is_removal()))
 }

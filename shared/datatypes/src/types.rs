@@ -4,6 +4,7 @@ pub(crate) mod bounded_counter;
 pub(crate) mod counter;
 pub(crate) mod document;
 pub(crate) mod flag;
+pub mod redis;
 pub(crate) mod register;
 pub(crate) mod revisions;
 pub(crate) mod set;

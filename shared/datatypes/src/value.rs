@@ -17,6 +17,8 @@ pub enum VisibleValue<'a> {
     Set(VisibleSet<'a>),
     /// A document, or a container within it.
     Field(VisibleField<'a>),
+    /// A Redis key, or a part of one.
+    Redis(crate::redis::Value<'a>),
     /// A text, which only an engine can read. Its JSON is `null` until a reader replaces it.
     Opaque,
 }
@@ -36,6 +38,9 @@ impl VisibleValue<'_> {
                 self.to_json().as_str().len() <= bytes_max
             }
             Self::Opaque => false,
+            Self::Redis(value) => {
+                value.bytes() <= bytes_max && value.to_json().as_str().len() <= bytes_max
+            }
             Self::Field(field) => field.text(bytes_max).is_some(),
             Self::Set(set) => {
                 let mut bytes = set.elements().map(|element| element.text().as_str().len() + 1);
@@ -57,6 +62,7 @@ impl VisibleValue<'_> {
     pub fn to_json(self) -> JsonText {
         match self {
             Self::Json(text) => text.clone(),
+            Self::Redis(value) => value.to_json(),
             Self::Opaque => JsonText::from_checked("null"),
             Self::Boolean(value) => JsonText::from(value),
             Self::Integer(number) | Self::Clamped(number) => JsonText::from(number),

@@ -25,6 +25,7 @@ use crate::limits::ITEMS_MAX;
 use crate::rules::{at_most, require};
 use crate::types::decode_json;
 use crate::vector::{VectorV1, decode_vector, encode_vector};
+use crate::wire::raw;
 use crate::{DecodeError, EncodeError, ScanCursor, decode_cursor, encode_cursor};
 
 const VERSION: u8 = 1;
@@ -58,6 +59,8 @@ pub enum ItemRequest {
     Batch { writes: Vec<ItemWrite>, options: WriteOptions },
     /// Reads items from one view.
     ReadMany { reads: Vec<(String, Key)>, guarantees: Guarantees },
+    /// Executes Redis commands, with the default guarantees.
+    Commands { table: String, body: Vec<u8>, writes: bool },
 }
 
 /// The items that a scan asks for.
@@ -122,6 +125,7 @@ enum RequestV1<'a> {
     Transact(WritesV1<'a>),
     Batch(WritesV1<'a>),
     ReadMany(Vec<(&'a str, &'a str)>),
+    Commands(&'a str, #[serde(serialize_with = "raw")] &'a [u8], bool),
 }
 
 impl ForwardedRequest {
@@ -129,6 +133,9 @@ impl ForwardedRequest {
     pub const READ: &str = "READ";
     /// The method of a forwarded request that writes.
     pub const WRITE: &str = "WRITE";
+
+    /// The target of a forwarded request with [`ItemRequest::Commands`].
+    pub const COMMANDS: &str = "redis";
     /// The first protocol that reads this format.
     pub const PROTOCOL_MIN: u8 = 4;
 
@@ -136,9 +143,19 @@ impl ForwardedRequest {
     pub fn method(&self) -> &'static str {
         use ItemRequest as R;
         match self.request {
-            R::Get { .. } | R::Scan { .. } | R::ReadMany { .. } => Self::READ,
-            R::Write { .. } | R::Transact { .. } | R::Batch { .. } => Self::WRITE,
+            R::Get { .. }
+            | R::Scan { .. }
+            | R::ReadMany { .. }
+            | R::Commands { writes: false, .. } => Self::READ,
+            R::Write { .. } | R::Transact { .. } | R::Batch { .. } | R::Commands { .. } => {
+                Self::WRITE
+            }
         }
+    }
+
+    /// Returns the target of the forwarded request that carries this.
+    pub fn target(&self) -> &'static str {
+        if matches!(self.request, ItemRequest::Commands { .. }) { Self::COMMANDS } else { "" }
     }
 
     /// Encodes the request.
@@ -159,6 +176,9 @@ impl ForwardedRequest {
             }
             ItemRequest::Batch { writes, options } => {
                 (RequestV1::Batch(encode_writes(writes, options)?), &options.guarantees)
+            }
+            ItemRequest::Commands { table, body, writes } => {
+                (RequestV1::Commands(table, body, *writes), &Guarantees::default())
             }
             ItemRequest::ReadMany { reads, guarantees } => {
                 at_most(READS, reads.len(), ITEMS_MAX)?;
@@ -212,6 +232,9 @@ impl ForwardedRequest {
             RequestV1::Batch(wire) => {
                 let (writes, options) = decode_writes(wire, guarantees)?;
                 ItemRequest::Batch { writes, options }
+            }
+            RequestV1::Commands(table, body, writes) => {
+                ItemRequest::Commands { table: table.into(), body: body.into(), writes }
             }
             RequestV1::ReadMany(reads) => {
                 at_most(READS, reads.len(), ITEMS_MAX)?;

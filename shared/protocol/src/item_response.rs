@@ -19,7 +19,7 @@ use crate::replica_table::{ReplicaLookup, ReplicaTable};
 use crate::rules::require;
 use crate::types::decode_json;
 use crate::vector::{VectorV1, decode_vector, encode_vector};
-use crate::wire::{RecordedConflictV1, WireStamp};
+use crate::wire::{RecordedConflictV1, WireStamp, raw};
 use crate::{DecodeError, EncodeError, ScanCursor, decode_cursor, encode_cursor};
 
 const VERSION: u8 = 1;
@@ -53,6 +53,8 @@ pub enum ItemResponse {
     Results(Vec<EntryResult>),
     /// Items were read.
     Items(Vec<Item>),
+    /// Redis commands were executed.
+    Replies(Vec<u8>),
 }
 
 /// A part of a scan.
@@ -91,6 +93,7 @@ enum ResultV1<'a> {
     },
     Results(Vec<Result<WrittenV1<'a>, FailureV1<'a>>>),
     Items(Vec<ItemV1<'a>>),
+    Replies(#[serde(serialize_with = "raw")] &'a [u8]),
 }
 
 #[derive(Serialize, Deserialize)]
@@ -150,6 +153,7 @@ impl ForwardedResponse {
                 });
                 ResultV1::Results(collect_exact(results)?)
             }
+            Ok(ItemResponse::Replies(replies)) => ResultV1::Replies(replies),
             Ok(ItemResponse::Items(items)) => {
                 ResultV1::Items(collect_exact(items.iter().map(encode_item))?)
             }
@@ -192,6 +196,7 @@ impl ForwardedResponse {
                 });
                 Ok(ItemResponse::Results(collect_exact(results)?))
             }
+            ResultV1::Replies(replies) => Ok(ItemResponse::Replies(replies.into())),
             ResultV1::Items(items) => {
                 Ok(ItemResponse::Items(collect_exact(items.into_iter().map(decode_item))?))
             }

@@ -48,6 +48,7 @@ pub(crate) fn check_decisions(delta: &Delta) -> Result<(), FormatViolation> {
     at_most(DELTA_DECISIONS, decisions.outcomes.len(), REPLACED_MAX)?;
     let (data_type, path) = (delta.body.data_type(), decisions.element.as_ref());
     require("element", path.is_none_or(|path| path.is_field() == data_type.has_fields()))?;
+    require("element", path.is_none_or(|path| path.is_redis() == data_type.is_redis()))?;
     let fits = data_type.can_lose(path);
     require(DELTA_DECISIONS, fits && !decisions.outcomes.is_empty())
 }

@@ -8,6 +8,7 @@ mod bounded_counter;
 mod counter;
 mod document;
 mod flag;
+mod redis;
 mod register;
 mod revisions;
 mod set;
@@ -125,9 +126,15 @@ pub(crate) fn decode_json(text: &str) -> Result<JsonText, DecodeError> {
     JsonText::parse(text.as_bytes()).map_err(|_| DecodeError::Malformed { what: "JSON" })
 }
 
-/// Decodes the path of a conflict: an element, or a cell of a document.
+/// Decodes the path of a conflict: an element, or a cell of a document or a Redis key.
 pub(crate) fn decode_path(text: &str) -> Result<Element, DecodeError> {
-    if text.starts_with('[') { document::decode_field(text) } else { decode_element(text) }
+    if text.starts_with('{') {
+        Element::parse_redis(text).ok_or(DecodeError::Malformed { what: "element" })
+    } else if text.starts_with('[') {
+        document::decode_field(text)
+    } else {
+        decode_element(text)
+    }
 }
 
 /// Decodes an element, which must be a scalar in canonical form.

@@ -22,6 +22,8 @@ mod frames;
 mod functions;
 #[path = "golden/protocol_4.rs"]
 mod protocol_4;
+#[path = "golden/redis.rs"]
+mod redis;
 #[path = "golden/requests.rs"]
 mod requests;
 #[path = "golden/revisions.rs"]
@@ -399,6 +401,7 @@ fn every_golden_file_is_checked() {
     let names = names.chain(requests::requests().into_iter().map(|(name, _)| name));
     let names = names.chain(requests::responses().into_iter().map(|(name, _)| name));
     let names = names.chain(bounded_counters::NAMES).chain(revisions::NAMES).chain(texts::NAMES);
+    let names = names.chain(redis::NAMES);
     let names: BTreeSet<_> = names.map(|name| format!("{name}.hex")).collect();
     let files = fs::read_dir(folder()).unwrap().map(|file| file.unwrap().file_name());
     let files = files.map(|name| name.into_string().unwrap()).filter(|name| name != "README.md");

@@ -8,6 +8,8 @@ mod bounded;
 mod documents;
 #[path = "arbitrary/frames.rs"]
 mod frames;
+#[path = "arbitrary/redis.rs"]
+mod redis;
 #[path = "arbitrary/revisions.rs"]
 mod revisions;
 #[path = "arbitrary/texts.rs"]

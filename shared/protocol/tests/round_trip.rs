@@ -8,6 +8,8 @@ mod bounded;
 mod documents;
 #[path = "arbitrary/frames.rs"]
 mod frames;
+#[path = "arbitrary/redis.rs"]
+mod redis;
 #[path = "arbitrary/revisions.rs"]
 mod revisions;
 #[path = "arbitrary/texts.rs"]
@@ -60,6 +62,11 @@ fn rebuilt(state: &ItemState) -> ItemState {
             let (root, cells) = tombolo_datatypes::Crdt::cells(tree);
             let cells = cells.unwrap().iter().rev().map(|(path, cell)| (path.clone(), live(cell)));
             tombolo_datatypes::RevisionsState::from_parts(cells.collect(), live(root)).into()
+        }
+        TypeState::Redis(key) => {
+            let (root, cells) = tombolo_datatypes::Crdt::cells(key);
+            let cells = cells.unwrap().iter().rev().map(|(path, cell)| (path.clone(), live(cell)));
+            tombolo_datatypes::RedisState::from_parts(live(root), cells.collect()).into()
         }
         TypeState::Document(document) => {
             let (root, cells) = tombolo_datatypes::Crdt::cells(document);

@@ -121,7 +121,10 @@ impl ConflictRecord {
     ) -> Self {
         let path = path(element.as_ref());
         // A counter and its shares have one pointer.
-        let cell = element.as_ref().filter(|it| it.is_field()).map(|it| it.text().as_str());
+        let cell = element
+            .as_ref()
+            .filter(|it| it.is_field() || it.is_redis())
+            .map(|it| it.text().as_str());
         let id = ConflictId::of(table, key, cell.unwrap_or(&path), lost.written);
         let record = Self { id, path, element, lost, kept, resolver, reason, outcome };
         // A revision is a value of the whole item.

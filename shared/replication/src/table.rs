@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use tombolo_causality::{Dot, ReplicaId, VersionVector};
-use tombolo_datatypes::DataType;
+use tombolo_datatypes::{DataType, OperationError};
 use tombolo_resolvers::ResolverKind;
 
 use crate::leader::WriteRefusal;
@@ -50,6 +50,10 @@ impl TableShape {
         if self.data_type.is_synced() && self.strategy != Strategy::MultiLeader {
             let feature = "strategies other than multi_leader";
             return Err(WriteRefusal::SyncedType { data_type: self.data_type, feature });
+        }
+        if self.data_type.is_redis() && matches!(self.strategy, Strategy::Quorum(_)) {
+            let operation = "the quorum strategy";
+            return Err(OperationError::Unsupported { data_type: self.data_type, operation }.into());
         }
         let is_unfit = self.data_type.has_floor() && self.strategy.home().is_some();
         if is_unfit { Err(WriteRefusal::HomeUnsupported) } else { Ok(()) }

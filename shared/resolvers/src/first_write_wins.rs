@@ -61,6 +61,7 @@ impl Resolver for FirstWriteWins {
             | Operation::Switch(_)
             | Operation::Patch(_)
             | Operation::Revise(_)
+            | Operation::Redis(_)
             | Operation::Text(_)
             | Operation::Check
             | Operation::Transfer(_)

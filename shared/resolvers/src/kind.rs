@@ -128,6 +128,7 @@ impl ResolverKind {
             DataType::Counter
             | DataType::Document
             | DataType::Revisions
+            | DataType::Redis
             | DataType::Text
             | DataType::BoundedCounter => &[Self::Merge],
             DataType::Set => &[Self::AddWins, Self::RemoveWins],

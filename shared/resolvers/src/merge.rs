@@ -32,6 +32,9 @@ impl Resolver for Merge {
         if let Some(document) = state.document() {
             return document.conflicts().into_iter().map(LostWrite::from).collect();
         }
+        if let Some(key) = state.redis() {
+            return key.conflicts().into_iter().map(LostWrite::from).collect();
+        }
         if let Some(tree) = state.revisions() {
             return losing_leaves(tree);
         }

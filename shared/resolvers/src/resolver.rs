@@ -61,7 +61,7 @@ pub trait Resolver: Debug + Sync {
     /// merged value the latest.
     fn deadline(&self, state: &ItemState) -> Option<u64> {
         if state.deadlines().is_empty() {
-            return None;
+            return state.collectable_at();
         }
         match state.register().map(|_| self.visible(state)) {
             Some(VisibleItem::Value(_, written)) => state.deadline_of(written.dot),

@@ -24,6 +24,8 @@ mod history;
 mod models;
 #[path = "laws/numbers.rs"]
 mod numbers;
+#[path = "laws/redis.rs"]
+mod redis;
 #[path = "laws/revisions.rs"]
 mod revisions;
 #[path = "laws/texts.rs"]

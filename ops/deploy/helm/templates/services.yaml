@@ -12,7 +12,7 @@ spec:
   loadBalancerSourceRanges: {{ toJson . }}
   {{- end }}
   # Peers and operators must also reach a region that is not ready.
-  publishNotReadyAddresses: {{ ne $listener "api" }}
+  publishNotReadyAddresses: {{ not (eq $listener "api" "redis") }}
   selector: {{- include "tombolo.selector" $ | nindent 4 }}
   ports:
     - name: {{ $listener }}

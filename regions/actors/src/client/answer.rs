@@ -35,6 +35,17 @@ impl Answered {
 impl Client<'_> {
     /// Answers the `body` of a [`ForwardedRequest`]. A write carries `span` instead of the sender's.
     pub async fn answer(region: &Region, body: &[u8], span: Option<SpanContext>) -> Answered {
+        Self::answer_by(body, async |context, request| {
+            Client::new(region, context).execute(request, span).await
+        })
+        .await
+    }
+
+    /// Answers the `body` of a [`ForwardedRequest`] with the result of `execute`.
+    pub async fn answer_by(
+        body: &[u8],
+        execute: impl AsyncFnOnce(&mut ClientContext, ItemRequest) -> Result<ItemResponse, RequestError>,
+    ) -> Answered {
         let mut context = ClientContext::new(Hop::Forwarded, Session::new());
         let request = match ForwardedRequest::decode(body) {
             Ok(ForwardedRequest { session, principal, request }) => {
@@ -46,7 +57,7 @@ impl Client<'_> {
                 return Answered::unexecuted(ForwardReply::without_content(NOT_DONE));
             }
         };
-        let result = match Client::new(region, &mut context).execute(request, span).await {
+        let result = match execute(&mut context, request).await {
             Err(RequestError::Relayed(misdirected)) => return Answered::unexecuted(*misdirected),
             result => result.map_err(|error| error.failure()),
         };
@@ -100,6 +111,9 @@ impl Client<'_> {
             }
             ItemRequest::Transact { writes, options } => {
                 Box::pin(self.transact(&writes, &local(options))).await.map(ItemResponse::Written)
+            }
+            ItemRequest::Commands { .. } => {
+                Err(RequestError::Unsupported("commands need their target"))
             }
             ItemRequest::Batch { writes, options } => {
                 Box::pin(self.batch(&writes, &local(options))).await.map(ItemResponse::Results)

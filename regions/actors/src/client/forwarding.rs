@@ -119,7 +119,7 @@ impl Call<'_> {
         };
         Ok(Some(ForwardRequest {
             method: request.method().to_owned(),
-            target: String::new(),
+            target: request.target().to_owned(),
             headers: self.http.map(HttpForm::trace_headers).unwrap_or_default(),
             body,
             timeout,

@@ -4,7 +4,7 @@
 //! left.
 
 use std::sync::Arc;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use actix::prelude::*;
 use tokio::sync::oneshot;
@@ -93,7 +93,12 @@ impl LeaderActor {
             }
             send_reply(reply, result.map(|()| tables));
         });
-        self.group_batch_time += staged - dequeued;
+        self.count_batch_time(staged - dequeued, ctx);
+    }
+
+    /// Closes the group if its batches and procedures have taken too long.
+    pub(super) fn count_batch_time(&mut self, time: Duration, ctx: &mut Context<Self>) {
+        self.group_batch_time += time;
         if self.group_batch_time > SYNC_TIMES_PER_GROUP * self.journal.last_sync {
             self.flush(ctx);
             self.yield_thread(ctx);

@@ -12,7 +12,7 @@ use core::pin::Pin;
 use std::sync::{Arc, OnceLock, Weak};
 
 use tombolo_causality::RegionId;
-use tombolo_protocol::{BorrowRequest, Probe, TokenRequest};
+use tombolo_protocol::{BorrowRequest, ForwardedRequest, Probe, TokenRequest};
 use tombolo_topology::Settings;
 
 pub(crate) use self::client::ForwardClient;
@@ -61,6 +61,7 @@ pub trait ForwardHandler: Debug + Send + Sync {
 #[derive(Clone, Debug, Default)]
 pub(crate) struct ForwardHandlers {
     requests: Arc<OnceLock<Weak<dyn ForwardHandler>>>,
+    commands: Arc<OnceLock<Weak<dyn ForwardHandler>>>,
     probes: Arc<OnceLock<Weak<dyn ForwardHandler>>>,
     tokens: Arc<OnceLock<Weak<dyn ForwardHandler>>>,
     borrowing: Arc<OnceLock<Arc<dyn ForwardHandler>>>,
@@ -72,6 +73,11 @@ impl ForwardHandlers {
     /// Sets the handler of client requests. Only the first call has an effect.
     pub(crate) fn set_request_handler(&self, handler: &Arc<dyn ForwardHandler>) {
         self.requests.get_or_init(|| Arc::downgrade(handler));
+    }
+
+    /// Sets the handler of Redis commands. Only the first call has an effect.
+    pub(crate) fn set_command_handler(&self, handler: &Arc<dyn ForwardHandler>) {
+        self.commands.get_or_init(|| Arc::downgrade(handler));
     }
 
     /// Sets the handler of probes. Only the first call has an effect.
@@ -94,11 +100,12 @@ impl ForwardHandlers {
         Arc::weak_count(&self.running) == 0
     }
 
-    fn get(&self, method: &str) -> Option<Arc<dyn ForwardHandler>> {
-        let handler = match method {
+    fn get(&self, request: &ForwardRequest) -> Option<Arc<dyn ForwardHandler>> {
+        let handler = match request.method.as_str() {
             BorrowRequest::METHOD => return self.borrowing.get().cloned(),
             Probe::METHOD => &self.probes,
             TokenRequest::METHOD => &self.tokens,
+            _ if request.target == ForwardedRequest::COMMANDS => &self.commands,
             _ => &self.requests,
         };
         handler.get()?.upgrade()

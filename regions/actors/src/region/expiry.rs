@@ -13,7 +13,7 @@ impl Region {
 
     /// Returns [`Self::expiry_ms`] if `state` has a deadline. Other items need no clock, and get 0.
     pub fn expiry_ms_for(&self, state: &ItemState) -> u64 {
-        if state.deadlines().is_empty() { 0 } else { self.expiry_ms() }
+        if state.may_expire() { self.expiry_ms() } else { 0 }
     }
 
     pub(super) fn clock_ms(&self) -> u64 {

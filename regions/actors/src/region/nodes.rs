@@ -77,6 +77,7 @@ impl Nodes {
             api: address(settings.listen.api),
             admin: address(settings.listen.admin),
             replication: address(settings.listen.replication),
+            redis: settings.listen.redis.map(address),
             ..NodeRecord::default()
         };
         let metrics = NodeMetrics {

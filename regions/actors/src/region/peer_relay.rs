@@ -1,6 +1,7 @@
 //! A node without the lease passes the connections of other regions to the holder, byte for byte.
 //!
 //! TLS and the hello stay between the peer and the holder, which also closes the connections of strangers.
+//! The connections of Redis clients are relayed in the same way.
 
 use core::convert::Infallible;
 use core::future::pending;
@@ -10,6 +11,7 @@ use futures_util::stream::{FuturesUnordered, StreamExt as _};
 use tokio::io::{AsyncWriteExt as _, copy};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::time::{sleep, timeout};
+use tombolo_storage::NodeRecord;
 
 use super::Nodes;
 use crate::host::transport::configure;
@@ -39,13 +41,33 @@ impl Nodes {
     }
 
     async fn relay_peer(&self, peer: TcpStream) -> io::Result<()> {
+        let holder = self.connect_to_holder(|node| Some(&node.replication)).await?;
+        self.relay(configure(peer)?, holder).await
+    }
+
+    /// Connects to one listener of the holder. Returns the holder's id and the connection.
+    pub async fn connect_to_holder(
+        &self,
+        listener: fn(&NodeRecord) -> Option<&str>,
+    ) -> io::Result<(u64, TcpStream)> {
+        let absent = || io::Error::other("no reachable node holds the lease");
         // A holder on another machine may announce a loopback address that is this node's too.
-        let holder = self.holder().filter(|it| it.replication != self.own().replication);
-        let holder = holder.ok_or_else(|| io::Error::other("no reachable node holds the lease"))?;
+        let holder =
+            self.holder().filter(|it| listener(it) != listener(&self.own())).ok_or_else(absent)?;
+        let address = listener(&holder)
+            .ok_or_else(|| io::Error::other("the holder of the lease lacks this listener"))?;
+        tokio::select! {
+            biased;
+            stream = self.connect(address) => Ok((holder.id, stream?)),
+            () = self.deposed(holder.id) => Err(absent()),
+        }
+    }
+
+    /// Copies in both directions, until the holder closes its connection or is deposed.
+    pub async fn relay(&self, peer: TcpStream, (id, holder): (u64, TcpStream)) -> io::Result<()> {
         let relay = async {
-            let (mut from_holder, mut to_holder) =
-                self.connect(&holder.replication).await?.into_split();
-            let (mut from_peer, mut to_peer) = configure(peer)?.into_split();
+            let (mut from_holder, mut to_holder) = holder.into_split();
+            let (mut from_peer, mut to_peer) = peer.into_split();
             let inbound = async {
                 copy(&mut from_peer, &mut to_holder).await?;
                 to_holder.shutdown().await?;
@@ -60,7 +82,7 @@ impl Nodes {
         tokio::select! {
             biased;
             ended = relay => ended,
-            () = self.deposed(holder.id) => Ok(()),
+            () = self.deposed(id) => Ok(()),
         }
     }
 

@@ -189,7 +189,8 @@ impl Region {
         held
     }
 
-    pub(crate) async fn wait_for_holders(
+    /// Works like [`Self::wait_for_copies`], for a caller that limits its waits itself.
+    pub async fn wait_for_holders(
         &self,
         dot: Dot,
         regions_min: usize,

@@ -8,7 +8,7 @@ mod instruments;
 mod write_times;
 
 use prometheus::core::{AtomicU64, GenericGauge};
-use prometheus::{Histogram, IntCounter};
+use prometheus::{Histogram, IntCounter, IntGauge};
 
 pub use self::instruments::{counter, durations};
 use self::instruments::{gauge, histogram};
@@ -111,6 +111,26 @@ pub struct RegionMetrics {
     pub couch_written: IntCounter,
     /// Well-formed revisions of CouchDB's clients that were refused.
     pub couch_refused: IntCounter,
+    /// Open connections of Redis clients.
+    pub redis_connections: IntGauge,
+    /// Redis clients that wait in a blocking command.
+    pub redis_blocked: IntGauge,
+    /// Subscriptions of Redis clients to channels and patterns.
+    pub redis_subscriptions: IntGauge,
+    /// Memory of Redis clients' buffers.
+    pub redis_memory_bytes: IntGauge,
+    /// Commands that Redis clients have sent.
+    pub redis_commands: IntCounter,
+    /// Error replies to Redis clients.
+    pub redis_errors: IntCounter,
+    /// Redis commands and scripts that ran in the background, because they were too long for the leader.
+    pub redis_background_runs: IntCounter,
+    /// Redis clients that were cut off because they broke the protocol.
+    pub redis_closed_invalid: IntCounter,
+    /// Redis clients that were cut off because they fell behind.
+    pub redis_closed_slow: IntCounter,
+    /// Redis clients that were cut off because the memory for buffers was full.
+    pub redis_closed_memory: IntCounter,
     /// Entries that the change feed has sent.
     pub feed_entries: IntCounter,
     /// Reads of the feed whose position had expired.
@@ -167,6 +187,16 @@ impl RegionMetrics {
             couch_read: counter(),
             couch_written: counter(),
             couch_refused: counter(),
+            redis_connections: gauge(),
+            redis_blocked: gauge(),
+            redis_subscriptions: gauge(),
+            redis_memory_bytes: gauge(),
+            redis_commands: counter(),
+            redis_errors: counter(),
+            redis_background_runs: counter(),
+            redis_closed_invalid: counter(),
+            redis_closed_slow: counter(),
+            redis_closed_memory: counter(),
             feed_entries: counter(),
             feed_expired: counter(),
             feed_announced: counter(),

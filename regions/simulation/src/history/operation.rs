@@ -140,6 +140,7 @@ impl From<&datatypes::Operation> for RecordedRequest {
             datatypes::Operation::Settle(_) => Self::Settle,
             datatypes::Operation::Patch(_)
             | datatypes::Operation::Revise(_)
+            | datatypes::Operation::Redis(_)
             | datatypes::Operation::Text(_)
             | datatypes::Operation::Check
             | datatypes::Operation::Transfer(_) => {

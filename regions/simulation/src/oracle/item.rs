@@ -96,6 +96,7 @@ impl Item {
             | DataType::Set
             | DataType::Document
             | DataType::Revisions
+            | DataType::Redis
             | DataType::Text
             | DataType::BoundedCounter => Vec::new(),
         }
@@ -140,6 +141,7 @@ impl Item {
                 | DataType::Counter
                 | DataType::Document
                 | DataType::Revisions
+                | DataType::Redis
                 | DataType::Text
                 | DataType::BoundedCounter => {
                     write(&mut self.whole, author, Some(value.clone()));
@@ -157,6 +159,7 @@ impl Item {
             Operation::Settle(settlement) => self.settle(author, settlement),
             Operation::Patch(_)
             | Operation::Revise(_)
+            | Operation::Redis(_)
             | Operation::Text(_)
             | Operation::Check
             | Operation::Transfer(_) => {
@@ -231,6 +234,7 @@ impl Item {
             DataType::Register
             | DataType::Document
             | DataType::Revisions
+            | DataType::Redis
             | DataType::Text
             | DataType::BoundedCounter => {
                 remove(&mut self.whole, author);

@@ -48,6 +48,11 @@ impl WorldPlan {
         plan
     }
 
+    /// True if a fault may lose a region's unreplicated writes.
+    pub(crate) fn loses_data(&self) -> bool {
+        self.faults.iter().any(|fault| LOSSES.contains(fault) || *fault == FaultKind::HistoryForked)
+    }
+
     /// Plans the faults of [`Self::stock`] for clients that keep replicas of their own.
     pub fn devices(seed: u64) -> Self {
         let plan = Self::stock(seed);

@@ -42,7 +42,7 @@ pub(crate) fn draft(random: &mut Random, catalog: &Catalog) -> Option<Draft> {
         DataType::Counter => Operation::Increment(by),
         DataType::Register => Operation::Put(value(random)),
         DataType::Set => elements(random),
-        DataType::Text => unreachable!("the workload has no texts"),
+        DataType::Text | DataType::Redis => unreachable!("the workload has no such table"),
         DataType::Flag => Operation::Switch(random.one_in(2)),
         DataType::Revisions => Operation::Put(JsonText::from_checked(&format!(r#"{{"n":{by}}}"#))),
         DataType::BoundedCounter => unreachable!("the workload makes no claims"),

@@ -69,6 +69,7 @@ impl Overlay {
         self.is_materializing = false;
         self.has_work = materialized.has_work;
         let layer = self.pending.pop_front_if(|_| materialized.has_layer).map(|it| it.layer);
+        self.read_cache = Arc::new(self.read_cache.successor(layer.as_ref()));
         // An open group seals the layer when it closes.
         if self.is_seal_requested && self.has_room() && self.frame.records() == 0 {
             self.seal_between_groups();
@@ -79,6 +80,7 @@ impl Overlay {
             layers: self.layers(),
             is_state_behind: !self.has_room(),
             snapshot: Arc::clone(&self.snapshot),
+            read_cache: Arc::clone(&self.read_cache),
             vector: Arc::clone(&view.vector),
             position: Arc::clone(&view.position),
             catalog: Arc::clone(&view.catalog),

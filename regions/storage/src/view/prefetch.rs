@@ -27,6 +27,20 @@ pub struct Prefetched {
 }
 
 impl Prefetched {
+    /// Adds the rows of `later`. If they come from another snapshot, they replace these.
+    pub fn extend(&mut self, later: Self) {
+        match (&self.snapshot, &later.snapshot) {
+            (_, None) => {}
+            (Some(ours), Some(theirs)) if ours.ptr_eq(theirs) => {
+                for row in later.rows {
+                    let at = self.rows.partition_point(|(key, _)| *key < row.0);
+                    self.rows.insert(at, row);
+                }
+            }
+            _ => *self = later,
+        }
+    }
+
     /// Returns the state that `snapshot` has for `key`.
     pub(crate) fn get_or_read(
         &self,

@@ -92,6 +92,17 @@ impl Field for Option<PathBuf> {
     }
 }
 
+/// An address that may be left out as an empty string.
+impl Field for Option<SocketAddr> {
+    fn parse(raw: &RawSetting<'_>, unit: Unit) -> Option<Self> {
+        if raw.text()?.is_empty() { Some(None) } else { SocketAddr::parse(raw, unit).map(Some) }
+    }
+
+    fn value(&self, _: Unit) -> toml::Value {
+        self.map(|address| address.to_string()).unwrap_or_default().into()
+    }
+}
+
 const ELEMENTS_MAX: usize = 64;
 
 /// A list: an array of texts, or one text with commas between them.

@@ -10,6 +10,7 @@ use super::web::{ORIGINS, WebOrigin};
 
 const ADDRESS: Allowed =
     Allowed::Form("ip:port, with an IPv6 address in brackets; port 0 picks a free port");
+const OPTIONAL_ADDRESS: Allowed = Allowed::Form("ip:port, or an empty string for none");
 
 const fn loopback(port: u16) -> SocketAddr {
     SocketAddr::new(IpAddr::V4(Ipv4Addr::LOCALHOST), port)
@@ -25,6 +26,8 @@ section! {
         "admin" admin: SocketAddr [None] = loopback(7_402), ADDRESS;
         /// The address on which other regions connect for replication.
         "replication" replication: SocketAddr [None] = loopback(7_403), ADDRESS;
+        /// The address for Redis clients. It follows tls.api and shares the connection limit of the API.
+        "redis" redis: Option<SocketAddr> [None] = None, OPTIONAL_ADDRESS;
     }
 }
 
@@ -71,11 +74,12 @@ impl Http {
 
 impl Listen {
     pub(super) fn check(&self) -> Result<(), SettingsError> {
-        let listeners = [
+        let mut listeners = vec![
             ("listen.api", self.api),
             ("listen.admin", self.admin),
             ("listen.replication", self.replication),
         ];
+        listeners.extend(self.redis.map(|address| ("listen.redis", address)));
         for (index, (second, address)) in listeners.iter().enumerate() {
             let before = &listeners[..index];
             if let Some((first, _)) = before.iter().find(|(_, other)| collide(*other, *address)) {
@@ -105,6 +109,7 @@ mod tests {
             api: api.parse().unwrap(),
             admin: admin.parse().unwrap(),
             replication: replication.parse().unwrap(),
+            redis: None,
         }
     }
 
@@ -126,6 +131,9 @@ mod tests {
             same.to_string(),
             "listen.api and listen.replication both use port 1 on the same address; change one of them"
         );
+        let redis =
+            Listen { redis: Some(loopback(7_401)), ..Listen::default() }.check().unwrap_err();
+        assert!(matches!(redis, SettingsError::ListenersCollide { second: "listen.redis", .. }));
         let everywhere = listen("127.0.0.1:1", "127.0.0.1:2", "[::]:2").check().unwrap_err();
         assert!(matches!(
             everywhere,

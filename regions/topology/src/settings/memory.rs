@@ -26,6 +26,8 @@ pub struct MemoryShares {
     pub decoded_bytes: usize,
     /// For the results of custom resolvers, and as much for the feed's newest entries.
     pub cache_bytes: usize,
+    /// For the buffers of all Redis clients.
+    pub redis_bytes: usize,
     /// The pages of one kind that are read at once.
     pub pages: usize,
     /// The threads that answer applications, unless `http.workers` is set.
@@ -59,6 +61,7 @@ impl Settings {
             arriving_bytes: bound / 32,
             decoded_bytes: bound / 16,
             cache_bytes: bound / 64,
+            redis_bytes: bound / 12,
             pages: (bound / (256 << 20)).max(1),
             workers: if self.has_ample_memory() { usize::MAX } else { bound.div_ceil(64 << 20) },
         }

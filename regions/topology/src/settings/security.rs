@@ -14,7 +14,7 @@ const FIRST_TOKEN: Allowed =
     Allowed::Form("the text that `tombolo init` wrote, or an empty string for none");
 const MODE: Allowed = Allowed::OneOf(TlsMode::WORDS);
 
-/// One of a region's three sockets.
+/// One of a region's sockets.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Listener {
     /// The socket for applications.
@@ -23,6 +23,8 @@ pub enum Listener {
     Admin,
     /// The socket for other regions.
     Replication,
+    /// The optional socket for Redis clients.
+    Redis,
 }
 
 /// A listener's use of TLS.
@@ -43,7 +45,7 @@ section! {
     /// The authentication of clients.
     "security" Security {
         /// If true, the region refuses to start while a listener beyond loopback is unprotected. A listener
-        /// is protected if it requires TLS; the API and admin listeners also need security.tokens.
+        /// is protected if it requires TLS; those for clients also need security.tokens.
         "required" required: bool [None] = false, FLAG;
         /// If true, every request but /livez and /readyz needs a token or a JWT, and the console a login.
         "tokens" tokens: bool [None] = false, FLAG;
@@ -65,7 +67,7 @@ section! {
         /// TLS between regions, with a certificate on both sides. With `optional`, a region also accepts
         /// plain text, and falls back to it.
         "replication" replication: TlsMode [None] = TlsMode::Off, MODE;
-        /// HTTPS on the API listener. With `optional`, the port also serves plain HTTP.
+        /// TLS on the API and Redis listeners. With `optional`, their ports also serve plain text.
         "api" api: TlsMode [None] = TlsMode::Off, MODE;
         /// HTTPS on the admin listener. With `optional`, the port also serves plain HTTP.
         "admin" admin: TlsMode [None] = TlsMode::Off, MODE;
@@ -84,21 +86,22 @@ section! {
 
 impl Listener {
     /// All listeners, in the order of their discriminants.
-    pub const ALL: [Self; 3] = [Self::Api, Self::Admin, Self::Replication];
+    pub const ALL: [Self; 4] = [Self::Api, Self::Admin, Self::Replication, Self::Redis];
 
-    /// Returns its key in `[listen]` and in `[tls]`.
+    /// Returns its key in `[listen]`.
     pub fn name(self) -> &'static str {
         match self {
             Self::Api => "api",
             Self::Admin => "admin",
             Self::Replication => "replication",
+            Self::Redis => "redis",
         }
     }
 
     /// Returns the settings that protect it.
     pub fn protection(self) -> &'static str {
         match self {
-            Self::Api => "tls.api = \"required\" and security.tokens = true",
+            Self::Api | Self::Redis => "tls.api = \"required\" and security.tokens = true",
             Self::Admin => "tls.admin = \"required\" and security.tokens = true",
             Self::Replication => "tls.replication = \"required\"",
         }
@@ -109,7 +112,7 @@ impl TlsSettings {
     /// Returns the mode of `listener`.
     pub fn mode(&self, listener: Listener) -> TlsMode {
         match listener {
-            Listener::Api => self.api,
+            Listener::Api | Listener::Redis => self.api,
             Listener::Admin => self.admin,
             Listener::Replication => self.replication,
         }
@@ -122,25 +125,27 @@ impl TlsSettings {
 }
 
 impl Settings {
-    /// Returns the address of `listener`.
-    pub fn address(&self, listener: Listener) -> SocketAddr {
+    /// Returns the address of `listener`, unless it is off.
+    pub fn address(&self, listener: Listener) -> Option<SocketAddr> {
         match listener {
-            Listener::Api => self.listen.api,
-            Listener::Admin => self.listen.admin,
-            Listener::Replication => self.listen.replication,
+            Listener::Api => Some(self.listen.api),
+            Listener::Admin => Some(self.listen.admin),
+            Listener::Replication => Some(self.listen.replication),
+            Listener::Redis => self.listen.redis,
         }
     }
 
     /// Returns the listeners that other machines can use without proving who they are, or in plain text.
     ///
-    /// A witness has no API, and its admin listener only answers health checks and metrics.
+    /// A witness serves no applications, and its admin listener only answers health checks and metrics.
     pub fn unprotected(&self) -> Vec<Listener> {
         let is_unprotected = |listener: &Listener| {
-            let is_http = *listener != Listener::Replication;
-            let is_open =
-                self.tls.mode(*listener) != TlsMode::Required || is_http && !self.security.tokens;
-            let is_local = self.address(*listener).ip().to_canonical().is_loopback();
-            is_open && !is_local && !(is_http && self.is_witness())
+            let has_clients = *listener != Listener::Replication;
+            let is_open = self.tls.mode(*listener) != TlsMode::Required
+                || has_clients && !self.security.tokens;
+            let is_local =
+                self.address(*listener).is_none_or(|it| it.ip().to_canonical().is_loopback());
+            is_open && !is_local && !(has_clients && self.is_witness())
         };
         Listener::ALL.into_iter().filter(is_unprotected).collect()
     }
@@ -166,9 +171,9 @@ impl Settings {
             }
         }
         self.jwt.check(self.security.tokens)?;
-        match self.unprotected().first() {
-            Some(&listener) if self.security.required => {
-                Err(SettingsError::Unprotected { listener, address: self.address(listener) })
+        match self.unprotected().first().and_then(|it| Some((*it, self.address(*it)?))) {
+            Some((listener, address)) if self.security.required => {
+                Err(SettingsError::Unprotected { listener, address })
             }
             _ => Ok(()),
         }
@@ -209,6 +214,19 @@ mod tests {
             "security.required is true, but listen.admin (0.0.0.0:2) is unprotected beyond loopback; set \
              tls.admin = \"required\" and security.tokens = true"
         );
+    }
+
+    #[test]
+    fn the_redis_listener_needs_the_protection_of_the_api() {
+        let exposed = "security.required = true\nlisten.redis = '0.0.0.0:4'";
+        assert_eq!(
+            load(exposed).unwrap_err(),
+            "security.required is true, but listen.redis (0.0.0.0:4) is unprotected beyond loopback; set \
+             tls.api = \"required\" and security.tokens = true"
+        );
+        let tls = format!("[tls]\napi = 'required'\n{FILES}");
+        assert!(load(&format!("{exposed}\n{tls}")).is_err());
+        assert!(load(&format!("{exposed}\nsecurity.tokens = true\n{tls}")).is_ok());
     }
 
     #[test]

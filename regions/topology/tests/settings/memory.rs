@@ -60,6 +60,7 @@ fn the_table_for_sizing_shows_every_share() {
     assert_row("`region.memory_bytes_max`", &|it| it.region.memory_bytes_max >> 20);
     assert_row("bodies that are arriving", &|it| it.memory_shares().arriving_bytes >> 20);
     assert_row("decoded requests", &|it| it.memory_shares().decoded_bytes >> 20);
+    assert_row("buffers of Redis clients", &|it| it.memory_shares().redis_bytes >> 20);
     for (index, setting) in columns[0].effective().into_iter().enumerate() {
         if setting.origin == Origin::Derived {
             assert!(setting.is_per_region);

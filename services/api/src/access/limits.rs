@@ -13,20 +13,21 @@ use tombolo_replication::access::{Principal, RequestLimits};
 use tombolo_replication::request::ENTRIES_MAX;
 use tombolo_topology::settings::Security;
 
-use crate::http::connections::{ClientConnection, Connections};
+use crate::http::connections::{ClientConnection, Connections, OpenConnection};
 use crate::problem::{Limit, Problem};
 
 /// The most principals whose use is remembered. The one that was idle for longest starts anew.
 const PRINCIPALS_MAX: NonZeroUsize = NonZeroUsize::new(100_000).unwrap();
 
 #[derive(Debug)]
-pub(super) struct Limits {
+pub(crate) struct Limits {
     defaults: RequestLimits,
     usage: Mutex<LruCache<String, Arc<Usage>>>,
 }
 
+/// One principal's use of its limits.
 #[derive(Debug)]
-struct Usage {
+pub(crate) struct Usage {
     /// The requests of one second may come at once.
     requests: Option<Rate>,
     /// The entries beyond each request's first. A request with the most entries may come at once.
@@ -38,6 +39,28 @@ struct Usage {
 struct Rate {
     per_s: NonZeroU32,
     limiter: DefaultDirectRateLimiter,
+}
+
+impl Usage {
+    /// Makes a connection count for this principal. After a refusal it counts as before.
+    pub(crate) fn admit_connection(
+        &self,
+        counted: &mut Option<OpenConnection>,
+    ) -> Result<(), Problem> {
+        match &self.connections {
+            None => *counted = None,
+            Some(own) if counted.as_ref().is_some_and(|it| it.belongs_to(own)) => {}
+            Some(own) => {
+                let (limit, retry_after) = (Limit::Connections(own.limit), Duration::ZERO);
+                *counted = Some(own.try_open().ok_or(Problem::Limited { limit, retry_after })?);
+            }
+        }
+        Ok(())
+    }
+
+    pub(crate) fn admit_request(&self) -> Result<(), Problem> {
+        self.requests.as_ref().map_or(Ok(()), |rate| rate.take(NonZeroU32::MIN, Limit::Requests))
+    }
 }
 
 impl Rate {
@@ -81,13 +104,8 @@ impl Limits {
             connection.counted.take();
             return Ok(());
         };
-        let mut counted = connection.counted.borrow_mut();
-        counted.take_if(|it| !usage.connections.as_ref().is_some_and(|own| it.belongs_to(own)));
-        if let (None, Some(connections)) = (&*counted, &usage.connections) {
-            let (limit, retry_after) = (Limit::Connections(connections.limit), Duration::ZERO);
-            *counted = Some(connections.try_open().ok_or(Problem::Limited { limit, retry_after })?);
-        }
-        usage.requests.as_ref().map_or(Ok(()), |rate| rate.take(NonZeroU32::MIN, Limit::Requests))
+        usage.admit_connection(&mut connection.counted.borrow_mut())?;
+        usage.admit_request()
     }
 
     /// Counts the entries of an admitted request, or refuses it. The first has counted as the request.
@@ -97,7 +115,8 @@ impl Limits {
         usage.entries.as_ref().map_or(Ok(()), |rate| rate.take(further, Limit::Entries))
     }
 
-    fn usage(&self, Principal { id, limits, .. }: &Principal) -> Option<Arc<Usage>> {
+    /// Returns `None` for a principal without limits.
+    pub(crate) fn usage(&self, Principal { id, limits, .. }: &Principal) -> Option<Arc<Usage>> {
         let requests = limits.requests_per_s.or(self.defaults.requests_per_s);
         let connections = limits.connections.or(self.defaults.connections);
         requests.or(connections)?;

@@ -327,6 +327,7 @@ fn request_for(operation: Operation) -> Option<(&'static str, Option<String>)> {
         Operation::Patch(patch) => ("PATCH", Some(patch.as_str().to_owned())),
         Operation::Settle(_)
         | Operation::Revise(_)
+        | Operation::Redis(_)
         | Operation::Text(_)
         | Operation::Check
         | Operation::Transfer(_) => {

@@ -87,7 +87,7 @@ pub(crate) async fn get(
         }
     };
     credential.check(&cx.region).await?;
-    Ok(cx.responses.json(StatusCode::OK, page_json(&page)?))
+    Ok(cx.responses.json(StatusCode::OK, page_json(cx, &page)?))
 }
 
 fn accepts_events(headers: &HeaderMap) -> bool {
@@ -120,14 +120,20 @@ fn since(text: &str) -> Result<Since, DecodeError> {
     if text == "now" { Ok(Since::Now) } else { decode_version(text).map(Since::After) }
 }
 
-fn page_json(page: &FeedPage) -> Result<Vec<u8>, Problem> {
+fn page_json(cx: &ApiContext, page: &FeedPage) -> Result<Vec<u8>, Problem> {
     let mut body = b"{\"changes\":[".to_vec();
     for (nth, entry) in page.entries.iter().enumerate() {
         if nth > 0 {
             body.push(b',');
         }
         entry_json::begin(&mut body, &encode_version(&entry.position)?);
-        entry_json::finish(&mut body, &entry.table, entry.written, entry.item.as_ref())?;
+        entry_json::finish(
+            &mut body,
+            &cx.region,
+            &entry.table,
+            entry.written,
+            entry.item.as_ref(),
+        )?;
     }
     let (next, more) =
         (encode_version(&page.next)?, if page.has_more { ",\"more\":true" } else { "" });

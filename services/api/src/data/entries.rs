@@ -12,6 +12,7 @@ use tombolo_protocol::encode_version;
 use tombolo_replication::request::{ItemWrite, Returns, WriteOptions, WrittenItem};
 
 use crate::access::Access;
+use crate::data::form::Form;
 use crate::data::item_json::VersionTexts;
 use crate::data::{item_json, items};
 use crate::http::reply::with_region_scope;
@@ -115,8 +116,9 @@ pub(crate) async fn read(
     let items = request.client(cx, &[]).read_many(&reads, guarantees).await;
     let items = items.map_err(|error| locate(error, subject))?;
     let body = list("items", items, |out, item| {
+        let form = Form::of_item(&cx.region, &item);
         match item.value {
-            Some(_) => item_json::add_read(out, &item, &encode_version(&item.version)?),
+            Some(_) => item_json::add_read(out, &item, form, &encode_version(&item.version)?),
             None => out.extend_from_slice(b"null"),
         }
         Ok(())

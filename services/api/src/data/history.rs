@@ -17,6 +17,7 @@ use tombolo_replication::{
 use utoipa::ToSchema;
 
 use crate::data::conflicts::{ConflictBody, ConflictSideBody, raw};
+use crate::data::form::{Form, ValueBody};
 use crate::http::reply::with_etag;
 use crate::http::rfc3339;
 use crate::problem::Problem;
@@ -29,6 +30,8 @@ const WRITES_MAX: usize = 1_000;
 #[derive(Serialize)]
 struct Body<'a> {
     key: &'a str,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    key_base64: Option<String>,
     version: &'a str,
     writes: Vec<Write<'a>>,
     /// Each replica's contribution to a counter since a deletion last covered it.
@@ -79,8 +82,8 @@ struct Replaced<'a> {
 #[derive(Serialize)]
 struct Write<'a> {
     path: &'a str,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    value: Option<&'a RawValue>,
+    #[serde(flatten)]
+    value: Option<ValueBody<'a>>,
     #[serde(skip_serializing_if = "core::ops::Not::not")]
     deleted: bool,
     change: String,
@@ -120,23 +123,24 @@ pub(crate) async fn get(
     let writes = history(&state, resolver, WRITES_MAX);
     let mut records = conflicts(&table.id, &item.key, &state, resolver);
     records.truncate(WRITES_MAX);
-    let (name, key) = (table.name.as_str(), item.key.as_str());
+    let (form, key) = (Form::of(table), item.key.as_str());
     let version = encode_version(state.context())?;
     let replaced = replaced(&state, &records);
     let replaced = replaced.iter().map(|(id, write)| Replaced {
         conflict: id.to_string(),
-        write: ConflictSideBody::new(write),
+        write: ConflictSideBody::new(write, form),
     });
     let bounds = state.stock().map(Bounds::new);
     let body = Body {
         key,
+        key_base64: form.key_base64(key),
         version: &version,
-        writes: writes.iter().map(Write::new).collect(),
+        writes: writes.iter().map(|write| Write::new(write, form)).collect(),
         totals: totals(&state),
         floor: bounds.as_ref().map(|it| it.floor),
         shares: (bounds.as_ref())
             .map(|it| it.shares.iter().map(|(region, share)| (region.as_str(), *share)).collect()),
-        conflicts: records.iter().map(|record| ConflictBody::new(name, key, record)).collect(),
+        conflicts: records.iter().map(|record| ConflictBody::new(table, key, record)).collect(),
         replaced: replaced.collect(),
         stored: state
             .text()
@@ -158,9 +162,9 @@ impl<'a> Resolution<'a> {
 }
 
 impl<'a> Write<'a> {
-    fn new(write: &'a HistoryWrite) -> Self {
+    fn new(write: &'a HistoryWrite, form: Form) -> Self {
         let (value, deleted) = match &write.effect {
-            WriteEffect::Value(value) => (raw(value), false),
+            WriteEffect::Value(value) => (form.value(value), false),
             WriteEffect::Removal => (None, true),
             WriteEffect::Part => (None, false),
         };

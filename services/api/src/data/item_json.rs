@@ -6,6 +6,7 @@ use tombolo_protocol::encode_version;
 use tombolo_replication::request::{Bounds, Item, ItemValue};
 use tombolo_resolvers::WriteId;
 
+use super::form::Form;
 use crate::http::rfc3339;
 use crate::problem::Problem;
 
@@ -30,24 +31,24 @@ impl VersionTexts {
 
 /// Writes `{"key":…,"value":…,"version":…,"written_at":…,"written_in":…}` for a read. `"siblings":[…]` may
 /// replace the value, and a bounded counter adds `floor` and `shares`.
-pub(crate) fn read(item: &Item, version: &str) -> Vec<u8> {
+pub(crate) fn read(item: &Item, form: Form, version: &str) -> Vec<u8> {
     let mut out = Vec::with_capacity(capacity(item));
-    add_read(&mut out, item, version);
+    add_read(&mut out, item, form, version);
     out
 }
 
 /// Appends what [`read`] returns.
-pub(crate) fn add_read(out: &mut Vec<u8>, item: &Item, version: &str) {
-    if let Some(latest) = begin(out, item, version) {
+pub(crate) fn add_read(out: &mut Vec<u8>, item: &Item, form: Form, version: &str) {
+    if let Some(latest) = begin(out, item, form, version) {
         add_written(out, latest);
     }
     end(out, item);
 }
 
 /// Writes `{"key":…,"value":…,"version":…}` for a write. The value is there only if the response returns it.
-pub(crate) fn written(item: &Item, version: &str) -> Vec<u8> {
+pub(crate) fn written(item: &Item, form: Form, version: &str) -> Vec<u8> {
     let mut out = Vec::with_capacity(capacity(item));
-    begin(&mut out, item, version);
+    begin(&mut out, item, form, version);
     end(&mut out, item);
     out
 }
@@ -65,7 +66,7 @@ pub(crate) fn add_result(
         out.extend_from_slice(status.as_str().as_bytes());
     }
     match version {
-        Some(version) => drop(add_content(out, item, version)),
+        Some(version) => drop(add_content(out, item, Form::Plain, version)),
         None => out.extend_from_slice(b",\"version\":null"),
     }
     end(out, item);
@@ -94,9 +95,12 @@ pub(crate) fn capacity(item: &Item) -> usize {
 }
 
 /// Opens the object with key, value and version. Returns the latest write that the value shows.
-fn begin(out: &mut Vec<u8>, item: &Item, version: &str) -> Option<WriteId> {
+fn begin(out: &mut Vec<u8>, item: &Item, form: Form, version: &str) -> Option<WriteId> {
     add_key(out, item);
-    add_content(out, item, version)
+    if let Some(key) = form.key_base64(item.id.key.as_str()) {
+        add_text(out, "key_base64", key.as_bytes());
+    }
+    add_content(out, item, form, version)
 }
 
 fn add_key(out: &mut Vec<u8>, item: &Item) {
@@ -105,8 +109,8 @@ fn add_key(out: &mut Vec<u8>, item: &Item) {
     drop(serde_json::to_writer(&mut *out, item.id.key.as_str()));
 }
 
-fn add_content(out: &mut Vec<u8>, item: &Item, version: &str) -> Option<WriteId> {
-    let latest = item.value.as_ref().and_then(|value| add_value(out, value));
+fn add_content(out: &mut Vec<u8>, item: &Item, form: Form, version: &str) -> Option<WriteId> {
+    let latest = item.value.as_ref().and_then(|value| add_value(out, value, form));
     if let (Some(_), Some(bounds)) = (&item.value, &item.bounds) {
         add_bounds(out, bounds);
     }
@@ -125,8 +129,14 @@ fn end(out: &mut Vec<u8>, item: &Item) {
     out.push(b'}');
 }
 
-fn add_value(out: &mut Vec<u8>, value: &ItemValue) -> Option<WriteId> {
+fn add_value(out: &mut Vec<u8>, value: &ItemValue, form: Form) -> Option<WriteId> {
     match value {
+        ItemValue::Json(text, written) if form == Form::Typed => {
+            let members = text.as_str().strip_prefix('{')?.strip_suffix('}')?;
+            out.push(b',');
+            out.extend_from_slice(members.as_bytes());
+            Some(*written)
+        }
         ItemValue::Json(text, written) => {
             out.extend_from_slice(b",\"value\":");
             out.extend_from_slice(text.as_str().as_bytes());
@@ -201,12 +211,12 @@ mod tests {
         let value = JsonText::parse(b"{\"n\":123456789012345678901234567890,\"f\":1.0}").unwrap();
         let item = item("a\"b/\n", Some(ItemValue::Json(value, write_id())));
         let expected = r#"{"key":"a\"b/\n","value":{"n":123456789012345678901234567890,"f":1.0},"version":"AQ","#;
-        assert_eq!(text(read(&item, "AQ")), format!("{expected}{WRITTEN}"));
+        assert_eq!(text(read(&item, Form::Plain, "AQ")), format!("{expected}{WRITTEN}"));
     }
 
     #[test]
     fn write_responses_match_the_contract() {
-        let shown = |item| text(written(&item, "AQ"));
+        let shown = |item| text(written(&item, Form::Plain, "AQ"));
         assert_eq!(shown(item("hits", None)), r#"{"key":"hits","version":"AQ"}"#);
         let lost = Item { conflicts: 2, ..item("hits", None) };
         assert_eq!(shown(lost), r#"{"key":"hits","version":"AQ","conflicts":2}"#);
@@ -214,6 +224,6 @@ mod tests {
         assert_eq!(shown(counter), r#"{"key":"hits","value":-3,"version":"AQ"}"#);
         let clamped = item("hits", Some(ItemValue::Clamped(9, write_id())));
         let expected = r#"{"key":"hits","value":9,"clamped":true,"version":"AQ","#;
-        assert_eq!(text(read(&clamped, "AQ")), format!("{expected}{WRITTEN}"));
+        assert_eq!(text(read(&clamped, Form::Plain, "AQ")), format!("{expected}{WRITTEN}"));
     }
 }

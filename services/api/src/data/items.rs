@@ -9,6 +9,7 @@ use tombolo_protocol::encode_version;
 use tombolo_replication::leader::Condition;
 use tombolo_replication::request::{ItemWrite, Returns, Ttl, WriteOptions, Written, WrittenItem};
 
+use crate::data::form::Form;
 use crate::data::item_json;
 use crate::http::reply::{set_acks, set_current_value, set_minimal, with_etag, with_region_scope};
 use crate::problem::Problem;
@@ -39,7 +40,8 @@ pub(crate) async fn get(
     let reply = if is_cached {
         cx.responses.not_modified()
     } else {
-        cx.responses.json(StatusCode::OK, item_json::read(&item, &version))
+        let form = Form::of_item(&cx.region, &item);
+        cx.responses.json(StatusCode::OK, item_json::read(&item, form, &version))
     };
     let reply = with_etag(reply, &version);
     Ok(if is_cached || condition.is_some() { with_region_scope(reply) } else { reply })
@@ -127,7 +129,8 @@ fn reply(
         let status =
             if method == Method::PUT && !existed { StatusCode::CREATED } else { StatusCode::OK };
         let version = encode_version(&item.version)?;
-        with_etag(cx.responses.json(status, item_json::written(item, &version)), &version)
+        let body = item_json::written(item, Form::of_item(&cx.region, item), &version);
+        with_etag(cx.responses.json(status, body), &version)
     };
     if returns == Returns::Version && item.value.is_none() {
         set_minimal(&mut reply);

@@ -9,6 +9,7 @@ use tombolo_protocol::{
 };
 use tombolo_replication::request::Returns;
 
+use crate::data::form::Form;
 use crate::data::item_json;
 use crate::http::percent::{Plus, decode};
 use crate::problem::Problem;
@@ -51,7 +52,8 @@ async fn answer(
     let mut body = Vec::with_capacity(items.iter().map(item_json::capacity).sum());
     body.extend_from_slice(b"{\"items\":");
     item_json::add_list(&mut body, &items, |out, item| {
-        item_json::add_read(out, item, &encode_version(&item.version)?);
+        let form = Form::of_item(&cx.region, item);
+        item_json::add_read(out, item, form, &encode_version(&item.version)?);
         Ok(())
     })?;
     let next = next.as_ref().map(encode_cursor).transpose()?;

@@ -13,7 +13,7 @@ use crate::access::credential::Credential;
 use crate::problem::Problem;
 
 /// The interval at which an idle caller's credential is checked.
-const CHECK_INTERVAL: Duration = Duration::from_secs(1);
+pub(super) const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 /// A client of a mount, with its grant and its session.
 #[derive(Clone)]
@@ -62,7 +62,7 @@ impl Caller {
     }
 }
 
-fn stopping() -> Refusal {
+pub(super) fn stopping() -> Refusal {
     Problem::from(SubmitError::Stopping).into()
 }
 

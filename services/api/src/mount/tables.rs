@@ -1,12 +1,13 @@
-//! A mount defines and drops tables under the rule of REST, and the audit log records it.
+//! Other protocols define and drop tables, and the audit log records it.
 
-use tombolo_actors::ConfirmationScope;
+use tombolo_actors::{ConfirmationScope, Region};
 use tombolo_datatypes::DataType;
 use tombolo_replication::TableName;
+use tombolo_replication::access::Scope;
 use tombolo_replication::leader::{TableCommand, TableOperation};
 
-use super::{MountRequest, Refusal};
-use crate::http::route::{RouteClass, Verb};
+use super::{Admission, MountRequest, Refusal};
+use crate::http::route::{RouteClass, Rule, Verb};
 use crate::problem::{BadCredential, Problem};
 use crate::request::audit::AuditTrail;
 use crate::request::body::parse_json;
@@ -23,9 +24,7 @@ impl MountRequest<'_> {
         {
             return Ok(false);
         }
-        let text = parse_json(format!(r#"{{"type":"{}"}}"#, data_type.name()).as_bytes())?;
-        let shape = definition::parse(&text, &self.cx.regions())?;
-        Ok(!self.call_table(name, TableOperation::Define(shape)).await?)
+        Ok(!self.call_table(name, define(&self.cx.region, data_type)?).await?)
     }
 
     /// Drops a table of any type.
@@ -54,4 +53,64 @@ impl MountRequest<'_> {
         audit.finish(result.as_ref().err()).await;
         result.map_err(|problem| self.refuse(problem))
     }
+}
+
+impl Admission {
+    /// Defines a table with the defaults of `data_type`, unless a table of any type has this name.
+    ///
+    /// It needs only the scope `write` for the table. At return, the table is in this region's view.
+    pub async fn define_table(&self, name: &str, data_type: DataType) -> Result<(), Refusal> {
+        let region = &self.region;
+        let mut audit = AuditTrail::begin(region.audit(), "redis define {table}".to_owned(), name);
+        let call = async {
+            if self.access.is_on {
+                let principal = self.principal().ok_or(BadCredential::Missing)?;
+                audit.identify(&principal);
+                Rule::Scope(Scope::Write).check(&principal.grant, Some(name))?;
+            }
+            // Any writer can repeat this call, so only a new table counts as an action.
+            if ensure_table(region, TableName::new(name)?, data_type).await? {
+                audit.allow();
+            } else {
+                audit.dismiss();
+            }
+            Ok(())
+        };
+        let result: Result<(), Problem> = Box::pin(call).await;
+        audit.finish(result.as_ref().err()).await;
+        result.map_err(|problem| self.refuse(problem))
+    }
+}
+
+/// Returns true if this call has created the table.
+async fn ensure_table(
+    region: &Region,
+    name: TableName,
+    data_type: DataType,
+) -> Result<bool, Problem> {
+    let exists = || region.view().catalog().by_name(name.as_str()).is_some();
+    let call = |operation| {
+        let command =
+            TableCommand { name: name.clone(), operation, condition: None, request: None };
+        region.call_table(command, ConfirmationScope::Here)
+    };
+    if exists() {
+        return Ok(false);
+    }
+    match call(define(region, data_type)?).await.map_err(Problem::from) {
+        Ok(answer) => Ok(!answer.existed),
+        Err(_) if exists() => Ok(false),
+        // Another definition has won. An empty alteration waits for it to arrive here.
+        Err(problem) if problem.entry().code == "table_exists" => {
+            call(TableOperation::Alter(None)).await?;
+            Ok(false)
+        }
+        Err(problem) => Err(problem),
+    }
+}
+
+fn define(region: &Region, data_type: DataType) -> Result<TableOperation, Problem> {
+    let text = parse_json(format!(r#"{{"type":"{}"}}"#, data_type.name()).as_bytes())?;
+    let regions: Vec<_> = region.members().members().iter().map(|member| member.region).collect();
+    Ok(TableOperation::Define(definition::parse(&text, &regions)?))
 }

@@ -9,7 +9,7 @@ use utoipa::ToSchema;
 use super::operations::{OperationSpec, json, read};
 use super::parameters::{LIMIT, Param, READ, TABLE_IN_QUERY, header, in_query, text};
 use super::problems::{BEHIND, GUARANTEES, READ_ROWS, TABLE_QUERY};
-use super::schemas::items::{Sibling, yes};
+use super::schemas::items::{RedisEncoding, RedisType, Sibling, yes};
 use crate::http::route::RouteClass;
 
 /// The schema of a page. The response that has it can also be a stream.
@@ -77,9 +77,16 @@ struct ChangeEntry {
     /// The item's key. The entry of a dropped table has none.
     #[schema(required = false)]
     key: String,
+    /// For a Redis key that `key` escapes: its bytes.
+    #[schema(required = false)]
+    key_base64: String,
     /// The item's version.
     #[schema(required = false)]
     version: String,
+    #[schema(required = false)]
+    r#type: RedisType,
+    #[schema(required = false)]
+    encoding: RedisEncoding,
     #[schema(required = false, value_type = Json)]
     value: Json,
     /// Concurrent values, in place of `value`.

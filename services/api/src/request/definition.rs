@@ -106,6 +106,7 @@ impl<'a> RequestedDefinition<'a> {
         let strategy =
             self.strategy.map(|requested| strategy::parse(requested, Strategy::default(), cluster));
         let strategy = strategy.transpose()?.unwrap_or_default();
+        check_strategy(data_type, strategy)?;
         let consistency = self.consistency.unwrap_or(Consistency::default_of(strategy));
         if !consistency.fits(strategy) {
             return Err(Problem::StrongNeedsHome);
@@ -118,6 +119,14 @@ impl<'a> RequestedDefinition<'a> {
         let shape = TableShape { data_type, resolver, strategy, consistency, schema };
         Ok(TableShape { schema: Arc::new(self.schema.applied_to(&shape)?), ..shape })
     }
+}
+
+fn check_strategy(data_type: DataType, strategy: Strategy) -> Result<(), Problem> {
+    if data_type.is_redis() && matches!(strategy, Strategy::Quorum(_)) {
+        let detail = "a redis table does not support quorum; use multi_leader or leader_follower";
+        return Err(Problem::StrategyMismatch { detail: detail.to_owned() });
+    }
+    Ok(())
 }
 
 fn mode_of(strategy: &Map<String, Value>) -> Result<&str, Problem> {

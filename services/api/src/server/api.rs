@@ -56,7 +56,7 @@ use crate::http::connections::{ClientConnection, Connections};
 use crate::http::reply::{add_accept_patch, set_served_by};
 use crate::http::route::{self, ListenerKind, PATH_BYTES_MAX, Route, RouteClass, Verb};
 use crate::http::unread;
-use crate::mount::Mount;
+use crate::mount::{Mount, SocketService};
 use crate::openapi;
 use crate::openapi::pages;
 use crate::problem::{Problem, excerpt};
@@ -123,9 +123,10 @@ struct Shared {
     series: Series,
     send_budget: SendBudget,
     sessions: Sessions,
-    requests: RequestMetrics,
+    requests: Arc<RequestMetrics>,
     cors: Cors,
     mounts: Vec<Box<dyn Mount>>,
+    redis: Option<Arc<dyn SocketService>>,
     /// The address to which the admin listener is bound.
     admin_address: SocketAddr,
 }
@@ -138,6 +139,7 @@ impl Api {
         connections: [Arc<Connections>; 2],
         admin_address: SocketAddr,
         mounts: Vec<Box<dyn Mount>>,
+        redis: Option<Arc<dyn SocketService>>,
     ) -> Self {
         let settings = region.settings();
         let [_, admin_connections] = &connections;
@@ -150,8 +152,11 @@ impl Api {
             series: Series::default(),
             send_budget: SendBudget::new(settings.http.unsent_bytes_max),
             sessions: Sessions::new(&settings.cluster),
-            requests: RequestMetrics::new().with_mounts(mounts.iter().map(|it| it.prefix())),
+            requests: Arc::new(
+                RequestMetrics::new().with_mounts(mounts.iter().map(|it| it.prefix())),
+            ),
             mounts,
+            redis,
             cors: Cors::new(settings.http.cors_allow_origins.clone()),
             admin_address,
             cx: ApiContext::new(region, nodes, connections),

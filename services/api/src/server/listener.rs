@@ -13,7 +13,8 @@ use actix_http::HttpService;
 use actix_http::error::DispatchError;
 use actix_server::Server;
 use actix_service::{
-    IntoServiceFactory as _, Service as _, ServiceFactory, apply_fn_factory, fn_factory, map_config,
+    IntoServiceFactory as _, Service as _, ServiceFactory, apply_fn_factory, fn_factory,
+    fn_service, map_config,
 };
 use actix_web::dev::AppConfig;
 use actix_web::http::{ConnectionType, StatusCode};
@@ -22,15 +23,16 @@ use actix_web::{App, HttpRequest, HttpResponse, web};
 use rustix::net::listen;
 use rustix::net::sockopt::set_tcp_user_timeout;
 use tokio_util::either::Either;
-use tombolo_tls::{Accepted, HandshakeError, TlsStream};
+use tombolo_tls::{Accepted, HandshakeError};
 use tombolo_topology::settings::{Http, TlsMode};
 
 use super::api::RequestHead;
 use super::client::{ClientStream, Timeouts, Upgraded};
-use super::http2;
 use super::startup_gate::StartupGate;
+use super::{http2, redis};
 use crate::http::connections::{ClientConnection, Connections};
 use crate::http::route::ListenerKind;
+use crate::mount::Socket;
 
 /// The longest time for a TLS handshake, and for a request's head to arrive.
 pub(super) const HEAD_TIMEOUT: Duration = Duration::from_secs(5);
@@ -41,11 +43,12 @@ const LINGER: Duration = Duration::from_secs(5);
 /// The time for running requests at shutdown.
 const STOP_TIMEOUT_S: u64 = 10;
 
-type Http1Stream = ClientStream<Either<TcpStream, Box<TlsStream>>, Rc<ClientConnection>>;
+type Http1Stream = ClientStream<Socket, Rc<ClientConnection>>;
 
-/// Returns the server of one listener.
+/// Returns the server of one listener. Its workers also serve `redis`, within the same connection limit.
 pub(super) fn server(
     listener: TcpListener,
+    redis: Option<TcpListener>,
     gate: &StartupGate,
     kind: ListenerKind,
     http: &Http,
@@ -55,7 +58,7 @@ pub(super) fn server(
     // The standard library listens with a backlog of 128. Listening again replaces that.
     listen(&listener, BACKLOG_MAX)?;
     let address = listener.local_addr()?;
-    let builder = Server::build()
+    let mut builder = Server::build()
         .workers(workers)
         .max_concurrent_connections(connections.limit.div_ceil(workers))
         .shutdown_timeout(STOP_TIMEOUT_S)
@@ -63,6 +66,19 @@ pub(super) fn server(
     let signal = builder.graceful_shutdown_signal();
     let (gate, connections) = (gate.clone(), Arc::clone(connections));
     let (keep_alive, stall_timeout) = (http.keep_alive, http.stall_timeout);
+    if let Some(listener) = redis {
+        listen(&listener, BACKLOG_MAX)?;
+        let (gate, connections) = (gate.clone(), Arc::clone(&connections));
+        let serve = move |stream: TcpStream| {
+            set_options(&stream, stall_timeout);
+            let (gate, open) = (gate.clone(), connections.open());
+            async move {
+                let _open = open;
+                Box::pin(redis::serve(&gate, stream)).await
+            }
+        };
+        builder = builder.listen("redis", listener, move || fn_service(serve.clone()))?;
+    }
     let service = move || {
         // Each worker keeps its own reference count.
         let (gate, connections, signal) =

@@ -4,6 +4,7 @@ mod exchange;
 mod gate;
 mod relay;
 
+use core::sync::atomic::{AtomicBool, Ordering};
 use core::time::Duration;
 use std::io;
 use std::sync::Arc;
@@ -20,7 +21,7 @@ use super::api::Api;
 use super::startup_gate::Service;
 use super::{StartingServers, finish, flush_traces};
 use crate::http::connections::Connections;
-use crate::mount::Mount;
+use crate::mount::{Mount, SocketService};
 
 /// The time for running requests when a node stops. The lease is not released before.
 const DRAIN_TIMEOUT: Duration = Duration::from_secs(1);
@@ -49,13 +50,23 @@ impl NodeServers {
             Relay { own: nodes.own(), nodes, connections, is_stopping: watch::Sender::new(false) },
             servers.gate.tls().clone(),
         );
-        let gate = Arc::new(NodeGate { api: ArcSwapOption::empty(), relay, tls });
+        let gate = Arc::new(NodeGate {
+            api: ArcSwapOption::empty(),
+            is_starting: AtomicBool::new(false),
+            relay,
+            tls,
+        });
         servers.gate.open(Service::Node(Arc::clone(&gate)));
         Self { servers, gate }
     }
 
     /// Serves `region`, which holds the lease or follows its holder. No other region may be served.
-    pub fn serve(&self, region: Region, mounts: Vec<Box<dyn Mount>>) -> ServedRegion {
+    pub fn serve(
+        &self,
+        region: Region,
+        mounts: Vec<Box<dyn Mount>>,
+        redis: Option<Arc<dyn SocketService>>,
+    ) -> ServedRegion {
         let StartingServers { access, connections, admin_address, .. } = &self.servers;
         let nodes = Some(Arc::clone(&self.gate.relay.nodes));
         let api = Arc::new(Api::new(
@@ -65,11 +76,17 @@ impl NodeServers {
             connections.clone(),
             *admin_address,
             mounts,
+            redis,
         ));
         let forward_handler: Arc<dyn ForwardHandler> = Arc::new(Api::clone(&api));
         api.cx().region.set_forward_handler(&forward_handler);
         self.gate.api.store(Some(Arc::clone(&api)));
         ServedRegion { api, gate: Arc::clone(&self.gate), _forward_handler: forward_handler }
+    }
+
+    /// Tells the servers whether this node has taken the lease and is starting the region.
+    pub fn set_starting(&self, is_starting: bool) {
+        self.gate.is_starting.store(is_starting, Ordering::SeqCst);
     }
 
     /// Waits until a server ends, and returns its name.

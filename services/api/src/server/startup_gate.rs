@@ -65,6 +65,11 @@ impl StartupGate {
         self.0.service.get_or_init(|| service);
     }
 
+    /// Returns `None` while the region starts.
+    pub(super) fn service(&self) -> Option<&Service> {
+        self.0.service.get()
+    }
+
     pub(crate) fn tls(&self) -> &Tls {
         &self.0.tls
     }

@@ -127,12 +127,13 @@ mod tests {
     #[test]
     fn names_end_in_their_unit() {
         const UNITS: [&str; 3] = ["_seconds", "_bytes", "_changes"];
-        const COUNTS: [&str; 17] = [
+        const COUNTS: [&str; 18] = [
             "_entries",
             "_nodes",
             "_rooms",
             "_sockets",
             "_streams",
+            "_subscriptions",
             "_members",
             "_epoch",
             "_term",

@@ -108,7 +108,7 @@ async fn the_startup_gate_answers_until_the_region_runs() {
     settings.listen.replication = "127.0.0.1:0".parse().unwrap();
     settings.http.workers = 1;
     let bind = || TcpListener::bind("127.0.0.1:0").unwrap();
-    let listeners = Listeners { api: bind(), admin: bind() };
+    let listeners = Listeners { api: bind(), admin: bind(), redis: None };
     let addresses =
         [&listeners.api, &listeners.admin].map(|listener| listener.local_addr().unwrap());
     let tls = tombolo_tls::Tls::load(&settings).unwrap();
@@ -128,7 +128,7 @@ async fn the_startup_gate_answers_until_the_region_runs() {
         }
     }
     let region = Region::start(settings, tls, Arc::new(QuickJs)).await.unwrap();
-    let serving = waiting.serve(region.clone(), Vec::new()).unwrap();
+    let serving = waiting.serve(region.clone(), Vec::new(), None).unwrap();
     for listener in addresses {
         assert_eq!(call(listener, "GET", "/readyz", "", "").await.json()["status"], "ready");
     }

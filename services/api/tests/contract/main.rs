@@ -38,6 +38,7 @@ mod resolvers;
 mod retries;
 mod scan;
 mod sessions;
+mod sockets;
 mod support;
 mod table_calls;
 mod tables;

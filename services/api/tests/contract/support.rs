@@ -120,7 +120,7 @@ impl Running {
             None => Box::pin(engine::start(settings)).await.with_text(Arc::new(tombolo_text::Yrs)),
         };
         let bind = || TcpListener::bind("127.0.0.1:0").unwrap();
-        let listeners = Listeners { api: bind(), admin: bind() };
+        let listeners = Listeners { api: bind(), admin: bind(), redis: None };
         let (api, admin) =
             (listeners.api.local_addr().unwrap(), listeners.admin.local_addr().unwrap());
         let servers = serve(region.clone(), listeners).unwrap();

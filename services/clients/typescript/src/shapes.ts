@@ -23,6 +23,12 @@ export interface Item<T = Json> {
     key: string;
     version: string;
     value?: T;
+    /** The type of a Redis key. */
+    type?: "string" | "hash" | "set" | "zset" | "list";
+    /** The encoding of all strings of a Redis value, if any of them is not UTF-8. */
+    encoding?: "base64";
+    /** The bytes of a Redis key that `key` escapes. */
+    key_base64?: string;
     /** The lowest value of a bounded counter. */
     floor?: number;
     /** The amount that each region may take from a bounded counter. */
@@ -94,7 +100,7 @@ export interface Alteration {
 }
 
 export interface Definition extends Alteration {
-    type: "register" | "counter" | "bounded_counter" | "set" | "flag" | "document" | "revisions" | "text";
+    type: "register" | "counter" | "bounded_counter" | "set" | "flag" | "document" | "revisions" | "text" | "redis";
     fields?: Record<string, { type: string; resolver?: string }>;
 }
 

@@ -11,7 +11,7 @@ use serde::Deserialize;
 use super::choice::{Choice, choices};
 use super::json::{Json, present};
 use super::key;
-use super::model::{Sibling, Table};
+use super::model::{Sibling, Table, label};
 use super::paging::{ROWS_MAX, with_filled};
 use crate::command::Command;
 use crate::context::Context;
@@ -50,6 +50,10 @@ struct Entry {
     table: String,
     /// The entry of a dropped table has none.
     key: Option<String>,
+    /// The type of a Redis value.
+    #[serde(rename = "type")]
+    kind: Option<String>,
+    encoding: Option<String>,
     region: String,
     written_at: String,
     #[serde(default, deserialize_with = "present")]
@@ -65,6 +69,12 @@ struct List<'a> {
     tables: Vec<Choice>,
     tail: &'a Tail,
     command: Command,
+}
+
+impl Entry {
+    fn label(&self) -> Option<String> {
+        label(self.kind.as_deref(), self.encoding.as_deref())
+    }
 }
 
 impl Tail {

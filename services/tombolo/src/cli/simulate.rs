@@ -29,7 +29,7 @@ pub(crate) struct Simulate {
     /// Test bounded counters and a custom resolver in random worlds.
     #[arg(long, group = "drawn")]
     pub(crate) stock: bool,
-    /// Test offline devices and shared text in random worlds.
+    /// Test offline devices, shared text and Redis clients in random worlds.
     #[arg(long, group = "drawn")]
     pub(crate) devices: bool,
     /// Test regions in databases: lost answers, restarts, rollbacks and frozen holders.

@@ -31,8 +31,8 @@ impl FromStr for TokenSource {
 }
 
 impl TokenSource {
-    /// Returns the value of `Authorization`. An empty token gives none.
-    pub(super) fn header(&self) -> Result<Option<HeaderValue>, CliError> {
+    /// Returns the token, which may be empty.
+    pub(crate) fn read(&self) -> Result<String, CliError> {
         let mut token = String::new();
         match self {
             Self::Text(text) => token.clone_from(text),
@@ -45,7 +45,12 @@ impl TokenSource {
                 })?;
             }
         }
-        let token = token.trim_start_matches('\u{feff}').trim();
+        Ok(token.trim_start_matches('\u{feff}').trim().to_owned())
+    }
+
+    /// Returns the value of `Authorization`. An empty token gives none.
+    pub(super) fn header(&self) -> Result<Option<HeaderValue>, CliError> {
+        let token = self.read()?;
         let value = HeaderValue::try_from(format!("Bearer {token}"));
         let mut value = value.map_err(|_| CliError::Header { name: "authorization" })?;
         value.set_sensitive(true);

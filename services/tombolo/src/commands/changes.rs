@@ -11,11 +11,11 @@ use serde::Deserialize;
 use serde_json::value::RawValue;
 
 use super::CommandContext;
-use super::item_row::{ListedItem, ValueLength};
+use super::item_row::{self, ListedItem, TYPE, ValueLength};
 use crate::cli::{Changes, Format};
 use crate::client::{ProblemReply, Resource, RestCall, RestReply};
 use crate::failure::CliError;
-use crate::output::{Grid, plain, print_note};
+use crate::output::{plain, print_note};
 
 /// The number of entries per request.
 const PAGE_ENTRIES: u64 = 1_000;
@@ -45,7 +45,7 @@ struct Entry {
 }
 
 pub(super) fn run(cx: &mut CommandContext<'_>, arguments: &Changes) -> Result<(), CliError> {
-    let mut grid = Grid::new(["TABLE", "KEY", "WRITTEN AT", "WRITTEN IN", "VALUE"]);
+    let mut grid = item_row::grid(["TABLE", "KEY", "WRITTEN AT", "WRITTEN IN", TYPE, "VALUE"]);
     let mut remaining = arguments.limit.unwrap_or(u64::MAX);
     // The first request does not wait, so that it turns `now` into a position at once.
     let first = resource(arguments, arguments.since.as_deref(), remaining);
@@ -112,13 +112,13 @@ fn wait_for(cx: &CommandContext<'_>, page: &Resource) -> Result<RestReply, CliEr
     }
 }
 
-fn row(reply: &RestReply, entry: &str) -> Result<[String; 5], CliError> {
+fn row(reply: &RestReply, entry: &str) -> Result<[String; 6], CliError> {
     let Entry { table, dropped, region, written_at } = reply.parse(entry)?;
-    let [key, value] = if dropped {
-        ["-", "(table dropped)"].map(str::to_owned)
+    let [key, kind, value] = if dropped {
+        ["-", "", "(table dropped)"].map(str::to_owned)
     } else {
-        let [key, .., value] = reply.parse::<ListedItem<'_>>(entry)?.row(ValueLength::Brief);
-        [key, value]
+        let [key, .., kind, value] = reply.parse::<ListedItem<'_>>(entry)?.row(ValueLength::Brief);
+        [key, kind, value]
     };
-    Ok([plain(&table), key, plain(&written_at), plain(&region), value])
+    Ok([plain(&table), key, plain(&written_at), plain(&region), kind, value])
 }

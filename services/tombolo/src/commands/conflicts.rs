@@ -34,6 +34,8 @@ struct Side<'a> {
     value: Option<&'a RawValue>,
     #[serde(default)]
     deleted: bool,
+    r#type: Option<String>,
+    encoding: Option<String>,
     region: Option<String>,
 }
 
@@ -42,10 +44,9 @@ impl Side<'_> {
     fn cell(&self) -> String {
         let value =
             brief(if self.deleted { "-" } else { self.value.map_or("null", RawValue::get) });
-        match &self.region {
-            Some(region) => format!("{value} ({})", plain(region)),
-            None => value,
-        }
+        let notes = [&self.r#type, &self.encoding, &self.region];
+        let notes: Vec<_> = notes.into_iter().flatten().map(|note| plain(note)).collect();
+        if notes.is_empty() { value } else { format!("{value} ({})", notes.join(", ")) }
     }
 }
 

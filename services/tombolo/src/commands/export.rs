@@ -52,12 +52,16 @@ fn for_each_item(
 ) -> Result<(), CliError> {
     // A progress count would garble items printed to the same terminal.
     let bar = if cx.printer.is_terminal() { ProgressBar::hidden() } else { progress(None) };
-    let mut seen = 0;
+    let (mut seen, mut unloadable) = (0, 0);
     let table = &arguments.items.table;
     let definition = Definition::fetch(cx, table)?;
     let has_default_ttl = definition.ttl_ms.is_some();
     if let Ok(data_type) = definition.r#type.parse() {
         note_omissions(data_type);
+        if data_type.is_redis() && arguments.format != FileFormat::Json {
+            let detail = "a redis table needs --format json, which keeps types and encodings";
+            return Err(CliError::Usage { detail: detail.to_owned() });
+        }
     }
     let mut pages = scan::pages(&arguments.items, Resource::table(table).segment("items"));
     while let Some(page) = pages.next_page(&cx.client, &cx.options.url)? {
@@ -68,12 +72,18 @@ fn for_each_item(
             if item.expiry == ItemExpiry::Never && !has_default_ttl {
                 item.expiry = ItemExpiry::Unnamed;
             }
+            unloadable += usize::from(!item.redis.is_empty() && !item.is_redis_text());
             visit(cx, &item)?;
         }
         bar.set_message(format!("{seen} items"));
         bar.tick();
     }
     bar.finish_and_clear();
+    if unloadable > 0 {
+        print_note(&format!(
+            "`put --from` cannot load {unloadable} of these keys, which are no strings of UTF-8 text"
+        ));
+    }
     Ok(())
 }
 

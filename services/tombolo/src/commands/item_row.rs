@@ -12,11 +12,15 @@ pub(super) const EXPIRES_AT: &str = "EXPIRES AT";
 /// The names of the columns that only bounded counters bring.
 pub(super) const FLOOR: &str = "FLOOR";
 const SHARES: &str = "SHARES";
+/// The name of a column that only Redis keys bring.
+pub(super) const TYPE: &str = "TYPE";
 
 /// The displayed fields of an item.
 #[derive(Debug, Deserialize)]
 pub(super) struct ListedItem<'a> {
     pub(super) key: String,
+    r#type: Option<String>,
+    encoding: Option<String>,
     #[serde(borrow)]
     value: Option<&'a RawValue>,
     #[serde(borrow)]
@@ -39,17 +43,17 @@ pub(super) enum ValueLength {
 }
 
 /// Returns an empty table of items.
-pub(super) fn items() -> Grid<7> {
-    grid(["KEY", "WRITTEN AT", "WRITTEN IN", EXPIRES_AT, FLOOR, SHARES, "VALUE"])
+pub(super) fn items() -> Grid<8> {
+    grid(["KEY", "WRITTEN AT", "WRITTEN IN", EXPIRES_AT, FLOOR, SHARES, TYPE, "VALUE"])
 }
 
-/// Returns an empty table that shows deadlines, floors and shares only if an item has them.
+/// Returns an empty table that shows deadlines, floors, shares and types only if an item has them.
 pub(super) fn grid<const N: usize>(names: [&'static str; N]) -> Grid<N> {
-    Grid::new(names).optional(EXPIRES_AT).optional(FLOOR).optional(SHARES)
+    Grid::new(names).optional(EXPIRES_AT).optional(FLOOR).optional(SHARES).optional(TYPE)
 }
 
 impl ListedItem<'_> {
-    pub(super) fn row(self, length: ValueLength) -> [String; 7] {
+    pub(super) fn row(self, length: ValueLength) -> [String; 8] {
         let value = match (self.value, self.siblings) {
             (Some(value), _) => value.get(),
             (None, Some(siblings)) => siblings.get(),
@@ -70,6 +74,7 @@ impl ListedItem<'_> {
             or_empty(self.expires_at),
             or_empty(self.floor.map(|floor| floor.to_string())),
             plain(&shares.collect::<Vec<_>>().join(",")),
+            plain(&self.r#type.into_iter().chain(self.encoding).collect::<Vec<_>>().join(",")),
             value,
         ]
     }
@@ -79,15 +84,15 @@ impl ListedItem<'_> {
 mod tests {
     use super::*;
 
-    fn row(json: &str) -> [String; 7] {
+    fn row(json: &str) -> [String; 8] {
         serde_json::from_str::<ListedItem<'_>>(json).unwrap().row(ValueLength::Whole)
     }
 
     #[test]
     fn a_value_is_shown_as_it_was_sent() {
         let item = r#"{"key":"a\nb","value":1.50,"version":"AQ","written_in":"us-east"}"#;
-        assert_eq!(row(item), ["a\\u{a}b", "", "us-east", "", "", "", "1.50"]);
-        assert_eq!(row(r#"{"key":"a","value":null}"#), ["a", "", "", "", "", "", "null"]);
-        assert_eq!(row(r#"{"key":"a","siblings":[{"value":1}]}"#)[6], r#"[{"value":1}]"#);
+        assert_eq!(row(item), ["a\\u{a}b", "", "us-east", "", "", "", "", "1.50"]);
+        assert_eq!(row(r#"{"key":"a","value":null}"#), ["a", "", "", "", "", "", "", "null"]);
+        assert_eq!(row(r#"{"key":"a","siblings":[{"value":1}]}"#)[7], r#"[{"value":1}]"#);
     }
 }

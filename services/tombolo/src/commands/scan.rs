@@ -75,7 +75,7 @@ pub(super) fn pages(arguments: &Selection, mut resource: Resource) -> Paginator 
     Paginator::new(resource, PAGE_ITEMS, arguments.limit)
 }
 
-fn row(item: &RawValue) -> Result<[String; 7], CliError> {
+fn row(item: &RawValue) -> Result<[String; 8], CliError> {
     let shown = serde_json::from_str::<ListedItem<'_>>(item.get());
     let shown = shown.map_err(|error| CliError::BadResponse {
         url: "the scan".to_owned(),

@@ -45,6 +45,7 @@ pub(super) struct DemoRegion {
     pub(super) api: SocketAddr,
     pub(super) admin: SocketAddr,
     pub(super) replication: SocketAddr,
+    pub(super) redis: SocketAddr,
 }
 
 impl DemoRegion {
@@ -87,6 +88,7 @@ impl DemoPlan {
                 api,
                 admin,
                 replication,
+                redis: port(4)?,
             })
         });
         let processes: Vec<_> = processes.collect::<anyhow::Result<_>>()?;
@@ -173,6 +175,7 @@ impl DemoPlan {
         settings.listen.api = region.api;
         settings.listen.admin = region.admin;
         settings.listen.replication = region.replication;
+        settings.listen.redis = Some(region.redis);
         settings.backup.directory = self.backups().display().to_string().parse()?;
         settings.security.required = true;
         settings.log.level = LogLevel::Warn;

@@ -185,10 +185,11 @@ async fn supervise(
 fn line(plan: &DemoPlan, region: &DemoRegion, pid: u32) -> String {
     let node = region.node.map(|_| format!(" node={}", region.label())).unwrap_or_default();
     format!(
-        "{} api={} admin={} replication={}{node} pid={pid}",
+        "{} api={} admin={} replication={} redis={}{node} pid={pid}",
         region.name,
         plan.url(region.api),
         plan.url(region.admin),
-        region.replication
+        region.replication,
+        region.redis
     )
 }

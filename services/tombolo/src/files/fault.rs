@@ -88,6 +88,8 @@ pub(crate) enum FileFault {
     NoKey,
     #[error("the item has no `value` field")]
     NoValue,
+    #[error("a redis table loads only strings of UTF-8 text; `tombolo import` copies other keys")]
+    NoRedisText,
     /// An item with an unknown member.
     #[error("unknown field {name:?}; pass `--key key` to store all other fields as the value")]
     UnknownMember { name: String },

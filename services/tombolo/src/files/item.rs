@@ -10,6 +10,7 @@ use super::expiry::{EXPIRY_MEMBER, ItemExpiry};
 use super::fault::{FileError, FileFault};
 use super::members::{JsonMembers, members, object, quoted};
 use super::position::TextPosition;
+use super::redis;
 use crate::failure::CliError;
 
 /// The form of times in answers, with zeros for digits.
@@ -30,6 +31,8 @@ pub(crate) struct FileItem {
     pub(crate) expiry: ItemExpiry,
     /// The floor of a bounded counter.
     pub(crate) floor: Option<i64>,
+    /// The members that only a Redis key has.
+    pub(crate) redis: JsonMembers,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -79,7 +82,7 @@ impl FileItem {
             Key::new(&key).map(drop).map_err(FileFault::Key)
         };
         checked.map_err(|fault| fault.at(at))?;
-        Ok(Self { at, key, content, expiry: ItemExpiry::Unnamed, floor: None })
+        Ok(Self { at, key, content, expiry: ItemExpiry::Unnamed, floor: None, redis: Vec::new() })
     }
 
     /// Parses an item from a region's response.
@@ -113,18 +116,20 @@ impl FileItem {
         let floor = members.iter().find(|(name, _)| name == FLOOR_MEMBER);
         let floor = floor.and_then(|(_, floor)| floor.as_str().parse().ok());
         members.retain(|(name, _)| floor.is_none() || name != FLOOR_MEMBER);
+        let key = key_text(&key);
+        let redis = redis::take_members(&mut members, key.as_deref().unwrap_or_default());
         let unknown = members.iter().find(|(name, _)| !is_content(name));
         if let Some((name, _)) = unknown {
             return Err(FileFault::UnknownMember { name: name.clone() }.at(at));
         }
-        let key = key_text(&key).map_err(|fault| fault.at(at))?;
+        let key = key.map_err(|fault| fault.at(at))?;
         let item = Self::new(at, key, ItemContent::from_members(members, at)?)?;
         let expiry = match deadline {
             Some(deadline) => ItemExpiry::from_json(&deadline).map_err(|fault| fault.at(at))?,
             None if is_answer => ItemExpiry::Never,
             None => ItemExpiry::Unnamed,
         };
-        Ok(Self { expiry, floor, ..item })
+        Ok(Self { expiry, floor, redis, ..item })
     }
 
     /// An item from a row: the member `key` is its key, the others are its value.
@@ -147,7 +152,9 @@ impl FileItem {
     /// The object that [`read`](Self::read) turns back into this item.
     pub(crate) fn to_json(&self) -> JsonText {
         let (name, value) = self.content.member();
-        let mut members = vec![("key".to_owned(), quoted(&self.key)), (name.to_owned(), value)];
+        let mut members = vec![("key".to_owned(), quoted(&self.key))];
+        members.extend_from_slice(&self.redis);
+        members.push((name.to_owned(), value));
         members.extend(self.floor.map(|floor| (FLOOR_MEMBER.to_owned(), floor.into())));
         members.extend(self.expiry.to_json().map(|time| (EXPIRY_MEMBER.to_owned(), time)));
         object(&members)

@@ -27,7 +27,7 @@ use tombolo_text::Yrs;
 use tombolo_tls::Tls;
 use tombolo_topology::Settings;
 
-use super::{FAILED_STOP_TIMEOUT, READY, announce, mounts, url};
+use super::{FAILED_STOP_TIMEOUT, READY, announce, mounts, redis_field, url};
 use crate::backups::Schedule;
 use crate::demo::Pages;
 use crate::signals::Signals;
@@ -68,6 +68,8 @@ pub(super) async fn run(
     settings.listen.replication = peers.local_addr()?;
     settings.listen.api = listeners.api.local_addr()?;
     settings.listen.admin = listeners.admin.local_addr()?;
+    settings.listen.redis =
+        listeners.redis.as_ref().map(std::net::TcpListener::local_addr).transpose()?;
     let nodes = Arc::new(Nodes::new(node.clone(), settings, tls.clone())?);
     let servers =
         NodeServers::new(tombolo_api::open(nodes.settings(), &tls, listeners)?, Arc::clone(&nodes));
@@ -104,6 +106,7 @@ impl Roles {
                 lease = self.follow(peers) => lease.context("cannot take the lease")?,
                 () = signals.next() => return Ok(()),
             };
+            self.servers.set_starting(true);
             self.nodes.metrics.leases.inc();
             let start = Region::start_leased(
                 Arc::clone(&lease),
@@ -128,6 +131,7 @@ impl Roles {
                         "cannot start the region; retrying"
                     );
                     sleep(RETRY_INTERVAL).await;
+                    self.servers.set_starting(false);
                 }
                 Err(error) => {
                     return Err(error).context("cannot start the region from its database");
@@ -139,7 +143,7 @@ impl Roles {
 
     /// Serves without the lease until this node has taken it.
     async fn follow(&self, peers: TcpListener) -> Result<Arc<Lease>, StartError> {
-        let serve = |region| self.servers.serve(region, Vec::new());
+        let serve = |region| self.servers.serve(region, Vec::new(), None);
         let follow = async {
             self.nodes.await_holder().await;
             self.announce();
@@ -170,7 +174,9 @@ impl Roles {
         lease: &Lease,
         signals: &mut Signals,
     ) -> anyhow::Result<Ended> {
-        let served = self.servers.serve(region.clone(), mounts(&region, self.pages.clone()));
+        let (mounts, service) = mounts(&region, self.pages.clone());
+        let served = self.servers.serve(region.clone(), mounts, service);
+        self.servers.set_starting(false);
         self.nodes.set_serves_reads(true);
         self.announce();
         let failed = tokio::select! {
@@ -215,8 +221,9 @@ impl Roles {
         if !self.has_announced.replace(true) {
             let (api, admin) = (url(tls.api, listen.api), url(tls.admin, listen.admin));
             let (name, replication, pid) = (region.name, listen.replication, std::process::id());
+            let redis = redis_field(listen.redis);
             announce(&format!(
-                "{name} {READY} api={api} admin={admin} replication={replication} pid={pid}"
+                "{name} {READY} api={api} admin={admin} replication={replication}{redis} pid={pid}"
             ));
         }
     }

@@ -46,6 +46,7 @@ mod mixed_load;
 mod nodes;
 mod partial_cut;
 mod postgres;
+mod redis;
 mod rest;
 mod roaming;
 mod rooms;

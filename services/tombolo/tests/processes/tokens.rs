@@ -13,6 +13,7 @@ mod guards;
 mod indexes;
 mod provider;
 mod recovery;
+mod redis;
 mod revocation;
 mod rooms;
 

@@ -140,7 +140,12 @@ impl<T> Live<T> {
 
     /// Returns the sorted dots of the matching entries in effect: a `ctx` that replaces them.
     pub fn dots(&self, predicate: impl Fn(&T) -> bool) -> Vec<Dot> {
-        let matching = self.iter().filter(|entry| predicate(&entry.value));
+        self.dots_of(&|entry| entry.is_in_effect() && predicate(&entry.value))
+    }
+
+    /// Returns the sorted dots of the matching entries, in effect or not.
+    pub(crate) fn dots_of(&self, predicate: &dyn Fn(&Entry<T>) -> bool) -> Vec<Dot> {
+        let matching = self.all().filter(|entry| predicate(entry));
         let mut dots: Vec<_> = matching.map(|entry| entry.dot).collect();
         dots.sort_unstable();
         dots

@@ -25,13 +25,17 @@ impl Path {
     /// Estimates the encoded size of the path and its cell from above, in a delta and in a row.
     pub(crate) fn bytes(&self) -> usize {
         const OVERHEAD_BYTES: usize = 24;
-        self.0.as_str().len() + OVERHEAD_BYTES
+        // The path of a Redis key is encoded without its JSON.
+        const REDIS_OVERHEAD_BYTES: usize = 14;
+        self.0.as_str().len() + if self.is_redis() { REDIS_OVERHEAD_BYTES } else { OVERHEAD_BYTES }
     }
 }
 
 impl Ord for Path {
     fn cmp(&self, other: &Self) -> Ordering {
-        if self.is_field() && other.is_field() {
+        if self.is_redis() && other.is_redis() {
+            self.0.cmp(&other.0)
+        } else if self.is_field() && other.is_field() {
             self.cmp_fields(other)
         } else {
             self.0.cmp_value(&other.0)

@@ -61,16 +61,16 @@ impl ItemState {
     /// false if a decision is out of order or its write is missing.
     pub fn load_decisions(&mut self, decisions: impl IntoIterator<Item = StoredDecision>) -> bool {
         let mut decisions = decisions.into_iter().peekable();
-        let has_decisions = decisions.peek().is_some();
+        if decisions.peek().is_none() {
+            return true;
+        }
         dispatch!(&mut self.value, TypeState(state) => {
             let (root, leaves) = state.cells_mut();
             root.load_decisions(None, &mut decisions);
             if let Some(leaves) = leaves {
                 leaves.load_decisions(&mut decisions);
             }
-            if has_decisions {
-                state.reindex(None);
-            }
+            state.reindex(None);
         });
         decisions.next().is_none()
     }
@@ -103,10 +103,11 @@ fn marked_cells<T: Crdt>(state: &T) -> Vec<PlacedCell<'_>> {
 fn writes<T: Crdt>(state: &T, max: usize) -> Vec<CellWrite<'_>> {
     match state.cells() {
         (root, None) => root.iter().chain(state.kept()).take(max).map(|it| it.at(None)).collect(),
-        (_, Some(leaves)) => {
+        (root, Some(leaves)) => {
+            let values = root.iter().filter(|it| T::Root::CAN_LOSE && !it.value.is_removal());
             let writes =
                 leaves.iter().flat_map(|(path, cell)| cell.iter().map(move |it| it.at(Some(path))));
-            writes.take(max).collect()
+            values.map(|it| it.at(None)).chain(writes).take(max).collect()
         }
     }
 }

@@ -3,6 +3,7 @@
 use tombolo_causality::{Dot, HybridTimestamp, Incarnation, RegionId, VersionVector};
 
 use super::*;
+use crate::redis::{ElementWrite, Kind, Part};
 use crate::{
     BoundedCounterDelta, CellDelta, ConflictDecision, CounterDelta, DataType, Delta, DeltaBody,
     DocumentDelta, Element, ElementDelta, FieldKind, FieldWrite, FlagDelta, JsonText, Outcome,
@@ -43,6 +44,12 @@ fn state(data_type: DataType, of_a: i64, of_b: i64) -> ItemState {
                 let touched =
                     [(write.path(), CellDelta { replaced: vec![], content: Some(write) })];
                 crate::RevisionsDelta { touched: touched.into(), root: Some(None) }.into()
+            }
+            DataType::Redis => {
+                let content = Some(ElementWrite::Value(value.as_str().as_bytes().into()));
+                let path = Path::redis(Kind::Hash, b"f", Part::Values);
+                let touched = [(path, CellDelta { replaced: vec![], content })].into();
+                crate::RedisDelta { key: None, touched }.into()
             }
             DataType::Set => {
                 let is_added = value.as_str() == "1";

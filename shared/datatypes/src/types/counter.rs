@@ -138,6 +138,7 @@ impl Crdt for CounterState {
             | Operation::Settle(_)
             | Operation::Patch(_)
             | Operation::Revise(_)
+            | Operation::Redis(_)
             | Operation::Text(_)
             | Operation::Check
             | Operation::Transfer(_) => {

@@ -108,6 +108,7 @@ impl Crdt for FlagState {
             | Operation::Settle(_)
             | Operation::Patch(_)
             | Operation::Revise(_)
+            | Operation::Redis(_)
             | Operation::Text(_)
             | Operation::Check
             | Operation::Transfer(_) => {

@@ -161,6 +161,7 @@ impl Crdt for RegisterState {
             | Operation::Settle(_)
             | Operation::Patch(_)
             | Operation::Revise(_)
+            | Operation::Redis(_)
             | Operation::Text(_)
             | Operation::Check
             | Operation::Transfer(_) => {

@@ -204,7 +204,7 @@ fn encode_operation(operation: &Operation) -> Result<OperationV1<'_>, EncodeErro
         Operation::Text(operation) => OperationV1::Text(encode_text(operation)?),
         Operation::Patch(patch) => OperationV1::Patch(patch.as_str()),
         Operation::Check => OperationV1::Check,
-        Operation::Revise(_) | Operation::Transfer(_) => {
+        Operation::Revise(_) | Operation::Redis(_) | Operation::Transfer(_) => {
             return Err(EncodeError::Malformed { what: "operation" });
         }
     })

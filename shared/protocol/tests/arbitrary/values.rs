@@ -132,6 +132,7 @@ fn delta() -> impl Strategy<Value = Delta> {
         option::of(write()).prop_map(|write| DeltaBody::Register(RegisterDelta(write))),
         set_delta().prop_map(DeltaBody::Set),
         super::revisions::delta().prop_map(DeltaBody::Revisions),
+        super::redis::delta().prop_map(DeltaBody::Redis),
         super::texts::delta().prop_map(DeltaBody::Text),
         super::bounded::delta().prop_map(DeltaBody::BoundedCounter),
         super::documents::delta().prop_map(DeltaBody::Document),
@@ -163,6 +164,7 @@ fn delta() -> impl Strategy<Value = Delta> {
                     DataType::Document => {
                         Element::parse_field(&format!("[[{}]]", element.text().as_str()))
                     }
+                    DataType::Redis => Element::parse_redis(r#"{"hf":0}"#),
                     _ => Some(element).filter(|_| data_type == DataType::Set),
                 };
                 for (dot, outcome) in outcomes {
@@ -387,7 +389,9 @@ pub(crate) fn state() -> impl Strategy<Value = ItemState> {
     let bounded = super::bounded::state().prop_map(TypeState::BoundedCounter);
     let revisions = super::revisions::state().prop_map(TypeState::Revisions);
     let text = super::texts::state().prop_map(TypeState::Text);
-    let value = prop_oneof![register, counter, set, flag, document, bounded, revisions, text];
+    let redis = super::redis::state().prop_map(TypeState::Redis);
+    let value =
+        prop_oneof![register, counter, set, flag, document, bounded, revisions, text, redis];
     (vector(), value).prop_map(|(context, value)| ItemState::from_parts(context, value))
 }
 

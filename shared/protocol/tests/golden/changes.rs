@@ -52,6 +52,7 @@ pub(crate) fn definition(id: Dot, name: &str, data_type: DataType) -> TableDefin
         DataType::Counter
         | DataType::Document
         | DataType::Revisions
+        | DataType::Redis
         | DataType::Text
         | DataType::BoundedCounter => ResolverKind::Merge,
         DataType::Set => ResolverKind::RemoveWins,

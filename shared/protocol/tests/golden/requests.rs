@@ -120,6 +120,14 @@ pub(crate) fn requests() -> Vec<(&'static str, ForwardedRequest)> {
         ("item-request-get", get),
         ("item-request-scan", scan),
         (
+            "item-request-commands",
+            ItemRequest::Commands {
+                table: "redis-0".into(),
+                body: b"*1\r\n$4\r\nPING\r\n".into(),
+                writes: true,
+            },
+        ),
+        (
             "item-request-write",
             ItemRequest::Write { writes: operations.map(write).into(), options },
         ),
@@ -189,6 +197,7 @@ pub(crate) fn responses() -> Vec<(&'static str, ForwardedResponse)> {
             })),
         ),
         ("item-response-written", Ok(ItemResponse::Written(written))),
+        ("item-response-replies", Ok(ItemResponse::Replies(b"+PONG\r\n".into()))),
         ("item-response-failed", Err(failure)),
     ];
     let response = |result| ForwardedResponse {

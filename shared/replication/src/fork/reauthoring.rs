@@ -1,10 +1,12 @@
 //! Reauthoring gives changes new dots and preserves their effects.
 
+use core::cell::RefCell;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use tombolo_causality::{Dot, ReplicaId, VersionVector};
-use tombolo_datatypes::{Renaming, Tally};
+use tombolo_datatypes::redis::Reset;
+use tombolo_datatypes::{Path, Renaming, Tally};
 
 use crate::{Body, Change, ItemDelta, ItemKey, TableId};
 
@@ -14,6 +16,8 @@ pub struct Reauthorer {
     incarnations: BTreeMap<ReplicaId, ForkedReplica>,
     /// Each incarnation's counter totals at its common point, as far as the retained changes reveal them.
     totals: BTreeMap<(ReplicaId, ItemKey), Tally>,
+    /// The same for Redis keys, as the later changes reveal them.
+    shares: RefCell<BTreeMap<(ReplicaId, ItemKey, Path), Reset>>,
 }
 
 /// An incarnation whose later changes diverge from its peers' history.
@@ -70,7 +74,11 @@ pub enum LeftOver {
 impl Reauthorer {
     /// Creates a rewriter that moves each incarnation's changes after its common point to its successor.
     pub fn new(incarnations: impl IntoIterator<Item = (ReplicaId, ForkedReplica)>) -> Self {
-        Self { incarnations: incarnations.into_iter().collect(), totals: BTreeMap::new() }
+        Self {
+            incarnations: incarnations.into_iter().collect(),
+            totals: BTreeMap::new(),
+            shares: RefCell::default(),
+        }
     }
 
     /// Reauthors the next local change. Returns `None` if the change belongs to the shared history.
@@ -194,8 +202,22 @@ impl Renaming for ItemRenaming<'_> {
         self.reauthorer.incarnations.get(&replica).map(|forked| forked.successor)
     }
 
+    fn share_at_fork(
+        &self,
+        path: &Path,
+        replica: ReplicaId,
+        found: Option<Reset>,
+    ) -> Option<Reset> {
+        let (mut shares, leaf) =
+            (self.reauthorer.shares.borrow_mut(), (replica, self.item.clone(), path.clone()));
+        match found {
+            Some(found) => Some(*shares.entry(leaf).or_insert(found)),
+            None => shares.get(&leaf).copied(),
+        }
+    }
+
     fn split(&self, replica: ReplicaId, total: Tally) -> Option<(Tally, Tally)> {
-        let Reauthorer { incarnations, totals } = self.reauthorer;
+        let Reauthorer { incarnations, totals, .. } = self.reauthorer;
         let Some(ForkedReplica { common, has_full_history, .. }) = incarnations.get(&replica)
         else {
             return Some((total, Tally::default()));

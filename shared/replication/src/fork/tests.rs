@@ -1,5 +1,7 @@
 //! These tests check the exact outputs of fork recovery.
 
+mod redis;
+
 use std::sync::Arc;
 
 use tombolo_causality::{Dot, HybridTimestamp, ReplicaId, VersionVector};

@@ -164,7 +164,7 @@ impl Leader {
         deletions: &mut Vec<Decided>,
     ) -> Result<Entry, WriteRefusal> {
         let item = batch.items[at].clone();
-        if batch.state(at).is_none_or(|state| state.deadlines().is_empty()) {
+        if batch.state(at).is_none_or(|state| !state.may_expire()) {
             return self.entry(item, batch.state(at), &batch.command);
         }
         let alone = WriteCommand { items: [item.clone()].into(), ..batch.command.clone() };

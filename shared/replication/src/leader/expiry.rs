@@ -60,7 +60,7 @@ impl Leader {
 
     /// Returns true if `state` has expired, and holds more than tombstones.
     fn must_delete(&self, command: &ItemCommand, state: &ItemState, clock_ms: u64) -> bool {
-        if state.deadlines().is_empty() {
+        if !state.may_expire() {
             return false;
         }
         let catalog = self.catalog();
@@ -105,7 +105,7 @@ impl Leader {
     ) -> Result<Option<u64>, WriteRefusal> {
         let resolver = shape.resolver.resolver();
         let ttl_ms = match (operation, ttl) {
-            (Operation::Check, _) | (_, Ttl::Never) => return Ok(None),
+            (Operation::Check | Operation::Redis(_), _) | (_, Ttl::Never) => return Ok(None),
             (
                 Operation::Delete
                 | Operation::Settle(Settlement { action: SettleAction::Restore, .. }),
@@ -138,7 +138,8 @@ pub(super) fn is_obstacle(
 ) -> bool {
     let hides_value = || resolver.is_expired(state, now_ms) && resolver.visible(state).exists();
     match operation {
-        Operation::Check => false,
+        // An edit of a Redis key removes what has expired itself.
+        Operation::Check | Operation::Redis(_) => false,
         Operation::Settle(_) => has_wholly_expired(state, now_ms),
         _ if has_wholly_expired(state, now_ms) => {
             hides_value() || !resolver.all_conflicts(state).is_empty()

@@ -75,7 +75,9 @@ impl Leader {
             let terms = Terms { version, fields, is_claim: command.claim > 0 };
             resolver.operate_on(&state, self.replica, operation, terms, &limits)?
         };
-        delta.deadline = deadline.map(|at_ms| state.next_deadline(at_ms));
+        if let Some(at_ms) = deadline {
+            delta.set_deadline(&state, at_ms);
+        }
         // A data type limits what it writes. Replacing lost and hidden writes adds to that, and they have no limit.
         if delta.bytes() > limits.change_bytes_max.max(ALWAYS_FITTING_BYTES) {
             return Err(OperationError::TooLarge { bytes_max: limits.change_bytes_max }.into());

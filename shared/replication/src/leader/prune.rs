@@ -150,6 +150,7 @@ fn prune_covered(
 fn weight(lost: &LostWrite<'_>) -> usize {
     let value = match lost.lost.value {
         Some(VisibleValue::Json(text)) => text.as_str().len(),
+        Some(VisibleValue::Redis(value)) => value.bytes(),
         _ => 0,
     };
     WRITE_BYTES + value

@@ -14,8 +14,8 @@ use super::prepare::Prepared;
 use super::{
     Decided, DecidedItem, Effect, ItemCommand, Leader, PerItem, WriteCommand, WriteRefusal,
 };
-use crate::tentative::{self, Tentative, TentativeItem};
-use crate::{Body, Change, ItemDelta, conflicts};
+use crate::tentative::{self, CommitPoint, Tentative, TentativeItem};
+use crate::{Body, Change, ItemDelta, TableDefinition, conflicts};
 
 /// The size that one of several items adds to a change beside its key and delta, its recorded version included.
 const ITEM_BYTES: usize = 256;
@@ -58,10 +58,16 @@ impl Leader {
     /// Returns true if a table of the command has a home, and this replica does not serve it in the command's
     /// epoch.
     pub fn is_fenced(&self, command: &WriteCommand) -> bool {
-        command.tables().filter_map(|id| self.catalog().by_id(&id)).any(|table| {
-            let epoch = table.shape.strategy.home().map(|_| table.reign.epoch);
-            !table.is_writable_by(self.replica) || epoch != command.commit_point.map(|it| it.epoch)
-        })
+        command
+            .tables()
+            .filter_map(|id| self.catalog().by_id(&id))
+            .any(|table| self.is_fenced_from(table, command.commit_point))
+    }
+
+    /// Does [`Self::is_fenced`] for one table.
+    pub fn is_fenced_from(&self, table: &TableDefinition, point: Option<CommitPoint>) -> bool {
+        let epoch = table.shape.strategy.home().map(|_| table.reign.epoch);
+        !table.is_writable_by(self.replica) || epoch != point.map(|it| it.epoch)
     }
 
     /// Decides a command that writes at least one item. `states` has the current state of each of its items. The

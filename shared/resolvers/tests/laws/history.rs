@@ -1,5 +1,7 @@
 //! This module generates histories of one item in three regions, optionally with garbage collection.
 
+use std::collections::BTreeMap;
+
 use proptest::prelude::*;
 use tombolo_causality::{
     Dot, HybridClock, HybridTimestamp, Incarnation, RegionId, ReplicaId, VersionVector,
@@ -10,7 +12,7 @@ use tombolo_datatypes::{
 };
 use tombolo_resolvers::{ResolverKind, Terms, WriteId};
 
-use crate::{bounded, documents, revisions, texts};
+use crate::{bounded, documents, redis, revisions, texts};
 
 const REGIONS: usize = 3;
 
@@ -96,6 +98,8 @@ pub(crate) struct Region {
     pub(crate) state: ItemState,
     /// The state after each change.
     pub(crate) snapshots: Vec<ItemState>,
+    /// The choice behind each change that [`Step::Operate`] made here.
+    pub(crate) choices: BTreeMap<Dot, u8>,
     kind: ResolverKind,
 }
 
@@ -111,6 +115,7 @@ pub(crate) fn region(n: usize, data_type: DataType, kind: ResolverKind) -> Regio
         log: Vec::new(),
         state: ItemState::new(data_type),
         snapshots: Vec::new(),
+        choices: BTreeMap::new(),
         kind,
     }
 }
@@ -206,6 +211,7 @@ impl Region {
             (DataType::BoundedCounter, _) => bounded::operation(self, choice),
             (_, 0) => Operation::Delete,
             (DataType::Text, _) => texts::operation(self, choice),
+            (DataType::Redis, _) => redis::operation(self, choice),
             (DataType::Counter, _) => Operation::Increment(i64::from(rest) - 15),
             (DataType::Document, _) => documents::operation(choice),
             (DataType::Flag, _) => Operation::Switch(rest % 2 == 0),
@@ -255,7 +261,8 @@ pub(crate) fn run_with_gc(
             }
             Step::Operate(at, choice) => {
                 let operation = regions[at].operation(choice);
-                regions[at].operate(operation, choice >= 192);
+                let change = regions[at].operate(operation, choice >= 192);
+                regions[at].choices.extend(change.map(|it| (it.written.dot, choice)));
             }
             Step::OperateOn(at, choice, nth) => {
                 let region = &mut regions[at];

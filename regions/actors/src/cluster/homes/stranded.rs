@@ -59,7 +59,7 @@ pub(super) fn search(
     let counts = count_void(view, table, &writes)?;
     for write in &mut writes {
         let state = view.get(&ItemKey { table: table.id, key: write.key.clone() })?;
-        write.item_expires = state.is_some_and(|state| !state.deadlines().is_empty());
+        write.item_expires = state.is_some_and(|state| state.may_expire());
         write.change_writes = counts.get(&write.change).copied().unwrap_or(0);
     }
     Ok((writes, is_whole))

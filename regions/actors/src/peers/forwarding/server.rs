@@ -160,7 +160,7 @@ impl ForwardServer {
                 let oversize_status = if is_safe(&method) { NOT_DONE } else { UNKNOWN };
                 let incoming = ForwardRequest { method, target, headers, body, timeout: wait };
                 let answered =
-                    async { Some(handlers.get(&incoming.method)?.answer(from, incoming).await) };
+                    async { Some(handlers.get(&incoming)?.answer(from, incoming).await) };
                 // After the timeout no answer is sent. Work that has begun is not undone.
                 if let Ok(reply) = timeout(wait, answered).await {
                     let reply = match reply {

@@ -1,7 +1,7 @@
 //! Creates Prometheus instruments that belong to no registry.
 #![expect(clippy::expect_used, reason = "the names and buckets are valid constants")]
 
-use prometheus::core::{AtomicU64, GenericGauge};
+use prometheus::core::{Atomic, GenericGauge};
 use prometheus::{Histogram, HistogramOpts, IntCounter};
 
 /// The library requires a name and a help text. The metrics page supplies the real ones.
@@ -24,7 +24,7 @@ pub fn durations() -> Histogram {
     histogram(DURATION_BOUNDS_S)
 }
 
-pub(super) fn gauge() -> GenericGauge<AtomicU64> {
+pub(super) fn gauge<P: Atomic>() -> GenericGauge<P> {
     GenericGauge::new(UNNAMED, UNNAMED).expect("the name is valid")
 }
 

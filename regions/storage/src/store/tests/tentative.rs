@@ -167,6 +167,9 @@ fn operations(data_type: DataType) -> [Operation; 5] {
         DataType::Register => ["2", "3", "1", "4"].map(|text| Operation::Put(json(text))),
         DataType::Counter => [2, -3, 1, 4].map(Operation::Increment),
         DataType::Flag => [true, false, true, false].map(Operation::Switch),
+        DataType::Redis => {
+            [r#""2""#, r#""b""#, r#""1""#, r#""d""#].map(|text| Operation::Put(json(text)))
+        }
         DataType::BoundedCounter | DataType::Revisions | DataType::Text => {
             unreachable!("it has no home")
         }

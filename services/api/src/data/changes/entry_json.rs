@@ -2,11 +2,13 @@
 //!
 //! The position comes first and is written apart, so that streams can share the rest.
 
+use tombolo_actors::Region;
 use tombolo_datatypes::WriteId;
 use tombolo_protocol::encode_version;
 use tombolo_replication::TableName;
 use tombolo_replication::request::Item;
 
+use crate::data::form::Form;
 use crate::data::item_json;
 use crate::http::rfc3339;
 use crate::problem::Problem;
@@ -21,14 +23,15 @@ pub(super) fn begin(out: &mut Vec<u8>, position: &str) {
 /// Adds the other members and closes the object. An entry without an item reports a dropped table.
 pub(super) fn finish(
     out: &mut Vec<u8>,
+    region: &Region,
     table: &TableName,
     written: WriteId,
     item: Option<&Item>,
 ) -> Result<(), Problem> {
     // Neither name needs escapes.
-    let region = written.dot.replica.region;
+    let author = written.dot.replica.region;
     out.extend_from_slice(
-        format!("\"table\":\"{table}\",\"region\":\"{region}\",\"written_at\":\"").as_bytes(),
+        format!("\"table\":\"{table}\",\"region\":\"{author}\",\"written_at\":\"").as_bytes(),
     );
     out.extend_from_slice(&rfc3339::format(written.stamp.millis()));
     let Some(item) = item else {
@@ -36,7 +39,8 @@ pub(super) fn finish(
         return Ok(());
     };
     out.extend_from_slice(if item.value.is_some() { b"\"," } else { b"\",\"deleted\":true," });
-    let object = item_json::written(item, &encode_version(&item.version)?);
+    let object =
+        item_json::written(item, Form::of_item(region, item), &encode_version(&item.version)?);
     out.extend_from_slice(object.strip_prefix(b"{").unwrap_or(&object));
     Ok(())
 }

@@ -96,7 +96,7 @@ impl SharedEntry {
             found => found.flatten().map(|(item, _)| item),
         };
         let mut json = Vec::new();
-        entry_json::finish(&mut json, table, written, item.as_ref())?;
+        entry_json::finish(&mut json, region, table, written, item.as_ref())?;
         // A line break would end the event. In JSON it occurs only between tokens.
         json.retain(|byte| !matches!(byte, b'\n' | b'\r'));
         let json = Bytes::from(json.into_boxed_slice());

@@ -149,7 +149,7 @@ impl ConflictPage {
                 continue;
             }
             // A set's element is also one of the values, but a field's path is not.
-            let field = record.element.as_ref().filter(|it| it.is_field());
+            let field = record.element.as_ref().filter(|it| it.is_field() || it.is_redis());
             self.bytes += bytes(&record.lost) + bytes(&record.kept);
             self.bytes += field.map_or(0, |_| record.path.len());
             let has_space = self.bytes <= BYTES_MAX || self.found.is_empty();

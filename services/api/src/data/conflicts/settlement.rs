@@ -110,7 +110,7 @@ fn answer(cx: &ApiContext, written: &Written) -> Result<HttpResponse, Problem> {
     let view = cx.region.view();
     // The table may have been dropped since.
     let table = view.catalog().by_id(&item.id.table).ok_or(Problem::NoSuchConflict)?;
-    let record = ConflictBody::new(table.name.as_str(), item.id.key.as_str(), record);
+    let record = ConflictBody::new(table, item.id.key.as_str(), record);
     let reply = cx.responses.serialize(StatusCode::OK, &record);
     Ok(with_etag(reply, &encode_version(&item.version)?))
 }

@@ -9,6 +9,7 @@ use utoipa::ToSchema;
 use utoipa::openapi::schema::Schema;
 
 use super::super::parameters::{record_state, words};
+use super::items::{RedisEncoding, RedisType};
 use crate::data::history::{Resolution, StoredText};
 
 /// A page of conflicts.
@@ -28,8 +29,11 @@ struct Conflict {
     id: String,
     table: String,
     key: String,
+    /// For a Redis key that `key` escapes: its bytes.
+    #[schema(required = false)]
+    key_base64: String,
     /// The place in the item: empty for the item itself, the JSON pointer of a document's field, or a slash
-    /// and the element of a set.
+    /// and the element of a set or a Redis key.
     path: String,
     /// For a `revisions` table: the losing leaf. Settling deletes it, and cannot be undone.
     #[schema(required = false)]
@@ -49,6 +53,10 @@ struct Conflict {
 /// One of the writes of a conflict.
 #[derive(Serialize, ToSchema)]
 struct ConflictSide {
+    #[schema(required = false)]
+    r#type: RedisType,
+    #[schema(required = false)]
+    encoding: RedisEncoding,
     /// The written value.
     #[schema(value_type = Json, required = false)]
     value: Json,
@@ -65,6 +73,9 @@ struct ConflictSide {
 #[derive(Serialize, ToSchema)]
 pub(super) struct History {
     key: String,
+    /// For a Redis key that `key` escapes: its bytes.
+    #[schema(required = false)]
+    key_base64: String,
     version: String,
     /// The winning writes, and the losing writes that are not settled.
     #[schema(max_items = 1000)]
@@ -104,8 +115,12 @@ struct ReplacedWrite {
 #[derive(Serialize, ToSchema)]
 struct HistoryWrite {
     /// The place in the item: empty for the item itself, the JSON pointer of a document's field, or a slash
-    /// and the element of a set.
+    /// and the element of a set or a Redis key.
     path: String,
+    #[schema(required = false)]
+    r#type: RedisType,
+    #[schema(required = false)]
+    encoding: RedisEncoding,
     /// The written value, if it is the whole value at its path.
     #[schema(value_type = Json, required = false)]
     value: Json,

@@ -23,6 +23,13 @@ pub(super) enum Item {
 #[derive(Serialize, ToSchema)]
 pub(super) struct ItemWithValue {
     key: String,
+    /// For a Redis key that `key` escapes: its bytes.
+    #[schema(required = false)]
+    key_base64: String,
+    #[schema(required = false)]
+    r#type: RedisType,
+    #[schema(required = false)]
+    encoding: RedisEncoding,
     #[schema(value_type = Json)]
     value: Json,
     /// True if concurrent increments have taken a counter out of range. The value is then the nearest limit.
@@ -48,6 +55,26 @@ pub(super) struct ItemWithValue {
     /// it as `If-Match` replaces them, and an unconditional write leaves them.
     #[schema(required = false, minimum = 1)]
     conflicts: u64,
+}
+
+/// The type of a Redis key. A hash is an object, a zset an object of scores, and a set or a list an array.
+#[derive(Serialize, ToSchema)]
+#[serde(rename_all = "snake_case")]
+#[expect(dead_code, reason = "it is a shape; answers are written by hand")]
+pub(in crate::openapi) enum RedisType {
+    String,
+    Hash,
+    Set,
+    Zset,
+    List,
+}
+
+/// The encoding of all strings of a Redis value, if any of them is not UTF-8.
+#[derive(Serialize, ToSchema)]
+#[serde(rename_all = "snake_case")]
+#[expect(dead_code, reason = "it is a shape; answers are written by hand")]
+pub(in crate::openapi) enum RedisEncoding {
+    Base64,
 }
 
 /// An item of a `siblings` table that was written in several regions at the same time.
@@ -108,6 +135,9 @@ pub(super) struct Keys {
 #[derive(Serialize, ToSchema)]
 struct ItemKey {
     key: String,
+    /// For a Redis key that `key` escapes: its bytes.
+    #[schema(required = false)]
+    key_base64: String,
     version: String,
     /// The item's deadline, if it has one.
     #[schema(required = false, format = DateTime)]
@@ -126,6 +156,9 @@ pub(super) struct MergePatch(Json);
 #[derive(Serialize, ToSchema)]
 pub(super) struct Written {
     key: String,
+    /// For a Redis key that `key` escapes: its bytes.
+    #[schema(required = false)]
+    key_base64: String,
     /// For `max` and `min` tables: the winning value, which may differ from the written one.
     #[schema(value_type = Json, required = false)]
     value: Json,

@@ -11,7 +11,8 @@ use tombolo_resolvers::ResolverKind;
 
 use super::schema::SchemaChange;
 use super::{
-    bad, check_members, check_words, consistency_of, mode_of, not_yet, object_of, strategy,
+    bad, check_members, check_strategy, check_words, consistency_of, mode_of, not_yet, object_of,
+    strategy,
 };
 use crate::http::vocabulary;
 use crate::problem::{Problem, excerpt};
@@ -53,6 +54,9 @@ pub(crate) fn parse(
     let current = present.map(|shape| shape.strategy).unwrap_or_default();
     let strategy =
         strategy.map(|requested| strategy::parse(requested, current, cluster)).transpose()?;
+    if let (Some(shape), Some(strategy)) = (present, strategy) {
+        check_strategy(shape.data_type, strategy)?;
+    }
     if consistency.is_some_and(|level| !level.fits(strategy.unwrap_or(current))) {
         return Err(Problem::StrongNeedsHome);
     }

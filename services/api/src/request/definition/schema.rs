@@ -61,6 +61,10 @@ impl SchemaChange {
             let detail = format!("a {data_type} table does not support `indexes`");
             return Err(Problem::SchemaMismatch { detail });
         }
+        if schema.ttl_ms.is_some() && shape.data_type.is_redis() {
+            let detail = "a redis table takes no default `ttl_ms`; give each key its own";
+            return Err(Problem::coded(ErrorCode::ExpiryUnsupported, detail.to_owned()));
+        }
         schema.check(shape)?;
         Ok(schema)
     }

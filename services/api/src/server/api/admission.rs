@@ -93,13 +93,9 @@ impl Api {
         kind: AccessRefusal,
         error: &dyn Display,
     ) {
-        if let Some(total) = self.0.requests.refusals[kind as usize].count() {
-            let address =
-                request.connection().and_then(ClientConnection::from).map(tracing::field::display);
-            let who = request.context.principal.as_ref().map(|principal| &*principal.name);
-            let reason = kind.name();
-            tracing::warn!(address, who, route, reason, %error, total, "refused a request");
-        }
+        let from = request.connection().and_then(ClientConnection::from);
+        let principal = request.context.principal.as_deref();
+        self.0.requests.record_refusal(from, principal, route, kind, error);
     }
 }
 

@@ -1,5 +1,8 @@
 //! Requests for another protocol go to its mount. They get the headers, metrics and send budget of REST.
 
+use core::cell::RefCell;
+use core::net::SocketAddr;
+use std::sync::Arc;
 use std::time::Instant;
 
 use actix_web::HttpResponse;
@@ -9,7 +12,7 @@ use actix_web::http::StatusCode;
 use super::{Api, RequestHead, Shared};
 use crate::http::route::{ListenerKind, Verb};
 use crate::http::unread;
-use crate::mount::{Mount, MountRequest};
+use crate::mount::{Admission, Mount, MountRequest, Socket};
 use crate::problem::AccessRefusal;
 
 /// The methods that a page may use below a mount.
@@ -23,6 +26,24 @@ impl Api {
             rest.is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
         });
         mount.filter(|_| head.connection.listener == ListenerKind::Api).map(AsRef::as_ref)
+    }
+
+    /// Passes a connection of the Redis listener to its service. Without one it closes the connection.
+    pub(crate) async fn serve_socket(&self, socket: Socket, remote: Option<SocketAddr>) {
+        let Shared { cx, access, streams, requests, redis: Some(service), .. } = &*self.0 else {
+            return;
+        };
+        let admission = Admission {
+            region: cx.region.clone(),
+            access: Arc::clone(access),
+            requests: Arc::clone(requests),
+            is_stopping: streams.stop_signal(),
+            remote,
+            is_tls: matches!(socket, Socket::Right(_)),
+            login: RefCell::default(),
+            counted: RefCell::default(),
+        };
+        Arc::clone(service).serve(socket, admission).await;
     }
 
     pub(super) async fn answer_mounted(

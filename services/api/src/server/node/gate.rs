@@ -3,11 +3,14 @@
 //! A follower's own answer counts only if it is a success. The holder decides every error, because the follower
 //! may lack a new token, table or item.
 
+use core::sync::atomic::{AtomicBool, Ordering};
+use std::io;
 use std::sync::Arc;
 
 use actix_web::HttpResponse;
 use actix_web::dev::Payload;
 use arc_swap::ArcSwapOption;
+use tokio::net::TcpStream;
 use tombolo_actors::SubmitError;
 
 use super::exchange::content_length;
@@ -16,6 +19,7 @@ use crate::http::route::{Route, Verb};
 use crate::problem::Problem;
 use crate::request::body::{self, BodyLimits};
 use crate::server::api::{Api, RequestHead};
+use crate::server::redis;
 use crate::telemetry::metrics;
 
 /// The largest body of a read that a follower answers. It keeps a copy for the holder.
@@ -25,6 +29,8 @@ const LOCAL_BODY_BYTES_MAX: usize = 64 << 10;
 pub(crate) struct NodeGate {
     /// The API of the holder or of a follower. Each running request has a reference.
     pub(super) api: ArcSwapOption<Api>,
+    /// Set between taking the lease and serving the region.
+    pub(super) is_starting: AtomicBool,
     pub(super) relay: Relay,
     pub(super) tls: tombolo_tls::Tls,
 }
@@ -60,6 +66,38 @@ impl NodeGate {
             (route, api) => {
                 let answered = Box::pin(self.answer_without_lease(api, route, head, payload)).await;
                 answered.inspect_err(|_| nodes.metrics.failed.inc())
+            }
+        }
+    }
+
+    /// Serves a Redis client with the lease, and relays its bytes without.
+    pub(crate) async fn serve_redis(&self, stream: TcpStream) -> io::Result<()> {
+        let is_starting = self.is_starting.load(Ordering::SeqCst);
+        let holder = self.api.load_full().filter(|it| !it.cx().region.is_follower());
+        // A starting node may still know the former holder, which would relay the connection back.
+        if holder.is_some() || is_starting {
+            return redis::answer(&self.tls, stream, holder.as_deref().ok_or(redis::LOADING)).await;
+        }
+        let mut is_stopping = self.relay.is_stopping.subscribe();
+        tokio::select! {
+            ended = self.relay_redis(stream) => ended,
+            _ = is_stopping.wait_for(|it| *it) => Ok(()),
+        }
+    }
+
+    async fn relay_redis(&self, stream: TcpStream) -> io::Result<()> {
+        let Relay { nodes, connections: [connections, _], .. } = &self.relay;
+        let open = connections.try_open();
+        let holder = match open {
+            Some(_) => nodes.connect_to_holder(|node| node.redis.as_deref()).await,
+            None => Err(io::Error::other("too many connections")),
+        };
+        match holder {
+            Ok(holder) => nodes.relay(stream, holder).await,
+            Err(cause) => {
+                nodes.metrics.failed.inc();
+                let error = format!("TRYAGAIN This node cannot relay the connection: {cause}");
+                redis::answer(&self.tls, stream, Err(&error)).await
             }
         }
     }

@@ -5,6 +5,7 @@ mod editors;
 mod feed;
 mod links;
 pub(super) mod nodes;
+mod redis;
 mod region;
 mod requests;
 mod resolvers;
@@ -44,8 +45,8 @@ pub(super) static PROCESS: [ProcessMetric; 6] = [
 /// The metrics of a region with data, in the order of the page.
 pub(super) fn of_region() -> impl Iterator<Item = &'static Metric> {
     let own = region::METRICS.iter().chain(&requests::METRICS).chain(&data::METRICS);
-    let own = own.chain(&feed::METRICS).chain(&editors::METRICS).chain(&resolvers::METRICS);
-    let own = own.chain(&texts::METRICS);
+    let own = own.chain(&feed::METRICS).chain(&editors::METRICS).chain(&redis::METRICS);
+    let own = own.chain(&resolvers::METRICS).chain(&texts::METRICS);
     own.chain(&links::METRICS).chain(&security::METRICS)
 }
 

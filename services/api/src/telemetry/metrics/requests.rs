@@ -1,10 +1,13 @@
 //! These instruments count and time requests. All exist from the start and are found by index.
 
+use core::fmt::Display;
+use core::net::SocketAddr;
 use std::time::{Duration, Instant};
 
 use actix_web::http::StatusCode;
 use prometheus::{Histogram, IntCounter};
 use tombolo_actors::metrics::{WriteTimes, counter, durations};
+use tombolo_replication::access::Principal;
 use tombolo_tls::Throttle;
 
 use crate::http::route::{RouteClass, Verb};
@@ -51,6 +54,22 @@ impl RequestMetrics {
             reply: durations(),
             refusals: Default::default(),
             endpoints: routes.map(EndpointMetrics::of_route).collect(),
+        }
+    }
+
+    /// Counts and logs a refusal of access.
+    pub(crate) fn record_refusal(
+        &self,
+        from: Option<SocketAddr>,
+        principal: Option<&Principal>,
+        route: Option<&str>,
+        kind: AccessRefusal,
+        error: &dyn Display,
+    ) {
+        if let Some(total) = self.refusals[kind as usize].count() {
+            let (address, reason) = (from.map(tracing::field::display), kind.name());
+            let who = principal.map(|principal| &*principal.name);
+            tracing::warn!(address, who, route, reason, %error, total, "refused a request");
         }
     }
 

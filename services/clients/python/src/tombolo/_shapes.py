@@ -5,17 +5,22 @@ from typing import Any, Literal, NotRequired, Required, TypedDict
 
 Consistency = Literal["eventual", "read_your_writes", "monotonic_reads", "session", "bounded", "quorum", "strong"]
 Outcome = Literal["not_applied", "applied_locally", "unknown"]
+_RedisType = Literal["string", "hash", "set", "zset", "list"]
 
 
 class Item(TypedDict, total=False):
     """An item. It has `siblings` in place of `value` after concurrent writes, and neither under `keys_only`.
 
     A bounded counter has `floor` and `shares` wherever it has `value`.
+    A Redis key has `type`, and `encoding` or `key_base64` if its value or its key is no text.
     """
 
     key: Required[str]
     version: Required[str]
     value: Any
+    type: _RedisType
+    encoding: Literal["base64"]
+    key_base64: str
     floor: int
     shares: dict[str, int]
     siblings: list[Any]
@@ -66,6 +71,9 @@ class Change(TypedDict):
     key: NotRequired[str]
     version: NotRequired[str]
     value: NotRequired[Any]
+    type: NotRequired[_RedisType]
+    encoding: NotRequired[Literal["base64"]]
+    key_base64: NotRequired[str]
     floor: NotRequired[int]
     shares: NotRequired[dict[str, int]]
     siblings: NotRequired[list[Any]]
@@ -84,7 +92,7 @@ class Changes(TypedDict):
 class Definition(TypedDict, total=False):
     """A table's definition, or the parts of it that an alteration changes."""
 
-    type: Literal["register", "counter", "bounded_counter", "set", "flag", "document", "revisions", "text"]
+    type: Literal["register", "counter", "bounded_counter", "set", "flag", "document", "revisions", "text", "redis"]
     resolver: str
     # The name of the function of the resolver "custom".
     function: str

@@ -88,6 +88,9 @@ impl Action {
             }
             (Self::Restore, Some(_)) if is_element => ("This element will be added:", lost),
             (Self::Restore, None) if is_element => ("This element will be removed:", kept),
+            (Self::Restore, Some(_)) if is_part && conflict.lost.label().is_some() => {
+                ("Only this element changes, to this value:", lost)
+            }
             (Self::Restore, Some(_)) if is_part => {
                 ("Only this part of the document changes, to this value:", lost)
             }

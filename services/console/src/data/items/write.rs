@@ -52,7 +52,8 @@ struct Deletion<'a> {
 
 impl<'a> ItemForm<'a> {
     pub(super) fn of(table: &'a Table, key: &str, item: Option<&'a Item>) -> Self {
-        let value = item.and_then(|item| item.values().pop()).filter(|_| !table.takes_increments());
+        let edited = item.filter(|item| item.is_editable() && !table.takes_increments());
+        let value = edited.and_then(|item| item.values().pop());
         let text = value.map(Json::pretty).unwrap_or_default();
         let version = item.map_or("", |item| &item.version);
         Self { table, key: key.to_owned(), text, floor: "", version, ttl: "", patch: "" }

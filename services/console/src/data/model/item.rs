@@ -17,6 +17,11 @@ use crate::url::with_query;
 #[derive(Debug, Deserialize)]
 pub(in crate::data) struct Item {
     pub(crate) key: String,
+    pub(crate) key_base64: Option<String>,
+    /// The type of a Redis value.
+    #[serde(rename = "type")]
+    kind: Option<String>,
+    encoding: Option<String>,
     #[serde(default, deserialize_with = "present")]
     pub(crate) value: Option<Json>,
     #[serde(default)]
@@ -77,6 +82,10 @@ pub(in crate::data) struct Replaced {
 #[derive(Debug, Deserialize)]
 pub(in crate::data) struct Write {
     path: String,
+    /// The type of a Redis value.
+    #[serde(rename = "type")]
+    kind: Option<String>,
+    encoding: Option<String>,
     #[serde(default, deserialize_with = "present")]
     value: Option<Json>,
     #[serde(default)]
@@ -106,6 +115,10 @@ pub(in crate::data) struct Conflict {
 /// One write of a conflict. A deletion has no value.
 #[derive(Debug, Deserialize)]
 pub(in crate::data) struct Side {
+    /// The type of a Redis value.
+    #[serde(rename = "type")]
+    kind: Option<String>,
+    encoding: Option<String>,
     #[serde(default, deserialize_with = "present")]
     pub(crate) value: Option<Json>,
     pub(crate) region: String,
@@ -134,6 +147,15 @@ impl Item {
         (value < floor).then(|| floor.abs_diff(value))
     }
 
+    pub(crate) fn label(&self) -> Option<String> {
+        label(self.kind.as_deref(), self.encoding.as_deref())
+    }
+
+    /// False for a Redis key that a `PUT` of its shown value would change.
+    pub(crate) fn is_editable(&self) -> bool {
+        self.label().is_none_or(|label| label == "string")
+    }
+
     /// The value, or all siblings.
     pub(crate) fn values(&self) -> Vec<&Json> {
         self.value.iter().chain(self.siblings.iter().map(|sibling| &sibling.value)).collect()
@@ -158,17 +180,29 @@ impl History {
 impl Write {
     pub(crate) fn summary(&self, table: &Table) -> String {
         let effect = match &self.value {
-            Some(value) => value.excerpt(),
+            Some(value) => match label(self.kind.as_deref(), self.encoding.as_deref()) {
+                Some(label) => format!("{} ({label})", value.excerpt()),
+                None => value.excerpt(),
+            },
             None if self.deleted => "deleted".to_owned(),
             None if table.has_floors() => "created the counter".to_owned(),
+            None if table.is_redis() => "changed the key".to_owned(),
             None => "changed the counter".to_owned(),
         };
         match element(&self.path) {
             None => effect,
-            Some(_) if table.has_fields() => format!("{}: {effect}", shown_path(&self.path)),
+            Some(_) if table.has_fields() || table.is_redis() => {
+                format!("{}: {effect}", shown_path(&self.path))
+            }
             Some(element) if self.value.is_some() => format!("added {element}"),
             Some(element) => format!("removed {element}"),
         }
+    }
+}
+
+impl Side {
+    pub(crate) fn label(&self) -> Option<String> {
+        label(self.kind.as_deref(), self.encoding.as_deref())
     }
 }
 
@@ -216,6 +250,12 @@ impl Conflict {
             other => other,
         }
     }
+}
+
+/// Names the type and the encoding of a Redis value.
+pub(in crate::data) fn label(kind: Option<&str>, encoding: Option<&str>) -> Option<String> {
+    let kind = kind?;
+    Some(encoding.map_or_else(|| kind.to_owned(), |encoding| format!("{kind}, {encoding}")))
 }
 
 /// A read that asks no other region, whatever the table's default consistency is.

@@ -133,6 +133,10 @@ impl Table {
         self.data_type == "bounded_counter"
     }
 
+    pub(crate) fn is_redis(&self) -> bool {
+        self.data_type.parse().is_ok_and(DataType::is_redis)
+    }
+
     /// False if no item of the data type can expire.
     pub(crate) fn takes_deadlines(&self) -> bool {
         !self.has_floors() && !self.data_type.parse().is_ok_and(DataType::is_synced)

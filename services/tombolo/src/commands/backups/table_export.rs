@@ -6,6 +6,7 @@ use std::io::{BufWriter, Write as _};
 use std::path::Path;
 use std::sync::Arc;
 
+use anyhow::Context as _;
 use tombolo_datatypes::{ItemState, JsonText};
 use tombolo_replication::request::{Item, ItemValue};
 use tombolo_replication::{Function, ItemKey, TableDefinition, TableShape};
@@ -100,6 +101,9 @@ fn write_items(
             (None, _) if let Some(text) = state.text() => {
                 ItemContent::Value(JsonText::string(&Yrs.load(text, 0)?.string()?))
             }
+            (None, ItemValue::Json(value, _)) if table.shape.data_type.is_redis() => {
+                ItemContent::Value(redis_text(key, &value)?)
+            }
             (None, ItemValue::Json(value, _)) => ItemContent::Value(value),
             (None, ItemValue::Clamped(nearest, _)) => {
                 omissions.add("the excess of clamped counters", key);
@@ -115,6 +119,7 @@ fn write_items(
             content,
             expiry: item.expires_at_ms.map_or(ItemExpiry::Never, ItemExpiry::At),
             floor: item.bounds.map(|bounds| bounds.floor),
+            redis: Vec::new(),
         };
         writeln!(out, "{}", item.to_json().as_str())?;
     }
@@ -123,6 +128,17 @@ fn write_items(
     }
     out.flush()?;
     Ok(omissions)
+}
+
+/// Returns a Redis string as JSON. REST can write no other value.
+fn redis_text(key: &str, value: &JsonText) -> anyhow::Result<JsonText> {
+    let text = value.as_str().strip_prefix(r#"{"type":"string","value":"#);
+    text.and_then(|rest| rest.strip_suffix('}')).map(JsonText::from_checked).with_context(|| {
+        format!(
+            "key {key:?} is no string of UTF-8 text, so nothing was restored; restore the whole \
+             backup into another cluster, and copy its keys with `tombolo import`"
+        )
+    })
 }
 
 /// Returns the value that readers saw. New siblings would have other regions and times, and so perhaps

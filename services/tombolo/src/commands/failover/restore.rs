@@ -30,7 +30,13 @@ pub(super) fn run(cx: &mut CommandContext<'_>, reign: Reign, change: &str) -> Re
     let table = plain(&reign.table);
     reigns.insert(0, reign);
     check_whole(&reigns, change)?;
-    let writes = void_writes(&reigns, change).unwrap_or_default();
+    let writes = void_writes(&reigns, change).ok_or_else(|| CliError::Usage {
+        detail: format!(
+            "REST cannot repeat a write of change {}, so nothing was restored; repeat it with the \
+             client that made it",
+            plain(change)
+        ),
+    })?;
     let call = match &writes[..] {
         [] => {
             let detail = format!(

@@ -123,6 +123,7 @@ impl Placement {
             Listener::Api => replication - 2,
             Listener::Admin => replication - 1,
             Listener::Replication => replication,
+            Listener::Redis => replication.saturating_add(1),
         }
     }
 }

@@ -37,7 +37,7 @@ impl<'a> Plan<'a> {
         let Self { arguments: Init { cluster, data_dir, .. }, session_secret, .. } = self;
         let (regions, witnesses) = self.placed.split_at(self.arguments.regions.len());
         let (regions, witnesses) = (member_list(regions), member_list(witnesses));
-        let [api, admin, replication] = Listener::ALL.map(|it| own.listen_address(it));
+        let [api, admin, replication, _] = Listener::ALL.map(|it| own.listen_address(it));
         // JSON's strings and arrays are TOML too.
         let data_dir = json!(data_dir.clone().unwrap_or(format!("{CONFIG_DIR}/data")));
         let hosts = json!(own.has_host_name().then_some(&own.host).as_slice());

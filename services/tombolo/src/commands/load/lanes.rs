@@ -88,7 +88,14 @@ mod tests {
         for (key, bytes) in items {
             let content = ItemContent::Value(JsonText::from_checked(&"1".repeat(bytes)));
             let (at, expiry) = (TextPosition::START, ItemExpiry::Unnamed);
-            lanes.push(FileItem { at, key: key.to_string(), content, expiry, floor: None });
+            lanes.push(FileItem {
+                at,
+                key: key.to_string(),
+                content,
+                expiry,
+                floor: None,
+                redis: Vec::new(),
+            });
         }
         lanes.flush();
         batches.try_iter().map(|batch| batch.len()).collect()

@@ -185,6 +185,7 @@ mod tests {
         let content = ItemContent::Value(JsonText::from(1));
         FileItem {
             floor: None,
+            redis: Vec::new(),
             at: TextPosition::START,
             key: key.to_owned(),
             content,

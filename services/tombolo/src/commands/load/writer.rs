@@ -35,6 +35,8 @@ pub(super) enum WriteMode {
     ReplaceDocument,
     /// Replace all values of a table that keeps siblings.
     ReplaceSiblings,
+    /// Replace a Redis key with a string.
+    ReplaceRedis,
     /// Write only if there is no item.
     CreateOnly,
     /// Increment a counter only if it does not exist.
@@ -88,6 +90,7 @@ impl WriteMode {
             ("bounded_counter", _) => Self::CreateBounded,
             ("set", _) => Self::ReplaceSet,
             ("document", _) => Self::ReplaceDocument,
+            ("redis", _) => Self::ReplaceRedis,
             (_, "first_write_wins") => Self::CreateOnly,
             (_, "siblings" | "custom") => Self::ReplaceSiblings,
             (_, "max") => Self::Exceed(Ordering::Greater),
@@ -127,6 +130,12 @@ impl WriteMode {
         }
         if item.floor.is_some() && self != Self::CreateBounded {
             return Err(FileFault::UnknownMember { name: FLOOR_MEMBER.to_owned() }.at(item.at));
+        }
+        if self == Self::ReplaceRedis && !item.is_redis_text() {
+            return Err(FileFault::NoRedisText.at(item.at));
+        }
+        if let Some((name, _)) = item.redis.first().filter(|_| self != Self::ReplaceRedis) {
+            return Err(FileFault::UnknownMember { name: name.clone() }.at(item.at));
         }
         let mut lengths = item.content.values().iter().map(|value| value.as_str().len());
         if !matches!(self, Self::ReplaceSet | Self::ReplaceDocument)
@@ -289,6 +298,7 @@ mod tests {
             content,
             expiry: ItemExpiry::Unnamed,
             floor: None,
+            redis: Vec::new(),
         };
         mode.check(&item).err().map(|error| error.to_string())
     }

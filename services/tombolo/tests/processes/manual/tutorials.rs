@@ -2,8 +2,12 @@
 
 use std::net::Ipv4Addr;
 
+use tombolo_resp::Reply;
+
 use super::page::{Page, curl_request, option_values, shell_words};
-use crate::support::{CliRun, Client, Demo, TestPermit, WAIT_TIMEOUT, base_port, until};
+use crate::support::{
+    CliRun, Client, Demo, RespClient, TestPermit, WAIT_TIMEOUT, base_port, until,
+};
 
 const DEFAULT_BASE_PORT: u16 = 7400;
 
@@ -13,6 +17,12 @@ fn run(demo: &Demo, words: &[&str]) -> String {
         let url = format!("127.0.0.1:{}", demo.base_port + 1);
         return CliRun::standalone(&[arguments, &["--url", &url]].concat()).expect(0).out;
     }
+    if let ["redis-cli", "-p", port, command @ ..] = words {
+        return run_redis(
+            demo.base_port + (port.parse::<u16>().unwrap() - DEFAULT_BASE_PORT),
+            command,
+        );
+    }
     let (method, port, target) = curl_request(words);
     let body = [option_values(words, "-d"), option_values(words, "--json")].concat().concat();
     let headers = option_values(words, "-H").into_iter().map(|line| line.split_once(": ").unwrap());
@@ -21,6 +31,22 @@ fn run(demo: &Demo, words: &[&str]) -> String {
         headers.filter(|pair| *pair != ("Content-Type", "application/json")).collect();
     let address = (Ipv4Addr::LOCALHOST, demo.base_port + (port - DEFAULT_BASE_PORT));
     Client::new(address.into()).send(method, target, &headers, body.as_bytes()).unwrap().text()
+}
+
+/// Returns what `redis-cli` prints, once all regions have the write. A reader takes longer to type the next command.
+fn run_redis(port: u16, words: &[&str]) -> String {
+    let mut client = RespClient::connect((Ipv4Addr::LOCALHOST, port).into()).unwrap();
+    let (database, words) =
+        if let ["-n", database, rest @ ..] = words { (*database, rest) } else { ("0", words) };
+    assert_eq!(client.ask(&format!("SELECT {database}")), "OK");
+    let reply = client.call(&words.join(" "));
+    assert_eq!(client.ask("WAIT 2 0"), "2");
+    match reply {
+        Reply::Integer(number) => format!("(integer) {number}"),
+        Reply::Status(line) => line.into(),
+        Reply::Null => "(nil)".to_owned(),
+        other => format!("{other:?}"),
+    }
 }
 
 /// Compares an output with the page. An ellipsis stands for any text.
@@ -128,4 +154,9 @@ fn the_documents_page_works_as_written() {
 #[test]
 fn the_transactions_page_works_as_written() {
     follow("docs/transactions.md");
+}
+
+#[test]
+fn the_redis_page_works_as_written() {
+    follow("docs/redis.md");
 }

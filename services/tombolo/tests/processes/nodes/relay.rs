@@ -8,7 +8,10 @@ use tombolo_tls::{Authority, Validity};
 use tombolo_topology::settings::TlsMode;
 
 use super::{Pair, await_following};
-use crate::support::{CliRun, Client, Credentials, Editor, Events, converge, eventually, item};
+use crate::support::{
+    CliRun, Client, Credentials, Editor, Events, RespClient, converge, eventually, item,
+    listen_for_redis,
+};
 
 #[test]
 fn bodies_streams_and_sockets_pass_through_a_node() {
@@ -104,4 +107,20 @@ fn tls_tokens_and_peers_work_through_a_node() {
     };
     let refused = actix::System::new().block_on(handshake("0".repeat(64))).unwrap_err();
     assert!(refused.to_string().ends_with("not the announced one"), "{refused}");
+}
+
+#[test]
+fn redis_clients_pass_through_a_node_until_it_takes_over() {
+    let mut pair = Pair::unstarted(&[], &listen_for_redis);
+    let [holder, node, _] = pair.cluster.processes();
+    holder.start();
+    node.start();
+    let mut relayed = RespClient::to(node);
+    assert_eq!(relayed.ask("INCR n; RPUSH l a b"), "1; 2");
+    holder.stop();
+    relayed.expect_end();
+    eventually("the node serves", || {
+        node.call("DELETE", &item("redis-0", "none"), None).status == 404
+    });
+    assert_eq!(RespClient::to(node).ask("INCR n; LPOP l; KEYS *"), "2; a; [l n]");
 }

@@ -174,6 +174,7 @@ impl StormClient {
             DataType::Register
             | DataType::Document
             | DataType::Revisions
+            | DataType::Redis
             | DataType::Text
             | DataType::BoundedCounter => {
                 RecordedRequest::Put(format!("\"{}-{}\"", self.nth, self.steps))

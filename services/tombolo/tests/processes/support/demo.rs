@@ -44,9 +44,10 @@ impl Demo {
 
     /// Returns the line that announces a ready region.
     pub(crate) fn announcement(&self, region: &str, nth: u16, pid: u32) -> String {
-        let [api, admin, replication] = [1, 2, 3].map(|listener| self.address(nth, listener));
+        let [api, admin, replication, redis] =
+            [1, 2, 3, 4].map(|listener| self.address(nth, listener));
         format!(
-            "{region} api=http://{api} admin=http://{admin} replication={replication} pid={pid}"
+            "{region} api=http://{api} admin=http://{admin} replication={replication} redis={redis} pid={pid}"
         )
     }
 

@@ -33,7 +33,7 @@ pub(crate) fn free_ports<const N: usize>() -> [u16; N] {
 /// Returns a free base port for a demo with this many regions.
 pub(crate) fn base_port(regions: u16) -> u16 {
     let is_free = |base: &u16| {
-        let mut ports = (0..regions).flat_map(|nth| (1..=3).map(move |port| 10 * nth + port));
+        let mut ports = (0..regions).flat_map(|nth| (1..=4).map(move |port| 10 * nth + port));
         ports.all(|offset| bind(base + offset).is_some())
     };
     candidates().find(is_free).unwrap()

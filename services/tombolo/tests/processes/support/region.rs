@@ -94,10 +94,11 @@ impl Region {
         let Self { name, api, admin, replication, .. } = self;
         let process = self.process.as_mut().unwrap();
         let (line, pid) = (process.line(), process.pid());
-        let tls = Settings::load(&self.settings_file, []).unwrap().tls;
+        let Settings { tls, listen, .. } = Settings::load(&self.settings_file, []).unwrap();
+        let redis = listen.redis.map(|address| format!(" redis={address}")).unwrap_or_default();
         let scheme = |mode| if mode == TlsMode::Off { "http" } else { "https" };
         let urls = format!("api={}://{api} admin={}://{admin}", scheme(tls.api), scheme(tls.admin));
-        assert_eq!(line, format!("{name} ready {urls} replication={replication} pid={pid}"));
+        assert_eq!(line, format!("{name} ready {urls} replication={replication}{redis} pid={pid}"));
     }
 
     /// Changes the settings file. A running process does not notice.
@@ -105,6 +106,10 @@ impl Region {
         let mut settings = Settings::load(&self.settings_file, []).unwrap();
         change(&mut settings);
         fs::write(&self.settings_file, settings.to_toml()).unwrap();
+    }
+
+    pub(crate) fn redis(&self) -> SocketAddr {
+        Settings::load(&self.settings_file, []).unwrap().listen.redis.unwrap()
     }
 
     pub(crate) fn process(&self) -> &Process {

@@ -79,6 +79,7 @@ impl BoundedCounterState {
             | Operation::Settle(_)
             | Operation::Patch(_)
             | Operation::Revise(_)
+            | Operation::Redis(_)
             | Operation::Text(_)
             | Operation::Check => Err(operation.unsupported_by(DataType::BoundedCounter)),
         }

@@ -67,6 +67,7 @@ impl<'a> Draft<'a> {
             | Operation::Elements { .. }
             | Operation::Switch(_)
             | Operation::Revise(_)
+            | Operation::Redis(_)
             | Operation::Text(_)
             | Operation::Check
             | Operation::Transfer(_) => return Err(operation.unsupported_by(DataType::Document)),

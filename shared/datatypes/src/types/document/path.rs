@@ -67,7 +67,7 @@ impl Path {
         (is_valid && path.is_field() && path.0.as_str() == text).then_some(path)
     }
 
-    /// True if the path belongs to a document. Otherwise it is an element of a set.
+    /// True if the path belongs to a document.
     pub fn is_field(&self) -> bool {
         self.0.as_str().starts_with('[')
     }
@@ -80,7 +80,9 @@ impl Path {
     /// Returns the path as clients see it: a JSON pointer. It names an element by its JSON text.
     pub fn pointer(&self) -> String {
         let escape = |name: &str| format!("/{}", name.replace('~', "~0").replace('/', "~1"));
-        if !self.is_field() {
+        if self.is_redis() {
+            return self.redis_field().map(|name| escape(&name)).unwrap_or_default();
+        } else if !self.is_field() {
             return escape(self.0.as_str());
         }
         let names = self.steps().filter_map(|step| match Step::parse(step)? {

@@ -35,7 +35,7 @@ impl Index {
             for (nth, entry) in cell.all().enumerate() {
                 match &entry.value {
                     RevisionWrite::Link(id, parent) => {
-                        links.push(((parent.clone(), id.clone()), ()))
+                        links.push(((parent.clone(), id.clone()), ()));
                     }
                     RevisionWrite::Body(..) if nth == 0 => bodies.push((path, cell)),
                     RevisionWrite::Body(..) | RevisionWrite::Released(_) => {}

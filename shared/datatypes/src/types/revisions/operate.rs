@@ -64,6 +64,7 @@ impl RevisionsState {
             | Operation::Elements { .. }
             | Operation::Switch(_)
             | Operation::Patch(_)
+            | Operation::Redis(_)
             | Operation::Text(_)
             | Operation::Check
             | Operation::Transfer(_) => return Err(operation.unsupported_by(DataType::Revisions)),

@@ -45,6 +45,7 @@ impl SetState {
             | Operation::Settle(_)
             | Operation::Patch(_)
             | Operation::Revise(_)
+            | Operation::Redis(_)
             | Operation::Text(_)
             | Operation::Check
             | Operation::Transfer(_) => {

@@ -51,7 +51,7 @@ pub(super) static METRICS: [Metric; 7] = [
     metric(
         "tombolo_publications_dropped_total",
         COUNTER,
-        "Awareness messages between regions that a full queue dropped.",
+        "Awareness and PUBLISH messages between regions that a full queue dropped.",
         |scrape, out| out.value(&[], scrape.region.pubsub().dropped()),
     ),
 ];

@@ -2,6 +2,7 @@
 
 use proptest::prelude::*;
 use proptest::test_runner::RngSeed;
+use tombolo_datatypes::redis::{Draft, Kind, add_decimals};
 use tombolo_datatypes::{Element, SettleAction, Settlement};
 
 use super::*;
@@ -9,7 +10,7 @@ use super::*;
 /// The kind of a step, the region that takes it, and two numbers that vary it.
 pub(super) type Step = (u8, usize, u8, u8);
 
-fn operation(site: &Site, shape: &TableShape, choice: u8) -> Operation {
+fn operation(site: &Site, shape: &TableShape, choice: u8, clock_ms: u64) -> Operation {
     let json = |text: String| JsonText::parse(text.as_bytes()).unwrap();
     let element = vec![Element::new(&json((choice % 3).to_string())).unwrap()];
     let conflicts = site.state.iter().flat_map(|it| shape.resolver.resolver().all_conflicts(it));
@@ -20,6 +21,8 @@ fn operation(site: &Site, shape: &TableShape, choice: u8) -> Operation {
             let (element, dot) = (lost.element.cloned(), lost.lost.written.dot);
             Operation::Settle(Settlement { element, dot, action: actions[usize::from(choice) % 3] })
         }
+        ("redis", 2, _) => put(&format!(r#""{choice}""#)),
+        ("redis", ..) => redis_edit(site, choice, site.leader.catalog().expiry_ms(clock_ms)),
         ("counter", ..) => Operation::Increment(i64::from(choice)),
         ("flag", ..) => Operation::Switch(choice.is_multiple_of(2)),
         ("set", 2..4, _) => Operation::Elements { added: Vec::new(), removed: element },
@@ -30,6 +33,25 @@ fn operation(site: &Site, shape: &TableShape, choice: u8) -> Operation {
         }
         _ => put(&format!(r#"{{"a":{choice},"b":{}}}"#, choice % 2)),
     }
+}
+
+fn redis_edit(site: &Site, choice: u8, now_ms: u64) -> Operation {
+    let mut draft = Draft::new(site.state.clone(), now_ms);
+    let kind = draft.kind().unwrap_or(Kind::ALL[usize::from(choice / 8 % 2)]);
+    let name: Arc<[u8]> = if kind == Kind::String { [].into() } else { [choice / 16 % 2].into() };
+    let sum =
+        add_decimals(draft.get(&name).as_deref().unwrap_or(b"0"), choice.to_string().as_bytes())
+            .unwrap();
+    match choice % 8 {
+        3 => drop(draft.insert(kind, name, sum)),
+        4 => drop(draft.remove(&name)),
+        5 => draft.set_deadline(None),
+        _ => draft.increment(kind, name, sum),
+    }
+    if choice >= 96 {
+        draft.set_deadline(Some(now_ms + u64::from(choice % 7)));
+    }
+    draft.into_operation().unwrap_or(Operation::Delete)
 }
 
 /// Returns the changes that all have applied, if the first has all that any has.
@@ -55,8 +77,8 @@ pub(super) fn run(
                 let ttl =
                     [Ttl::Never, Ttl::Unnamed, Ttl::Unnamed].get(usize::from(other % 16)).copied();
                 let ttl = ttl.unwrap_or(Ttl::After(1 + u64::from(other % 7)));
-                let (clock_ms, operation) =
-                    (now_ms + 9 * at as u64 - 9, operation(&all[at], shape, one));
+                let clock_ms = now_ms + 9 * at as u64 - 9;
+                let operation = operation(&all[at], shape, one, clock_ms);
                 // Some operations do not fit the item, and leave no trace.
                 all[at].write(clock_ms, operation, ttl).ok();
             }

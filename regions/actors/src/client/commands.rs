@@ -1,0 +1,150 @@
+//! A protocol with commands of its own runs them on a view, or as a procedure in the leader.
+//!
+//! If another region must answer, it gets the commands as bytes that only the protocol reads.
+
+use std::sync::Arc;
+
+use tokio::time::Instant;
+use tombolo_protocol::{ItemRequest, ItemResponse};
+use tombolo_replication::access::Scope;
+use tombolo_replication::request::Guarantees;
+use tombolo_replication::{Strategy, TableDefinition};
+use tombolo_storage::View;
+
+use super::Client;
+use super::call::{Call, Served};
+use crate::error::{RequestError, SubmitError};
+use crate::leader::{Finished, Procedure, ProcedureScope};
+
+/// Commands on one table.
+#[derive(Clone, Copy)]
+pub struct Commands<'a> {
+    /// The table's name.
+    pub table: &'a str,
+    /// Encodes them for the [handler](crate::Region::set_command_handler) of another region.
+    pub encode: &'a dyn Fn() -> Vec<u8>,
+}
+
+/// The place where commands are executed.
+#[derive(Debug)]
+pub enum Executed<T> {
+    /// This region.
+    Here(T),
+    /// Another region, whose handler has answered this.
+    Elsewhere(Vec<u8>),
+}
+
+impl Commands<'_> {
+    fn to_request(self, writes: bool) -> ItemRequest {
+        ItemRequest::Commands { table: self.table.to_owned(), body: (self.encode)(), writes }
+    }
+}
+
+impl core::fmt::Debug for Commands<'_> {
+    fn fmt(&self, f: &mut core::fmt::Formatter<'_>) -> core::fmt::Result {
+        f.debug_tuple("Commands").field(&self.table).finish()
+    }
+}
+
+impl Client<'_> {
+    /// Returns a view at the table's read level. The caller checks each key against the grant.
+    pub async fn view_for(
+        &mut self,
+        commands: Commands<'_>,
+    ) -> Result<Executed<Arc<View>>, RequestError> {
+        self.grant()?.check_scope(Scope::Read)?;
+        self.grant()?.check_table(commands.table)?;
+        let typed = || commands.to_request(false);
+        let served = self
+            .call(Guarantees::default(), Some(&typed))?
+            .read(Some(commands.table), None, None)
+            .await?;
+        self.check_caught_up()?;
+        self.executed(served)
+    }
+
+    /// Runs a procedure from `create`, and returns it once its writes have the table's guarantees. It takes another
+    /// only if the last has written nothing.
+    pub async fn run(
+        &mut self,
+        commands: Commands<'_>,
+        create: &dyn Fn() -> Box<dyn Procedure>,
+    ) -> Result<Executed<Box<dyn Procedure>>, RequestError> {
+        self.grant()?.check_scope(Scope::Write)?;
+        let (id, typed) = (self.table(commands.table)?.id, || commands.to_request(true));
+        let mut call = self.call(Guarantees::default(), Some(&typed))?;
+        let served = loop {
+            let table = call.table(id)?;
+            let served = match table.shape.strategy {
+                Strategy::LeaderFollower(_) => Box::pin(call.run_at_home(&table, create)).await,
+                Strategy::MultiLeader => {
+                    call.run_here(table, create()).await.map(|it| Served::Here(it.0))
+                }
+                Strategy::Quorum(_) => {
+                    Err(RequestError::Unsupported("a quorum table takes no commands"))
+                }
+            };
+            // The table may have changed since it was looked up.
+            if !matches!(served, Err(RequestError::Submit(SubmitError::NotHome(_)))) {
+                break served?;
+            }
+        };
+        self.executed(served)
+    }
+
+    fn executed<T>(&mut self, served: Served<T>) -> Result<Executed<T>, RequestError> {
+        match served {
+            Served::Here(it) => Ok(Executed::Here(it)),
+            Served::Elsewhere(reply) => self.receive(reply, |it| match it {
+                ItemResponse::Replies(replies) => Some(Executed::Elsewhere(replies)),
+                _ => None,
+            }),
+        }
+    }
+}
+
+impl Call<'_> {
+    async fn run_here(
+        &mut self,
+        table: Arc<TableDefinition>,
+        procedure: Box<dyn Procedure>,
+    ) -> Result<Finished, RequestError> {
+        let commit_point = table.shape.strategy.home().map(|_| self.commit_point(&table));
+        let scope =
+            ProcedureScope { table, principal: self.client.principal.clone(), commit_point };
+        let finished = self.region.run_procedure(procedure, scope).await?;
+        if let Some(answer) = &finished.1 {
+            answer.record_in(&mut self.client.session);
+        }
+        Ok(finished)
+    }
+
+    async fn run_at_home(
+        &mut self,
+        table: &TableDefinition,
+        create: &dyn Fn() -> Box<dyn Procedure>,
+    ) -> Result<Served<Box<dyn Procedure>>, RequestError> {
+        let (deadline, moved) =
+            (Instant::now() + self.guarantees.timeout, || SubmitError::NotHome(Box::default()));
+        let tables =
+            match self.reach_home(&[table.id], self.demand_of_write(None, None), deadline).await? {
+                Served::Here(tables) => tables.ok_or_else(moved)?,
+                Served::Elsewhere(reply) => return Ok(Served::Elsewhere(reply)),
+            };
+        let _permit = self.wait_permit()?;
+        let (procedure, last) = loop {
+            match self.run_here(Arc::clone(&tables[0]), create()).await {
+                Err(RequestError::Submit(SubmitError::TooManyUnconfirmed)) => {
+                    self.wait_for_room(deadline).await?;
+                }
+                finished => break finished?,
+            }
+        };
+        if let Some(answer) = last {
+            self.confirm_write(&tables, &answer, false, deadline).await?;
+        } else if !self.confirm_reading(&tables, None, deadline).await? {
+            return Err(moved().into());
+        }
+        Ok(Served::Here(procedure))
+    }
+}

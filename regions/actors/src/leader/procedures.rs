@@ -1,0 +1,189 @@
+//! A procedure reads and writes the items of one table in one step of the leader, so nothing comes between.
+//!
+//! It sees staged writes, so its result is returned only once they are durable. It must bound its own time.
+
+use core::any::Any;
+use core::fmt::Debug;
+use std::sync::Arc;
+use std::time::Instant;
+
+use actix::prelude::*;
+use tokio::sync::oneshot;
+use tombolo_datatypes::{ItemState, Operation};
+use tombolo_replication::access::{Principal, Scope};
+use tombolo_replication::leader::{ItemCommand, PerItem, WriteCommand, WriteRefusal};
+use tombolo_replication::tentative::CommitPoint;
+use tombolo_replication::{ItemKey, Key, TableDefinition};
+use tombolo_storage::Prefetched;
+
+use super::fetching::{self, ReadsItems};
+use super::{AnsweredItems, LeaderActor, WriteAnswer, send_reply};
+use crate::error::{RequestError, SubmitError};
+use crate::host::clock::{instant, wall_ms};
+use crate::status::metrics::WriteTimes;
+
+/// Code that runs in the leader, and keeps its own result.
+pub trait Procedure: Any + Debug + Send {
+    /// Returns the keys whose rows are worth reading ahead.
+    fn keys(&self) -> &[Key];
+
+    /// Returns the rows that it has [read ahead](crate::Region::prefetch_items) itself. The leader asks just before it runs.
+    fn take_prefetched(&mut self) -> Prefetched {
+        Prefetched::default()
+    }
+
+    /// Runs once.
+    fn run(&mut self, items: &mut dyn Items);
+}
+
+/// The table of a procedure, as far as the client's grant covers it.
+pub trait Items {
+    /// Returns the time up to which deadlines have passed, in ms since 1970.
+    fn now_ms(&self) -> u64;
+
+    /// Returns the latest state of an item.
+    fn get(&mut self, key: &Key) -> Result<Option<Arc<ItemState>>, RequestError>;
+
+    /// Writes distinct items as one change, or not at all. It does not delete expired items first.
+    fn write(&mut self, writes: Vec<(Key, Operation)>) -> Result<(), RequestError>;
+}
+
+/// A procedure that has run, and its last change.
+pub(crate) type Finished = (Box<dyn Procedure>, Option<WriteAnswer>);
+
+/// The terms on which a procedure runs.
+#[derive(Debug)]
+pub(crate) struct ProcedureScope {
+    pub(crate) table: Arc<TableDefinition>,
+    pub(crate) principal: Option<Arc<Principal>>,
+    pub(crate) commit_point: Option<CommitPoint>,
+}
+
+#[derive(Debug, Message)]
+#[rtype(result = "()")]
+pub(crate) struct RunProcedure {
+    pub(crate) procedure: Box<dyn Procedure>,
+    pub(crate) scope: ProcedureScope,
+    pub(crate) clock_ms: u64,
+    pub(crate) prefetched: Prefetched,
+    pub(crate) enqueued: Instant,
+    pub(crate) reply: oneshot::Sender<Result<Finished, SubmitError>>,
+}
+
+struct Step<'a> {
+    leader: &'a mut LeaderActor,
+    ctx: &'a mut Context<LeaderActor>,
+    scope: ProcedureScope,
+    clock_ms: u64,
+    prefetched: Prefetched,
+    last: Option<WriteAnswer>,
+}
+
+impl Handler<RunProcedure> for LeaderActor {
+    type Result = ();
+
+    fn handle(&mut self, run: RunProcedure, ctx: &mut Self::Context) {
+        if self.is_fetch_queue_full() {
+            send_reply(run.reply, Err(SubmitError::Overloaded));
+        } else if let Some(run) = self.unless_fetching(run, ctx) {
+            self.run_procedure(run, ctx);
+        }
+    }
+}
+
+impl ReadsItems for RunProcedure {
+    fn items(&self) -> fetching::Items<'_> {
+        Box::new(self.procedure.keys().iter().map(|key| (&self.scope.table.id, key)))
+    }
+
+    fn resume(self: Box<Self>, leader: &mut LeaderActor, ctx: &mut Context<LeaderActor>) {
+        leader.run_procedure(*self, ctx);
+    }
+}
+
+impl LeaderActor {
+    fn run_procedure(&mut self, run: RunProcedure, ctx: &mut Context<Self>) {
+        let RunProcedure { mut procedure, scope, clock_ms, mut prefetched, enqueued, reply } = run;
+        prefetched.extend(procedure.take_prefetched());
+        let dequeued = instant();
+        let mut step = Step { leader: self, ctx, scope, clock_ms, prefetched, last: None };
+        if let Err(error) = step.admit(procedure.keys()) {
+            return self.decline(error, reply);
+        }
+        procedure.run(&mut step);
+        let (last, staged, metrics) = (step.last, instant(), Arc::clone(&self.metrics));
+        if self.is_failed {
+            return send_reply(reply, Err(SubmitError::Unknown));
+        }
+        self.when_durable(move |result| {
+            if result.is_ok() && last.is_some() {
+                metrics.observe(&WriteTimes { enqueued, dequeued, staged, durable: instant() });
+            }
+            send_reply(reply, result.map(|()| (procedure, last)));
+        });
+        self.count_batch_time(staged - dequeued, ctx);
+    }
+}
+
+impl Step<'_> {
+    /// Checks that this region decides for the table, and has room for writes to `keys`.
+    fn admit(&mut self, keys: &[Key]) -> Result<(), SubmitError> {
+        let ProcedureScope { table, commit_point, .. } = &self.scope;
+        let table =
+            self.leader.machine.catalog().by_id(&table.id).ok_or(WriteRefusal::NoSuchTable)?;
+        if self.leader.machine.is_fenced_from(table, *commit_point) {
+            return Err(SubmitError::NotHome(Box::default()));
+        }
+        let checked = keys.iter().filter(|_| commit_point.is_some());
+        let checks = self.command(checked.map(|key| (key.clone(), Operation::Check)).collect());
+        let (checks, states) = self.leader.admit(checks, &self.prefetched)?;
+        self.leader.check_unconfirmed(&checks, &states)
+    }
+
+    fn command(&self, writes: Vec<(Key, Operation)>) -> WriteCommand {
+        let (table, commit_point, clock_ms) =
+            (self.scope.table.id, self.scope.commit_point, self.clock_ms);
+        let items = writes
+            .into_iter()
+            .map(|(key, operation)| ItemCommand::new(ItemKey { table, key }, operation));
+        WriteCommand { items: items.collect(), commit_point, clock_ms, ..WriteCommand::default() }
+    }
+
+    fn authorize(&self, scope: Scope, key: &Key) -> Result<(), RequestError> {
+        let Some(principal) = &self.scope.principal else { return Ok(()) };
+        Ok(principal.grant.check(scope, self.scope.table.name.as_str(), key.as_str())?)
+    }
+}
+
+impl Items for Step<'_> {
+    fn now_ms(&self) -> u64 {
+        self.leader.machine.catalog().expiry_ms(self.clock_ms)
+    }
+
+    fn get(&mut self, key: &Key) -> Result<Option<Arc<ItemState>>, RequestError> {
+        self.authorize(Scope::Read, key)?;
+        let item = ItemKey { table: self.scope.table.id, key: key.clone() };
+        Ok(self
+            .leader
+            .overlay
+            .latest_with(&item, &self.prefetched)
+            .inspect_err(|error| self.leader.fail(error))?)
+    }
+
+    fn write(&mut self, writes: Vec<(Key, Operation)>) -> Result<(), RequestError> {
+        if writes.is_empty() {
+            return Ok(());
+        }
+        writes.iter().try_for_each(|(key, _)| self.authorize(Scope::Write, key))?;
+        let (command, states) = self.leader.admit(self.command(writes), &self.prefetched)?;
+        self.leader.check_unconfirmed(&command, &states).or(Err(SubmitError::Overloaded))?;
+        let states: PerItem<_> = states.iter().map(Option::as_deref).collect();
+        let decided = self.leader.machine.decide(wall_ms(), command, &states);
+        let decided = decided.map_err(|refusal| SubmitError::Refused(refusal.cause().clone()))?;
+        let dot = decided.change.dot;
+        self.leader.stage_ahead(decided, self.ctx);
+        self.last =
+            Some(WriteAnswer { dot, items: AnsweredItems::Decided(PerItem::new()), times: None });
+        Ok(())
+    }
+}

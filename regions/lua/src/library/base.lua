@@ -1,0 +1,128 @@
+-- The globals of a script, and what the other files share.
+--
+-- Scripts reach shared tables only through empty read-only proxies. They never see the real globals.
+
+local sha1, log = ...
+local error, pcall, rawget, rawset, select, tonumber, type = error, pcall, rawget, rawset, select, tonumber, type
+local byte, sub, concat, floor, modf, unpack = string.byte, string.sub, table.concat, math.floor, math.modf, unpack
+local find, format = string.find, string.format
+local NO_MEMORY, READONLY = "not enough memory", "Attempt to modify a readonly table"
+
+-- Lua 5.1 does not collect when an allocation fails, so it must collect early.
+collectgarbage("setpause", 150)
+collectgarbage("setstepmul", 400)
+
+local function pick(from, names)
+  local picked = {}
+  for name in string.gmatch(names, "%S+") do picked[name] = from[name] end
+  return picked
+end
+
+-- Each of these makes at most one pass over its arguments.
+local globals = pick(_G, "_VERSION assert error getmetatable ipairs next pairs rawequal rawget select tonumber tostring type")
+local strings = pick(string, "char len lower reverse sub upper")
+local tables = pick(table, "getn maxn")
+
+-- Returns "user_script:1: " for the script's current line, or "" if a tail call has removed it.
+local function where()
+  for level = 3, 20 do
+    local _, place = pcall(error, "", level)
+    if place == NO_MEMORY then error(place, 0) end
+    if sub(place, 1, 12) == "user_script:" then return place end
+  end
+  return ""
+end
+
+local function fail(message) error(where() .. message, 0) end
+
+local function bad_argument(index, name, cause)
+  fail("bad argument #" .. index .. " to '" .. name .. "' (" .. cause .. ")")
+end
+
+local function expect(kind, value, index, name)
+  if type(value) ~= kind then bad_argument(index, name, kind .. " expected, got " .. type(value)) end
+end
+
+local function text(value, index, name)
+  if type(value) == "string" then return value end
+  if type(value) ~= "number" then expect("string", value, index, name) end
+  return value .. ""
+end
+
+local function integer(value, index, name, default)
+  if value == nil and default then return default end
+  local number = tonumber(value) or expect("number", value, index, name)
+  return number == number and modf(number) or 0
+end
+
+local proxies = {}
+
+local function refuse() fail(READONLY) end
+
+local function readonly(shared)
+  local proxy = setmetatable({}, { __index = shared, __newindex = refuse, __metatable = false })
+  proxies[proxy] = true
+  return proxy
+end
+
+local function writable(t, name)
+  if proxies[t] then error(READONLY, 0) end
+  if type(t) ~= "table" then expect("table", t, 1, name) end
+  return t
+end
+
+function globals.rawset(t, key, value) return rawset(writable(t, "rawset"), key, value) end
+
+function globals.setmetatable(t, meta) return setmetatable(writable(t, "setmetatable"), meta) end
+
+-- Returns the message of an error that Lua has placed in this library.
+local function library_error(problem)
+  return type(problem) == "string" and string.match(problem, "^library:%d%d?%d?%d?: (.*)")
+end
+
+-- The library checks its ranges first, so these mean that the stack could not grow.
+local NO_STACK = { ["too many results to unpack"] = true, ["stack overflow (string slice too long)"] = true }
+
+-- Raises an error again if scripts may not catch it. Errors from Rust are the only userdata.
+local function rethrow_stop(problem)
+  if problem == NO_MEMORY or type(problem) == "userdata" or NO_STACK[library_error(problem)] then error(problem, 0) end
+end
+
+local function error_line(problem)
+  local line = type(problem) == "table" and rawget(problem, "err")
+  return type(line) == "string" and line
+end
+
+-- Lua's pcall fails an assertion of debug builds when it returns many values, so they travel in a table.
+local function pack(...) return { count = select("#", ...), ... } end
+
+local function packed(body, ...) return pack(body(...)) end
+
+-- The handler runs after unwinding. Lua would run it inside a failed hook, where nothing meters it.
+local function protect(handler, ...)
+  local ok, result = pcall(packed, ...)
+  if ok then return true, unpack(result, 1, result.count) end
+  rethrow_stop(result)
+  result = library_error(result) or result
+  if handler then return false, (select(2, protect(nil, handler, result))) end
+  return false, error_line(result) or result
+end
+
+function globals.pcall(...) return protect(nil, ...) end
+
+function globals.xpcall(body, handler) return protect(handler, body) end
+
+globals._G, globals.math = readonly(globals), readonly(math)
+globals.string, globals.table = readonly(strings), readonly(tables)
+
+local string_meta = getmetatable("")
+string_meta.__index, string_meta.__metatable = strings, readonly({ __index = globals.string })
+
+local unsupported = { bit = true, cjson = true, cmsgpack = true, struct = true }
+
+setmetatable(globals, {
+  __index = function(_, name)
+    if unsupported[name] then fail("The Lua library '" .. name .. "' is not supported") end
+    fail("Script attempted to access nonexistent global variable '" .. tostring(name) .. "'")
+  end,
+})

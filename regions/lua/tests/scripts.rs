@@ -1,0 +1,164 @@
+//! Scripts answer as in Redis 7.0, share nothing, and stay within their limits.
+#![cfg(test)]
+
+use std::time::Duration;
+
+use tombolo_lua::{Limits, Stop, check, run, sha1_hex};
+use tombolo_resp::{Bytes, Protocol, Reply};
+
+const LIMITS: Limits = Limits { steps: 100_000, memory_bytes: 1 << 20, time: Duration::MAX };
+
+fn bytes(text: &str) -> Bytes {
+    text.as_bytes().into()
+}
+
+fn eval(source: &str, limits: Limits) -> Result<Reply, Stop> {
+    run(&bytes(source), &[bytes("k")], &[bytes("v")], limits, &mut |words| match &*words[0] {
+        b"stop" => None,
+        b"fail" => Some(Reply::error("MY fault")),
+        b"map" => Some(Reply::Map(vec![Reply::bulk("a"), Reply::Double(1.5)])),
+        _ => Some(Reply::Array(words.into_iter().map(Reply::Bulk).collect())),
+    })
+}
+
+fn wire(source: &str) -> String {
+    let mut out = Vec::new();
+    eval(source, LIMITS).expect(source).encode(Protocol::Resp3, &mut out);
+    String::from_utf8_lossy(&out).replace("\r\n", "|").replace(&sha1_hex(source.as_bytes()), "SHA")
+}
+
+#[test]
+fn values_convert_as_in_redis() {
+    for (source, expected) in [
+        ("return {true, false, 1.9, {ok='a'}, {set={a=1}}, nil, 1}", "*5|:1|_|:1|+a|~1|$1|a|"),
+        ("return redis.call(KEYS[1], ARGV[1], 0.1)", "*3|$1|k|$1|v|$19|0.10000000000000001|"),
+        ("redis.setresp(3) return {redis.call('map'), false}", "*2|%1|$1|a|,1.5|#f|"),
+        ("return redis.call('map')", "*2|$1|a|$3|1.5|"),
+        ("return {pcall(redis.call, 'fail')}", "*2|_|$8|MY fault|"),
+        ("return {xpcall(error, type)}", "*2|_|$3|nil|"),
+        ("return select('#', pcall(unpack, {}, 1, 99)), unpack({}, 1, 99)", ":100|"),
+        ("return redis.pcall('fail')", "-MY fault|"),
+        ("return redis.error_reply('a')", "-ERR a|"),
+        ("return redis.sha1hex('')", "$40|da39a3ee5e6b4b0d3255bfef95601890afd80709|"),
+        ("#!lua flags=allow-oom\nredis.log(0, 'a', 1)", "_|"),
+    ] {
+        assert_eq!(wire(source), expected, "{source}");
+    }
+}
+
+#[test]
+fn a_runtime_error_names_the_script_and_line() {
+    for (source, line) in [
+        ("error('a')", "ERR user_script:1: a"),
+        ("error()", "ERR nil"),
+        ("redis.call('fail')", "MY fault"),
+        ("redis.call({})", "ERR Lua redis lib command arguments must be strings or integers"),
+        ("x = 1", "ERR user_script:1: Attempt to modify a readonly table"),
+        (
+            "load()",
+            "ERR user_script:1: Script attempted to access nonexistent global variable 'load'",
+        ),
+        ("cjson.encode(1)", "ERR user_script:1: The Lua library 'cjson' is not supported"),
+        ("table.sort({{}, {}})", "ERR user_script:1: attempt to compare two table values"),
+        ("local function f() table.sort({1, 2}, f) end f()", "ERR C stack overflow"),
+    ] {
+        assert_eq!(wire(source), format!("-{line} script: SHA, on @user_script:1.|"));
+    }
+}
+
+#[test]
+fn check_compiles_text_and_runs_nothing() {
+    let checked = |source| check(&bytes(source), LIMITS);
+    let syntax = "ERR Error compiling script (new function): user_script:1: unexpected symbol near";
+    assert_eq!(checked("error()"), Ok(()));
+    assert_eq!(checked("return +"), Err(format!("{syntax} '+'")));
+    assert_eq!(checked("\x1bLua"), Err(format!("{syntax} 'char(27)'")));
+    assert_eq!(checked("#!js\n"), Err("ERR Unexpected engine in script shebang: #!js".into()));
+}
+
+#[test]
+fn rewritten_functions_agree_with_lua() {
+    let source = include_str!("library.lua");
+    let expected: Vec<String> = mlua::Lua::new().load(source).call(()).unwrap();
+    let limits = Limits { steps: u64::MAX, memory_bytes: usize::MAX, ..LIMITS };
+    let lines = match eval(source, limits) {
+        Ok(Reply::Array(lines)) => lines,
+        other => panic!("{other:?}"),
+    };
+    for (line, expected) in lines.iter().zip(&expected) {
+        assert_eq!(*line, Reply::bulk(expected), "{expected}");
+    }
+    assert_eq!(lines.len(), expected.len());
+}
+
+#[test]
+fn shared_tables_cannot_change() {
+    for table in "_G redis string table math getmetatable('') getmetatable('').__index".split(' ') {
+        for write in [
+            "t[1] = 1",
+            "rawset(t, 1, 1)",
+            "table.insert(t, 1)",
+            "setmetatable(t, {})",
+            "getmetatable(t).__index = {}",
+        ] {
+            let source = format!("local t = {table} return (pcall(function() {write} end))");
+            assert_eq!(wire(&source), "_|", "{source}");
+        }
+    }
+    assert_eq!(wire("KEYS[2] = 1 return type(('').dump)"), "$3|nil|");
+    assert_eq!(wire("return #KEYS"), ":1|");
+}
+
+#[test]
+fn a_script_cannot_catch_a_stop() {
+    for (body, stop) in [
+        ("while true do end", Stop::Steps),
+        ("('a'):rep(40):find(('a*'):rep(40) .. 'b')", Stop::Steps),
+        ("('a'):rep(1e5):find(('a'):rep(99) .. 'b', 1, true)", Stop::Steps),
+        ("table.insert({}, -2^31, 1)", Stop::Steps),
+        ("table.sort({('a'):rep(7000):byte(1, -1)})", Stop::Steps),
+        ("('a'):rep(2^31)", Stop::Memory),
+        ("local s = ('a'):rep(2e5) redis.pcall(s, s, s, s, s, s)", Stop::Memory),
+        ("redis.pcall('stop')", Stop::Host),
+    ] {
+        for call in ["f()", "pcall(pcall, f)", "xpcall(f, f)", "xpcall(error, f)"] {
+            let source = format!("local function f() {body} end {call}");
+            assert_eq!(eval(&source, LIMITS), Err(stop), "{source}");
+            assert_eq!(wire("return #('a'):rep(2e5) + #(''):rep(2^31)"), ":200000|");
+        }
+    }
+    assert_eq!(eval("while 1 do end", Limits { time: Duration::ZERO, ..LIMITS }), Err(Stop::Time));
+}
+
+#[test]
+fn compilation_costs_steps() {
+    let source = format!("return 1{}", " or 1".repeat(10_000));
+    assert_eq!(eval(&source, Limits { steps: 1000, ..LIMITS }), Err(Stop::Steps));
+}
+
+#[test]
+fn any_memory_limit_gives_the_result_or_a_stop() {
+    for memory_bytes in (0..40_000).step_by(61) {
+        let source =
+            format!("return #redis.call(unpack({{('a'):rep(99):byte(1, -1)}})) --{memory_bytes}");
+        let result = eval(&source, Limits { memory_bytes, ..LIMITS });
+        assert!(matches!(result, Ok(Reply::Integer(99)) | Err(Stop::Memory)), "{result:?}");
+    }
+}
+
+#[test]
+fn a_result_has_a_bounded_depth_and_size() {
+    let deepest = "*1|".repeat(Reply::DEPTH_MAX) + "-ERR reached lua stack limit|";
+    assert_eq!(wire("local t = {} t[1] = t return t"), deepest);
+    assert_eq!(eval("local t = {} t[1], t[2] = t, t return t", LIMITS), Err(Stop::Memory));
+}
+
+#[test]
+fn unpack_gives_at_most_7997_values() {
+    assert_eq!(wire("return select('#', unpack({}, 1, 7997))"), ":7997|");
+    for range in ["1, 7998", "-2^31, 2^31 - 1", "0, 1/0"] {
+        let line =
+            "-ERR user_script:1: too many results to unpack script: SHA, on @user_script:1.|";
+        assert_eq!(wire(&format!("unpack({{}}, {range})")), line);
+    }
+}

@@ -1,0 +1,127 @@
+//! An admission applies REST's credentials and limits to a connection that logs in once.
+//!
+//! It checks no grant for items. The service does that with the principal.
+
+use core::cell::RefCell;
+use core::fmt;
+use core::net::SocketAddr;
+use std::rc::Rc;
+use std::sync::Arc;
+
+use tokio::sync::watch;
+use tokio::time::timeout;
+use tombolo_actors::Region;
+use tombolo_replication::access::Principal;
+use tombolo_topology::settings::{Listener, TlsMode};
+
+use super::Refusal;
+use super::caller::{CHECK_INTERVAL, stopping};
+use crate::access::{Access, Usage};
+use crate::http::connections::OpenConnection;
+use crate::problem::Problem;
+use crate::telemetry::metrics::RequestMetrics;
+
+/// The access of one connection of a [`super::SocketService`].
+#[derive(Debug)]
+pub struct Admission {
+    pub(crate) region: Region,
+    pub(crate) access: Arc<Access>,
+    pub(crate) requests: Arc<RequestMetrics>,
+    pub(crate) is_stopping: watch::Receiver<bool>,
+    pub(crate) remote: Option<SocketAddr>,
+    pub(crate) is_tls: bool,
+    pub(crate) login: RefCell<Option<Login>>,
+    /// Counts the connection for its principal, if that has a limit.
+    pub(crate) counted: RefCell<Option<OpenConnection>>,
+}
+
+pub(crate) struct Login {
+    credential: Rc<str>,
+    principal: Arc<Principal>,
+    usage: Option<Arc<Usage>>,
+}
+
+impl Admission {
+    /// Returns the address of the client, or of the node that relays its connection.
+    pub fn remote(&self) -> Option<SocketAddr> {
+        self.remote
+    }
+
+    /// Logs in with a token or a JWT, and delays the answer to a guess. A failure keeps the earlier credential.
+    pub async fn authenticate(&self, credential: &str) -> Result<Arc<Principal>, Refusal> {
+        let verified = self.access.verify_from(&self.region, self.remote, credential).await;
+        let principal = verified.map_err(|problem| self.refuse(problem))?;
+        let usage = self.access.limits.usage(&principal);
+        if let Some(usage) = &usage {
+            let admitted = usage.admit_connection(&mut self.counted.borrow_mut());
+            admitted.map_err(|problem| self.refuse_as(Some(&principal), problem))?;
+        } else {
+            self.counted.take();
+        }
+        let login =
+            Login { credential: credential.into(), principal: Arc::clone(&principal), usage };
+        self.login.replace(Some(login));
+        Ok(principal)
+    }
+
+    /// Forgets the credential.
+    pub fn log_out(&self) {
+        self.login.take();
+        self.counted.take();
+    }
+
+    /// Counts one command against the principal's rate. Without a principal it succeeds.
+    pub fn admit(&self) -> Result<(), Refusal> {
+        let Some(Login { usage: Some(usage), .. }) = &*self.login.borrow() else { return Ok(()) };
+        usage.admit_request().map_err(|problem| self.refuse(problem))
+    }
+
+    /// Waits until the current credential is revoked or has expired, or the server or the region stops.
+    ///
+    /// It also ends a plain connection once TLS is required.
+    pub async fn ended(&self) -> Refusal {
+        let mut is_stopping = self.is_stopping.clone();
+        while timeout(CHECK_INTERVAL, is_stopping.wait_for(|it| *it)).await.is_err() {
+            if !self.is_tls && self.region.tls().mode(Listener::Redis) == TlsMode::Required {
+                let detail = "This port now requires TLS".to_owned();
+                return Refusal { detail, ..Problem::TlsRequired.into() };
+            }
+            // The client may log in again during the check.
+            if let Some(credential) = self.credential()
+                && let Err(problem) = self.access.verify(&self.region, &credential).await
+                && self.credential() == Some(credential)
+            {
+                return self.refuse(problem);
+            }
+        }
+        stopping()
+    }
+
+    fn credential(&self) -> Option<Rc<str>> {
+        self.login.borrow().as_ref().map(|login| Rc::clone(&login.credential))
+    }
+
+    pub(super) fn principal(&self) -> Option<Arc<Principal>> {
+        self.login.borrow().as_ref().map(|login| Arc::clone(&login.principal))
+    }
+
+    /// Counts and logs `problem` if it refuses access.
+    pub(super) fn refuse(&self, problem: Problem) -> Refusal {
+        self.refuse_as(self.principal().as_deref(), problem)
+    }
+
+    fn refuse_as(&self, principal: Option<&Principal>, problem: Problem) -> Refusal {
+        if let Some(kind) = problem.refusal() {
+            let route = Some(Listener::Redis.name());
+            self.requests.record_refusal(self.remote, principal, route, kind, &problem);
+        }
+        problem.into()
+    }
+}
+
+/// It leaves out the credential.
+impl fmt::Debug for Login {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Login").field("principal", &self.principal).finish_non_exhaustive()
+    }
+}

@@ -1,0 +1,70 @@
+//! The Redis listener gives each connection to the region's socket service, or relays it to the holder.
+//!
+//! It reads no command. A connection that nothing can serve gets one error and is closed.
+
+use core::time::Duration;
+use std::io;
+
+use rustix::net::sockopt::{set_socket_keepalive, set_tcp_keepidle};
+use tokio::io::{AsyncWriteExt as _, copy, sink};
+use tokio::net::TcpStream;
+use tokio::time::timeout;
+use tombolo_tls::{Accepted, HandshakeError, Tls};
+use tombolo_topology::settings::{Listener, TlsMode};
+
+use super::api::Api;
+use super::listener::HEAD_TIMEOUT;
+use super::startup_gate::{Service, StartupGate};
+use crate::mount::Socket;
+
+pub(super) const LOADING: &str = "LOADING The region is starting";
+
+/// The idle time after which the kernel checks that the client still exists.
+const KEEPALIVE: Duration = Duration::from_mins(1);
+/// The time for draining a refused connection, so that the client sees no reset.
+const LINGER: Duration = Duration::from_secs(1);
+
+/// Serves one connection until it ends.
+pub(super) async fn serve(gate: &StartupGate, stream: TcpStream) -> io::Result<()> {
+    set_socket_keepalive(&stream, true)?;
+    set_tcp_keepidle(&stream, KEEPALIVE)?;
+    match gate.service() {
+        Some(Service::Region(api)) => answer(gate.tls(), stream, Ok(api)).await,
+        Some(Service::Node(node)) => node.serve_redis(stream).await,
+        Some(Service::Witness(_)) | None => answer(gate.tls(), stream, Err(LOADING)).await,
+    }
+}
+
+/// Performs any TLS handshake. Then `api` serves the client, or the client gets the error.
+pub(super) async fn answer(
+    tls: &Tls,
+    stream: TcpStream,
+    api: Result<&Api, &str>,
+) -> io::Result<()> {
+    let (from, mode) = (stream.peer_addr().ok(), tls.mode(Listener::Redis));
+    // A pool opens plain connections long before it uses them. A TLS client speaks at once.
+    let accepted = if mode == TlsMode::Optional
+        && timeout(HEAD_TIMEOUT, stream.peek(&mut [0])).await.is_err()
+    {
+        Accepted::Plain(stream)
+    } else {
+        tls.accept_https(Listener::Redis, stream, HEAD_TIMEOUT).await.map_err(io::Error::other)?
+    };
+    let (mut socket, api) = match accepted {
+        Accepted::Tls(stream) => (Socket::Right(stream), api),
+        Accepted::Plain(stream) if tls.mode(Listener::Redis) == TlsMode::Required => {
+            tls.record(Listener::Redis, from, &HandshakeError::PlainText);
+            (Socket::Left(stream), Err("ERR This port requires TLS; use rediss:// or --tls"))
+        }
+        Accepted::Plain(stream) => (Socket::Left(stream), api),
+    };
+    match api {
+        Ok(api) => api.serve_socket(socket, from).await,
+        Err(error) => {
+            socket.write_all(format!("-{error}\r\n").as_bytes()).await?;
+            socket.shutdown().await?;
+            timeout(LINGER, copy(&mut socket, &mut sink())).await??;
+        }
+    }
+    Ok(())
+}

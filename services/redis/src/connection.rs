@@ -1,0 +1,205 @@
+//! A connection takes the requests that have arrived, executes them in order, and then waits for more.
+
+mod commands;
+mod dispatch;
+mod handshake;
+mod information;
+mod multi;
+#[cfg(test)]
+mod page_tests;
+mod pipeline;
+mod scripts;
+mod subscriptions;
+mod waits;
+
+use core::future::{pending, poll_fn};
+use core::pin::{Pin, pin};
+use core::sync::atomic::{AtomicUsize, Ordering};
+use core::task::Poll;
+use core::time::Duration;
+use std::sync::Arc;
+
+use tokio::time::{Instant, sleep_until, timeout};
+use tombolo_actors::ClientContext;
+use tombolo_api::mount::{Admission, Refusal, Socket};
+use tombolo_causality::{Session, VersionVector};
+use tombolo_replication::read_router::Hop;
+use tombolo_resp::{Bytes, Protocol, Reply, RequestError, RequestLimits};
+
+use self::multi::{Multi, Watched};
+use self::pipeline::Pipeline;
+use self::subscriptions::Subscriptions;
+use crate::Server;
+use crate::budget::Held;
+use crate::stream::Stream;
+
+/// The memory of one command or transaction, unless two of the longest values take more.
+const REDIS_REQUEST_BYTES_MAX: usize = 16 << 20;
+
+/// The memory of a connection's requests, replies, watched keys and subscriptions.
+const REDIS_CONNECTION_BYTES_MAX: usize = 64 << 20;
+
+/// The memory that a connection may always have, even before `AUTH`.
+const OWN_BYTES: usize = 128 << 10;
+
+/// The time in which a closing connection sends its last replies.
+const LINGER: Duration = Duration::from_secs(1);
+
+/// The requests that a connection takes before it lets others run.
+const TURN_REQUESTS: usize = 1_024;
+
+struct Connection<'a> {
+    server: Arc<Server>,
+    admission: &'a Admission,
+    ended: Pin<&'a mut dyn Future<Output = Refusal>>,
+    stream: Stream,
+    memory: Held,
+    id: usize,
+    name: Option<Bytes>,
+    /// The time by which a client without a token must have sent one.
+    login_deadline: Instant,
+    protocol: Protocol,
+    database: usize,
+    context: ClientContext,
+    /// The changes that `WAIT` asks about.
+    written: VersionVector,
+    /// The memory of the request that is being dispatched.
+    request_bytes: usize,
+    pipeline: Pipeline,
+    multi: Option<Multi>,
+    watched: Watched,
+    subscriptions: Subscriptions,
+}
+
+/// The connection must close.
+struct Closed;
+
+pub(crate) async fn serve(server: Arc<Server>, socket: Socket, admission: Admission) {
+    static IDS: AtomicUsize = AtomicUsize::new(1);
+    let (_open, ended) =
+        (Held::new(&server.region.metrics().redis_connections, 1), pin!(admission.ended()));
+    let mut connection = Connection {
+        admission: &admission,
+        ended,
+        stream: Stream::new(socket),
+        memory: server.budget.hold(0),
+        id: IDS.fetch_add(1, Ordering::Relaxed),
+        name: None,
+        login_deadline: Instant::now() + server.region.settings().http.keep_alive,
+        protocol: Protocol::Resp2,
+        database: 0,
+        context: ClientContext::new(Hop::First, Session::new()),
+        written: VersionVector::new(),
+        request_bytes: 0,
+        pipeline: Pipeline::default(),
+        multi: None,
+        watched: Watched::default(),
+        subscriptions: Subscriptions::new(&server),
+        server,
+    };
+    while connection.turn().await.is_ok() {}
+    drop(connection.subscriptions);
+    if let Ok(Err(error)) = timeout(LINGER, poll_fn(|cx| connection.stream.poll_close(cx))).await {
+        tracing::debug!(%error, "a Redis connection broke");
+    }
+}
+
+impl Connection<'_> {
+    async fn turn(&mut self) -> Result<(), Closed> {
+        for _ in 0..TURN_REQUESTS {
+            match self.stream.request(self.limits()) {
+                Ok(Some(request)) => self.dispatch(request).await?,
+                Ok(None) => break,
+                Err(error @ RequestError::Framing(_)) => {
+                    self.flush().await?;
+                    self.server.region.metrics().redis_closed_invalid.inc();
+                    self.send(&Reply::error(format!("ERR {error}")));
+                    return Err(Closed);
+                }
+                Err(error) => self.refuse(Reply::error(format!("ERR {error}"))),
+            }
+            if self.pipeline.is_full() || self.stream.is_congested() {
+                break;
+            }
+        }
+        self.flush().await?;
+        if self.stream.has_input {
+            self.pause().await
+        } else if self.stream.has_ended {
+            Err(Closed)
+        } else {
+            self.wait(pin!(pending())).await.map(drop)
+        }
+    }
+
+    /// Sends what it can and lets others run, but reads no more.
+    async fn pause(&mut self) -> Result<(), Closed> {
+        tokio::task::yield_now().await;
+        poll_fn(|cx| {
+            let is_closed = self.ended.as_mut().poll(cx).is_ready()
+                || matches!(self.stream.poll_send(cx), Poll::Ready(Err(_)));
+            Poll::Ready(if is_closed { Err(Closed) } else { Ok(()) })
+        })
+        .await
+    }
+
+    fn needs_token(&self) -> bool {
+        self.context.principal.is_none() && self.server.region.settings().security.tokens
+    }
+
+    fn limits(&self) -> RequestLimits {
+        let argument_bytes_max = self.server.region.settings().http.value_bytes_max;
+        RequestLimits {
+            argument_bytes_max,
+            request_bytes_max: REDIS_REQUEST_BYTES_MAX.max(2 * argument_bytes_max),
+        }
+    }
+
+    fn send(&mut self, reply: &Reply) {
+        if matches!(reply, Reply::Error(_)) {
+            self.server.region.metrics().redis_errors.inc();
+        }
+        self.stream.push(reply, self.protocol);
+    }
+
+    /// Moves bytes and messages. Returns true if `event` has come, or false after any other progress.
+    async fn wait(&mut self, mut event: Pin<&mut dyn Future<Output = ()>>) -> Result<bool, Closed> {
+        self.send_messages()?;
+        self.check_memory()?;
+        let mut login = self.needs_token().then(|| Box::pin(sleep_until(self.login_deadline)));
+        let mut message = pin!(self.subscriptions.outbox.changed.notified());
+        poll_fn(|cx| {
+            let is_late = login.as_mut().is_some_and(|it| it.as_mut().poll(cx).is_ready());
+            if is_late || self.ended.as_mut().poll(cx).is_ready() {
+                Poll::Ready(Err(Closed))
+            } else if let Poll::Ready(moved) = self.stream.poll(cx) {
+                Poll::Ready(moved.map(|()| false).or(Err(Closed)))
+            } else if self.subscriptions.count() > 0 && message.as_mut().poll(cx).is_ready() {
+                Poll::Ready(Ok(false))
+            } else {
+                event.as_mut().poll(cx).map(|()| Ok(true))
+            }
+        })
+        .await
+    }
+
+    fn check_memory(&mut self) -> Result<(), Closed> {
+        let queued = self.request_bytes
+            + self.pipeline.bytes
+            + self.multi.as_ref().map_or(0, |multi| multi.bytes);
+        let bytes = self.stream.bytes() + queued + self.watched.bytes + self.subscriptions.bytes;
+        self.memory.resize(bytes.saturating_sub(OWN_BYTES));
+        if bytes <= OWN_BYTES
+            || bytes <= REDIS_CONNECTION_BYTES_MAX
+                && !self.needs_token()
+                && !self.server.budget.is_exceeded()
+        {
+            return Ok(());
+        }
+        self.server.region.metrics().redis_closed_memory.inc();
+        self.send(&Reply::error(
+            "ERR the connection takes too much memory; send less before you read the replies",
+        ));
+        Err(Closed)
+    }
+}

@@ -1,0 +1,96 @@
+//! `INFO`, `CONFIG GET` and `COMMAND` give the facts that clients and tools ask for.
+
+use tombolo_keyspace::{Access, Command, matches};
+use tombolo_resp::{Bytes, Reply};
+
+use super::Connection;
+use super::commands::{Answer, COMMANDS, subcommand, unknown_subcommand};
+
+/// The version of Redis whose replies these are.
+pub(super) const VERSION: &str = "7.0.15";
+
+/// The settings with which Redis comes nearest.
+const SETTINGS: [[&str; 2]; 6] = [
+    ["save", ""],
+    ["appendonly", "yes"],
+    ["appendfsync", "always"],
+    ["databases", "16"],
+    ["maxmemory", "0"],
+    ["maxmemory-policy", "noeviction"],
+];
+
+impl Connection<'_> {
+    pub(super) fn info(&self, asked: &[Bytes]) -> Answer {
+        let (region, release) = (&self.server.region, env!("CARGO_PKG_VERSION"));
+        let (metrics, name, replica) = (region.metrics(), region.name(), region.replica());
+        let uptime_s = region.now_ms().saturating_sub(region.started_at_ms()) / 1_000;
+        let (connected, blocked) = (metrics.redis_connections.get(), metrics.redis_blocked.get());
+        let (commands, errors) = (metrics.redis_commands.get(), metrics.redis_errors.get());
+        let server = format!(
+            "redis_version:{VERSION} redis_mode:standalone tombolo_version:{release} tombolo_region:{name} \
+             run_id:{replica} arch_bits:{} uptime_in_seconds:{uptime_s}",
+            usize::BITS
+        );
+        let sections = [
+            ("Server", server),
+            ("Clients", format!("connected_clients:{connected} blocked_clients:{blocked}")),
+            ("Memory", "maxmemory:0 maxmemory_policy:noeviction".to_owned()),
+            ("Persistence", format!("loading:{} aof_enabled:1", u8::from(region.is_catching_up()))),
+            ("Stats", format!("total_commands_processed:{commands} total_error_replies:{errors}")),
+            ("Replication", "role:master".to_owned()),
+            ("Cluster", "cluster_enabled:0".to_owned()),
+        ];
+        let is_asked = |name: &str| {
+            asked.is_empty() || asked.iter().any(|it| it.eq_ignore_ascii_case(name.as_bytes()))
+        };
+        let shown = sections
+            .iter()
+            .filter(|(name, _)| [name, "all", "default", "everything"].into_iter().any(is_asked));
+        let texts: Vec<_> = shown
+            .map(|(name, facts)| format!("# {name}\r\n{}\r\n", facts.replace(' ', "\r\n")))
+            .collect();
+        Ok(Reply::Verbatim(texts.join("\r\n")))
+    }
+}
+
+pub(super) fn config(arguments: &[Bytes]) -> Answer {
+    let (name, patterns) = subcommand(arguments);
+    if name != "get" || patterns.is_empty() {
+        return unknown_subcommand("config", &name);
+    }
+    let is_asked = |[name, _]: &&[&str; 2]| {
+        patterns.iter().any(|it| matches(&it.to_ascii_lowercase(), name.as_bytes()))
+    };
+    Ok(Reply::Map(SETTINGS.iter().filter(is_asked).flatten().map(Reply::bulk).collect()))
+}
+
+pub(super) fn command(arguments: &[Bytes]) -> Answer {
+    let on_data = Command::all().map(|it| (it.name, it.arity, it.access, it.keys));
+    let all: Vec<_> =
+        on_data.chain(COMMANDS.iter().map(|it| (it.0, it.1, Access::None, [0; 3]))).collect();
+    let find = |name: &Bytes| all.iter().find(|it| name.eq_ignore_ascii_case(it.0.as_bytes()));
+    let (name, arguments) = subcommand(arguments);
+    match (name.as_str(), arguments) {
+        ("" | "info", []) => Ok(Reply::Array(all.iter().map(describe).collect())),
+        ("info", names) if names.len() <= all.len() => Ok(Reply::Array(
+            names.iter().map(|it| find(it).map_or(Reply::Null, describe)).collect(),
+        )),
+        ("count", []) => Ok(Reply::count(all.len())),
+        ("list", []) => Ok(Reply::Array(all.iter().map(|it| Reply::bulk(it.0)).collect())),
+        // Without `COMMAND DOCS`, redis-cli shows its own help.
+        _ => unknown_subcommand("command", &name),
+    }
+}
+
+fn describe(&(name, arity, access, keys): &(&str, i8, Access, [i8; 3])) -> Reply {
+    let flags = match access {
+        Access::None => Vec::new(),
+        Access::Read => vec![Reply::Status("readonly".into())],
+        Access::Write => vec![Reply::Status("write".into())],
+    };
+    let mut parts = vec![Reply::bulk(name), Reply::Integer(arity.into()), Reply::Set(flags)];
+    parts.extend(keys.map(|it| Reply::Integer(it.into())));
+    // Categories, tips, key specifications and subcommands.
+    parts.resize(10, Reply::Set(Vec::new()));
+    Reply::Array(parts)
+}

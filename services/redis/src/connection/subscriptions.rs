@@ -1,0 +1,181 @@
+//! A connection subscribes to channels, and passes their messages on between its replies.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use tombolo_keyspace::matches;
+use tombolo_replication::access::Scope;
+use tombolo_resp::{Bytes, Reply};
+
+use super::commands::{Answer, subcommand, unknown_subcommand};
+use super::{Closed, Connection};
+use crate::Server;
+use crate::channels::{By, Outbox, check};
+
+/// The memory of a subscription beside its name.
+const SUBSCRIPTION_BYTES: usize = 160;
+
+/// The comparisons that `PUBSUB CHANNELS` may need at worst.
+const LISTING_COMPARISONS: usize = 32 << 20;
+
+/// The channels and the patterns of one connection, until it is dropped.
+pub(super) struct Subscriptions {
+    server: Arc<Server>,
+    names: [BTreeSet<Bytes>; 2],
+    pub(super) outbox: Arc<Outbox>,
+    pub(super) bytes: usize,
+}
+
+impl Subscriptions {
+    pub(super) fn new(server: &Arc<Server>) -> Self {
+        Self {
+            server: Arc::clone(server),
+            names: Default::default(),
+            outbox: Arc::default(),
+            bytes: 0,
+        }
+    }
+
+    pub(super) fn count(&self) -> usize {
+        self.names[0].len() + self.names[1].len()
+    }
+
+    fn all(&self, by: By) -> Vec<Bytes> {
+        self.names[by as usize].iter().cloned().collect()
+    }
+
+    fn add(&mut self, by: By, name: &Bytes) -> Result<(), Reply> {
+        if !self.names[by as usize].contains(name) {
+            self.server.channels.subscribe(by, name, &self.outbox)?;
+            self.names[by as usize].insert(name.clone());
+            self.bytes += SUBSCRIPTION_BYTES + name.len();
+            self.server.region.metrics().redis_subscriptions.inc();
+        }
+        Ok(())
+    }
+
+    fn remove(&mut self, by: By, name: &[u8]) {
+        if self.names[by as usize].remove(name) {
+            self.server.channels.unsubscribe(by, name, &self.outbox);
+            self.bytes -= SUBSCRIPTION_BYTES + name.len();
+            self.server.region.metrics().redis_subscriptions.dec();
+        }
+    }
+
+    fn confirmation(&self, by: By, verb: &str, name: Option<&Bytes>) -> Reply {
+        let verb = [if by == By::Pattern { "p" } else { "" }, verb].concat();
+        Reply::Push(vec![Reply::bulk(verb), name.cloned().into(), Reply::count(self.count())])
+    }
+}
+
+impl Drop for Subscriptions {
+    fn drop(&mut self) {
+        for by in [By::Name, By::Pattern] {
+            self.all(by).iter().for_each(|name| self.remove(by, name));
+        }
+    }
+}
+
+impl Connection<'_> {
+    /// Sends as many messages as the client has room for.
+    pub(super) fn send_messages(&mut self) -> Result<(), Closed> {
+        while !self.stream.is_congested()
+            && let Some(message) = self.subscriptions.outbox.pop()
+        {
+            self.send(&message.reply);
+        }
+        if self.subscriptions.outbox.has_overflowed() {
+            self.server.region.metrics().redis_closed_slow.inc();
+            return Err(Closed);
+        }
+        Ok(())
+    }
+
+    pub(super) async fn subscribe(&mut self, by: By, names: &[Bytes]) -> Result<(), Closed> {
+        for name in names {
+            let added =
+                self.check_channel(by, name).and_then(|()| self.subscriptions.add(by, name));
+            self.send(
+                &added.err().unwrap_or_else(|| {
+                    self.subscriptions.confirmation(by, "subscribe", Some(name))
+                }),
+            );
+            self.wait_for_room().await?;
+        }
+        Ok(())
+    }
+
+    pub(super) async fn unsubscribe(&mut self, by: By, names: &[Bytes]) -> Result<(), Closed> {
+        let names = if names.is_empty() { self.subscriptions.all(by) } else { names.to_vec() };
+        if names.is_empty() {
+            self.send(&self.subscriptions.confirmation(by, "unsubscribe", None));
+        }
+        for name in &names {
+            self.end_subscription(by, name);
+            self.wait_for_room().await?;
+        }
+        Ok(())
+    }
+
+    /// Ends the subscriptions that a new token does not grant.
+    pub(super) fn drop_forbidden_subscriptions(&mut self) {
+        for by in [By::Name, By::Pattern] {
+            for name in self.subscriptions.all(by) {
+                if self.check_channel(by, &name).is_err() {
+                    self.end_subscription(by, &name);
+                }
+            }
+        }
+    }
+
+    fn end_subscription(&mut self, by: By, name: &Bytes) {
+        self.subscriptions.remove(by, name);
+        // After the confirmation, a client would take a message for a reply.
+        for message in self.subscriptions.outbox.take() {
+            self.send(&message.reply);
+        }
+        self.send(&self.subscriptions.confirmation(by, "unsubscribe", Some(name)));
+    }
+
+    pub(super) fn pubsub(&self, arguments: &[Bytes]) -> Answer {
+        let ((name, arguments), channels) = (subcommand(arguments), &self.server.channels);
+        let granted = |by| {
+            channels.names(by).into_iter().filter(move |name| self.check_channel(by, name).is_ok())
+        };
+        match (name.as_str(), arguments) {
+            ("channels", [] | [_]) => {
+                arguments
+                    .iter()
+                    .try_for_each(|pattern| self.check_channel(By::Pattern, pattern))?;
+                let tails = arguments
+                    .iter()
+                    .flat_map(|pattern| pattern.iter().skip_while(|it| **it != b'*'));
+                if tails.count() * granted(By::Name).map(|name| name.len()).sum::<usize>()
+                    > LISTING_COMPARISONS
+                {
+                    return Err(Reply::error("ERR the pattern is too long for this many channels"));
+                }
+                let names = granted(By::Name)
+                    .filter(|name| arguments.iter().all(|pattern| matches(pattern, name)));
+                Ok(Reply::Array(names.map(Reply::Bulk).collect()))
+            }
+            ("numsub", names) => {
+                let mut counts = Vec::new();
+                for name in names {
+                    self.check_channel(By::Name, name)?;
+                    counts.extend([
+                        Reply::Bulk(name.clone()),
+                        Reply::count(channels.subscribers(name)),
+                    ]);
+                }
+                Ok(Reply::Array(counts))
+            }
+            ("numpat", []) => Ok(Reply::count(granted(By::Pattern).count())),
+            _ => unknown_subcommand("pubsub", &name),
+        }
+    }
+
+    fn check_channel(&self, by: By, name: &[u8]) -> Result<(), Reply> {
+        check(self.context.grant(), Scope::Read, by, name)
+    }
+}

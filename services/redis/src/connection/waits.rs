@@ -1,0 +1,91 @@
+//! A blocking pop waits for an element, and `WAIT` for other regions. Both end if the client leaves.
+
+use core::pin::{Pin, pin};
+use core::time::Duration;
+
+use tokio::time::{Instant, timeout_at};
+use tombolo_causality::Dot;
+use tombolo_keyspace::{Blocking, item_key};
+use tombolo_resp::{Bytes, Reply};
+
+use super::commands::Answer;
+use super::{Closed, Connection};
+use crate::batch::{Call, Unit, table_of};
+use crate::budget::Held;
+use crate::error::integer;
+
+/// The wait of a command without a timeout.
+const FOR_EVER: Duration = Duration::from_hours(24 * 365 * 30);
+
+impl Connection<'_> {
+    pub(super) async fn block(&mut self, call: Call, blocking: Blocking) -> Result<Reply, Closed> {
+        let (server, table, deadline) =
+            (self.server.clone(), table_of(self.database), deadline(blocking.timeout_ms));
+        let (mut waiter, mut counted) =
+            (None, Held::new(&server.region.metrics().redis_blocked, 0));
+        loop {
+            let reply = self.execute_one(self.database, Unit::One(call.clone())).await;
+            if !matches!(reply, Reply::Null | Reply::NullArray) {
+                return Ok(reply);
+            }
+            let places =
+                || blocking.keys.iter().filter_map(|key| Some((table, item_key(key)?))).collect();
+            waiter = waiter.or_else(|| server.blocked.enter(places(), blocking.kind));
+            let Some(waiter) = &waiter else {
+                return Ok(Reply::error("TRYAGAIN too many clients are blocked"));
+            };
+            counted.resize(1);
+            if Instant::now() >= deadline
+                || !self.wait_until(deadline, pin!(waiter.ready.notified())).await?
+            {
+                return Ok(Reply::NullArray);
+            }
+        }
+    }
+
+    pub(super) async fn wait_for_regions(&mut self, arguments: &[Bytes]) -> Result<Answer, Closed> {
+        let (wanted, timeout_ms) =
+            match (integer(&arguments[0]), integer(&arguments[1]).map(u64::try_from)) {
+                (Ok(wanted), Ok(Ok(timeout_ms))) => {
+                    (usize::try_from(wanted).unwrap_or(0), timeout_ms)
+                }
+                (Err(error), _) | (_, Err(error)) => return Ok(Err(error)),
+                (_, Ok(Err(_))) => return Ok(Err(Reply::error("ERR timeout is negative"))),
+            };
+        let region = self.server.region.clone();
+        let dots: Vec<_> =
+            self.written.iter().map(|(replica, seq)| Dot::new(replica, seq)).collect();
+        let held = async {
+            for dot in &dots {
+                if region.wait_for_holders(*dot, wanted.saturating_add(1), FOR_EVER).await.is_err()
+                {
+                    break;
+                }
+            }
+        };
+        let _counted = Held::new(&region.metrics().redis_blocked, 1);
+        self.wait_until(deadline(Some(timeout_ms).filter(|it| *it > 0)), pin!(held)).await?;
+        let holders = dots.iter().map(|dot| region.holders(dot).len()).min();
+        Ok(Ok(Reply::count(holders.unwrap_or(region.members().members().len()).saturating_sub(1))))
+    }
+
+    /// Returns true if `event` comes before the deadline.
+    async fn wait_until(
+        &mut self,
+        deadline: Instant,
+        mut event: Pin<&mut dyn Future<Output = ()>>,
+    ) -> Result<bool, Closed> {
+        while !self.stream.has_ended {
+            match timeout_at(deadline, self.wait(event.as_mut())).await {
+                Ok(Ok(false)) => {}
+                Ok(ended) => return ended,
+                Err(_) => return Ok(false),
+            }
+        }
+        Err(Closed)
+    }
+}
+
+fn deadline(timeout_ms: Option<u64>) -> Instant {
+    Instant::now() + timeout_ms.map_or(FOR_EVER, Duration::from_millis).min(FOR_EVER)
+}

@@ -1,0 +1,170 @@
+//! The leader executes a batch, or writes what a blocking thread has drafted.
+
+use core::cell::OnceCell;
+use std::sync::Arc;
+use std::time::Instant;
+
+use tombolo_actors::{Items, Procedure};
+use tombolo_datatypes::ItemState;
+use tombolo_keyspace::Abort;
+use tombolo_replication::Key;
+use tombolo_resp::Reply;
+use tombolo_storage::Prefetched;
+
+use crate::attempt::{Allowance, Effects, Job, REPLIES_BYTES, Reads, Source, abort};
+use crate::batch::Unit;
+use crate::combining::Combination;
+
+/// The leader's part of a job.
+#[derive(Debug)]
+pub(crate) struct Write {
+    pub(crate) keys: OnceCell<Vec<Key>>,
+    pub(crate) work: Work,
+    /// The effects that it has had. There is no reply if the work was too long, or its reads are outdated.
+    pub(crate) done: Effects,
+}
+
+#[derive(Clone, Debug)]
+pub(crate) enum Work {
+    Execute(Job, Allowance),
+    Combined(Arc<Combination>),
+    /// Writes the effects, unless an item has changed or expired since it was read.
+    Commit(Reads, Effects),
+}
+
+impl Procedure for Write {
+    fn keys(&self) -> &[Key] {
+        self.keys.get_or_init(|| match &self.work {
+            Work::Execute(job, _) => job.batch.keys(),
+            Work::Combined(_) => Vec::new(),
+            Work::Commit(reads, _) => reads.iter().map(|(key, _)| key.clone()).collect(),
+        })
+    }
+
+    fn take_prefetched(&mut self) -> Prefetched {
+        if let Work::Combined(all) = &self.work { all.close() } else { Prefetched::default() }
+    }
+
+    fn run(&mut self, items: &mut dyn Items) {
+        self.done = match &mut self.work {
+            Work::Execute(job, allowance) => {
+                job.batch.with_units(&mut |units| execute(job, units, *allowance, items))
+            }
+            Work::Combined(all) => {
+                all.with_units(&mut |units| execute(&all.job, units, Allowance::SHORT, items))
+            }
+            Work::Commit(reads, effects) => outcome(commit(items, reads, core::mem::take(effects))),
+        };
+    }
+}
+
+fn execute(job: &Job, units: &[&Unit], allowance: Allowance, items: &mut dyn Items) -> Effects {
+    together_or_singly(units, &mut |units| {
+        let effects = job.attempt(Source::Leader(items), units, allowance)?;
+        commit(items, &Reads::new(), effects)
+    })
+}
+
+fn commit(items: &mut dyn Items, reads: &Reads, mut effects: Effects) -> Result<Effects, Abort> {
+    for (key, read) in reads {
+        let latest = items.get(key).map_err(abort)?;
+        let deadline = latest.as_ref().and_then(|state| state.collectable_at());
+        let has_expired =
+            deadline.is_some_and(|at_ms| effects.now_ms < at_ms && at_ms <= items.now_ms());
+        if has_expired
+            || latest.as_deref().map(ItemState::context) != read.as_deref().map(ItemState::context)
+        {
+            return Ok(Effects::default());
+        }
+    }
+    items.write(core::mem::take(&mut effects.writes)).map_err(abort)?;
+    Ok(effects)
+}
+
+/// Attempts all units at once, which makes one change. If that fails, each gets its own result, until one is too long.
+pub(crate) fn together_or_singly(
+    units: &[&Unit],
+    attempt: &mut dyn FnMut(&[&Unit]) -> Result<Effects, Abort>,
+) -> Effects {
+    let began = (units.len() > 1).then(Instant::now);
+    let together = attempt(units);
+    let Some(began) = began.filter(|_| together.is_err()) else { return outcome(together) };
+    // The rest is attempted together again, so this must get at least as much time.
+    let time = 2 * began.elapsed() + Allowance::SHORT.scripts.time;
+    let (mut all, mut bytes) = (Effects::default(), 0);
+    for unit in units.chunks(1) {
+        let Effects { mut replies, publications, .. } = outcome(attempt(unit));
+        let Some(reply) = replies.pop() else { break };
+        bytes += Reply::bytes(&reply);
+        all.replies.push(reply);
+        all.publications.extend(publications);
+        if bytes >= REPLIES_BYTES || began.elapsed() > time {
+            break;
+        }
+    }
+    all
+}
+
+pub(crate) fn outcome(attempt: Result<Effects, Abort>) -> Effects {
+    match attempt {
+        Ok(effects) => effects,
+        Err(Abort::Exhausted) => Effects::default(),
+        Err(Abort::Failed(reply)) => Effects::reply(reply),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use tombolo_actors::RequestError;
+    use tombolo_causality::{Dot, HybridTimestamp, Incarnation, RegionId, ReplicaId};
+    use tombolo_datatypes::redis::{Action, KeyWrite, Kind};
+    use tombolo_datatypes::{DataType, Delta, Operation, RedisDelta};
+
+    use super::*;
+
+    /// One item at one time.
+    struct Fixed(Arc<ItemState>, u64);
+
+    impl Items for Fixed {
+        fn now_ms(&self) -> u64 {
+            self.1
+        }
+
+        fn get(&mut self, _: &Key) -> Result<Option<Arc<ItemState>>, RequestError> {
+            Ok(Some(self.0.clone()))
+        }
+
+        fn write(&mut self, _: Vec<(Key, Operation)>) -> Result<(), RequestError> {
+            Ok(())
+        }
+    }
+
+    #[test]
+    fn a_draft_is_outdated_if_a_key_has_expired_since() {
+        let (mut state, stamp) = (ItemState::new(DataType::Redis), HybridTimestamp::default());
+        let write = KeyWrite {
+            action: Action::Set(Arc::default()),
+            kind: Some(Kind::String),
+            deadline: Some(10),
+            deleted: stamp,
+        };
+        let delta = Delta::new(
+            Vec::new(),
+            RedisDelta { key: Some(write.into()), ..RedisDelta::default() }.into(),
+        );
+        state.apply(
+            Dot::new(ReplicaId::new(RegionId::new("a").unwrap(), Incarnation(1)), 1),
+            stamp,
+            &delta,
+        );
+        let state = Arc::new(state);
+        let reads = vec![(Key::new("lock").unwrap(), Some(state.clone()))];
+        for (drafted_ms, now_ms, replies) in [(8, 9, 1), (9, 10, 0), (10, 11, 1)] {
+            let effects = Effects { now_ms: drafted_ms, ..Effects::reply(Reply::OK) };
+            assert_eq!(
+                commit(&mut Fixed(state.clone(), now_ms), &reads, effects).unwrap().replies.len(),
+                replies
+            );
+        }
+    }
+}

@@ -1,0 +1,85 @@
+//! `tombolo import` copies the keys of a Redis server to a region's Redis listener.
+//!
+//! It only reads from the source. One transaction replaces each key and sets its deadline, so an interrupted import
+//! can be repeated. `copier/large.rs` has the one exception.
+
+mod connection;
+mod copier;
+mod endpoint;
+mod key;
+
+use serde_json::json;
+use tombolo_resp::Reply;
+
+use self::connection::Connection;
+use self::copier::Copier;
+use self::endpoint::Endpoint;
+use super::CommandContext;
+use crate::cli::{Format, Import};
+use crate::failure::CliError;
+use crate::output::print_note;
+
+/// The number of databases of a region, and of Redis by default.
+const DATABASES: u32 = 16;
+
+pub(super) fn run(cx: &mut CommandContext<'_>, arguments: &Import) -> Result<(), CliError> {
+    let usage = |detail: &str| Err(CliError::Usage { detail: detail.to_owned() });
+    let from = Endpoint::parse("the source", &arguments.source, arguments.source_ca.as_deref())?;
+    let mut to = Endpoint::parse("--to", &arguments.to, cx.options.ca.as_deref())?;
+    if to.database.is_some() && from.database.is_none() {
+        return usage("--to names a database, so the source must name one too");
+    }
+    if let Some(token) = cx.options.token.as_ref().filter(|_| to.password.is_empty()) {
+        to.password = token.read()?.into_bytes();
+    }
+    let (mut source, mut target) = (Connection::open(&from)?, Connection::open(&to)?);
+    let (info, target_info) = (source.info()?, target.info()?);
+    let is_shared = |line: &str| line.starts_with("run_id:") && target_info.contains(line);
+    let is_one_server = source.peer == target.peer || info.lines().any(is_shared);
+    if is_one_server && to.database.or(from.database) == from.database {
+        return usage("the source and --to are the same server");
+    }
+    if info.contains("cluster_enabled:1") {
+        print_note("the source is one node of a Redis Cluster; import each of its masters");
+    }
+    let databases = match from.database {
+        Some(database) => vec![database],
+        None => databases(&mut source, &info)?,
+    };
+    let mut copier = Copier::new(source, target)?;
+    let ended = databases.into_iter().try_for_each(|it| copier.copy(it, to.database.unwrap_or(it)));
+    let Copier { written, gone, failed, bar, .. } = copier;
+    bar.finish_and_clear();
+    cx.printer.line(&match cx.printer.format {
+        Format::Json => {
+            json!({"written": written, "not_written": failed, "gone": gone}).to_string()
+        }
+        Format::Table if gone == 0 => format!("{written} written, {failed} not written"),
+        Format::Table => format!(
+            "{written} written, {failed} not written; {gone} expired or were deleted meanwhile"
+        ),
+    })?;
+    ended.map_err(|failure| CliError::Advised {
+        failure: Box::new(failure),
+        advice: "The import is incomplete. Run the command again.".to_owned(),
+    })?;
+    if failed > 0 {
+        return Err(CliError::PartialLoad { failed, seen: written + gone + failed, code: 4 });
+    }
+    Ok(())
+}
+
+/// Returns the databases that `info` lists, or else those that the source can select.
+fn databases(source: &mut Connection, info: &str) -> Result<Vec<u32>, CliError> {
+    let number = |line: &str| line.strip_prefix("db")?.split_once(':')?.0.parse().ok();
+    let listed: Vec<u32> = info.lines().filter_map(number).collect();
+    if !listed.is_empty() {
+        return Ok(listed);
+    }
+    for database in 1..DATABASES {
+        if matches!(source.select(database)?, Reply::Error(error) if error.starts_with("ERR")) {
+            return Ok((0..database).collect());
+        }
+    }
+    Ok((0..DATABASES).collect())
+}

@@ -1,0 +1,45 @@
+//! Replies are compared without what Redis leaves open: some orders, random choices and the time.
+
+use tombolo_resp::Reply;
+
+/// Brings the reply to the command `name` into a form that both servers share.
+pub(super) fn normalize(name: &[u8], reply: &mut Reply) {
+    match (name, reply) {
+        (
+            b"keys" | b"hkeys" | b"hvals" | b"smembers" | b"sdiff" | b"sinter" | b"sunion"
+            | b"spop",
+            reply,
+        ) => sort(reply, 1),
+        (b"hgetall", reply) => sort(reply, 2),
+        (b"scan" | b"sscan", Reply::Array(page)) => sort(&mut page[1], 1),
+        (b"hscan" | b"zscan", Reply::Array(page)) => sort(&mut page[1], 2),
+        (b"randomkey" | b"hrandfield" | b"srandmember" | b"zrandmember" | b"time", reply) => {
+            blank(reply);
+        }
+        // Redis leaves it to the processor to convert 2^63 from a script.
+        (_, Reply::Integer(number @ i64::MIN)) => *number = i64::MAX,
+        // Lifetimes are multiples of 1,000 seconds.
+        (b"ttl", Reply::Integer(left @ 1..)) => *left = (*left + 500) / 1000,
+        (b"pttl", Reply::Integer(left @ 1..)) => *left = (*left + 500_000) / 1_000_000,
+        _ => {}
+    }
+}
+
+/// Sorts an aggregate in groups of `width`.
+fn sort(reply: &mut Reply, width: usize) {
+    if let Reply::Array(all) | Reply::Set(all) | Reply::Map(all) = reply {
+        let mut groups: Vec<_> = all.chunks(width).collect();
+        groups.sort_by_cached_key(|group| format!("{group:?}"));
+        *all = groups.concat();
+    }
+}
+
+/// Keeps only the shape.
+fn blank(reply: &mut Reply) {
+    match reply {
+        Reply::Bulk(_) => *reply = Reply::bulk(""),
+        Reply::Double(number) => *number = 0.0,
+        Reply::Array(all) => all.iter_mut().for_each(blank),
+        _ => {}
+    }
+}

@@ -1,0 +1,142 @@
+//! `tombolo import` copies the keys of a real Redis, and those of a region.
+
+use serde_json::json;
+use tombolo_resp::Reply;
+
+use super::rest::{export, fill};
+use super::{start_alone, start_redis};
+use crate::support::{CliRun, Process, RespClient, TestPermit, base_port, tombolo};
+
+fn import(arguments: &str) -> CliRun {
+    CliRun::standalone(&format!("import {arguments}").split(' ').collect::<Vec<_>>())
+}
+
+fn numbered(count: usize, word: &dyn Fn(usize) -> String) -> String {
+    (0..count).map(word).collect::<Vec<_>>().join(" ")
+}
+
+#[test]
+fn an_import_copies_all_databases_with_their_deadlines_and_can_be_repeated() {
+    let root = tempfile::tempdir().unwrap();
+    let cluster = start_alone(&|_| ());
+    let to = cluster.at("a").redis();
+    let (_redis, from, mut source) = start_redis(root.path(), &[]);
+    let items = fill(&mut source);
+    let (names, pairs) =
+        (numbered(1_100, &|n| format!("e{n}")), numbered(1_100, &|n| format!("{n} e{n}")));
+    for line in [
+        "SELECT 3",
+        &format!("HSET hash {}", numbered(1_100, &|n| format!("e{n} {n}"))),
+        &format!("ZADD zset {pairs}"),
+        &format!("SADD set {names}"),
+        &format!("RPUSH list {names}"),
+        &format!("RPUSH wide {}", numbered(3, &|n| n.to_string().repeat(400_000))),
+        &format!("MSET {}", numbered(600, &|n| format!("k{n} {n}"))),
+        "PEXPIREAT list 4102444800001",
+    ] {
+        source.call(line);
+    }
+    let mut assert_copied = |client: &mut RespClient| {
+        for line in [
+            "SELECT 3",
+            "DBSIZE",
+            &format!("HMGET hash {names}"),
+            &format!("SMISMEMBER set {names}"),
+            "ZRANGE zset 0 -1 WITHSCORES",
+            "LRANGE list 0 -1",
+            "LRANGE wide 0 -1",
+            "PEXPIRETIME list",
+            "PEXPIRETIME hash",
+        ] {
+            assert!(client.call(line) == source.call(line), "{line}");
+        }
+    };
+    for _ in 0..2 {
+        let run = import(&format!("redis://{from} --to {to}")).expect(0);
+        assert_eq!(run.out, "612 written, 0 not written\n");
+        assert_eq!(export(cluster.at("a"), "redis-0"), items);
+        assert_copied(&mut RespClient::connect(to).unwrap());
+    }
+
+    import(&format!("{to}/0 --to {to}/5")).expect(0);
+    assert_eq!(export(cluster.at("a"), "redis-5"), items);
+    let (_other, back, mut other) = start_redis(root.path(), &[]);
+    let run = import(&format!("{to} --to {back} -o json")).expect(0);
+    assert_eq!(run.json(), json!({"written": 619, "not_written": 0, "gone": 0}));
+    assert_copied(&mut other);
+    assert!(import(&format!("{to} --to {to}")).expect(2).errors.contains("the same server"));
+}
+
+#[test]
+fn an_import_names_the_keys_that_it_cannot_copy_and_leaves_no_part_of_them() {
+    let root = tempfile::tempdir().unwrap();
+    let cluster = start_alone(&|_| ());
+    let to = cluster.at("a").redis();
+    let before_7 = ["--databases", "17", "--rename-command", "PEXPIRETIME", ""];
+    let (_redis, from, mut source) = start_redis(root.path(), &before_7);
+    let long = "k".repeat(513);
+    for line in [
+        "SET good 1 EX 7200",
+        "XADD stream * f v",
+        "SETRANGE string 2000000 x",
+        "SETRANGE huge 70000000 x",
+        &format!("SET {long} 1"),
+        &format!("RPUSH list {} {}", numbered(1_000, &|n| n.to_string()), "x".repeat(2 << 20)),
+        "SELECT 16",
+        "SET far 1",
+    ] {
+        source.call(line);
+    }
+    let run = import(&format!("{from} --to {to}")).expect(4);
+    assert_eq!(run.out, "1 written, 6 not written\n", "{run:?}");
+    for key in ["stream", "string", "huge", &long, "list", "far"] {
+        assert!(run.errors.contains(&format!("key \"{key}\": ")), "{run:?}");
+    }
+    let mut target = RespClient::connect(to).unwrap();
+    assert_eq!(target.call("KEYS *"), Reply::Array(vec![Reply::bulk("good")]));
+    assert!(matches!(target.call("TTL good"), Reply::Integer(3_600..=7_200)));
+}
+
+#[test]
+fn a_collection_that_is_too_large_to_rename_is_announced_and_copied_in_place() {
+    let (root, cluster) = (tempfile::tempdir().unwrap(), start_alone(&|_| ()));
+    let (_redis, from, mut source) = start_redis(root.path(), &[]);
+    source.call(&format!("SADD set {}", numbered(9, &|n| n.to_string().repeat(500_000))));
+    source.call("PEXPIREAT set 4102444800001");
+    let run = import(&format!("{from} --to {}", cluster.at("a").redis()));
+    assert!(run.code == 0 && run.errors.contains("\"set\": copying it in place"), "{run:?}");
+    for line in ["KEYS *", "SCARD set", "PEXPIRETIME set"] {
+        assert_eq!(RespClient::to(cluster.at("a")).call(line), source.call(line));
+    }
+}
+
+#[test]
+fn an_import_uses_tls_tokens_and_passwords_and_shows_no_secret() {
+    let (_permit, root, port) = (TestPermit::acquire(), tempfile::tempdir().unwrap(), base_port(1));
+    let mut command = tombolo();
+    command.args(["demo", "--secure", "--regions", "us-east", "--base-port", &port.to_string()]);
+    command.arg("--data-dir").arg(root.path().join("data"));
+    let mut demo = Process::start(&mut command, &root.path().join("demo.log"));
+    demo.line();
+    let [ca, token] = ["ca=", "token="].map(|it| demo.line().strip_prefix(it).unwrap().to_owned());
+    assert_eq!(demo.line(), "ready");
+    let (_redis, from, mut source) = start_redis(root.path(), &[]);
+    source.call("SET k v");
+    source.call("ACL SETUSER reader on >sesame/ ~* +@read +select");
+    let region = format!("127.0.0.1:{}", port + 4);
+    for (source, code) in [
+        (format!("redis://reader:sesame%2F@{from}"), 0),
+        (format!("redis://reader:sesame@{from}"), 4),
+        (format!("redis://reader:sesame/@{from}"), 2),
+    ] {
+        let run = import(&format!("{source} --to {region} --ca {ca} --token {token}")).expect(code);
+        assert!(!run.errors.contains("sesame"), "{run:?}");
+    }
+    assert!(import(&format!("{from} --to {region} --ca {ca}")).expect(4).errors.contains("NOAUTH"));
+    source.call("DEL k");
+    let back = format!("rediss://:{token}@{region} --to {from}");
+    let untrusted = import(&back);
+    assert!(untrusted.code != 0 && !untrusted.errors.contains(&token), "{untrusted:?}");
+    import(&format!("{back} --source-ca {ca}")).expect(0);
+    assert_eq!(source.call("GET k"), Reply::bulk("v"));
+}

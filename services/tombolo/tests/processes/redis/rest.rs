@@ -1,0 +1,191 @@
+//! REST and the command line show Redis keys, and write only strings.
+
+use serde_json::{Value, json};
+use tombolo_resp::Reply;
+
+use super::start_alone;
+use crate::backups::{back_up, lose, restore};
+use crate::conflict::control_links_of_c;
+use crate::support::{CliRun, Cluster, Distance, Region, RespClient, item, listen_for_redis};
+
+const TABLE: &str = "redis-0";
+
+/// Writes a key of each kind, and returns their items.
+pub(super) fn fill(client: &mut RespClient) -> Value {
+    for line in [
+        &b"HSET h f 1 g 2"[..],
+        b"RPUSH l b a b",
+        b"INCRBY n 7",
+        b"SADD s b a",
+        b"SET t text PXAT 4102444800000",
+        b"ZADD z 0.1 a inf b",
+        b"SET \xff \x80",
+    ] {
+        client.send(&[line.split(|byte| *byte == b' ').collect()]).unwrap();
+        let reply = client.receive().unwrap();
+        assert!(!matches!(reply, Reply::Error(_)), "{reply:?}");
+    }
+    json!([
+        {"key": "h", "type": "hash", "value": {"f": "1", "g": "2"}},
+        {"key": "l", "type": "list", "value": ["b", "a", "b"]},
+        {"key": "n", "type": "string", "value": "7"},
+        {"key": "s", "type": "set", "value": ["a", "b"]},
+        {"key": "t", "type": "string", "value": "text", "expires_at": "2100-01-01T00:00:00.000Z"},
+        {"key": "z", "type": "zset", "value": {"a": 0.1, "b": "inf"}},
+        {"key": "\u{fffd}_w", "key_base64": "/w==", "type": "string", "encoding": "base64", "value": "gA=="},
+    ])
+}
+
+/// Removes the members that tell where and when an item was written.
+fn content(value: &Value) -> Value {
+    if let Some(all) = value.as_array() {
+        return all.iter().map(content).collect();
+    }
+    let origin = ["version", "written_at", "written_in", "position", "table", "region", "change"];
+    let members = value.as_object().unwrap().clone().into_iter();
+    members.filter(|(name, _)| !origin.contains(&name.as_str())).collect()
+}
+
+#[track_caller]
+fn get(region: &Region, path: &str) -> Value {
+    region.call("GET", path, None).expect(200)
+}
+
+pub(super) fn export(region: &Region, table: &str) -> Value {
+    let run = CliRun::at(region, &["export", table]);
+    assert_eq!(run.code, 0, "{run:?}");
+    run.out.lines().map(|line| serde_json::from_str::<Value>(line).unwrap()).collect()
+}
+
+#[test]
+fn every_read_shows_types_and_encodings_at_the_home_and_when_forwarded() {
+    let cluster = Cluster::start_with(Distance::None, &listen_for_redis);
+    let [a, b, _] = cluster.all();
+    let strategy = json!({"mode": "leader_follower", "home": "a", "acks": "semi_sync"});
+    let definition = json!({"type": "redis", "consistency": "strong", "strategy": strategy});
+    a.call("PUT", "/v1/tables/redis-0", Some(&definition)).expect(201);
+    let items = fill(&mut RespClient::to(a));
+    cluster.converge();
+    let reads = json!({"reads": [{"table": TABLE, "key": "h"}]});
+    let binary = "/v1/tables/redis-0/items/%EF%BF%BD_w";
+    for region in [a, b] {
+        assert_eq!(content(&get(region, binary)), items[6]);
+        assert_eq!(content(&get(region, "/v1/tables/redis-0/items")["items"]), items);
+        let keys = get(region, "/v1/tables/redis-0/items?keys_only=true");
+        assert_eq!(content(&keys["items"][6]), json!({"key": "\u{fffd}_w", "key_base64": "/w=="}));
+        let read = region.call("POST", "/v1/reads", Some(&reads)).expect(200);
+        assert_eq!(content(&read["items"][0]), items[0]);
+        assert_eq!(content(&get(region, "/v1/changes")["changes"]), items);
+        let history = get(region, &format!("{binary}/history"));
+        let write = json!({"path": "", "type": "string", "encoding": "base64", "value": "gA==", "stands": true});
+        assert_eq!(
+            (&history["key_base64"], content(&history["writes"])),
+            (&json!("/w=="), json!([write]))
+        );
+    }
+    assert_eq!(export(b, TABLE), items);
+    let printed = CliRun::at(b, &["scan", TABLE]).expect(0).out;
+    assert!(printed.ends_with("  string,base64  \"gA==\"\n"), "{printed}");
+
+    let lookalike = json!({"type": "string", "value": "x"});
+    a.define("notes", "register");
+    a.put("notes", "k", lookalike.clone());
+    assert_eq!(a.value("notes", "k"), lookalike);
+}
+
+#[test]
+fn rest_sets_and_deletes_a_redis_key_and_refuses_all_else() {
+    let cluster = start_alone(&|_| ());
+    let (a, mut client, key) = (cluster.at("a"), RespClient::to(cluster.at("a")), item(TABLE, "h"));
+    fill(&mut client);
+    for (method, body) in
+        [("PUT", json!({"f": "1"})), ("PUT", json!(1)), ("PATCH", json!({"increment": 1}))]
+    {
+        a.call(method, &key, Some(&body)).expect(422);
+    }
+    let put = a.call("PUT", &format!("{key}?ttl_ms=3600000"), Some(&json!("é"))).expect(200);
+    assert_eq!(client.call("GET h"), Reply::bulk("é"));
+    let Reply::Integer(at_ms) = client.call("PEXPIRETIME h") else { panic!("no integer") };
+    let expires_at = tombolo_api::rfc3339(at_ms.try_into().unwrap());
+    assert_eq!(content(&put), json!({"key": "h", "expires_at": expires_at}));
+    a.put(TABLE, "h", "lasting");
+    assert_eq!(client.call("TTL h"), Reply::Integer(-1));
+    a.call("DELETE", &key, None).expect(204);
+    assert_eq!(client.call("EXISTS h"), Reply::Integer(0));
+
+    for (mut body, codes) in [
+        (json!({"strategy": {"mode": "quorum"}}), ["strategy_mismatch"; 2]),
+        (json!({"ttl_ms": 5}), ["expiry_unsupported"; 2]),
+        (json!({"indexes": {"i": {"fields": ["/a"]}}}), ["schema_mismatch"; 2]),
+        (json!({"fields": {"/a": {"type": "counter"}}}), ["fixed_member", "fields_mismatch"]),
+    ] {
+        let altered = a.call("PATCH", "/v1/tables/redis-0", Some(&body)).expect(422);
+        body["type"] = json!("redis");
+        let defined = a.call("PUT", "/v1/tables/redis-1", Some(&body)).expect(422);
+        assert_eq!([altered, defined].map(|problem| problem["code"].clone()), codes);
+    }
+}
+
+#[test]
+fn a_lost_string_field_or_type_is_listed_restored_and_undone() {
+    let cluster = Cluster::start_with(Distance::None, &listen_for_redis);
+    let [a, b, c] = cluster.all();
+    b.define(TABLE, "redis");
+    control_links_of_c(&cluster, "pause");
+    RespClient::to(a).ask("SET s a; HSET h f a; SADD k a");
+    RespClient::to(c).ask("SET s c; HSET h f c; SET k c");
+    control_links_of_c(&cluster, "resume");
+    cluster.converge();
+    for (key, path, writes) in [
+        ("s", "", [("string", json!("a")), ("string", json!("c"))]),
+        ("h", "/f", [("hash", json!("a")), ("hash", json!("c"))]),
+        ("k", "", [("set", json!(["a"])), ("string", json!("c"))]),
+    ] {
+        let listed = get(b, &format!("/v1/conflicts?key={key}"));
+        let [conflict] = &listed["conflicts"].as_array().unwrap()[..] else { panic!("{listed}") };
+        assert_eq!(conflict["path"], path);
+        for (action, side) in [("restore", &conflict["lost"]), ("undo", &conflict["kept"])] {
+            let (kind, value) = &writes[usize::from(side["region"] == "c")];
+            assert_eq!(content(side), json!({"type": kind, "value": value}));
+            CliRun::at(b, &["conflicts", action, conflict["id"].as_str().unwrap()]).expect(0);
+            cluster.converge();
+            assert_eq!(c.value(TABLE, key).pointer(path), Some(value), "{action} {key}");
+        }
+    }
+}
+
+#[test]
+fn a_file_or_a_table_restores_only_text_and_a_region_restores_all() {
+    let root = tempfile::tempdir().unwrap();
+    let backups = root.path().to_str().unwrap();
+    let mut cluster = start_alone(&|it| it.backup.directory = backups.parse().unwrap());
+    let (a, backup) = (cluster.at("a"), root.path().join("a"));
+    let items = fill(&mut RespClient::to(a));
+    CliRun::at(a, &["export", TABLE, "--format", "csv"]).expect(2);
+    a.define("texts", "redis");
+    a.define("notes", "register");
+    let load = |table, rows: &Value| {
+        CliRun::with_input(a, &["put", table, "--from", "-"], &rows.to_string())
+    };
+    for other in [&items[0], &items[6]] {
+        let refused = load("texts", &json!([items[4], other])).expect(1);
+        assert!(refused.errors.contains("loads only strings of UTF-8 text"), "{refused:?}");
+        assert!(load("notes", other).expect(1).errors.contains("unknown field"));
+    }
+    let texts =
+        json!([items[2], {"key": "\u{fffd}", "key_base64": "", "type": "string", "value": ""}]);
+    load("texts", &texts).expect(0);
+    assert_eq!(export(a, "texts"), texts);
+
+    back_up(a, &backup);
+    let from = backup.to_str().unwrap();
+    let copy =
+        |table| CliRun::at(a, &["restore", "--from", from, "--table", table, "--as", "copy"]);
+    assert!(copy(TABLE).expect(1).errors.contains("key \"h\" is no string"));
+    assert_eq!((copy("texts").code, export(a, "copy")), (0, texts));
+
+    lose(&mut cluster, "a");
+    restore(cluster.at("a"), &backup).expect(0);
+    cluster.at_mut("a").start_and_catch_up();
+    assert_eq!(export(cluster.at("a"), TABLE), items);
+}

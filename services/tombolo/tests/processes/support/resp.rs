@@ -1,0 +1,105 @@
+//! A blocking Redis client.
+
+use std::io::{self, Read as _, Write as _};
+use std::net::{SocketAddr, TcpStream};
+
+use tombolo_resp::{DecodeError, Reply, encode_request};
+use tombolo_topology::Settings;
+
+use super::{Region, WAIT_TIMEOUT, free_ports};
+
+/// Opens a region's Redis listener.
+pub(crate) fn listen_for_redis(settings: &mut Settings) {
+    let [port] = free_ports();
+    settings.listen.redis = Some(SocketAddr::new(settings.listen.api.ip(), port));
+}
+
+/// One connection. It reads both RESP2 and RESP3.
+#[derive(Debug)]
+pub(crate) struct RespClient {
+    stream: TcpStream,
+    unread: Vec<u8>,
+}
+
+impl RespClient {
+    pub(crate) fn connect(address: SocketAddr) -> io::Result<Self> {
+        let stream = TcpStream::connect(address)?;
+        stream.set_nodelay(true)?;
+        stream.set_read_timeout(Some(WAIT_TIMEOUT))?;
+        stream.set_write_timeout(Some(WAIT_TIMEOUT))?;
+        Ok(Self { stream, unread: Vec::new() })
+    }
+
+    /// Sends the words of `line` as one request, and returns the reply.
+    #[track_caller]
+    pub(crate) fn call(&mut self, line: &str) -> Reply {
+        self.send(&[line.split(' ').collect()]).unwrap();
+        self.receive().unwrap()
+    }
+
+    pub(crate) fn to(region: &Region) -> Self {
+        Self::connect(region.redis()).unwrap()
+    }
+
+    /// Sends a pipeline. A semicolon and a space separate its commands.
+    pub(crate) fn tell(&mut self, commands: &str) {
+        self.send(&commands.split("; ").map(|line| line.split(' ').collect()).collect::<Vec<_>>())
+            .unwrap();
+    }
+
+    /// Sends a pipeline, and returns its replies in the same form.
+    pub(crate) fn ask(&mut self, commands: &str) -> String {
+        self.tell(commands);
+        commands.split("; ").map(|_| self.next_text()).collect::<Vec<_>>().join("; ")
+    }
+
+    pub(crate) fn next_text(&mut self) -> String {
+        text(&self.receive().unwrap())
+    }
+
+    #[track_caller]
+    pub(crate) fn expect_end(&mut self) {
+        assert_eq!(self.receive().unwrap_err().kind(), io::ErrorKind::UnexpectedEof);
+    }
+
+    /// Sends requests in one write.
+    pub(crate) fn send(&mut self, requests: &[Vec<impl AsRef<[u8]>>]) -> io::Result<()> {
+        let mut bytes = Vec::new();
+        for request in requests {
+            encode_request(request, &mut bytes);
+        }
+        self.stream.write_all(&bytes)
+    }
+
+    /// Waits for the next reply or message.
+    pub(crate) fn receive(&mut self) -> io::Result<Reply> {
+        let mut chunk = [0; 16 << 10];
+        loop {
+            let mut rest = &self.unread[..];
+            match Reply::decode(&mut rest) {
+                Ok(reply) => {
+                    self.unread = rest.to_vec();
+                    return Ok(reply);
+                }
+                Err(error) => assert_eq!(error, DecodeError::Incomplete),
+            }
+            match self.stream.read(&mut chunk)? {
+                0 => return Err(io::ErrorKind::UnexpectedEof.into()),
+                count => self.unread.extend_from_slice(&chunk[..count]),
+            }
+        }
+    }
+}
+
+fn text(reply: &Reply) -> String {
+    match reply {
+        Reply::Status(line) | Reply::Error(line) => line.to_string(),
+        Reply::Integer(number) => number.to_string(),
+        Reply::Bulk(bytes) => String::from_utf8_lossy(bytes).into(),
+        Reply::Null | Reply::NullArray => "nil".to_owned(),
+        Reply::Array(all) | Reply::Map(all) | Reply::Push(all) => {
+            format!("[{}]", all.iter().map(text).collect::<Vec<_>>().join(" "))
+        }
+        other => format!("{other:?}"),
+    }
+}

@@ -1,0 +1,82 @@
+//! A token decides which databases, keys and channels a Redis client may use, and for how long.
+
+use std::time::Duration;
+
+use serde_json::json;
+
+use super::{create, issue, revoke, start_alone};
+use crate::support::{RespClient, listen_for_redis};
+
+#[test]
+fn a_redis_client_has_the_rights_of_its_token_until_that_is_revoked() {
+    let cluster = start_alone(&listen_for_redis);
+    let a = cluster.at("a");
+    let tables = ["redis-0", "redis-channels"];
+    let token = issue(
+        a,
+        &json!({"name": "ann", "scopes": ["read", "write"], "tables": tables, "key_prefix": "ann:"}),
+    );
+    let reader = issue(a, &json!({"name": "reader", "scopes": ["read"]}));
+    let [mut ann, mut other] = [a; 2].map(RespClient::to);
+    for (line, prefix) in [
+        ("GET ann:k", "NOAUTH"),
+        ("SUBSCRIBE ann:c", "NOAUTH"),
+        ("HELLO 3", "NOAUTH"),
+        ("AUTH guess", "WRONGPASS"),
+    ] {
+        assert!(ann.ask(line).starts_with(prefix), "{line}");
+    }
+    assert_eq!(other.ask(&format!("AUTH {}; SET bob:k 1", create(a, "all"))), "OK; OK");
+    assert!(ann.ask(&format!("HELLO 3 AUTH default {token}")).contains("proto 3"));
+    assert_eq!(ann.ask("SET ann:k 1; KEYS *; KEYS b*; PUBLISH ann:c 1"), "OK; [ann:k]; []; 0");
+    let script = "EVAL return(redis.call('GET','bob:k')) 0";
+    for line in [
+        "GET bob:k",
+        "RENAME ann:k bob:k",
+        script,
+        "PUBLISH bob:c 1",
+        "PSUBSCRIBE *",
+        "SCRIPT FLUSH",
+    ] {
+        assert!(ann.ask(line).starts_with("NOPERM"), "{line}");
+    }
+    assert_eq!(
+        ann.ask("FLUSHDB; SELECT 1; SET ann:k 1"),
+        "OK; OK; NOPERM the token has no access to this table"
+    );
+    assert_eq!(
+        other.ask(&format!("AUTH {reader}; KEYS *; DEL bob:k")),
+        "OK; [bob:k]; NOPERM the token lacks the scope write"
+    );
+
+    assert_eq!(ann.ask("SUBSCRIBE ann:c"), "[subscribe ann:c 1]");
+    revoke(a, &token);
+    ann.expect_end();
+}
+
+#[test]
+fn a_redis_client_without_a_token_gets_little_time_and_memory() {
+    let cluster = start_alone(&|settings| {
+        listen_for_redis(settings);
+        settings.http.keep_alive = Duration::from_secs(3);
+    });
+    let [mut idle, mut greedy] = [cluster.at("a"); 2].map(RespClient::to);
+    assert!(
+        greedy
+            .ask(&format!("AUTH {}", "x".repeat(600_000)))
+            .starts_with("ERR the connection takes too much memory")
+    );
+    idle.expect_end();
+}
+
+#[test]
+fn a_rate_limit_refuses_no_command_that_later_ones_depend_on() {
+    let cluster = start_alone(&|settings| {
+        listen_for_redis(settings);
+        settings.security.token_requests_per_s_max = 1;
+    });
+    let a = cluster.at("a");
+    let login = format!("AUTH {}; {}", a.credentials.token.as_ref().unwrap(), "PING; ".repeat(100));
+    let replies = RespClient::to(a).ask(&(login + "SELECT 1; WATCH k; MULTI; EXEC"));
+    assert!(replies.contains("TRYAGAIN") && replies.ends_with("; OK; OK; OK; []"), "{replies}");
+}

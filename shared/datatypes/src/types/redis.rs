@@ -1,0 +1,244 @@
+//! A Redis key holds a string, a hash, a set, a sorted set or a list.
+//!
+//! Every change writes the root cell, which decides the kind, the deadline and a string's value. Each element has a
+//! leaf for its values and one for its increments. A removal replaces the writes that it has seen, so a concurrent
+//! write survives it. docs/design/redis.md gives the reasons.
+
+mod amount;
+mod conflicts;
+mod draft;
+mod elements;
+mod increments;
+mod key;
+mod operate;
+mod path;
+mod position;
+mod text;
+mod value;
+mod write;
+
+use std::sync::Arc;
+
+use tombolo_causality::{Dot, ReplicaId, VersionVector};
+
+pub use self::amount::{Amount, add_decimals, score_bytes, score_of};
+pub use self::draft::{Draft, Edit};
+use self::elements::BoxedElements;
+pub use self::elements::Element;
+pub use self::increments::{Increments, Reset, Share};
+pub use self::path::Part;
+pub use self::position::position_between;
+pub use self::text::{key_bytes, key_prefix, key_text};
+pub use self::value::Value;
+pub use self::write::{Action, ElementWrite, KeyWrite, Kind};
+use crate::{
+    Basis, CellDeltas, CellMap, Crdt, DataType, Delta, DeltaHeader, Disputed, ItemLimits,
+    ItemState, JsonText, Live, Operation, OperationError, Patch, PatchError, Path, Presence,
+    Renaming, Repair, Tally, VisibleValue, WriteId,
+};
+
+type Bytes = Arc<[u8]>;
+
+/// The live writes of a Redis key.
+#[derive(Clone, Debug, PartialEq, Eq, Default)]
+pub struct RedisState {
+    root: Live<KeyWrite>,
+    elements: BoxedElements,
+}
+
+/// One change's effect on a Redis key.
+#[derive(Clone, Debug, PartialEq, Eq, Default)]
+pub struct RedisDelta {
+    /// The write to the root cell. A settlement may have none.
+    pub key: Option<Box<KeyWrite>>,
+    /// The effect on each touched leaf.
+    pub touched: CellDeltas<ElementWrite>,
+}
+
+impl RedisState {
+    /// Rebuilds a key from its stored parts.
+    pub fn from_parts(root: Live<KeyWrite>, cells: CellMap<ElementWrite>) -> Self {
+        Self { root, elements: BoxedElements::new(cells) }
+    }
+}
+
+impl ItemState {
+    /// Returns the state of a Redis key.
+    pub fn redis(&self) -> Option<&RedisState> {
+        self.value.of()
+    }
+}
+
+impl DataType {
+    /// True if its items are Redis keys.
+    pub fn is_redis(self) -> bool {
+        self == Self::Redis
+    }
+}
+
+impl Crdt for RedisState {
+    type Delta = RedisDelta;
+    type Root = KeyWrite;
+    type Leaf = ElementWrite;
+
+    const NAME: &'static str = "redis";
+    const NOUN: &'static str = "Redis key";
+    const PROTOCOL_MIN: u8 = 4;
+    const VALUES: &'static str = "a string";
+    const OPERATIONS: &'static [&'static str] = &[];
+
+    fn cells(&self) -> (&Live<KeyWrite>, Option<&CellMap<ElementWrite>>) {
+        (&self.root, Some(&self.elements.cells))
+    }
+
+    fn cells_mut(&mut self) -> (&mut Live<KeyWrite>, Option<&mut CellMap<ElementWrite>>) {
+        (&mut self.root, Some(&mut self.elements.cells))
+    }
+
+    fn delta_writes(delta: &RedisDelta) -> (Option<&KeyWrite>, Option<&CellDeltas<ElementWrite>>) {
+        (delta.key.as_deref(), Some(&delta.touched))
+    }
+
+    fn leaves_mut(delta: &mut RedisDelta) -> Option<&mut CellDeltas<ElementWrite>> {
+        Some(&mut delta.touched)
+    }
+
+    fn empty_delta() -> Option<RedisDelta> {
+        Some(RedisDelta::default())
+    }
+
+    fn parse_patch(_: &Patch<'_>) -> Result<Operation, PatchError> {
+        Err(PatchError::Unsupported { data_type: DataType::Redis })
+    }
+
+    fn operate(
+        &self,
+        author: ReplicaId,
+        operation: Operation,
+        basis: Basis,
+        limits: &ItemLimits,
+    ) -> Result<Delta, OperationError> {
+        if basis.is_claim {
+            return Err(OperationError::Unsupported {
+                data_type: DataType::Redis,
+                operation: "global claims",
+            });
+        } else if let Operation::Settle(settlement) = &operation {
+            // Increments, and the elements of a hidden kind, cannot be restored.
+            return self
+                .restore(settlement)
+                .ok_or(OperationError::WouldLoseAgain { reason: "it has another type" });
+        }
+        let mut delta = self.delta_of(author, &Edit::of(operation, &basis)?, limits)?;
+        if basis.version.is_some() {
+            basis.ctx.into_iter().for_each(|dot| delta.supersede(None, dot));
+        }
+        Ok(delta)
+    }
+
+    /// REST can repeat only a `DEL`, and a `SET` of a text without a deadline.
+    fn operation(delta: &RedisDelta, _: Option<i64>, _: bool) -> Option<Operation> {
+        let write = delta.key.as_deref()?;
+        if write.kind.is_none() {
+            return Some(Operation::Delete);
+        }
+        let value =
+            write.value().filter(|_| write.deadline.is_none() && delta.touched.is_empty())?;
+        Some(Operation::Put(JsonText::string(str::from_utf8(value).ok()?)))
+    }
+
+    /// Only a global claim needs one.
+    fn neutral_operation(&self) -> Option<Operation> {
+        None
+    }
+
+    fn apply(&mut self, header: &DeltaHeader<'_>, delta: &RedisDelta) {
+        self.root.write(header, delta.key.as_deref().cloned());
+        if !delta.touched.is_empty() {
+            self.elements.apply(header, &delta.touched);
+        }
+    }
+
+    fn value(&self, _: Presence) -> Option<(VisibleValue<'_>, WriteId)> {
+        let latest = self.root.latest().or_else(|| self.root.all().next_back())?;
+        Some((VisibleValue::Redis(Value::Key(self.kind()?, self)), latest.written()))
+    }
+
+    fn digest(&self, part: &mut dyn FnMut(&[u8])) {
+        for entry in self.root.iter() {
+            if let Some(value) = entry.value.value() {
+                entry.written().digest(part);
+                part(value);
+            }
+        }
+        if let Some(kind) = self.kind() {
+            part(kind.name().as_bytes());
+        }
+        for element in self.elements.all() {
+            part(&element.name);
+            part(&element.value);
+        }
+        if let Some(string) = self.string().filter(|_| self.is_counter()) {
+            part(&string);
+        }
+    }
+
+    fn check_key(key: &str, _: &Operation) -> Result<(), OperationError> {
+        if text::is_key(key) {
+            return Ok(());
+        }
+        Err(OperationError::Unsupported {
+            data_type: DataType::Redis,
+            operation: "U+FFFD outside an escape",
+        })
+    }
+
+    fn own_deadline(&self) -> Option<u64> {
+        self.deadline()
+    }
+
+    fn take_deadline(delta: &mut RedisDelta, at_ms: u64) -> bool {
+        if let Some(write) = delta.key.as_mut().filter(|write| write.value().is_some()) {
+            write.deadline = Some(at_ms);
+        }
+        true
+    }
+
+    fn hides_writes(&self) -> bool {
+        self.may_have_lost()
+    }
+
+    fn reindex(&mut self, _: Option<&Path>) {
+        self.elements = BoxedElements::new(core::mem::take(&mut self.elements.cells));
+    }
+
+    fn join(&mut self, seen: &VersionVector, other: &Self, other_seen: &VersionVector) {
+        self.root.join(seen, &other.root, other_seen);
+        self.elements.cells.join(seen, &other.elements.cells, other_seen);
+        self.reindex(None);
+    }
+
+    fn repair(&mut self, other: &mut Self, rules: &Repair<'_>) -> Result<(), Disputed> {
+        rules.cell(&mut self.root, &mut other.root, [None, None])?;
+        let repaired = rules.leaves(&mut self.elements.cells, &mut other.elements.cells);
+        self.reindex(None);
+        other.reindex(None);
+        repaired
+    }
+
+    fn extra_delta_bytes(_: &RedisDelta) -> usize {
+        write::KEY_BYTES
+    }
+
+    fn references_only(delta: &RedisDelta, has_seen: &dyn Fn(&Dot) -> bool) -> bool {
+        let all = delta.touched.values().filter_map(|touch| touch.content.as_ref()?.increments());
+        all.flat_map(|it| &it.resets).all(|reset| has_seen(&reset.share))
+    }
+
+    fn rename(delta: &mut RedisDelta, author: ReplicaId, to: &dyn Renaming) -> Result<(), Tally> {
+        let mut touched = delta.touched.iter_mut();
+        touched
+            .try_for_each(|(path, touch)| increments::rename(path, touch, author, to))
+            .ok_or_else(Tally::default)
+    }
+}

@@ -1,0 +1,131 @@
+//! A Redis key has three kinds of conflict: a value that another has beaten, increments to a value that is no number,
+//! and the data of a kind that another hides. The latest write of that kind stands for all its data.
+
+use super::{Action, ElementWrite, KeyWrite, Kind, Part, RedisDelta, RedisState, Value};
+use crate::{
+    CellDelta, CellWrite, Delta, Effect, Entry, FieldConflict, Live, LossReason, Outcome, Path,
+    Settlement, VisibleValue,
+};
+
+impl RedisState {
+    /// Returns all conflicts, those of the key first. It visits no leaf that has none.
+    pub fn conflicts(&self) -> Vec<FieldConflict<'_>> {
+        let mut conflicts = Vec::new();
+        let Some(key) = self.shown() else { return conflicts };
+        let mut add = |lost, kept, outcome, loses: bool| {
+            if outcome != Outcome::Covered && (outcome != Outcome::Open || loses) {
+                conflicts.push(FieldConflict {
+                    lost,
+                    kept,
+                    reason: LossReason::Concurrent,
+                    outcome,
+                });
+            }
+        };
+        let base = self.base().filter(|_| self.kind() == Some(Kind::String));
+        for (entry, outcome) in self.root.outcomes() {
+            match (entry.value.value(), entry.value.kind) {
+                (Some(value), _) => add(entry.at(None), key, outcome, Some(value) != base),
+                (None, Some(kind)) if self.len(kind) > 0 => {
+                    let loses = self.kind() != Some(kind) && self.latest_of(kind) == Some(entry);
+                    add(showing(entry.at(None), Value::Key(kind, self)), key, outcome, loses);
+                }
+                (None, _) => {}
+            }
+        }
+        for (path, cell) in self.contested_leaves() {
+            let leaves = self.elements.leaves(path.stem());
+            let removal = CellWrite { effect: Effect::Removal, ..key };
+            let winner =
+                leaves.values.and_then(Live::latest).map_or(removal, |it| it.at(Some(path)));
+            let kept = if path.kind() == Kind::String { key } else { winner };
+            for (entry, outcome) in cell.outcomes() {
+                if let Some(share) = entry.share() {
+                    let lost = Value::Increments(path.kind(), share, cell.reset_of(entry));
+                    add(showing(entry.at(Some(path)), lost), kept, outcome, self.is_unadded(path));
+                } else if let Some(value) = entry.value.value() {
+                    add(entry.at(Some(path)), kept, outcome, Some(value) != leaves.base());
+                }
+            }
+        }
+        conflicts
+    }
+
+    /// True if there is a conflict that no single cell shows.
+    pub(super) fn may_have_lost(&self) -> bool {
+        let base = self.base();
+        self.root.iter().any(|entry| entry.value.value().is_some_and(|value| Some(value) != base))
+            || self.elements.unadded.len() > 0
+            || !self.elements.cells.is_empty()
+                && (self.unadded_counter().is_some() || self.hidden_kinds().next().is_some())
+    }
+
+    pub(super) fn hidden_kinds(&self) -> impl Iterator<Item = Kind> {
+        let shown = self.kind();
+        Kind::ALL.into_iter().filter(move |kind| Some(*kind) != shown && self.len(*kind) > 0)
+    }
+
+    /// Returns the delta that writes a lost value again. It removes no data, so that it can be undone.
+    pub(super) fn restore(&self, Settlement { element, dot, .. }: &Settlement) -> Option<Delta> {
+        let (mut delta, mut ctx) = (RedisDelta::default(), Vec::new());
+        if let Some(path) = element {
+            let cell = self.elements.cells.get(path).filter(|_| path.part() == Part::Values)?;
+            let kind = Some(self.kind().filter(|kind| *kind == path.kind())?);
+            // Without a write to the root cell, a concurrent deletion would hide the element for good.
+            let (deadline, deleted) = (self.deadline(), self.deleted());
+            delta.key =
+                Some(Box::new(KeyWrite { action: Action::Update, kind, deadline, deleted }));
+            ctx = self.root.dots(|it| it.action == Action::Update && it.kind == kind);
+            let (winner, lost) = (cell.latest().map(|it| &it.value), cell.find(dot)?.value.clone());
+            delta.touched.insert(
+                path.clone(),
+                CellDelta { replaced: cell.dots(|it| Some(it) == winner), content: Some(lost) },
+            );
+        } else {
+            let lost = &self.root.find(dot)?.value;
+            let action = lost.value().cloned().map_or(Action::Update, Action::Set);
+            if let (Some(_), Some(base)) = (lost.value(), self.base()) {
+                ctx = self.root.dots(|it| it.value() == Some(base));
+            }
+            delta.key =
+                Some(Box::new(KeyWrite { action, deadline: self.deadline(), ..lost.clone() }));
+        }
+        Some(Delta::new(ctx, delta.into()))
+    }
+
+    /// Returns the key's value, with the write that wins.
+    fn shown(&self) -> Option<CellWrite<'_>> {
+        let Some(kind) = self.kind() else {
+            return Some(CellWrite {
+                effect: Effect::Removal,
+                ..self.root.all().next_back()?.at(None)
+            });
+        };
+        let winner =
+            self.winner().filter(|_| kind == Kind::String).or_else(|| self.latest_of(kind))?;
+        Some(showing(winner.at(None), Value::Key(kind, self)))
+    }
+
+    fn latest_of(&self, kind: Kind) -> Option<&Entry<KeyWrite>> {
+        self.root.all().rfind(|entry| entry.value.kind == Some(kind))
+    }
+
+    fn unadded_counter(&self) -> Option<&Path> {
+        self.base().and_then(|base| self.counter().resolve(Some(base)).1)
+    }
+
+    fn is_unadded(&self, path: &Path) -> bool {
+        self.elements.unadded.get(path).is_some() || self.unadded_counter() == Some(path)
+    }
+
+    fn contested_leaves(&self) -> impl Iterator<Item = (&Path, &Live<ElementWrite>)> {
+        let cells = &self.elements.cells;
+        let unadded = self.elements.unadded.keys().chain(self.unadded_counter());
+        let unadded = unadded.filter_map(|path| Some((path, cells.get(path)?)));
+        cells.marked().chain(unadded.filter(|(_, cell)| !cell.is_marked()))
+    }
+}
+
+fn showing<'a>(write: CellWrite<'a>, value: Value<'a>) -> CellWrite<'a> {
+    CellWrite { effect: Effect::Value(VisibleValue::Redis(value)), ..write }
+}

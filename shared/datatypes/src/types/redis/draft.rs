@@ -1,0 +1,212 @@
+//! Commands read and change a key through a draft. It shows their writes at once, and sums them up in one edit.
+
+use core::ops::Range;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use super::{Amount, Bytes, Element, Kind, RedisState};
+use crate::ordered_map::OrderedMap;
+use crate::{ItemState, Operation};
+
+/// The effect of commands on one key. It is valid only on the state of its [`Draft`].
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Edit {
+    /// True if the state has expired, with its conflicts.
+    pub(super) has_expired: bool,
+    /// True if the key is deleted or set before the elements change.
+    pub(super) clears: bool,
+    pub(super) sets_deadline: bool,
+    pub(super) kind: Option<Kind>,
+    pub(super) deadline: Option<u64>,
+    /// The value of a `SET`.
+    pub(super) string: Option<Bytes>,
+    pub(super) elements: BTreeMap<Bytes, ElementEdit>,
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(super) struct ElementEdit {
+    /// True if `base` takes the place of the earlier value and increments.
+    pub(super) assigns: bool,
+    pub(super) base: Option<Bytes>,
+    /// The increments after that.
+    pub(super) by: Option<Amount>,
+    result: Option<Bytes>,
+}
+
+/// A key as commands see it. A write to an element must name the key's kind, if the key exists.
+#[derive(Clone, Debug, Default)]
+pub struct Draft {
+    /// The state that shows beneath the edit.
+    state: Option<Arc<ItemState>>,
+    edit: Edit,
+    is_changed: bool,
+    len: usize,
+    /// The elements in order, from the rank `start` on.
+    index: OrderedMap<Element>,
+    start: usize,
+    /// The names, old values and new values that the index lacks. Most commands never read it.
+    unindexed: Vec<(Bytes, [Option<Bytes>; 2])>,
+}
+
+impl Draft {
+    /// Opens a key at the time `now_ms`.
+    pub fn new(state: Option<Arc<ItemState>>, now_ms: u64) -> Self {
+        let mut draft = Self::default();
+        let Some(key) = state.as_deref().and_then(ItemState::redis) else { return draft };
+        let deadline = key.deadline();
+        draft.edit.has_expired = deadline.is_some_and(|at_ms| at_ms <= now_ms);
+        if let Some(kind) = key.kind().filter(|_| !draft.edit.has_expired) {
+            (draft.edit.kind, draft.edit.deadline, draft.len) =
+                (Some(kind), deadline, key.len(kind));
+            (draft.index, draft.start) =
+                (key.elements.index.clone(), key.elements.ranks(kind).start);
+            draft.state = state;
+        }
+        draft
+    }
+
+    /// Returns the operation with the effect of all writes, if there were any.
+    pub fn into_operation(self) -> Option<Operation> {
+        self.is_changed.then(|| Operation::Redis(Box::new(self.edit)))
+    }
+
+    /// True if a command has written the key.
+    pub fn is_changed(&self) -> bool {
+        self.is_changed
+    }
+
+    /// Returns the kind, or `None` if the key does not exist.
+    pub fn kind(&self) -> Option<Kind> {
+        self.edit.kind
+    }
+
+    /// Returns the number of elements.
+    pub fn len(&self) -> usize {
+        self.len
+    }
+
+    /// True if the key does not exist.
+    pub fn is_empty(&self) -> bool {
+        self.len == 0
+    }
+
+    /// Returns the deadline, in ms since 1970.
+    pub fn deadline(&self) -> Option<u64> {
+        self.edit.deadline
+    }
+
+    /// Returns the value of an element. A string has the empty name.
+    pub fn get(&self, name: &[u8]) -> Option<Bytes> {
+        match self.edit.elements.get(name) {
+            Some(edit) => edit.result.clone(),
+            None => self.edit.string.clone().or_else(|| self.key()?.get(self.kind()?, name)),
+        }
+    }
+
+    /// Returns the elements of a collection with these ranks. They sort by score, and then by name.
+    pub fn range(&mut self, ranks: Range<usize>) -> impl DoubleEndedIterator<Item = &Element> {
+        self.update_index();
+        let [start, end] = [ranks.start, ranks.end].map(|rank| self.start + rank.min(self.len));
+        self.index.range(start..end).map(|(element, ())| element)
+    }
+
+    /// Counts the leading elements of a collection, for which `is_before` holds.
+    pub fn rank(&mut self, is_before: &dyn Fn(&Element) -> bool) -> usize {
+        self.update_index();
+        let Some(kind) = self.kind() else { return 0 };
+        self.index.rank(&|it| it.kind < kind || it.kind == kind && is_before(it)) - self.start
+    }
+
+    /// Deletes the key. Returns true if it existed.
+    pub fn delete(&mut self) -> bool {
+        let existed = self.kind().is_some();
+        if existed {
+            self.clear();
+        }
+        existed
+    }
+
+    /// Replaces a key of any kind by a string.
+    pub fn set(&mut self, value: Bytes, deadline: Option<u64>) {
+        self.clear();
+        (self.edit.kind, self.edit.string) = (Some(Kind::String), Some(value));
+        (self.edit.deadline, self.len) = (deadline, 1);
+    }
+
+    /// Sets or removes the deadline, if the key exists.
+    pub fn set_deadline(&mut self, deadline: Option<u64>) {
+        if self.kind().is_some() {
+            (self.edit.deadline, self.edit.sets_deadline, self.is_changed) = (deadline, true, true);
+        }
+    }
+
+    /// Sets an element, and keeps the deadline. Returns its earlier value.
+    pub fn insert(&mut self, kind: Kind, name: Bytes, value: Bytes) -> Option<Bytes> {
+        let old = self.get(&name);
+        if kind == Kind::String {
+            self.set(value, self.deadline());
+        } else {
+            let edit = self.change(kind, name, [old.clone(), Some(value.clone())]);
+            (edit.assigns, edit.base, edit.by) = (true, Some(value), None);
+        }
+        old
+    }
+
+    /// Takes a number to `result` by an increment, which adds to concurrent ones. Beyond the range of increments it
+    /// works like [`Self::insert`].
+    pub fn increment(&mut self, kind: Kind, name: Bytes, result: Bytes) {
+        let old = self.get(&name);
+        let before = old.as_ref().map_or(Some(Amount::default()), |old| kind.amount_of(old));
+        let Some((before, after)) = before.zip(kind.amount_of(&result)) else {
+            self.insert(kind, name, result);
+            return;
+        };
+        let edit = self.change(kind, name, [old, Some(result)]);
+        edit.by = Some(kind.sum(edit.by.unwrap_or_default(), kind.difference(after, before)));
+    }
+
+    /// Removes an element and returns its value. The key ends with its last element.
+    pub fn remove(&mut self, name: &Bytes) -> Option<Bytes> {
+        let (kind, old) = (self.kind()?, self.get(name)?);
+        if self.len == 1 {
+            self.clear();
+        } else {
+            let edit = self.change(kind, name.clone(), [Some(old.clone()), None]);
+            (edit.assigns, edit.base, edit.by) = (true, None, None);
+        }
+        Some(old)
+    }
+
+    fn key(&self) -> Option<&RedisState> {
+        self.state.as_deref()?.redis()
+    }
+
+    fn clear(&mut self) {
+        let edit = Edit { has_expired: self.edit.has_expired, clears: true, ..Edit::default() };
+        *self = Self { edit, is_changed: true, ..Self::default() };
+    }
+
+    fn change(
+        &mut self,
+        kind: Kind,
+        name: Bytes,
+        [old, new]: [Option<Bytes>; 2],
+    ) -> &mut ElementEdit {
+        debug_assert!(self.kind().is_none_or(|own| own == kind));
+        (self.edit.kind, self.is_changed) = (Some(kind), true);
+        self.len = self.len + usize::from(new.is_some()) - usize::from(old.is_some());
+        if kind != Kind::String && old != new {
+            self.unindexed.push((name.clone(), [old, new.clone()]));
+        }
+        let edit = self.edit.elements.entry(name).or_default();
+        edit.result = new;
+        edit
+    }
+
+    fn update_index(&mut self) {
+        let Some(kind) = self.kind() else { return };
+        for (name, values) in self.unindexed.drain(..) {
+            self.index.change(kind, name, values);
+        }
+    }
+}

@@ -1,0 +1,145 @@
+//! An edit becomes a delta. It removes the data of every other kind, and leaves lost values for the conflict log.
+
+use tombolo_causality::{Dot, HybridTimestamp, ReplicaId};
+
+use super::draft::ElementEdit;
+use super::{Action, Bytes, Edit, ElementWrite, KeyWrite, Kind, Part, RedisDelta, RedisState};
+use crate::json::string;
+use crate::{
+    Basis, CellDelta, CellDeltas, Content, DataType, Delta, ItemLimits, Live, Operation,
+    OperationError, Path, Presence,
+};
+
+type Touched = CellDeltas<ElementWrite>;
+
+impl Edit {
+    /// Converts an operation. A put is `SET`, and a deletion `DEL`.
+    pub(super) fn of(operation: Operation, basis: &Basis) -> Result<Self, OperationError> {
+        let (data_type, deletion) = (DataType::Redis, Self { clears: true, ..Self::default() });
+        if let Operation::Redis(edit) = operation {
+            Ok(*edit)
+        } else if let Operation::Put(json) = operation {
+            let value = string(json.as_str()).ok_or(OperationError::WrongValue { data_type })?;
+            Ok(Self { kind: Some(Kind::String), string: Some(value.as_bytes().into()), ..deletion })
+        } else if operation == Operation::Delete {
+            basis.is_visible.then_some(deletion).ok_or(OperationError::NoSuchItem)
+        } else {
+            Err(operation.unsupported_by(data_type))
+        }
+    }
+}
+
+impl RedisState {
+    pub(super) fn delta_of(
+        &self,
+        author: ReplicaId,
+        edit: &Edit,
+        limits: &ItemLimits,
+    ) -> Result<Delta, OperationError> {
+        let kept = self.kind().filter(|_| !edit.clears && !edit.has_expired);
+        let mut touched = self.clear_all_but(kept);
+        for (name, element) in &edit.elements {
+            let kind = edit.kind.ok_or(OperationError::NoSuchItem)?;
+            self.edit_element(author, (kind, name), element, kept, &mut touched);
+        }
+        self.check_size(&touched, limits)?;
+        let (action, deleted) = match &edit.string {
+            Some(value) => (Action::Set(value.clone()), self.deleted()),
+            None if edit.clears => (Action::Delete, HybridTimestamp::default()),
+            None if edit.sets_deadline => {
+                let winner = self.winner().filter(|_| kept == Some(Kind::String));
+                (Action::Expire(winner.map(|it| it.stamp).unwrap_or_default()), self.deleted())
+            }
+            None => (Action::Update, self.deleted()),
+        };
+        // The format has no deadline 0.
+        let deadline = edit.deadline.map(|at_ms| at_ms.max(1));
+        let key = Some(Box::new(KeyWrite { action, kind: edit.kind, deadline, deleted }));
+        Ok(Delta::new(self.replaced_by(edit, kept), RedisDelta { key, touched }.into()))
+    }
+
+    /// Returns the writes of the root cell that `edit` replaces.
+    fn replaced_by(&self, edit: &Edit, kept: Option<Kind>) -> Vec<Dot> {
+        let base = self.base();
+        let is_hidden = base.is_some() && self.kind() != Some(Kind::String);
+        self.root.dots_of(&|entry| match entry.value.value() {
+            Some(value) => {
+                edit.has_expired
+                    || is_hidden
+                    || edit.clears && entry.is_in_effect() && Some(value) == base
+            }
+            None => edit.sets_deadline || !kept.is_some_and(|kind| self.sets_deadline(entry, kind)),
+        })
+    }
+
+    fn clear_all_but(&self, kept: Option<Kind>) -> Touched {
+        let mut touched = Touched::new();
+        if kept.is_some() && self.hidden_kinds().next().is_none() {
+            return touched;
+        }
+        for (path, cell) in self.elements.cells.iter().filter(|(path, _)| Some(path.kind()) != kept)
+        {
+            let cleared = match path.part() {
+                Part::Values => {
+                    Some(CellDelta { replaced: cell.dots_of(&|_| true), content: None })
+                }
+                Part::Increments => cell.reset(None),
+            };
+            touched.extend(cleared.map(|cleared| (path.clone(), cleared)));
+        }
+        touched
+    }
+
+    fn edit_element(
+        &self,
+        author: ReplicaId,
+        (kind, name): (Kind, &Bytes),
+        edit: &ElementEdit,
+        kept: Option<Kind>,
+        touched: &mut Touched,
+    ) {
+        let path =
+            Path::redis(kind, name, if edit.assigns { Part::Values } else { Part::Increments });
+        let (leaves, empty) = (self.elements.leaves(path.stem()), Live::default());
+        let cell = leaves.increments.map_or(&empty, |(_, cell)| cell);
+        let increments = match edit.by {
+            Some(by) if !edit.assigns && kept.is_some() => {
+                let by = kind.difference(by, cell.rounded_off(kind, leaves.base()));
+                Some(cell.increment(kind, author, by))
+            }
+            by => cell.reset(by),
+        };
+        if !edit.assigns {
+            return touched.extend(increments.map(|it| (path, it)));
+        }
+        touched.extend(increments.map(|it| (Path::redis(kind, name, Part::Increments), it)));
+        // Lost values would win after a removal, so they go with the element.
+        let removes = edit.base.is_none() || kept.is_none();
+        let replaced = leaves
+            .values
+            .unwrap_or(&empty)
+            .dots_of(&|it| removes || it.is_in_effect() && it.value.value() == leaves.base());
+        touched.insert(
+            path,
+            CellDelta { replaced, content: edit.base.clone().map(ElementWrite::Value) },
+        );
+    }
+
+    /// Concurrent writes may have oversized the key, so it takes every write that does not grow it.
+    fn check_size(&self, touched: &Touched, limits: &ItemLimits) -> Result<(), OperationError> {
+        let (cells, bytes_max) = (&self.elements.cells, limits.item_bytes_max);
+        let bytes = |path: &Path, write: &ElementWrite| {
+            if write.is_removal() { 0 } else { path.bytes() + write.json_bytes() }
+        };
+        let added: usize =
+            touched.iter().filter_map(|(path, it)| Some(bytes(path, it.content.as_ref()?))).sum();
+        let room = bytes_max.saturating_sub(cells.present_bytes(Presence::Added));
+        let removed = || {
+            touched.keys().filter_map(|path| Some(bytes(path, &cells.get(path)?.latest()?.value)))
+        };
+        if added <= room || added <= room + removed().sum::<usize>() {
+            return Ok(());
+        }
+        Err(OperationError::ItemTooLarge { bytes_max })
+    }
+}

@@ -1,0 +1,82 @@
+//! The path of a Redis key's leaf is a JSON object: `{"hname":0}` holds the values of the hash field `name`, and
+//! `{"hname":1}` its increments. Such paths sort by their bytes, so the two are adjacent.
+
+use std::borrow::Cow;
+use std::sync::LazyLock;
+
+use super::text::{escape, key_bytes};
+use super::{Bytes, Kind};
+use crate::Path;
+use crate::json::{escaped, string};
+
+/// The letter of each kind.
+const LETTERS: &str = "nhszl";
+
+/// The path of a string's increments, which all counters share.
+pub(super) static COUNTER: LazyLock<Path> = LazyLock::new(|| Path::from_checked(r#"{"n":1}"#));
+
+/// One of the two leaves of an element.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Part {
+    /// Its values.
+    Values,
+    /// Its increments.
+    Increments,
+}
+
+impl Path {
+    /// Returns the path of a leaf of a Redis key.
+    pub fn redis(kind: Kind, name: &[u8], part: Part) -> Self {
+        if (kind, part) == (Kind::String, Part::Increments) && name.is_empty() {
+            return COUNTER.clone();
+        }
+        let (letter, quoted) = (&LETTERS[kind as usize..][..1], escaped(&escape(name)));
+        let end = if part == Part::Values { ":0}" } else { ":1}" };
+        Self::from_checked(&["{\"", letter, &quoted[1..], end].concat())
+    }
+
+    /// The inverse of [`Self::redis`].
+    pub fn redis_parts(&self) -> (Kind, Bytes, Part) {
+        (
+            self.kind(),
+            key_bytes(self.tagged_name().get(1..).unwrap_or_default()).into(),
+            self.part(),
+        )
+    }
+
+    /// Validates a peer's path of such a leaf, which must be canonical.
+    pub fn parse_redis(text: &str) -> Option<Self> {
+        let (kind, name, part) = Self(crate::JsonText::parse(text.as_bytes()).ok()?).redis_parts();
+        Some(Self::redis(kind, &name, part)).filter(|path| path.0.as_str() == text)
+    }
+
+    /// True if the path belongs to a Redis key.
+    pub fn is_redis(&self) -> bool {
+        self.0.as_str().as_bytes().first() == Some(&b'{')
+    }
+
+    /// Returns the element's name as text. A string has none.
+    pub(crate) fn redis_field(&self) -> Option<String> {
+        (self.kind() != Kind::String).then(|| self.tagged_name().chars().skip(1).collect())
+    }
+
+    /// Returns the kind's letter and the name.
+    fn tagged_name(&self) -> Cow<'_, str> {
+        self.stem().get(1..).and_then(string).unwrap_or_default()
+    }
+
+    pub(super) fn kind(&self) -> Kind {
+        let letter = self.0.as_str().as_bytes().get(2);
+        Kind::ALL[LETTERS.bytes().position(|it| Some(&it) == letter).unwrap_or(0)]
+    }
+
+    pub(super) fn part(&self) -> Part {
+        if self.0.as_str().ends_with("1}") { Part::Increments } else { Part::Values }
+    }
+
+    /// Returns the text that both leaves of an element share.
+    pub(super) fn stem(&self) -> &str {
+        let text = self.0.as_str();
+        text.get(..text.len().saturating_sub(3)).unwrap_or_default()
+    }
+}

@@ -1,0 +1,91 @@
+//! REST sees a Redis value as an object with `type` and `value`. If any of its bytes are not UTF-8, the object also has
+//! `"encoding":"base64"`, and all its strings are encoded.
+
+use base64::Engine as _;
+use base64::prelude::BASE64_STANDARD;
+
+use super::{Kind, RedisState, Reset, Share, score_of};
+use crate::JsonText;
+use crate::json::escaped;
+
+/// A Redis key, or a part of one.
+#[derive(Clone, Copy, Debug, Eq)]
+pub enum Value<'a> {
+    /// All data of one kind.
+    Key(Kind, &'a RedisState),
+    /// One value of an element.
+    Element(Kind, &'a [u8]),
+    /// One replica's increments to an element.
+    Increments(Kind, &'a Share, Option<&'a Reset>),
+}
+
+impl Value<'_> {
+    /// Returns the size of the data, without reading it. A collection counts its overhead too.
+    pub fn bytes(self) -> usize {
+        match self {
+            Self::Key(Kind::String, key) => key.base().map_or(0, |base| base.len()),
+            Self::Key(_, key) => key.elements.cells.present_bytes(crate::Presence::Added),
+            Self::Element(_, value) => value.len(),
+            Self::Increments(..) => size_of::<Share>(),
+        }
+    }
+
+    pub(crate) fn to_json(self) -> JsonText {
+        let (Self::Key(kind, _) | Self::Element(kind, _) | Self::Increments(kind, ..)) = self;
+        let plain = self.text(&|bytes| str::from_utf8(bytes).ok().map(escaped));
+        let encoding = if plain.is_some() { "" } else { r#""encoding":"base64","# };
+        let text =
+            plain.or_else(|| self.text(&|bytes| Some(escaped(&BASE64_STANDARD.encode(bytes)))));
+        JsonText::from_checked(&format!(
+            r#"{{"type":"{}",{encoding}"value":{}}}"#,
+            kind.name(),
+            text.unwrap_or_default()
+        ))
+    }
+
+    fn text(self, string: &dyn Fn(&[u8]) -> Option<String>) -> Option<String> {
+        match self {
+            Self::Element(Kind::SortedSet, value) => Some(score(score_of(value))),
+            Self::Element(_, value) => string(value),
+            Self::Increments(kind, share, reset) => {
+                Value::Element(kind, &kind.value_of(share.beyond(kind, reset))).text(string)
+            }
+            Self::Key(Kind::String, key) => string(&key.string().unwrap_or_default()),
+            Self::Key(kind, key) => {
+                let mut parts = Vec::new();
+                for (element, ()) in key.elements.index.range(key.elements.ranks(kind)) {
+                    let value = || Value::Element(kind, &element.value).text(string);
+                    parts.push(match kind {
+                        Kind::Hash | Kind::SortedSet => {
+                            format!("{}:{}", string(&element.name)?, value()?)
+                        }
+                        Kind::Set => string(&element.name)?,
+                        Kind::String | Kind::List => value()?,
+                    });
+                }
+                let parts = parts.join(",");
+                Some(if matches!(kind, Kind::Set | Kind::List) {
+                    format!("[{parts}]")
+                } else {
+                    format!("{{{parts}}}")
+                })
+            }
+        }
+    }
+}
+
+/// Values compare by what they show, because regions may have collected different tombstones.
+impl PartialEq for Value<'_> {
+    fn eq(&self, other: &Self) -> bool {
+        self.to_json() == other.to_json()
+    }
+}
+
+/// JSON has no infinity, so that is a string.
+fn score(score: f64) -> String {
+    if score.is_finite() {
+        format!("{score:?}").trim_end_matches(".0").to_owned()
+    } else {
+        format!("\"{score}\"")
+    }
+}

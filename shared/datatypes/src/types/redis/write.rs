@@ -1,0 +1,180 @@
+//! These are the contents of a Redis key's cells.
+
+use std::sync::Arc;
+
+use tombolo_causality::HybridTimestamp;
+
+use super::{Bytes, Increments, Value};
+use crate::{Content, Effect, Entry, Operation, Path, Presence, VisibleValue};
+
+/// The largest encoded size of a write to the root cell, without its value.
+pub(super) const KEY_BYTES: usize = 56;
+
+/// The largest encoded size of a share, or of a reset.
+const SHARE_BYTES: usize = 48;
+
+/// The memory of an element in the index, and of the allocation of its value.
+const INDEXED_BYTES: usize = 80;
+
+/// The type of a key, as `TYPE` reports it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Kind {
+    /// A string or a counter. It is one element with an empty name.
+    String,
+    /// Fields and their values.
+    Hash,
+    /// Members with empty values.
+    Set,
+    /// Members, whose values are [scores](super::score_bytes).
+    SortedSet,
+    /// Values, whose names are [positions](super::position_between).
+    List,
+}
+
+/// One change's write to the root cell.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct KeyWrite {
+    /// The effect on the key as a whole.
+    pub action: Action,
+    /// The key's kind after the change, unless the key is gone.
+    pub kind: Option<Kind>,
+    /// The key's deadline after the change, in ms since 1970.
+    pub deadline: Option<u64>,
+    /// The stamp of the latest deletion that the author had seen. Earlier values have lost.
+    pub deleted: HybridTimestamp,
+}
+
+/// The effect of a change on a key as a whole.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Action {
+    /// It sets the string.
+    Set(Bytes),
+    /// It deletes the key, and may begin it again.
+    Delete,
+    /// It sets or removes the deadline. A string's value had this stamp.
+    Expire(HybridTimestamp),
+    /// It changes only elements.
+    Update,
+}
+
+/// One change's write to a leaf.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum ElementWrite {
+    /// The element takes this value.
+    Value(Bytes),
+    /// The element's increments change.
+    Increments(Arc<Increments>),
+}
+
+impl Kind {
+    /// All kinds, in order.
+    pub const ALL: [Self; 5] = [Self::String, Self::Hash, Self::Set, Self::SortedSet, Self::List];
+
+    /// Returns the name that Redis uses.
+    pub fn name(self) -> &'static str {
+        ["string", "hash", "set", "zset", "list"][self as usize]
+    }
+}
+
+impl KeyWrite {
+    pub(super) fn value(&self) -> Option<&Bytes> {
+        if let Action::Set(value) = &self.action { Some(value) } else { None }
+    }
+}
+
+impl ElementWrite {
+    pub(super) fn value(&self) -> Option<&Bytes> {
+        if let Self::Value(value) = self { Some(value) } else { None }
+    }
+
+    pub(super) fn increments(&self) -> Option<&Increments> {
+        if let Self::Increments(increments) = self { Some(increments) } else { None }
+    }
+}
+
+/// Only a value keeps a key without leaves, so all other writes count as tombstones.
+impl Content for KeyWrite {
+    const CAN_LOSE: bool = true;
+    const CAN_REMOVE: bool = true;
+
+    fn effect<'a>(&'a self, _: Option<&'a Path>) -> Effect<'a> {
+        match (self.value(), self.kind) {
+            (Some(value), _) => {
+                Effect::Value(VisibleValue::Redis(Value::Element(Kind::String, value)))
+            }
+            (None, Some(_)) => Effect::Part,
+            (None, None) => Effect::Removal,
+        }
+    }
+
+    fn side(&self) -> Presence {
+        if self.value().is_some() { Presence::Added } else { Presence::Removed }
+    }
+
+    /// A key restores a write by its dot.
+    fn operation(&self, _: Option<&Path>) -> Option<Operation> {
+        None
+    }
+
+    fn memory_bytes(&self) -> usize {
+        size_of::<Entry<Self>>() + self.json_bytes()
+    }
+
+    fn json_bytes(&self) -> usize {
+        self.value().map_or(0, |value| value.len())
+    }
+
+    /// Whether a write has lost depends on the whole key.
+    fn agrees_with(&self, _: &Self) -> bool {
+        true
+    }
+
+    fn is_restored_as(&self, other: &Self) -> bool {
+        (self.kind, self.value()) == (other.kind, other.value())
+    }
+}
+
+impl Content for ElementWrite {
+    const CAN_LOSE: bool = true;
+    const CAN_REMOVE: bool = true;
+
+    fn effect<'a>(&'a self, path: Option<&'a Path>) -> Effect<'a> {
+        let kind = path.map_or(Kind::String, Path::kind);
+        let value = match self {
+            Self::Value(value) => Some(Value::Element(kind, value)),
+            Self::Increments(it) => {
+                it.share.as_ref().map(|share| Value::Increments(kind, share, None))
+            }
+        };
+        value.map_or(Effect::Removal, |value| Effect::Value(VisibleValue::Redis(value)))
+    }
+
+    fn side(&self) -> Presence {
+        if self.increments().is_some_and(|it| it.share.is_none()) {
+            Presence::Removed
+        } else {
+            Presence::Added
+        }
+    }
+
+    fn operation(&self, _: Option<&Path>) -> Option<Operation> {
+        None
+    }
+
+    fn memory_bytes(&self) -> usize {
+        size_of::<Entry<Self>>() + INDEXED_BYTES + self.json_bytes()
+    }
+
+    fn json_bytes(&self) -> usize {
+        match self {
+            Self::Value(value) => value.len(),
+            Self::Increments(it) => {
+                SHARE_BYTES * (it.resets.len() + usize::from(it.share.is_some()))
+            }
+        }
+    }
+
+    fn agrees_with(&self, other: &Self) -> bool {
+        self.value() == other.value()
+    }
+}

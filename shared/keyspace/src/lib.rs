@@ -1,0 +1,24 @@
+//! This crate runs the data commands of Redis on the keys of one database, with the replies of Redis 7.0.
+//!
+//! A [`Transaction`] reads from a [`Store`] and yields one operation for each key that it has written. Connections,
+//! waiting, subscriptions and the Lua interpreter are the caller's.
+
+mod arguments;
+mod budget;
+mod command;
+mod commands;
+mod fault;
+mod glob;
+mod open_key;
+mod random;
+mod store;
+#[cfg(test)]
+mod tests;
+mod transaction;
+
+pub use budget::Limits;
+pub use command::{Access, Blocking, Command, check_arity};
+pub use fault::Abort;
+pub use glob::matches;
+pub use store::{Store, item_key};
+pub use transaction::{Eval, Transaction};

@@ -1,0 +1,113 @@
+//! An open key is a draft whose reads and writes are paid from the transaction's budget.
+
+use core::ops::{Deref, Range};
+
+use tombolo_datatypes::redis::{Draft, Element, Kind};
+use tombolo_resp::Bytes;
+
+use crate::Limits;
+use crate::arguments::End;
+use crate::fault::Outcome;
+use crate::random::Random;
+
+pub(crate) struct OpenKey<'a> {
+    pub(crate) draft: &'a mut Draft,
+    /// The kind that the key has, or gets with its first element.
+    pub(crate) kind: Kind,
+    pub(crate) budget: &'a mut Limits,
+    pub(crate) random: &'a mut Random,
+    pub(crate) now_ms: u64,
+}
+
+impl Deref for OpenKey<'_> {
+    type Target = Draft;
+
+    fn deref(&self) -> &Draft {
+        self.draft
+    }
+}
+
+impl OpenKey<'_> {
+    pub(crate) fn string(&self) -> Option<Bytes> {
+        if self.kind == Kind::String { self.get(b"") } else { None }
+    }
+
+    pub(crate) fn set(&mut self, value: Bytes, deadline: Option<u64>) -> Outcome<()> {
+        if !self.delete_if_past(deadline) {
+            self.budget.spend_bytes(value.len())?;
+            self.draft.set(value, deadline);
+        }
+        Ok(())
+    }
+
+    pub(crate) fn expire(&mut self, deadline: Option<u64>) {
+        if !self.delete_if_past(deadline) && deadline.or(self.deadline()).is_some() {
+            self.draft.set_deadline(deadline);
+        }
+    }
+
+    fn delete_if_past(&mut self, deadline: Option<u64>) -> bool {
+        let is_past = deadline.is_some_and(|at_ms| at_ms <= self.now_ms);
+        if is_past {
+            self.draft.delete();
+        }
+        is_past
+    }
+
+    /// Returns true if the element is new.
+    pub(crate) fn insert(&mut self, name: Bytes, value: Bytes) -> Outcome<bool> {
+        self.budget.spend_bytes(name.len() + value.len())?;
+        Ok(self.draft.insert(self.kind, name, value).is_none())
+    }
+
+    pub(crate) fn increment(&mut self, name: Bytes, result: Bytes) -> Outcome<()> {
+        self.budget.spend_bytes(name.len() + result.len())?;
+        self.draft.increment(self.kind, name, result);
+        Ok(())
+    }
+
+    /// Returns true if the element existed.
+    pub(crate) fn remove(&mut self, name: &Bytes) -> Outcome<bool> {
+        self.budget.spend_bytes(name.len())?;
+        Ok(self.draft.remove(name).is_some())
+    }
+
+    /// Pays for copies of `count` elements, before they are made.
+    pub(crate) fn reserve(&mut self, count: usize) -> Outcome<()> {
+        self.budget.check_room(count.saturating_mul(size_of::<Element>()))?;
+        Ok(self.budget.spend_steps(count)?)
+    }
+
+    pub(crate) fn at(&mut self, rank: usize) -> Option<Element> {
+        self.draft.range(rank..rank + 1).next().cloned()
+    }
+
+    /// Returns the elements with these ranks, beginning at one end.
+    pub(crate) fn elements(&mut self, ranks: Range<usize>, from: End) -> Outcome<Vec<Element>> {
+        self.reserve(ranks.len())?;
+        let mut elements: Vec<_> = self.draft.range(ranks).cloned().collect();
+        if from == End::Back {
+            elements.reverse();
+        }
+        Ok(elements)
+    }
+
+    pub(crate) fn all(&mut self) -> Outcome<Vec<Element>> {
+        self.elements(0..self.len(), End::Front)
+    }
+
+    /// Removes and returns the elements with these ranks.
+    pub(crate) fn drain(&mut self, ranks: Range<usize>, from: End) -> Outcome<Vec<Element>> {
+        let elements = self.elements(ranks, from)?;
+        self.remove_all(&elements)?;
+        Ok(elements)
+    }
+
+    pub(crate) fn pop(&mut self, count: usize, from: End) -> Outcome<Vec<Element>> {
+        self.drain(from.take(0..self.len(), 0, count), from)
+    }
+
+    pub(crate) fn remove_all(&mut self, elements: &[Element]) -> Outcome<()> {
+        elements.iter().try_for_each(|it| self.remove(&it.name).map(drop))
+    }
+}

@@ -1,0 +1,39 @@
+//! The store is all that commands know of a region.
+
+use std::sync::Arc;
+
+use tombolo_datatypes::ItemState;
+use tombolo_datatypes::redis::key_text;
+use tombolo_replication::Key;
+use tombolo_resp::{Bytes, Reply};
+
+use crate::Abort;
+
+/// The rows of one database, without the writes of the transaction.
+pub trait Store {
+    /// Returns a row, which may be deleted or expired.
+    fn get(&mut self, key: &Key) -> Result<Option<Arc<ItemState>>, Abort>;
+
+    /// Visits rows in key order, deleted and expired ones too, until `visit` returns false.
+    /// Rows cost no steps, so the store must bound them.
+    fn scan(
+        &mut self,
+        prefix: &str,
+        after: Option<&Key>,
+        visit: &mut dyn FnMut(&Key, Arc<ItemState>) -> bool,
+    ) -> Result<(), Abort>;
+
+    /// Returns a cursor for a position. It is never 0.
+    fn save_cursor(&mut self, after: Key) -> u64;
+
+    /// Returns the position of a cursor, unless it is forgotten.
+    fn load_cursor(&mut self, cursor: u64) -> Option<Key>;
+
+    /// Takes a message, and returns the reply to `PUBLISH`.
+    fn publish(&mut self, channel: &Bytes, message: &Bytes) -> Result<Reply, Abort>;
+}
+
+/// Returns the key of the item that holds a Redis key, unless it is too long.
+pub fn item_key(key: &[u8]) -> Option<Key> {
+    Key::new(&key_text(Some(key).filter(|it| it.len() <= Key::BYTES_MAX)?)).ok()
+}

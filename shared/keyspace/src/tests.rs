@@ -1,0 +1,173 @@
+//! These tests cover what the comparison with a real Redis cannot: limits, time, cursors and random choices.
+
+mod memory;
+
+use tombolo_datatypes::redis::Kind;
+use tombolo_resp::{Bytes, Reply};
+
+use self::memory::Memory;
+use crate::{Abort, Blocking, Command, Limits, Transaction, matches};
+
+const LIMITS: Limits = Limits { value_bytes_max: 10_000, steps: 50_000, bytes: 200_000 };
+
+fn request(line: &str) -> (&'static Command, Vec<Bytes>) {
+    let words: Vec<Bytes> = line.split(' ').map(|it| it.as_bytes().into()).collect();
+    (Command::find(&words[0]).unwrap(), words)
+}
+
+/// A script is a number, and calls its arguments that often.
+fn begin(store: &mut Memory, now_ms: u64) -> Transaction<'_> {
+    let eval: crate::Eval = &|source, _, arguments, call| {
+        let calls = 0..tombolo_resp::parse_integer(source).unwrap();
+        Ok(Reply::count(calls.map_while(|_| call(arguments.to_vec())).count()))
+    };
+    Transaction::new(store, eval, LIMITS, now_ms, 1)
+}
+
+fn run(tx: &mut Transaction, line: &str) -> Result<Reply, Abort> {
+    let (command, request) = request(line);
+    tx.execute(command, &request)
+}
+
+fn commit(store: &mut Memory, line: &str) -> Reply {
+    let mut tx = begin(store, 0);
+    let (reply, writes) = (run(&mut tx, line).unwrap(), tx.finish());
+    store.commit(writes);
+    reply
+}
+
+fn numbers(count: usize) -> Vec<String> {
+    (0..count).map(|nth| format!("{nth:03}")).collect()
+}
+
+fn texts(reply: &Reply) -> Vec<String> {
+    match reply {
+        Reply::Bulk(text) => vec![String::from_utf8_lossy(text).into()],
+        Reply::Array(all) | Reply::Set(all) => all.iter().flat_map(texts).collect(),
+        other => panic!("{other:?}"),
+    }
+}
+
+/// Returns the number of pages, and their sorted contents.
+fn scan(tx: &mut Transaction, command: &str) -> (usize, Vec<String>) {
+    let (mut cursor, mut pages, mut found) = ("0".to_owned(), 0, Vec::new());
+    while pages == 0 || cursor != "0" {
+        let mut page = texts(&run(tx, &format!("{command} {cursor}")).unwrap());
+        (cursor, pages) = (page.remove(0), pages + 1);
+        found.append(&mut page);
+    }
+    found.sort();
+    (pages, found)
+}
+
+#[test]
+fn a_small_request_for_much_work_exhausts_the_transaction() {
+    let store = &mut Memory::default();
+    commit(store, "SETRANGE long 9999 a");
+    commit(store, &format!("SADD set {}", numbers(500).join(" ")));
+    commit(store, &format!("SADD wide {}", "a".repeat(10_000)));
+    for line in [
+        "SRANDMEMBER set -1152921504606846976",
+        "SRANDMEMBER wide -20",
+        &format!("MGET{}", " long".repeat(20)),
+        &format!("SUNION{}", " set".repeat(100)),
+        &format!("SINTER{}", " set".repeat(100)),
+        &format!("SSCAN wide 0 MATCH *{}b", "a".repeat(5_000)),
+        "EVAL 20 0 SETRANGE long 0 a",
+        "EVAL 2000 0 GET long",
+        "EVAL 5000 0 PUBLISH channel message",
+    ] {
+        assert!(matches!(run(&mut begin(store, 0), line), Err(Abort::Exhausted)), "{line:.40}");
+    }
+    assert_eq!(commit(store, "EVAL 1000 0 GET long"), Reply::Integer(1000));
+}
+
+#[test]
+fn a_command_with_a_long_key_or_string_writes_nothing() {
+    let store = &mut Memory::default();
+    assert_eq!(commit(store, "SETRANGE long 9999 a"), Reply::Integer(10_000));
+    assert_eq!(commit(store, &format!("SET {} 1", "k".repeat(512))), Reply::OK);
+    let mut tx = begin(store, 0);
+    for line in [
+        "APPEND long a",
+        "SETRANGE new 9223372036854775807 a",
+        &format!("RPUSH new a {}", "a".repeat(10_001)),
+    ] {
+        assert_eq!(
+            run(&mut tx, line).unwrap(),
+            Reply::error("ERR string exceeds maximum allowed size (10000 bytes)")
+        );
+    }
+    let reply = run(&mut tx, &format!("MSET new 1 {} 1", "k".repeat(513))).unwrap();
+    assert_eq!(reply, Reply::error("ERR key exceeds 512 bytes; binary data counts a third more"));
+    assert_eq!(tx.finish(), []);
+}
+
+#[test]
+fn many_stars_need_few_comparisons() {
+    let pattern = format!("{}b", "*a".repeat(100));
+    assert!(!matches(pattern.as_bytes(), &[b'a'; 500]));
+    assert!(matches(pattern.as_bytes(), "ab".repeat(250).as_bytes()));
+}
+
+#[test]
+fn a_scan_returns_each_key_once_with_the_transactions_writes() {
+    let store = &mut Memory::default();
+    commit(store, &format!("MSET {} v", numbers(25)[1..].join(" v ")));
+    commit(store, "SET expired v PX 5");
+    commit(store, "SET deleted v");
+    let mut tx = begin(store, 5);
+    run(&mut tx, "MSET 000 v 010 v 025 v").unwrap();
+    run(&mut tx, "SET deleted v PXAT 5").unwrap();
+    assert_eq!(scan(&mut tx, "SCAN"), (3, numbers(26)));
+    assert_eq!(run(&mut tx, "SCAN 7").unwrap(), Reply::error("ERR invalid cursor"));
+}
+
+#[test]
+fn scans_and_pops_return_each_member_once() {
+    let store = &mut Memory::default();
+    commit(store, &format!("SADD set {}", numbers(500).join(" ")));
+    assert_eq!(scan(&mut begin(store, 0), "SSCAN set"), (4, numbers(500)));
+    let pops = ["SPOP set", "SPOP set 400", "SPOP set 400"].map(|it| texts(&commit(store, it)));
+    assert_eq!(pops.each_ref().map(Vec::len), [1, 400, 99]);
+    let mut popped = pops.concat();
+    popped.sort();
+    assert_eq!(popped, numbers(500));
+}
+
+#[test]
+fn a_version_changes_with_each_write_and_at_the_deadline() {
+    let (store, mut versions) = (&mut Memory::default(), Vec::new());
+    for (line, now_ms, changes) in [
+        ("GET k", 0, true),
+        ("SET k v", 0, true),
+        ("DEL k", 0, true),
+        ("SET k v PX 5", 0, true),
+        ("SETNX k w", 4, false),
+        ("GET k", 5, true),
+    ] {
+        commit(store, line);
+        let version = begin(store, now_ms).version(b"k").unwrap();
+        assert_eq!(!versions.contains(&version), changes, "{line}");
+        versions.push(version);
+    }
+}
+
+#[test]
+fn commands_tell_their_keys_waits_and_scans() {
+    let (command, words) = request("BZMPOP 0.0001 2 a b MIN");
+    let keys = words[3..5].to_vec();
+    assert!(command.keys_of(&words).eq(&keys));
+    assert_eq!(
+        command.blocking(&words),
+        Some(Blocking { keys, kind: Kind::SortedSet, timeout_ms: Some(1) })
+    );
+    for command in Command::all() {
+        assert_eq!(
+            (command.keys_of(&words[..1]).count(), command.blocking(&words[..1])),
+            (0, None)
+        );
+    }
+    let scans: Vec<_> = Command::all().filter(|it| it.scans()).map(|it| it.name).collect();
+    assert_eq!(scans, ["dbsize", "flushdb", "keys", "randomkey", "scan"]);
+}

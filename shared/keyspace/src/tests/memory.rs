@@ -1,0 +1,77 @@
+//! A database in memory.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use tombolo_causality::{Dot, HybridTimestamp, Incarnation, RegionId, ReplicaId};
+use tombolo_datatypes::{Basis, DataType, Fields, ItemLimits, ItemState, Operation, Presence};
+use tombolo_replication::Key;
+use tombolo_resp::{Bytes, Reply};
+
+use crate::{Abort, Store};
+
+#[derive(Default)]
+pub(super) struct Memory {
+    rows: BTreeMap<Key, Arc<ItemState>>,
+    cursor: Option<Key>,
+    seq: u64,
+}
+
+impl Memory {
+    pub(super) fn commit(&mut self, writes: Vec<(Key, Operation)>) {
+        let author = ReplicaId::new(RegionId::new("a").unwrap(), Incarnation(1));
+        self.seq += 1;
+        for (key, operation) in writes {
+            let row =
+                self.rows.entry(key).or_insert_with(|| ItemState::new(DataType::Redis).into());
+            let basis = Basis {
+                ctx: Vec::new(),
+                is_visible: true,
+                generation: None,
+                wins: Presence::Added,
+                version: None,
+                fields: Fields::default(),
+                is_claim: false,
+            };
+            let delta = row.operate(author, operation, basis, &ItemLimits::default()).unwrap();
+            Arc::make_mut(row).apply(
+                Dot::new(author, self.seq),
+                HybridTimestamp::from_bits(self.seq),
+                &delta,
+            );
+        }
+    }
+}
+
+impl Store for Memory {
+    fn get(&mut self, key: &Key) -> Result<Option<Arc<ItemState>>, Abort> {
+        Ok(self.rows.get(key).cloned())
+    }
+
+    fn scan(
+        &mut self,
+        prefix: &str,
+        after: Option<&Key>,
+        visit: &mut dyn FnMut(&Key, Arc<ItemState>) -> bool,
+    ) -> Result<(), Abort> {
+        for (key, state) in &self.rows {
+            if key.as_str().starts_with(prefix) && Some(key) > after && !visit(key, state.clone()) {
+                break;
+            }
+        }
+        Ok(())
+    }
+
+    fn save_cursor(&mut self, after: Key) -> u64 {
+        self.cursor = Some(after);
+        1
+    }
+
+    fn load_cursor(&mut self, _: u64) -> Option<Key> {
+        self.cursor.take()
+    }
+
+    fn publish(&mut self, _: &Bytes, _: &Bytes) -> Result<Reply, Abort> {
+        Ok(Reply::Integer(0))
+    }
+}

@@ -1,0 +1,159 @@
+//! A transaction runs commands at one instant, on drafts of their keys. It reads each key once.
+
+use core::fmt;
+use std::collections::BTreeMap;
+use std::collections::btree_map::Entry;
+
+use tombolo_datatypes::Operation;
+use tombolo_datatypes::redis::{Draft, Element, Kind};
+use tombolo_replication::Key;
+use tombolo_resp::{Bytes, Reply};
+
+use crate::arguments::Request;
+use crate::fault::{Fault, Outcome, ensure};
+use crate::open_key::OpenKey;
+use crate::random::Random;
+use crate::{Abort, Command, Limits, Store, check_arity, item_key};
+
+/// Runs a script, given its source, `KEYS`, `ARGV` and `redis.call`.
+/// If a call returns `None`, the script must stop, and the transaction returns its own [`Abort`].
+pub type Eval<'a> = &'a dyn Fn(
+    &Bytes,
+    &[Bytes],
+    &[Bytes],
+    &mut dyn FnMut(Vec<Bytes>) -> Option<Reply>,
+) -> Result<Reply, Abort>;
+
+/// A pipeline, a `MULTI` or a script on one database.
+pub struct Transaction<'a> {
+    pub(crate) store: &'a mut dyn Store,
+    pub(crate) eval: Eval<'a>,
+    /// What is left of the limits.
+    pub(crate) budget: Limits,
+    pub(crate) now_ms: u64,
+    pub(crate) random: Random,
+    pub(crate) drafts: BTreeMap<Key, Box<Draft>>,
+}
+
+impl<'a> Transaction<'a> {
+    /// Begins a transaction. `seed` must be random, because it keeps the pushes of different regions apart.
+    pub fn new(
+        store: &'a mut dyn Store,
+        eval: Eval<'a>,
+        limits: Limits,
+        now_ms: u64,
+        seed: u64,
+    ) -> Self {
+        Self { store, eval, budget: limits, now_ms, random: Random(seed), drafts: BTreeMap::new() }
+    }
+
+    /// Runs a request, which includes the name. A blocking command answers at once, as it does in `MULTI`.
+    /// Only a script can both write and reply with an error.
+    pub fn execute(
+        &mut self,
+        command: &'static Command,
+        request: &[Bytes],
+    ) -> Result<Reply, Abort> {
+        let reply = match check_arity(command.name, command.arity, request) {
+            Ok(()) => self.run(command, request)?,
+            Err(error) => error,
+        };
+        // The reply shares its strings with the keys until it is encoded.
+        self.budget.spend_bytes(reply.bytes())?;
+        Ok(reply)
+    }
+
+    /// Returns bytes that differ once the stored key is written or expires. They ignore this transaction's writes.
+    pub fn version(&mut self, key: &[u8]) -> Result<Bytes, Abort> {
+        self.budget.visit(key)?;
+        let Some(state) = item_key(key).map_or(Ok(None), |key| self.store.get(&key))? else {
+            return Ok(Bytes::default());
+        };
+        let mut version = format!("{:?}", state.context()).into_bytes();
+        version.push(Draft::new(Some(state), self.now_ms).kind().is_some().into());
+        Ok(version.into())
+    }
+
+    /// Returns the operation for each written key, in key order.
+    pub fn finish(self) -> Vec<(Key, Operation)> {
+        self.drafts
+            .into_iter()
+            .filter_map(|(key, draft)| Some((key, draft.into_operation()?)))
+            .collect()
+    }
+
+    /// Runs a request of the right arity. The caller pays for the reply.
+    pub(crate) fn run(&mut self, command: &Command, request: &Request) -> Result<Reply, Abort> {
+        match self.admit(command, request).and_then(|()| (command.run)(self, request)) {
+            Ok(reply) => Ok(reply),
+            Err(Fault::Error(line)) => Ok(Reply::Error(line)),
+            Err(Fault::Abort(abort)) => Err(abort),
+        }
+    }
+
+    /// Checks all lengths before the first write.
+    fn admit(&mut self, command: &Command, request: &Request) -> Outcome<()> {
+        let mut longest = 0;
+        for argument in request {
+            self.budget.visit(argument)?;
+            longest = longest.max(argument.len());
+        }
+        // A shorter key fits even if it is escaped.
+        if longest > Key::BYTES_MAX / 2 {
+            command.keys_of(request).try_for_each(|key| checked_key(key).map(drop))?;
+        }
+        self.budget.check_value(longest)
+    }
+
+    /// Opens a key of any kind.
+    pub(crate) fn any(&mut self, key: &[u8]) -> Outcome<OpenKey<'_>> {
+        let draft = match self.drafts.entry(checked_key(key)?) {
+            Entry::Occupied(entry) => entry.into_mut(),
+            Entry::Vacant(entry) => {
+                self.budget.spend_bytes(key.len())?;
+                let state = self.store.get(entry.key())?;
+                entry.insert(Box::new(Draft::new(state, self.now_ms)))
+            }
+        };
+        let kind = draft.kind().unwrap_or(Kind::String);
+        Ok(OpenKey {
+            draft,
+            kind,
+            budget: &mut self.budget,
+            random: &mut self.random,
+            now_ms: self.now_ms,
+        })
+    }
+
+    /// Opens a key that has this kind or does not exist.
+    pub(crate) fn open(&mut self, key: &[u8], kind: Kind) -> Outcome<OpenKey<'_>> {
+        let key = self.any(key)?;
+        ensure(
+            key.is_empty() || key.kind == kind,
+            "WRONGTYPE Operation against a key holding the wrong kind of value",
+        )?;
+        Ok(OpenKey { kind, ..key })
+    }
+
+    /// Replaces a key by a collection, and replies with its size.
+    pub(crate) fn replace(&mut self, key: &[u8], kind: Kind, elements: Vec<Element>) -> Outcome {
+        let mut key = OpenKey { kind, ..self.any(key)? };
+        key.draft.delete();
+        for element in elements {
+            key.insert(element.name, element.value)?;
+        }
+        Ok(Reply::count(key.len()))
+    }
+}
+
+fn checked_key(key: &[u8]) -> Outcome<Key> {
+    item_key(key).ok_or_else(|| {
+        format!("ERR key exceeds {} bytes; binary data counts a third more", Key::BYTES_MAX).into()
+    })
+}
+
+impl fmt::Debug for Transaction<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Transaction").field("budget", &self.budget).finish_non_exhaustive()
+    }
+}

@@ -1,0 +1,230 @@
+//! A Redis key's delta has one write to the root cell and the touched leaves. Its row has all cells. Leaves ascend by path.
+
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
+use tombolo_causality::HybridTimestamp;
+use tombolo_datatypes::redis::{
+    Action, Amount, ElementWrite, Increments, KeyWrite, Kind, Part, Reset, Share, score_bytes,
+    score_of,
+};
+use tombolo_datatypes::{CellDelta, CellMap, Crdt, Path, RedisDelta, RedisState};
+
+use super::{Format, RowSource};
+use crate::envelope::{append, take};
+use crate::live::{decode_live, encode_live};
+use crate::replica_table::{ReplicaLookup, ReplicaTable, WireDot};
+use crate::rules::{FormatViolation, ascending, require};
+use crate::wire::{WireStamp, raw};
+use crate::{DecodeError, EncodeError};
+
+const WHAT: &str = "Redis key";
+
+#[derive(Serialize, Deserialize)]
+enum ActionV1<'a> {
+    Set(#[serde(serialize_with = "raw")] &'a [u8]),
+    Delete,
+    Expire(WireStamp),
+    Update,
+}
+
+/// The action, the kind, the deadline and the latest deletion.
+type KeyV1<'a> = (ActionV1<'a>, Option<u8>, Option<u64>, WireStamp);
+
+/// Twice the kind, plus 1 for increments; and the element's name.
+#[derive(Serialize, Deserialize)]
+struct PathV1<'a>(u8, #[serde(serialize_with = "raw")] &'a [u8]);
+
+#[derive(Serialize, Deserialize)]
+enum ElementV1<'a> {
+    Value(#[serde(serialize_with = "raw")] &'a [u8]),
+    /// A share's start, total and last increment; and each reset's write, start and total.
+    Increments(Option<(u64, i128, i128)>, Vec<(WireDot, u64, i128)>),
+}
+
+impl Format for RedisState {
+    const KIND: u8 = 9;
+
+    fn encode_delta(
+        delta: &RedisDelta,
+        replicas: &mut ReplicaTable,
+    ) -> Result<Vec<u8>, EncodeError> {
+        let key = delta.key.as_deref().map(encode_key).transpose()?;
+        let mut out = append(WHAT, Vec::with_capacity(128), &key)?;
+        for (path, touch) in &delta.touched {
+            let (kind, name, part) = path.redis_parts();
+            let replaced: Vec<_> =
+                touch.replaced.iter().map(|dot| replicas.dot(*dot)).collect::<Result<_, _>>()?;
+            let write = touch.content.as_ref().map(|it| encode_element((kind, part), it, replicas));
+            out =
+                append(WHAT, out, &(encode_path(kind, &name, part), replaced, write.transpose()?))?;
+        }
+        Ok(out)
+    }
+
+    fn decode_delta(bytes: &[u8], replicas: ReplicaLookup<'_>) -> Result<RedisDelta, DecodeError> {
+        let ((key, mut rest), mut touched) = (take::<Option<_>>(WHAT, bytes)?, BTreeMap::new());
+        while !rest.is_empty() {
+            let (path, replaced, write): (_, Vec<_>, Option<_>);
+            ((path, replaced, write), rest) = take(WHAT, rest)?;
+            let (path, leaf) = decode_path(&path, touched.keys().next_back())?;
+            let content = write.map(|it| decode_element(leaf, it, replicas)).transpose()?;
+            touched.insert(path, CellDelta { replaced: replicas.dots(&replaced)?, content });
+        }
+        Ok(RedisDelta { key: key.map(decode_key).transpose()?.map(Box::new), touched })
+    }
+
+    fn encode_row(&self, replicas: &mut ReplicaTable) -> Result<Vec<u8>, EncodeError> {
+        let (root, leaves) = self.cells();
+        let mut out = append(
+            WHAT,
+            Vec::with_capacity(128),
+            &encode_live(root, replicas, |it, _| encode_key(it))?,
+        )?;
+        for (path, cell) in leaves.into_iter().flat_map(CellMap::iter) {
+            let (kind, name, part) = path.redis_parts();
+            let cell = encode_live(cell, replicas, |it, replicas| {
+                encode_element((kind, part), it, replicas)
+            })?;
+            out = append(WHAT, out, &(encode_path(kind, &name, part), cell))?;
+        }
+        Ok(out)
+    }
+
+    fn decode_row(
+        bytes: &[u8],
+        replicas: ReplicaLookup<'_>,
+        _: RowSource,
+    ) -> Result<Self, DecodeError> {
+        let ((root, mut rest), mut cells) = (take(WHAT, bytes)?, Vec::new());
+        while !rest.is_empty() {
+            let (path, cell): (_, Vec<_>);
+            ((path, cell), rest) = take(WHAT, rest)?;
+            require(WHAT, !cell.is_empty())?;
+            let (path, leaf) = decode_path(&path, cells.last().map(|(path, _)| path))?;
+            cells.push((
+                path,
+                decode_live(cell, replicas, |it| decode_element(leaf, it, replicas))?,
+            ));
+        }
+        Ok(Self::from_parts(decode_live(root, replicas, decode_key)?, cells.into_iter().collect()))
+    }
+}
+
+fn decode_kind(number: u8) -> Result<Kind, DecodeError> {
+    Kind::ALL.get(usize::from(number)).copied().ok_or(DecodeError::Malformed { what: WHAT })
+}
+
+fn encode_path(kind: Kind, name: &[u8], part: Part) -> PathV1<'_> {
+    PathV1(2 * kind as u8 + u8::from(part == Part::Increments), name)
+}
+
+fn decode_path(
+    PathV1(leaf, name): &PathV1<'_>,
+    before: Option<&Path>,
+) -> Result<(Path, (Kind, Part)), DecodeError> {
+    let (kind, part) =
+        (decode_kind(leaf / 2)?, if leaf % 2 == 0 { Part::Values } else { Part::Increments });
+    let path = Path::redis(kind, name, part);
+    require(WHAT, before < Some(&path) && (kind != Kind::String || name.is_empty()))?;
+    Ok((path, (kind, part)))
+}
+
+fn check_key(write: &KeyWrite) -> Result<(), FormatViolation> {
+    let fits = match write.action {
+        Action::Set(_) => write.kind == Some(Kind::String),
+        Action::Delete => true,
+        Action::Expire(_) | Action::Update => write.kind.is_some(),
+    };
+    require(WHAT, fits && write.deadline != Some(0))
+}
+
+fn encode_key(write: &KeyWrite) -> Result<KeyV1<'_>, EncodeError> {
+    check_key(write)?;
+    let action = match &write.action {
+        Action::Set(value) => ActionV1::Set(value),
+        Action::Delete => ActionV1::Delete,
+        Action::Expire(of) => ActionV1::Expire(of.to_wide_bits()),
+        Action::Update => ActionV1::Update,
+    };
+    Ok((action, write.kind.map(|kind| kind as u8), write.deadline, write.deleted.to_wide_bits()))
+}
+
+fn decode_key((action, kind, deadline, deleted): KeyV1<'_>) -> Result<KeyWrite, DecodeError> {
+    let action = match action {
+        ActionV1::Set(value) => Action::Set(value.into()),
+        ActionV1::Delete => Action::Delete,
+        ActionV1::Expire(of) => Action::Expire(HybridTimestamp::from_wide_bits(of)),
+        ActionV1::Update => Action::Update,
+    };
+    let (kind, deleted) =
+        (kind.map(decode_kind).transpose()?, HybridTimestamp::from_wide_bits(deleted));
+    let write = KeyWrite { action, kind, deadline, deleted };
+    check_key(&write)?;
+    Ok(write)
+}
+
+fn check_element((kind, part): (Kind, Part), write: &ElementWrite) -> Result<(), FormatViolation> {
+    let fits = match (kind, part, write) {
+        (Kind::Hash | Kind::List, Part::Values, ElementWrite::Value(_)) => true,
+        (Kind::Set, Part::Values, ElementWrite::Value(value)) => value.is_empty(),
+        (Kind::SortedSet, Part::Values, ElementWrite::Value(value)) => {
+            !score_of(value).is_nan() && score_bytes(score_of(value)) == *value
+        }
+        (
+            Kind::String | Kind::Hash | Kind::SortedSet,
+            Part::Increments,
+            ElementWrite::Increments(it),
+        ) => {
+            ascending(WHAT, it.resets.iter().map(|reset| reset.share.replica))?;
+            it.resets.iter().all(|reset| (1..=reset.share.seq).contains(&reset.start))
+        }
+        _ => false,
+    };
+    require(WHAT, fits)
+}
+
+fn encode_element<'a>(
+    leaf: (Kind, Part),
+    write: &'a ElementWrite,
+    replicas: &mut ReplicaTable,
+) -> Result<ElementV1<'a>, EncodeError> {
+    check_element(leaf, write)?;
+    Ok(match write {
+        ElementWrite::Value(value) => ElementV1::Value(value),
+        ElementWrite::Increments(increments) => {
+            let mut resets = Vec::new();
+            for Reset { share, start, total } in &increments.resets {
+                resets.push((replicas.dot(*share)?, *start, total.0));
+            }
+            ElementV1::Increments(
+                increments.share.map(|it| (it.start, it.total.0, it.by.0)),
+                resets,
+            )
+        }
+    })
+}
+
+fn decode_element(
+    leaf: (Kind, Part),
+    wire: ElementV1<'_>,
+    replicas: ReplicaLookup<'_>,
+) -> Result<ElementWrite, DecodeError> {
+    let write = match wire {
+        ElementV1::Value(value) => ElementWrite::Value(value.into()),
+        ElementV1::Increments(share, wire) => {
+            let mut resets = Vec::new();
+            for (share, start, total) in wire {
+                resets.push(Reset { share: replicas.dot(share)?, start, total: Amount(total) });
+            }
+            let share = share.map(|(start, total, by)| Share {
+                start,
+                total: Amount(total),
+                by: Amount(by),
+            });
+            ElementWrite::Increments(Increments { share, resets }.into())
+        }
+    };
+    check_element(leaf, &write)?;
+    Ok(write)
+}

@@ -1,0 +1,81 @@
+//! These strategies generate the deltas and states of Redis keys.
+
+use proptest::collection::vec;
+use proptest::option;
+use proptest::prelude::*;
+use proptest::sample::select;
+use tombolo_datatypes::redis::{
+    Action, Amount, ElementWrite, Increments, KeyWrite, Kind, Part, Reset, Share, score_bytes,
+};
+use tombolo_datatypes::{CellDelta, Path, RedisDelta, RedisState};
+
+use super::values::{dots, live_with_decisions, number, stamp};
+
+const BYTES: &[&[u8]] = &[b"", b"1.5", b"a\":1}", b"\\\n\0", b"a\xff", "é\u{fffd}".as_bytes()];
+
+fn key() -> BoxedStrategy<KeyWrite> {
+    let write = |(action, value, kind, deadline, [of, deleted]): (_, &[u8], _, _, [_; 2])| {
+        let (action, kind) = match action {
+            0 => (Action::Set(value.into()), Some(Kind::String)),
+            1 => (Action::Delete, None),
+            2 => (Action::Delete, Some(kind)),
+            3 => (Action::Expire(of), Some(kind)),
+            _ => (Action::Update, Some(kind)),
+        };
+        KeyWrite { action, kind, deadline, deleted }
+    };
+    (0..5, select(BYTES), select(&Kind::ALL[..]), option::of(1..u64::MAX), [stamp(), stamp()])
+        .prop_map(write)
+        .boxed()
+}
+
+fn path() -> impl Strategy<Value = Path> {
+    let part = select(&[Part::Values, Part::Increments][..]);
+    (select(&Kind::ALL[..]), select(BYTES), part).prop_map(|(kind, name, part)| match kind {
+        Kind::String => Path::redis(kind, b"", Part::Increments),
+        Kind::Set | Kind::List => Path::redis(kind, name, Part::Values),
+        Kind::Hash | Kind::SortedSet => Path::redis(kind, name, part),
+    })
+}
+
+fn element(path: &Path) -> BoxedStrategy<ElementWrite> {
+    let (kind, _, part) = path.redis_parts();
+    let score = select(&[0.0, -1.5, 1e299, f64::INFINITY][..]);
+    let parts = (select(BYTES), score, option::of(number()), any::<[i128; 2]>(), dots());
+    let write =
+        parts.prop_map(move |(value, score, start, amounts, mut seen)| match (kind, part) {
+            (Kind::Set, _) => ElementWrite::Value([].into()),
+            (Kind::SortedSet, Part::Values) => ElementWrite::Value(score_bytes(score)),
+            (_, Part::Values) => ElementWrite::Value(value.into()),
+            (_, Part::Increments) => {
+                let [total, by] = amounts.map(Amount);
+                seen.dedup_by_key(|dot| dot.replica);
+                let resets = seen
+                    .into_iter()
+                    .map(|share| Reset { share, start: share.seq, total })
+                    .collect();
+                let share = start.map(|start| Share { start, total, by });
+                ElementWrite::Increments(Increments { share, resets }.into())
+            }
+        });
+    write.boxed()
+}
+
+pub(crate) fn delta() -> BoxedStrategy<RedisDelta> {
+    let touch = path().prop_flat_map(|path| (dots(), option::of(element(&path)), Just(path)));
+    let touch = touch.prop_map(|(replaced, content, path)| (path, CellDelta { replaced, content }));
+    (option::of(key()), vec(touch, 0..4))
+        .prop_map(|(key, touched)| RedisDelta {
+            key: key.map(Box::new),
+            touched: touched.into_iter().collect(),
+        })
+        .boxed()
+}
+
+pub(crate) fn state() -> BoxedStrategy<RedisState> {
+    let leaf =
+        path().prop_flat_map(|path| (Just(path.clone()), live_with_decisions(element(&path))));
+    (live_with_decisions(key()), vec(leaf, 0..4))
+        .prop_map(|(root, leaves)| RedisState::from_parts(root, leaves.into_iter().collect()))
+        .boxed()
+}

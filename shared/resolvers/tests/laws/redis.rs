@@ -1,0 +1,149 @@
+//! These commands build the histories of a Redis key. Its index and its drafts show what its cells hold.
+
+#[path = "redis/concurrent.rs"]
+mod concurrent;
+#[path = "redis/model.rs"]
+mod model;
+
+use std::sync::Arc;
+
+use proptest::prelude::*;
+use tombolo_datatypes::redis::{
+    Draft, Kind, add_decimals, position_between, score_bytes, score_of,
+};
+use tombolo_datatypes::{Crdt, DataType, ItemState, Operation, Outcome, RedisState};
+use tombolo_resolvers::ResolverKind;
+
+use crate::forgetting::deliver;
+use crate::history::{Region, all_changes, run_with_gc, steps_with_gc};
+
+/// `#` stands for a digit. The first three write a string, and the next five a hash.
+const SCRIPTS: [&str; 16] = [
+    "SET #",
+    "INCR #",
+    "SET 0; INCR #",
+    "HSET f #",
+    "HINCR f #",
+    "HDEL f",
+    "HINCR g #",
+    "DEL; HINCR f #",
+    "SET x; EXPIRE #",
+    "HSET f x; HSET g #",
+    "EXPIRE #",
+    "PERSIST",
+    "ZINCR m 0.#",
+    "ZADD m 0.#; ZINCR n 1",
+    "SADD #; SREM 3",
+    "LPOP; RPUSH #; RPUSH a",
+];
+
+fn script(choice: u8) -> String {
+    SCRIPTS[usize::from(choice / 8 % 16)].replace('#', &(choice % 8).to_string())
+}
+
+pub(crate) fn operation(region: &Region, choice: u8) -> Operation {
+    drafted(region, &script(choice)).into_operation().unwrap_or(Operation::Check)
+}
+
+fn open(state: &ItemState, now_ms: u64) -> Draft {
+    Draft::new(Some(Arc::new(state.clone())), now_ms)
+}
+
+fn drafted(region: &Region, script: &str) -> Draft {
+    let mut draft = open(&region.state, region.wall_ms);
+    for command in script.split("; ") {
+        execute(region, &mut draft, command);
+    }
+    draft
+}
+
+/// Skips a command that does not fit the key.
+fn execute(region: &Region, draft: &mut Draft, command: &str) -> Option<()> {
+    let words: Vec<_> = command.split(' ').collect();
+    let (last, shown) = (*words.last()?, draft.kind());
+    let name: Arc<[u8]> = if words.len() == 3 { words[1] } else { "" }.as_bytes().into();
+    let value: Arc<[u8]> = last.as_bytes().into();
+    let of = |kind| shown.is_none_or(|it| it == kind).then_some(kind);
+    let old = draft.get(&name);
+    let sum = || add_decimals(old.as_deref().unwrap_or(b"0"), &value);
+    match words[0] {
+        "SET" => draft.set(value, None),
+        "DEL" => drop(draft.delete()),
+        "EXPIRE" => draft.set_deadline(Some(region.wall_ms + last.parse::<u64>().unwrap())),
+        "PERSIST" => draft.set_deadline(None),
+        "INCR" => draft.increment(of(Kind::String)?, name, sum()?),
+        "HINCR" => draft.increment(of(Kind::Hash)?, name, sum()?),
+        "ZINCR" => {
+            let score = old.as_deref().map_or(0.0, score_of) + last.parse::<f64>().unwrap();
+            draft.increment(of(Kind::SortedSet)?, name, score_bytes(score));
+        }
+        "HSET" => drop(draft.insert(of(Kind::Hash)?, name, value)),
+        "ZADD" => {
+            drop(draft.insert(of(Kind::SortedSet)?, name, score_bytes(last.parse().unwrap())));
+        }
+        "SADD" => drop(draft.insert(of(Kind::Set)?, value, [].into())),
+        "HDEL" => drop(of(Kind::Hash).map(|_| draft.remove(&value))),
+        "SREM" => drop(of(Kind::Set).map(|_| draft.remove(&value))),
+        "RPUSH" => {
+            let (kind, tag) = (of(Kind::List)?, region.replica.region.as_str().as_bytes()[0]);
+            let end = draft.range(0..usize::MAX).next_back().map(|it| &*it.name);
+            let position = position_between(end, None, 2 * u64::from(tag));
+            draft.insert(kind, position, value);
+        }
+        "LPOP" => {
+            of(Kind::List)?;
+            let first = draft.range(0..1).next()?.name.clone();
+            draft.remove(&first);
+        }
+        other => unreachable!("{other}"),
+    }
+    Some(())
+}
+
+/// Describes all that commands can read.
+fn described(mut draft: Draft) -> String {
+    let mut elements = Vec::new();
+    if draft.kind() != Some(Kind::String) {
+        elements.extend(draft.range(0..usize::MAX).cloned());
+        assert_eq!([elements.len(), draft.rank(&|_| true)], [draft.len(); 2]);
+    }
+    for element in &elements {
+        assert_eq!(draft.get(&element.name).as_ref(), Some(&element.value));
+    }
+    format!("{:?}", (draft.kind(), draft.deadline(), draft.get(b""), elements))
+}
+
+proptest! {
+    #[test]
+    fn the_index_and_the_count_of_conflicts_follow_the_cells(steps in steps_with_gc()) {
+        let (regions, horizons) = run_with_gc(DataType::Redis, ResolverKind::Merge, &steps);
+        let all = deliver((DataType::Redis, ResolverKind::Merge), &all_changes(&regions), &horizons, &[2]);
+        let resolver = ResolverKind::Merge.resolver();
+        for state in regions.iter().flat_map(|region| &region.snapshots).chain([&all]) {
+            let (root, leaves) = state.redis().unwrap().cells();
+            let rebuilt = RedisState::from_parts(root.clone(), leaves.unwrap().clone());
+            let rebuilt = ItemState::from_parts(state.context().clone(), rebuilt.into());
+            prop_assert_eq!(state, &rebuilt);
+            prop_assert_eq!(described(open(state, 0)), described(open(&rebuilt, 0)));
+            prop_assert_eq!(open(state, 0).kind().is_some(), resolver.visible(state).exists());
+            let open = resolver.all_conflicts(state).into_iter().filter(|it| it.outcome == Outcome::Open);
+            prop_assert_eq!(resolver.conflict_count(state), open.count());
+        }
+    }
+
+    #[test]
+    fn a_draft_shows_what_its_change_leaves(steps in steps_with_gc(), choices in any::<[[u8; 2]; 3]>()) {
+        let mut regions = run_with_gc(DataType::Redis, ResolverKind::Merge, &steps).0;
+        let changes = all_changes(&regions);
+        for (region, choices) in regions.iter_mut().zip(choices) {
+            region.pull(&changes);
+            for script in [choices.map(script).join("; "), script(choices[0])] {
+                let draft = drafted(region, &script);
+                if let Some(operation) = draft.clone().into_operation() {
+                    region.operate(operation, false).unwrap();
+                    prop_assert_eq!(described(draft), described(open(&region.state, 0)), "{}", script);
+                }
+            }
+        }
+    }
+}

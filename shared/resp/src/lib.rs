@@ -1,0 +1,18 @@
+//! This crate reads and writes RESP2 and RESP3, the protocol of Redis clients.
+//!
+//! A request is a flat array of strings, or a line of words. No input makes a parser reserve memory for bytes that
+//! have not arrived.
+
+mod decode;
+mod inline;
+mod number;
+mod reply;
+mod request;
+
+pub use decode::DecodeError;
+pub use number::{format_double, parse_double, parse_integer};
+pub use reply::{Protocol, Reply};
+pub use request::{Parser, RequestError, RequestLimits, encode_request};
+
+/// A string of any bytes. Clones share them.
+pub type Bytes = std::sync::Arc<[u8]>;

@@ -1,0 +1,196 @@
+//! A reply has the types of RESP3. RESP2 gets the nearest that it has.
+
+use std::borrow::Cow;
+
+use crate::{Bytes, format_double};
+
+/// The version that a connection speaks.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Protocol {
+    /// The version before `HELLO`.
+    #[default]
+    Resp2,
+    /// The version with maps, sets, doubles and pushes.
+    Resp3,
+}
+
+/// The answer to a command.
+#[derive(Clone, Debug, PartialEq)]
+pub enum Reply {
+    /// One line.
+    Status(Cow<'static, str>),
+    /// One line, whose first word is the kind of error.
+    Error(Cow<'static, str>),
+    /// An integer.
+    Integer(i64),
+    /// A number. RESP2 gets a string.
+    Double(f64),
+    /// A boolean. RESP2 gets 1 or 0.
+    Boolean(bool),
+    /// A string.
+    Bulk(Bytes),
+    /// A text for people.
+    Verbatim(String),
+    /// A missing string.
+    Null,
+    /// A missing array.
+    NullArray,
+    /// A list.
+    Array(Vec<Self>),
+    /// A list without an order.
+    Set(Vec<Self>),
+    /// Keys and values in turn.
+    Map(Vec<Self>),
+    /// The two parts of each pair in turn. RESP3 gets an array for each pair.
+    Pairs(Vec<Self>),
+    /// A message to a subscriber.
+    Push(Vec<Self>),
+}
+
+impl Reply {
+    /// The status of success.
+    pub const OK: Self = Self::Status(Cow::Borrowed("OK"));
+
+    /// The deepest nesting of arrays.
+    pub const DEPTH_MAX: usize = 64;
+
+    /// Creates a string.
+    pub fn bulk(bytes: impl AsRef<[u8]>) -> Self {
+        Self::Bulk(bytes.as_ref().into())
+    }
+
+    /// Creates an error.
+    pub fn error(line: impl Into<Cow<'static, str>>) -> Self {
+        Self::Error(line.into())
+    }
+
+    /// Creates an integer.
+    pub fn count(count: usize) -> Self {
+        Self::Integer(i64::try_from(count).unwrap_or(i64::MAX))
+    }
+
+    /// Returns the approximate memory, which is no less than the encoded size.
+    pub fn bytes(&self) -> usize {
+        size_of::<Self>()
+            + match self {
+                Self::Status(line) | Self::Error(line) => line.len(),
+                Self::Bulk(bytes) => bytes.len(),
+                Self::Verbatim(text) => text.len(),
+                Self::Array(all)
+                | Self::Set(all)
+                | Self::Map(all)
+                | Self::Pairs(all)
+                | Self::Push(all) => all.iter().map(Self::bytes).sum(),
+                _ => 0,
+            }
+    }
+
+    /// Appends the encoded reply to `out`.
+    pub fn encode(&self, protocol: Protocol, out: &mut Vec<u8>) {
+        let mut aggregate = |kind, count, all: &[Self]| {
+            header(&[kind], count as u64, out);
+            for reply in all {
+                reply.encode(protocol, out);
+            }
+        };
+        match (self, protocol) {
+            (Self::Status(text), _) => line(b'+', text, out),
+            (Self::Error(text), _) => line(b'-', text, out),
+            (Self::Integer(it), _) => {
+                header(if *it < 0 { b":-" } else { b":" }, it.unsigned_abs(), out);
+            }
+            (Self::Bulk(bytes), _) => string(b'$', bytes, out),
+            (Self::Double(it), Protocol::Resp2) => string(b'$', format_double(*it).as_bytes(), out),
+            (Self::Double(it), Protocol::Resp3) => line(b',', &format_double(*it), out),
+            (Self::Boolean(it), Protocol::Resp2) => header(b":", u64::from(*it), out),
+            (Self::Boolean(it), Protocol::Resp3) => line(b'#', if *it { "t" } else { "f" }, out),
+            (Self::Verbatim(text), Protocol::Resp2) => string(b'$', text.as_bytes(), out),
+            (Self::Verbatim(text), Protocol::Resp3) => {
+                string(b'=', format!("txt:{text}").as_bytes(), out);
+            }
+            (Self::Null, Protocol::Resp2) => header(b"$-", 1, out),
+            (Self::NullArray, Protocol::Resp2) => header(b"*-", 1, out),
+            (Self::Null | Self::NullArray, Protocol::Resp3) => line(b'_', "", out),
+            (Self::Set(all), Protocol::Resp3) => aggregate(b'~', all.len(), all),
+            (Self::Map(all), Protocol::Resp3) => aggregate(b'%', all.len() / 2, all),
+            (Self::Push(all), Protocol::Resp3) => aggregate(b'>', all.len(), all),
+            (Self::Pairs(all), Protocol::Resp3) => {
+                aggregate(b'*', all.len() / 2, &[]);
+                all.chunks(2).for_each(|pair| aggregate(b'*', 2, pair));
+            }
+            (
+                Self::Array(all)
+                | Self::Set(all)
+                | Self::Map(all)
+                | Self::Pairs(all)
+                | Self::Push(all),
+                _,
+            ) => {
+                aggregate(b'*', all.len(), all);
+            }
+        }
+    }
+}
+
+impl From<Option<Bytes>> for Reply {
+    fn from(value: Option<Bytes>) -> Self {
+        value.map_or(Self::Null, Self::Bulk)
+    }
+}
+
+pub(crate) fn header(prefix: &[u8], mut number: u64, out: &mut Vec<u8>) {
+    out.extend_from_slice(prefix);
+    let start = out.len();
+    while out.len() == start || number > 0 {
+        out.push(b'0' + (number % 10) as u8);
+        number /= 10;
+    }
+    out[start..].reverse();
+    out.extend_from_slice(b"\r\n");
+}
+
+pub(crate) fn string(kind: u8, bytes: &[u8], out: &mut Vec<u8>) {
+    header(&[kind], bytes.len() as u64, out);
+    out.extend_from_slice(bytes);
+    out.extend_from_slice(b"\r\n");
+}
+
+/// A line may quote a client, so its breaks become spaces.
+fn line(kind: u8, text: &str, out: &mut Vec<u8>) {
+    out.push(kind);
+    out.extend(text.bytes().map(|byte| if matches!(byte, b'\r' | b'\n') { b' ' } else { byte }));
+    out.extend_from_slice(b"\r\n");
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn each_protocol_has_its_own_types_and_decoding_keeps_them() {
+        let pair = || vec![Reply::bulk("a"), Reply::Double(1.5)];
+        for (reply, resp2, resp3) in [
+            (Reply::error("ERR a\r\n+OK"), "-ERR a  +OK|", "-ERR a  +OK|"),
+            (Reply::Integer(-10), ":-10|", ":-10|"),
+            (Reply::Boolean(false), ":0|", "#f|"),
+            (Reply::Null, "$-1|", "_|"),
+            (Reply::NullArray, "*-1|", "_|"),
+            (Reply::Verbatim("a".into()), "$1|a|", "=5|txt:a|"),
+            (Reply::Set(vec![Reply::OK]), "*1|+OK|", "~1|+OK|"),
+            (Reply::Map(pair()), "*2|$1|a|$3|1.5|", "%1|$1|a|,1.5|"),
+            (Reply::Pairs(pair()), "*2|$1|a|$3|1.5|", "*1|*2|$1|a|,1.5|"),
+        ] {
+            for (protocol, expected) in [(Protocol::Resp2, resp2), (Protocol::Resp3, resp3)] {
+                let (mut out, mut again) = (Vec::new(), Vec::new());
+                reply.encode(protocol, &mut out);
+                assert_eq!(String::from_utf8_lossy(&out).replace("\r\n", "|"), expected);
+                Reply::decode(&mut &out[..]).unwrap().encode(protocol, &mut again);
+                assert_eq!(again, out);
+                assert_eq!(
+                    Reply::decode(&mut &out[..out.len() - 1]),
+                    Err(crate::DecodeError::Incomplete)
+                );
+            }
+        }
+    }
+}

@@ -1,0 +1,206 @@
+//! The parser takes requests from a stream of bytes, however that is split.
+//!
+//! It skips a request that exceeds a limit without keeping it, so the client gets an error and can go on.
+
+use crate::reply::{header, string};
+use crate::{Bytes, inline, parse_integer};
+
+/// The longest inline request.
+const INLINE_BYTES_MAX: usize = 64 << 10;
+
+/// The longest length that Redis reads. A longer one is a framing error.
+const FRAMED_BYTES: usize = 512 << 20;
+
+/// The memory of an argument beside its bytes.
+const ARGUMENT_BYTES: usize = 40;
+
+/// The limits of one request.
+#[derive(Clone, Copy, Debug)]
+pub struct RequestLimits {
+    /// The longest argument.
+    pub argument_bytes_max: usize,
+    /// The memory of all arguments.
+    pub request_bytes_max: usize,
+}
+
+/// The reason why a request is refused.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum RequestError {
+    /// The stream is not RESP. The connection must close.
+    #[error("Protocol error: {0}")]
+    Framing(String),
+    /// The request is skipped, because an argument exceeds this many bytes.
+    #[error("an argument exceeds {0} bytes")]
+    ArgumentTooLarge(usize),
+    /// The request is skipped, because it exceeds this many bytes.
+    #[error("the command exceeds {0} bytes; split it")]
+    RequestTooLarge(usize),
+}
+
+/// The part of a request that has arrived.
+#[derive(Debug, Default)]
+pub struct Parser {
+    arguments: Vec<Bytes>,
+    /// The arguments whose length is still to come.
+    missing: usize,
+    /// The rest of the current argument, with its line break.
+    pending_bytes: usize,
+    bytes: usize,
+    refusal: Option<RequestError>,
+}
+
+impl Parser {
+    /// Returns the memory that `arguments` take.
+    pub fn bytes_of(arguments: &[Bytes]) -> usize {
+        arguments.iter().map(|it| ARGUMENT_BYTES + it.len()).sum()
+    }
+
+    /// Returns the memory that it holds.
+    pub fn bytes(&self) -> usize {
+        self.bytes
+    }
+
+    /// Takes the next request, which is never empty. After `None`, the caller keeps the rest of `input` and adds to it.
+    pub fn parse(
+        &mut self,
+        input: &mut &[u8],
+        limits: RequestLimits,
+    ) -> Result<Option<Vec<Bytes>>, RequestError> {
+        loop {
+            if self.pending_bytes > 0 {
+                if !self.take_argument(input)? {
+                    return Ok(None);
+                } else if self.missing == 0 {
+                    let Self { arguments, refusal, .. } = core::mem::take(self);
+                    return refusal.map_or(Ok(Some(arguments)), Err);
+                }
+            }
+            let Some(line) = take_line(input)? else { return Ok(None) };
+            if self.missing > 0 {
+                self.begin_argument(line, limits)?;
+            } else if let [b'*', count @ ..] = line {
+                let count = parse_integer(count).filter(|it| *it <= i32::MAX.into());
+                let count = count.ok_or_else(|| framing("invalid multibulk length"))?;
+                self.missing = usize::try_from(count).unwrap_or(0);
+            } else {
+                let words =
+                    inline::split(line).ok_or_else(|| framing("unbalanced quotes in request"))?;
+                if words.iter().any(|word| word.len() > limits.argument_bytes_max) {
+                    return Err(RequestError::ArgumentTooLarge(limits.argument_bytes_max));
+                } else if !words.is_empty() {
+                    return Ok(Some(words));
+                }
+            }
+        }
+    }
+
+    fn begin_argument(&mut self, line: &[u8], limits: RequestLimits) -> Result<(), RequestError> {
+        let [b'$', length @ ..] = line else {
+            let first = line.first().unwrap_or(&b' ').escape_ascii();
+            return Err(framing(&format!("expected '$', got '{first}'")));
+        };
+        let length = parse_integer(length).and_then(|it| usize::try_from(it).ok());
+        let length = length
+            .filter(|it| *it <= FRAMED_BYTES)
+            .ok_or_else(|| framing("invalid bulk length"))?;
+        (self.missing, self.pending_bytes) = (self.missing - 1, length + 2);
+        if length > limits.argument_bytes_max {
+            self.refusal = Some(RequestError::ArgumentTooLarge(limits.argument_bytes_max));
+        } else if self.bytes + ARGUMENT_BYTES + length > limits.request_bytes_max {
+            self.refusal = Some(RequestError::RequestTooLarge(limits.request_bytes_max));
+        }
+        if self.refusal.is_some() {
+            (self.arguments, self.bytes) = (Vec::new(), 0);
+        }
+        Ok(())
+    }
+
+    /// Returns true if the argument is complete.
+    fn take_argument(&mut self, input: &mut &[u8]) -> Result<bool, RequestError> {
+        if self.refusal.is_some() {
+            let skipped = self.pending_bytes.min(input.len());
+            *input = &input[skipped..];
+            self.pending_bytes -= skipped;
+        } else if let Some(argument) = input.split_off(..self.pending_bytes) {
+            let argument =
+                argument.strip_suffix(b"\r\n").ok_or_else(|| framing("invalid bulk length"))?;
+            self.arguments.push(argument.into());
+            (self.bytes, self.pending_bytes) = (self.bytes + ARGUMENT_BYTES + argument.len(), 0);
+        }
+        Ok(self.pending_bytes == 0)
+    }
+}
+
+/// Appends a request to `out`.
+pub fn encode_request(arguments: &[impl AsRef<[u8]>], out: &mut Vec<u8>) {
+    header(b"*", arguments.len() as u64, out);
+    for argument in arguments {
+        string(b'$', argument.as_ref(), out);
+    }
+}
+
+fn take_line<'a>(input: &mut &'a [u8]) -> Result<Option<&'a [u8]>, RequestError> {
+    match memchr::memchr(b'\n', &input[..input.len().min(INLINE_BYTES_MAX)]) {
+        Some(end) => {
+            let line = &input[..end];
+            *input = &input[end + 1..];
+            Ok(Some(line.strip_suffix(b"\r").unwrap_or(line)))
+        }
+        None if input.len() < INLINE_BYTES_MAX => Ok(None),
+        None => Err(framing("too big inline request")),
+    }
+}
+
+fn framing(cause: &str) -> RequestError {
+    RequestError::Framing(cause.to_owned())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Parses `text`, where `|` is a line break, in pieces of `step` bytes.
+    fn parse(text: &str, step: usize) -> Vec<String> {
+        let limits = RequestLimits { argument_bytes_max: 8, request_bytes_max: 100 };
+        let (mut parser, mut buffer, mut results) = (Parser::default(), Vec::new(), Vec::new());
+        for piece in text.replace('|', "\r\n").as_bytes().chunks(step) {
+            buffer.extend(piece);
+            let mut input = &buffer[..];
+            while let Some(result) = parser.parse(&mut input, limits).transpose() {
+                results.push(match result {
+                    Ok(words) => String::from_utf8(words.join(&b',')).unwrap(),
+                    Err(RequestError::Framing(cause)) => return vec![cause],
+                    Err(error) => error.to_string(),
+                });
+            }
+            buffer = input.to_vec();
+        }
+        results
+    }
+
+    #[test]
+    fn requests_are_the_same_however_they_arrive() {
+        let text = r#"*2|$3|GET|$0||*0|| set "a\x41\n" 'b\'' |*2|$9|123456789|$1|a|*3|$1|a|$1|b|$1|c|PING|"#;
+        for step in 1..100 {
+            let too_large = "the command exceeds 100 bytes; split it";
+            assert_eq!(
+                parse(text, step),
+                ["GET,", "set,aA\n,b'", "an argument exceeds 8 bytes", too_large, "PING"]
+            );
+        }
+    }
+
+    #[test]
+    fn a_framing_error_names_its_cause() {
+        for (text, cause) in [
+            ("*x|", "invalid multibulk length"),
+            ("*1|$-1|", "invalid bulk length"),
+            ("*1|$1|ab|", "invalid bulk length"),
+            ("*1|foo|", "expected '$', got 'f'"),
+            ("set \"a\"b|", "unbalanced quotes in request"),
+            (&"a".repeat(INLINE_BYTES_MAX), "too big inline request"),
+        ] {
+            assert_eq!(parse(text, 1_000), [cause]);
+        }
+    }
+}
