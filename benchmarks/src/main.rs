@@ -94,6 +94,8 @@ enum Measure {
     Peers(BenchCommand<peers::Options>),
     /// Batches, compared with pipelined writes to Redis.
     Batches(BenchCommand<peers::batches::Options>),
+    /// Redis commands, compared with Redis by redis-benchmark.
+    Redis(BenchCommand<peers::commands::Options>),
     /// Short scans, compared with those of Postgres.
     Scans(BenchCommand<peers::scans::Options>),
     /// The CPU time of nine idle regions.
@@ -170,6 +172,7 @@ impl Measure {
             Self::Latency(command) => command.run().await,
             Self::Peers(command) => command.run().await,
             Self::Batches(command) => command.run().await,
+            Self::Redis(command) => command.run().await,
             Self::Scans(command) => command.run().await,
             Self::Idle(command) => command.run().await,
             Self::Workloads(command) => command.run().await,

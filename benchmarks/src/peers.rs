@@ -6,6 +6,7 @@
 
 pub(crate) mod batches;
 mod column;
+pub(crate) mod commands;
 mod couch;
 mod etcd;
 mod installed;

@@ -17,6 +17,17 @@ pub(super) async fn alone(binary: &Binary, folder: &Path) -> anyhow::Result<Runn
     Ok(RunningStore { server, protocol: StoreProtocol::Tombolo, processes, replica: None })
 }
 
+/// Starts one region, and gives its Redis listener as the server. The protocol still marks it as a region, which
+/// is stopped between its turns.
+pub(super) async fn as_redis(binary: &Binary, folder: &Path) -> anyhow::Result<RunningStore> {
+    let mut region = BenchCluster::start_alone(binary, folder, REGIONS[0]).await?;
+    let server = free_address()?;
+    region.change_settings(|settings| settings.listen.redis = Some(server))?;
+    region.crash_and_start().await?;
+    let processes = vec![region.process];
+    Ok(RunningStore { server, protocol: StoreProtocol::Tombolo, processes, replica: None })
+}
+
 /// Starts two regions behind a counting relay.
 pub(super) async fn replicated(binary: &Binary, folder: &Path) -> anyhow::Result<RunningStore> {
     let mut places = Vec::new();

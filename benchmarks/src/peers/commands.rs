@@ -1,0 +1,191 @@
+//! The `redis` benchmark runs `redis-benchmark` on a region's Redis listener and on a durable Redis.
+
+use std::fs;
+use std::net::SocketAddr;
+
+use anyhow::{Context as _, ensure};
+use clap::Args;
+use redis::{Client, Cmd, Connection};
+use serde::Serialize;
+use tokio::task::spawn_blocking;
+
+use super::installed::StorePrograms;
+use super::redis::FsyncPolicy;
+use super::running::RunningStore;
+use super::tombolo;
+use crate::report::{self, GoalThreshold, ReportTable, median};
+use crate::run::{BenchRun, Benchmark};
+use crate::tether::{ChildOptions, ProcessSession};
+
+const KEYS: u64 = 100_000;
+/// The keys or members in one command that fills or reads a store.
+const CHUNK: usize = 100;
+const WARM_UP_REQUESTS: u64 = 20_000;
+
+/// Each load's name and arguments, with the wanted and the least acceptable ratio to Redis.
+const LOADS: [(&str, &str, f64, f64); 5] = [
+    ("SET", "-t set", 1.0, 0.7),
+    ("INCR", "-t incr", 1.0, 0.7),
+    ("HSET", "-t hset", 1.0, 0.7),
+    ("GET", "-t get", 0.9, 0.7),
+    ("16 pipelined SETs", "-t set -P 16", 0.6, 0.35),
+];
+
+/// The benchmark's options.
+#[derive(Debug, Args, Serialize)]
+pub(crate) struct Options {
+    /// The approximate length of a turn, in seconds.
+    #[arg(long, default_value_t = 2, value_parser = clap::value_parser!(u64).range(1..=3_600))]
+    seconds: u64,
+    /// The number of rounds.
+    #[arg(long, default_value_t = 6, value_parser = clap::value_parser!(u32).range(1..=99))]
+    rounds: u32,
+}
+
+impl Benchmark for Options {
+    const NAME: &str = "redis";
+    const TITLE: &str = "Tombolo and Redis, by redis-benchmark";
+
+    async fn measure(&self, run: &mut BenchRun) -> anyhow::Result<()> {
+        let programs = &StorePrograms::fetch()?;
+        let ours = tombolo::as_redis(&run.binary, run.folder()).await?;
+        let redis = super::redis::alone(programs, run.folder(), FsyncPolicy::Always).await?;
+        let sides = [(&ours, KEYS), (&redis, KEYS)];
+        for (store, _) in sides {
+            store.turn(async { fill(store.server, "MSET", "key:# xxx", KEYS) }).await?;
+            store.turn(async { fill(store.server, "HSET myhash", "element:# xxx", KEYS) }).await?;
+        }
+        let mut table = ReportTable::new("commands/s", [("Tombolo", 0), ("Redis", 0)]);
+        for (name, arguments, wanted, least) in LOADS {
+            let found = self.alternate(run, programs, arguments, sides).await?;
+            if name == "INCR" {
+                for ((store, _), sent) in sides.into_iter().zip(found.sent) {
+                    store.turn(async { check_counters(store.server, sent) }).await?;
+                }
+            }
+            table.push(name, found.rates);
+            let goal = format!("{name} ÷ Redis (the least is {least})");
+            run.report.add_median_goal(&goal, GoalThreshold::AtLeast(wanted), &found.ratios);
+        }
+        let text =
+            format!("64 connections, {KEYS} keys. Redis {}.", programs.version("redis-server")?);
+        run.report.push("Commands", &text, table);
+        self.sorted_sets(run, programs).await
+    }
+}
+
+impl Options {
+    /// Gives each size its own region, so that it pays for its own background work.
+    async fn sorted_sets(
+        &self,
+        run: &mut BenchRun,
+        programs: &StorePrograms,
+    ) -> anyhow::Result<()> {
+        let start = async |members: u64| {
+            let folder = run.folder().join(members.to_string());
+            fs::create_dir(&folder)?;
+            let store = tombolo::as_redis(&run.binary, &folder).await?;
+            store.turn(async { fill(store.server, "ZADD scores", "# member:#", members) }).await?;
+            anyhow::Ok(store)
+        };
+        let sides = [(&start(100).await?, 100), (&start(KEYS).await?, KEYS)];
+        // The score has two random parts, so it rarely repeats even in the small set.
+        let arguments = "ZADD scores __rand_int__.__rand_int__ member:__rand_int__";
+        let found = self.alternate(run, programs, arguments, sides).await?;
+        let mut table =
+            ReportTable::new("commands/s", [("100 members", 0), ("100,000 members", 0)]);
+        table.push("ZADD", found.rates);
+        run.report.push("Sorted sets", "64 connections change scores in one set.", table);
+        let goal = "time of a ZADD, 100,000 members ÷ 100";
+        run.report.add_median_goal(goal, GoalThreshold::AtMost(2.0), &found.ratios);
+        Ok(())
+    }
+
+    /// Runs one load on two sides in turns. A side is a store and the bound of its random numbers.
+    async fn alternate(
+        &self,
+        run: &mut BenchRun,
+        programs: &StorePrograms,
+        arguments: &str,
+        sides: [(&RunningStore, u64); 2],
+    ) -> anyhow::Result<PairedRates> {
+        let program = programs.program("redis-benchmark")?;
+        let (mut requests, mut sent) = ([WARM_UP_REQUESTS; 2], [0; 2]);
+        let mut turn = async |side: usize| {
+            let ((store, range), count) = (sides[side], requests[side]);
+            let (host, port) = (store.server.ip(), store.server.port());
+            let line = format!("-h {host} -p {port} --csv -c 64 -r {range} -n {count} {arguments}");
+            let mut command = ChildOptions::kill(ProcessSession::Shared).command(&program)?;
+            command.args(line.split(' '));
+            let load = async { Ok(spawn_blocking(move || command.output()).await??) };
+            let output = store.turn(load).await?;
+            // redis-benchmark exits at the first error reply.
+            let errors = String::from_utf8_lossy(&output.stderr);
+            ensure!(output.status.success(), "redis-benchmark {line} failed: {}", errors.trim());
+            let rate = rate_in(str::from_utf8(&output.stdout)?)
+                .context("redis-benchmark printed no rate")?;
+            sent[side] += count;
+            // It has no time limit, so each turn sizes the next.
+            requests[side] = u64::from(rate.max(1)) * self.seconds;
+            Ok(f64::from(rate))
+        };
+        turn(0).await?;
+        turn(1).await?;
+        let mut rounds = Vec::new();
+        for round in 1..=self.rounds {
+            let rates = run.report.surroundings.round(round, 2, &mut turn).await?;
+            report::progress(&format!("{arguments}, round {round}: {rates:.0?} commands/s"));
+            rounds.push(rates);
+        }
+        let rates = [0, 1].map(|side| median(rounds.iter().map(|rates| rates[side])));
+        let ratios = rounds.iter().map(|rates| rates[0] / rates[1]).collect();
+        Ok(PairedRates { rates, ratios, sent })
+    }
+}
+
+struct PairedRates {
+    /// Each side's median, in commands per second.
+    rates: [f64; 2],
+    /// The first side's rate over the second's, in each round.
+    ratios: Vec<f64>,
+    /// The commands that each side got, including the warm-up.
+    sent: [u64; 2],
+}
+
+/// Finds the whole commands per second in the CSV of `redis-benchmark`.
+fn rate_in(csv: &str) -> Option<u32> {
+    csv.lines().last()?.split("\",\"").nth(1)?.split('.').next()?.parse().ok()
+}
+
+fn fill(server: SocketAddr, head: &str, each: &str, count: u64) -> anyhow::Result<()> {
+    let mut connection = connect(server)?;
+    Ok(chunks(head, each, count).try_for_each(|command| command.exec(&mut connection))?)
+}
+
+fn check_counters(server: SocketAddr, sent: u64) -> anyhow::Result<()> {
+    let (mut connection, mut sum) = (connect(server)?, 0);
+    for command in chunks("MGET", "counter:#", KEYS) {
+        let counters: Vec<Option<u64>> = command.query(&mut connection)?;
+        sum += counters.iter().flatten().sum::<u64>();
+    }
+    ensure!(sum == sent, "{sent} increments were acknowledged, but the counters add up to {sum}");
+    Ok(())
+}
+
+/// Builds commands that repeat `each` for the numbers below `count`. The number replaces `#`, padded as
+/// `__rand_int__` is.
+fn chunks(head: &str, each: &str, count: u64) -> impl Iterator<Item = Cmd> {
+    (0..count).step_by(CHUNK).map(move |first| {
+        let mut command = Cmd::new();
+        command.arg(head.split(' ').collect::<Vec<_>>());
+        for number in (first..count).take(CHUNK) {
+            let words = each.replace('#', &format!("{number:012}"));
+            command.arg(words.split(' ').collect::<Vec<_>>());
+        }
+        command
+    })
+}
+
+fn connect(server: SocketAddr) -> anyhow::Result<Connection> {
+    Ok(Client::open(format!("redis://{server}"))?.get_connection()?)
+}
