@@ -13,7 +13,7 @@ mod consumer;
 mod devices;
 mod editors;
 mod profiles;
-mod redis;
+pub(crate) mod redis;
 pub(crate) mod stock;
 
 use core::time::Duration;
@@ -27,7 +27,7 @@ use tombolo_datatypes::{DataType, JsonText, Operation};
 use tombolo_replication::leader::{TableCommand, TableOperation};
 use tombolo_replication::read_router::Hop;
 use tombolo_replication::request::{Failure, Item, ItemValue, ItemWrite, Ttl};
-use tombolo_replication::{Consistency, Schema, Strategy, TableName, TableShape};
+use tombolo_replication::{Consistency, Schema, Strategy, TableName, TableShape, Takeover};
 use tombolo_resolvers::ResolverKind;
 
 use self::carts::Carts;
@@ -105,6 +105,14 @@ impl Application<'_> {
             self.move_bank(&mut random).await;
         }
         Ok(())
+    }
+
+    /// Asks any region to move the home of `table` to a random one.
+    async fn move_home(self, table: &'static str, random: &mut Random) {
+        let to = random.pick(&self.0.names);
+        let takeover = random.pick([Takeover::Planned, Takeover::Unplanned]);
+        let command = ClientOperation::ClusterCommand(ClusterCommand::Home { table, to, takeover });
+        self.send(random.index(self.0.plan.regions), command).await;
     }
 
     /// Runs `call` in the process of `region`, as a client without a session.

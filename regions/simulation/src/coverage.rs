@@ -175,6 +175,7 @@ counted! {
         TextsCompared => "text compared with its acknowledged edits",
         RedisKeyCompared => "Redis key compared with its commands",
         PoppedAtHome => "Redis list popped at its home",
+        LockedThroughPeer => "Redis lock granted to a forwarded command",
         HomeMoved => "home moved by an operator",
         FailoverSeen => "unplanned failover seen by a region",
         Promoted => "survivor promoted",

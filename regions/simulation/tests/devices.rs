@@ -23,6 +23,7 @@ fn regions_keep_every_acknowledged_revision_and_edit() {
         PathKind::TextsCompared,
         PathKind::RedisKeyCompared,
         PathKind::PoppedAtHome,
+        PathKind::LockedThroughPeer,
     ] {
         assert!(coverage.paths().any(|(path, count)| path == goal && count > 0), "{goal:?}");
     }

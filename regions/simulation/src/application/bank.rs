@@ -4,7 +4,7 @@ use tombolo_datatypes::{DataType, Fields, Operation};
 use tombolo_replication::leader::Condition;
 use tombolo_replication::request::{ErrorCode, Guarantees, Item, ItemWrite, WriteOptions};
 use tombolo_replication::{
-    Acks, Consistency, GroupName, LeaderFollower, Schema, SemiSync, Strategy, Takeover,
+    Acks, Consistency, GroupName, LeaderFollower, Schema, SemiSync, Strategy,
 };
 use tombolo_resolvers::ResolverKind;
 
@@ -14,7 +14,6 @@ use crate::clients::short_key;
 use crate::coverage::PathKind;
 use crate::invariant::{Invariant, Violation};
 use crate::network::RegionIndex;
-use crate::request::{ClientOperation, ClusterCommand};
 
 /// Registers that a transfer replaces on the condition of their versions.
 pub(super) const ACCOUNTS: &str = "accounts";
@@ -141,10 +140,7 @@ impl Application<'_> {
 
     /// Moves one table of the bank. The other must follow.
     pub(super) async fn move_bank(self, random: &mut Random) {
-        let (table, to) = (random.pick([ACCOUNTS, SAVINGS]), random.pick(&self.0.names));
-        let takeover = random.pick([Takeover::Planned, Takeover::Unplanned]);
-        let command = ClientOperation::ClusterCommand(ClusterCommand::Home { table, to, takeover });
-        self.send(random.index(self.0.plan.regions), command).await;
+        self.move_home(random.pick([ACCOUNTS, SAVINGS]), random).await;
     }
 
     pub(super) async fn check_bank_serves(self) -> Result<(), Violation> {

@@ -1,4 +1,4 @@
-//! Redis clients add numbers to a hash and to lists, pop them, and delete the keys.
+//! Redis clients add numbers to a hash and to lists, pop them, take a lock, and delete the keys.
 //!
 //! Every number is added once. The same change increments a field of the hash, which must thus count the others.
 
@@ -7,7 +7,6 @@ mod script;
 use core::cell::RefCell;
 use core::time::Duration;
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::mpsc;
 
 use futures_util::future::try_join_all;
 use tokio::time::sleep;
@@ -17,7 +16,8 @@ use tombolo_replication::request::Guarantees;
 use tombolo_replication::{Acks, LeaderFollower, Schema, SemiSync, Strategy};
 use tombolo_resolvers::ResolverKind;
 
-use self::script::{COUNT, Command, Script};
+pub(crate) use self::script::ScriptHandler;
+use self::script::{COUNT, Command, REMOVED, Script};
 use super::{Application, values};
 use crate::Random;
 use crate::clients::short_key;
@@ -29,15 +29,20 @@ use crate::survey::Survey;
 const MERGED: &str = "redis-0";
 const AT_HOME: &str = "redis-1";
 
+/// A client moves the home once in this many commands, on average.
+const COMMANDS_PER_MOVE: u64 = 100;
+
 /// A table, and the kind that names a key in it.
 type Place = (&'static str, Kind);
 
-const PLACES: [Place; 3] = [(MERGED, Kind::Hash), (MERGED, Kind::List), (AT_HOME, Kind::List)];
+const PLACES: [Place; 4] =
+    [(MERGED, Kind::Hash), (MERGED, Kind::List), (AT_HOME, Kind::List), (AT_HOME, Kind::String)];
 
 /// The acknowledged commands.
 #[derive(Default)]
 struct Model {
     added: BTreeMap<u64, (Place, RegionIndex)>,
+    /// In the end, it also gets the removals whose replies were lost.
     removed: BTreeSet<u64>,
     /// True if a command has found a wrong count.
     is_miscounted: bool,
@@ -47,13 +52,11 @@ struct Model {
 pub(super) struct RedisClients<'a> {
     application: Application<'a>,
     model: RefCell<Model>,
-    /// The numbers that any command has tried to remove, acknowledged or not.
-    doomed: (mpsc::Sender<u64>, mpsc::Receiver<u64>),
 }
 
 impl<'a> RedisClients<'a> {
     pub(super) fn new(application: Application<'a>) -> Self {
-        Self { application, model: RefCell::default(), doomed: mpsc::channel() }
+        Self { application, model: RefCell::default() }
     }
 
     pub(super) async fn run_and_check(&self) -> Result<(), Violation> {
@@ -77,11 +80,12 @@ impl<'a> RedisClients<'a> {
         }
         try_join_all(clients).await?;
         let survey = workload.wait_until_quiet().await?;
-        let doomed = self.doomed.1.try_iter().collect();
         for place in places {
             let value = self.common_value(*place, &survey).await?;
+            let removed = numbers(&self.common_value((place.0, REMOVED), &survey).await?);
+            self.model.borrow_mut().removed.extend(removed);
             if !survey.has_partial_streams {
-                self.check(*place, &value, &doomed, &survey)?;
+                self.check(*place, &value, &survey)?;
             }
         }
         Ok(())
@@ -91,27 +95,33 @@ impl<'a> RedisClients<'a> {
         let (workload, mut random, (table, kind)) = (self.application.0, Random::new(seed), place);
         while !workload.is_healed() {
             sleep(Duration::from_millis(1 + random.below(4 * workload.plan.think_ms))).await;
+            if table == AT_HOME && random.one_in(COMMANDS_PER_MOVE) {
+                self.application.move_home(table, &mut random).await;
+            }
             let command = match random.below(12) {
                 0 => Command::Delete,
-                1..5 if kind == Kind::List => Command::Pop,
+                1..5 if kind != Kind::Hash => Command::Pop,
                 _ => Command::Add(workload.next_number()),
             };
-            let script = Script::new(kind, command, self.doomed.0.clone());
+            let script = Script::new(kind, command);
             let answer =
-                self.application.call_region(region, async move |it| script.send(it, table).await);
+                self.application.call(region, async move |it| script.send(it, table).await);
             let Some(Ok(Some(reply))) = answer.await else { continue };
             let mut model = self.model.borrow_mut();
             model.is_miscounted |= reply.is_miscounted;
-            if let Command::Add(number) = command {
+            if let Some(number) = reply.added {
                 model.added.insert(number, (place, region));
+                if kind == Kind::String && reply.is_forwarded {
+                    workload.record_path(PathKind::LockedThroughPeer);
+                }
             }
             for number in reply.removed {
                 let is_first = model.removed.insert(number);
                 if table == AT_HOME && !is_first {
                     return Err(
-                        Invariant::Linearizable.violated(format!("{number} is popped twice"))
+                        Invariant::Linearizable.violated(format!("{number} is removed twice"))
                     );
-                } else if table == AT_HOME {
+                } else if place == (AT_HOME, Kind::List) {
                     workload.record_path(PathKind::PoppedAtHome);
                 }
             }
@@ -149,16 +159,13 @@ impl<'a> RedisClients<'a> {
         &self,
         place: Place,
         value: &serde_json::Value,
-        doomed: &BTreeSet<u64>,
         survey: &Survey,
     ) -> Result<(), Violation> {
         let Model { added, removed, is_miscounted } = &*self.model.borrow();
         let fail = |invariant: Invariant, what: &str| {
             Err(invariant.violated(format!("{place:?} {what}: {value}")))
         };
-        let fields = value.as_object().into_iter().flat_map(|it| it.keys().map(String::as_str));
-        let entries = value.as_array().into_iter().flatten().filter_map(|it| it.as_str());
-        let shown: Vec<u64> = fields.chain(entries).filter_map(|it| it.parse().ok()).collect();
+        let shown = numbers(value);
         if *is_miscounted
             || value.is_object() && value[COUNT].as_str() != Some(&shown.len().to_string())
         {
@@ -176,11 +183,17 @@ impl<'a> RedisClients<'a> {
             }
         }
         for (number, (of, _)) in added {
-            if *of == place && !doomed.contains(number) && !shown.contains(number) {
+            if *of == place && !removed.contains(number) && !shown.contains(number) {
                 return fail(Invariant::I1, &format!("lacks {number}"));
             }
         }
         self.application.0.record_path(PathKind::RedisKeyCompared);
         Ok(())
     }
+}
+
+fn numbers(value: &serde_json::Value) -> Vec<u64> {
+    let fields = value.as_object().into_iter().flat_map(|it| it.keys().map(String::as_str));
+    let entries = value.as_array().into_iter().flatten().filter_map(|it| it.as_str());
+    fields.chain(entries).chain(value.as_str()).filter_map(|it| it.parse().ok()).collect()
 }
