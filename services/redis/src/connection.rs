@@ -156,8 +156,12 @@ impl Connection<'_> {
     }
 
     fn send(&mut self, reply: &Reply) {
-        if matches!(reply, Reply::Error(_)) {
+        if let Reply::Error(line) = reply {
             self.server.region.metrics().redis_errors.inc();
+            // The rest of the line stays out of the log, because a script can choose it.
+            if let Some((code @ ("NOAUTH" | "NOPERM"), _)) = line.split_once(' ') {
+                self.admission.record_denial(code);
+            }
         }
         self.stream.push(reply, self.protocol);
     }

@@ -18,7 +18,7 @@ use super::Refusal;
 use super::caller::{CHECK_INTERVAL, stopping};
 use crate::access::{Access, Usage};
 use crate::http::connections::OpenConnection;
-use crate::problem::Problem;
+use crate::problem::{AccessRefusal, Problem};
 use crate::telemetry::metrics::RequestMetrics;
 
 /// The access of one connection of a [`super::SocketService`].
@@ -74,6 +74,14 @@ impl Admission {
     pub fn admit(&self) -> Result<(), Refusal> {
         let Some(Login { usage: Some(usage), .. }) = &*self.login.borrow() else { return Ok(()) };
         usage.admit_request().map_err(|problem| self.refuse(problem))
+    }
+
+    /// Counts and logs a command that the service has refused, because the credential is missing or does not grant it.
+    pub fn record_denial(&self, cause: &str) {
+        let (principal, route) = (self.principal(), Some(Listener::Redis.name()));
+        let kind =
+            if principal.is_some() { AccessRefusal::Forbidden } else { AccessRefusal::Missing };
+        self.requests.record_refusal(self.remote, principal.as_deref(), route, kind, &cause);
     }
 
     /// Waits until the current credential is revoked or has expired, or the server or the region stops.

@@ -5,7 +5,7 @@ use std::time::Duration;
 use serde_json::json;
 
 use super::{create, issue, revoke, start_alone};
-use crate::support::{RespClient, listen_for_redis};
+use crate::support::{RespClient, eventually, listen_for_redis};
 
 #[test]
 fn a_redis_client_has_the_rights_of_its_token_until_that_is_revoked() {
@@ -48,6 +48,12 @@ fn a_redis_client_has_the_rights_of_its_token_until_that_is_revoked() {
         other.ask(&format!("AUTH {reader}; KEYS *; DEL bob:k")),
         "OK; [bob:k]; NOPERM the token lacks the scope write"
     );
+
+    let counted = ["missing", "invalid", "forbidden"].map(|reason| {
+        a.metric(&format!("tombolo_access_refusals_total{{reason=\"{reason}\"}}")).to_string()
+    });
+    assert_eq!(counted, ["3", "1", "8"]);
+    eventually("the log names the refusal", || a.log().contains("NOAUTH"));
 
     assert_eq!(ann.ask("SUBSCRIBE ann:c"), "[subscribe ann:c 1]");
     revoke(a, &token);
