@@ -233,6 +233,15 @@ impl Layer {
     ) -> impl Iterator<Item = (Box<[u8]>, Arc<ItemState>)> + use<'_> {
         self.items.range(range.clone()).filter_map(move |(key, it)| Some((key, it.at(commit)?)))
     }
+
+    /// Iterates over the items within `range` that were staged after `commit`.
+    pub(crate) fn iter_after(
+        &self,
+        range: &ByteRange,
+        commit: u64,
+    ) -> impl Iterator<Item = (Box<[u8]>, Arc<ItemState>)> + use<'_> {
+        self.items.range(range.clone()).filter_map(move |(key, it)| Some((key, it.after(commit)?)))
+    }
 }
 
 /// Returns the approximate memory of a state.

@@ -27,7 +27,7 @@ use self::sealing::PendingLayer;
 pub use self::sealing::RetiredLayer;
 use self::tentative::TentativeItems;
 use crate::indexes::Indexes;
-use crate::item_bytes::{item_bytes, stored_key};
+use crate::item_bytes::{item_bytes, stored_key, table_bytes};
 use crate::journal::JournalPosition;
 use crate::layer::Layer;
 use crate::materializer::SealedLayer;
@@ -36,7 +36,7 @@ use crate::readers::Readers;
 use crate::state::{Checkpoint, StateSource, Sweeps};
 use crate::versions::Versions;
 use crate::write_cache::WriteCache;
-use crate::{Fetch, OverlayOptions, Prefetched, StorageError, View};
+use crate::{Fetch, KeyRange, OverlayOptions, Prefetched, StorageError, View};
 
 /// A closed group: a journal payload and the state to publish once it is durable.
 #[derive(Debug)]
@@ -91,6 +91,8 @@ pub struct Overlay {
     /// True if the state has a slice of work left.
     has_work: bool,
     snapshot: Arc<dyn StateSource>,
+    /// The commit of the last layer that the snapshot has taken over.
+    snapshot_commit: u64,
     read_cache: Arc<ReadCache>,
     /// The commit of the open group.
     commit: u64,
@@ -166,6 +168,7 @@ impl Overlay {
             pending: VecDeque::new(),
             is_materializing: false,
             snapshot,
+            snapshot_commit: 1,
             commit: 2,
             position,
             frame: JournalFrameBuilder::default(),
@@ -202,6 +205,35 @@ impl Overlay {
                 self.read_cache.get_or_read(&key, &|| prefetched.get_or_read(&self.snapshot, &key))
             }
         }
+    }
+
+    /// False if no item within `range` has gained or lost a write since `view`. Staged writes count.
+    ///
+    /// It searches only the layers, so it is true once any later group is materialized.
+    pub fn may_have_changed(
+        &self,
+        table: &TableId,
+        range: &KeyRange,
+        view: &View,
+    ) -> Result<bool, StorageError> {
+        if self.snapshot_commit > view.commit {
+            return Ok(true);
+        }
+        let range = range.bytes().under(&table_bytes(table));
+        let sealed = self.pending.iter().filter(|it| it.commit > view.commit).map(|it| &it.layer);
+        for (key, state) in
+            sealed.chain([&self.active]).flat_map(|it| it.iter_after(&range, view.commit))
+        {
+            // Committing a tentative write stages its item again, with the same context.
+            if !view.vector.descends(state.context())
+                || view
+                    .get_bytes(&key, view.commit)?
+                    .is_none_or(|it| it.context() != state.context())
+            {
+                return Ok(true);
+            }
+        }
+        Ok(false)
     }
 
     fn in_memory(&self, key: &[u8]) -> Option<Arc<ItemState>> {

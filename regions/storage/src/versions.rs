@@ -35,6 +35,11 @@ impl Versions {
         Some(Arc::clone(&chain.get(seen.checked_sub(1)?)?.1))
     }
 
+    /// Returns the newest state, if it is later than `commit`.
+    pub(crate) fn after(&self, commit: u64) -> Option<Arc<ItemState>> {
+        self.chain().last().filter(|(newest, _)| *newest > commit).map(|(_, it)| Arc::clone(it))
+    }
+
     /// Appends a version; `commit` must not decrease. Drops the versions invisible at `oldest_read` and
     /// later, and calls `dropped` for each.
     pub(crate) fn push(

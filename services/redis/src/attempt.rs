@@ -15,6 +15,7 @@ use tombolo_storage::{KeyRange, View};
 
 use crate::batch::{Batch, Unit};
 use crate::error::failed;
+use crate::reads::Reads;
 use crate::{Server, random};
 
 /// The elements that one command, transaction or script visits.
@@ -96,14 +97,11 @@ pub(crate) struct Job {
     pub(crate) batch: Batch,
 }
 
-/// The items that an attempt has read, with their states.
-pub(crate) type Reads = Vec<(Key, Option<Arc<ItemState>>)>;
-
 pub(crate) enum Source<'a> {
     Leader(&'a mut dyn Items),
     Worker(&'a View),
     /// Only a blocking thread scans. It began at this time.
-    Background(&'a View, &'a mut Reads, Instant),
+    Background(&'a Arc<View>, &'a mut Reads, Instant),
 }
 
 /// The effects of the first units of a batch.
@@ -120,6 +118,7 @@ pub(crate) struct Effects {
 struct Database<'a> {
     job: &'a Job,
     source: Source<'a>,
+    now_ms: u64,
     publications: Vec<[Bytes; 2]>,
     /// `None` once it is overdrawn. Only the next call fails, so one key of any size always fits.
     work_left: Option<usize>,
@@ -158,8 +157,13 @@ impl Job {
         };
         let limits =
             Limits { value_bytes_max: region.settings().http.value_bytes_max, steps, bytes };
-        let mut database =
-            Database { job: self, source, publications: Vec::new(), work_left: Some(store_work) };
+        let mut database = Database {
+            job: self,
+            source,
+            now_ms,
+            publications: Vec::new(),
+            work_left: Some(store_work),
+        };
         let mut transaction = Transaction::new(&mut database, &eval, limits, now_ms, random());
         let (mut replies, mut reply_bytes) = (Vec::with_capacity(units.len()), 0);
         for unit in units {
@@ -226,7 +230,7 @@ impl Store for Database<'_> {
             Source::Leader(items) => items.get(key).map_err(abort),
             Source::Worker(view) => get(view),
             Source::Background(view, reads, _) => {
-                get(view).inspect(|state| reads.push((key.clone(), state.clone())))
+                get(view).inspect(|state| reads.add_item(key.clone(), state.clone()))
             }
         }?;
         self.work_left = left.checked_sub(
@@ -241,8 +245,10 @@ impl Store for Database<'_> {
         after: Option<&Key>,
         visit: &mut dyn FnMut(&Key, Arc<ItemState>) -> bool,
     ) -> Result<(), Abort> {
-        let view = match self.source {
-            Source::Background(view, _, began) if began.elapsed() < SCANNING_TIME => view,
+        let (view, reads) = match &mut self.source {
+            Source::Background(view, reads, began) if began.elapsed() < SCANNING_TIME => {
+                (view, reads)
+            }
             _ => return Err(Abort::Exhausted),
         };
         let (grant, name) = (self.job.grant(), self.job.batch.table);
@@ -254,8 +260,14 @@ impl Store for Database<'_> {
         };
         let range =
             after.into_iter().cloned().fold(KeyRange::all().with_prefix(prefix), KeyRange::after);
+        // Without a home, a key that appears meanwhile counts as concurrent, like one from another region.
+        let mut scanned =
+            table.shape.strategy.home().map(|_| reads.add_scan(view, prefix, self.now_ms));
         for row in view.scan(&table.id, &range).map_err(abort)? {
             let (key, state) = row.map_err(abort)?;
+            if let Some(scanned) = &mut scanned {
+                scanned.add_row(&state);
+            }
             if !visit(&key, state) {
                 break;
             }

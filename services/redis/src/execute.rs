@@ -21,9 +21,10 @@ use tombolo_resp::Reply;
 use tombolo_storage::View;
 
 use crate::Server;
-use crate::attempt::{Allowance, Effects, Job, Reads, Source};
+use crate::attempt::{Allowance, Effects, Job, Source};
 use crate::batch::{Batch, Unit};
 use crate::procedure::{Work, Write, outcome, together_or_singly};
+use crate::reads::Reads;
 
 /// The times that a long unit runs before it gives way to other writers.
 const BACKGROUND_ATTEMPTS: usize = 4;
@@ -100,9 +101,11 @@ impl Job {
     }
 
     async fn write_long(&self, context: &mut ClientContext) -> Result<Effects, RequestError> {
+        let has_script = self.batch.units()[0].has_script();
+        let scripts = &self.server.script_locks[self.batch.table];
         for attempt in 0..BACKGROUND_ATTEMPTS {
             // A short script may only have lost the processor.
-            if attempt > 0 || self.batch.units()[0].has_script() {
+            if attempt > 0 || has_script {
                 let allowance = if attempt == 0 { Allowance::SHORT } else { Allowance::CONTENDED };
                 let effects =
                     self.in_leader(context, &|| Work::Execute(self.clone(), allowance)).await?;
@@ -110,9 +113,17 @@ impl Job {
                     return Ok(effects);
                 }
             }
-            let (reads, drafted) = self.in_background(None).await?;
+            let guards = match attempt {
+                _ if !has_script => (None, None),
+                0 => (Some(scripts.read().await), None),
+                _ => (None, Some(scripts.write().await)),
+            };
+            let (mut reads, drafted) = self.in_background(None).await?;
             // Without writes the view's time is the unit's. The leader still lets a home confirm what was read.
-            let reads = if drafted.writes.is_empty() { Reads::new() } else { reads };
+            if drafted.writes.is_empty() {
+                reads = Reads::default();
+                drop(guards);
+            }
             let effects =
                 self.in_leader(context, &|| Work::Commit(reads.clone(), drafted.clone())).await?;
             if !effects.replies.is_empty() {
@@ -158,7 +169,7 @@ impl Job {
         server.region.metrics().redis_background_runs.inc();
         let view = view.map_or_else(|| server.region.feed_view(), Ok)?;
         let drafted = run_blocking(permit, move || {
-            let mut reads = Reads::new();
+            let mut reads = Reads::default();
             let source = Source::Background(&view, &mut reads, Instant::now());
             let effects = outcome(job.attempt(source, &[&job.batch.units()[0]], Allowance::LONG));
             (

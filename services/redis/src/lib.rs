@@ -20,16 +20,20 @@ mod connection;
 mod error;
 mod execute;
 mod procedure;
+mod reads;
 mod stream;
 
+use std::collections::HashMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use futures_util::future::LocalBoxFuture;
+use tokio::sync::RwLock;
 use tokio::task::{JoinHandle, spawn_local};
 use tombolo_actors::host::permits::ReadPermits;
 use tombolo_actors::{ForwardHandler, Region};
 use tombolo_api::mount::{Admission, Socket, SocketService};
 
+use self::batch::{DATABASES, table_of};
 use self::blocked::Blocked;
 use self::budget::Budget;
 use self::caches::{Cursors, Scripts};
@@ -57,6 +61,8 @@ struct Server {
     /// Runaway scripts have permits of their own, so that they delay no scan.
     script_permits: ReadPermits,
     command_permits: ReadPermits,
+    /// Long scripts share their table's lock until they have written. One that was overtaken takes it alone.
+    script_locks: HashMap<&'static str, RwLock<()>>,
 }
 
 impl Redis {
@@ -72,6 +78,7 @@ impl Redis {
             cursors: Cursors::default(),
             script_permits: ReadPermits::new(BACKGROUND_SCRIPTS),
             command_permits: ReadPermits::for_pages(shares),
+            script_locks: (0..DATABASES).map(|it| (table_of(it), RwLock::default())).collect(),
         });
         region.set_command_handler(&(Arc::clone(&server) as Arc<dyn ForwardHandler>));
         let tasks = [

@@ -5,15 +5,15 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use tombolo_actors::{Items, Procedure};
-use tombolo_datatypes::ItemState;
 use tombolo_keyspace::Abort;
 use tombolo_replication::Key;
 use tombolo_resp::Reply;
 use tombolo_storage::Prefetched;
 
-use crate::attempt::{Allowance, Effects, Job, REPLIES_BYTES, Reads, Source, abort};
+use crate::attempt::{Allowance, Effects, Job, REPLIES_BYTES, Source, abort};
 use crate::batch::Unit;
 use crate::combining::Combination;
+use crate::reads::Reads;
 
 /// The leader's part of a job.
 #[derive(Debug)]
@@ -28,7 +28,7 @@ pub(crate) struct Write {
 pub(crate) enum Work {
     Execute(Job, Allowance),
     Combined(Arc<Combination>),
-    /// Writes the effects, unless an item has changed or expired since it was read.
+    /// Writes the effects, unless the reads are outdated.
     Commit(Reads, Effects),
 }
 
@@ -37,7 +37,7 @@ impl Procedure for Write {
         self.keys.get_or_init(|| match &self.work {
             Work::Execute(job, _) => job.batch.keys(),
             Work::Combined(_) => Vec::new(),
-            Work::Commit(reads, _) => reads.iter().map(|(key, _)| key.clone()).collect(),
+            Work::Commit(reads, _) => reads.keys(),
         })
     }
 
@@ -61,21 +61,13 @@ impl Procedure for Write {
 fn execute(job: &Job, units: &[&Unit], allowance: Allowance, items: &mut dyn Items) -> Effects {
     together_or_singly(units, &mut |units| {
         let effects = job.attempt(Source::Leader(items), units, allowance)?;
-        commit(items, &Reads::new(), effects)
+        commit(items, &Reads::default(), effects)
     })
 }
 
 fn commit(items: &mut dyn Items, reads: &Reads, mut effects: Effects) -> Result<Effects, Abort> {
-    for (key, read) in reads {
-        let latest = items.get(key).map_err(abort)?;
-        let deadline = latest.as_ref().and_then(|state| state.collectable_at());
-        let has_expired =
-            deadline.is_some_and(|at_ms| effects.now_ms < at_ms && at_ms <= items.now_ms());
-        if has_expired
-            || latest.as_deref().map(ItemState::context) != read.as_deref().map(ItemState::context)
-        {
-            return Ok(Effects::default());
-        }
+    if reads.is_outdated(items, effects.now_ms).map_err(abort)? {
+        return Ok(Effects::default());
     }
     items.write(core::mem::take(&mut effects.writes)).map_err(abort)?;
     Ok(effects)
@@ -110,61 +102,5 @@ pub(crate) fn outcome(attempt: Result<Effects, Abort>) -> Effects {
         Ok(effects) => effects,
         Err(Abort::Exhausted) => Effects::default(),
         Err(Abort::Failed(reply)) => Effects::reply(reply),
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use tombolo_actors::RequestError;
-    use tombolo_causality::{Dot, HybridTimestamp, Incarnation, RegionId, ReplicaId};
-    use tombolo_datatypes::redis::{Action, KeyWrite, Kind};
-    use tombolo_datatypes::{DataType, Delta, Operation, RedisDelta};
-
-    use super::*;
-
-    /// One item at one time.
-    struct Fixed(Arc<ItemState>, u64);
-
-    impl Items for Fixed {
-        fn now_ms(&self) -> u64 {
-            self.1
-        }
-
-        fn get(&mut self, _: &Key) -> Result<Option<Arc<ItemState>>, RequestError> {
-            Ok(Some(self.0.clone()))
-        }
-
-        fn write(&mut self, _: Vec<(Key, Operation)>) -> Result<(), RequestError> {
-            Ok(())
-        }
-    }
-
-    #[test]
-    fn a_draft_is_outdated_if_a_key_has_expired_since() {
-        let (mut state, stamp) = (ItemState::new(DataType::Redis), HybridTimestamp::default());
-        let write = KeyWrite {
-            action: Action::Set(Arc::default()),
-            kind: Some(Kind::String),
-            deadline: Some(10),
-            deleted: stamp,
-        };
-        let delta = Delta::new(
-            Vec::new(),
-            RedisDelta { key: Some(write.into()), ..RedisDelta::default() }.into(),
-        );
-        state.apply(
-            Dot::new(ReplicaId::new(RegionId::new("a").unwrap(), Incarnation(1)), 1),
-            stamp,
-            &delta,
-        );
-        let state = Arc::new(state);
-        let reads = vec![(Key::new("lock").unwrap(), Some(state.clone()))];
-        for (drafted_ms, now_ms, replies) in [(8, 9, 1), (9, 10, 0), (10, 11, 1)] {
-            let effects = Effects { now_ms: drafted_ms, ..Effects::reply(Reply::OK) };
-            assert_eq!(
-                commit(&mut Fixed(state.clone(), now_ms), &reads, effects).unwrap().replies.len(),
-                replies
-            );
-        }
     }
 }

@@ -14,7 +14,7 @@ use tombolo_replication::access::{Principal, Scope};
 use tombolo_replication::leader::{ItemCommand, PerItem, WriteCommand, WriteRefusal};
 use tombolo_replication::tentative::CommitPoint;
 use tombolo_replication::{ItemKey, Key, TableDefinition};
-use tombolo_storage::Prefetched;
+use tombolo_storage::{KeyRange, Prefetched, View};
 
 use super::fetching::{self, ReadsItems};
 use super::{AnsweredItems, LeaderActor, WriteAnswer, send_reply};
@@ -43,6 +43,9 @@ pub trait Items {
 
     /// Returns the latest state of an item.
     fn get(&mut self, key: &Key) -> Result<Option<Arc<ItemState>>, RequestError>;
+
+    /// False if no item under `prefix` has been written since `view`.
+    fn may_have_changed(&self, prefix: &str, view: &View) -> Result<bool, RequestError>;
 
     /// Writes distinct items as one change, or not at all. It does not delete expired items first.
     fn write(&mut self, writes: Vec<(Key, Operation)>) -> Result<(), RequestError>;
@@ -168,6 +171,11 @@ impl Items for Step<'_> {
             .overlay
             .latest_with(&item, &self.prefetched)
             .inspect_err(|error| self.leader.fail(error))?)
+    }
+
+    fn may_have_changed(&self, prefix: &str, view: &View) -> Result<bool, RequestError> {
+        let range = KeyRange::all().with_prefix(prefix);
+        Ok(self.leader.overlay.may_have_changed(&self.scope.table.id, &range, view)?)
     }
 
     fn write(&mut self, writes: Vec<(Key, Operation)>) -> Result<(), RequestError> {

@@ -68,7 +68,9 @@ impl Overlay {
         self.snapshot = materialized.snapshot;
         self.is_materializing = false;
         self.has_work = materialized.has_work;
-        let layer = self.pending.pop_front_if(|_| materialized.has_layer).map(|it| it.layer);
+        let taken = self.pending.pop_front_if(|_| materialized.has_layer);
+        self.snapshot_commit = taken.as_ref().map_or(self.snapshot_commit, |it| it.commit);
+        let layer = taken.map(|it| it.layer);
         self.read_cache = Arc::new(self.read_cache.successor(layer.as_ref()));
         // An open group seals the layer when it closes.
         if self.is_seal_requested && self.has_room() && self.frame.records() == 0 {

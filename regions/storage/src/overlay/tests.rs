@@ -42,6 +42,32 @@ fn publishing_a_group_does_not_expose_the_next() {
 }
 
 #[test]
+fn a_range_has_changed_whether_its_write_is_staged_sealed_or_materialized() {
+    let (mut region, k) = with_item(SEALS_EACH_GROUP);
+    let changed = |region: &TestStore, view: &View| {
+        let ranges = ["k", "other"].map(|prefix| KeyRange::all().with_prefix(prefix));
+        ranges.map(|range| region.overlay.may_have_changed(&k.table, &range, view).unwrap())
+    };
+    let before = &region.view();
+    assert_eq!(changed(&region, before), [false, false]);
+    region.put(&k, 1);
+    assert_eq!(changed(&region, before), [true, false]);
+    let (sealed, after) = (region.commit().unwrap(), &region.view());
+    assert_eq!([changed(&region, before), changed(&region, after)], [[true, false], [false; 2]]);
+    region.install(&sealed);
+    assert_eq!([changed(&region, before), changed(&region, after)], [[true; 2], [false; 2]]);
+
+    // A tentative write is committed, or undone.
+    for (state, expected) in [
+        (after.get(&k).unwrap().unwrap(), false),
+        (ItemState::new(DataType::Register).into(), true),
+    ] {
+        region.overlay.stage_state(&k, state);
+        assert_eq!(changed(&region, after), [expected, false]);
+    }
+}
+
+#[test]
 fn a_view_is_immutable() {
     let (mut region, k) = with_item(SEALS_EACH_GROUP);
     region.put(&k, 1);

@@ -116,18 +116,17 @@ fn a_runaway_script_writes_nothing_and_a_long_one_is_atomic() {
     let keys: Vec<_> = (0..140_000).map(|nth| nth.to_string()).collect();
     assert!(client.ask(&format!("EXISTS {}", keys.join(" "))).contains("exceeded its limit"));
 
-    // Each script can be overtaken by the two others only.
     let long =
         "local n=redis.call('GET','n') or 0 for i=1,300000 do end return redis.call('SET','n',n+1)";
     thread::scope(|scope| {
-        for mut client in [a; 3].map(RespClient::to) {
+        for mut client in [a; 12].map(RespClient::to) {
             scope.spawn(move || {
                 client.send(&[vec!["EVAL", long, "0"]]).unwrap();
                 assert_eq!(client.next_text(), "OK");
             });
         }
     });
-    assert_eq!(client.ask("GET n"), "3");
+    assert_eq!(client.ask("GET n"), "12");
 }
 
 #[test]

@@ -12,6 +12,17 @@ fn start() -> Cluster {
     Cluster::start_with(Distance::None, &listen_for_redis)
 }
 
+fn start_with_home() -> Cluster {
+    let cluster = start();
+    let strategy = json!({"mode": "leader_follower", "home": "a", "acks": "semi_sync", "failover_after_ms": null});
+    let table = json!({"type": "redis", "consistency": "strong", "strategy": strategy});
+    cluster.at("a").call("PUT", "/v1/tables/redis-0", Some(&table)).expect(201);
+    for mut client in cluster.all().map(RespClient::to) {
+        await_reply(&mut client, "DEL jobs", "0");
+    }
+    cluster
+}
+
 #[test]
 fn writes_merge_through_a_cut_and_a_kill() {
     let mut cluster = start();
@@ -70,12 +81,8 @@ fn messages_pushes_and_watched_writes_reach_other_regions() {
 
 #[test]
 fn a_home_decides_locks_scripts_and_pops_through_a_failover() {
-    let mut cluster = start();
-    let strategy = json!({"mode": "leader_follower", "home": "a", "acks": "semi_sync", "failover_after_ms": null});
-    let table = json!({"type": "redis", "consistency": "strong", "strategy": strategy});
-    cluster.at("a").call("PUT", "/v1/tables/redis-0", Some(&table)).expect(201);
+    let mut cluster = start_with_home();
     let mut clients = cluster.all().map(RespClient::to);
-    await_reply(&mut clients[1], "EXISTS jobs", "0");
     assert_eq!(clients[1].ask("RPUSH jobs 1 2 3 4"), "4");
     let add_one = "EVAL return(redis.call('SET','n',(redis.call('GET','n')or(0))+1)) 0";
     for (line, expected) in [
@@ -107,4 +114,22 @@ fn a_home_decides_locks_scripts_and_pops_through_a_failover() {
         "nil; [jobs 4]; OK; QUEUED; [4]"
     );
     assert_eq!(b.ask("MULTI; INCR n; EXEC"), "OK; QUEUED; nil");
+}
+
+#[test]
+fn a_home_isolates_scripts_that_count_keys() {
+    let cluster = start_with_home();
+    let counts =
+        ["redis.call('DBSIZE')", "#redis.call('KEYS','slot*')", "#redis.call('SCAN',0)[2]"];
+    let mut clients: Vec<_> = cluster.all().repeat(6).into_iter().map(RespClient::to).collect();
+    for count in counts {
+        let script = format!("if {count} < 7 then return redis.call('SET',KEYS[1],1) end");
+        for (nth, client) in clients.iter_mut().enumerate() {
+            client.send(&[vec!["EVAL", &script, "1", &format!("slot{nth}")]]).unwrap();
+        }
+        let mut replies: Vec<_> = clients.iter_mut().map(RespClient::next_text).collect();
+        replies.sort();
+        assert_eq!(replies, [&["OK"; 7][..], &["nil"; 11]].concat(), "{count}");
+        assert_eq!(clients[0].ask("DBSIZE; FLUSHDB"), "7; OK");
+    }
 }
