@@ -3,7 +3,7 @@
 //! A target is a function of bytes that panics if a property is violated. Accepted input must round-trip, and
 //! errors must be fit for a log. Two drivers run the targets:
 //!
-//! - `tests/smoke.rs` runs the corpus and seeded mutations of it ([`Smoke`]), and limits memory use.
+//! - `tests/fuzz/smoke.rs` runs the corpus and seeded mutations of it ([`Smoke`]), and limits memory use.
 //! - `ops/fuzz/run TARGET` runs libFuzzer with coverage until it is stopped.
 //!
 //! The seeds are the golden vectors and `corpus/`, which keeps every failing input. Time is not checked: a

@@ -1,0 +1,5 @@
+//! Runs every check on this repository.
+
+mod dependencies;
+mod documents;
+mod sources;

@@ -1,0 +1,17 @@
+//! Runs regions and their storage on simulated disks and networks.
+
+#![expect(clippy::unwrap_used, reason = "a failed unwrap fails the test, and says where")]
+
+mod application;
+mod devices;
+mod documents;
+mod journal_crash;
+mod journal_damage;
+mod journal_faults;
+mod planted_bugs;
+mod redb_crash;
+mod stock;
+mod store_crash;
+mod strategies;
+mod token_exchange;
+mod worlds;

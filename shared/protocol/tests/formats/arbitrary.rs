@@ -1,0 +1,9 @@
+//! Generates arbitrary values of every format.
+
+mod bounded;
+mod documents;
+pub(crate) mod frames;
+mod redis;
+mod revisions;
+mod texts;
+pub(crate) mod values;

@@ -1,0 +1,46 @@
+//! These fixtures cover principals and tokens.
+
+use std::sync::Arc;
+
+use tombolo_protocol::{TokenFile, TokenReply, TokenRequest};
+use tombolo_replication::access::{
+    Grant, Issued, Principal, RequestLimits, Scope, Secret, Token, TokenCursor, TokenId, TokenPage,
+};
+
+use super::changes::us;
+
+const ID: TokenId = TokenId(0x0123_4567_89ab_cdef);
+
+pub(crate) fn secret() -> Secret {
+    Secret::new(ID, [7; 32])
+}
+
+pub(crate) fn principal() -> Principal {
+    let grant = Grant {
+        scopes: [Scope::Read, Scope::Operate].into_iter().collect(),
+        tables: Some(vec!["carts".parse().unwrap(), "app_*".parse().unwrap()]),
+        key_prefix: "é/".to_owned(),
+    };
+    let limits = RequestLimits { requests_per_s: 300.try_into().ok(), connections: None };
+    Principal { id: ID.to_string(), name: "shop".to_owned(), grant, limits }
+}
+
+fn tokens() -> Vec<Token> {
+    let (hash, principal) = (secret().hash().into(), Arc::new(principal()));
+    let issued = Some(Issued { hash, at_ms: 1_000, region: us().region, principal });
+    vec![Token { id: ID, expires_at_ms: Some(2_000), issued }, Token::revocation(TokenId(9))]
+}
+
+pub(crate) fn file() -> TokenFile {
+    TokenFile { is_outdated: true, tokens: tokens() }
+}
+
+pub(crate) fn requests() -> [(&'static str, TokenRequest); 2] {
+    let pull = TokenRequest::Pull(TokenCursor { process: 300, revision: 2 });
+    [("token-pull", pull), ("token-push", TokenRequest::Push(tokens().remove(0)))]
+}
+
+pub(crate) fn reply() -> TokenReply {
+    let page = TokenPage { tokens: tokens(), revision: 4, is_last: true };
+    TokenReply { process: 300, is_outdated: false, page }
+}

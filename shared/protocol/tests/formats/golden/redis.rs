@@ -1,0 +1,109 @@
+//! These fixtures cover every write to a Redis key, and its row. The largest keys fit their formats.
+
+use std::sync::Arc;
+
+use tombolo_causality::{Dot, ReplicaId};
+use tombolo_datatypes::redis::{Draft, Kind, Part, position_between, score_bytes};
+use tombolo_datatypes::{DataType, Delta, ItemLimits, ItemState, Outcome, Path};
+use tombolo_protocol::{decode_change, decode_row, encode_row, seal};
+use tombolo_replication::{Body, Change, ItemDelta, Key, TableId};
+use tombolo_resolvers::ResolverKind;
+
+use super::changes::{change, eu, stamp, us};
+use super::golden;
+
+pub(crate) const NAMES: [&str; 2] = ["change-redis", "row-redis"];
+
+fn bytes(text: &str) -> Arc<[u8]> {
+    text.as_bytes().into()
+}
+
+fn write(
+    state: &mut ItemState,
+    author: ReplicaId,
+    limits: &ItemLimits,
+    edit: &dyn Fn(&mut Draft),
+) -> Delta {
+    let mut draft = Draft::new(Some(Arc::new(state.clone())), 0);
+    edit(&mut draft);
+    let (resolver, operation) = (ResolverKind::Merge.resolver(), draft.into_operation().unwrap());
+    let delta = resolver.operate(state, author, operation, None, limits).unwrap();
+    state.apply(Dot::new(author, state.context().get(&author) + 1), stamp(1), &delta);
+    delta
+}
+
+fn change_of(deltas: Vec<Delta>) -> Change {
+    let (table, keys) =
+        (TableId(Dot::new(eu(), 1)), ('a'..).map(|it| Key::new(&it.to_string()).unwrap()));
+    change(
+        20,
+        Body::Items(keys.zip(deltas).map(|(key, delta)| ItemDelta { table, key, delta }).collect()),
+    )
+}
+
+#[test]
+fn changes_and_rows() {
+    let ([mut state, mut other], limits) =
+        ([DataType::Redis; 2].map(ItemState::new), ItemLimits::default());
+    let begin = |draft: &mut Draft, kind, name, value| {
+        draft.delete();
+        draft.insert(kind, name, value);
+    };
+    let edits: [&dyn Fn(&mut Draft); 9] = [
+        &|it| it.set(bytes("5"), Some(9_000)),
+        &|it| it.increment(Kind::String, bytes(""), bytes("6")),
+        &|it| it.increment(Kind::String, bytes(""), bytes("3.5")),
+        &|it| it.set_deadline(None),
+        &|it| assert!(it.delete()),
+        &|it| begin(it, Kind::Set, bytes("m"), bytes("")),
+        &|it| begin(it, Kind::List, position_between(None, None, 7), bytes("v")),
+        &|it| begin(it, Kind::SortedSet, bytes("m"), score_bytes(0.1)),
+        &|it| it.increment(Kind::SortedSet, bytes("m"), score_bytes(1.1)),
+    ];
+    let mut deltas = edits.map(|edit| write(&mut state, us(), &limits, edit)).to_vec();
+    deltas.push(write(&mut other, eu(), &limits, &|it| {
+        begin(it, Kind::Hash, [0xff].into(), bytes("v"));
+    }));
+    let (mut dismissal, field) =
+        (Delta::empty(DataType::Redis).unwrap(), Path::redis(Kind::Hash, &[0xff], Part::Values));
+    dismissal.settle(Some(&field), Dot::new(eu(), 1), Outcome::Dismissed);
+    state.join(&other);
+    state.apply(Dot::new(eu(), 2), stamp(2), &dismissal);
+    deltas.push(dismissal);
+
+    let change = change_of(deltas);
+    assert_eq!(change.protocol_min(), 4);
+    assert_eq!(decode_change(&golden(NAMES[0], &seal(change.clone()).unwrap().bytes)), Ok(change));
+    assert_eq!(decode_row(&golden(NAMES[1], &encode_row(&state).unwrap())), Ok(state));
+}
+
+/// All sizes are linear, so it tests a hundredth of the elements against a hundredth of the limits.
+#[test]
+fn a_large_collection_fits_its_limit_and_its_row_and_deletion_fit_a_change() {
+    const SCALE: usize = 100;
+    let defaults = ItemLimits::default();
+    let limits = ItemLimits { item_bytes_max: defaults.item_bytes_max / SCALE, ..defaults };
+    let bytes_max = defaults.change_bytes_max / SCALE;
+    let check = |count: usize, add: &dyn Fn(&mut Draft, usize)| {
+        let mut state = ItemState::new(DataType::Redis);
+        write(&mut state, us(), &limits, &|it| (0..count / SCALE).for_each(|nth| add(it, nth)));
+        let row = encode_row(&state).unwrap();
+        assert!(row.len() <= bytes_max);
+        let mut copy = ItemState::new(DataType::Redis);
+        copy.join(&decode_row(&row).unwrap());
+        assert_eq!(copy.reconcile(&mut state, |_| None), Ok(()));
+        assert_eq!(copy, state);
+        let deletion = write(&mut state, eu(), &limits, &|it| assert!(it.delete()));
+        let estimate = deletion.bytes();
+        assert!(
+            (seal(change_of(vec![deletion])).unwrap().bytes.len()..=bytes_max).contains(&estimate)
+        );
+    };
+    let name = |nth: usize, length: usize| bytes(&format!("{nth:0length$}"));
+    check(100_000, &|it, nth| drop(it.insert(Kind::Hash, name(nth, 36), name(nth, 26))));
+    check(100_000, &|it, nth| drop(it.insert(Kind::SortedSet, name(nth, 54), score_bytes(1.0))));
+    check(100_000, &|it, nth| it.increment(Kind::SortedSet, name(nth, 14), score_bytes(1.0)));
+    check(200_000, &|it, nth| {
+        drop(it.insert(Kind::List, position_between(None, None, 2 * nth as u64), bytes("xxx")));
+    });
+}

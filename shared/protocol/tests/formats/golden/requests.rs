@@ -1,0 +1,211 @@
+//! These fixtures cover forwarded requests on items, their responses, and records without values.
+
+use core::time::Duration;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use tombolo_causality::{Dot, Session};
+use tombolo_datatypes::{Element, Operation, SettleAction, Settlement, WriteId};
+use tombolo_protocol::{
+    ForwardedRequest, ForwardedResponse, ItemRequest, ItemResponse, Page, ScanCursor, ScanRange,
+};
+use tombolo_replication::idempotency::{
+    IdempotencyKeyHash, RecordedBody, RecordedConflict, RecordedResponse, RequestIdentity,
+};
+use tombolo_replication::leader::Condition;
+use tombolo_replication::request::{
+    Bounds, ErrorCode, Failure, Found, Guarantees, Item, ItemValue, ItemWrite, Returns, Shortfall,
+    WriteOptions, Written, WrittenItem,
+};
+use tombolo_replication::{Change, Consistency, ItemKey, Key, Quorum, SpanContext};
+
+use super::changes::{
+    eu, idempotent_put, idempotent_request, idempotent_restore, json, stamp, us, vector,
+};
+
+fn key(text: &str) -> Key {
+    Key::new(text).unwrap()
+}
+
+fn conflict() -> RecordedConflict {
+    idempotent_restore().idempotency.unwrap().response.body.settled().unwrap().clone()
+}
+
+fn cursor() -> ScanCursor {
+    ScanCursor::between(&conflict().item.table, &key("a"), &key("b"))
+}
+
+fn session() -> Session {
+    Session::from_parts([(us(), 3)].into_iter().collect(), vector())
+}
+
+pub(crate) fn changes() -> Vec<(&'static str, Change)> {
+    let omitted = RecordedBody::Omitted { conflicts: 2 };
+    let item =
+        |body| RecordedResponse { existed: true, context: vector(), expires_at_ms: Some(9), body };
+    let refused =
+        RecordedBody::Refused(Box::new(Failure::new(ErrorCode::VersionMismatch, "no".to_owned())));
+    let items = vec![item(RecordedBody::Value(json("[1]"))), item(omitted.clone()), item(refused)];
+    vec![
+        ("change-named-omitted", idempotent_put(omitted)),
+        (
+            "change-named-settled-omitted",
+            idempotent_put(RecordedBody::SettledOmitted(conflict().into())),
+        ),
+        ("change-named-items", idempotent_put(RecordedBody::Items(items))),
+    ]
+}
+
+pub(crate) fn requests() -> Vec<(&'static str, ForwardedRequest)> {
+    let guarantees = Guarantees {
+        consistency: Some(Consistency::Strong),
+        staleness_ms_max: Some(500),
+        r: Some(2),
+        w: Some(3),
+        is_global: true,
+        wait: Duration::from_millis(10),
+        timeout: Duration::from_millis(20),
+    };
+    let (table, condition) = (String::from("users"), Some(Condition::Versions(vec![vector()])));
+    let get = ItemRequest::Get { table: table.clone(), key: key("é"), condition, guarantees };
+    let (prefix, from, to) = ("p".into(), "pa".into(), Some("pz".into()));
+    let range = ScanRange {
+        prefix,
+        from,
+        to,
+        cursor: Some(cursor()),
+        limit: 100,
+        index: None,
+        is_reverse: false,
+        returns: Returns::Value,
+    };
+    let scan = ItemRequest::Scan { table: table.clone(), range, guarantees: Guarantees::default() };
+
+    let element = |text| Element::new(&json(text)).unwrap();
+    let settle = |action| {
+        Operation::Settle(Settlement {
+            element: Some(element("1")),
+            dot: Dot::new(eu(), 4),
+            action,
+        })
+    };
+    let operations = [
+        (Operation::Put(json("{\"a\":1.0}")), Some(Condition::Absent)),
+        (Operation::Delete, Some(Condition::Present)),
+        (Operation::Increment(-5), None),
+        (Operation::Elements { added: vec![element("\"x\"")], removed: vec![element("2")] }, None),
+        (Operation::Switch(true), None),
+        (settle(SettleAction::Restore), None),
+        (settle(SettleAction::Dismiss), None),
+        (settle(SettleAction::Undo), None),
+    ];
+    let write = |(operation, condition)| ItemWrite {
+        table: table.clone(),
+        key: key("k"),
+        operation,
+        condition,
+        ttl: tombolo_replication::request::Ttl::Unnamed,
+    };
+    let legacy_key = Some(IdempotencyKeyHash([9; 16]));
+    let options = WriteOptions {
+        guarantees,
+        identity: Some(RequestIdentity { request: idempotent_request(), legacy_key }),
+        returns: Returns::Version,
+        span: Some(SpanContext { trace: [1; 16], span: [2; 8] }),
+    };
+    let entries =
+        || vec![write((Operation::Check, None)), write((Operation::Patch(json("{}")), None))];
+    let reads = vec![(table.clone(), key("k"))];
+    [
+        ("item-request-get", get),
+        ("item-request-scan", scan),
+        (
+            "item-request-commands",
+            ItemRequest::Commands {
+                table: "redis-0".into(),
+                body: b"*1\r\n$4\r\nPING\r\n".into(),
+                writes: true,
+            },
+        ),
+        (
+            "item-request-write",
+            ItemRequest::Write { writes: operations.map(write).into(), options },
+        ),
+        ("item-request-transact", ItemRequest::Transact { writes: entries(), options }),
+        ("item-request-batch", ItemRequest::Batch { writes: entries(), options }),
+        ("item-request-read-many", ItemRequest::ReadMany { reads, guarantees }),
+    ]
+    .map(|(name, request)| {
+        let is_write = matches!(request, ItemRequest::Write { .. });
+        let principal = is_write.then(|| Arc::new(crate::access::principal()));
+        (name, ForwardedRequest { session: session(), principal, request })
+    })
+    .into()
+}
+
+pub(crate) fn responses() -> Vec<(&'static str, ForwardedResponse)> {
+    let RecordedConflict { item: id, record } = conflict();
+    let written = WriteId { dot: Dot::new(us(), 2), stamp: stamp(3) };
+    let item = |value| Item {
+        id: ItemKey::clone(&id),
+        version: vector(),
+        conflicts: 1,
+        value,
+        expires_at_ms: None,
+        bounds: None,
+    };
+    let shares = BTreeMap::from([(eu().region, 7)]);
+    let bounds = Some(Box::new(Bounds { floor: -16, shares: shares.clone() }));
+    let found = Found {
+        item: item(Some(ItemValue::Json(json("1.0"), written))),
+        applied: Arc::new(vector()),
+    };
+    let siblings = ItemValue::Siblings(vec![(json("1"), written), (json("2"), written)]);
+    let items =
+        vec![item(Some(siblings)), Item { bounds, ..item(Some(ItemValue::Clamped(-9, written))) }];
+    let settled = Some(Box::new(record));
+    let written = Written {
+        dot: Some(written.dot),
+        items: vec![WrittenItem {
+            item: item(None),
+            existed: true,
+            settled,
+            has_current_values: true,
+        }],
+        holders: Some(vec![us().region, eu().region]),
+        is_repeated: true,
+    };
+    let causes = [(eu().region, "the link is paused".to_owned())].into();
+    let failure = Failure {
+        retry_after_ms: 1_500,
+        shares: Some(shares),
+        regions: Some(vec![eu().region]),
+        shortfall: Some(Shortfall { needed: 2, received: vec![us().region], causes }),
+        ..Failure::new(ErrorCode::WriteConcernUnmet, "too few".to_owned())
+    };
+    let entries = vec![Ok(written.items[0].clone()), Err(failure.clone())];
+    let results = [
+        ("item-response-results", Ok(ItemResponse::Results(entries))),
+        ("item-response-items", Ok(ItemResponse::Items(items.clone()))),
+        ("item-response-found", Ok(ItemResponse::Found(found))),
+        (
+            "item-response-page",
+            Ok(ItemResponse::Page(Page {
+                items,
+                next: Some(cursor()),
+                position: tombolo_causality::VersionVector::new(),
+            })),
+        ),
+        ("item-response-written", Ok(ItemResponse::Written(written))),
+        ("item-response-replies", Ok(ItemResponse::Replies(b"+PONG\r\n".into()))),
+        ("item-response-failed", Err(failure)),
+    ];
+    let response = |result| ForwardedResponse {
+        session: session(),
+        lost: [(eu(), 7)].into(),
+        is_decided_globally: true,
+        weak_quorum: Some(Quorum { n: 3, w: 1, r: 2, is_ordered: false, preset: None }),
+        result,
+    };
+    results.map(|(name, result)| (name, response(result))).into()
+}
