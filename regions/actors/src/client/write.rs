@@ -281,14 +281,12 @@ impl Call<'_> {
                     answer.record_in(&mut self.client.session);
                     Ok(answer)
                 }
-                Err(SubmitError::Refused(refusal))
-                    if matches!(refusal.cause(), WriteRefusal::UpgradeNeeded { .. }) =>
-                {
-                    let regions = self.region.0.tables.catalog_order.outdated();
-                    Err(TableError::UpgradeNeeded { regions }.into())
-                }
-                // A refusal reveals the items' states, so it counts as a read.
                 Err(SubmitError::Refused(refusal)) => {
+                    if let WriteRefusal::UpgradeNeeded { protocol_min } = refusal.cause() {
+                        let regions = self.region.0.tables.catalog_order.lacking(*protocol_min);
+                        return Err(TableError::UpgradeNeeded { regions }.into());
+                    }
+                    // A refusal reveals the items' states, so it counts as a read.
                     let view = self.region.view();
                     for item in &items {
                         if let Some(state) = view.get(item)? {

@@ -1,7 +1,8 @@
 //! A call waits here until the gate allows it. The catalog records a protocol once all members and witnesses
 //! read it.
 //!
-//! Every region that has heard all of them with that protocol proposes the record. It then holds while one of
+//! Every region that has heard all of them proposes the newest protocol that they share. Members of protocol 5
+//! with a witness of protocol 4 thus record 4, and 5 after the witness's upgrade. A record holds while one of
 //! them is down, and after restarts.
 
 use core::time::Duration;
@@ -52,25 +53,30 @@ impl CatalogOrder {
     /// rules.
     pub(super) async fn await_first_record(&self) {
         let is_new = !self.membership.has_agreed() && self.views.load().catalog().is_empty();
-        if is_new || self.all_read_newest() {
-            self.await_gate(NEWEST, self.wait / 2).await;
+        if is_new || self.due_protocol().is_some() {
+            let is_expected = || {
+                let protocol = newest_common(&self.protocols());
+                needs_record(self.gate(), protocol) && self.sequencer().is_ok()
+            };
+            self.until_none(|| is_expected().then_some(()), self.wait / 2).await.ok();
         }
     }
 
-    /// Proposes the record when it is due, and returns once the catalog has it.
+    /// Proposes each record when it is due, and returns once the catalog has this release's newest protocol.
     pub(crate) async fn record_protocol(self) {
-        let is_due = || self.agreement.status().stream.is_some() && self.all_read_newest();
+        let is_done = || self.gate().allows(NEWEST);
+        let is_due = || self.agreement.status().stream.is_some() && self.due_protocol().is_some();
         loop {
-            let waits = || (!self.is_recorded() && !is_due()).then_some(());
+            let waits = || (!is_done() && !is_due()).then_some(());
             match self.until_none(waits, RETRY).await {
                 Err(WaitError::TimedOut(())) => continue,
-                Ok(()) if !self.is_recorded() => {}
+                Ok(()) if !is_done() => {}
                 Ok(()) | Err(WaitError::Stopping) => return,
             }
-            let mut readers = self.speaking(|protocol| protocol >= Some(NEWEST));
+            let Some(protocol) = self.due_protocol() else { continue };
+            let mut readers = self.speaking(|spoken| spoken >= Some(protocol));
             readers.push(self.own.region);
-            let command = CatalogCommand::Upgrade { protocol: NEWEST, readers };
-            if let Err(error) = self.agree(command).await {
+            if let Err(error) = self.agree(CatalogCommand::Upgrade { protocol, readers }).await {
                 tracing::debug!(?error, "cannot record the cluster's protocol version; retrying");
             }
             sleep(RETRY).await;
@@ -83,24 +89,77 @@ impl CatalogOrder {
     }
 
     /// Returns the members and witnesses that are known not to read `protocol_min`.
-    pub(super) fn lacking(&self, protocol_min: u8) -> Vec<RegionId> {
+    pub(crate) fn lacking(&self, protocol_min: u8) -> Vec<RegionId> {
         self.speaking(|protocol| protocol.is_some_and(|protocol| protocol < protocol_min))
     }
 
-    fn all_read_newest(&self) -> bool {
-        self.speaking(|protocol| protocol < Some(NEWEST)).is_empty()
+    fn due_protocol(&self) -> Option<u8> {
+        protocol_to_record(self.gate(), &self.protocols())
     }
 
-    fn is_recorded(&self) -> bool {
-        self.gate().allows(NEWEST)
-    }
-
-    /// Returns the peers and witnesses whose protocol passes `test`. It is `None` before a handshake.
+    /// Returns the peers and witnesses whose protocol passes `test`.
     fn speaking(&self, test: impl Fn(Option<u8>) -> bool) -> Vec<RegionId> {
+        let all = self.protocols().into_iter();
+        all.filter(|(_, protocol)| test(*protocol)).map(|(region, _)| region).collect()
+    }
+
+    /// Returns each peer and witness with its protocol, which is `None` before a handshake.
+    fn protocols(&self) -> Vec<(RegionId, Option<u8>)> {
         let protocol_of = |peer| self.links.get(&peer)?.health().protocol;
         let peers =
             self.membership.peers().into_iter().map(|it| (it.region, protocol_of(it.region)));
-        let all = peers.chain(self.agreement.transport.witness_protocols());
-        all.filter(|(_, protocol)| test(*protocol)).map(|(region, _)| region).collect()
+        peers.chain(self.agreement.transport.witness_protocols()).collect()
+    }
+}
+
+/// Returns the newest protocol that all read, once all have been heard and unless the catalog has it.
+fn protocol_to_record(gate: Gate, others: &[(RegionId, Option<u8>)]) -> Option<u8> {
+    let has_heard_all = others.iter().all(|(_, protocol)| protocol.is_some());
+    let protocol = newest_common(others);
+    (has_heard_all && needs_record(gate, protocol)).then_some(protocol)
+}
+
+/// Returns the newest protocol that this region shares with all that it has heard.
+fn newest_common(others: &[(RegionId, Option<u8>)]) -> u8 {
+    others.iter().filter_map(|(_, protocol)| *protocol).fold(NEWEST, u8::min)
+}
+
+fn needs_record(gate: Gate, protocol: u8) -> bool {
+    protocol >= Gate::FIRST_RECORDED && !gate.allows(protocol)
+}
+
+#[cfg(test)]
+mod tests {
+    use tombolo_replication::Catalog;
+
+    use super::*;
+
+    fn to_record(recorded: u8, protocols: &[Option<u8>]) -> Option<u8> {
+        let mut catalog = Catalog::default();
+        catalog.upgrade(recorded);
+        let regions = ["b", "c"].map(|name| RegionId::new(name).unwrap());
+        let others: Vec<_> = regions.into_iter().zip(protocols.iter().copied()).collect();
+        protocol_to_record(catalog.gate(), &others)
+    }
+
+    #[test]
+    fn the_newest_protocol_that_all_read_is_recorded() {
+        assert_eq!(to_record(0, &[]), Some(NEWEST));
+        assert_eq!(to_record(0, &[Some(NEWEST), Some(NEWEST)]), Some(NEWEST));
+        assert_eq!(to_record(0, &[Some(NEWEST), Some(4)]), Some(4));
+        assert_eq!(to_record(4, &[Some(NEWEST), Some(NEWEST)]), Some(NEWEST));
+    }
+
+    #[test]
+    fn no_protocol_is_recorded_twice() {
+        assert_eq!(to_record(4, &[Some(NEWEST), Some(4)]), None);
+        assert_eq!(to_record(NEWEST, &[Some(NEWEST), Some(NEWEST)]), None);
+    }
+
+    #[test]
+    fn nothing_is_recorded_while_a_region_is_unheard_or_reads_no_record() {
+        assert_eq!(to_record(0, &[Some(NEWEST), None]), None);
+        assert_eq!(to_record(4, &[Some(NEWEST), None]), None);
+        assert_eq!(to_record(0, &[Some(4), Some(3)]), None);
     }
 }
