@@ -11,6 +11,7 @@ mod expiry;
 mod frames;
 mod functions;
 mod protocol_4;
+mod protocol_5;
 mod redis;
 mod requests;
 mod revisions;
@@ -211,6 +212,7 @@ fn catalogs() {
         ("catalog-with-cut", stored::catalog_with_horizon()),
         ("catalog-with-reign", strategies::catalog()),
         ("catalog-with-protocol", protocol_4::catalog()),
+        ("catalog-with-protocol-5", protocol_5::catalog()),
         ("catalog-with-times", expiry::catalog()),
         ("catalog-with-functions", functions::catalog()),
     ] {
@@ -377,6 +379,7 @@ fn every_golden_file_is_checked() {
         "void-write",
         "catalog-with-reign",
         "catalog-with-protocol",
+        "catalog-with-protocol-5",
         "probe",
         "probe-reply",
     ]);

@@ -61,6 +61,7 @@ fn an_invalid_hello_is_refused_with_a_reason() {
         (Hello { replica: replica("c"), ..peer() }, RefusalCode::Malformed),
         (Hello { protocol_max: Protocols::WITH_SEQUENCER, ..peer() }, RefusalCode::Protocol),
         (Hello { protocol_max: Protocols::WITH_AGREEMENT, ..peer() }, RefusalCode::Protocol),
+        (Hello { protocol_max: Protocols::SUPPORTED.max - 1, ..peer() }, RefusalCode::Protocol),
         (Hello { protocol_min: 8, protocol_max: 9, ..peer() }, RefusalCode::Protocol),
         (Hello { protocol_min: 9, protocol_max: 0, ..peer() }, RefusalCode::Protocol),
     ];

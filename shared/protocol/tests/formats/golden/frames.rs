@@ -214,8 +214,8 @@ fn state_transfer() -> Vec<(&'static str, Frame)> {
     let pulled = |content, is_last| {
         Frame::Pulled(Pulled { request: 300, until: until.clone(), content, is_last })
     };
-    let catalog = Arc::new(crate::stored::catalog());
-    let exceptions = Arc::new(crate::stored::exceptions());
+    let catalog = Arc::new(super::stored::catalog());
+    let exceptions = Arc::new(super::stored::exceptions());
     let head = StateHead { streams, stamp_floor, catalog, exceptions };
     let rows = super::rows::all();
     let (_, state) = rows.iter().find(|(name, _)| *name == "row-register").unwrap();
@@ -229,7 +229,7 @@ fn state_transfer() -> Vec<(&'static str, Frame)> {
         ("frame-pull-requests-after", pull(PartSelector::Requests { after: Some(position) })),
         ("frame-pulled-head", pulled(PartContent::StateHead(head), true)),
         ("frame-pulled-items", pulled(of_items(VersionVector::new()), false)),
-        ("frame-pulled-items-with-cut", pulled(of_items(crate::changes::horizon()), false)),
+        ("frame-pulled-items-with-cut", pulled(of_items(super::changes::horizon()), false)),
         ("frame-pulled-no-such-table", pulled(PartContent::NoSuchTable, true)),
         ("frame-pulled-requests", pulled(PartContent::Requests(vec![record]), true)),
         ("frame-out-of-log", Frame::OutOfLog { origin: eu(), after: 300 }),
@@ -247,9 +247,9 @@ pub(crate) fn all() -> Vec<(&'static str, Frame)> {
         ("frame-hello-history", hello(VersionVector::new(), Purpose::History)),
         ("frame-hello-agree", hello(VersionVector::new(), Purpose::Agree)),
         ("frame-welcome", welcome(VersionVector::new(), false)),
-        ("frame-welcome-with-cut", welcome(crate::changes::horizon(), false)),
+        ("frame-welcome-with-cut", welcome(super::changes::horizon(), false)),
         ("frame-welcome-of-more", welcome(VersionVector::new(), true)),
-        ("frame-welcome-of-more-with-cut", welcome(crate::changes::horizon(), true)),
+        ("frame-welcome-of-more-with-cut", welcome(super::changes::horizon(), true)),
         ("frame-batch", batch()),
         ("frame-ask", Frame::RequestChanges { origin: eu(), after: 0, up_to: 300 }),
         ("frame-heartbeat", heartbeat(vec![])),
@@ -275,7 +275,8 @@ pub(crate) fn all() -> Vec<(&'static str, Frame)> {
     let hash = RunningHash([7; 16]);
     all.push(("frame-history", Frame::History { seq: 300, hash: Some(hash) }));
     all.push(("frame-history-untold", Frame::History { seq: u64::MAX, hash: None }));
-    all.extend(crate::agreement::frames());
+    all.extend(super::agreement::frames());
+    all.extend(super::protocol_5::frames());
     all.extend(refusals());
     all.extend(tables());
     all.extend(members());

@@ -97,15 +97,17 @@ pub(crate) fn changes() -> Vec<(&'static str, Change)> {
         ("change-announce", change(12, Body::Announce(vec![void_write().item]))),
         ("change-document", super::documents::written()),
         ("change-upgrade", change(1, Body::Upgrade(4))),
+        // Protocol 4 reads the record of any protocol.
+        ("change-upgrade-to-5", super::protocol_5::upgrade()),
         ("change-members-joining", change(19, Body::Members(Box::new(with_joining())))),
         ("change-define-preset", change(7, Body::Define(Box::new(table)))),
         ("change-redefine-extended", change(30, Body::Redefine(Box::new(extended())))),
         ("change-redefine-schema", change(30, Body::Redefine(Box::new(with_schema())))),
     ]
     .into_iter()
-    .chain(crate::expiry::changes())
-    .chain(crate::functions::changes())
-    .chain(crate::requests::changes())
+    .chain(super::expiry::changes())
+    .chain(super::functions::changes())
+    .chain(super::requests::changes())
     .collect()
 }
 

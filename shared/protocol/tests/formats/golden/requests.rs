@@ -137,7 +137,7 @@ pub(crate) fn requests() -> Vec<(&'static str, ForwardedRequest)> {
     ]
     .map(|(name, request)| {
         let is_write = matches!(request, ItemRequest::Write { .. });
-        let principal = is_write.then(|| Arc::new(crate::access::principal()));
+        let principal = is_write.then(|| Arc::new(super::access::principal()));
         (name, ForwardedRequest { session: session(), principal, request })
     })
     .into()

@@ -1,0 +1,41 @@
+//! These fixtures cover the messages that carry the number of protocol 5.
+
+use tombolo_causality::VersionVector;
+use tombolo_protocol::{Frame, Hello, Purpose, Welcome};
+use tombolo_replication::{Body, Catalog, Change, RunningHash, StreamPosition};
+
+use super::changes::{ap, change, us, vector};
+
+pub(crate) fn upgrade() -> Change {
+    change(1, Body::Upgrade(5))
+}
+
+pub(crate) fn catalog() -> Catalog {
+    let mut catalog = super::protocol_4::catalog();
+    catalog.upgrade(5);
+    catalog
+}
+
+pub(crate) fn frames() -> Vec<(&'static str, Frame)> {
+    let hello = Hello {
+        cluster: "prod".to_owned(),
+        region: us().region,
+        replica: us(),
+        protocol_min: 1,
+        protocol_max: 5,
+        vector: VersionVector::new(),
+        purpose: Purpose::Agree,
+    };
+    let welcome = Welcome {
+        replica: ap(),
+        protocol: 5,
+        vector: vector(),
+        horizon: VersionVector::new(),
+        dialer_position: StreamPosition { seq: 300, hash: RunningHash(*b"0123456789abcdef") },
+        knows_more_members: false,
+    };
+    vec![
+        ("frame-hello-protocol-5", Frame::Hello(hello)),
+        ("frame-welcome-protocol-5", Frame::Welcome(welcome)),
+    ]
+}
