@@ -58,6 +58,9 @@ pub struct WorldPlan {
     pub faults: Vec<FaultKind>,
     /// The mean time between faults, in simulated ms.
     pub fault_every_ms: u64,
+    /// The newest protocol of each region's first release, if the world upgrades its regions. The list repeats,
+    /// and must not be empty.
+    pub first_protocols: &'static [u8],
     /// True if the world keeps an event log. This does not affect the run.
     pub logs_events: bool,
     /// The planted bug, if any.
@@ -138,6 +141,9 @@ const EXTRA_FAULTS: &[FaultKind] = &[
     FaultKind::HistoryForked,
 ];
 
+/// The mixes of releases with which a swarm world begins. A separate generator draws one.
+const FIRST_PROTOCOLS: &[&[u8]] = &[&[3], &[4], &[3, 4], &[4, 5]];
+
 /// The relative sizes of swarm worlds. Most are small, because many small worlds find more than a large one.
 const SIZES: &[u64] = &[1, 1, 1, 2, 4, 16];
 
@@ -162,6 +168,7 @@ impl WorldPlan {
             settle_ms_max: 300_000,
             faults: [BASE_FAULTS, EXTRA_FAULTS].concat(),
             fault_every_ms: 20_000,
+            first_protocols: &[3],
             logs_events: false,
             mutant: None,
             weakening: None,
@@ -236,6 +243,7 @@ impl WorldPlan {
         let mut extra_random = Random::new(seed ^ 0x1a7e_0f7a);
         plan.faults = BASE_FAULTS.iter().copied().filter(|_| random.one_in(3)).collect();
         plan.faults.extend(EXTRA_FAULTS.iter().filter(|_| extra_random.one_in(3)));
+        plan.first_protocols = Random::new(seed ^ 0x4e1e_0f7a).pick::<&[u8]>(FIRST_PROTOCOLS);
         plan.clock_tick_ms = random.pick([1, 1, 15, 1_000]);
         let mut rate = |often: u64| {
             if random.one_in(2) { 0 } else { often * (1 + random.below(20)) }
@@ -282,9 +290,9 @@ impl WorldPlan {
         is_frame_fault || self.allows(fault)
     }
 
-    /// Returns true if the regions begin with the previous release. Only its peers see a process as that, so
+    /// Returns true if the regions begin with earlier releases. Only its peers see a process as one, so
     /// the world must never shrink to one region.
-    pub(crate) fn begins_before_protocol_4(&self) -> bool {
+    pub(crate) fn begins_with_earlier_releases(&self) -> bool {
         let may_shrink =
             [FaultKind::RegionRemoved, FaultKind::OrdererRemoved].map(|it| self.allows(it));
         self.allows(FaultKind::ProcessUpgraded)

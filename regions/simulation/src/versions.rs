@@ -4,8 +4,8 @@
 //! processes negotiate another protocol, and some batches get a kind that the older version does not know.
 //! The wire translates both back for newer processes. Older ones receive them unchanged and refuse them.
 //!
-//! The previous release exists only in its handshakes, which offer protocol 3. No process of it may meet a
-//! catalog that records protocol 4.
+//! An earlier release exists only in its handshakes, which offer protocol 3 or 4. No process of it may meet a
+//! catalog that records a later protocol.
 
 use std::collections::BTreeSet;
 
@@ -14,8 +14,6 @@ use tombolo_protocol::{
     FRAME_HEADER_BYTES, Frame, FrameHeader, Hello, Protocols, Welcome, decode_frame, encode_frame,
 };
 
-/// The protocols of the previous release.
-pub(crate) const PREVIOUS: Protocols = Protocols { min: 1, max: Protocols::WITH_AGREEMENT };
 /// The protocols of the older version.
 pub(crate) const OLDER: Protocols = Protocols::SUPPORTED;
 /// The protocols of the newer version during the upgrade and, below, after it.
@@ -33,6 +31,11 @@ pub(crate) const KIND: usize = VERSION + 1;
 
 /// The longest frame that a region of the simulation sends, in bytes.
 pub(crate) const FRAME_BYTES_MAX: usize = 256 << 10;
+
+/// Returns true if a process with `protocols` runs an earlier release.
+pub(crate) fn is_earlier(protocols: Protocols) -> bool {
+    protocols.max < OLDER.max
+}
 
 /// Returns true if a process with `protocols` runs the newer version.
 pub(crate) fn is_newer(protocols: Protocols) -> bool {
@@ -68,7 +71,7 @@ pub(crate) fn translate_outgoing(
         return unchanged();
     }
     let handshake = match decode(frame) {
-        Some(Frame::Batch(_)) if protocols == PREVIOUS => return unchanged(),
+        Some(Frame::Batch(_)) if is_earlier(protocols) => return unchanged(),
         Some(Frame::Hello(hello)) => {
             let Protocols { min, max } = protocols;
             Frame::Hello(Hello { protocol_min: min, protocol_max: max, ..hello })
@@ -110,7 +113,7 @@ pub(crate) fn translate_incoming(
         return (frame, None);
     }
     let (is_newer, has_newer) = (frame[VERSION] == NEWER, has_newer_content(&frame));
-    if protocols != PREVIOUS && (is_newer || has_newer) {
+    if !is_earlier(protocols) && (is_newer || has_newer) {
         frame[VERSION] = 1;
         frame[KIND] -= if has_newer { NEWER_KIND_OFFSET } else { 0 };
         seal(&mut frame);

@@ -273,10 +273,11 @@ impl World {
     }
 
     fn begin(&mut self) {
-        let begins_before_protocol_4 = self.env.plan.begins_before_protocol_4();
+        let begins_with_earlier_releases = self.env.plan.begins_with_earlier_releases();
+        let first_protocols = self.env.plan.first_protocols;
         for region in &mut self.regions {
-            if begins_before_protocol_4 {
-                region.protocols = crate::versions::PREVIOUS;
+            if begins_with_earlier_releases {
+                region.protocols.max = first_protocols[region.index % first_protocols.len()];
             }
             self.env.queue.schedule(0, ScheduledEvent::Restart(region.process()));
         }

@@ -9,7 +9,7 @@ use crate::network::RegionIndex;
 use crate::random::Random;
 use crate::region::ProcessState;
 use crate::scheduled_event::{FaultFollowUp, ScheduledEvent};
-use crate::versions::{BOTH, NEWER_ONLY, OLDER, PREVIOUS};
+use crate::versions::{BOTH, NEWER_ONLY, OLDER, is_earlier};
 
 impl World {
     pub(super) fn next_fault_in_us(&mut self) -> u64 {
@@ -214,7 +214,7 @@ impl World {
     /// Upgrades the region to the next version. Returns false if there is none.
     fn upgrade(&mut self, region: RegionIndex) -> bool {
         let protocols = match self.regions[region].protocols {
-            PREVIOUS => OLDER,
+            protocols if is_earlier(protocols) => OLDER,
             OLDER => BOTH,
             BOTH => NEWER_ONLY,
             _ => return false,

@@ -8,7 +8,7 @@ use crate::events::ObservedEvent;
 use crate::invariant::Invariant;
 use crate::network::{RegionIndex, site_of};
 use crate::region::ProcessFailure;
-use crate::versions::{PREVIOUS, is_newer};
+use crate::versions::{is_earlier, is_newer};
 
 impl World {
     pub(super) fn drain_events(&mut self) {
@@ -139,7 +139,9 @@ impl World {
         if !own.is_empty() && env.joined_regions.contains(&committing.name) {
             env.record_path(PathKind::NewcomerWrote);
         }
-        if committing.protocols == PREVIOUS && open.view().catalog().protocol() > PREVIOUS.max {
+        if is_earlier(committing.protocols)
+            && open.view().catalog().protocol() > committing.protocols.max
+        {
             let detail =
                 format!("{} does not support the cluster's recorded protocol", committing.name);
             env.check(Err(Invariant::I6.violated(detail)));

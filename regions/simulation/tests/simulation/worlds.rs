@@ -69,9 +69,13 @@ fn a_failing_world_is_made_smaller_and_still_fails() {
 }
 
 #[test]
-fn regions_of_the_previous_release_are_upgraded_one_by_one() {
+fn regions_of_earlier_releases_are_upgraded_one_by_one() {
     let mut plan = WorldPlan::single(1, 1);
     (plan.regions, plan.run_ms, plan.fault_every_ms) = (3, 15_000, 2_000);
     plan.faults = vec![FaultKind::ProcessUpgraded];
-    assert_eq!(run(&plan).violation, None);
+    let mixes: [&[u8]; 4] = [&[3], &[4], &[3, 4], &[4, 5]];
+    for protocols in mixes {
+        plan.first_protocols = protocols;
+        assert_eq!(run(&plan).violation, None, "{protocols:?}");
+    }
 }
