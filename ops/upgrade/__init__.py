@@ -1,0 +1,1 @@
+"""The parts of ops/upgrade-check. `scenario` has the steps, in their order."""

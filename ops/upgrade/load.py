@@ -1,0 +1,67 @@
+"""A client in each region writes rounds until it is stopped. A round writes to every table of `tables`."""
+
+import threading
+
+from . import couch_load, redis_load, rest_load
+from .assertions import until
+from .region import Region
+from .tables import REDIS_DATABASES
+
+# Each client gets this many rounds acknowledged between two steps.
+ROUNDS = 5
+
+
+class Client(threading.Thread):
+    def __init__(self, name: str, region: Region) -> None:
+        super().__init__(name=name, daemon=True)
+        self.rest = rest_load.RestWriter(name, region)
+        self.couch = couch_load.CouchWriter(name, region)
+        self.redis = [redis_load.RedisWriter(name, region, database) for database in REDIS_DATABASES]
+        self.rounds = 0
+        self.is_done = False
+        self.error: Exception | None = None
+
+    def run(self) -> None:
+        try:
+            while not self.is_done:
+                self.write_round()
+        except Exception as error:  # noqa: BLE001 - the main thread raises it
+            self.error = error
+
+    def write_round(self) -> None:
+        self.rest.write_round(self.rounds)
+        self.couch.write_round(self.rounds)
+        for writer in self.redis:
+            writer.write_round(self.rounds)
+        self.rounds += 1
+
+    def writes(self) -> int:
+        return self.rest.writes + self.couch.writes + sum(writer.writes for writer in self.redis)
+
+
+def wait_for_rounds(clients: list[Client]) -> None:
+    goals = {client: client.rounds + ROUNDS for client in clients}
+
+    def behind() -> object:
+        for client in clients:
+            if client.error:
+                raise client.error
+        return [client.name for client, goal in goals.items() if client.rounds < goal] or None
+
+    until("every client gets writes acknowledged", behind)
+
+
+def stop(clients: list[Client]) -> None:
+    for client in clients:
+        client.is_done = True
+    for client in clients:
+        client.join()
+        if client.error:
+            raise client.error
+
+
+def check(region: Region, clients: list[Client]) -> None:
+    """The region must hold exactly the acknowledged writes."""
+    rest_load.check(region, [client.rest for client in clients])
+    couch_load.check(region, [client.couch for client in clients])
+    redis_load.check(region, [writer for client in clients for writer in client.redis])
