@@ -1,231 +1,45 @@
-//! This module builds each listener's `OpenAPI` 3.1 document.
+//! This module serves the API reference: each listener's `OpenAPI` 3.1 document, and a page that shows it.
 //!
-//! Calls come from [`operations`], bodies from the serialized types, and statuses from the error table. Tests
-//! check that the document has exactly the routes, methods and codes that are served.
+//! The documents are generated and committed, so that a build of the server compiles neither the generator nor
+//! `utoipa`. A test fails when they are out of date. To rewrite them, run
+//! `TOMBOLO_WRITE_PAGE=1 ops/check api`.
 
-mod access;
-mod changes;
-mod conflicts;
-mod console;
-mod entries;
-mod examples;
-mod items;
-mod operations;
-mod operators;
+mod documents;
 pub(crate) mod pages;
+
+// The generator and the descriptions that it reads.
+#[cfg(test)]
+mod access;
+#[cfg(test)]
+mod changes;
+#[cfg(test)]
+mod conflicts;
+#[cfg(test)]
+mod console;
+#[cfg(test)]
+mod entries;
+#[cfg(test)]
+mod examples;
+#[cfg(test)]
+mod generator;
+#[cfg(test)]
+mod items;
+#[cfg(test)]
+mod operations;
+#[cfg(test)]
+mod operators;
+#[cfg(test)]
 mod parameters;
+#[cfg(test)]
 mod problems;
+#[cfg(test)]
 mod resolvers;
+#[cfg(test)]
 mod schemas;
+#[cfg(test)]
 mod tables;
 
-use std::sync::OnceLock;
-
-use actix_web::HttpResponse;
-use actix_web::http::StatusCode;
-use utoipa::openapi::path::{Operation, OperationBuilder};
-use utoipa::openapi::request_body::RequestBodyBuilder;
-use utoipa::openapi::schema::{AnyOfBuilder, Schema};
-use utoipa::openapi::security::{Http, HttpAuthScheme, SecurityRequirement, SecurityScheme};
-use utoipa::openapi::tag::TagBuilder;
-use utoipa::openapi::{
-    ComponentsBuilder, ContentBuilder, InfoBuilder, LicenseBuilder, OpenApi, OpenApiBuilder,
-    PathItem, PathsBuilder, Ref, RefOr, Required, Response, ResponseBuilder,
-};
-
-use self::operations::{BodySpec, MERGE_PATCH, OperationSpec, ResponseSpec};
-use self::parameters::{Param, ParamLocation};
-use crate::data::changes::EVENT_STREAM;
-use crate::http::route::{ListenerKind, RouteClass, Rule, Verb};
-use crate::request::ApiRequest;
-use crate::request::context::ApiContext;
-
-const ABOUT: &str = "\
-Tombolo is a geo-replicated store with multi-leader, leader-follower and quorum tables. Every route that \
-accepts `GET` also accepts `HEAD`. Every error is `application/problem+json` with a stable `code`. Its \
-`retryable` says whether a retry is safe and may succeed, and its `outcome` says whether the request \
-took effect. An unknown path gets 404 `no_such_route`. An unsupported method gets 405 \
-`method_not_allowed` with `Allow`. A path of more than 8192 bytes gets 414 `path_too_long`. A request \
-that is not valid HTTP gets a status and no body. Every response carries a session token. A client that \
-sends its latest token to any region sees nothing older than its earlier reads and writes. An unknown \
-query parameter gets 400 `unknown_parameter`. A parameter of another call is ignored, unless it selects \
-an item or a range and the call changes a table. A definition that needs a feature of a later version \
-gets 422 `not_supported_yet`. If the region has `security.tokens`, send `Authorization: Bearer TOKEN`. A \
-port that needs TLS answers plain text with 400 `tls_required`.";
-
-/// The name of the security scheme.
-const BEARER: &str = "bearer";
-
-/// The groups of operations, in the order in which a user needs them.
-const TAGS: [(&str, &str); 8] = [
-    ("tables", "Define tables and their rules for concurrent writes"),
-    ("items", "Read and write items"),
-    ("conflicts", "Review and settle writes that lost to concurrent ones"),
-    ("region", "Inspect and maintain this region"),
-    ("links", "Manage the links to other regions"),
-    ("members", "Manage the cluster's members"),
-    ("access", "Issue and revoke tokens, and read the audit log"),
-    ("pages", "Browse the API reference and the console"),
-];
-
-/// Answers `GET /openapi.json`. Each listener's document is rendered on first use.
-pub(crate) fn get(cx: &ApiContext, request: &ApiRequest<'_>) -> HttpResponse {
-    static DOCUMENTS: [OnceLock<Vec<u8>>; 2] = [const { OnceLock::new() }; 2];
-    // Serializing plain text cannot fail.
-    let render = || serde_json::to_vec(&document(request.listener)).unwrap_or_default();
-    let text = DOCUMENTS[request.listener as usize].get_or_init(render);
-    cx.responses.json(StatusCode::OK, text.clone())
-}
-
-fn document(listener: ListenerKind) -> OpenApi {
-    let mut paths = PathsBuilder::new();
-    for class in listener.classes() {
-        let mut item = PathItem::default();
-        for operation in operations::for_class(class) {
-            let described = Some(describe(operation, listener));
-            match operation.verb {
-                Verb::Get => item.get = described,
-                Verb::Put => item.put = described,
-                Verb::Patch => item.patch = described,
-                Verb::Delete => item.delete = described,
-                Verb::Post => item.post = described,
-            }
-        }
-        paths = paths.path(class.template(), item);
-    }
-    let title = match listener {
-        ListenerKind::Api => "Tombolo API",
-        ListenerKind::Admin => "Tombolo admin API",
-    };
-    let licence = LicenseBuilder::new().name("MIT OR Apache-2.0").build();
-    let info = InfoBuilder::new()
-        .title(title)
-        .version(env!("CARGO_PKG_VERSION"))
-        .description(Some(ABOUT))
-        .license(Some(licence));
-    let tags =
-        TAGS.map(|(name, meaning)| TagBuilder::new().name(name).description(Some(meaning)).build());
-    let components = ComponentsBuilder::new()
-        .schemas_from_iter(schemas::all())
-        .security_scheme(BEARER, SecurityScheme::Http(Http::new(HttpAuthScheme::Bearer)));
-    OpenApiBuilder::new()
-        .info(info.build())
-        .paths(paths.build())
-        .components(Some(components.build()))
-        .tags(Some(tags))
-        .build()
-}
-
-/// Returns the query parameters of a call, for the error about an unknown one.
-pub(crate) fn parameters_read(class: RouteClass, verb: Verb) -> Vec<&'static str> {
-    let operations = operations::for_class(class).filter(|operation| operation.verb == verb);
-    let own = operations.flat_map(|operation| operation.parameters.iter().copied().flatten());
-    let common = own.chain(&parameters::ON_EVERY_CALL);
-    common.filter(|parameter| parameter.location == ParamLocation::Query).map(|p| p.name).collect()
-}
-
-fn describe(operation: &OperationSpec, listener: ListenerKind) -> Operation {
-    let source = examples::curl(operation, listener);
-    let samples = serde_json::json!([{"lang": "Shell", "label": "curl", "source": source}]);
-    let mut described = OperationBuilder::new()
-        .operation_id(Some(operation.id))
-        .summary(Some(operation.summary))
-        .extensions(Some([("x-codeSamples", samples)].into_iter().collect()))
-        .tag(operation.tag);
-    let rule = operation.class.rule(operation.verb);
-    if rule != Rule::Open {
-        // A region without `security.tokens` needs none.
-        let either = [SecurityRequirement::new(BEARER, [""; 0]), SecurityRequirement::default()];
-        let needs = format!("With `security.tokens`, it needs {}.", rule.describe());
-        described = described.securities(Some(either)).description(Some(needs));
-    }
-    let traced: &[&Param] =
-        if operation.class.is_read(operation.verb) { &[] } else { &[&parameters::TRACEPARENT] };
-    let common = parameters::ON_EVERY_CALL.iter().chain(traced);
-    for parameter in operation.parameters.iter().copied().flatten().chain(common) {
-        described = described.parameter(parameter.describe());
-    }
-    if let Some(BodySpec { meaning, media, schema }) = operation.body {
-        let mut body =
-            RequestBodyBuilder::new().description(Some(meaning)).required(Some(Required::True));
-        for media in media {
-            let schema = if *media == MERGE_PATCH { "MergePatch" } else { schema };
-            body = body.content(*media, content(schema));
-        }
-        described = described.request_body(Some(body.build()));
-    }
-    for reply in operation.replies {
-        described = described.response(reply.status.to_string(), success_response(reply));
-    }
-    let is_checked = listener == ListenerKind::Admin && rule != Rule::Open;
-    let operators: &[&str] = if is_checked { problems::ADMIN_CALL } else { &[] };
-    let access: &[&str] = if rule == Rule::Open { &[] } else { problems::GUARDED_CALL };
-    let contract: &[&str] =
-        if operation.class.refuses_unknown_parameters() { problems::V1_CALL } else { &[] };
-    let data: &[&str] = if operation.class.needs_data() { problems::DATA_CALL } else { &[] };
-    // Any node may have to relay the call.
-    let relayed: &[&str] = match operation.class {
-        RouteClass::Live | RouteClass::Ready => &[],
-        class if class.is_read(operation.verb) => &["starting", "storage_unavailable"],
-        _ => &["starting", "storage_unavailable", "forward_unanswered"],
-    };
-    let common =
-        problems::EVERY_CALL.iter().chain(contract).chain(operators).chain(access).chain(data);
-    let codes = operation.problems.iter().copied().flatten().chain(common).chain(relayed).copied();
-    for (status, meaning) in problems::by_status(operation.class, codes) {
-        described = described
-            .response(status.to_string(), error_response(operation.verb, status, &meaning));
-    }
-    described.build()
-}
-
-/// Refers to one schema, or to the two of `Usual or Other`.
-fn content(schema: &str) -> utoipa::openapi::Content {
-    let schema: RefOr<Schema> = match schema.split_once(" or ") {
-        None => Ref::from_schema_name(schema).into(),
-        Some((usual, other)) => {
-            let [usual, other] = [usual, other].map(Ref::from_schema_name);
-            Schema::AnyOf(AnyOfBuilder::new().item(usual).item(other).build()).into()
-        }
-    };
-    ContentBuilder::new().schema(Some(schema)).build()
-}
-
-fn success_response(reply: &ResponseSpec) -> Response {
-    let mut response =
-        with_headers(ResponseBuilder::new().description(reply.meaning), reply.headers);
-    if let Some((media, schema)) = reply.body {
-        response = response.content(media, content(schema));
-        if schema == changes::PAGE {
-            response = response.content(EVENT_STREAM, content("Text"));
-        }
-    }
-    response.build()
-}
-
-fn error_response(verb: Verb, status: u16, meaning: &str) -> Response {
-    let headers: &[&Param] = match status {
-        401 => &[&parameters::CHALLENGE],
-        412 => &[&parameters::SCOPE],
-        415 if verb == Verb::Patch => {
-            &[&parameters::ACCEPT, &parameters::ACCEPT_ENCODING, &parameters::ACCEPT_PATCH]
-        }
-        415 => &[&parameters::ACCEPT, &parameters::ACCEPT_ENCODING],
-        429 | 503 | 507 => &[&parameters::RETRY_AFTER],
-        504 => &[&parameters::ACKS_IF_UNMET],
-        _ => &[],
-    };
-    with_headers(ResponseBuilder::new().description(meaning), headers)
-        .content("application/problem+json", content("Problem"))
-        .build()
-}
-
-fn with_headers(mut response: ResponseBuilder, headers: &[&Param]) -> ResponseBuilder {
-    for header in parameters::ON_EVERY_REPLY.iter().chain(headers) {
-        response = response.header(header.name, header.describe_header());
-    }
-    response
-}
+pub(crate) use self::documents::{get, parameters_read};
 
 #[cfg(test)]
 mod manual_tests;

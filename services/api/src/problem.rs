@@ -24,7 +24,9 @@ use tombolo_storage::StorageError;
 
 pub(crate) use self::access::{AccessRefusal, BadCredential, Limit};
 pub(crate) use self::detail::{Expected, Subject};
+#[cfg(test)]
 pub(crate) use self::reply::ProblemBody;
+#[cfg(test)]
 pub(crate) use self::table::ProblemEntry;
 use crate::http::percent::PercentError;
 

@@ -5,7 +5,6 @@ use actix_web::http::{Method, StatusCode};
 use serde::Serialize;
 use tombolo_actors::{AgreementReport, Witness};
 use tombolo_causality::RegionId;
-use utoipa::ToSchema;
 
 use crate::http::route::{Route, Verb};
 use crate::problem::Problem;
@@ -13,12 +12,13 @@ use crate::request::context::ApiContext;
 use crate::telemetry::metrics;
 
 /// The Raft group that decides tables and members, as far as this region knows.
-#[derive(Serialize, ToSchema)]
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub(crate) struct Agreement {
     /// False until the group has formed. Until then the first member decides alone.
     begun: bool,
     /// The region that leads; null while none is known.
-    #[schema(required)]
+    #[cfg_attr(test, schema(required))]
     leader: Option<String>,
     /// Rises with each election.
     term: u64,
@@ -35,7 +35,8 @@ pub(crate) struct Agreement {
 }
 
 /// The result of a promotion.
-#[derive(Serialize, ToSchema)]
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub(crate) struct Promotion {
     /// The regions that the new majority excludes; empty if a majority answered anyway.
     without: Vec<String>,

@@ -15,7 +15,6 @@ use tombolo_causality::RegionId;
 use tombolo_protocol::DecodeError;
 use tombolo_storage::StorageError;
 use tombolo_storage::audit::AuditEntry;
-use utoipa::ToSchema;
 
 use crate::data::scan;
 use crate::http::rfc3339;
@@ -27,25 +26,25 @@ use crate::request::context::ApiContext;
 const PEER_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// A page of the audit log.
-#[derive(Serialize, Deserialize, ToSchema)]
-#[schema(as = Audit)]
+#[derive(Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = Audit))]
 pub(crate) struct AuditBody {
     entries: Vec<Entry>,
     /// The cursor of the next page, or null at the end.
-    #[schema(required)]
+    #[cfg_attr(test, schema(required))]
     next: Option<String>,
     /// The regions whose entries are missing from this page.
     unreachable: Vec<String>,
 }
 
 /// An operator's action, or the refusal of one.
-#[derive(Serialize, Deserialize, ToSchema)]
-#[schema(as = AuditEntry)]
+#[derive(Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = AuditEntry))]
 struct Entry {
     /// The entry's id. As a cursor, it leads to the entries before it.
     id: String,
     /// The time of the result, by that region's clock.
-    #[schema(format = DateTime)]
+    #[cfg_attr(test, schema(format = DateTime))]
     at: String,
     /// The region that got the call.
     region: String,

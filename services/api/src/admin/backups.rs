@@ -10,7 +10,6 @@ use actix_web::http::StatusCode;
 use serde::{Deserialize, Serialize};
 use tombolo_actors::{CompletedBackup, RecordedBy};
 use tombolo_datatypes::JsonText;
-use utoipa::ToSchema;
 
 use crate::admin::region::vector_object;
 use crate::http::rfc3339;
@@ -19,17 +18,17 @@ use crate::request::ApiRequest;
 use crate::request::context::ApiContext;
 
 /// The destination of a backup.
-#[derive(Debug, Serialize, Deserialize, ToSchema)]
+#[derive(Debug, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = BackupRequest))]
 #[serde(deny_unknown_fields)]
-#[schema(as = BackupRequest)]
 pub(crate) struct BackupRequestBody {
     /// The absolute path of an empty or missing directory below the setting `backup.directory`.
     path: String,
 }
 
 /// A durable backup.
-#[derive(Serialize, ToSchema)]
-#[schema(as = Backup)]
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = Backup))]
 pub(crate) struct BackupBody {
     path: String,
     /// Exactly the changes that were visible when the backup began.
@@ -40,7 +39,7 @@ pub(crate) struct BackupBody {
     items: u64,
     /// The length of its state file.
     bytes: u64,
-    #[schema(format = DateTime)]
+    #[cfg_attr(test, schema(format = DateTime))]
     taken_at: String,
     duration_ms: u64,
 }

@@ -11,7 +11,6 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use tombolo_causality::RegionId;
 use tombolo_console::{AdminCall, Backend};
-use utoipa::ToSchema;
 
 use crate::request::context::ApiContext;
 
@@ -19,8 +18,8 @@ use crate::request::context::ApiContext;
 const PEER_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The reports of all regions that hold data.
-#[derive(Default, Serialize, ToSchema)]
-#[schema(as = Cluster)]
+#[derive(Default, Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = Cluster))]
 pub(crate) struct ClusterBody {
     /// The regions that answered, this one first.
     regions: Vec<Reports>,
@@ -28,8 +27,8 @@ pub(crate) struct ClusterBody {
 }
 
 /// One region's answers, in the form of its own release.
-#[derive(Serialize, ToSchema)]
-#[schema(as = RegionReports)]
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = RegionReports))]
 struct Reports {
     /// Its answer to `GET /v1/region`.
     region: Value,
@@ -42,8 +41,8 @@ struct Reports {
 }
 
 /// A region that did not answer.
-#[derive(Serialize, Deserialize, ToSchema)]
-#[schema(as = UnreachableRegion)]
+#[derive(Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = UnreachableRegion))]
 pub(super) struct Unreachable {
     pub(super) region: String,
     pub(super) reason: String,

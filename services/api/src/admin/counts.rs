@@ -14,7 +14,6 @@ use serde::Serialize;
 use tokio::time::timeout;
 use tombolo_actors::Region;
 use tombolo_replication::access::Grant;
-use utoipa::ToSchema;
 
 use self::counter::TableCounter;
 use crate::http::rfc3339;
@@ -35,11 +34,11 @@ pub(crate) struct Counts {
 }
 
 /// The latest counts. They are approximate while tables are written.
-#[derive(Serialize, ToSchema)]
-#[schema(as = Counts)]
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = Counts))]
 pub(crate) struct CountsBody {
     /// The time at which the oldest of these counts began.
-    #[schema(required, format = DateTime)]
+    #[cfg_attr(test, schema(required, format = DateTime))]
     counted_at: Option<String>,
     /// True if newer counts are under way. Ask again to get them.
     counting: bool,
@@ -47,16 +46,17 @@ pub(crate) struct CountsBody {
 }
 
 /// The counts of one table. They are null before the first count and during a catch-up.
-#[derive(Serialize, ToSchema)]
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 struct TableCount {
     table: String,
-    #[schema(required)]
+    #[cfg_attr(test, schema(required))]
     items: Option<u64>,
     /// The size of its keys and encoded rows, with versions, conflicts and deletions that are still kept. Indexes
     /// and the state file's free space do not count.
-    #[schema(required)]
+    #[cfg_attr(test, schema(required))]
     bytes: Option<u64>,
-    #[schema(required)]
+    #[cfg_attr(test, schema(required))]
     open_conflicts: Option<u64>,
 }
 

@@ -10,7 +10,6 @@ use actix_web::http::StatusCode;
 use serde::Serialize;
 use tombolo_actors::find_table;
 use tombolo_actors::host::permits::run_blocking;
-use utoipa::ToSchema;
 
 use crate::admin::region::{ExceptionBody, exceptions, vector_object};
 use crate::problem::Problem;
@@ -18,12 +17,12 @@ use crate::request::ApiRequest;
 use crate::request::context::ApiContext;
 
 /// A hash of all visible data.
-#[derive(Serialize, ToSchema)]
-#[schema(as = Digest)]
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = Digest))]
 pub(crate) struct DigestBody {
     version_vector: BTreeMap<String, u64>,
     /// The quarantined (set aside) changes.
-    #[schema(max_items = 1000)]
+    #[cfg_attr(test, schema(max_items = 1000))]
     exceptions: Vec<ExceptionBody>,
     digest: String,
     /// The number of items that it covers.

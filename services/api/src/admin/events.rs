@@ -14,7 +14,6 @@ use futures_util::future::join_all;
 use serde::{Deserialize, Serialize};
 use tombolo_causality::RegionId;
 use tombolo_console::{AdminCall, Backend};
-use utoipa::ToSchema;
 
 pub(crate) use self::log::EventLog;
 use self::log::{Entry, Kind};
@@ -29,12 +28,12 @@ use crate::request::query::Query;
 const PEER_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// A page of events.
-#[derive(Default, Serialize, Deserialize, ToSchema)]
-#[schema(as = Events)]
+#[derive(Default, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = Events))]
 pub(crate) struct EventsBody {
     events: Vec<Entry>,
     /// The cursor of the next page, or null at the end.
-    #[schema(required)]
+    #[cfg_attr(test, schema(required))]
     next: Option<String>,
     /// The regions whose events are missing from this page.
     unreachable: Vec<Unreachable>,

@@ -10,7 +10,6 @@ use tombolo_causality::RegionId;
 use tombolo_datatypes::{Element, Operation};
 use tombolo_replication::access::Grant;
 use tombolo_replication::{TableDefinition, Takeover};
-use utoipa::ToSchema;
 
 use crate::http::rfc3339;
 use crate::problem::{Problem, excerpt};
@@ -19,14 +18,14 @@ use crate::request::context::ApiContext;
 use crate::request::definition::strategy;
 
 /// A move of a table's home.
-#[derive(Deserialize, ToSchema)]
+#[derive(Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = HomeRequest))]
 #[serde(deny_unknown_fields)]
-#[schema(as = HomeRequest)]
 pub(crate) struct HomeRequestBody {
     /// The new home.
     region: String,
     #[serde(default)]
-    #[schema(inline)]
+    #[cfg_attr(test, schema(inline))]
     kind: Kind,
     /// Changes nothing, and shows the result and the writes that the move would leave unreplicated.
     #[serde(default)]
@@ -37,16 +36,16 @@ pub(crate) struct HomeRequestBody {
 }
 
 /// A move of all tables of one home.
-#[derive(Deserialize, ToSchema)]
+#[derive(Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = FailoverRequest))]
 #[serde(deny_unknown_fields)]
-#[schema(as = FailoverRequest)]
 pub(crate) struct FailoverRequestBody {
     /// The present home.
     from: String,
     /// The new home.
     to: String,
     #[serde(default)]
-    #[schema(inline)]
+    #[cfg_attr(test, schema(inline))]
     kind: Kind,
     /// Shows the result of the move, and changes nothing.
     #[serde(default)]
@@ -57,15 +56,16 @@ pub(crate) struct FailoverRequestBody {
 }
 
 /// The tables of a move.
-#[derive(Serialize, ToSchema)]
-#[schema(as = Failover)]
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = Failover))]
 pub(crate) struct FailoverBody {
     dry_run: bool,
     tables: Vec<HomeBody>,
 }
 
 /// A planned move needs the former home and loses no write.
-#[derive(Default, Deserialize, ToSchema)]
+#[derive(Default, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(rename_all = "snake_case")]
 enum Kind {
     #[default]
@@ -85,8 +85,8 @@ impl Kind {
 }
 
 /// The home of a table.
-#[derive(Serialize, ToSchema)]
-#[schema(as = Home)]
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = Home))]
 pub(crate) struct HomeBody {
     table: String,
     /// The group that it moves with.
@@ -116,7 +116,8 @@ pub(crate) struct HomeBody {
 }
 
 /// The home of a table after a move.
-#[derive(Serialize, ToSchema)]
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 struct MoveResult {
     home: String,
     epoch: u32,
@@ -126,13 +127,13 @@ struct MoveResult {
 }
 
 /// A stranded write: a former home made it, and had not replicated it before the failover.
-#[derive(Serialize, ToSchema)]
-#[schema(as = StrandedWrite)]
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = StrandedWrite))]
 struct Stranded {
     key: String,
     change: String,
     written_in: String,
-    #[schema(format = DateTime)]
+    #[cfg_attr(test, schema(format = DateTime))]
     written_at: String,
     /// True if the write has no effect. Otherwise it merges as a concurrent one.
     void: bool,
@@ -141,11 +142,11 @@ struct Stranded {
     method: Option<&'static str>,
     /// The body of that request.
     #[serde(skip_serializing_if = "Option::is_none")]
-    #[schema(value_type = Option<Value>)]
+    #[cfg_attr(test, schema(value_type = Option<Value>))]
     value: Option<Box<RawValue>>,
     /// The `ttl_ms` of that request, if it needs one: a number or `none`.
     #[serde(skip_serializing_if = "Option::is_none")]
-    #[schema(value_type = Option<Value>)]
+    #[cfg_attr(test, schema(value_type = Option<Value>))]
     ttl_ms: Option<serde_json::Value>,
     /// The number of void writes of its change in all tables, if there are several. Reports may list fewer.
     #[serde(skip_serializing_if = "Option::is_none")]

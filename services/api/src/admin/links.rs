@@ -8,7 +8,6 @@ use serde::Serialize;
 use tombolo_actors::{Impairment, LinkStatus};
 use tombolo_causality::RegionId;
 use tombolo_replication::clock_skew::WrongClock;
-use utoipa::ToSchema;
 
 use self::breakers::Breaker;
 use crate::http::rfc3339;
@@ -18,49 +17,50 @@ use crate::request::ApiRequest;
 use crate::request::context::ApiContext;
 
 /// All links, by peer.
-#[derive(Serialize, ToSchema)]
-#[schema(as = Links)]
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = Links))]
 pub(crate) struct LinksBody {
     links: Vec<Link>,
 }
 
 /// The link to one peer.
-#[derive(Serialize, ToSchema)]
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 struct Link {
     /// The region at its other end.
     peer: String,
     /// `up`, `lagging`, `paused`, `down` or `needs_snapshot`.
     state: String,
     /// The time at which that state began. An outage begins when the peer was last heard.
-    #[schema(format = DateTime)]
+    #[cfg_attr(test, schema(format = DateTime))]
     since: String,
     /// The reason why the link is not up.
-    #[schema(required)]
+    #[cfg_attr(test, schema(required))]
     reason: Option<String>,
     /// The peer's own `impairment`, as it reports it.
-    #[schema(required)]
+    #[cfg_attr(test, schema(required))]
     impairment: Option<&'static str>,
     /// The replication breaker: `closed`, `open` or `half_open`.
     breaker: String,
     /// The circuit breakers of replication, forwarding and quorums, in this order.
-    #[schema(max_items = 3)]
+    #[cfg_attr(test, schema(max_items = 3))]
     breakers: Vec<Breaker>,
     /// The age of the latest moment up to which all of the peer's writes are visible here.
     inbound_lag_ms: u64,
-    #[schema(required)]
+    #[cfg_attr(test, schema(required))]
     last_heard_ms: Option<u64>,
     /// Own changes that the peer has not acknowledged: all of them if it has been silent since the start.
     outbound_pending_changes: u64,
     /// Their approximate size.
     outbound_pending_bytes: u64,
-    #[schema(required)]
+    #[cfg_attr(test, schema(required))]
     rtt_ms: Option<f64>,
     /// The peer's wall clock minus this region's, measured in the shortest recent round trip.
-    #[schema(required)]
+    #[cfg_attr(test, schema(required))]
     clock_skew_ms: Option<i64>,
     /// The region whose clock is wrong, if the two differ by more than `leader.clock_skew_ms_max`. Both are
     /// listed if the other regions' clocks cannot decide.
-    #[schema(max_items = 2)]
+    #[cfg_attr(test, schema(max_items = 2))]
     wrong_clock: Vec<String>,
     bytes_sent: u64,
     bytes_received: u64,

@@ -11,7 +11,6 @@ use tombolo_actors::{MemberAnswer, MembershipReport};
 use tombolo_causality::RegionId;
 use tombolo_replication::{MemberAddress, MemberCommand};
 use tombolo_topology::settings::PeerAddress;
-use utoipa::ToSchema;
 
 use crate::admin::agreement::{Agreement, names};
 use crate::problem::{Problem, excerpt};
@@ -23,8 +22,8 @@ use crate::request::guarantees::WARNING;
 const NAMED_TABLES_MAX: usize = 50;
 
 /// The members, in their order.
-#[derive(Serialize, ToSchema)]
-#[schema(as = Members)]
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = Members))]
 pub(crate) struct MembersBody {
     /// The number of changes to the list since the cluster began.
     epoch: u64,
@@ -40,7 +39,8 @@ pub(crate) struct MembersBody {
 }
 
 /// A member of the cluster.
-#[derive(Serialize, ToSchema)]
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub(crate) struct Member {
     region: String,
     /// The address that the others dial.
@@ -55,7 +55,8 @@ pub(crate) struct Member {
 }
 
 /// A former member.
-#[derive(Serialize, ToSchema)]
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 struct RemovedMember {
     region: String,
     /// Members that have not confirmed that it was removed.

@@ -13,7 +13,6 @@ use tombolo_causality::VersionVector;
 use tombolo_replication::access::Grant;
 use tombolo_storage::View;
 use tombolo_topology::settings::{AdminUrl, Listener};
-use utoipa::ToSchema;
 
 use self::nodes::NodeBody;
 use self::resources::Resources;
@@ -26,8 +25,8 @@ use crate::request::context::ApiContext;
 use crate::telemetry::series::Load;
 
 /// A region and its progress.
-#[derive(Serialize, ToSchema)]
-#[schema(as = Region)]
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = Region))]
 #[expect(clippy::struct_excessive_bools, reason = "they are independent members of a report")]
 pub(crate) struct RegionBody<'a> {
     region: &'a str,
@@ -50,46 +49,46 @@ pub(crate) struct RegionBody<'a> {
     /// The highest visible sequence of each replica.
     version_vector: BTreeMap<String, u64>,
     /// The quarantined (set aside) changes.
-    #[schema(max_items = 1000)]
+    #[cfg_attr(test, schema(max_items = 1000))]
     exceptions: Vec<ExceptionBody>,
     deficits: DeficitsBody,
     /// The time of its hybrid clock.
-    #[schema(format = DateTime)]
+    #[cfg_attr(test, schema(format = DateTime))]
     clock: String,
-    #[schema(format = DateTime)]
+    #[cfg_attr(test, schema(format = DateTime))]
     started_at: String,
     /// The release that it runs.
     version: &'static str,
     /// Degrees north: from `admin.coordinates`, or of the place that the region is named after.
-    #[schema(required)]
+    #[cfg_attr(test, schema(required))]
     latitude: Option<f64>,
     /// Degrees east.
-    #[schema(required)]
+    #[cfg_attr(test, schema(required))]
     longitude: Option<f64>,
     /// True if it refuses writes because its disk is full.
     storage_full: bool,
     /// True while it copies a peer's state. It serves no items meanwhile.
     catching_up: bool,
     /// Why it cannot be a home region: `disk_full`, `disk_stalled`, `out_of_descriptors` or `stopping`.
-    #[schema(required)]
+    #[cfg_attr(test, schema(required))]
     impairment: Option<&'static str>,
     security: Security,
     /// The URL of its console, below `admin.url`. It is null if other machines cannot reach the admin listener.
-    #[schema(required)]
+    #[cfg_attr(test, schema(required))]
     console_url: Option<String>,
     /// The time of its latest successful backup.
-    #[schema(required, format = DateTime)]
+    #[cfg_attr(test, schema(required, format = DateTime))]
     last_backup_at: Option<String>,
     resources: Resources,
     /// The items that were read and have no merged value, because their function fails. The list is confined to
     /// the token's tables and keys.
-    #[schema(max_items = 100)]
+    #[cfg_attr(test, schema(max_items = 100))]
     resolver_failures: Vec<ResolverFailureBody>,
 }
 
 /// The bounded counters that are below their floors, because a share was spent twice.
-#[derive(Serialize, ToSchema)]
-#[schema(as = Deficits)]
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = Deficits))]
 struct DeficitsBody {
     /// Their number, in all tables.
     count: usize,
@@ -98,8 +97,8 @@ struct DeficitsBody {
 }
 
 /// A bounded counter that is below its floor.
-#[derive(Serialize, ToSchema)]
-#[schema(as = Deficit)]
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = Deficit))]
 struct DeficitBody {
     table: String,
     key: String,
@@ -121,21 +120,23 @@ impl DeficitsBody {
 }
 
 /// The protection of a region's listeners.
-#[derive(Serialize, ToSchema)]
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 struct Security {
     /// True if requests need a token.
     tokens: bool,
     /// The listeners beyond loopback that accept plain text, or clients without a token.
     unprotected: Vec<&'static str>,
     /// The days until the first certificate in use expires. They are negative afterwards.
-    #[schema(required)]
+    #[cfg_attr(test, schema(required))]
     certificate_days_left: Option<f64>,
     /// The open connections with other regions that use no TLS.
     plain_peer_connections: usize,
 }
 
 /// A passed health check.
-#[derive(Serialize, ToSchema)]
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub(crate) struct Health {
     status: &'static str,
     /// For a ready node of a region in a database: true if it holds the lease.
@@ -144,13 +145,13 @@ pub(crate) struct Health {
 }
 
 /// A change that the region has and could not apply.
-#[derive(Serialize, ToSchema)]
-#[schema(as = Exception)]
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = Exception))]
 pub(crate) struct ExceptionBody {
     /// The replica that made the change, and its sequence.
     dot: String,
     /// The reason why it could not be applied.
-    #[schema(value_type = String, pattern = "^[a-z_]+$")]
+    #[cfg_attr(test, schema(value_type = String, pattern = "^[a-z_]+$"))]
     reason: &'static str,
 }
 

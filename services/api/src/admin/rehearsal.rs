@@ -7,7 +7,6 @@ use serde_json::value::RawValue;
 use tombolo_actors::Rehearsed;
 use tombolo_replication::Key;
 use tombolo_replication::request::ItemValue;
-use utoipa::ToSchema;
 
 use crate::data::conflicts::raw;
 use crate::data::scan;
@@ -16,40 +15,40 @@ use crate::request::ApiRequest;
 use crate::request::context::ApiContext;
 
 /// A page of the items that have concurrent writes. It may be empty before the end.
-#[derive(Serialize, ToSchema)]
-#[schema(as = Rehearsal)]
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = Rehearsal))]
 pub(crate) struct RehearsalBody<'a> {
     items: Vec<RehearsedBody<'a>>,
     /// The `after` of the next page; null on the last page.
-    #[schema(required)]
+    #[cfg_attr(test, schema(required))]
     next: Option<&'a str>,
 }
 
 /// An item as readers see it now, and as they would see it.
-#[derive(Serialize, ToSchema)]
-#[schema(as = RehearsedItem)]
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = RehearsedItem))]
 struct RehearsedBody<'a> {
     key: &'a str,
     #[serde(skip_serializing_if = "Option::is_none")]
-    #[schema(value_type = Value, required = false)]
+    #[cfg_attr(test, schema(value_type = Value, required = false))]
     now: Option<&'a RawValue>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
-    #[schema(value_type = Vec<Value>, required = false)]
+    #[cfg_attr(test, schema(value_type = Vec<Value>, required = false))]
     now_siblings: Vec<&'a RawValue>,
     /// True if a deletion wins, or the winning value has expired.
     #[serde(skip_serializing_if = "core::ops::Not::not")]
-    #[schema(required = false)]
+    #[cfg_attr(test, schema(required = false))]
     now_deleted: bool,
     #[serde(skip_serializing_if = "Option::is_none")]
-    #[schema(value_type = Value, required = false)]
+    #[cfg_attr(test, schema(value_type = Value, required = false))]
     would_be: Option<&'a RawValue>,
     /// The values that the function would leave to people.
     #[serde(skip_serializing_if = "Vec::is_empty")]
-    #[schema(value_type = Vec<Value>, required = false)]
+    #[cfg_attr(test, schema(value_type = Vec<Value>, required = false))]
     would_be_siblings: Vec<&'a RawValue>,
     /// The reason why the function has no result.
     #[serde(skip_serializing_if = "Option::is_none")]
-    #[schema(nullable = false)]
+    #[cfg_attr(test, schema(nullable = false))]
     error: Option<&'a str>,
 }
 

@@ -7,15 +7,14 @@ use tombolo_actors::{Region, SubmitError, TableError};
 use tombolo_replication::access::{Grant, Scope};
 use tombolo_replication::leader::{FunctionRefusal, WriteRefusal};
 use tombolo_replication::{Catalog, Function, FunctionName, TableName};
-use utoipa::ToSchema;
 
 use crate::problem::{Problem, excerpt};
 use crate::request::ApiRequest;
 use crate::request::context::ApiContext;
 
 /// The latest version of a custom resolver.
-#[derive(Serialize, ToSchema)]
-#[schema(as = Resolver)]
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = Resolver))]
 struct ResolverBody<'a> {
     name: &'a str,
     /// It starts at 1, and rises with each new source.
@@ -28,15 +27,15 @@ struct ResolverBody<'a> {
 }
 
 /// All custom resolvers, by name.
-#[derive(Serialize, ToSchema)]
-#[schema(as = Resolvers)]
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = Resolvers))]
 pub(crate) struct ResolversBody<'a> {
     resolvers: Vec<ResolverBody<'a>>,
 }
 
 /// An item whose function throws or passes a limit.
-#[derive(Serialize, ToSchema)]
-#[schema(as = ResolverFailure)]
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = ResolverFailure))]
 pub(crate) struct ResolverFailureBody {
     table: String,
     function: String,

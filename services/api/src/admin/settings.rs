@@ -4,19 +4,19 @@ use actix_web::HttpResponse;
 use actix_web::http::StatusCode;
 use serde::Serialize;
 use tombolo_topology::settings::{EffectiveSetting, Origin};
-use utoipa::ToSchema;
 
 use crate::request::context::ApiContext;
 
 /// All settings, in the order of the example file.
-#[derive(Serialize, ToSchema)]
-#[schema(as = Settings)]
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = Settings))]
 pub(crate) struct SettingsBody {
     settings: Vec<Setting>,
 }
 
 /// One setting.
-#[derive(Serialize, ToSchema)]
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 struct Setting {
     /// `section.setting`.
     key: &'static str,

@@ -12,7 +12,6 @@ use tombolo_replication::Key;
 use tombolo_replication::access::{
     Grant, Principal, RequestLimits, Scope, TablePattern, Token, TokenId,
 };
-use utoipa::ToSchema;
 
 use super::homes::object;
 use crate::http::rfc3339;
@@ -24,35 +23,35 @@ use crate::request::context::ApiContext;
 const LIFETIME_S_MAX: u64 = 100 * 365 * 86_400;
 
 /// A request for a token.
-#[derive(Deserialize, ToSchema)]
+#[derive(Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = TokenRequest))]
 #[serde(deny_unknown_fields)]
-#[schema(as = TokenRequest)]
 pub(crate) struct TokenRequestBody {
     /// The holder's name in the audit log.
-    #[schema(min_length = 1, max_length = 256)]
+    #[cfg_attr(test, schema(min_length = 1, max_length = 256))]
     name: String,
     /// Any of `read`, `write`, `monitor`, `operate` and `administer`.
-    #[schema(min_items = 1)]
+    #[cfg_attr(test, schema(min_items = 1))]
     scopes: Vec<String>,
     /// Names of tables, and starts of names followed by `*`. The default is all tables.
-    #[schema(min_items = 1, max_items = 64)]
+    #[cfg_attr(test, schema(min_items = 1, max_items = 64))]
     tables: Option<Vec<String>>,
     /// The start of every key that the token may use.
     key_prefix: Option<String>,
     /// The time until the token expires. By default it never does.
-    #[schema(value_type = Option<u64>, minimum = 1)]
+    #[cfg_attr(test, schema(value_type = Option<u64>, minimum = 1))]
     expires_in_s: Option<NonZeroU64>,
     /// The most requests a second in each region. The default is the region's setting.
-    #[schema(value_type = Option<u32>, minimum = 1)]
+    #[cfg_attr(test, schema(value_type = Option<u32>, minimum = 1))]
     requests_per_s_max: Option<NonZeroU32>,
     /// The most connections to each region. The default is the region's setting.
-    #[schema(value_type = Option<u32>, minimum = 1)]
+    #[cfg_attr(test, schema(value_type = Option<u32>, minimum = 1))]
     connections_max: Option<NonZeroU32>,
 }
 
 /// A new token.
-#[derive(Serialize, ToSchema)]
-#[schema(as = NewToken)]
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = NewToken))]
 pub(crate) struct NewTokenBody {
     id: String,
     /// The secret for `Authorization: Bearer`. It is never shown again.
@@ -60,35 +59,35 @@ pub(crate) struct NewTokenBody {
 }
 
 /// The tokens that are not revoked, the oldest first.
-#[derive(Serialize, ToSchema)]
-#[schema(as = Tokens)]
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = Tokens))]
 pub(crate) struct TokensBody<'a> {
     tokens: Vec<TokenBody<'a>>,
 }
 
 /// A token without its secret.
-#[derive(Serialize, ToSchema)]
-#[schema(as = Token)]
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = Token))]
 struct TokenBody<'a> {
     id: String,
     name: &'a str,
     scopes: Vec<&'static str>,
     /// Null for all tables.
-    #[schema(required)]
+    #[cfg_attr(test, schema(required))]
     tables: Option<Vec<&'a str>>,
     /// Null for all keys.
-    #[schema(required)]
+    #[cfg_attr(test, schema(required))]
     key_prefix: Option<&'a str>,
-    #[schema(format = DateTime)]
+    #[cfg_attr(test, schema(format = DateTime))]
     created_at: String,
     /// The region that issued it.
     created_in: &'a str,
-    #[schema(required, format = DateTime)]
+    #[cfg_attr(test, schema(required, format = DateTime))]
     expires_at: Option<String>,
     expired: bool,
-    #[schema(required)]
+    #[cfg_attr(test, schema(required))]
     requests_per_s_max: Option<u32>,
-    #[schema(required)]
+    #[cfg_attr(test, schema(required))]
     connections_max: Option<u32>,
 }
 

@@ -8,7 +8,6 @@ use actix_web::HttpResponse;
 use actix_web::http::StatusCode;
 use serde::Serialize;
 use tombolo_actors::{PeerVerification, Verification};
-use utoipa::ToSchema;
 
 use crate::admin::region::vector_object;
 use crate::http::rfc3339;
@@ -16,15 +15,15 @@ use crate::problem::Problem;
 use crate::request::context::ApiContext;
 
 /// The results, by region.
-#[derive(Serialize, ToSchema)]
-#[schema(as = Verification)]
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = Verification))]
 pub(crate) struct VerificationBody {
     regions: Vec<Peer>,
 }
 
 /// The result of the comparison with one region.
-#[derive(Serialize, ToSchema)]
-#[schema(as = ComparedRegion)]
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = ComparedRegion))]
 struct Peer {
     /// The other region.
     region: String,
@@ -45,13 +44,13 @@ struct Peer {
     /// This region's vector at the start. Up to it both hold the same data, except for unrepaired items.
     vector: BTreeMap<String, u64>,
     /// The reason why the comparison is incomplete.
-    #[schema(required)]
+    #[cfg_attr(test, schema(required))]
     reason: Option<String>,
 }
 
 /// The latest comparisons, including resyncs and those after a catch-up.
-#[derive(Serialize, ToSchema)]
-#[schema(as = Verifications)]
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = Verifications))]
 pub(crate) struct VerificationsBody {
     /// True if a comparison is under way.
     running: bool,
@@ -60,10 +59,11 @@ pub(crate) struct VerificationsBody {
 }
 
 /// A finished comparison with one region.
-#[derive(Serialize, ToSchema)]
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 struct PastVerification {
     /// The time at which it ended.
-    #[schema(format = DateTime)]
+    #[cfg_attr(test, schema(format = DateTime))]
     at: String,
     #[serde(flatten)]
     result: Peer,

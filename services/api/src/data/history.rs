@@ -14,7 +14,6 @@ use tombolo_replication::{
     ConflictId, ConflictRecord, HistoryWrite, ItemKey, RecordedWrite, WriteEffect, conflicts,
     history,
 };
-use utoipa::ToSchema;
 
 use crate::data::conflicts::{ConflictBody, ConflictSideBody, raw};
 use crate::data::form::{Form, ValueBody};
@@ -51,7 +50,8 @@ struct Body<'a> {
 }
 
 /// The Yjs updates that a text holds.
-#[derive(Serialize, ToSchema)]
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub(crate) struct StoredText {
     /// Their number, which is 1 after a compaction.
     updates: usize,
@@ -60,15 +60,16 @@ pub(crate) struct StoredText {
 }
 
 /// What a custom resolver has made of the writes. It has neither a value nor an error if it left them to people.
-#[derive(Serialize, ToSchema)]
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub(crate) struct Resolution<'a> {
     function: &'a str,
     version: u64,
     #[serde(skip_serializing_if = "Option::is_none")]
-    #[schema(value_type = Value, required = false)]
+    #[cfg_attr(test, schema(value_type = Value, required = false))]
     value: Option<&'a RawValue>,
     #[serde(skip_serializing_if = "Option::is_none")]
-    #[schema(nullable = false)]
+    #[cfg_attr(test, schema(nullable = false))]
     error: Option<&'a str>,
 }
 

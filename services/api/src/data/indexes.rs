@@ -6,36 +6,37 @@ use serde::Serialize;
 use tombolo_actors::find_table;
 use tombolo_datatypes::Pointer;
 use tombolo_replication::access::Scope;
-use utoipa::ToSchema;
 
 use crate::problem::Problem;
 use crate::request::ApiRequest;
 use crate::request::context::ApiContext;
 
 /// A table's indexes in this region.
-#[derive(Serialize, ToSchema)]
-#[schema(as = Indexes)]
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = Indexes))]
 pub(crate) struct IndexesBody<'a> {
     indexes: Vec<IndexStatus<'a>>,
 }
 
 /// An index and its progress.
-#[derive(Serialize, ToSchema)]
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 struct IndexStatus<'a> {
     name: &'a str,
     /// The JSON pointers of the indexed fields, in the order in which they sort.
     fields: Vec<&'a str>,
     state: IndexState,
     /// The items that the build has read. It is null for a token that may neither monitor nor read all keys.
-    #[schema(required)]
+    #[cfg_attr(test, schema(required))]
     items_done: Option<u64>,
     /// The items that the build must read, if that is known and `items_done` is shown.
-    #[schema(required)]
+    #[cfg_attr(test, schema(required))]
     items_total: Option<u64>,
 }
 
 /// An index answers queries once it is ready.
-#[derive(Serialize, ToSchema)]
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(rename_all = "snake_case")]
 enum IndexState {
     Building,

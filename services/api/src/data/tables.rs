@@ -18,7 +18,6 @@ use tombolo_replication::leader::{Condition, TableCommand, TableOperation, Write
 use tombolo_replication::{
     Consistency, FunctionName, Strategy, TableDefinition, TableName, Takeover,
 };
-use utoipa::ToSchema;
 
 use self::tag::RegionsTag;
 use crate::http::reply::{set_acks, with_etag, with_global_scope, with_region_scope};
@@ -32,8 +31,8 @@ use crate::request::guarantees;
 use crate::request::idempotency::IDEMPOTENCY_KEY;
 
 /// A table's definition with its defaults filled in.
-#[derive(Serialize, ToSchema)]
-#[schema(as = Table)]
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = Table))]
 struct Definition<'a> {
     name: &'a str,
     /// The change that defined it.
@@ -64,21 +63,21 @@ struct Definition<'a> {
 }
 
 /// The declared fields of a document, by JSON pointer.
-#[derive(Serialize, ToSchema)]
-#[schema(as = TableFields, value_type = Object)]
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = TableFields, value_type = Object))]
 struct FieldsBody(Option<Box<RawValue>>);
 
 /// An index orders a table's items by some of their fields.
-#[derive(Serialize, ToSchema)]
-#[schema(as = IndexDefinition)]
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = IndexDefinition))]
 pub(crate) struct IndexBody {
     /// JSON pointers, the most significant first.
     fields: Vec<String>,
 }
 
 /// All tables.
-#[derive(Serialize, ToSchema)]
-#[schema(as = Tables)]
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = Tables))]
 pub(crate) struct TablesBody<'a> {
     tables: Vec<Definition<'a>>,
 }

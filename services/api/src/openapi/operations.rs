@@ -1,6 +1,6 @@
 //! An operation describes one method of one route. The sibling modules list them by resource.
 
-use super::parameters::Param;
+use super::parameters::{ON_EVERY_CALL, Param, ParamLocation};
 use super::{access, changes, conflicts, console, entries, items, operators, tables};
 use crate::http::route::{RouteClass, Verb};
 
@@ -16,6 +16,15 @@ pub(super) struct OperationSpec {
     pub(super) replies: &'static [ResponseSpec],
     /// The possible error codes.
     pub(super) problems: &'static [&'static [&'static str]],
+}
+
+impl OperationSpec {
+    /// Returns the names of its query parameters, its own first.
+    pub(super) fn query_parameters(&self) -> Vec<&'static str> {
+        let all = self.parameters.iter().copied().flatten().chain(&ON_EVERY_CALL);
+        let in_query = all.filter(|parameter| parameter.location == ParamLocation::Query);
+        in_query.map(|parameter| parameter.name).collect()
+    }
 }
 
 #[derive(Clone, Copy, Debug)]

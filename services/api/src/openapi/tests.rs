@@ -4,8 +4,9 @@ use std::collections::BTreeSet;
 
 use tombolo_replication::request::ErrorCode;
 
-use super::*;
-use crate::http::route::Route;
+use super::generator::document;
+use super::{operations, problems};
+use crate::http::route::{ListenerKind, Route, RouteClass, Verb};
 use crate::http::vocabulary::PARAMETERS;
 
 /// Returns a path of `class` with its variables filled in.
@@ -83,7 +84,7 @@ fn every_parameter_that_is_documented_is_a_word_of_the_contract() {
     let mut documented = BTreeSet::new();
     for class in RouteClass::ALL {
         for operation in operations::for_class(class) {
-            let read = parameters_read(class, operation.verb);
+            let read = operation.query_parameters();
             for name in &read {
                 assert!(PARAMETERS.contains(name), "{}: {name}", operation.id);
             }

@@ -9,7 +9,6 @@ use serde::Serialize;
 use tombolo_actors::{MemberError, TokenError};
 use tombolo_causality::RegionId;
 use tombolo_replication::request::{ErrorCode, Failure};
-use utoipa::ToSchema;
 
 use super::table::{ProblemEntry, Retry};
 use super::{BadCredential, Limit, Problem, Subject};
@@ -19,8 +18,8 @@ use crate::http::reply::{ResponseHeaders, set_acks, with_global_scope, with_regi
 const CHALLENGE: &str = r#"Bearer realm="tombolo""#;
 
 /// The reason why a request failed (RFC 9457).
-#[derive(Serialize, ToSchema)]
-#[schema(as = Problem)]
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = Problem))]
 pub(crate) struct ProblemBody<'a> {
     r#type: String,
     title: &'a str,

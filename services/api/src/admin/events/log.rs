@@ -7,7 +7,6 @@ use std::sync::{Mutex, PoisonError};
 
 use serde::{Deserialize, Serialize};
 use tombolo_causality::RegionId;
-use utoipa::ToSchema;
 
 use crate::admin::audit::encode_cursor;
 use crate::http::rfc3339;
@@ -39,19 +38,19 @@ pub(crate) struct Event {
 }
 
 /// A change that a region has seen.
-#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
-#[schema(as = Event)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = Event))]
 pub(super) struct Entry {
     /// The event's id. As a cursor, it leads to the events before it.
     pub(super) id: String,
     /// The time at which the region saw it, by its own clock.
-    #[schema(format = DateTime)]
+    #[cfg_attr(test, schema(format = DateTime))]
     at: String,
     region: String,
     /// `link`, `failover`, `member` or `alarm`.
     kind: String,
     /// `info`, `warning` or `critical`.
-    #[schema(value_type = String)]
+    #[cfg_attr(test, schema(value_type = String))]
     severity: Severity,
     /// A sentence for people. Its wording may change.
     message: String,

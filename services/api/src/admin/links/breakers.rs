@@ -3,41 +3,42 @@
 use serde::Serialize;
 use tombolo_actors::BreakerStatus;
 use tombolo_replication::circuit_breaker::Transition;
-use utoipa::ToSchema;
 
 use crate::http::rfc3339;
 
 /// One circuit breaker of a link.
-#[derive(Serialize, ToSchema)]
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub(super) struct Breaker {
     /// The traffic that it guards: `replication`, `forwarding` or `quorum`.
     path: String,
     /// `closed`, `open` or `half_open`.
     state: String,
     /// `silence`, `errors`, `slowness` or `paused`; null while it is closed.
-    #[schema(required)]
+    #[cfg_attr(test, schema(required))]
     cause: Option<String>,
     /// The cause in words.
-    #[schema(required)]
+    #[cfg_attr(test, schema(required))]
     reason: Option<String>,
     /// The time at which it last opened or closed.
-    #[schema(format = DateTime)]
+    #[cfg_attr(test, schema(format = DateTime))]
     since: String,
     /// Its latest transitions since the region started, newest first.
-    #[schema(max_items = 16)]
+    #[cfg_attr(test, schema(max_items = 16))]
     history: Vec<BreakerTransition>,
 }
 
 /// A breaker opened, closed, or stayed open for another cause.
-#[derive(Serialize, ToSchema)]
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 struct BreakerTransition {
-    #[schema(format = DateTime)]
+    #[cfg_attr(test, schema(format = DateTime))]
     at: String,
     /// `open` or `closed`.
     state: String,
-    #[schema(required)]
+    #[cfg_attr(test, schema(required))]
     cause: Option<String>,
-    #[schema(required)]
+    #[cfg_attr(test, schema(required))]
     reason: Option<String>,
 }
 

@@ -2,13 +2,12 @@
 
 use serde::Serialize;
 use tombolo_storage::NodeRecord;
-use utoipa::ToSchema;
 
 use crate::request::context::ApiContext;
 
 /// One process of a region.
-#[derive(Serialize, ToSchema)]
-#[schema(as = Node)]
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = Node))]
 pub(super) struct NodeBody {
     /// `storage.node`, or its default. Without a database it is the region's name.
     pub(super) name: String,
@@ -21,7 +20,7 @@ pub(super) struct NodeBody {
     /// The release that it runs.
     version: String,
     /// The host and port at which other nodes reach its API listener. It is null without a database.
-    #[schema(required)]
+    #[cfg_attr(test, schema(required))]
     address: Option<String>,
 }
 

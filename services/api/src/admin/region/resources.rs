@@ -2,36 +2,36 @@
 
 use serde::Serialize;
 use tombolo_actors::Region;
-use utoipa::ToSchema;
 
 use crate::telemetry::memory::resident_bytes;
 use crate::telemetry::series::Load;
 
 /// A figure is null if the operating system does not give it. Rates cover the latest 5 s, and are null before.
-#[derive(Serialize, ToSchema)]
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub(super) struct Resources {
     /// The space that the region may still use on the file system of its data directory.
-    #[schema(required)]
+    #[cfg_attr(test, schema(required))]
     disk_free_bytes: Option<u64>,
     /// The used and the free space, without the blocks that the file system reserves.
-    #[schema(required)]
+    #[cfg_attr(test, schema(required))]
     disk_total_bytes: Option<u64>,
     journal_bytes: u64,
     journal_bytes_max: u64,
     /// The resident memory of its process.
-    #[schema(required)]
+    #[cfg_attr(test, schema(required))]
     memory_bytes: Option<u64>,
     /// The bound on that memory.
-    #[schema(required)]
+    #[cfg_attr(test, schema(required))]
     memory_bytes_max: Option<u64>,
     /// CPU time per second: 1 is one busy core.
-    #[schema(required)]
+    #[cfg_attr(test, schema(required))]
     cpu_cores: Option<f64>,
     /// Requests for tables and items. Health checks and the console's calls do not count.
-    #[schema(required)]
+    #[cfg_attr(test, schema(required))]
     requests_per_s: Option<f64>,
     /// Those of them that got a status of 500 or above.
-    #[schema(required)]
+    #[cfg_attr(test, schema(required))]
     errors_per_s: Option<f64>,
 }
 

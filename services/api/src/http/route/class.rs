@@ -274,6 +274,7 @@ impl RouteClass {
     }
 }
 
+#[cfg(test)]
 impl ListenerKind {
     pub(crate) fn classes(self) -> impl Iterator<Item = RouteClass> {
         let classes = RouteClass::ALL.into_iter();

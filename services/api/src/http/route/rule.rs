@@ -104,6 +104,7 @@ impl Rule {
     }
 
     /// Describes the rule for the API reference.
+    #[cfg(test)]
     pub(crate) fn describe(self) -> String {
         match self {
             Self::Open => "no token".to_owned(),

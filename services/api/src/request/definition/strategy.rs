@@ -7,7 +7,6 @@ use serde_json::{Map, Value};
 use tombolo_causality::RegionId;
 use tombolo_replication::access::{Denial, Grant};
 use tombolo_replication::{Acks, GroupName, LeaderFollower, Preset, Quorum, SemiSync, Strategy};
-use utoipa::ToSchema;
 
 use super::{bad, mode_of, text_of};
 use crate::problem::{Problem, excerpt};
@@ -17,9 +16,9 @@ use crate::request::context::ApiContext;
 const FAILOVER_AFTER_MS: RangeInclusive<u64> = 250..=86_400_000;
 
 /// The replication strategy of a table.
-#[derive(Serialize, ToSchema)]
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = TableStrategy))]
 #[serde(tag = "mode", rename_all = "snake_case")]
-#[schema(as = TableStrategy)]
 pub(crate) enum StrategyBody {
     MultiLeader,
     LeaderFollower {

@@ -5,13 +5,12 @@ use std::collections::BTreeSet;
 
 use serde::Serialize;
 use tombolo_causality::RegionId;
-use utoipa::ToSchema;
 
 use super::sampler::{Endpoint, Point};
 
 /// Each array of a route or a link has one entry for each of `times`.
-#[derive(Serialize, ToSchema)]
-#[schema(as = Series)]
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = Series))]
 pub(crate) struct SeriesBody {
     interval_s: u64,
     /// The end of each interval, in seconds since 1970, ascending.
@@ -21,7 +20,8 @@ pub(crate) struct SeriesBody {
 }
 
 /// Percentiles are estimated from histogram buckets. They are null without requests.
-#[derive(Serialize, ToSchema)]
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 struct RouteSeries {
     method: &'static str,
     route: &'static str,
@@ -32,7 +32,8 @@ struct RouteSeries {
 }
 
 /// A link is sampled eleven times in each interval, so its p99 is the largest sample.
-#[derive(Serialize, ToSchema)]
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 struct LinkSeries {
     peer: String,
     lag_p50_ms: Vec<Option<f64>>,

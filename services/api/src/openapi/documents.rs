@@ -1,0 +1,83 @@
+//! The server embeds the committed documents, and parses each on first use.
+//!
+//! The files are indented for review, and are served without that white space. Tests check that they parse and
+//! describe every call, so a failure here is a broken invariant.
+
+use std::collections::BTreeMap;
+use std::sync::LazyLock;
+
+use actix_web::HttpResponse;
+use actix_web::http::StatusCode;
+use serde::Deserialize;
+use tombolo_datatypes::JsonText;
+
+use crate::http::route::{ListenerKind, RouteClass, Verb};
+use crate::request::ApiRequest;
+use crate::request::context::ApiContext;
+
+static API: &str = include_str!("documents/api.json");
+static ADMIN: &str = include_str!("documents/admin.json");
+
+/// Answers `GET /openapi.json`.
+pub(crate) fn get(cx: &ApiContext, request: &ApiRequest<'_>) -> HttpResponse {
+    static COMPACT_API: LazyLock<JsonText> = LazyLock::new(|| compact(API));
+    static COMPACT_ADMIN: LazyLock<JsonText> = LazyLock::new(|| compact(ADMIN));
+    let document = match request.listener {
+        ListenerKind::Api => &COMPACT_API,
+        ListenerKind::Admin => &COMPACT_ADMIN,
+    };
+    cx.responses.json(StatusCode::OK, document.as_str().into())
+}
+
+/// Returns the query parameters of a call, for the error about an unknown one. The route must accept `verb`.
+pub(crate) fn parameters_read(class: RouteClass, verb: Verb) -> Vec<&'static str> {
+    // The admin listener serves every call.
+    static CALLS: LazyLock<Calls<'static>> = LazyLock::new(|| Calls::parse(ADMIN));
+    CALLS.query_parameters(class, verb)
+}
+
+#[expect(clippy::expect_used, reason = "a test parses the same text")]
+fn compact(document: &str) -> JsonText {
+    JsonText::parse(document.as_bytes()).expect("the OpenAPI document is JSON")
+}
+
+/// The part of a document that lists each call's parameters.
+#[derive(Deserialize)]
+struct Calls<'a> {
+    /// The operations by path template, then by method in lower case.
+    #[serde(borrow)]
+    paths: BTreeMap<&'a str, BTreeMap<&'a str, Operation<'a>>>,
+}
+
+#[derive(Deserialize)]
+struct Operation<'a> {
+    #[serde(borrow)]
+    parameters: Vec<Parameter<'a>>,
+}
+
+#[derive(Deserialize)]
+struct Parameter<'a> {
+    name: &'a str,
+    #[serde(rename = "in")]
+    location: &'a str,
+}
+
+impl<'a> Calls<'a> {
+    #[expect(clippy::expect_used, reason = "a test parses the same text")]
+    fn parse(document: &'a str) -> Self {
+        serde_json::from_str(document).expect("the OpenAPI document lists each call's parameters")
+    }
+
+    #[expect(clippy::expect_used, reason = "a test looks up every call")]
+    fn query_parameters(&self, class: RouteClass, verb: Verb) -> Vec<&'a str> {
+        let method = verb.name().to_ascii_lowercase();
+        let operation = self.paths.get(class.template()).and_then(|path| path.get(method.as_str()));
+        let operation = operation.expect("the OpenAPI document describes every call");
+        let in_query =
+            operation.parameters.iter().filter(|parameter| parameter.location == "query");
+        in_query.map(|parameter| parameter.name).collect()
+    }
+}
+
+#[cfg(test)]
+mod tests;
