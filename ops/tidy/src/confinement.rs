@@ -25,7 +25,7 @@ const CONFINED: [Confined; 10] = [
     },
     Confined {
         family: "tombolo-scripts",
-        allowed: &["services/tombolo"],
+        allowed: &["services/server", "services/tombolo"],
         allowed_in_tests: &["services/", "regions/"],
         reason: "a region is handed its engine",
     },
@@ -44,7 +44,7 @@ const CONFINED: [Confined; 10] = [
     Confined {
         family: "tokio",
         allowed: &["regions/", "services/", "benchmarks"],
-        allowed_in_tests: &[],
+        allowed_in_tests: &["ops/features"],
         reason: OUTSIDE_SHARED,
     },
     Confined {
@@ -56,7 +56,7 @@ const CONFINED: [Confined; 10] = [
     Confined {
         family: "rand",
         allowed: &["regions/", "services/", "benchmarks"],
-        allowed_in_tests: &[],
+        allowed_in_tests: &["ops/features"],
         reason: OUTSIDE_SHARED,
     },
     Confined {
@@ -73,7 +73,7 @@ const CONFINED: [Confined; 10] = [
     },
     Confined {
         family: "anyhow",
-        allowed: &["services/tombolo", "benchmarks"],
+        allowed: &["services/server", "services/tombolo", "benchmarks"],
         allowed_in_tests: &[],
         reason: "a library's errors can be told apart",
     },

@@ -21,6 +21,7 @@ const SIMULATION: &str = "regions/simulation";
 const BINARY: &str = "services/tombolo";
 const WAN: &str = "regions/wan";
 const FUZZ: &str = "ops/fuzz";
+const FEATURES: &str = "ops/features";
 
 /// Every dependency from one crate of the repository to another points down.
 pub fn dependencies_point_down(tree: &Tree) -> Vec<Finding> {
@@ -47,7 +48,8 @@ fn refusal(
     let (from, to) = (from.folder.as_str(), to.folder.as_str());
     match (top(from), top(to)) {
         _ if from == WAN => Some("the relay knows no crate of this repository"),
-        // Tools may depend on everything, and nothing depends on them.
+        // Tools may depend on everything, and no product depends on them.
+        _ if from == FEATURES => None,
         (_, "shared" | "regions" | "services") if from == FUZZ => None,
         ("benchmarks", "shared" | "regions" | "services")
         | ("services", "shared" | "services")

@@ -24,6 +24,7 @@ use clap::error::ErrorKind;
 use clap::{Args, CommandFactory, Parser, Subcommand, ValueEnum};
 use clap_complete::Shell;
 use tombolo_causality::RegionId;
+use tombolo_server::PageRegion;
 
 pub(crate) use self::access::{
     AuditArgs, CertsArgs, CertsSubcommand, CreateToken, TokensArgs, TokensSubcommand,
@@ -46,7 +47,6 @@ pub(crate) use self::simulate::Simulate;
 pub(crate) use self::strategy::{Failover, StrategyArgs};
 pub(crate) use self::tables::{Alter, Define, SchemaArgs, TablesArgs, TablesSubcommand};
 pub(crate) use self::ttl::TimeToLive;
-use crate::demo::PageRegion;
 
 /// A geo-replicated store in which every region accepts writes.
 ///

@@ -4,7 +4,6 @@
 //! SIGHUP keeps its default here: a closed terminal ends the demo, and its regions end with it.
 
 mod balancer;
-mod pages;
 mod plan;
 mod regions;
 mod security;
@@ -16,17 +15,15 @@ use std::io::Write as _;
 
 use anyhow::{Context as _, bail};
 use tombolo_postgres::Postgres;
+use tombolo_server::{Signals, logging, open_files};
 use tombolo_storage::database::Database as _;
 use tombolo_storage::disk::RealDisk;
 use tombolo_topology::places::PLACES;
 
-pub(crate) use self::pages::{PageRegion, Pages};
 use self::plan::DemoPlan;
 use self::regions::DemoProcesses;
 use crate::cli::{Demo, exit_with_usage_error};
 use crate::output::Report;
-use crate::signals::Signals;
-use crate::{logging, open_files};
 
 pub(crate) fn run(arguments: &Demo) -> anyhow::Result<()> {
     if arguments.list {

@@ -5,12 +5,12 @@ use std::path::PathBuf;
 use std::process::ExitCode;
 
 use tombolo_actors::{ForkRecoveryError, RegionRestoreError};
+use tombolo_files::{SourceError, TextPosition};
 use tombolo_storage::backup::RestoreError;
 use tombolo_tls::TlsError;
 use tombolo_topology::settings::SettingsError;
 
 use crate::client::ProblemReply;
-use crate::files::{FileError, TextPosition};
 
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum CliError {
@@ -73,13 +73,9 @@ pub(crate) enum CliError {
     /// An export cannot keep its items until it knows their columns.
     #[error("cannot use a temporary file in {} (set TMPDIR to use another directory): {source}", folder.display())]
     Temporary { folder: PathBuf, source: io::Error },
-    /// A file of items is invalid; none of it was written.
-    #[error("{name}: {error}")]
-    File {
-        /// The file, or standard input.
-        name: String,
-        error: FileError,
-    },
+    /// A file of items is unreadable or invalid; none of it was written.
+    #[error(transparent)]
+    File(#[from] SourceError),
     #[error("{failed} of {seen} entries were not written")]
     PartialLoad {
         failed: u64,

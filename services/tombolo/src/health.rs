@@ -7,6 +7,7 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::time::Duration;
 
 use anyhow::{Context as _, bail};
+use tombolo_server::{READY, url};
 use tombolo_topology::Settings;
 use ureq::Agent;
 
@@ -14,7 +15,6 @@ use crate::cli::Health;
 use crate::client::ProblemReply;
 use crate::failure::CliError;
 use crate::output::Report;
-use crate::serve::{READY, url};
 
 pub(crate) fn run(arguments: &Health) -> anyhow::Result<()> {
     let settings = Settings::load(&arguments.config, std::env::vars_os())?;

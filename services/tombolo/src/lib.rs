@@ -1,28 +1,20 @@
 //! The tombolo program: `serve` runs one region, `demo` runs a local cluster, and most other commands are
 //! clients of a running region.
 
-mod backups;
 mod cli;
 mod client;
 mod commands;
 mod demo;
 mod failure;
-mod files;
 mod health;
-mod logging;
-mod memory;
-mod open_files;
 mod output;
-mod reload;
-mod serve;
-mod signals;
 mod simulate;
 mod storage_check;
-mod systemd;
 
 use std::process::ExitCode;
 
 use clap::Parser;
+use tombolo_server::{ServeOptions, logging};
 
 use crate::cli::{Cli, CliCommand};
 
@@ -31,7 +23,11 @@ pub fn run() -> ExitCode {
     let Cli { command, asking } = Cli::parse();
     asking.hide_token();
     let done = match command {
-        CliCommand::Serve(arguments) => serve::run(&arguments),
+        CliCommand::Serve(arguments) => tombolo_server::run(ServeOptions {
+            config: &arguments.config,
+            end_with_parent: arguments.end_with_parent,
+            demo_regions: &arguments.demo_regions,
+        }),
         CliCommand::Demo(arguments) => demo::run(&arguments),
         CliCommand::Simulate(arguments) => return simulate::run(&arguments),
         CliCommand::Completions { shell } => cli::completions(shell),

@@ -2,10 +2,6 @@
 
 use std::process::ExitCode;
 
-/// Serving threads allocate values and writing threads free them. This allocator handles that well.
-#[global_allocator]
-static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
-
 fn main() -> ExitCode {
     tombolo::run()
 }

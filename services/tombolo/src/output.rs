@@ -8,8 +8,9 @@ use std::path::Path;
 use std::time::Duration;
 
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
+pub(crate) use tombolo_server::logging::plain;
 
-pub(crate) use self::cell::{brief, plain};
+pub(crate) use self::cell::brief;
 pub(crate) use self::grid::Grid;
 use crate::cli::Format;
 

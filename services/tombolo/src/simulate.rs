@@ -14,13 +14,13 @@ use std::thread::available_parallelism;
 use std::time::{Duration, Instant};
 
 use indicatif::{ProgressBar, ProgressStyle};
+use tombolo_server::logging;
 use tombolo_simulation::{
     CampaignSummary, FailedWorld, FaultKind, PathKind, Scenario, WorldPlan, campaign, known_seeds,
     run as run_world, shrink,
 };
 
 use crate::cli::Simulate;
-use crate::logging;
 use crate::output::{Grid, Report, progress};
 
 /// The number of failing worlds that are reported in full.

@@ -4,10 +4,10 @@ use std::path::PathBuf;
 
 use clap::{Args, ValueEnum};
 use encoding_rs::Encoding;
+use tombolo_files::{Cells, ReadOptions};
 
 use super::TimeToLive;
 use super::client_args::{ConcernArgs, ReadArgs, WriteArgs};
-use crate::files::{Cells, ReadOptions};
 
 /// The items to read.
 #[derive(Debug, Args)]

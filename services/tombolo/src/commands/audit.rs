@@ -1,13 +1,13 @@
 //! `tombolo audit` lists the audit log.
 
 use serde::Deserialize;
+use tombolo_server::logging::print_note;
 
 use super::CommandContext;
 use super::pages::Paginator;
 use crate::cli::{AuditArgs, Format};
 use crate::client::Resource;
 use crate::failure::CliError;
-use crate::logging::print_note;
 use crate::output::{Grid, plain};
 
 /// The number of entries per request.

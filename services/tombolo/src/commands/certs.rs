@@ -3,12 +3,12 @@
 use std::path::{self, Path};
 
 use serde_json::json;
+use tombolo_server::logging::print_note;
 use tombolo_tls::{Authority, IssuedFiles, Validity};
 
 use super::CommandContext;
 use crate::cli::{CertsArgs, CertsSubcommand, Format};
 use crate::failure::CliError;
-use crate::logging::print_note;
 
 pub(super) fn run(
     cx: &mut CommandContext<'_>,

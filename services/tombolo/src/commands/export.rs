@@ -9,13 +9,14 @@ use std::io::{self, BufRead as _, BufReader, BufWriter, Seek as _, Write as _};
 use indicatif::ProgressBar;
 use serde_json::value::RawValue;
 use tombolo_datatypes::DataType;
+use tombolo_datatypes::JsonText;
+use tombolo_files::{Columns, FileItem, ItemExpiry, TextPosition};
 
 use super::tables::Definition;
 use super::{CommandContext, scan};
 use crate::cli::{Export, FileFormat};
 use crate::client::Resource;
 use crate::failure::CliError;
-use crate::files::{Columns, FileItem, ItemExpiry};
 use crate::output::{print_note, progress};
 
 pub(super) fn run(cx: &mut CommandContext<'_>, arguments: &Export) -> Result<(), CliError> {
@@ -67,7 +68,7 @@ fn for_each_item(
     while let Some(page) = pages.next_page(&cx.client, &cx.options.url)? {
         seen += page.len();
         for item in page {
-            let mut item = FileItem::from_response(&item)?;
+            let mut item = parse_item(&item)?;
             // The lack of a deadline needs a mark only where a load would apply a default.
             if item.expiry == ItemExpiry::Never && !has_default_ttl {
                 item.expiry = ItemExpiry::Unnamed;
@@ -115,9 +116,18 @@ fn write_table(
         let line = line.map_err(temporary)?;
         let item: &RawValue =
             serde_json::from_str(&line).map_err(|error| temporary(error.into()))?;
-        table.write_record(columns.row(&FileItem::from_response(item)?)).map_err(output)?;
+        table.write_record(columns.row(&parse_item(item)?)).map_err(output)?;
     }
     table.flush().map_err(CliError::Output)
+}
+
+/// Parses an item from a region's response.
+fn parse_item(response: &RawValue) -> Result<FileItem, CliError> {
+    let json = JsonText::from_checked(response.get());
+    FileItem::read(TextPosition::START, &json).map_err(|error| CliError::BadResponse {
+        url: "an item".to_owned(),
+        detail: error.fault.to_string(),
+    })
 }
 
 /// Unwraps a CSV error, so that a closed pipe is recognized.

@@ -18,6 +18,8 @@ use std::path::Path;
 use std::sync::mpsc::sync_channel;
 use std::thread;
 
+use tombolo_files::{ItemFile, SeenKeys};
+
 use self::batch::BatchWriter;
 use self::lanes::Lanes;
 use self::progress::LoadProgress;
@@ -26,8 +28,7 @@ use super::CommandContext;
 use super::tables::Definition;
 use crate::cli::Put;
 use crate::failure::CliError;
-use crate::files::{ItemFile, SeenKeys};
-use crate::output::print_note;
+use crate::output::{self, print_note};
 
 /// The number of concurrent requests.
 pub(super) const JOBS: usize = 8;
@@ -38,13 +39,13 @@ pub(super) fn run(
     file: &Path,
 ) -> Result<(), CliError> {
     if arguments.loading.dry_run {
-        let mut source = ItemFile::open(file, arguments.loading.options())?;
+        let mut source = ItemFile::open(file, arguments.loading.options(), output::progress)?;
         return preview::show(cx, &mut source);
     }
     // Fetch the table first: it must exist, and its definition decides the write mode.
     let table = Definition::fetch(cx, &arguments.table)?;
     let (mode, has_default_ttl) = (WriteMode::of(&table), table.ttl_ms.is_some());
-    let mut source = ItemFile::open(file, arguments.loading.options())?;
+    let mut source = ItemFile::open(file, arguments.loading.options(), output::progress)?;
     check(&source, mode)?;
     let progress = LoadProgress::new(source.bar());
     let jobs = if cx.options.session.is_some() { 1 } else { JOBS };
@@ -118,7 +119,7 @@ fn follow(source: &mut ItemFile, mode: WriteMode, lanes: &mut Lanes, progress: &
         let Some(item) = source.next_of_stream() else { break };
         progress.count_read();
         match item.and_then(|item| mode.check(&item).map(|()| item)) {
-            Err(error) => progress.refused(&source.error(error)),
+            Err(error) => progress.refused(&source.error(error).into()),
             Ok(item) => lanes.push(item),
         }
         if !source.has_line() {

@@ -12,6 +12,7 @@ use serde::Deserialize;
 use serde_json::json;
 use tombolo_actors::NewToken;
 use tombolo_replication::access::{Grant, Principal, RequestLimits, TokenId};
+use tombolo_server::logging::print_note;
 use tombolo_storage::{token_file, with_causes};
 use tombolo_topology::Settings;
 
@@ -19,7 +20,6 @@ use super::{CommandContext, reports};
 use crate::cli::{CreateToken, Format, TokensArgs, TokensSubcommand};
 use crate::client::{Resource, RestCall};
 use crate::failure::CliError;
-use crate::logging::print_note;
 use crate::output::{Grid, plain};
 
 const PATH: &str = "/v1/tokens";

@@ -4,9 +4,9 @@ use std::fs::File;
 use std::io::{self, Read};
 
 use serde_json::value::RawValue;
+use tombolo_files::{Detection, FileError, Text};
 
 use crate::failure::CliError;
-use crate::files::{Detection, FileError, Text};
 
 /// The read limit. It exceeds every region's limit, so that the region reports its own.
 const BYTES_MAX: u64 = 17 << 20;

@@ -6,13 +6,13 @@
 use std::thread;
 
 use serde_json::{Value, json};
+use tombolo_server::Signals;
 
 use super::{CommandContext, links, regions};
 use crate::cli::{Format, Watch};
 use crate::client::{Address, CliClient, RestReply};
 use crate::failure::CliError;
 use crate::output::Grid;
-use crate::signals::Signals;
 
 /// One region's description and links.
 type PollResult = Result<(RestReply, RestReply), CliError>;

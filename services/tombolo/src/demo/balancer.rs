@@ -7,8 +7,7 @@ use std::time::Duration;
 use tokio::io::copy_bidirectional;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::time::sleep;
-
-use crate::logging::print_note;
+use tombolo_server::logging::print_note;
 
 /// Passes connections to `nodes` in turn, until the runtime ends. Returns the address to dial.
 pub(super) async fn start(mut nodes: Vec<SocketAddr>) -> io::Result<SocketAddr> {

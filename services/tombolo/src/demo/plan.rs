@@ -12,7 +12,6 @@ use tombolo_wan::{LinkShape, Wan, WanPlan};
 
 use super::balancer;
 use crate::cli::{Demo, DemoLatency};
-use crate::serve;
 
 const CLUSTER: &str = "demo";
 
@@ -190,7 +189,7 @@ impl DemoPlan {
 
     /// Returns the URL of a region's listener at `address`.
     pub(super) fn url(&self, address: SocketAddr) -> String {
-        serve::url(if self.is_secure { TlsMode::Required } else { TlsMode::Off }, address)
+        tombolo_server::url(if self.is_secure { TlsMode::Required } else { TlsMode::Off }, address)
     }
 
     pub(super) fn settings_file(&self, process: &DemoRegion) -> PathBuf {

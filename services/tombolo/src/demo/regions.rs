@@ -10,12 +10,12 @@ use tokio::process::{Child, ChildStdout, Command};
 use tokio::sync::mpsc;
 use tokio::task::JoinSet;
 use tokio::time::timeout;
+use tombolo_server::READY;
+use tombolo_server::logging::{print_note, print_status};
 
 use super::plan::{DemoPlan, DemoRegion};
 use super::security::DemoCredentials;
 use super::walkthrough;
-use crate::logging::{print_note, print_status};
-use crate::serve::READY;
 
 /// The time for a graceful shutdown, after which a region is killed.
 const STOP_TIMEOUT: Duration = Duration::from_secs(20);

@@ -6,11 +6,11 @@ use std::path::{Path, PathBuf};
 
 use anyhow::Context as _;
 use tempfile::TempDir;
+use tombolo_server::backups::{Bucket, Directory, Repository};
 use tombolo_storage::backup::BackupManifest;
 use tombolo_topology::Settings;
 use tombolo_topology::settings::S3Url;
 
-use crate::backups::{Bucket, Directory, Repository};
 use crate::commands::export::temporary;
 use crate::failure::CliError;
 use crate::output::{plain, print_note, progress};
@@ -53,7 +53,10 @@ pub(super) fn download(
 ) -> Result<Option<TempDir>, CliError> {
     let Some(bucket) = bucket(location, settings)? else { return Ok(None) };
     let (copy, bar) = (scratch()?, progress(Some(0)).with_message("downloading"));
-    let found = bucket.download(copy.path(), &bar);
+    let found = bucket.download(copy.path(), &|copied, total| {
+        bar.set_length(total);
+        bar.set_position(copied);
+    });
     bar.finish_and_clear();
     let failed = || format!("cannot download {} to {}", location.display(), copy.path().display());
     if found.with_context(failed).map_err(CliError::Repository)? {

@@ -8,6 +8,7 @@ use std::sync::Arc;
 
 use anyhow::Context as _;
 use tombolo_datatypes::{ItemState, JsonText};
+use tombolo_files::{FileItem, ItemContent, ItemExpiry, TextPosition};
 use tombolo_replication::request::{Item, ItemValue};
 use tombolo_replication::{Function, ItemKey, TableDefinition, TableShape};
 use tombolo_resolvers::{Engine as _, Input, TextEngine as _};
@@ -18,7 +19,6 @@ use tombolo_text::Yrs;
 
 use super::source;
 use crate::failure::CliError;
-use crate::files::{FileItem, ItemContent, ItemExpiry, TextPosition};
 use crate::output::{plain, print_note, with_spinner};
 
 /// The number of keys that a note names.

@@ -7,6 +7,7 @@
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use serde::Deserialize;
+use tombolo_files::{FileItem, ItemContent, push_quoted};
 
 use super::progress::LoadProgress;
 use super::retry::with_retries;
@@ -14,7 +15,6 @@ use super::writer::{ItemOutcome, WriteMode, Writer};
 use crate::cli::TimeToLive;
 use crate::client::{ProblemReply, Resource, RestCall};
 use crate::failure::CliError;
-use crate::files::{FileItem, ItemContent, push_quoted};
 
 /// The length of an entry without its table, key and value, rounded up.
 const ENTRY_OVERHEAD_BYTES: usize = 96;

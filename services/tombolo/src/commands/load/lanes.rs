@@ -7,7 +7,7 @@ use std::collections::HashSet;
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 use std::sync::mpsc::SyncSender;
 
-use crate::files::FileItem;
+use tombolo_files::FileItem;
 
 /// The most items of a batch: as many as a region takes.
 const BATCH_ITEMS_MAX: usize = 1_000;
@@ -79,7 +79,7 @@ mod tests {
     use tombolo_datatypes::JsonText;
 
     use super::*;
-    use crate::files::{ItemContent, ItemExpiry, TextPosition};
+    use tombolo_files::{ItemContent, ItemExpiry, TextPosition};
 
     /// Returns the lengths of the batches for items with these keys and lengths of values.
     fn batches(items: impl IntoIterator<Item = (usize, usize)>) -> Vec<usize> {

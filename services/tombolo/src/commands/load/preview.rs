@@ -1,11 +1,12 @@
 //! `put --from FILE --dry-run`: checks the whole file and shows what a load would write. No region is
 //! asked.
 
+use tombolo_files::ItemFile;
+
 use crate::cli::Format;
 use crate::commands::CommandContext;
 use crate::commands::item_row::{self, EXPIRES_AT, FLOOR};
 use crate::failure::CliError;
-use crate::files::ItemFile;
 use crate::output::{brief, plain, print_note};
 
 /// The number of items in the preview.

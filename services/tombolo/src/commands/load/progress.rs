@@ -6,11 +6,11 @@ use std::time::Duration;
 
 use indicatif::ProgressBar;
 use serde_json::json;
+use tombolo_files::{FileItem, TextPosition};
 
 use super::writer::ItemOutcome;
 use crate::cli::Format;
 use crate::failure::CliError;
-use crate::files::{FileItem, TextPosition};
 use crate::output::{plain, print_note};
 
 /// The most failures, and the most skipped keys, that are reported individually.
@@ -179,7 +179,7 @@ mod tests {
 
     use super::*;
     use crate::client::ProblemReply;
-    use crate::files::{ItemContent, ItemExpiry};
+    use tombolo_files::{ItemContent, ItemExpiry};
 
     fn item(key: &str) -> FileItem {
         let content = ItemContent::Value(JsonText::from(1));

@@ -11,13 +11,13 @@ use std::time::{SystemTime, UNIX_EPOCH};
 use serde::Deserialize;
 use serde_json::value::RawValue;
 use tombolo_datatypes::JsonText;
+use tombolo_files::{FLOOR_MEMBER, FileError, FileFault, FileItem, ItemContent, ItemExpiry};
 
 use super::parts;
 use crate::cli::{Put, TimeToLive};
 use crate::client::{Address, CliClient, ProblemReply, Resource, RestCall};
 use crate::commands::tables::Definition;
 use crate::failure::CliError;
-use crate::files::{FLOOR_MEMBER, FileError, FileFault, FileItem, ItemContent, ItemExpiry};
 
 /// The longest value that the settings of any region allow.
 const VALUE_BYTES_MAX: usize = 16 << 20;
@@ -289,7 +289,7 @@ impl<'a> Writer<'a> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::files::TextPosition;
+    use tombolo_files::TextPosition;
 
     fn checked(mode: WriteMode, content: ItemContent) -> Option<String> {
         let item = FileItem {

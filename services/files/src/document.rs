@@ -1,0 +1,275 @@
+//! Reads the items of a JSON file: a sequence or an array of items, pages of a scan, or one object of
+//! keys and values.
+//!
+//! An object with the member `key` is an item. If it has members that no item has, the file is
+//! refused, because the object may be a mistyped item. With `--key NAME` every object is a row: the
+//! member `NAME` is the key, and the other members are the value.
+
+use std::collections::{HashSet, VecDeque};
+use std::io::{BufReader, Read};
+
+use tombolo_datatypes::{JsonFault, JsonText};
+
+use crate::fault::{FileError, FileFault};
+use crate::item::{FileItem, ItemContent, RowForm};
+use crate::json_reader::{JsonReader, LocatedJson, VALUE_BYTES_MAX};
+use crate::members::{JsonMembers, other_response};
+use crate::position::TextPosition;
+use crate::seen_keys::SeenKeys;
+
+/// No item or answer of a region has more members, so a longer object holds keys and values.
+const ITEM_MEMBERS_MAX: usize = 16;
+
+#[derive(Debug)]
+pub(crate) struct Document<R> {
+    reader: JsonReader<R>,
+    /// The member that holds each row's key.
+    key: Option<String>,
+    /// The arrays and objects that are being read, the innermost last.
+    containers: Vec<Container>,
+    /// Items that are parsed but not yet returned.
+    ready: VecDeque<FileItem>,
+    keys: SeenKeys,
+    form: RowForm,
+    /// The form of the top-level values so far.
+    top_level_form: Option<Form>,
+    /// True if the last page has a cursor to a next one.
+    is_truncated: bool,
+}
+
+/// An open array or object, with its start position and whether its first entry comes next.
+#[derive(Clone, Copy, Debug)]
+enum Container {
+    Array(TextPosition, bool),
+    Page(TextPosition, bool),
+    Object(TextPosition),
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Form {
+    Items,
+    KeysAndValues,
+}
+
+impl<R: Read> Document<R> {
+    pub(crate) fn new(text: BufReader<R>, key: Option<String>) -> Self {
+        Self {
+            reader: JsonReader::new(text),
+            key,
+            containers: Vec::new(),
+            ready: VecDeque::new(),
+            keys: SeenKeys::default(),
+            form: RowForm::default(),
+            top_level_form: None,
+            is_truncated: false,
+        }
+    }
+
+    /// Notes for the user about the items read so far.
+    pub(crate) fn notes(&self) -> Vec<String> {
+        let cut = "the file holds only part of a scan; use `tombolo export` to get the whole table";
+        self.is_truncated.then(|| cut.to_owned()).into_iter().chain(self.keys.note()).collect()
+    }
+
+    pub(crate) fn next_item(&mut self) -> Result<Option<FileItem>, FileError> {
+        loop {
+            if let Some(item) = self.ready.pop_front() {
+                return Ok(Some(item));
+            }
+            match self.containers.last_mut() {
+                None => match self.reader.peek()? {
+                    None => return Ok(None),
+                    Some(byte) => self.open(byte)?,
+                },
+                Some(Container::Array(opened, is_first)) => {
+                    if self.reader.has_next(*opened, b']', core::mem::take(is_first))? {
+                        self.element()?;
+                    } else {
+                        self.containers.pop();
+                    }
+                }
+                Some(Container::Page(opened, is_first)) => {
+                    let opened = *opened;
+                    if self.reader.has_next(opened, b']', core::mem::take(is_first))? {
+                        self.element()?;
+                    } else {
+                        self.containers.pop();
+                        self.end_page(opened)?;
+                    }
+                }
+                Some(Container::Object(opened)) => {
+                    if self.reader.has_next(*opened, b'}', false)? {
+                        let name = self.reader.name()?;
+                        let located = self.reader.value()?;
+                        self.entry(name, located)?;
+                    } else {
+                        self.containers.pop();
+                    }
+                }
+            }
+        }
+    }
+
+    /// Opens the top-level value that begins with `byte`.
+    fn open(&mut self, byte: u8) -> Result<(), FileError> {
+        let at = self.reader.at();
+        match byte {
+            b',' => return Err(FileFault::LooseComma.at(at)),
+            b'{' if self.key.is_none() => return self.open_object(at),
+            _ => self.begin(Form::Items, at)?,
+        }
+        if byte == b'[' {
+            self.reader.consume();
+            self.containers.push(Container::Array(at, true));
+            return Ok(());
+        }
+        self.element()
+    }
+
+    /// Checks that only items follow items. Two objects of keys and values in one file are probably rows that
+    /// need `--key`.
+    fn begin(&mut self, form: Form, at: TextPosition) -> Result<(), FileError> {
+        match self.top_level_form.replace(form) {
+            None => Ok(()),
+            Some(Form::Items) if form == Form::Items => Ok(()),
+            Some(_) => Err(FileFault::SeveralObjects.at(at)),
+        }
+    }
+
+    /// Reads an object until its members reveal its form.
+    fn open_object(&mut self, opened: TextPosition) -> Result<(), FileError> {
+        let Some(read) = self.members(ITEM_MEMBERS_MAX)? else {
+            return self.begin(Form::Items, opened);
+        };
+        if read.len() > ITEM_MEMBERS_MAX {
+            self.containers.push(Container::Object(opened));
+            return self.keys_and_values(read, opened);
+        }
+        // `{"Key":…,"Value":…}` is a mistyped item rather than two.
+        let has = |like: &str| read.iter().any(|(name, _)| name.eq_ignore_ascii_case(like));
+        if read.iter().any(|(name, _)| name == "key") || has("key") && has("value") {
+            self.begin(Form::Items, opened)?;
+            self.ready.push_back(FileItem::from_members(opened, without_positions(read))?);
+            return Ok(());
+        }
+        match other_response(&without_positions(read.clone())) {
+            Some(what) => Err(FileFault::OtherAnswer { what }.at(opened)),
+            None => self.keys_and_values(read, opened),
+        }
+    }
+
+    fn keys_and_values(
+        &mut self,
+        read: Vec<(String, LocatedJson)>,
+        opened: TextPosition,
+    ) -> Result<(), FileError> {
+        self.begin(Form::KeysAndValues, opened)?;
+        read.into_iter().try_for_each(|(name, located)| self.entry(name, located))
+    }
+
+    fn entry(
+        &mut self,
+        key: String,
+        LocatedJson { at, json }: LocatedJson,
+    ) -> Result<(), FileError> {
+        self.keys.insert(&key, at)?;
+        self.ready.push_back(FileItem::new(at, key, ItemContent::Value(json))?);
+        Ok(())
+    }
+
+    /// Reads an array entry or a row. An array may hold several pages, as `jq --slurp` produces.
+    fn element(&mut self) -> Result<(), FileError> {
+        let next = self.reader.peek()?;
+        let at = self.reader.at();
+        if next != Some(b'{') {
+            // Report a JSON syntax error first.
+            self.reader.value()?;
+            return Err(FileFault::NoItem.at(at));
+        }
+        let Some(read) = self.members(usize::MAX)? else { return Ok(()) };
+        let item = match &self.key {
+            None => FileItem::from_members(at, without_positions(read))?,
+            Some(key) => {
+                let item = FileItem::from_row(at, without_positions(read), key, &mut self.form)?;
+                // As in a table, a duplicate shows that the member is not a key.
+                self.keys.insert(&item.key, at)?;
+                item
+            }
+        };
+        self.ready.push_back(item);
+        Ok(())
+    }
+
+    /// Reads the members of an object one by one, so that each value may be as deep as a region
+    /// allows. Stops as soon as there are more than `most`. `None` if it is a page, whose items come
+    /// next.
+    fn members(
+        &mut self,
+        members_max: usize,
+    ) -> Result<Option<Vec<(String, LocatedJson)>>, FileError> {
+        let opened = self.reader.at();
+        self.reader.consume();
+        let mut read: Vec<(String, LocatedJson)> = Vec::new();
+        let mut names = HashSet::new();
+        let mut bytes = 0;
+        while read.len() <= members_max && self.reader.has_next(opened, b'}', read.is_empty())? {
+            let name_at = self.reader.at();
+            let name = self.reader.name()?;
+            // A search of the first members is faster than a hash.
+            let is_repeated = read.iter().take(ITEM_MEMBERS_MAX).any(|(other, _)| *other == name)
+                || read.len() >= ITEM_MEMBERS_MAX && !names.insert(name.clone());
+            if is_repeated {
+                return Err(FileFault::Json(JsonFault::DuplicateName { name }).at(name_at));
+            }
+            let may_be_page =
+                self.key.is_none() && !matches!(self.containers[..], [.., Container::Page(..)]);
+            if name == "items" && may_be_page && self.reader.peek()? == Some(b'[') {
+                let next = match &read[..] {
+                    [] => Some(false),
+                    [(name, next)] if name == "next" => cursor(&next.json),
+                    _ => None,
+                };
+                if let Some(is_truncated) = next {
+                    self.is_truncated = is_truncated;
+                    self.containers.push(Container::Page(self.reader.at(), true));
+                    self.reader.consume();
+                    return Ok(None);
+                }
+            }
+            let located = self.reader.value()?;
+            bytes += name.len() + located.json.as_str().len();
+            if read.len() > ITEM_MEMBERS_MAX && bytes > VALUE_BYTES_MAX {
+                return Err(FileFault::TooLong { bytes_max: VALUE_BYTES_MAX }.at(opened));
+            }
+            read.push((name, located));
+        }
+        Ok(Some(read))
+    }
+
+    /// Reads the members that follow a page's items.
+    fn end_page(&mut self, opened: TextPosition) -> Result<(), FileError> {
+        while self.reader.has_next(opened, b'}', false)? {
+            let at = self.reader.at();
+            let name = self.reader.name()?;
+            match &*name {
+                "next" => self.is_truncated = self.reader.value()?.json.as_str() != "null",
+                "position" => drop(self.reader.value()?),
+                _ => return Err(FileFault::UnknownPageMember { name }.at(at)),
+            }
+        }
+        Ok(())
+    }
+}
+
+/// Returns whether `next` points to another page, or `None` if it is not a cursor.
+fn cursor(next: &JsonText) -> Option<bool> {
+    let json = next.as_str();
+    (json == "null" || json.starts_with('"')).then(|| json != "null")
+}
+
+fn without_positions(read: Vec<(String, LocatedJson)>) -> JsonMembers {
+    read.into_iter().map(|(name, located)| (name, located.json)).collect()
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,205 @@
+//! Opens a file of items and reads it as often as needed.
+//!
+//! Standard input and pipes can be read only once, so they are copied to a temporary file first; see
+//! [`incoming`](crate::incoming) for input that does not end. A file is JSON if its name says so or
+//! its text begins like JSON; any other file is a table.
+
+use std::cell::OnceCell;
+use std::fs::File;
+use std::io::{self, BufRead as _, BufReader, Read, Seek as _};
+use std::path::Path;
+use std::time::Duration;
+
+use encoding_rs::Encoding;
+use indicatif::{ProgressBar, ProgressBarIter};
+
+use crate::document::Document;
+use crate::fault::{FileError, SourceError};
+use crate::incoming::{Lines, PipedInput};
+use crate::item::FileItem;
+use crate::position::TextPosition;
+use crate::table::{Cells, CsvTable};
+use crate::text::{Detection, Text};
+
+/// The size of the read buffer. A table's header must lie in the first buffer.
+const BUFFER_BYTES: usize = 64 << 10;
+/// Input that pauses this long is treated as a stream.
+const PAUSE: Duration = Duration::from_secs(5);
+/// Files with these endings are JSON whatever they begin with, so that errors speak of JSON.
+const JSON_EXTENSIONS: [&str; 3] = ["json", "jsonl", "ndjson"];
+/// Files with these endings may begin with a title in brackets.
+const TABLE_EXTENSIONS: [&str; 2] = ["csv", "tsv"];
+/// The default name of the key column.
+const KEY: &str = "key";
+
+/// Options that cannot be detected from the file.
+#[derive(Clone, Debug)]
+pub struct ReadOptions {
+    /// The column or member that holds the key.
+    pub key: Option<String>,
+    /// The encoding, unless a byte order mark names another.
+    pub encoding: Option<&'static Encoding>,
+    /// The typing of the cells of a table.
+    pub cells: Cells,
+}
+
+/// An open file of items.
+#[derive(Debug)]
+pub struct ItemFile {
+    name: String,
+    file: File,
+    options: ReadOptions,
+    bar: ProgressBar,
+    /// The ending of the name, in lower case.
+    extension: String,
+    /// The typing of a table, once it has been searched for bare numbers.
+    cells: OnceCell<Cells>,
+    /// The lines that follow the file if the input is a stream.
+    stream: Option<Lines<BufReader<PipedInput>>>,
+}
+
+type Reader<'a> = Text<ProgressBarIter<&'a File>>;
+
+/// The items of a file, in memory one at a time.
+#[derive(Debug)]
+pub struct FileItems<'a> {
+    name: &'a str,
+    form: Form<'a>,
+}
+
+#[derive(Debug)]
+enum Form<'a> {
+    Json(Box<Document<Reader<'a>>>),
+    Table(Box<CsvTable<Reader<'a>>>),
+}
+
+impl ItemFile {
+    /// Opens `path`, `-` for standard input. `progress` makes the bar for a number of bytes.
+    pub fn open(
+        path: &Path,
+        options: ReadOptions,
+        progress: fn(Option<u64>) -> ProgressBar,
+    ) -> Result<Self, SourceError> {
+        // Only lines of items in UTF-8 are taken for a stream.
+        let is_plain = options.key.is_none() && options.encoding.is_none();
+        let pause = if is_plain { PAUSE } else { Duration::MAX };
+        let (name, opened) = if path == Path::new("-") {
+            ("standard input".to_owned(), spool(io::stdin(), pause))
+        } else {
+            let opened = File::open(path).and_then(|file| {
+                if file.metadata()?.is_file() { Ok((file, None)) } else { spool(file, pause) }
+            });
+            (path.display().to_string(), opened)
+        };
+        let bytes = opened.and_then(|(file, stream)| Ok((file.metadata()?.len(), file, stream)));
+        let (bytes, file, stream) =
+            bytes.map_err(|source| SourceError::Unopened { name: name.clone(), source })?;
+        let extension = path.extension().unwrap_or_default().to_string_lossy().to_lowercase();
+        let (bar, cells) = (progress(Some(bytes)), OnceCell::new());
+        Ok(Self { name, file, options, bar, extension, cells, stream })
+    }
+
+    /// The bar that shows how much is read.
+    pub fn bar(&self) -> &ProgressBar {
+        &self.bar
+    }
+
+    /// Reads the items from the start.
+    pub fn items(&self) -> Result<FileItems<'_>, SourceError> {
+        let form = self.form().map_err(|error| self.error(error))?;
+        Ok(FileItems { name: &self.name, form })
+    }
+
+    /// Returns true if more lines may follow the file.
+    pub fn is_stream(&self) -> bool {
+        self.stream.is_some()
+    }
+
+    /// Returns true if the next line of the stream has arrived.
+    pub fn has_line(&self) -> bool {
+        self.stream.as_ref().is_some_and(Lines::has_line)
+    }
+
+    /// Waits for the next line of the stream. Returns `None` at the end.
+    pub fn next_of_stream(&mut self) -> Option<Result<FileItem, FileError>> {
+        self.stream.as_mut()?.next_item()
+    }
+
+    /// Adds the file's name to a fault.
+    pub fn error(&self, error: FileError) -> SourceError {
+        SourceError::Invalid { name: self.name.clone(), error }
+    }
+
+    fn form(&self) -> Result<Form<'_>, FileError> {
+        let ReadOptions { key, cells, .. } = &self.options;
+        let text = self.text()?;
+        if self.is_json(text.buffer()) {
+            return Ok(Form::Json(Box::new(Document::new(text, key.clone()))));
+        }
+        let key = key.as_deref().unwrap_or(KEY);
+        let table = CsvTable::new(text, key, *cells)?;
+        let cells = *self.cells.get_or_init(|| table.typing());
+        Ok(Form::Table(Box::new(CsvTable::new(self.text()?, key, cells)?)))
+    }
+
+    /// The text from its start, with the buffer filled.
+    fn text(&self) -> Result<BufReader<Reader<'_>>, FileError> {
+        let failed = |error| FileError::from_io(error, TextPosition::START);
+        self.bar.reset();
+        (&self.file).rewind().map_err(failed)?;
+        let file = self.bar.wrap_read(&self.file);
+        let text = Text::new(file, self.options.encoding, Detection::MarkOrContent);
+        let mut text = BufReader::with_capacity(BUFFER_BYTES, text.map_err(failed)?);
+        text.fill_buf().map_err(failed)?;
+        Ok(text)
+    }
+
+    fn is_json(&self, beginning: &[u8]) -> bool {
+        match beginning.trim_ascii_start() {
+            [] | [b'{', ..] => true,
+            [b'[', rest @ ..] => {
+                !TABLE_EXTENSIONS.contains(&&*self.extension)
+                    || matches!(rest.trim_ascii_start(), [] | [b'{' | b']', ..])
+            }
+            _ => JSON_EXTENSIONS.contains(&&*self.extension),
+        }
+    }
+}
+
+impl FileItems<'_> {
+    /// Returns the next item, or `None` at the end.
+    pub fn next_item(&mut self) -> Result<Option<FileItem>, SourceError> {
+        let item = match &mut self.form {
+            Form::Json(document) => document.next_item(),
+            Form::Table(table) => table.next_item(),
+        };
+        item.map_err(|error| SourceError::Invalid { name: self.name.to_owned(), error })
+    }
+
+    /// Notes for the user about the items read so far.
+    pub fn notes(&self) -> Vec<String> {
+        match &self.form {
+            Form::Json(document) => document.notes(),
+            Form::Table(table) => table.notes(),
+        }
+    }
+}
+
+/// Copies `source` to a temporary file that disappears when it is closed.
+fn spool(
+    source: impl Read + Send + 'static,
+    pause: Duration,
+) -> io::Result<(File, Option<Lines<BufReader<PipedInput>>>)> {
+    let copied = tempfile::tempfile().and_then(|mut file| {
+        let stream = PipedInput::new(source).copy(&mut file, pause)?;
+        Ok((file, stream))
+    });
+    copied.map_err(|error| {
+        let folder = std::env::temp_dir();
+        let reason = format!("cannot buffer the input in {}: {error}", folder.display());
+        io::Error::new(error.kind(), reason)
+    })
+}
+
+#[cfg(test)]
+mod tests;

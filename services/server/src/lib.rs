@@ -1,0 +1,24 @@
+//! The process of a region. It joins the region to its engines and listeners, and to the machine's signals,
+//! memory and logs.
+//!
+//! It is apart from the command line, which `--release` leaves unoptimized.
+
+pub mod backups;
+pub mod logging;
+mod memory;
+pub mod open_files;
+mod pages;
+mod reload;
+mod serve;
+mod signals;
+mod systemd;
+
+pub use self::pages::PageRegion;
+pub use self::serve::{READY, ServeOptions, run, url};
+pub use self::signals::Signals;
+
+/// Serving threads allocate values and writing threads free them. This allocator handles that well.
+///
+/// Every allocation passes through code of the crate that declares it, so that crate must be optimized.
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;

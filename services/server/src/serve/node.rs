@@ -1,0 +1,241 @@
+//! With `storage.url`, the process is one node of its region, and changes its role with the lease.
+//!
+//! ```text
+//!  follow the holder ── lease taken ──▶ start the region ──▶ hold the lease
+//!         ▲──────────── start failed ──────────┴── lease ended ────┘
+//! ```
+//!
+//! It exits for a signal or a fault of its own, but never for a lost lease or an absent database.
+
+use std::cell::Cell;
+use std::net::SocketAddr;
+use std::pin::pin;
+use std::sync::Arc;
+use std::time::Duration;
+
+use anyhow::{Context as _, anyhow, bail};
+use tokio::net::TcpListener;
+use tokio::sync::Notify;
+use tokio::time::{Instant, sleep, timeout};
+use tombolo_actors::{Node, Nodes, Region, StartError};
+use tombolo_api::{Listeners, NodeServers};
+use tombolo_postgres::Postgres;
+use tombolo_scripts::QuickJs;
+use tombolo_storage::disk::RealDisk;
+use tombolo_storage::{Lease, with_causes};
+use tombolo_text::Yrs;
+use tombolo_tls::Tls;
+use tombolo_topology::Settings;
+
+use super::{FAILED_STOP_TIMEOUT, READY, announce, mounts, redis_field, url};
+use crate::backups::Schedule;
+use crate::pages::Pages;
+use crate::signals::Signals;
+use crate::systemd;
+
+/// The pause after a failed start.
+const RETRY_INTERVAL: Duration = Duration::from_millis(200);
+/// The time in which a stopping node removes its entry from the registry.
+const LEAVE_TIMEOUT: Duration = Duration::from_secs(1);
+
+struct Roles {
+    node: Node,
+    nodes: Arc<Nodes>,
+    servers: NodeServers,
+    tls: Tls,
+    backups: Schedule,
+    pages: Option<Pages>,
+    has_announced: Cell<bool>,
+}
+
+/// The reason why a node stopped holding the lease without a fault.
+enum Ended {
+    Lease,
+    Signal,
+}
+
+pub(super) async fn run(
+    (mut settings, tls): (Settings, Tls),
+    listeners: Listeners,
+    (backups, pages): (Schedule, Option<Pages>),
+    mut signals: Signals,
+) -> anyhow::Result<()> {
+    let directory = Arc::new(RealDisk::open(&settings.region.data_dir)?);
+    let node = Node::new(Arc::new(Postgres::new(&settings)?), directory, &settings).with_context(
+        || format!("cannot use the data directory {}", settings.region.data_dir.display()),
+    )?;
+    let peers = bind(settings.listen.replication, Duration::ZERO).await?;
+    settings.listen.replication = peers.local_addr()?;
+    settings.listen.api = listeners.api.local_addr()?;
+    settings.listen.admin = listeners.admin.local_addr()?;
+    settings.listen.redis =
+        listeners.redis.as_ref().map(std::net::TcpListener::local_addr).transpose()?;
+    let nodes = Arc::new(Nodes::new(node.clone(), settings, tls.clone())?);
+    let servers =
+        NodeServers::new(tombolo_api::open(nodes.settings(), &tls, listeners)?, Arc::clone(&nodes));
+    let leaving = Notify::new();
+    let mut registry = pin!(nodes.run(&leaving));
+    let roles = Roles {
+        node,
+        nodes: Arc::clone(&nodes),
+        servers,
+        tls,
+        backups,
+        pages,
+        has_announced: Cell::new(false),
+    };
+    let ended = tokio::select! {
+        ended = Box::pin(roles.run(peers, &mut signals)) => ended,
+        part = roles.servers.failed() => Err(anyhow!("the node stopped because its {part} failed")),
+        ended = &mut registry => return ended.context("the registry of nodes failed"),
+    };
+    systemd::stopping();
+    leaving.notify_one();
+    let (stopped, left) = tokio::join!(roles.servers.stop(), timeout(LEAVE_TIMEOUT, registry));
+    ended?;
+    stopped?;
+    // An entry that stays expires.
+    Ok(left.unwrap_or(Ok(()))?)
+}
+
+impl Roles {
+    async fn run(&self, mut peers: TcpListener, signals: &mut Signals) -> anyhow::Result<()> {
+        let settings = self.nodes.settings();
+        loop {
+            let lease = tokio::select! {
+                lease = self.follow(peers) => lease.context("cannot take the lease")?,
+                () = signals.next() => return Ok(()),
+            };
+            self.servers.set_starting(true);
+            self.nodes.metrics.leases.inc();
+            let start = Region::start_leased(
+                Arc::clone(&lease),
+                settings.clone(),
+                self.tls.clone(),
+                Arc::new(QuickJs),
+            );
+            let started = tokio::select! {
+                started = start => started,
+                () = signals.next() => return Ok(()),
+            };
+            match started {
+                Ok(region) => {
+                    match self.hold(region.with_text(Arc::new(Yrs)), &lease, signals).await? {
+                        Ended::Lease => {}
+                        Ended::Signal => return Ok(()),
+                    }
+                }
+                Err(error) if self.may_pass(&error) => {
+                    tracing::warn!(
+                        error = with_causes(&error),
+                        "cannot start the region; retrying"
+                    );
+                    sleep(RETRY_INTERVAL).await;
+                    self.servers.set_starting(false);
+                }
+                Err(error) => {
+                    return Err(error).context("cannot start the region from its database");
+                }
+            }
+            peers = bind(settings.listen.replication, FAILED_STOP_TIMEOUT).await?;
+        }
+    }
+
+    /// Serves without the lease until this node has taken it.
+    async fn follow(&self, peers: TcpListener) -> Result<Arc<Lease>, StartError> {
+        let serve = |region| self.servers.serve(region, Vec::new(), None);
+        let follow = async {
+            self.nodes.await_holder().await;
+            self.announce();
+            self.nodes.follow((Arc::new(QuickJs), Arc::new(Yrs)), serve).await
+        };
+        tokio::select! {
+            lease = self.node.acquire() => lease,
+            never = follow => match never {},
+            never = self.nodes.relay_peers(peers) => match never {},
+        }
+    }
+
+    /// Returns true if the node tries again after `error`.
+    fn may_pass(&self, error: &StartError) -> bool {
+        match error {
+            // A peer may still hear the former holder.
+            StartError::Running { .. } => true,
+            // A refusal, such as of the password, ends only a node that has never served.
+            StartError::Storage(error) if self.has_announced.get() => error.database().is_some(),
+            _ => error.is_transient(),
+        }
+    }
+
+    /// Serves `region` for as long as its lease lasts, and then stops it.
+    async fn hold(
+        &self,
+        region: Region,
+        lease: &Lease,
+        signals: &mut Signals,
+    ) -> anyhow::Result<Ended> {
+        let (mounts, service) = mounts(&region, self.pages.clone());
+        let served = self.servers.serve(region.clone(), mounts, service);
+        self.servers.set_starting(false);
+        self.nodes.set_serves_reads(true);
+        self.announce();
+        let failed = tokio::select! {
+            () = signals.next() => None,
+            part = region.failed() => Some(part),
+            () = served.gather_statistics() => Some("statistics"),
+            never = self.backups.run(&region) => match never {},
+        };
+        let Some(part) = failed else {
+            systemd::stopping();
+            // Another node keeps the region's tables where they are.
+            if self.nodes.others().is_empty() {
+                tokio::select! {
+                    () = region.hand_over() => {}
+                    () = signals.next() => {}
+                    _ = region.failed() => {}
+                }
+            }
+            timeout(FAILED_STOP_TIMEOUT, served.stop())
+                .await
+                .context("the database did not respond during the stop")?;
+            return Ok(Ended::Signal);
+        };
+        drop(served);
+        let Err(cause) = lease.check() else {
+            if timeout(FAILED_STOP_TIMEOUT, region.stop()).await.is_err() {
+                tracing::warn!("the region did not shut down cleanly");
+            }
+            bail!(
+                "the node stopped because its {part} failed; restart it (no acknowledged write is lost)"
+            );
+        };
+        tracing::warn!(%cause, "this node no longer holds the lease");
+        tokio::select! {
+            () = region.stop() => Ok(Ended::Lease),
+            () = signals.next() => Ok(Ended::Signal),
+        }
+    }
+
+    fn announce(&self) {
+        let Settings { region, listen, tls, .. } = self.nodes.settings();
+        if !self.has_announced.replace(true) {
+            let (api, admin) = (url(tls.api, listen.api), url(tls.admin, listen.admin));
+            let (name, replication, pid) = (region.name, listen.replication, std::process::id());
+            let redis = redis_field(listen.redis);
+            announce(&format!(
+                "{name} {READY} api={api} admin={admin} replication={replication}{redis} pid={pid}"
+            ));
+        }
+    }
+}
+
+/// Binds the replication listener. A stopped region closes its own within `wait`.
+async fn bind(address: SocketAddr, wait: Duration) -> Result<TcpListener, StartError> {
+    let deadline = Instant::now() + wait;
+    loop {
+        match TcpListener::bind(address).await {
+            Err(_) if Instant::now() < deadline => sleep(RETRY_INTERVAL / 10).await,
+            bound => return bound.map_err(|source| StartError::Listen { address, source }),
+        }
+    }
+}
