@@ -51,7 +51,9 @@ impl Socket {
     pub(crate) fn connect(host: &PeerAddress, deadline: Instant) -> io::Result<Self> {
         // The lookup of a name has no timeout, so it gets a thread.
         let (name, (found, addresses)) = ((host.host().to_owned(), host.port()), mpsc::channel());
-        thread::Builder::new().spawn(move || found.send(name.to_socket_addrs()))?;
+        thread::Builder::new()
+            .name("dns".to_owned())
+            .spawn(move || found.send(name.to_socket_addrs()))?;
         let mut stream = Err(io::Error::other("the name has no address"));
         for address in
             addresses.recv_timeout(time_left(deadline)?).or(Err(ErrorKind::TimedOut))??

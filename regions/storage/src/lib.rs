@@ -39,7 +39,6 @@ mod outage;
 mod overlay;
 mod paused_links;
 mod pending_transfer;
-mod priority;
 mod read_alarm;
 mod read_cache;
 mod readers;
@@ -53,6 +52,7 @@ mod store;
 mod suspect;
 #[cfg(test)]
 mod test_store;
+mod threads;
 pub mod token_file;
 mod versions;
 mod view;
@@ -75,7 +75,6 @@ pub use outage::mark_running;
 pub use overlay::{CommitGroup, Overlay, RetiredLayer};
 pub use paused_links::PausedLinks;
 pub use pending_transfer::PendingTransfer;
-pub use priority::lower_thread_priority;
 pub use read_alarm::ReadAlarm;
 pub use reauthored::{ReauthoredReader, ReauthoredWriter};
 pub use redb_backend::{RedbBackend, WriteBufferOptions};
@@ -83,6 +82,7 @@ pub use registry::{NodeRecord, Registry};
 pub use removal::Removal;
 pub use state::{DatabaseReads, OpenMode, allow_database_reads};
 pub use store::{Followed, Follower, OverlayOptions, Store, StoreOptions};
+pub use threads::{lower_thread_priority, name_thread};
 pub use view::{
     ContestedItem, Fetch, IndexProgress, IndexRow, ListingLimits, OfferAnswered, Prefetched,
     RequestPage, StatePage, View,

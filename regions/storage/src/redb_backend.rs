@@ -22,7 +22,7 @@ use redb::StorageBackend;
 use self::buffered_file::BufferedFile;
 use crate::StorageError;
 use crate::disk::DiskFile;
-use crate::priority::lower_thread_priority;
+use crate::threads::lower_thread_priority;
 
 /// The configuration of the page write buffer.
 #[derive(Clone, Copy, Debug)]

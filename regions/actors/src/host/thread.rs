@@ -8,6 +8,7 @@ use actix::dev::channel::channel;
 use actix::{Actor, Addr, Context};
 use actix_rt::{Arbiter, ArbiterHandle};
 use tokio::sync::mpsc;
+use tombolo_storage::name_thread;
 
 use super::with_simulated;
 use crate::host::supervisor::{Supervisor, spawn_isolated};
@@ -46,6 +47,7 @@ impl Thread {
             Jobs::Simulated(jobs)
         } else {
             let arbiter = Arbiter::new();
+            arbiter.spawn_fn(|| name_thread(name));
             // The thread's end drops this task.
             arbiter.spawn(supervisor.essential(name, pending()));
             Jobs::Real(arbiter.handle())

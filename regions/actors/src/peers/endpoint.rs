@@ -191,7 +191,7 @@ impl Endpoint {
         let (endpoint, resolver) = (self.clone(), Arc::clone(resolver));
         // A runtime that stops waits for its blocking pool, but not for this thread.
         let lookup = move || endpoint.record(resolver(&endpoint.host, endpoint.port));
-        if let Err(error) = thread::Builder::new().name("resolver".to_owned()).spawn(lookup) {
+        if let Err(error) = thread::Builder::new().name("dns".to_owned()).spawn(lookup) {
             self.record(Err(error));
         }
     }

@@ -80,6 +80,10 @@ pub(super) fn server(
         builder = builder.listen("redis", listener, move || fn_service(serve.clone()))?;
     }
     let service = move || {
+        tombolo_storage::name_thread(match kind {
+            ListenerKind::Api => "api",
+            ListenerKind::Admin => "admin",
+        });
         // Each worker keeps its own reference count.
         let (gate, connections, signal) =
             (Rc::new(gate.clone()), Arc::clone(&connections), signal.clone());

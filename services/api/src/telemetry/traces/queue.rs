@@ -37,7 +37,9 @@ impl SpanQueue {
     /// Sends all queued spans. The SDK blocks meanwhile, so a thread that nobody joins calls it.
     pub(super) async fn flush(&self) -> io::Result<()> {
         let (queue, (done, flushed)) = (self.clone(), oneshot::channel());
-        thread::Builder::new().spawn(move || done.send(queue.force_flush()))?;
+        thread::Builder::new()
+            .name("traces".to_owned())
+            .spawn(move || done.send(queue.force_flush()))?;
         flushed.await.map_err(io::Error::other)?.map_err(io::Error::other)
     }
 }
