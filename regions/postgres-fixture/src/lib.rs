@@ -8,7 +8,6 @@ use std::net::{Ipv4Addr, TcpListener};
 use std::os::unix::fs::{PermissionsExt as _, chown};
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
-use std::sync::atomic::{AtomicU32, Ordering};
 
 use rustix::process::{Pid, Signal, getuid, kill_process};
 use tempfile::TempDir;
@@ -21,6 +20,7 @@ const NOBODY: u32 = 65_534;
 pub struct Server {
     folder: TempDir,
     port: u16,
+    _port_claim: TcpListener,
     process: Option<Child>,
 }
 
@@ -144,7 +144,8 @@ impl Server {
     fn empty(parent: &Path) -> io::Result<Self> {
         let folder = TempDir::with_prefix_in("postgres-", parent)?;
         chown(&folder, user(), user())?;
-        Ok(Self { folder, port: free_port()?, process: None })
+        let (port, claim) = reserve_port()?;
+        Ok(Self { folder, port, _port_claim: claim, process: None })
     }
 
     fn file(&self, name: &str) -> PathBuf {
@@ -199,18 +200,16 @@ fn find(program: &str) -> PathBuf {
     initdb.unwrap_or_default().with_file_name(program)
 }
 
-/// Returns a port below the ephemeral range, so that no connection takes it during a restart.
-fn free_port() -> io::Result<u16> {
-    static TRIED: AtomicU32 = AtomicU32::new(0);
-    let next = |_| {
-        u16::try_from(
-            28_200 + (std::process::id() * 17 + TRIED.fetch_add(1, Ordering::Relaxed)) % 4_500,
-        )
+/// Reserves a port by holding the one before it, so that tests that run side by side choose others.
+///
+/// It lies below the ephemeral range, so that no connection takes it during a restart.
+fn reserve_port() -> io::Result<(u16, TcpListener)> {
+    let bind = |port| TcpListener::bind((Ipv4Addr::LOCALHOST, port)).ok();
+    let reserve = |port| {
+        let claim = bind(port - 1)?;
+        bind(port).map(|_| (port, claim))
     };
-    let port = (0..4_500)
-        .flat_map(next)
-        .find(|port| TcpListener::bind((Ipv4Addr::LOCALHOST, *port)).is_ok());
-    port.ok_or_else(|| io::Error::other("no free port"))
+    (19_001..20_000).step_by(2).find_map(reserve).ok_or_else(|| io::Error::other("no free port"))
 }
 
 fn output(command: &mut Command) -> io::Result<String> {

@@ -6,7 +6,7 @@ use std::net::{Ipv4Addr, TcpListener};
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::{Value, json};
 
-use crate::support::{Client, Demo, TestPermit, base_port, eventually, is_gone, tombolo};
+use crate::support::{Client, Demo, base_port, eventually, is_gone, tombolo};
 
 const REGIONS: [&str; 3] = ["us-east", "eu-west", "ap-southeast"];
 
@@ -28,7 +28,6 @@ fn write(client: &mut Client) {
 
 #[test]
 fn it_has_the_same_data_when_started_again() {
-    let _permit = TestPermit::acquire();
     let folder = tempfile::tempdir().unwrap();
     let port = base_port(3);
     let mut demo = Demo::start(folder.path(), port, &REGIONS, &[]);
@@ -49,7 +48,6 @@ fn it_has_the_same_data_when_started_again() {
 
 #[test]
 fn it_keeps_an_edited_log_level_and_logs_nothing_of_actix() {
-    let _permit = TestPermit::acquire();
     let folder = tempfile::tempdir().unwrap();
     let run = || {
         let mut demo = Demo::start(folder.path(), base_port(1), &["us-east"], &[]);
@@ -68,7 +66,6 @@ fn it_keeps_an_edited_log_level_and_logs_nothing_of_actix() {
 
 #[test]
 fn its_regions_end_when_it_is_killed_and_lose_nothing() {
-    let _permit = TestPermit::acquire();
     let folder = tempfile::tempdir().unwrap();
     let port = base_port(3);
     let mut demo = Demo::start(folder.path(), port, &REGIONS, &["--wan", "none"]);
@@ -84,7 +81,6 @@ fn its_regions_end_when_it_is_killed_and_lose_nothing() {
 
 #[test]
 fn a_region_that_dies_stays_away() {
-    let _permit = TestPermit::acquire();
     let folder = tempfile::tempdir().unwrap();
     let mut demo = Demo::start(folder.path(), base_port(3), &REGIONS, &["--wan", "none"]);
     write(&mut demo.client(0));
@@ -101,7 +97,6 @@ fn a_region_that_dies_stays_away() {
 
 #[test]
 fn the_restart_flag_restarts_a_dead_region() {
-    let _permit = TestPermit::acquire();
     let folder = tempfile::tempdir().unwrap();
     let arguments = ["--wan", "none", "--restart"];
     let mut demo = Demo::start(folder.path(), base_port(3), &REGIONS, &arguments);
@@ -147,7 +142,6 @@ fn invalid_demo_arguments_are_usage_errors() {
 
 #[test]
 fn a_port_that_is_taken_is_named() {
-    let _permit = TestPermit::acquire();
     let base = base_port(2);
     for listener in [1, 2, 3, 11, 12, 13] {
         let port = base + listener;

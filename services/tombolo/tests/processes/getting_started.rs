@@ -4,7 +4,7 @@ use std::process::Command;
 
 use rustix::process::Signal;
 
-use crate::support::{CliRun, Demo, TestPermit, base_port, eventually, is_gone, tombolo};
+use crate::support::{CliRun, Demo, base_port, eventually, is_gone, tombolo};
 
 const PAGE: &str = include_str!("../../../../docs/getting-started.md");
 
@@ -49,7 +49,6 @@ fn check(demo: &Demo, (command, expected): &(&str, Vec<&str>)) {
 
 #[test]
 fn the_page_and_the_demo_walk_through_a_failover() {
-    let _permit = TestPermit::acquire();
     let (folder, port, steps) = (tempfile::tempdir().unwrap(), base_port(3), steps());
     let mut demo = Demo::start(folder.path(), port, &REGIONS, &[]);
     for (command, _) in &steps[..3] {

@@ -1,8 +1,7 @@
 //! Tests the binary with real processes, sockets, signals, disks and latencies.
 //!
 //! Every test has its own processes, ports and directories, and cleans up even if it fails. Tests wait for
-//! conditions instead of sleeping. They run one at a time, because several assert deadlines that a busy
-//! machine would miss.
+//! conditions instead of sleeping. They run side by side, except those that `.config/nextest.toml` names.
 #![expect(clippy::unwrap_used, reason = "what a test sets up either works or fails the test")]
 #![expect(clippy::panic, reason = "a condition that is never met fails the test")]
 
@@ -61,6 +60,7 @@ mod supervision;
 mod support;
 mod surroundings;
 mod table_idempotency;
+mod threads;
 mod tls;
 mod tokens;
 mod traces;

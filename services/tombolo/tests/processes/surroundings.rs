@@ -9,8 +9,8 @@ use std::process::{Command, Stdio};
 use rustix::process::Signal;
 
 use crate::support::{
-    CliRun, Client, Cluster, Demo, Distance, Process, Region, TestPermit, base_port, eventually,
-    is_gone, tombolo,
+    CliRun, Client, Cluster, Demo, Distance, Process, Region, base_port, eventually, is_gone,
+    tombolo,
 };
 
 const DROPPED: &str = "tombolo_log_lines_dropped_total";
@@ -93,7 +93,6 @@ fn a_witness_votes_without_a_reader_of_its_output() {
 
 #[test]
 fn a_demo_runs_without_a_reader_of_its_output() {
-    let _permit = TestPermit::acquire();
     let (folder, port) = (tempfile::tempdir().unwrap(), base_port(1));
     let mut command = tombolo();
     command.args(["demo", "--regions", "us-east", "--base-port", &port.to_string()]);
@@ -105,7 +104,6 @@ fn a_demo_runs_without_a_reader_of_its_output() {
 
 #[test]
 fn the_regions_of_a_demo_end_with_it() {
-    let _permit = TestPermit::acquire();
     let folder = tempfile::tempdir().unwrap();
     let mut demo = Demo::start(folder.path(), base_port(1), &["us-east"], &[]);
     // Like SIGHUP, this signal ends the demo at once. Unlike it, it cannot be ignored by the test's runner.

@@ -6,7 +6,7 @@ use std::net::Ipv4Addr;
 use serde_json::{Value, json};
 
 use super::page::{Page, curl_request, shell_words};
-use crate::support::{CliRun, Client, Demo, TestPermit, base_port};
+use crate::support::{CliRun, Client, Demo, base_port};
 
 /// Fails with every snippet of the manual that `is_valid` rejects.
 fn assert_all_snippets(mut is_valid: impl FnMut(&str) -> bool) {
@@ -108,7 +108,6 @@ fn has_route(description: &Value, method: Option<&str>, target: &str) -> bool {
 
 #[test]
 fn all_pages_name_only_routes_and_parameters_that_exist() {
-    let _permit = TestPermit::acquire();
     let folder = tempfile::tempdir().unwrap();
     let demo = Demo::start(folder.path(), base_port(1), &["us-east"], &[]);
     let [api, admin] = [1, 2].map(|listener| {

@@ -5,9 +5,7 @@ use std::net::Ipv4Addr;
 use tombolo_resp::Reply;
 
 use super::page::{Page, curl_request, option_values, shell_words};
-use crate::support::{
-    CliRun, Client, Demo, RespClient, TestPermit, WAIT_TIMEOUT, base_port, until,
-};
+use crate::support::{CliRun, Client, Demo, RespClient, WAIT_TIMEOUT, base_port, until};
 
 const DEFAULT_BASE_PORT: u16 = 7400;
 
@@ -58,7 +56,6 @@ fn matches_shown(output: &str, shown: &str) -> bool {
 }
 
 fn follow(name: &str) {
-    let _permit = TestPermit::acquire();
     let (folder, page) = (tempfile::tempdir().unwrap(), Page::read(name));
     let regions = ["us-east", "eu-west", "ap-southeast"];
     let demo = Demo::start(folder.path(), base_port(3), &regions, &["--wan", "none"]);

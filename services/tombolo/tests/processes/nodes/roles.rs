@@ -5,7 +5,7 @@ use serde_json::json;
 use tombolo_postgres_fixture::Server;
 
 use super::{Pair, await_following, await_role};
-use crate::support::{CliRun, Client, Process, TestPermit, base_port, eventually, item, tombolo};
+use crate::support::{CliRun, Client, Process, base_port, eventually, item, tombolo};
 
 #[test]
 fn a_write_to_a_frozen_holder_ends_as_unknown_and_that_node_then_follows() {
@@ -79,7 +79,7 @@ fn the_report_the_console_and_the_doctor_show_the_nodes() {
 
 #[test]
 fn a_demo_runs_two_nodes_of_each_region() {
-    let (_permit, database) = (TestPermit::acquire(), Server::new().unwrap());
+    let database = Server::new().unwrap();
     let (folder, base, mut command) = (tempfile::tempdir().unwrap(), base_port(12), tombolo());
     command.args(["demo", "--regions=us-east,eu-west", "--nodes=2", "--postgres", &database.url()]);
     command.arg(format!("--base-port={base}")).arg("--data-dir").arg(folder.path().join("data"));

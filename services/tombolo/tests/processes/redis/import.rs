@@ -5,7 +5,7 @@ use tombolo_resp::Reply;
 
 use super::rest::{export, fill};
 use super::{start_alone, start_redis};
-use crate::support::{CliRun, Process, RespClient, TestPermit, base_port, tombolo};
+use crate::support::{CliRun, Process, RespClient, base_port, tombolo};
 
 fn import(arguments: &str) -> CliRun {
     CliRun::standalone(&format!("import {arguments}").split(' ').collect::<Vec<_>>())
@@ -112,7 +112,8 @@ fn a_collection_that_is_too_large_to_rename_is_announced_and_copied_in_place() {
 
 #[test]
 fn an_import_uses_tls_tokens_and_passwords_and_shows_no_secret() {
-    let (_permit, root, port) = (TestPermit::acquire(), tempfile::tempdir().unwrap(), base_port(1));
+    let root = tempfile::tempdir().unwrap();
+    let port = base_port(1);
     let mut command = tombolo();
     command.args(["demo", "--secure", "--regions", "us-east", "--base-port", &port.to_string()]);
     command.arg("--data-dir").arg(root.path().join("data"));

@@ -9,7 +9,7 @@ use tombolo_topology::settings::MemberSettings;
 use tombolo_wan::{LinkShape, Wan, WanPlan};
 
 use super::region::Change;
-use super::{Region, TestPermit, WAIT_TIMEOUT, free_ports, until};
+use super::{Region, WAIT_TIMEOUT, free_ports, until};
 
 /// The regions, in their order.
 pub(crate) const NAMES: [&str; 3] = ["a", "b", "c"];
@@ -28,7 +28,6 @@ pub(crate) struct Cluster {
     regions: Vec<Region>,
     wan: Option<Wan>,
     folder: TempDir,
-    _permit: TestPermit,
 }
 
 impl Cluster {
@@ -69,7 +68,6 @@ impl Cluster {
 
     /// Writes the settings and starts only the relay.
     pub(crate) fn unstarted(distance: Distance, change: Change<'_>) -> Self {
-        let permit = TestPermit::acquire();
         let folder = tempfile::tempdir().unwrap();
         let ports: [u16; 9] = free_ports();
         let address = |port| SocketAddr::from((Ipv4Addr::LOCALHOST, port));
@@ -100,7 +98,7 @@ impl Cluster {
         };
         let regions = NAMES.iter().zip(&listeners);
         let regions = regions.map(|(name, listen)| Region::new(&settings(name, *listen))).collect();
-        Self { regions, wan, folder, _permit: permit }
+        Self { regions, wan, folder }
     }
 
     /// Waits until every region has completed its handshake with each peer.

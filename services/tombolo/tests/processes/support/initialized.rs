@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use tempfile::TempDir;
 use tombolo_topology::Settings;
 
-use super::{CliRun, Credentials, NAMES, Region, TestPermit, base_port};
+use super::{CliRun, Credentials, NAMES, Region, base_port};
 
 #[derive(Debug)]
 pub(crate) struct Initialized {
@@ -15,13 +15,12 @@ pub(crate) struct Initialized {
     /// The operator's folder. Its path needs quotes in a shell.
     pub(crate) admin: PathBuf,
     _folder: TempDir,
-    _permit: TestPermit,
 }
 
 impl Initialized {
     /// Runs `tombolo init`; nothing runs yet.
     pub(crate) fn new() -> Self {
-        let (permit, folder) = (TestPermit::acquire(), tempfile::tempdir().unwrap());
+        let folder = tempfile::tempdir().unwrap();
         let (dir, first) =
             (folder.path().join("Ann's $HOME"), format!("a=localhost:{}", base_port(3) + 3));
         CliRun::standalone(&[
@@ -42,7 +41,7 @@ impl Initialized {
                 Credentials { ca: Some(admin.join("ca.pem")), token: Some(token.clone()) };
             region
         });
-        Self { regions, admin, _folder: folder, _permit: permit }
+        Self { regions, admin, _folder: folder }
     }
 
     /// Starts all regions at once, and waits until they accept requests.

@@ -1,23 +1,48 @@
-//! Finds free ports outside the ephemeral range.
+//! Reserves ports for tests that run side by side.
 //!
-//! Otherwise an outgoing connection could take a region's port while it restarts.
+//! A test cannot hold a region's port, because the region must bind it, and again after a restart. So a test
+//! process holds the first port of a block instead. No other test uses that block until the process ends.
+//! The blocks lie below the ephemeral range, so outgoing connections take none of their ports.
 
 use std::net::{Ipv4Addr, TcpListener};
-use std::sync::atomic::{AtomicU16, Ordering};
+use std::ops::Range;
+use std::sync::Mutex;
 
-const FIRST: u16 = 12_000;
-const COUNT: u16 = 16_000;
-/// The distance between the starts of searches, so that concurrent ones do not collide.
-const STRIDE: u16 = 200;
+const FIRST: u16 = 20_000;
+const BLOCK_PORTS: u16 = 125;
+const BLOCKS: u16 = 64;
 
-static SEARCHES: AtomicU16 = AtomicU16::new(0);
+struct Reserved {
+    /// The first port of each block of this process.
+    claims: Vec<TcpListener>,
+    /// The ports of the latest block that no test has got.
+    unused: Range<u16>,
+}
 
-/// Returns the ports to try, starting apart from other processes and tests.
-fn candidates() -> impl Iterator<Item = u16> {
-    let process = u16::try_from(std::process::id() % 65_536).unwrap();
-    let search = SEARCHES.fetch_add(1, Ordering::Relaxed);
-    let begin = process.wrapping_mul(37).wrapping_add(search).wrapping_mul(STRIDE) % COUNT;
-    (0..COUNT).map(move |nth| FIRST + (begin + nth) % COUNT)
+static RESERVED: Mutex<Reserved> = Mutex::new(Reserved { claims: Vec::new(), unused: 0..0 });
+
+impl Reserved {
+    /// Returns the first of `count` consecutive ports, which nothing listens on.
+    fn take(&mut self, count: u16) -> u16 {
+        loop {
+            if self.unused.len() < usize::from(count) {
+                self.claim_block();
+            }
+            let first = self.unused.start;
+            self.unused.start += count;
+            if (first..first + count).all(|port| bind(port).is_some()) {
+                return first;
+            }
+        }
+    }
+
+    fn claim_block(&mut self) {
+        let mut firsts = (0..BLOCKS).map(|block| FIRST + block * BLOCK_PORTS);
+        let Some(claim) = firsts.find_map(bind) else { panic!("all blocks of ports are taken") };
+        let first = claim.local_addr().unwrap().port();
+        self.unused = first + 1..first + BLOCK_PORTS;
+        self.claims.push(claim);
+    }
 }
 
 fn bind(port: u16) -> Option<TcpListener> {
@@ -25,16 +50,11 @@ fn bind(port: u16) -> Option<TcpListener> {
 }
 
 pub(crate) fn free_ports<const N: usize>() -> [u16; N] {
-    let mut held = candidates().filter_map(bind);
-    let held: [Option<TcpListener>; N] = std::array::from_fn(|_| held.next());
-    held.map(|listener| listener.unwrap().local_addr().unwrap().port())
+    let mut reserved = RESERVED.lock().unwrap();
+    std::array::from_fn(|_| reserved.take(1))
 }
 
-/// Returns a free base port for a demo with this many regions.
+/// Returns the base port for a demo with this many regions. Each region uses the ten ports after the last.
 pub(crate) fn base_port(regions: u16) -> u16 {
-    let is_free = |base: &u16| {
-        let mut ports = (0..regions).flat_map(|nth| (1..=4).map(move |port| 10 * nth + port));
-        ports.all(|offset| bind(base + offset).is_some())
-    };
-    candidates().find(is_free).unwrap()
+    RESERVED.lock().unwrap().take(10 * regions)
 }

@@ -9,8 +9,7 @@ use rustix::process::Signal;
 
 use super::{assert_not_in_files, id, secret};
 use crate::support::{
-    CliRun, Client, Credentials, Process, TestPermit, WAIT_TIMEOUT, base_port, eventually, tombolo,
-    until,
+    CliRun, Client, Credentials, Process, WAIT_TIMEOUT, base_port, eventually, tombolo, until,
 };
 
 /// Starts a secure demo of two regions. Returns it with the authority and the token that it prints.
@@ -35,7 +34,6 @@ fn stop(mut demo: Process) {
 
 #[test]
 fn a_secure_demo_serves_https_and_its_token_manages_others() {
-    let _permit = TestPermit::acquire();
     let (folder, port) = (tempfile::tempdir().unwrap(), base_port(2));
     let (demo, ca, token) = secure_demo(folder.path(), port);
     let status = |token: Option<&str>| {
