@@ -51,12 +51,12 @@ impl Drop for ProcessGroup {
     }
 }
 
-/// The first of a block of free ports, below the range that outgoing connections use.
+/// The first of a block of free ports, between those of the clients' tests and of outgoing connections.
 pub(crate) fn free_ports() -> u16 {
     static NEXT: AtomicU32 = AtomicU32::new(0);
-    let mut blocks = (0..160).map(|_| {
-        let nth = (std::process::id() + NEXT.fetch_add(1, Ordering::Relaxed)) % 160;
-        28_100 + u16::try_from(nth).unwrap() * PORTS_PER_BLOCK
+    let mut blocks = (0..140).map(|_| {
+        let nth = (std::process::id() + NEXT.fetch_add(1, Ordering::Relaxed)) % 140;
+        29_200 + u16::try_from(nth).unwrap() * PORTS_PER_BLOCK
     });
     let is_free = |port| TcpListener::bind((Ipv4Addr::LOCALHOST, port)).is_ok();
     blocks.find(|first| (*first..first + PORTS_PER_BLOCK).all(is_free)).unwrap()
