@@ -1,4 +1,4 @@
-//! These tests run a few worlds as `tombolo simulate` does. `ops/check` runs thousands.
+//! These tests run a few worlds as `tombolo simulate` does. `ops/check full` runs many more.
 
 use tombolo_simulation::{
     FaultKind, Mutant, Scenario, WorldPlan, direct, known_seeds, run, shrink,
