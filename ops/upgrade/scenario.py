@@ -41,6 +41,8 @@ def run(regions: list[Region], releases: Releases) -> int:
     cursors = Cursors(first)
     deadlines = Deadlines(first)
 
+    upgrade_and_go_back(regions, releases, clients)
+    conflicts.check(first)
     for nth, region in enumerate(regions):
         upgrade(regions, nth, releases, clients)
         conflicts.check(region)
@@ -68,15 +70,28 @@ def run(regions: list[Region], releases: Releases) -> int:
     return sum(client.writes() for client in clients)
 
 
+def upgrade_and_go_back(regions: list[Region], releases: Releases, clients: list[load.Client]) -> None:
+    """The manual promises a way back until the last region is upgraded."""
+    region = regions[0]
+    print(f"upgrading {region.name}, and taking it back", flush=True)
+    operations.move_homes(regions, regions[-1])
+    for binary in (releases.new, releases.old):
+        restart(region, binary, clients)
+
+
+def restart(region: Region, binary: Binary, clients: list[load.Client]) -> None:
+    region.stop()
+    region.start(binary)
+    region.wait_ready()
+    load.wait_for_rounds(clients)
+
+
 def upgrade(regions: list[Region], nth: int, releases: Releases, clients: list[load.Client]) -> None:
     region = regions[nth]
     print(f"upgrading {region.name}, then calling tables", flush=True)
     # The manual moves the homes away before a restart. Here they go to a region of either release.
     operations.move_homes(regions, regions[nth - 1])
-    region.stop()
-    region.start(releases.new)
-    region.wait_ready()
-    load.wait_for_rounds(clients)
+    restart(region, releases.new, clients)
     operations.check_table_calls(regions, nth)
 
     remaining = [later.name for later in regions[nth + 1 :]]
