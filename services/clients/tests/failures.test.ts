@@ -104,6 +104,7 @@ void test("a session covers all concurrent calls, whichever answers last", async
         let far: Promise<unknown> = Promise.resolve();
         const db = new Client(cluster.urls[0], {
             retry_ms: 0,
+            on_session_loss: "wait",
             fetch: async (url, init) => {
                 if (init.body === '"far"') return fetch(url.replace(cluster.urls[0], cluster.urls[2]), init);
                 await far;

@@ -8,9 +8,11 @@ import socket
 import subprocess
 import threading
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from urllib.parse import urlsplit
+from urllib.request import urlopen
 
 from demo import BINARY, Demo
 
@@ -42,18 +44,40 @@ def links(cluster: Demo, action: str, region: int) -> None:
 def kill(cluster: Demo, region: int) -> None:
     """Kills a region, and waits until its port is closed."""
     os.kill(cluster.pids[region], signal.SIGKILL)
+    until(lambda: not listens(cluster, region))
 
-    def is_closed() -> bool:
-        with socket.socket() as probe:
-            return probe.connect_ex(("127.0.0.1", urlsplit(cluster.urls[region]).port)) != 0
 
-    until(is_closed)
+@contextmanager
+def restarted(cluster: Demo, region: int) -> Iterator[None]:
+    """Runs a killed region again."""
+    command = [BINARY, "serve", "--config", f"{cluster.data}/{NAMES[region]}.toml"]
+    environment = os.environ | {"TOMBOLO__LOG__LEVEL": "error"}
+    with subprocess.Popen(command, env=environment, stdout=subprocess.DEVNULL) as process:
+        try:
+            until(lambda: is_ready(cluster, region))
+            yield
+        finally:
+            process.kill()
+
+
+def listens(cluster: Demo, region: int) -> bool:
+    with socket.socket() as probe:
+        return probe.connect_ex(("127.0.0.1", urlsplit(cluster.urls[region]).port)) == 0
+
+
+def is_ready(cluster: Demo, region: int) -> bool:
+    try:
+        with urlopen(f"{cluster.urls[region]}/readyz"):
+            return True
+    except OSError:
+        return False
 
 
 class Proxy(ThreadingHTTPServer):
     """Passes requests to a region. Each first takes a fault from `faults`.
 
     "lose" passes it on and loses the answer, "502" replaces the answer, and a dictionary refuses the request.
+    "drop" says in the answer that the region has dropped changes from the session. A function runs before the answer.
     """
 
     def __init__(self, region: str, faults: list) -> None:
@@ -86,7 +110,11 @@ class Relay(BaseHTTPRequestHandler):
         response = upstream.getresponse()
         content = response.read()
         upstream.close()
-        if fault == "502":
+        if callable(fault):
+            fault()
+        if fault == "drop":
+            self.answer(response.status, [*response.getheaders(), ("Tombolo-Session-Lost", "1")], content)
+        elif fault == "502":
             self.answer(502, [], b"<h1>Bad gateway</h1>")
         elif fault != "lose":
             self.answer(response.status, response.getheaders(), content)

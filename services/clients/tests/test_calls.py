@@ -2,8 +2,17 @@
 
 import importlib.resources
 import itertools
+import multiprocessing
+import os
+import re
+import socket
+import ssl
+import tempfile
+import threading
 import unittest
 from concurrent.futures import ThreadPoolExecutor
+from functools import partial
+from unittest import mock
 
 from tombolo import Client, ConditionFailed, Refused, Unreachable
 
@@ -11,6 +20,17 @@ from demo import demo
 from faults import tombolo, until
 
 AWKWARD_KEYS = ["7", "007", "a b+c", "a/b//c", "50%", "%2F", "?x=1&y#z", "../up", "ü€😀", '"quoted"']
+
+
+def forked(*works):
+    """Runs each function in a forked process, and returns their exit codes."""
+    workers = [multiprocessing.get_context("fork").Process(target=work) for work in works]
+    for worker in workers:
+        worker.start()
+    for worker in workers:
+        worker.join(60)
+        worker.kill()
+    return [worker.exitcode for worker in workers]
 
 
 class Calls(unittest.TestCase):
@@ -145,9 +165,69 @@ class Calls(unittest.TestCase):
         with Client(self.cluster.urls, ca=self.cluster.ca) as nobody:
             self.assertEqual(self.refusal(next, nobody.follow("now")).code, "unauthenticated")
 
-    def test_an_unknown_authority_gets_no_request(self):
-        with self.assertRaisesRegex(Unreachable, "CERTIFICATE_VERIFY_FAILED"):
-            Client(self.cluster.urls, token=self.cluster.token, retry_s=0).put("any", "a", 1)
+    def test_a_wrong_or_missing_authority_is_named_without_a_repetition(self):
+        folder = self.enterContext(tempfile.TemporaryDirectory())
+        tombolo(self.cluster, "certs", "init", "--cluster", "other", "--dir", folder)
+        # A bound port without a listener stands for a region that is down.
+        down = self.enterContext(socket.socket())
+        down.bind(("127.0.0.1", 0))
+        urls = [*self.cluster.urls, f"https://127.0.0.1:{down.getsockname()[1]}"]
+        self.enterContext(mock.patch("time.sleep", side_effect=AssertionError("the client waits to repeat")))
+        for ca in (None, f"{folder}/ca.pem"):
+            db = Client(urls, token=self.cluster.token, ca=ca)
+            named = "`ca` names the cluster's certificate authority.*CERTIFICATE_VERIFY_FAILED"
+            self.assertRaisesRegex(Unreachable, named, db.put, "any", "a", 1)
+            self.assertRaisesRegex(Unreachable, named, next, db.follow("now"))
+        self.assertRaisesRegex(FileNotFoundError, "authority.*absent.pem", Client, urls, ca=f"{folder}/absent.pem")
+        self.assertRaisesRegex(ssl.SSLError, "authority.*ca.key", Client, urls, ca=f"{folder}/ca.key")
+
+    def test_a_certificate_for_another_host_is_named_and_spares_the_other_regions(self):
+        # Every name leads to the demo, whose certificates do not list this one.
+        misnamed = re.sub("//[^:]+", "//other.example", self.cluster.urls[0])
+        resolve = socket.getaddrinfo
+        self.enterContext(mock.patch("socket.getaddrinfo", lambda _, *rest: resolve("127.0.0.1", *rest)))
+        access = {"token": self.cluster.token, "ca": self.cluster.ca}
+        self.assertRaisesRegex(Unreachable, "another host", Client(misnamed, **access).tables)
+        with Client([misnamed, self.cluster.urls[1]], **access) as db:
+            self.assertEqual(db.tables(), self.db.tables())
+
+    def test_forked_workers_get_their_own_answers(self):
+        table = self.define(type="counter")
+        for user in range(4):
+            self.db.patch(table, str(user), {"increment": 1})
+
+        def work(key):
+            for value in range(2, 22):
+                written = self.db.patch(table, key, {"increment": 1})
+                self.assertEqual((written["key"], written["value"]), (key, value))
+
+        self.assertEqual(forked(*(partial(work, str(user)) for user in range(4))), [0] * 4)
+        self.assertEqual([item["value"] for item in self.db.scan(table)], [21] * 4)
+
+    def test_a_forked_worker_does_not_wait_for_a_thread_of_its_parent(self):
+        parent = os.getpid()
+        is_held = threading.Event()
+        may_go = threading.Event()
+
+        def token():
+            if os.getpid() == parent:
+                is_held.set()
+                may_go.wait()
+            return self.cluster.token
+
+        # A session that is too long makes the thread ask for the token while it holds the session's lock.
+        table = self.define(type="counter")
+        others = [self.db.with_session() for _ in range(200)]
+        for other in others:
+            other.patch(table, "a", {"increment": 1})
+        session = ",".join(other.session for other in others)
+        db = self.enterContext(Client(self.cluster.urls, token=token, ca=self.cluster.ca, session=session))
+        with ThreadPoolExecutor(1) as threads:
+            threads.submit(db.tables)
+            is_held.wait()
+            codes = forked(lambda: self.assertEqual(db.get(table, "a")["value"], 200))
+            may_go.set()
+        self.assertEqual(codes, [0])
 
     def test_threads_share_a_client(self):
         table = self.define(type="counter")

@@ -136,7 +136,7 @@ class LostAnswers(unittest.TestCase):
         for other in others:
             other.put("notes", "near", 1)
         tokens = ",".join(client.session for client in [cut_off, *others])
-        db = self.enterContext(Client(self.cluster.urls[0], session=tokens, retry_s=0))
+        db = self.enterContext(Client(self.cluster.urls[0], session=tokens, retry_s=0, on_session_loss="wait"))
         with self.assertRaises(Refused) as caught:
             db.get("notes", "far", wait_ms=1)
         self.assertEqual(caught.exception.code, "stale_replica")

@@ -1,6 +1,7 @@
 // The client turns each method into one REST call.
 
-import { type Call, Cluster, PAUSE_MS_MAX, pause, tablePath } from "./cluster.js";
+import { type Call, tablePath } from "./attempt.js";
+import { Cluster, PAUSE_MS_MAX, pause } from "./cluster.js";
 import { Refused, isTransient } from "./errors.js";
 import { events } from "./events.js";
 import type {
@@ -10,6 +11,7 @@ import type {
     Changes,
     ChangesOptions,
     ClientOptions,
+    Consistency,
     Definition,
     FollowOptions,
     Index,
@@ -26,6 +28,9 @@ import type {
     WriteOptions,
     Written,
 } from "./shapes.js";
+
+/** The time for which a region waits by default until all others have confirmed a definition. */
+const DEFINITION_WAIT_MS = 5000;
 
 type Query = Record<string, string | number | boolean | string[] | null | undefined>;
 
@@ -53,19 +58,19 @@ export class Client {
         return (await this.#read(tablePath(name), options)) as Table;
     }
 
-    /** Defines a table. Repeating a definition changes nothing. */
+    /** Defines a table. Repeating a definition changes nothing. It succeeds once a majority has agreed. */
     async defineTable(name: string, definition: Definition): Promise<Table> {
-        return (await this.#write("PUT", tablePath(name), json(definition), { repeat_anywhere: true })) as Table;
+        return (await this.#changeTable("PUT", name, json(definition))) as Table;
     }
 
     /** Changes a table's strategy, read level, custom resolver, indexes or default lifetime. */
     async alterTable(name: string, changes: Alteration): Promise<Table> {
-        return (await this.#write("PATCH", tablePath(name), json(changes), { repeat_anywhere: true })) as Table;
+        return (await this.#changeTable("PATCH", name, json(changes), changes)) as Table;
     }
 
     /** Drops a table and its items. */
     async dropTable(name: string): Promise<void> {
-        await this.#write("DELETE", tablePath(name), undefined, { repeat_anywhere: true });
+        await this.#changeTable("DELETE", name);
     }
 
     /** Lists a table's indexes, with their progress in the region that answers. */
@@ -166,7 +171,10 @@ export class Client {
      */
     async *follow<T = Json>(since: string, options: FollowOptions = {}): AsyncGenerator<Change<T>, void> {
         const { onConnection, ...filter } = options;
+        // The feed does not end for a lost session, so it leaves the report to another call.
+        const quiet = { reportsLoss: false };
         const stream = {
+            ...quiet,
             headers: { Accept: "text/event-stream" },
             read: (response: Response) => Promise.resolve(response.body),
         };
@@ -175,7 +183,7 @@ export class Client {
             try {
                 // "now" must become a position first, or a stream that breaks before its first entry would skip changes.
                 if (since === "now") {
-                    const page = await this.changes<T>(since, filter);
+                    const page = (await this.#read("/v1/changes", filter, { since }, quiet)) as Changes<T>;
                     since = page.next;
                     yield* page.changes;
                 }
@@ -205,8 +213,23 @@ export class Client {
             target: target(path, { ...options, ...query }),
             signal,
             waitsMs,
+            reportsLoss: needsSession(options),
             ...call,
         });
+    }
+
+    #changeTable(method: string, table: string, body?: string, { strategy }: Alteration = {}): Promise<unknown> {
+        const call: Call = {
+            method,
+            target: tablePath(table),
+            headers: { "Idempotency-Key": randomKey() },
+            waitsMs: DEFINITION_WAIT_MS,
+            write: { tables: [], repeatsAnywhere: true },
+        };
+        if (body === undefined) return this.#cluster.call(call);
+        const headers = { ...call.headers, "Content-Type": "application/json" };
+        const defines = { table, altersStrategy: strategy !== undefined };
+        return this.#cluster.call({ ...call, headers, body, defines });
     }
 
     #writeMany(path: string, writes: readonly Write[], options: WriteOptions): Promise<unknown> {
@@ -221,7 +244,7 @@ export class Client {
         path: string,
         body: string | undefined,
         options: ItemWriteOptions & { key?: string },
-        tables: string[] = [],
+        tables: string[],
         read?: Call["read"],
     ): Promise<unknown> {
         checkCondition(options);
@@ -241,8 +264,17 @@ export class Client {
         if (if_none_match) headers["If-None-Match"] = if_none_match;
         if (minimal) headers.Prefer = "return=minimal";
         const waitsMs = (query.wait_ms ?? 0) + (query.timeout_ms ?? 0);
-        const write = { tables, repeatsAnywhere: repeat_anywhere ?? false };
-        return this.#cluster.call({ method, target: target(path, query), headers, body, signal, waitsMs, write, read });
+        return this.#cluster.call({
+            method,
+            target: target(path, query),
+            headers,
+            body,
+            signal,
+            waitsMs,
+            write: { tables, repeatsAnywhere: repeat_anywhere ?? false },
+            read,
+            reportsLoss: needsSession(query),
+        });
     }
 }
 
@@ -255,6 +287,10 @@ async function* items<T>(
         yield* page.items;
         cursor = page.next;
     } while (cursor !== null);
+}
+
+function needsSession({ consistency }: { consistency?: Consistency }): boolean {
+    return consistency !== "eventual" && consistency !== "bounded" && consistency !== "quorum";
 }
 
 /** Refuses `if_match: item?.version` for a missing item, which would otherwise write without a condition. */

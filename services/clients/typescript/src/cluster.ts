@@ -2,52 +2,27 @@
 //
 // A call that has had no effect may go to any region. A write that may have arrived stays with its region, which
 // recognizes its key. It moves only if every region would recognize the key, or if a second application is harmless.
+//
+// A call that regions refuse for its session until its time is up makes the session give up the lost changes.
 
-import { OutcomeUnknown, Refused, Unreachable, isTransient, refusal } from "./errors.js";
-import { Session } from "./session.js";
-import type { BatchResult, ClientOptions, Problem, Table } from "./shapes.js";
+import { type Call, Failure, type Region, type Reply, type Send, refusalOf, sender, tablePath } from "./attempt.js";
+import { OutcomeUnknown, Refused, SESSION_LOST, Unreachable, Untrusted, isStale, isTransient } from "./errors.js";
+import { isLost, salvage, surviving, withView } from "./loss.js";
+import { type Header, Session } from "./session.js";
+import type { BatchResult, ClientOptions, OnSessionLoss, Problem, Table } from "./shapes.js";
 
 const PAUSE_MS_MIN = 50;
 export const PAUSE_MS_MAX = 1000;
 /** A region that has failed is asked last for this long. */
 const AVOID_MS = 30_000;
-/** Node's codes for a failure before the request was sent. A browser gives no code. */
-const NOT_SENT = /^(ECONNREFUSED|ENOTFOUND|EAI_AGAIN|UND_ERR_CONNECT_TIMEOUT)$|CERT|^UNABLE_TO_VERIFY/;
-
-/** A request, and what decides about its repetitions. */
-export interface Call {
-    method: string;
-    target: string;
-    headers?: Record<string, string>;
-    body?: string | undefined;
-    signal?: AbortSignal | undefined;
-    /** The time that the request allows the region to wait. */
-    waitsMs?: number;
-    write?: { tables: string[]; repeatsAnywhere: boolean };
-    /** Turns a successful response into the call's result. The default reads its JSON. */
-    read?: (response: Response) => Promise<unknown>;
-}
-
-interface Region {
-    url: string;
-    avoidedUntil: number;
-}
-
-/** A failed attempt. */
-class Failure extends Error {
-    constructor(
-        readonly error: Error,
-        readonly mayHaveApplied: boolean,
-        readonly retryAfterMs = 0,
-    ) {
-        super(error.message);
-    }
-}
+const LIVE = { method: "GET", target: "/livez" };
 
 export class Cluster {
     readonly session: Session;
     readonly #regions: Region[];
-    readonly #options: ClientOptions;
+    readonly #send: Send;
+    readonly #retryMs: number;
+    readonly #onSessionLoss: OnSessionLoss;
 
     constructor(urls: readonly string[], options: ClientOptions) {
         if (urls.length === 0) throw new TypeError("A client needs at least one region");
@@ -57,32 +32,53 @@ export class Cluster {
             }
             return { url: new URL(url).href.replace(/\/+$/, ""), avoidedUntil: 0 };
         });
-        this.#options = options;
+        this.#send = sender(options);
+        this.#retryMs = options.retry_ms ?? 10_000;
+        this.#onSessionLoss = options.on_session_loss ?? "refuse";
+        if (!["refuse", "wait", "continue"].includes(this.#onSessionLoss)) {
+            throw new TypeError('on_session_loss must be "refuse", "wait" or "continue"');
+        }
         this.session = new Session(options.session ?? "");
     }
 
     /** Returns the call's result. `reached` is a region that an earlier attempt of a write may have reached. */
-    async call(call: Call, reached?: Region): Promise<unknown> {
-        const deadline = performance.now() + (this.#options.retry_ms ?? 10_000);
+    async call(call: Call, reached?: Region, { mayRenew } = { mayRenew: true }): Promise<unknown> {
+        const deadline = performance.now() + this.#retryMs;
         const key = call.headers?.["Idempotency-Key"];
         const tried = new Set<Region>();
         let isFree = call.write?.repeatsAnywhere ?? false;
         let pauseMs = PAUSE_MS_MIN;
         let region = reached && !isFree ? reached : this.#best();
         let error: Error | undefined;
+        /** The header that a region has last refused as stale. */
+        let stale: Header | undefined;
         for (;;) {
+            let header: Header | undefined;
             let failure: Failure;
             try {
-                const result = await this.#attempt(region, call, await this.#header(region, call));
+                if (call.write && !reached && region.isSilent) await this.#ping(region, call);
+                header = isFree ? undefined : call.firstHeader;
+                header ??= await this.session.header((part) => this.#join(region, call, part));
+                if (!reached) this.#reportLoss(call);
+                const result = await this.#attempt(region, call, header);
                 return reached && Array.isArray(result) ? doubtRefusals(result as BatchResult[]) : result;
             } catch (caught) {
-                failure = caught instanceof Failure ? caught : new Failure(asError(caught), false);
+                if (!(caught instanceof Failure)) throw caught;
+                failure = caught;
             }
             tried.add(region);
             // A region's answer says more than another region's silence.
             if (!(error instanceof Refused && failure.error instanceof Unreachable)) error = failure.error;
-            if (call.write && failure.mayHaveApplied) reached ??= region;
+            if (isStale(failure.error)) stale = header;
+            if (call.write && failure.mayHaveApplied && !reached) {
+                reached = region;
+                call = { ...call, firstHeader: header };
+            }
             if (!isTransient(failure.error) || (reached && !key && !isFree)) break;
+            // Another call has renewed the session meanwhile.
+            if (stale && stale.era !== this.session.era && (isFree || !reached)) {
+                return this.call(call, reached, { mayRenew });
+            }
             // A rate limit is a request to wait, not a fault of the region.
             if (!(failure.error instanceof Refused && failure.error.status === 429)) {
                 region.avoidedUntil = performance.now() + AVOID_MS;
@@ -91,11 +87,14 @@ export class Cluster {
             }
             if (tried.has(region)) {
                 const waitMs = Math.max(failure.retryAfterMs, (pauseMs * (1 + Math.random())) / 2);
-                if (performance.now() + waitMs > deadline) break;
+                if (this.#distrust() || performance.now() + waitMs > deadline) break;
                 await pause(waitMs, call.signal);
                 pauseMs = Math.min(2 * pauseMs, PAUSE_MS_MAX);
             }
         }
+        const isRenewed = stale && mayRenew && isTransient(error) && (await this.#renewIfLost(call, stale, tried));
+        if (isRenewed && (isFree || !reached)) return this.call(call, reached, { mayRenew: false });
+        if (error instanceof Unreachable) error = this.#distrust() ?? error;
         if (!reached) throw error;
         // A refusal of a repetition does not prove that the first attempt had no effect.
         throw new OutcomeUnknown(error, reached.url, key, () => this.call({ ...call, signal: undefined }, reached));
@@ -108,107 +107,111 @@ export class Cluster {
         return this.#regions.reduce((best, region) => (rank(region) < rank(best) ? region : best));
     }
 
+    /** Returns an error if a certificate was refused, and no region has shown that the authority is right. */
+    #distrust(): Untrusted | undefined {
+        if (this.#regions.some((region) => region.hasAnswered && !region.distrust)) return undefined;
+        const error = this.#regions.find((region) => region.distrust)?.distrust;
+        return error && new Untrusted(error.message, { cause: error.cause });
+    }
+
     /** Returns true if a home decides each repetition, and does so through a failover. */
     async #haveDurableHomes({ write, signal }: Call): Promise<boolean> {
         for (const table of new Set(write?.tables)) {
-            try {
-                const call = { method: "GET", target: tablePath(table), signal };
-                const { strategy } = (await this.#attempt(this.#best(), call, "")) as Table;
-                if (strategy.mode !== "leader_follower" || strategy.acks === "async") return false;
-            } catch {
-                return false;
-            }
+            const strategy = (await this.#table(this.#best(), table, signal).catch(() => undefined))?.strategy;
+            if (strategy?.mode !== "leader_follower" || strategy.acks === "async") return false;
         }
         return true;
     }
 
-    #header(region: Region, { signal }: Call): Promise<string> {
-        return this.session.header(async (tokens) => {
-            try {
-                await this.#attempt(region, { method: "GET", target: "/livez", signal }, tokens);
-            } catch (caught) {
-                throw caught instanceof Failure ? new Failure(caught.error, false) : caught;
-            }
-        });
+    async #table(region: Region, name: string, signal?: AbortSignal): Promise<Table | undefined> {
+        const reply = await this.#send(region, { method: "GET", target: tablePath(name), signal });
+        return reply.result as Table | undefined;
     }
 
-    async #attempt(region: Region, call: Call, session: string): Promise<unknown> {
-        const { token, timeout_ms = 10_000, fetch: send = fetch } = this.#options;
-        const headers = new Headers(call.headers);
-        if (session) headers.set("Tombolo-Session", session);
-        if (token) headers.set("Authorization", `Bearer ${typeof token === "string" ? token : await token()}`);
-        call.signal?.throwIfAborted();
-        const limit = new AbortController();
-        const timer = setTimeout(() => limit.abort(new Error("timed out")), timeout_ms + (call.waitsMs ?? 0));
-        const signal = call.signal ? AbortSignal.any([call.signal, limit.signal]) : limit.signal;
-        let response: Response;
-        let text: string;
-        try {
-            const { method, body } = call;
-            response = await send(region.url + call.target, {
-                method,
-                headers,
-                body,
-                signal,
-                cache: "no-store",
-                redirect: "manual",
-            });
-            this.session.update(session, response.headers.get("Tombolo-Session"));
-            if (response.status === 204) return undefined;
-            if (response.ok) return await (call.read ? call.read(response) : response.json());
-            text = await response.text();
-        } catch (caught) {
-            if (call.signal?.aborted) throw new Failure(asError(call.signal.reason), true);
-            const cause: Error & { code?: unknown } = asError(asError(caught).cause ?? caught);
-            const reason = cause.message || String(cause.code);
-            throw new Failure(
-                new Unreachable(`${region.url}: ${reason}`, { cause }),
-                !NOT_SENT.test(String(cause.code)),
-            );
-        } finally {
-            clearTimeout(timer);
+    /** Checks that a silent region answers again. A write to one that is still down might end in doubt. */
+    async #ping(region: Region, { signal }: Call): Promise<void> {
+        const reply = await this.#send(region, { ...LIVE, signal });
+        if (reply.failure && !refusalOf(reply)) throw new Failure(reply.failure.error, false);
+    }
+
+    async #join(region: Region, { signal }: Call, header: Header): Promise<void> {
+        const reply = await this.#send(region, { ...LIVE, signal }, header.tokens);
+        this.session.update(header, reply.token);
+        if (reply.failure) throw new Failure(reply.failure.error, false);
+    }
+
+    async #attempt(region: Region, call: Call, header: Header): Promise<unknown> {
+        const reply = await this.#send(region, call, header.tokens);
+        await this.#record(region, header, reply);
+        if (reply.hasLoss && !call.write) this.#reportLoss(call);
+        if (reply.failure) {
+            const table = await this.#agreedTable(region, call, reply);
+            if (table) return table;
+            throw reply.failure;
         }
-        const failure = failureOf(region, response, text);
-        if (call.method === "DELETE" && failure.error instanceof Refused && failure.error.code === "no_such_item")
-            return undefined;
-        throw failure;
+        if (Array.isArray(reply.result)) await this.#checkEntries(call, reply.result as BatchResult[], header);
+        return reply.result;
+    }
+
+    /** Adds the token of an answer to the session. */
+    async #record(region: Region, header: Header, reply: Reply): Promise<void> {
+        if (reply.hasLoss && this.#onSessionLoss === "refuse") {
+            // The tokens of concurrent calls have the lost changes too, and would report them again.
+            await this.session.renew(header.era, () => surviving(this.#send, [region], reply.token));
+        }
+        if (!this.session.update(header, reply.token) && reply.token && !isStale(reply.failure?.error)) {
+            this.session.add(await salvage(this.#send, region, reply.token));
+        }
+    }
+
+    /** Gives up the changes that no reachable region has. Returns true if the header's era has ended. */
+    async #renewIfLost({ signal }: Call, stale: Header, tried = new Set<Region>()): Promise<boolean> {
+        const regions = this.#regions.filter((region) => !(region.isSilent && tried.has(region)));
+        const mayGiveUp = this.#onSessionLoss !== "wait" && stale.tokens && stale.era === this.session.era;
+        if (mayGiveUp && (await isLost(this.#send, regions, stale.tokens, signal))) {
+            await this.session.renew(stale.era, () => {
+                const answering = regions.filter((region) => !region.isSilent);
+                // They have failed only for the session.
+                for (const region of answering) region.avoidedUntil = 0;
+                return surviving(this.#send, answering);
+            });
+        }
+        return stale.era !== this.session.era;
+    }
+
+    #reportLoss(call: Call): void {
+        if (call.reportsLoss && this.#onSessionLoss === "refuse" && this.session.takeLoss()) {
+            throw new Refused({ ...SESSION_LOST });
+        }
+    }
+
+    /** Handles a batch over several strategies, which refuses a session entry by entry. */
+    async #checkEntries(call: Call, results: BatchResult[], header: Header): Promise<void> {
+        const stale = results.filter((result) => result.code === "stale_replica");
+        if (stale.length === 0) return;
+        if (stale.length === results.length) throw new Failure(new Refused(stale[0] as Problem), false);
+        if ((await this.#renewIfLost(call, header)) && this.session.takeLoss()) {
+            for (const result of stale) Object.assign(result, SESSION_LOST);
+        }
+    }
+
+    /** Returns the table if its definition is in effect in `region`, and only other regions have not confirmed it. */
+    async #agreedTable(region: Region, { defines, signal }: Call, reply: Reply): Promise<Table | undefined> {
+        const problem = refusalOf(reply)?.problem;
+        const isAgreed = problem?.code === "definition_pending" && problem.outcome === "applied_locally";
+        if (!defines || !isAgreed || problem.regions?.some((name) => name === reply.region)) return undefined;
+        const table = await this.#table(region, defines.table, signal);
+        // New quorums hold only once every region has the earlier writes.
+        if (!table || (defines.altersStrategy && table.strategy.mode === "quorum")) return undefined;
+        // The token of a refusal does not cover the definition.
+        this.session.add(await withView(this.#send, region, defines.table));
+        return table;
     }
 }
 
 /** Marks the failed entries of a repeated batch, which its first attempt may have written. */
 function doubtRefusals(results: BatchResult[]): BatchResult[] {
     return results.map((result) => (result.code ? { ...result, outcome: "unknown" } : result));
-}
-
-function failureOf(region: Region, { status, headers }: Response, text: string): Failure {
-    const problem = parseProblem(text);
-    if (problem) {
-        return new Failure(
-            refusal(problem),
-            problem.outcome !== "not_applied",
-            1000 * Number(headers.get("Retry-After")) || 0,
-        );
-    }
-    // A proxy has answered. Only a 4xx says that it did not pass the request on.
-    const detail = `${region.url} answered with status ${String(status)} and an unexpected body`;
-    if (status < 400 || status >= 500) return new Failure(new Unreachable(detail), true);
-    return new Failure(
-        new Refused({ status, code: "http_error", detail, outcome: "not_applied", retryable: false }),
-        false,
-    );
-}
-
-function parseProblem(text: string): Problem | undefined {
-    try {
-        const body = JSON.parse(text) as Partial<Problem>;
-        return body.code && body.outcome ? (body as Problem) : undefined;
-    } catch {
-        return undefined;
-    }
-}
-
-function asError(thrown: unknown): Error {
-    return thrown instanceof Error ? thrown : new Error(String(thrown));
 }
 
 /** Waits, and ends early if the signal aborts. */
@@ -222,12 +225,4 @@ export function pause(ms: number, signal?: AbortSignal): Promise<void> {
         const timer = setTimeout(end, signal?.aborted ? 0 : ms);
         signal?.addEventListener("abort", end);
     });
-}
-
-/** Returns the path of a table, or of a resource below it. */
-export function tablePath(...names: string[]): string {
-    // `fetch` resolves dots in a path, which would then name another resource.
-    const dots = names.find((name) => /^\.{0,2}$/.test(name));
-    if (dots !== undefined) throw new TypeError(`"${dots}" is not the name of a table or an index`);
-    return `/v1/tables/${names.map(encodeURIComponent).join("/")}`;
 }

@@ -2,6 +2,15 @@
 
 import type { Problem } from "./shapes.js";
 
+export const SESSION_LOST: Problem = {
+    status: 503,
+    code: "stale_replica",
+    detail: "The session held changes that no reachable region has; it goes on without them",
+    outcome: "not_applied",
+    retryable: true,
+    session_lost: true,
+};
+
 /** The base of all errors of a call. */
 export class TomboloError extends Error {
     override name = "TomboloError";
@@ -12,18 +21,24 @@ export class Unreachable extends TomboloError {
     override name = "Unreachable";
 }
 
+/** The regions' certificates do not match the client's authority or their URLs. Repeating cannot cure that. */
+export class Untrusted extends Unreachable {}
+
 /** A region answered with an error. Decide by `code`, which is stable. */
 export class Refused extends TomboloError {
     override name = "Refused";
     readonly status: number;
     readonly code: string;
     readonly index: number | undefined;
+    /** True if the session has given up changes, so that the next call goes on without them. */
+    readonly session_lost: boolean;
 
     constructor(readonly problem: Problem) {
         super(`${problem.detail} (${problem.code})`);
         this.status = problem.status;
         this.code = problem.code;
         this.index = problem.index;
+        this.session_lost = problem.session_lost ?? false;
     }
 }
 
@@ -58,8 +73,13 @@ export function refusal(problem: Problem): Refused {
     return problem.code === "position_expired" ? new PositionExpired(problem) : new Refused(problem);
 }
 
+/** Returns true if a region lacks changes that the request requires. */
+export function isStale(error: unknown): boolean {
+    return error instanceof Refused && error.code === "stale_replica";
+}
+
 /** Returns true if a later attempt or another region may succeed. */
 export function isTransient(error: unknown): boolean {
-    if (!(error instanceof Refused)) return error instanceof Unreachable;
+    if (!(error instanceof Refused)) return error instanceof Unreachable && !(error instanceof Untrusted);
     return error.status >= 500 || error.status === 408 || error.status === 429 || error.code === "not_a_member";
 }

@@ -4,6 +4,7 @@ export type Json = null | boolean | number | string | Json[] | { [name: string]:
 export type Consistency =
     "eventual" | "read_your_writes" | "monotonic_reads" | "session" | "bounded" | "quorum" | "strong";
 export type Outcome = "not_applied" | "applied_locally" | "unknown";
+export type OnSessionLoss = "refuse" | "wait" | "continue";
 
 export interface ClientOptions {
     /** A token or a JWT, or a function that returns the current one. */
@@ -14,6 +15,11 @@ export interface ClientOptions {
     timeout_ms?: number;
     /** The time after which a call starts no further round. The default is 10,000. */
     retry_ms?: number;
+    /**
+     * What happens when only unreachable regions have changes of the session. With "refuse", the default, one call
+     * fails, and the session goes on without them. With "continue" none fails. With "wait" the session keeps them.
+     */
+    on_session_loss?: OnSessionLoss;
     /** A replacement for the global `fetch`, such as one with its own TLS settings. */
     fetch?: (url: string, init: RequestInit) => Promise<Response>;
 }
@@ -131,6 +137,10 @@ export interface Problem {
     index?: number;
     /** For `allowance_exhausted`: the share of each region. */
     shares?: Record<string, number>;
+    /** The regions that the request waits for. */
+    regions?: string[];
+    /** The client sets this when its session has given up changes. */
+    session_lost?: boolean;
 }
 
 /** The condition and the lifetime of one write. */

@@ -9,12 +9,13 @@ import ssl
 import time
 import uuid
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
-from typing import Any, Self, Unpack, cast
+from typing import Any, Self, Unpack, cast, get_args
 from urllib.parse import quote, urlencode
 
-from ._cluster import PAUSE_S_MAX, Call, Cluster, is_transient, table_path
-from ._errors import Refused, TomboloError
-from ._region import Region
+from ._attempt import Call, Sender, table_path
+from ._cluster import PAUSE_S_MAX, Cluster
+from ._errors import Refused, TomboloError, is_transient
+from ._region import Region, trusting
 from ._session import Session
 from ._shapes import (
     BatchResult,
@@ -24,6 +25,7 @@ from ._shapes import (
     Index,
     Item,
     ItemWriteOptions,
+    OnSessionLoss,
     Page,
     QueryOptions,
     ReadOptions,
@@ -35,14 +37,19 @@ from ._shapes import (
 )
 
 FOLLOW_WAIT_MS = 5000
+# The time for which a region waits by default until all others have confirmed a definition.
+DEFINITION_WAIT_S = 5.0
 
 
 class Client:
-    """A session with a cluster. Threads may share it.
+    """A session with a cluster. Threads may share it, and a forked process may go on using it.
 
     `regions` lists the URLs of API listeners, the nearest first. `token` is a token or a JWT, or a function that
     returns the current one. `ca` is the PEM file of a private authority, or a whole TLS context. An attempt may be
     silent for `timeout_s` beyond the waits that it asks for. A call starts no further round after `retry_s`.
+
+    `on_session_loss` says what happens when only unreachable regions have changes of the session. With "refuse" one
+    call fails, and the session goes on without them. With "continue" none fails. With "wait" the session keeps them.
     """
 
     def __init__(
@@ -54,12 +61,16 @@ class Client:
         session: str = "",
         timeout_s: float = 10.0,
         retry_s: float = 10.0,
+        on_session_loss: OnSessionLoss = "refuse",
     ) -> None:
         urls = [regions] if isinstance(regions, str) else regions
         if not urls:
             raise ValueError("A client needs at least one region")
-        tls = ca if ca is None or isinstance(ca, ssl.SSLContext) else ssl.create_default_context(cafile=ca)
-        self._cluster = Cluster([Region(url, tls) for url in urls], token, Session(session), timeout_s, retry_s)
+        if on_session_loss not in get_args(OnSessionLoss):
+            raise ValueError('on_session_loss must be "refuse", "wait" or "continue"')
+        tls = ca if ca is None or isinstance(ca, ssl.SSLContext) else trusting(ca)
+        sender = Sender(token, timeout_s)
+        self._cluster = Cluster([Region(url, tls) for url in urls], sender, Session(session), retry_s, on_session_loss)
 
     def __enter__(self) -> Self:
         return self
@@ -92,16 +103,16 @@ class Client:
         return cast("Table", self._read(table_path(name), options))
 
     def define_table(self, name: str, definition: Definition) -> Table:
-        """Defines a table. Repeating a definition changes nothing."""
-        return cast("Table", self._write("PUT", table_path(name), _json(definition), {"repeat_anywhere": True}))
+        """Defines a table. Repeating a definition changes nothing. It succeeds once a majority has agreed."""
+        return cast("Table", self._change_table("PUT", name, definition))
 
     def alter_table(self, name: str, changes: Definition) -> Table:
         """Changes a table's strategy, read level, custom resolver, indexes or default lifetime."""
-        return cast("Table", self._write("PATCH", table_path(name), _json(changes), {"repeat_anywhere": True}))
+        return cast("Table", self._change_table("PATCH", name, changes))
 
     def drop_table(self, name: str) -> None:
         """Drops a table and its items."""
-        self._write("DELETE", table_path(name), None, {"repeat_anywhere": True})
+        self._change_table("DELETE", name, None)
 
     def indexes(self, table: str) -> list[Index]:
         """Lists a table's indexes, with their progress in the region that answers."""
@@ -188,11 +199,12 @@ class Client:
         An entry may repeat, and none is missed. "now" means the time of the first iteration.
         """
         while True:
+            # "now" must become a position before any wait, or a repetition would skip changes.
+            wait_ms = None if since == "now" else FOLLOW_WAIT_MS
+            query = {"since": since, "table": table, "prefix": prefix, "wait_ms": wait_ms}
             try:
-                # "now" must become a position before any wait, or a repetition would skip changes.
-                page = self.changes(
-                    since, table=table, prefix=prefix, wait_ms=None if since == "now" else FOLLOW_WAIT_MS
-                )
+                # The feed does not end for a lost session, so it leaves the report to another call.
+                page = self._cluster.call(Call("GET", _target("/v1/changes", query), waits_s=_waits_s(query)))
             except TomboloError as error:
                 if not is_transient(error):
                     raise
@@ -204,7 +216,21 @@ class Client:
 
     def _read(self, path: str, query: Mapping[str, Any], body: bytes | None = None) -> Any:
         method, headers = ("POST", {"Content-Type": "application/json"}) if body else ("GET", {})
-        return self._cluster.call(Call(method, _target(path, query), headers, body, _waits_s(query)))
+        call = Call(method, _target(path, query), headers, body, _waits_s(query), reports_loss=_needs_session(query))
+        return self._cluster.call(call)
+
+    def _change_table(self, method: str, name: str, definition: Definition | None) -> Any:
+        headers = {"Idempotency-Key": uuid.uuid4().hex}
+        call = Call(method, table_path(name), headers, waits_s=DEFINITION_WAIT_S, is_write=True, repeats_anywhere=True)
+        if definition is not None:
+            call = dataclasses.replace(
+                call,
+                headers=headers | {"Content-Type": "application/json"},
+                body=_json(definition),
+                defines=name,
+                alters_strategy=method == "PATCH" and "strategy" in definition,
+            )
+        return self._cluster.call(call)
 
     def _write_item(self, method: str, table: str, key: str, body: bytes | None, options: ItemWriteOptions) -> Any:
         return self._write(method, table_path(table, "item"), body, {**options, "key": key}, [table])
@@ -220,7 +246,7 @@ class Client:
         path: str,
         body: bytes | None,
         options: Mapping[str, Any],
-        tables: Iterable[str] = (),
+        tables: Iterable[str],
         member: str | None = None,
     ) -> Any:
         query = dict(options)
@@ -245,6 +271,7 @@ class Client:
             tables=frozenset(tables),
             repeats_anywhere=repeats_anywhere,
             member=member,
+            reports_loss=_needs_session(query),
         )
         return self._cluster.call(call)
 
@@ -269,6 +296,10 @@ def _target(path: str, query: Mapping[str, Any]) -> str:
         if value is not None
     ]
     return f"{path}?{urlencode(pairs, doseq=True, quote_via=quote)}".removesuffix("?")
+
+
+def _needs_session(query: Mapping[str, Any]) -> bool:
+    return query.get("consistency") not in ("eventual", "bounded", "quorum")
 
 
 def _waits_s(query: Mapping[str, Any]) -> float:

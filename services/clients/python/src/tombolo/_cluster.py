@@ -2,50 +2,27 @@
 
 A call that has had no effect may go to any region. A write that may have arrived stays with its region, which
 recognizes its key. It moves only if every region would recognize the key, or if a second application is harmless.
+
+A call that regions refuse for its session until its time is up makes the session give up the lost changes.
 """
 
-import json
+import logging
 import random
 import time
-from collections.abc import Callable, Mapping, Sequence
-from dataclasses import dataclass, field
+from collections.abc import Collection, Sequence
+from dataclasses import dataclass, replace
 from functools import partial
 from typing import Any
-from urllib.parse import quote
 
-from ._errors import OutcomeUnknown, Refused, TomboloError, Unreachable, refusal
-from ._region import NoAnswer, Region
-from ._session import Session
+from ._attempt import Call, Failure, Reply, Sender, table_path
+from ._errors import SESSION_LOST, OutcomeUnknown, Refused, Untrusted, is_stale, is_transient
+from ._loss import is_lost, salvage, surviving, with_view
+from ._region import Region
+from ._session import Header, Session
+from ._shapes import OnSessionLoss
 
 PAUSE_S_MIN = 0.05
 PAUSE_S_MAX = 1.0
-
-
-@dataclass(frozen=True)
-class Call:
-    """A request, and what decides about its repetitions."""
-
-    method: str
-    target: str
-    headers: Mapping[str, str] = field(default_factory=dict)
-    body: bytes | None = None
-    # The time that the request allows the region to wait.
-    waits_s: float = 0.0
-    is_write: bool = False
-    tables: frozenset[str] = frozenset()
-    repeats_anywhere: bool = False
-    # The member of the answer that the caller gets, or None for all of it.
-    member: str | None = None
-
-
-class Failure(Exception):
-    """A failed attempt."""
-
-    def __init__(self, error: TomboloError, *, may_have_applied: bool, retry_after_s: float = 0.0) -> None:
-        super().__init__(error)
-        self.error = error
-        self.may_have_applied = may_have_applied
-        self.retry_after_s = retry_after_s
 
 
 @dataclass(frozen=True)
@@ -53,12 +30,12 @@ class Cluster:
     """The regions, credentials and session of a client."""
 
     regions: Sequence[Region]
-    token: str | Callable[[], str] | None
+    sender: Sender
     session: Session
-    timeout_s: float
     retry_s: float
+    on_session_loss: OnSessionLoss
 
-    def call(self, call: Call, reached: Region | None = None) -> Any:
+    def call(self, call: Call, reached: Region | None = None, *, may_renew: bool = True) -> Any:
         """Returns the answer's JSON. `reached` is a region that an earlier attempt of a write may have reached."""
         deadline = time.monotonic() + self.retry_s
         key = call.headers.get("Idempotency-Key")
@@ -66,10 +43,18 @@ class Cluster:
         tried: set[Region] = set()
         pause_s = PAUSE_S_MIN
         region = reached if reached and not is_free else self._best()
-        refused: TomboloError | None = None
+        refused: Refused | None = None
+        # The header that a region has last refused as stale.
+        stale: Header | None = None
         while True:
+            header: Header | None = None
             try:
-                header = self.session.header(partial(self._join, region))
+                if call.is_write and not reached and region.is_silent:
+                    self._ping(region)
+                header = None if is_free else call.first_header
+                header = header or self.session.header(partial(self._join, region))
+                if not reached:
+                    self._report_loss(call)
                 result = self._attempt(region, call, header)
                 return _doubt_refusals(result) if reached and isinstance(result, list) else result
             except Failure as caught:
@@ -77,10 +62,15 @@ class Cluster:
             tried.add(region)
             # A region's answer says more than another region's silence.
             refused = failure.error if isinstance(failure.error, Refused) else refused
-            if call.is_write and failure.may_have_applied:
-                reached = reached or region
+            stale = header if is_stale(failure.error) else stale
+            if call.is_write and failure.may_have_applied and not reached:
+                reached = region
+                call = replace(call, first_header=header)
             if not is_transient(failure.error) or (reached and not key and not is_free):
                 break
+            if stale and stale.era != self.session.era and (is_free or not reached):
+                # Another call has renewed the session meanwhile.
+                return self.call(call, reached, may_renew=may_renew)
             # A rate limit is a request to wait, not a fault of the region.
             if not (isinstance(failure.error, Refused) and failure.error.status == 429):
                 region.avoid()
@@ -88,11 +78,14 @@ class Cluster:
                 region = reached if reached and not is_free else self._best()
             if region in tried:
                 wait_s = max(failure.retry_after_s, random.uniform(pause_s / 2, pause_s))
-                if time.monotonic() + wait_s > deadline:
+                if self._distrust() or time.monotonic() + wait_s > deadline:
                     break
                 time.sleep(wait_s)
                 pause_s = min(2 * pause_s, PAUSE_S_MAX)
-        error = refused or failure.error
+        is_renewed = stale and may_renew and is_transient(failure.error) and self._renew_if_lost(stale, tried)
+        if is_renewed and (not reached or is_free):
+            return self.call(call, reached, may_renew=False)
+        error = refused or self._distrust() or failure.error
         if reached:
             # A refusal of a repetition does not prove that the first attempt had no effect.
             raise OutcomeUnknown(error, reached.url, key, partial(self.call, call, reached)) from error
@@ -101,84 +94,98 @@ class Cluster:
     def _best(self) -> Region:
         return min(self.regions, key=Region.rank)
 
+    def _distrust(self) -> Untrusted | None:
+        """Returns an error if a certificate was refused, and no region has shown that the authority is right."""
+        if any(region.has_answered and not region.distrust for region in self.regions):
+            return None
+        causes = [f"{region.url}: {region.distrust}" for region in self.regions if region.distrust]
+        return Untrusted(causes[0]) if causes else None
+
     def _have_durable_homes(self, tables: frozenset[str]) -> bool:
         """Returns true if a home decides each repetition, and does so through a failover."""
         for table in tables:
-            try:
-                strategy = self._attempt(self._best(), Call("GET", table_path(table)), "")["strategy"]
-            except Failure:
-                return False
-            if strategy.get("acks") not in ("sync", "semi_sync"):
+            reply = self.sender.send(self._best(), Call("GET", table_path(table)))
+            if reply.failure or reply.result["strategy"].get("acks") not in ("sync", "semi_sync"):
                 return False
         return True
 
-    def _join(self, region: Region, tokens: str) -> None:
-        try:
-            self._attempt(region, Call("GET", "/livez"), tokens)
-        except Failure as failure:
-            raise Failure(failure.error, may_have_applied=False) from failure
+    def _ping(self, region: Region) -> None:
+        """Checks that a silent region answers again. A write to one that still hangs would end in doubt."""
+        reply = self.sender.send(region, Call("GET", "/livez"))
+        if reply.failure and not reply.refusal:
+            raise Failure(reply.failure.error, may_have_applied=False)
 
-    def _attempt(self, region: Region, call: Call, session: str) -> Any:
-        headers = dict(call.headers)
-        if session:
-            headers["Tombolo-Session"] = session
-        if self.token:
-            # A token from a file ends with a line break. `http.client` would refuse it, and quote it in the error.
-            token = self.token() if callable(self.token) else self.token
-            headers["Authorization"] = f"Bearer {token.strip()}"
-        try:
-            answer = region.send(call.method, call.target, headers, call.body, self.timeout_s + call.waits_s)
-        except NoAnswer as error:
-            raise Failure(Unreachable(f"{region.url}: {error}"), may_have_applied=error.was_sent) from error
-        self.session.update(session, answer.headers["Tombolo-Session"])
-        if answer.status == 204:
+    def _join(self, region: Region, header: Header) -> None:
+        reply = self.sender.send(region, Call("GET", "/livez"), header.tokens)
+        self.session.update(header, reply.token)
+        if reply.failure:
+            raise Failure(reply.failure.error, may_have_applied=False)
+
+    def _attempt(self, region: Region, call: Call, header: Header) -> Any:
+        reply = self.sender.send(region, call, header.tokens)
+        self._record(region, header, reply)
+        if reply.has_loss and not call.is_write:
+            self._report_loss(call)
+        if reply.failure:
+            if table := self._agreed_table(region, call, reply):
+                return table
+            raise reply.failure
+        return self._check_entries(reply.result, header) if call.member else reply.result
+
+    def _record(self, region: Region, header: Header, reply: Reply) -> None:
+        """Adds the token of an answer to the session."""
+        if reply.has_loss and self.on_session_loss == "refuse":
+            # The tokens of concurrent calls have the lost changes too, and would report them again.
+            self.session.renew(header.era, partial(surviving, self.sender, [region], reply.token or ""))
+        if not self.session.update(header, reply.token) and reply.token and not is_stale(reply.refusal):
+            self.session.add(salvage(self.sender, region, reply.token))
+
+    def _renew_if_lost(self, stale: Header, tried: Collection[Region] = ()) -> bool:
+        """Gives up the changes that no reachable region has. Returns true if the header's era has ended."""
+        regions = [region for region in self.regions if not (region.is_silent and region in tried)]
+        may_give_up = self.on_session_loss != "wait" and stale.tokens and stale.era == self.session.era
+        if may_give_up and is_lost(self.sender, regions, stale.tokens):
+            self.session.renew(stale.era, partial(self._survive, regions))
+        return stale.era != self.session.era
+
+    def _survive(self, regions: Sequence[Region]) -> str:
+        logging.getLogger("tombolo").warning(SESSION_LOST["detail"])
+        answering = [region for region in regions if not region.is_silent]
+        # They have failed only for the session.
+        for region in answering:
+            region.restore()
+        return surviving(self.sender, answering)
+
+    def _report_loss(self, call: Call) -> None:
+        if call.reports_loss and self.on_session_loss == "refuse" and self.session.take_loss():
+            raise Refused(SESSION_LOST.copy())
+
+    def _check_entries(self, results: list[Any], header: Header) -> list[Any]:
+        """Handles a batch over several strategies, which refuses a session entry by entry."""
+        stale = [result for result in results if result.get("code") == "stale_replica"]
+        if stale and len(stale) == len(results):
+            raise Failure(Refused(stale[0]), may_have_applied=False)
+        if stale and self._renew_if_lost(header) and self.session.take_loss():
+            for result in stale:
+                result.update(SESSION_LOST)
+        return results
+
+    def _agreed_table(self, region: Region, call: Call, reply: Reply) -> Any:
+        """Returns the table if its definition is in effect in `region`, and only others have not confirmed it."""
+        refusal = reply.refusal
+        if not call.defines or not refusal or refusal.code != "definition_pending":
             return None
-        try:
-            body = json.loads(answer.body)
-        except ValueError:
-            body = None
-        if isinstance(body, dict) and answer.status < 300:
-            return body[call.member] if call.member else body
-        if isinstance(body, dict) and {"status", "code", "detail", "outcome"} <= body.keys():
-            if call.method == "DELETE" and body["code"] == "no_such_item":
-                return None
-            after = answer.headers.get("Retry-After", "")
-            raise Failure(
-                refusal(body),  # type: ignore[arg-type]
-                may_have_applied=body["outcome"] != "not_applied",
-                retry_after_s=int(after) if after.isdecimal() else 0,
-            )
-        # A proxy has answered. Only a 4xx says that it did not pass the request on.
-        detail = f"{region.url} answered with status {answer.status} and an unexpected body"
-        if 400 <= answer.status < 500:
-            foreign = Refused(
-                {
-                    "status": answer.status,
-                    "code": "http_error",
-                    "detail": detail,
-                    "outcome": "not_applied",
-                    "retryable": False,
-                }
-            )
-            raise Failure(foreign, may_have_applied=False)
-        raise Failure(Unreachable(detail), may_have_applied=True)
+        if refusal.problem["outcome"] != "applied_locally" or reply.region in refusal.problem.get("regions", []):
+            return None
+        shown = self.sender.send(region, Call("GET", table_path(call.defines)))
+        # New quorums hold only once every region has the earlier writes.
+        if shown.failure or (call.alters_strategy and shown.result["strategy"]["mode"] == "quorum"):
+            return None
+        # The token of a refusal does not cover the definition.
+        self.session.add(with_view(self.sender, region, call.defines))
+        return shown.result
 
 
 def _doubt_refusals(results: list[dict[str, Any]]) -> list[dict[str, Any]]:
     """Marks the failed entries of a repeated batch, which its first attempt may have written."""
     return [{**result, "outcome": "unknown"} if "code" in result else result for result in results]
-
-
-def is_transient(error: TomboloError) -> bool:
-    """Returns true if a later attempt or another region may succeed."""
-    return (
-        not isinstance(error, Refused)
-        or error.status >= 500
-        or error.status in (408, 429)
-        or error.code == "not_a_member"
-    )
-
-
-def table_path(table: str, *rest: str) -> str:
-    """Returns the path of a table, or of a resource below it."""
-    return "/v1/tables/" + "/".join(quote(part, safe="") for part in (table, *rest))

@@ -5,6 +5,15 @@ from typing import Any
 
 from ._shapes import Problem
 
+SESSION_LOST: Problem = {
+    "status": 503,
+    "code": "stale_replica",
+    "detail": "The session held changes that no reachable region has; it goes on without them",
+    "outcome": "not_applied",
+    "retryable": True,
+    "session_lost": True,
+}
+
 
 class TomboloError(Exception):
     """The base of all errors of a call."""
@@ -14,8 +23,15 @@ class Unreachable(TomboloError):
     """No region answered, and nothing was written."""
 
 
+class Untrusted(Unreachable):
+    """The regions' certificates do not match the client's authority or their URLs. Repeating cannot cure that."""
+
+
 class Refused(TomboloError):
-    """A region answered with an error. Decide by `code`, which is stable."""
+    """A region answered with an error. Decide by `code`, which is stable.
+
+    `session_lost` is true if the session has given up changes, so that the next call goes on without them.
+    """
 
     def __init__(self, problem: Problem) -> None:
         super().__init__(problem)
@@ -23,6 +39,7 @@ class Refused(TomboloError):
         self.status = problem["status"]
         self.code = problem["code"]
         self.index = problem.get("index")
+        self.session_lost = problem.get("session_lost", False)
 
     def __str__(self) -> str:
         return f"{self.problem['detail']} ({self.code})"
@@ -54,3 +71,15 @@ def refusal(problem: Problem) -> Refused:
     """Returns the error for a problem's code."""
     kinds = {"version_mismatch": ConditionFailed, "position_expired": PositionExpired}
     return kinds.get(problem["code"], Refused)(problem)
+
+
+def is_stale(error: TomboloError | None) -> bool:
+    """Returns true if a region lacks changes that the request requires."""
+    return isinstance(error, Refused) and error.code == "stale_replica"
+
+
+def is_transient(error: TomboloError) -> bool:
+    """Returns true if a later attempt or another region may succeed."""
+    if not isinstance(error, Refused):
+        return not isinstance(error, Untrusted)
+    return error.status >= 500 or error.status in (408, 429) or error.code == "not_a_member"

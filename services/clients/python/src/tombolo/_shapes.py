@@ -5,6 +5,7 @@ from typing import Any, Literal, NotRequired, Required, TypedDict
 
 Consistency = Literal["eventual", "read_your_writes", "monotonic_reads", "session", "bounded", "quorum", "strong"]
 Outcome = Literal["not_applied", "applied_locally", "unknown"]
+OnSessionLoss = Literal["refuse", "wait", "continue"]
 _RedisType = Literal["string", "hash", "set", "zset", "list"]
 
 
@@ -51,6 +52,7 @@ class BatchResult(TypedDict, total=False):
     outcome: Outcome
     retryable: bool
     shares: dict[str, int]
+    session_lost: bool
 
 
 class Page(TypedDict):
@@ -132,6 +134,10 @@ class Problem(TypedDict):
     index: NotRequired[int]
     # For `allowance_exhausted`: the share of each region.
     shares: NotRequired[dict[str, int]]
+    # The regions that the request waits for.
+    regions: NotRequired[list[str]]
+    # The client sets this when its session has given up changes.
+    session_lost: NotRequired[bool]
 
 
 class ItemOptions(TypedDict, total=False):

@@ -1,0 +1,126 @@
+"""An attempt sends a call to one region, and turns the answer into a result or a failure."""
+
+import json
+from collections.abc import Callable, Mapping
+from dataclasses import dataclass, field
+from typing import Any
+from urllib.parse import quote
+
+from ._errors import Refused, TomboloError, Unreachable, refusal
+from ._region import NoAnswer, Region
+from ._session import Header
+
+
+@dataclass(frozen=True)
+class Call:
+    """A request, and what decides about its repetitions."""
+
+    method: str
+    target: str
+    headers: Mapping[str, str] = field(default_factory=dict)
+    body: bytes | None = None
+    # The time that the request allows the region to wait.
+    waits_s: float = 0.0
+    is_write: bool = False
+    tables: frozenset[str] = frozenset()
+    repeats_anywhere: bool = False
+    # The member of the answer that the caller gets, or None for all of it.
+    member: str | None = None
+    # True if the call may fail in order to report that the session has lost changes.
+    reports_loss: bool = False
+    # The table that the call defines or alters.
+    defines: str | None = None
+    alters_strategy: bool = False
+    # The session of an attempt that may have arrived. Its region may have forwarded it to one that has the session's
+    # changes. Without them in the session, it would apply a repetition itself.
+    first_header: Header | None = None
+
+
+class Failure(Exception):
+    """A failed attempt."""
+
+    def __init__(self, error: TomboloError, *, may_have_applied: bool, retry_after_s: float = 0.0) -> None:
+        super().__init__(error)
+        self.error = error
+        self.may_have_applied = may_have_applied
+        self.retry_after_s = retry_after_s
+
+
+@dataclass(frozen=True)
+class Reply:
+    """The end of an attempt. It has a `result` unless it has a `failure`."""
+
+    result: Any = None
+    failure: Failure | None = None
+    # The region's name, and the session's new token.
+    region: str | None = None
+    token: str | None = None
+    # True if the region has dropped changes from the session.
+    has_loss: bool = False
+
+    @property
+    def refusal(self) -> Refused | None:
+        """The error that the region answered with, if it did."""
+        return self.failure.error if self.failure and isinstance(self.failure.error, Refused) else None
+
+
+@dataclass(frozen=True)
+class Sender:
+    """The credentials and the time limit of each attempt."""
+
+    token: str | Callable[[], str] | None
+    timeout_s: float
+
+    def send(self, region: Region, call: Call, session: str = "") -> Reply:
+        """Makes one attempt."""
+        headers = dict(call.headers)
+        if session:
+            headers["Tombolo-Session"] = session
+        if self.token:
+            # A token from a file ends with a line break. `http.client` would refuse it, and quote it in the error.
+            token = self.token() if callable(self.token) else self.token
+            headers["Authorization"] = f"Bearer {token.strip()}"
+        try:
+            answer = region.send(call.method, call.target, headers, call.body, self.timeout_s + call.waits_s)
+        except NoAnswer as error:
+            return Reply(failure=Failure(Unreachable(f"{region.url}: {error}"), may_have_applied=error.was_sent))
+        result = failure = None
+        try:
+            body = json.loads(answer.body)
+        except ValueError:
+            body = None
+        if isinstance(body, dict) and answer.status < 300:
+            result = body[call.member] if call.member else body
+        elif isinstance(body, dict) and {"status", "code", "detail", "outcome"} <= body.keys():
+            after = answer.headers.get("Retry-After", "")
+            if call.method != "DELETE" or body["code"] != "no_such_item":
+                failure = Failure(
+                    refusal(body),  # type: ignore[arg-type]
+                    may_have_applied=body["outcome"] != "not_applied",
+                    retry_after_s=int(after) if after.isdecimal() else 0,
+                )
+        elif answer.status != 204:
+            failure = _proxy_failure(region, answer.status)
+        return Reply(
+            result,
+            failure,
+            region=answer.headers["Tombolo-Region"],
+            token=answer.headers["Tombolo-Session"],
+            has_loss="Tombolo-Session-Lost" in answer.headers,
+        )
+
+
+def _proxy_failure(region: Region, status: int) -> Failure:
+    """Only a 4xx of a proxy says that it did not pass the request on."""
+    detail = f"{region.url} answered with status {status} and an unexpected body"
+    if not 400 <= status < 500:
+        return Failure(Unreachable(detail), may_have_applied=True)
+    error = Refused(
+        {"status": status, "code": "http_error", "detail": detail, "outcome": "not_applied", "retryable": False}
+    )
+    return Failure(error, may_have_applied=False)
+
+
+def table_path(table: str, *rest: str) -> str:
+    """Returns the path of a table, or of a resource below it."""
+    return "/v1/tables/" + "/".join(quote(part, safe="") for part in (table, *rest))

@@ -1,0 +1,172 @@
+// An attempt sends a call to one region, and turns the answer into a result or a failure.
+
+import { Refused, Unreachable, refusal } from "./errors.js";
+import type { Header } from "./session.js";
+import type { ClientOptions, Problem } from "./shapes.js";
+
+/** Node's codes for a failure to connect, and for a refused certificate. A browser gives no code. */
+const NOT_CONNECTED = /^(ECONNREFUSED|ENOTFOUND|EAI_AGAIN|UND_ERR_CONNECT_TIMEOUT)$/;
+const NOT_TRUSTED = /CERT_|_CERT$|^UNABLE_TO_VERIFY|^(INVALID_CA|INVALID_PURPOSE|PATH_LENGTH_EXCEEDED)$/;
+
+/** A request, and what decides about its repetitions. */
+export interface Call {
+    method: string;
+    target: string;
+    headers?: Record<string, string>;
+    body?: string | undefined;
+    signal?: AbortSignal | undefined;
+    /** The time that the request allows the region to wait. */
+    waitsMs?: number;
+    write?: { tables: string[]; repeatsAnywhere: boolean };
+    /** Turns a successful response into the call's result. The default reads its JSON. */
+    read?: (response: Response) => Promise<unknown>;
+    /** True if the call may fail in order to report that the session has lost changes. */
+    reportsLoss?: boolean;
+    /** The table that the call defines or alters. */
+    defines?: { table: string; altersStrategy: boolean };
+    /**
+     * The session of an attempt that may have arrived. Its region may have forwarded it to one that has the session's
+     * changes. Without them in the session, it would apply a repetition itself.
+     */
+    firstHeader?: Header | undefined;
+}
+
+export interface Region {
+    url: string;
+    avoidedUntil: number;
+    /** True from a request without an answer until the next answer. */
+    isSilent?: boolean;
+    hasAnswered?: boolean;
+    /** The error with which the latest connection refused the region's certificate. */
+    distrust?: Unreachable | undefined;
+}
+
+/** A failed attempt. */
+export class Failure extends Error {
+    constructor(
+        readonly error: Error,
+        readonly mayHaveApplied: boolean,
+        readonly retryAfterMs = 0,
+    ) {
+        super(error.message);
+    }
+}
+
+/** The end of an attempt. It has a `result` unless it has a `failure`. */
+export interface Reply {
+    result?: unknown;
+    failure?: Failure;
+    /** The region's name, and the session's new token. */
+    region?: string | undefined;
+    token?: string | undefined;
+    /** True if the region has dropped changes from the session. */
+    hasLoss?: boolean;
+}
+
+/** Makes one attempt. It never throws. */
+export type Send = (region: Region, call: Call, session?: string) => Promise<Reply>;
+
+export function sender(options: ClientOptions): Send {
+    return (region, call, session = "") =>
+        attempt(options, region, call, session).catch((caught: unknown) => ({
+            failure: new Failure(asError(caught), false),
+        }));
+}
+
+/** Returns the error that the region answered with, if it did. */
+export function refusalOf({ failure }: Reply): Refused | undefined {
+    return failure?.error instanceof Refused ? failure.error : undefined;
+}
+
+async function attempt(options: ClientOptions, region: Region, call: Call, session: string): Promise<Reply> {
+    const { token, timeout_ms = 10_000, fetch: send = fetch } = options;
+    const headers = new Headers(call.headers);
+    if (session) headers.set("Tombolo-Session", session);
+    if (token) headers.set("Authorization", `Bearer ${typeof token === "string" ? token : await token()}`);
+    call.signal?.throwIfAborted();
+    const limit = new AbortController();
+    const timer = setTimeout(() => limit.abort(new Error("timed out")), timeout_ms + (call.waitsMs ?? 0));
+    const signal = call.signal ? AbortSignal.any([call.signal, limit.signal]) : limit.signal;
+    try {
+        const { method, body } = call;
+        const init = { method, headers, body, signal, cache: "no-store", redirect: "manual" } as const;
+        const response = await send(region.url + call.target, init);
+        region.isSilent = false;
+        region.hasAnswered = true;
+        region.distrust = undefined;
+        return {
+            ...(await outcomeOf(region, call, response)),
+            region: response.headers.get("Tombolo-Region") ?? undefined,
+            token: response.headers.get("Tombolo-Session") ?? undefined,
+            hasLoss: response.headers.has("Tombolo-Session-Lost"),
+        };
+    } catch (caught) {
+        if (call.signal?.aborted) return { failure: new Failure(asError(call.signal.reason), true) };
+        return { failure: silenceOf(region, asError(asError(caught).cause ?? caught)) };
+    } finally {
+        clearTimeout(timer);
+    }
+}
+
+async function outcomeOf(region: Region, call: Call, response: Response): Promise<Reply> {
+    if (response.status === 204) return {};
+    if (response.ok) return { result: await (call.read ? call.read(response) : response.json()) };
+    const reply = { failure: failureOf(region, response, await response.text()) };
+    return call.method === "DELETE" && refusalOf(reply)?.code === "no_such_item" ? {} : reply;
+}
+
+/** Records that a region gave no answer, and returns the failure. */
+function silenceOf(region: Region, cause: Error & { code?: unknown }): Failure {
+    const code = String(cause.code);
+    const isUntrusted = NOT_TRUSTED.test(code);
+    const advice = isUntrusted ? adviceFor(code) : "";
+    const error = new Unreachable(`${region.url}: ${advice}${cause.message || code}`, { cause });
+    region.isSilent = true;
+    region.distrust = isUntrusted ? error : undefined;
+    return new Failure(error, !isUntrusted && !NOT_CONNECTED.test(code));
+}
+
+function adviceFor(code: string): string {
+    return code === "ERR_TLS_CERT_ALTNAME_INVALID"
+        ? "the certificate is for another host; use a name that it lists: "
+        : "the certificate is not trusted; check that NODE_EXTRA_CA_CERTS names the cluster's certificate authority: ";
+}
+
+function failureOf(region: Region, { status, headers }: Response, text: string): Failure {
+    const problem = parseProblem(text);
+    if (problem) {
+        return new Failure(
+            refusal(problem),
+            problem.outcome !== "not_applied",
+            1000 * Number(headers.get("Retry-After")) || 0,
+        );
+    }
+    // A proxy has answered. Only a 4xx says that it did not pass the request on.
+    const detail = `${region.url} answered with status ${String(status)} and an unexpected body`;
+    if (status < 400 || status >= 500) return new Failure(new Unreachable(detail), true);
+    return new Failure(
+        new Refused({ status, code: "http_error", detail, outcome: "not_applied", retryable: false }),
+        false,
+    );
+}
+
+function parseProblem(text: string): Problem | undefined {
+    try {
+        const body = JSON.parse(text) as Partial<Problem>;
+        return body.code && body.outcome ? (body as Problem) : undefined;
+    } catch {
+        return undefined;
+    }
+}
+
+function asError(thrown: unknown): Error {
+    return thrown instanceof Error ? thrown : new Error(String(thrown));
+}
+
+/** Returns the path of a table, or of a resource below it. */
+export function tablePath(...names: string[]): string {
+    // `fetch` resolves dots in a path, which would then name another resource.
+    const dots = names.find((name) => /^\.{0,2}$/.test(name));
+    if (dots !== undefined) throw new TypeError(`"${dots}" is not the name of a table or an index`);
+    return `/v1/tables/${names.map(encodeURIComponent).join("/")}`;
+}
