@@ -79,6 +79,8 @@ pub struct ClientContext {
     pub served_by: Option<RegionId>,
     /// The times of a write's steps, if this region made it.
     pub times: Option<WriteTimes>,
+    /// The time of the last call's view, if that was a `strong` read.
+    view_expiry_ms: Option<u64>,
 }
 
 impl ClientContext {
@@ -93,7 +95,13 @@ impl ClientContext {
             weak_quorum: None,
             served_by: None,
             times: None,
+            view_expiry_ms: None,
         }
+    }
+
+    /// Returns the time up to which deadlines have passed for the last read in `region`, in ms since 1970.
+    pub fn expiry_ms(&self, region: &Region) -> u64 {
+        self.view_expiry_ms.unwrap_or_else(|| region.expiry_ms())
     }
 }
 
@@ -165,11 +173,16 @@ impl<'a> Client<'a> {
         };
         // The session records deletions too, so that the item cannot reappear.
         self.context.session.record_read(state.context());
-        let mut item =
-            Item::at(id, &state, table.shape.resolver, self.region.expiry_ms_for(&state));
+        // An item without a deadline needs no clock.
+        let now_ms = if state.may_expire() { self.context.expiry_ms(self.region) } else { 0 };
+        let mut item = Item::at(id, &state, table.shape.resolver, now_ms);
         if let (Some(Condition::Versions(versions)), Some(_)) = (condition, &item.value) {
             let horizon = view.catalog().horizon_in(&table.id);
-            if !versions.iter().any(|version| state.has_version(version, horizon)) {
+            let matches = |version: &VersionVector| {
+                state.has_version(version, horizon)
+                    && !table.reign.may_name_void_write(version, &state)
+            };
+            if !versions.iter().any(matches) {
                 return Err(SubmitError::Refused(WriteRefusal::VersionMismatch).into());
             }
         }
@@ -231,8 +244,9 @@ impl<'a> Client<'a> {
 
     /// Returns a view that meets `guarantees` for one item, one table or everything.
     ///
-    /// The caller finds out from it whether the table exists, and adds what it reads to the session. Without a
-    /// key, it must also leave out what [`ClientContext::grant`] does not cover.
+    /// The caller finds out from it whether the table exists, adds what it reads to the session, and judges
+    /// deadlines by [`ClientContext::expiry_ms`]. Without a key, it must also leave out what [`ClientContext::grant`] does
+    /// not cover.
     pub async fn view(
         &mut self,
         table: Option<&str>,
@@ -285,6 +299,7 @@ impl<'a> Client<'a> {
         typed: Option<&'c dyn Fn() -> ItemRequest>,
     ) -> Result<Call<'c>, RequestError> {
         self.check_caught_up()?;
+        self.context.view_expiry_ms = None;
         let http = self.http.as_ref().map(|form| &**form as &dyn HttpForm);
         Ok(Call { region: self.region, client: self.context, guarantees, typed, http })
     }

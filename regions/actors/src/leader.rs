@@ -64,6 +64,7 @@ use crate::host::clock::instant;
 use crate::host::supervisor::Supervisor;
 use crate::host::watch;
 use crate::status::escrow_status::EscrowStatus;
+use crate::status::home_clock::HomeClock;
 use crate::status::membership_status::MembershipStatus;
 use crate::status::membership_view::MembershipView;
 use crate::status::metrics::RegionMetrics;
@@ -134,6 +135,7 @@ pub(crate) struct LeaderActor {
     membership_status: Arc<MembershipStatus>,
     escrow: Arc<EscrowStatus>,
     text_status: Arc<TextStatus>,
+    home_clock: Arc<HomeClock>,
 }
 
 impl core::fmt::Debug for LeaderActor {
@@ -162,6 +164,7 @@ pub(crate) struct LeaderParts {
     pub(crate) membership_status: Arc<MembershipStatus>,
     pub(crate) escrow: Arc<EscrowStatus>,
     pub(crate) text_status: Arc<TextStatus>,
+    pub(crate) home_clock: Arc<HomeClock>,
 }
 
 impl LeaderActor {
@@ -191,6 +194,7 @@ impl LeaderActor {
             membership_status: parts.membership_status,
             escrow: parts.escrow,
             text_status: parts.text_status,
+            home_clock: parts.home_clock,
         };
         if let Some(sealed) = parts.sealed {
             leader.materialize(sealed, ctx);
@@ -229,6 +233,13 @@ impl LeaderActor {
         } else {
             notify(Ok(()));
         }
+    }
+
+    /// Runs `decide` with the home's time. `strong` reads judge deadlines by no later time until its writes are visible.
+    fn decide_as_home(&mut self, decide: impl FnOnce(&mut Self, u64)) {
+        let clock = Arc::clone(&self.home_clock);
+        decide(self, clock.hold());
+        self.when_durable(move |_| clock.release());
     }
 
     /// Sends a refusal once the staged changes are durable, since it may depend on them.

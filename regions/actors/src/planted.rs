@@ -12,6 +12,7 @@ use tombolo_protocol::decode_change;
 use tombolo_replication::escrow::Holders;
 use tombolo_replication::incarnation::IncarnationVerdict;
 use tombolo_replication::intake::Input;
+use tombolo_replication::leader::{Condition, ItemCommand, WriteCommand};
 use tombolo_replication::reconciler::{Compare, Output, Span};
 use tombolo_replication::{Body, Change, Digest, ItemKey, Membership, SealedChange, Streams};
 use tombolo_resolvers::VisibleItem;
@@ -46,11 +47,15 @@ pub enum Bug {
     ShareSpentTwice,
     /// A region inherits a share without the members' reports.
     InheritedUnreported,
+    /// A home accepts the version of a void write, once that lies within the collection horizon.
+    VoidVersionAccepted,
+    /// A `strong` read judges deadlines only after its view is confirmed.
+    DeadlineJudgedLate,
 }
 
 impl Bug {
     /// All bugs.
-    pub const ALL: [Self; 12] = [
+    pub const ALL: [Self; 14] = [
         Self::AcknowledgedEarly,
         Self::TieToTheLatecomer,
         Self::IncarnationReused,
@@ -63,6 +68,8 @@ impl Bug {
         Self::VoidWriteShown,
         Self::ShareSpentTwice,
         Self::InheritedUnreported,
+        Self::VoidVersionAccepted,
+        Self::DeadlineJudgedLate,
     ];
 
     /// Its name on the page of findings.
@@ -80,6 +87,8 @@ impl Bug {
             Self::VoidWriteShown => "void write shown",
             Self::ShareSpentTwice => "share spent twice",
             Self::InheritedUnreported => "share inherited without reports",
+            Self::VoidVersionAccepted => "void version accepted",
+            Self::DeadlineJudgedLate => "deadline judged late",
         }
     }
 }
@@ -122,6 +131,26 @@ pub(crate) fn alter_verdict(verdict: IncarnationVerdict) -> IncarnationVerdict {
 
 pub(crate) fn alter_still_runs(still_runs: bool) -> bool {
     still_runs && !is_planted(Bug::DuplicateAdmitted)
+}
+
+pub(crate) fn time_of_view(expiry_ms: Option<u64>) -> Option<u64> {
+    expiry_ms.filter(|_| !is_planted(Bug::DeadlineJudgedLate))
+}
+
+/// Replaces each version that matches by the horizon alone with the item's own.
+pub(crate) fn alter_conditions(mut command: WriteCommand, view: &View) -> WriteCommand {
+    if !is_planted(Bug::VoidVersionAccepted) {
+        return command;
+    }
+    for ItemCommand { item, condition, .. } in &mut command.items {
+        let horizon = view.catalog().horizon_in(&item.table);
+        if let (Some(Condition::Versions(versions)), Ok(Some(state))) = (condition, view.get(item))
+            && versions.iter().any(|version| state.has_version(version, horizon))
+        {
+            *versions = vec![state.context().clone()];
+        }
+    }
+    command
 }
 
 /// Strips the `deps` from an input of the intake.

@@ -2,6 +2,7 @@
 
 pub(crate) mod escrow_status;
 pub(crate) mod health;
+pub(crate) mod home_clock;
 pub(crate) mod membership_status;
 pub(crate) mod membership_view;
 pub mod metrics;

@@ -6,10 +6,12 @@
 //! ```
 //!
 //! The required changes are fixed when the request starts. Only a view that contains all of them may respond,
-//! except for changes that are [lost](ReadRouter::waive_lost). Staleness is measured for each view ([`LocalView`]). A
-//! peer checks a forwarded request against the same requirements and never forwards it again.
+//! except for changes that are [lost](ReadRouter::waive_lost) or [stranded](ReadRouter::waive_stranded). Staleness is
+//! measured for each view ([`LocalView`]). A peer checks a forwarded request against the same requirements and never
+//! forwards it again.
 
 mod lost;
+mod stranded;
 
 use std::collections::BTreeMap;
 
@@ -83,7 +85,7 @@ pub struct ReadRouter {
     staleness_ms_max: Option<u64>,
     /// The table that the bound concerns, if it is a single one.
     table: Option<TableId>,
-    /// The last surviving sequence of each stream with lost required changes.
+    /// The last sequence that is still required of each stream with waived changes.
     last_seqs: BTreeMap<ReplicaId, u64>,
     until_ms: u64,
     hop: Hop,
@@ -173,6 +175,19 @@ impl ReadRouter {
         if let Some(bound_ms) = self.staleness_ms_max() {
             self.until_ms = self.until_ms.max(sent_ms + bound_ms.min(silence_ms_max));
         }
+    }
+
+    /// Returns the last sequence that is still required of each stream with waived changes.
+    pub fn last_seqs(&self) -> &BTreeMap<ReplicaId, u64> {
+        &self.last_seqs
+    }
+
+    /// Requires these streams only up to their `last_seqs`. Returns true if there are any.
+    fn waive(&mut self, last_seqs: BTreeMap<ReplicaId, u64>) -> bool {
+        self.required.truncate(&last_seqs);
+        let is_any = !last_seqs.is_empty();
+        self.last_seqs.extend(last_seqs);
+        is_any
     }
 
     /// Excludes a peer that failed to serve the request.

@@ -12,6 +12,7 @@ mod failure_detector;
 mod followers;
 mod group;
 mod reconfiguration;
+mod void_versions;
 
 use std::collections::BTreeSet;
 
@@ -152,6 +153,18 @@ impl Reign {
             let was_alone = holder.survives_failover && holder.redundancy.copies == 1;
             holder.replica == replica || was_alone && holder.replica.region == replica.region
         })
+    }
+
+    /// Returns true if `region` is deposed and was a home. It may have been one in a reign that is forgotten.
+    pub fn has_deposed_home(&self, region: RegionId) -> bool {
+        let was_home = || self.ends.iter().any(|end| end.replica.region == region);
+        self.deposed.contains(&region) && (was_home() || self.ends.len() >= Self::ENDS_MAX)
+    }
+
+    /// Returns the last sequence of `replica` that a successor had when it began to serve, or 0.
+    pub fn accepted_from(&self, replica: ReplicaId) -> u64 {
+        let ends = self.ends.iter().filter(|end| end.replica == replica);
+        ends.map(|end| end.accepted).max().unwrap_or(0)
     }
 
     /// Returns true if the successor of `epoch` is known to have started without the change `dot`.

@@ -73,6 +73,7 @@ pub(crate) fn parts(
         health: &Arc::new(Health::new(&disk_space, None, settings.replication.silence_max)),
         escrow: Arc::default(),
         text_status: Arc::default(),
+        home_clock: links.home_clock(settings.leader.clock_skew_max),
         awaits_states: false,
     };
     let (catalog_order, replicas) =
@@ -84,6 +85,7 @@ pub(crate) fn parts(
     Ok(RegionParts {
         escrow: wiring.escrow,
         text_status: wiring.text_status,
+        home_clock: wiring.home_clock,
         texts: Texts::new(shares.cache_bytes),
         folding: Folding::new(engine, shares.cache_bytes),
         audit: Arc::new(Audit::start(&disk, &threads.links)),

@@ -28,6 +28,7 @@ use crate::peers::links::Links;
 use crate::recovery::backups::Backups;
 use crate::recovery::verification::Verifier;
 use crate::status::escrow_status::EscrowStatus;
+use crate::status::home_clock::HomeClock;
 use crate::status::membership_status::MembershipStatus;
 use crate::status::membership_view::MembershipView;
 use crate::status::metrics::RegionMetrics;
@@ -72,6 +73,7 @@ pub(crate) struct RegionParts {
     pub(crate) supervisor: Supervisor,
     pub(crate) escrow: Arc<EscrowStatus>,
     pub(crate) text_status: Arc<TextStatus>,
+    pub(crate) home_clock: Arc<HomeClock>,
     pub(crate) texts: Texts,
     pub(crate) threads: Threads,
 }

@@ -104,7 +104,10 @@ impl Call<'_> {
     ) -> Result<WriteAnswer, RequestError> {
         loop {
             let commit_point = Some(self.commit_point(table));
-            match self.submit(WriteCommand { commit_point, ..command.clone() }).await {
+            let command = WriteCommand { commit_point, ..command.clone() };
+            #[cfg(feature = "planted-bugs")]
+            let command = crate::planted::alter_conditions(command, &self.region.view());
+            match self.submit(command).await {
                 Err(RequestError::Submit(SubmitError::TooManyUnconfirmed)) => {
                     self.wait_for_room(deadline).await?;
                 }
@@ -148,7 +151,7 @@ impl Call<'_> {
                 Served::Elsewhere(reply) => return Ok(Served::Elsewhere(reply)),
             };
             let _permit = self.wait_permit()?;
-            if let Some(view) = self.confirmed_view(&tables, item.as_ref(), deadline).await? {
+            if let Some(view) = self.strong_view(&tables, item.as_ref(), deadline).await? {
                 return Ok(Served::Here(view));
             }
         }
@@ -164,7 +167,6 @@ impl Call<'_> {
         let found = self.find_home(ids, deadline).await?;
         self.client.is_decided_globally = matches!(found, Served::Here(Some(_)));
         if let Served::Here(Some(tables)) = &found {
-            tables[1..].iter().for_each(|table| self.drop_stranded(table));
             let needs_version = tables.iter().any(|table| Demand::needs_version(Some(table)));
             let demand = Demand::new(Some(&tables[0]), demand.level, demand.version);
             self.satisfy(Demand { is_pinned: true, needs_version, ..demand }).await?;
@@ -210,21 +212,36 @@ impl Call<'_> {
         }
     }
 
-    /// Returns a current view of `item` that the next home will inherit, or `None` if the reign of one of
-    /// `tables` has ended.
-    pub(super) async fn confirmed_view(
-        &self,
+    /// Returns the [confirmed view](Self::confirmed_view) for a `strong` read. The read judges deadlines as of that view:
+    /// the wait for its confirmation may outlast a deadline that a later write has extended in time.
+    pub(super) async fn strong_view(
+        &mut self,
         tables: &[Arc<TableDefinition>],
         item: Option<&ItemKey>,
         deadline: Instant,
     ) -> Result<Option<Arc<View>>, RequestError> {
+        let (view, expiry_ms) = self.confirmed_view(tables, item, deadline).await?.unzip();
+        #[cfg(feature = "planted-bugs")]
+        let expiry_ms = crate::planted::time_of_view(expiry_ms);
+        self.client.view_expiry_ms = expiry_ms;
+        Ok(view)
+    }
+
+    /// Returns a current view of `item` that the next home will inherit, and its time. Returns `None` if the reign of
+    /// one of `tables` has ended.
+    async fn confirmed_view(
+        &self,
+        tables: &[Arc<TableDefinition>],
+        item: Option<&ItemKey>,
+        deadline: Instant,
+    ) -> Result<Option<(Arc<View>, u64)>, RequestError> {
         let (own, replicas) = (self.region.name(), &self.region.0.replicas);
         let confirmed =
             self.region.0.tables.catalog_order.read_index(deadline - Instant::now()).await;
         confirmed.map_err(|_| {
             self.unavailable(own, "no majority confirms that it is still the home".to_owned())
         })?;
-        let read = self.region.view();
+        let (read, expiry_ms) = self.region.timed_view();
         fetch_items(&read, item).await?;
         let changes = Replicas::changes(&read, item)?;
         for table in tables {
@@ -244,7 +261,7 @@ impl Call<'_> {
                 return Ok(None);
             }
         }
-        Ok(Some(read))
+        Ok(Some((read, expiry_ms)))
     }
 
     /// Waits until enough followers hold a write. If the reign ends first, the record of its end decides.

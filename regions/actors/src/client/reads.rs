@@ -54,7 +54,7 @@ impl Client<'_> {
         };
         self.check_caught_up()?;
         let permit = self.region.0.scan_permits.acquire().await?;
-        let (reads, now_ms) = (reads.to_vec(), self.region.expiry_ms());
+        let (reads, now_ms) = (reads.to_vec(), self.context.expiry_ms(self.region));
         let (mut items, folds, read) =
             run_blocking(permit, move || items(&view, reads, now_ms)).await??;
         self.context.session.record_read(&read);
@@ -127,7 +127,7 @@ impl Call<'_> {
             let Some(tables) = homed else { return Ok(Served::Here(self.region.view())) };
             self.client.is_decided_globally = true;
             let _permit = self.wait_permit()?;
-            if let Some(view) = self.confirmed_view(&tables, None, deadline).await? {
+            if let Some(view) = self.strong_view(&tables, None, deadline).await? {
                 return Ok(Served::Here(view));
             }
         }

@@ -60,6 +60,7 @@ impl Client<'_> {
                 // A cursor promises no freshness, so only a session or a read level refuses the page.
                 *first = VersionVector::new();
             }
+            first.truncate(router.last_seqs());
         }
         let view = match self.call(guarantees, Some(&typed))?.read(Some(table), None, None).await? {
             Served::Here(view) => view,
@@ -82,7 +83,7 @@ impl Client<'_> {
             required =
                 first.iter().filter(|(replica, seq)| *seq > everywhere.get(replica)).collect();
         }
-        let (range, now_ms) = (range.clone(), self.region.expiry_ms());
+        let (range, now_ms) = (range.clone(), self.context.expiry_ms(self.region));
         let granted = KeyRange::all().with_prefix(&self.context.grant().key_prefix);
         let direction = if range.is_reverse { Direction::Descending } else { Direction::Ascending };
         let order = ScanOrder { direction, ..ScanOrder::by_key(table.id) };

@@ -60,10 +60,6 @@ impl Call<'_> {
         if is_free && self.client.session.is_empty() {
             return Ok(None);
         }
-        // A node without the lease cannot tell which regions are reachable.
-        if let Some(table) = demand.table.filter(|_| !self.region.is_follower()) {
-            self.drop_stranded(table);
-        }
         let met = Box::pin(self.route(demand, self.guarantees.wait)).await;
         // The sender of a forwarded request may find the version elsewhere.
         let is_mismatch = demand.version.is_some()
@@ -111,19 +107,6 @@ impl Call<'_> {
             }
             router.failed(peer);
         }
-    }
-
-    /// Drops from the session the changes that only an unreachable, deposed home has.
-    pub(super) fn drop_stranded(&mut self, table: &TableDefinition) {
-        let mut ends = BTreeMap::new();
-        for end in &table.reign.ends {
-            let region = end.replica.region;
-            if table.reign.deposed.contains(&region) && !self.region.0.replicas.is_usable(region) {
-                let applied = self.region.view().vector().get(&end.replica);
-                ends.insert(end.replica, applied.max(end.accepted));
-            }
-        }
-        self.truncate_session(ends);
     }
 
     fn truncate_session(&mut self, ends: BTreeMap<ReplicaId, u64>) {

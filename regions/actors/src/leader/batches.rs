@@ -69,7 +69,19 @@ impl ReadsItems for SubmitBatch {
 }
 
 impl LeaderActor {
-    fn submit_batch(&mut self, submit: SubmitBatch, ctx: &mut Context<Self>) {
+    fn submit_batch(&mut self, mut submit: SubmitBatch, ctx: &mut Context<Self>) {
+        if submit.commands.iter().all(|command| command.commit_point.is_none()) {
+            return self.decide_batch(submit, ctx);
+        }
+        self.decide_as_home(|leader, clock_ms| {
+            for command in &mut submit.commands {
+                command.clock_ms = clock_ms;
+            }
+            leader.decide_batch(submit, ctx);
+        });
+    }
+
+    fn decide_batch(&mut self, submit: SubmitBatch, ctx: &mut Context<Self>) {
         let SubmitBatch { commands, prefetched, enqueued, reply } = submit;
         let dequeued = instant();
         let batches = commands.into_iter().map(|command| self.admit_batch(command, &prefetched));

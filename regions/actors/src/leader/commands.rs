@@ -28,7 +28,17 @@ impl ReadsItems for Submit {
 }
 
 impl LeaderActor {
-    pub(super) fn submit(&mut self, submit: Submit, ctx: &mut Context<Self>) {
+    pub(super) fn submit(&mut self, mut submit: Submit, ctx: &mut Context<Self>) {
+        if submit.command.commit_point.is_none() {
+            return self.decide_command(submit, ctx);
+        }
+        self.decide_as_home(|leader, clock_ms| {
+            submit.command.clock_ms = clock_ms;
+            leader.decide_command(submit, ctx);
+        });
+    }
+
+    fn decide_command(&mut self, submit: Submit, ctx: &mut Context<Self>) {
         let Submit { command, prefetched, enqueued, reply } = submit;
         let dequeued = instant();
         let (command, mut states) = match self.admit(command, &prefetched) {

@@ -106,6 +106,15 @@ impl ReadsItems for RunProcedure {
 
 impl LeaderActor {
     fn run_procedure(&mut self, run: RunProcedure, ctx: &mut Context<Self>) {
+        if run.scope.commit_point.is_none() {
+            return self.decide_procedure(run, ctx);
+        }
+        self.decide_as_home(|leader, clock_ms| {
+            leader.decide_procedure(RunProcedure { clock_ms, ..run }, ctx);
+        });
+    }
+
+    fn decide_procedure(&mut self, run: RunProcedure, ctx: &mut Context<Self>) {
         let RunProcedure { mut procedure, scope, clock_ms, mut prefetched, enqueued, reply } = run;
         prefetched.extend(procedure.take_prefetched());
         let dequeued = instant();

@@ -1,9 +1,11 @@
 //! A region judges deadlines by its own clock, or by its peers' if they dispute it.
 
+use std::sync::Arc;
+
 use tombolo_datatypes::ItemState;
+use tombolo_storage::View;
 
 use super::Region;
-use crate::host::clock::ms;
 
 impl Region {
     /// Returns the time up to which deadlines have passed, in ms since 1970.
@@ -16,8 +18,15 @@ impl Region {
         if state.may_expire() { self.expiry_ms() } else { 0 }
     }
 
+    /// Returns the current view, and the time up to which deadlines have passed as of that view.
+    pub(crate) fn timed_view(&self) -> (Arc<View>, u64) {
+        let clock_ms = self.0.home_clock.view_ms();
+        let view = self.view();
+        let expiry_ms = view.catalog().expiry_ms(clock_ms);
+        (view, expiry_ms)
+    }
+
     pub(super) fn clock_ms(&self) -> u64 {
-        let links = &self.0.links;
-        links.clocks().undisputed_ms(links.own(), ms(self.settings().leader.clock_skew_max))
+        self.0.links.undisputed_ms(self.settings().leader.clock_skew_max)
     }
 }

@@ -133,7 +133,8 @@ impl Region {
         }
     }
 
-    /// Waits until this region has all changes of `position`. The position has expired if they will never come.
+    /// Waits until this region has all changes of `position`. The position has expired if some are lost or
+    /// stranded: its consumer may have seen their writes.
     pub(crate) async fn reach_position(
         &self,
         position: &VersionVector,
@@ -148,7 +149,7 @@ impl Region {
             }
         };
         if is_lost(wait).await? && is_lost(LOSS_WAIT.saturating_sub(wait)).await? {
-            return Err(self.expired("it includes changes that no region of this cluster has"));
+            return Err(self.expired("it includes changes that no reachable region has"));
         }
         Ok(())
     }

@@ -9,10 +9,12 @@ use std::sync::Arc;
 use tokio::sync::OwnedSemaphorePermit;
 use tokio::time::{Instant, sleep, timeout_at};
 use tombolo_causality::{Dot, RegionId, VersionVector};
+use tombolo_replication::Membership;
 use tombolo_replication::acknowledgements::{ConcernStatus, WriteConcern};
 use tombolo_replication::read_router::{
     Hop, LocalView, ReadCandidate, ReadRouter, RoutingContext, RoutingDecision,
 };
+use tombolo_storage::View;
 
 use super::Region;
 use super::staleness::HomeEvidence;
@@ -56,7 +58,8 @@ impl Region {
         ReadRouter::new(required, monotonic_ms().saturating_add(ms(wait)), hop)
     }
 
-    /// Chooses the region that answers a request, waiting if necessary. Drops required changes that are lost.
+    /// Chooses the region that answers a request, waiting if necessary. Drops required changes that are lost or
+    /// stranded.
     pub async fn route(&self, router: &mut ReadRouter) -> Result<Routed, RouteError> {
         if router.is_bounded() {
             self.require_links()?;
@@ -83,17 +86,22 @@ impl Region {
         if let Some(woken_at_ms) = self.0.links.cadence.woken_at_ms() {
             router.await_heartbeats(woken_at_ms, ms(self.0.settings.replication.silence_max));
         }
+        let mut reported_by_ms = Some(monotonic_ms() + self.report_delay_ms());
         let evidence = self.confirm_home(router).await;
         loop {
             published.mark_seen();
             answered.mark_seen();
             let view = self.view();
+            if reported_by_ms.take_if(|by_ms| monotonic_ms() >= *by_ms).is_some() {
+                self.drop_stranded(router, &view);
+            }
             let staleness = self.staleness(router, &view, evidence);
             let local = LocalView { vector: view.vector(), staleness_ms: staleness.ms };
             match router.route(monotonic_ms(), local, self.peers()) {
                 RoutingDecision::Serve => return Ok(Routed::Here),
                 RoutingDecision::Forward { to } => return Ok(Routed::There(to)),
-                RoutingDecision::Refuse if self.drop_lost(router, view.vector()) => {}
+                RoutingDecision::Refuse if self.drop_stranded(router, &view) => {}
+                RoutingDecision::Refuse if self.drop_lost(router, &view) => {}
                 RoutingDecision::Refuse => {
                     let behind = staleness.behind.filter(|_| router.has_required(view.vector()));
                     return Err(match behind.zip(router.staleness_ms_max()) {
@@ -104,6 +112,7 @@ impl Region {
                     });
                 }
                 RoutingDecision::Wait { until_ms } => {
+                    let until_ms = reported_by_ms.map_or(until_ms, |by_ms| by_ms.min(until_ms));
                     tokio::select! {
                         biased;
                         changed = published.changed() => changed.map_err(|_| RouteError::Stopping)?,
@@ -117,16 +126,27 @@ impl Region {
         }
     }
 
+    /// Returns the time in which a new change reaches a peer, and that peer reports it. Until then the change of a
+    /// deposed home may still come through a relay.
+    fn report_delay_ms(&self) -> u64 {
+        let links = self.0.links.all();
+        let rtt_us = links.iter().filter_map(|link| link.health().rtt_us).max().unwrap_or(0);
+        2 * ms(self.0.settings.replication.heartbeat) + rtt_us.div_ceil(1_000)
+    }
+
+    /// Drops stranded changes from the router's requirement. Returns true if there were any.
+    fn drop_stranded(&self, router: &mut ReadRouter, view: &View) -> bool {
+        router.waive_stranded(&self.routing_context(view, &self.members()), view.catalog())
+    }
+
     /// Drops lost changes from the router's requirement. Returns true if there were any.
-    fn drop_lost(&self, router: &mut ReadRouter, visible: &VersionVector) -> bool {
-        let members = self.members();
+    fn drop_lost(&self, router: &mut ReadRouter, view: &View) -> bool {
+        router.waive_lost(&self.routing_context(view, &self.members()))
+    }
+
+    fn routing_context<'a>(&self, view: &'a View, members: &'a Membership) -> RoutingContext<'a> {
         let peers = self.peers().collect();
-        router.waive_lost(&RoutingContext {
-            own: self.replica(),
-            visible,
-            members: &members,
-            peers,
-        })
+        RoutingContext { own: self.replica(), visible: view.vector(), members, peers }
     }
 
     /// Forwards a request to `peer`.

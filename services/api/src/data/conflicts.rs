@@ -49,7 +49,8 @@ pub(crate) async fn list(
     let view = request.client(cx, &[]).view(name.as_deref(), None, guarantees).await?;
     let permit = cx.conflict_page_permits.acquire().await?;
     request.context.session.record_read(view.vector());
-    let selection = page_query(&view, query, request.context.grant(), cx.region.expiry_ms())?;
+    let expiry_ms = request.context.expiry_ms(&cx.region);
+    let selection = page_query(&view, query, request.context.grant(), expiry_ms)?;
     let page = run_blocking(permit, move || page::page(&view, &selection)).await??;
     let next = page.next.as_ref().map(encode_conflict_cursor).transpose()?;
     let conflicts = page.found.iter().map(FoundConflict::record).collect();

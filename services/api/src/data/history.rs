@@ -110,7 +110,7 @@ pub(crate) async fn get(
     let state = state.ok_or(Problem::NoSuchItem)?;
     request.context.session.record_read(state.context());
     let resolver = table.shape.resolver;
-    let now_ms = cx.region.expiry_ms_for(&state);
+    let now_ms = request.context.expiry_ms(&cx.region);
     if resolver.resolver().is_expired(&state, now_ms) {
         return Err(Problem::NoSuchItem);
     }

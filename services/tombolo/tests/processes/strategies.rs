@@ -7,7 +7,9 @@ mod forwarding;
 mod groups;
 mod homes;
 mod leader_follower;
+mod lost_home;
 mod quorum;
+mod void_versions;
 mod void_writes;
 
 use serde_json::{Value, json};

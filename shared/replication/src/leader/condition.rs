@@ -1,12 +1,24 @@
 //! A condition decides whether a write proceeds, and which version it replaces.
 
 use tombolo_causality::VersionVector;
+use tombolo_datatypes::ItemState;
 use tombolo_resolvers::ResolverKind;
 
 use super::{Condition, WriteRefusal};
+use crate::Reign;
 
 /// A predicate that recognizes the item's current version.
 pub(super) type IsPresent<'a> = &'a dyn Fn(&VersionVector) -> bool;
+
+impl Condition {
+    /// Drops the versions that may name a void write to the item with `state`. They match under no resolver.
+    pub(super) fn without_void_versions(mut self, reign: &Reign, state: &ItemState) -> Self {
+        if let Self::Versions(versions) = &mut self {
+            versions.retain(|version| !reign.may_name_void_write(version, state));
+        }
+        self
+    }
+}
 
 /// Checks `condition` against an item's `context`. `existed` is true if the item has a visible value.
 ///

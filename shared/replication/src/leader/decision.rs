@@ -85,7 +85,7 @@ pub enum Condition {
     /// The item has a visible value.
     Present,
     /// The item has one of these versions. A `siblings` or `custom` table accepts any version, and the write
-    /// replaces the values that it covers.
+    /// replaces the values that it covers. No table accepts the version of a void write.
     Versions(Vec<VersionVector>),
 }
 

@@ -31,7 +31,8 @@ impl Leader {
         state: Option<&ItemState>,
         command: &WriteCommand,
     ) -> Result<Prepared, WriteRefusal> {
-        let shape = &self.catalog().by_id(&item.table).ok_or(WriteRefusal::NoSuchTable)?.shape;
+        let table = self.catalog().by_id(&item.table).ok_or(WriteRefusal::NoSuchTable)?;
+        let shape = &table.shape;
         let data_type = shape.data_type;
         data_type.check_key(item.key.as_str(), &operation)?;
         if command.claim > 0 && data_type.is_synced() {
@@ -50,6 +51,7 @@ impl Leader {
         // A deleted item can still have conflicts, and settling them may be conditional on its version.
         let has_version =
             existed || settlement.is_some() && matches!(condition, Some(Condition::Versions(_)));
+        let condition = condition.map(|named| named.without_void_versions(&table.reign, &state));
         let is_present = |version: &_| state.has_version(version, horizon);
         let present = (state.context(), &is_present as condition::IsPresent<'_>);
         let version = condition::check(condition, shape.resolver, present, has_version)?;

@@ -30,16 +30,7 @@ impl ReadRouter {
     /// Call this when no region is known to have the required changes. Delayed changes arrive during the
     /// preceding wait.
     pub fn waive_lost(&mut self, context: &RoutingContext<'_>) -> bool {
-        let lost = context.lost_streams(&self.required);
-        self.required.truncate(&lost);
-        let is_any = !lost.is_empty();
-        self.last_seqs.extend(lost);
-        is_any
-    }
-
-    /// Returns the last surviving sequence of each stream with lost required changes.
-    pub fn last_seqs(&self) -> &BTreeMap<ReplicaId, u64> {
-        &self.last_seqs
+        self.waive(context.lost_streams(&self.required))
     }
 }
 

@@ -16,6 +16,13 @@ pub enum Cut {
     Closed(Dot),
 }
 
+impl ReignEnd {
+    /// Returns true if `dot` is void, provided that it is a tentative write of this reign.
+    pub(super) fn voids(&self, dot: Dot) -> bool {
+        self.cut.is_some() && self.replica == dot.replica && dot.seq > self.accepted
+    }
+}
+
 impl Reign {
     /// The most cuts that a table keeps, so that its definition fits an agreed change. With that many, a
     /// failover merges stranded writes.
@@ -35,9 +42,7 @@ impl Reign {
 
     /// Returns true if a cut has voided the tentative write `dot` of `epoch`.
     pub fn has_voided(&self, epoch: u32, dot: Dot) -> bool {
-        let is_cut = |end: &ReignEnd| end.cut.is_some() && end.epoch == epoch;
-        let end = self.ends.iter().find(|end| is_cut(end));
-        end.is_some_and(|end| end.replica == dot.replica && dot.seq > end.accepted)
+        self.ends.iter().any(|end| end.epoch == epoch && end.voids(dot))
     }
 
     /// Adds the end of a reign, and forgets old ends that have no cut.

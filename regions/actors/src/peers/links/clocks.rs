@@ -1,11 +1,13 @@
 //! The links know the peers' clocks from their heartbeats.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use tombolo_replication::clock_skew::Clocks;
 
 use super::{Link, Links};
-use crate::host::clock::{monotonic_us, wall_ms};
+use crate::host::clock::{monotonic_us, ms, wall_ms};
+use crate::status::home_clock::HomeClock;
 
 impl Links {
     /// Reads this region's clock and the known clocks of its peers.
@@ -15,5 +17,16 @@ impl Links {
             |link: &Arc<Link>| Some((link.peer, link.health().clock_skew.peer_ms(now_us)?));
         let peers = links.iter().filter_map(peer_clock);
         Clocks::new(peers.chain([(self.own(), wall_ms())]), links.is_empty())
+    }
+
+    /// Returns this region's time, or its peers' if they dispute it by more than `skew_max`.
+    pub(crate) fn undisputed_ms(&self, skew_max: Duration) -> u64 {
+        self.clocks().undisputed_ms(self.own(), ms(skew_max))
+    }
+
+    /// Creates a home's clock that reads [`Self::undisputed_ms`].
+    pub(crate) fn home_clock(self: &Arc<Self>, skew_max: Duration) -> Arc<HomeClock> {
+        let links = Arc::clone(self);
+        HomeClock::new(move || links.undisputed_ms(skew_max))
     }
 }

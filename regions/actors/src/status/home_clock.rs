@@ -1,0 +1,75 @@
+//! A `strong` read must judge deadlines as of its view, which lacks the writes that are decided but not yet durable.
+//!
+//! A lock ends at 100. The leader renews it at 99, and publishes that at 103. A read at 101 would find it expired,
+//! although it never was. So the time of the view stays at 99 until the renewal is in it.
+
+use std::collections::VecDeque;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+/// The clock by which a home judges deadlines.
+pub(crate) struct HomeClock {
+    read: Box<dyn Fn() -> u64 + Send + Sync>,
+    /// The times of the decisions that no view shows yet, the earliest first.
+    unpublished_ms: Mutex<VecDeque<u64>>,
+}
+
+impl HomeClock {
+    /// `read` returns the region's time, in ms since 1970.
+    pub(crate) fn new(read: impl Fn() -> u64 + Send + Sync + 'static) -> Arc<Self> {
+        Arc::new(Self { read: Box::new(read), unpublished_ms: Mutex::default() })
+    }
+
+    /// Returns the time of a decision, and holds the time of views there until [`Self::release`].
+    pub(crate) fn hold(&self) -> u64 {
+        // Under the lock, no reader can get a later time before this one is listed.
+        let mut unpublished_ms = self.lock();
+        let now_ms = (self.read)();
+        unpublished_ms.push_back(now_ms);
+        now_ms
+    }
+
+    /// Records that views show the earliest decision that was held.
+    pub(crate) fn release(&self) {
+        self.lock().pop_front();
+    }
+
+    /// Returns a time before which every decision is in the views that are loaded after this call.
+    pub(crate) fn view_ms(&self) -> u64 {
+        let unpublished_ms = self.lock();
+        let now_ms = (self.read)();
+        unpublished_ms.front().map_or(now_ms, |held_ms| now_ms.min(*held_ms))
+    }
+
+    fn lock(&self) -> MutexGuard<'_, VecDeque<u64>> {
+        self.unpublished_ms.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl core::fmt::Debug for HomeClock {
+    fn fmt(&self, f: &mut core::fmt::Formatter<'_>) -> core::fmt::Result {
+        f.debug_tuple("HomeClock").field(&self.unpublished_ms).finish()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::atomic::{AtomicU64, Ordering};
+
+    use super::*;
+
+    #[test]
+    fn the_time_of_views_stays_at_the_earliest_unpublished_decision() {
+        let now_ms = Arc::new(AtomicU64::new(99));
+        let shared = Arc::clone(&now_ms);
+        let clock = HomeClock::new(move || shared.load(Ordering::Relaxed));
+        assert_eq!(clock.hold(), 99);
+        now_ms.store(101, Ordering::Relaxed);
+        assert_eq!(clock.hold(), 101);
+        now_ms.store(103, Ordering::Relaxed);
+        assert_eq!(clock.view_ms(), 99);
+        clock.release();
+        assert_eq!(clock.view_ms(), 101);
+        clock.release();
+        assert_eq!(clock.view_ms(), 103);
+    }
+}

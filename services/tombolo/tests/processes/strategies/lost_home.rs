@@ -1,0 +1,45 @@
+//! Clients go on without the changes that only a deposed home has.
+
+use serde_json::json;
+
+use super::failover::move_home;
+use super::{assert_refused, define, home_at, isolate, put, wait_serving};
+use crate::support::{Cluster, Consumer, item};
+
+#[test]
+fn nothing_that_a_client_holds_waits_for_a_deposed_home() {
+    let mut cluster = Cluster::start();
+    let a = cluster.at("a");
+    define(a, "orders", "register", &home_at("a", "semi_sync"));
+    define(a, "stock", "register", &home_at("b", "semi_sync"));
+    define(a, "carts", "register", &json!({"mode": "quorum"}));
+    a.define("views", "register");
+    wait_serving(a, "orders");
+    wait_serving(a, "stock");
+    put(a, "views", "shipped?w=3", &[], 1).expect(201);
+    isolate(&cluster, "a");
+    let token = put(a, "views", "alone", &[], 2).header("tombolo-session").unwrap().to_owned();
+    let session = [("Tombolo-Session", token.as_str())];
+    let feed = format!("/v1/changes?since={}", Consumer::from_now(a).position);
+    cluster.at_mut("a").kill();
+
+    let (b, c) = (cluster.at("b"), cluster.at("c"));
+    let shipped = item("views", "shipped?wait_ms=0");
+    let refused = b.client().send("GET", &shipped, &session, b"").unwrap();
+    assert_refused(&refused, 503, "stale_replica", "not_applied");
+    move_home(c, "orders", &json!({"region": "b", "kind": "unplanned"})).expect(200);
+    for region in [b, c] {
+        wait_serving(region, "orders");
+        for table in ["orders", "stock", "carts", "views"] {
+            let written = put(region, table, &region.name, &session, 3);
+            let answer = (written.status, written.header("tombolo-session-lost"));
+            assert_eq!(answer, (201, Some("1")), "{table}: {}", written.text());
+        }
+        let tables = region.client().send("GET", "/v1/tables", &session, b"").unwrap();
+        assert_eq!((tables.status, tables.header("tombolo-session-lost")), (200, Some("1")));
+        let shortened = [("Tombolo-Session", tables.header("tombolo-session").unwrap())];
+        let read = region.client().send("GET", &shipped, &shortened, b"").unwrap();
+        assert_eq!((read.status, read.header("tombolo-session-lost")), (200, None));
+        assert_refused(&region.call("GET", &feed, None), 410, "position_expired", "not_applied");
+    }
+}
