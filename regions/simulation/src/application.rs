@@ -1,7 +1,7 @@
 //! This workload uses documents, transactions, expiry, indexes and the change feed, as an application does.
 //!
 //! ```text
-//! define ─▶ a bank, profiles and a consumer, through faults ─▶ regions agree ─▶ the consumer's copy is right
+//! define ─▶ a bank, leases, profiles and a consumer, through faults ─▶ regions agree ─▶ the consumer's copy is right
 //! ```
 //!
 //! It judges by what clients see, and the oracle models none of its items. The world still checks the log,
@@ -10,8 +10,11 @@
 mod bank;
 mod carts;
 mod consumer;
+mod deeds;
 mod devices;
 mod editors;
+mod leases;
+mod lost_home;
 mod profiles;
 pub(crate) mod redis;
 pub(crate) mod stock;
@@ -19,14 +22,16 @@ pub(crate) mod stock;
 use core::time::Duration;
 use std::sync::{Arc, mpsc};
 
-use futures_util::future::{try_join, try_join_all, try_join3};
+use futures_util::future::{join_all, try_join, try_join_all, try_join3, try_join5};
 use tokio::time::sleep;
 use tombolo_actors::{Client, ClientContext, Region, RequestError};
 use tombolo_causality::Session;
 use tombolo_datatypes::{DataType, JsonText, Operation};
 use tombolo_replication::leader::{TableCommand, TableOperation};
 use tombolo_replication::read_router::Hop;
-use tombolo_replication::request::{Failure, Item, ItemValue, ItemWrite, Ttl};
+use tombolo_replication::request::{
+    Failure, Guarantees, Item, ItemValue, ItemWrite, Ttl, WriteOptions, Written,
+};
 use tombolo_replication::{Consistency, Schema, Strategy, TableName, TableShape, Takeover};
 use tombolo_resolvers::ResolverKind;
 
@@ -72,9 +77,17 @@ impl Application<'_> {
             (0..plan.regions * plan.clients_per_region).map(|_| random.next_u64()).collect();
         let clients =
             seeds.into_iter().enumerate().map(|(nth, seed)| self.client(nth % plan.regions, seed));
-        try_join3(try_join_all(clients), consumer.follow(), self.operate(random.next_u64()))
-            .await?;
+        let clerks = (0..plan.regions).map(|region| self.write_deeds(region));
+        let (unconfirmed, ..) = try_join5(
+            async { Ok(join_all(clerks).await) },
+            try_join_all(clients),
+            consumer.follow(),
+            self.hold_leases(random.next_u64()),
+            self.operate(random.next_u64()),
+        )
+        .await?;
         self.check_bank_serves().await?;
+        self.use_versions(unconfirmed.into_iter().flatten().collect()).await?;
         consumer.finish().await
     }
 
@@ -97,8 +110,11 @@ impl Application<'_> {
         Ok(())
     }
 
-    /// Moves the bank's home now and then, until the world heals.
+    /// Moves the bank's home now and then until the world heals, unless the plan loses it.
     async fn operate(self, seed: u64) -> Result<(), Violation> {
+        if self.0.plan.loses_home {
+            return self.lose_home(seed).await;
+        }
         let mut random = Random::new(seed);
         while !self.0.is_healed() {
             sleep(Duration::from_millis(random.below(15_000))).await;
@@ -113,6 +129,37 @@ impl Application<'_> {
         let takeover = random.pick([Takeover::Planned, Takeover::Unplanned]);
         let command = ClientOperation::ClusterCommand(ClusterCommand::Home { table, to, takeover });
         self.send(random.index(self.0.plan.regions), command).await;
+    }
+
+    /// Returns the regions that serve after healing.
+    fn living_regions(self) -> impl Iterator<Item = RegionIndex> {
+        let lost = self.0.lost_region.get();
+        (0..self.0.plan.regions).filter(move |region| Some(*region) != lost)
+    }
+
+    async fn get(
+        self,
+        region: RegionIndex,
+        table: &'static str,
+        key: u64,
+        level: Consistency,
+    ) -> Answer<Item> {
+        let key = short_key(&key.to_string());
+        let guarantees = Guarantees { consistency: Some(level), ..Guarantees::default() };
+        self.call(region, async move |client| {
+            Ok(client.get(table, &key, None, guarantees).await?.item)
+        })
+        .await
+    }
+
+    async fn write_one(
+        self,
+        region: RegionIndex,
+        write: ItemWrite,
+        options: WriteOptions,
+    ) -> Answer<Written> {
+        let writes = [write];
+        self.call(region, async move |client| client.write(&writes, &options).await).await
     }
 
     /// Runs `call` in the process of `region`, as a client without a session.

@@ -50,6 +50,10 @@ pub(crate) enum ObservedEvent {
     Noted(String),
     /// The strategies workload is ready for the outage of its plan.
     OutageDue,
+    /// The application wants this region cut off from all others for good.
+    CutOffDue(RegionIndex),
+    /// The application wants that region to go down.
+    LossDue(RegionIndex),
     /// The strategies workload ended with this verdict.
     WorkloadEnded(Result<(), Violation>),
     /// A client receives a reply.

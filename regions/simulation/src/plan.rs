@@ -77,6 +77,8 @@ pub struct WorldPlan {
     pub(crate) devices_w: Option<usize>,
     /// The one lasting fault of a world that has no others.
     pub(crate) outage: Option<Outage>,
+    /// True if the home of the application's bank is lost for good. Such a world has no other faults.
+    pub(crate) loses_home: bool,
     /// True if some regions keep their storage in databases.
     pub(crate) has_databases: bool,
     /// True if a witness votes beside the regions. Such a world changes no members.
@@ -177,6 +179,7 @@ impl WorldPlan {
             stock_w: None,
             devices_w: None,
             outage: None,
+            loses_home: false,
             has_databases: false,
             has_witness: false,
             scenario: None,

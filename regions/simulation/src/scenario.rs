@@ -4,6 +4,7 @@
 //! all timing, so a scenario may miss its goal under one seed. It then runs under the next. Together the
 //! scenarios meet every fault and path of a swarm, and each planted bug has one that shows it.
 
+mod application;
 mod cluster;
 mod databases;
 mod disks;
@@ -34,9 +35,8 @@ const RUN_MS_MAX: u64 = 60_000;
 impl Scenario {
     /// Returns all scenarios.
     pub fn all() -> impl Iterator<Item = &'static Self> {
-        [disks::ALL, links::ALL, cluster::ALL, strategies::ALL, stock::ALL, databases::ALL]
-            .into_iter()
-            .flatten()
+        let workloads = [strategies::ALL, application::ALL, stock::ALL, databases::ALL];
+        [disks::ALL, links::ALL, cluster::ALL].into_iter().chain(workloads).flatten()
     }
 
     /// Returns the scenario of that name.

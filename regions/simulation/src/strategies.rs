@@ -53,7 +53,9 @@ pub(crate) struct StrategiesWorkload {
     pub(crate) plan: WorldPlan,
     pub(crate) names: Vec<RegionId>,
     wire: Rc<Wire>,
-    events: Events,
+    pub(crate) events: Events,
+    /// The region that is down for good, if any.
+    pub(crate) lost_region: Cell<Option<RegionIndex>>,
     /// The source of request numbers and of values.
     numbers: Cell<u64>,
     timelines: RefCell<BTreeMap<(WorkloadTable, u64), KeyTimeline>>,
@@ -73,6 +75,7 @@ impl StrategiesWorkload {
             names,
             wire,
             events,
+            lost_region: Cell::new(None),
             numbers: Cell::new(0),
             timelines: RefCell::default(),
             bounded_reads: RefCell::default(),

@@ -89,6 +89,8 @@ pub(crate) struct World {
     witness: Option<witness::SimulatedWitness>,
     /// The sites whose process must not start.
     kept_down: BTreeSet<RegionIndex>,
+    /// The region that stays cut off and down after healing.
+    lost_region: Option<RegionIndex>,
     /// The regions that have started on a disk that may have lost data.
     regions_with_lost_data: BTreeSet<RegionIndex>,
     promotion: Option<promotion::Promotion>,
@@ -233,6 +235,7 @@ impl World {
             images: vec![None; env.plan.regions],
             witness: witness.map(|name| witness::SimulatedWitness::new(name, &env.plan)),
             kept_down: BTreeSet::new(),
+            lost_region: None,
             regions_with_lost_data: BTreeSet::new(),
             promotion: None,
             director: director::Director::default(),

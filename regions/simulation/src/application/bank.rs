@@ -8,6 +8,8 @@ use tombolo_replication::{
 };
 use tombolo_resolvers::ResolverKind;
 
+use super::deeds::DEEDS;
+use super::leases::LEASES;
 use super::{Answer, Application, json, values, write};
 use crate::Random;
 use crate::clients::short_key;
@@ -20,7 +22,7 @@ pub(super) const ACCOUNTS: &str = "accounts";
 /// Counters in the same group.
 pub(super) const SAVINGS: &str = "savings";
 /// Two multi-leader tables, which each transaction increments alike.
-const VISITS: &str = "visits";
+pub(super) const VISITS: &str = "visits";
 const PAGES: &str = "pages";
 
 const KEYS: u64 = 3;
@@ -45,6 +47,8 @@ impl Application<'_> {
         for (table, data_type, settings) in [
             (ACCOUNTS, DataType::Register, (led, Schema::default())),
             (SAVINGS, DataType::Counter, (led, Schema::default())),
+            (DEEDS, DataType::Register, (led, Schema::default())),
+            (LEASES, DataType::Register, (led, Schema::default())),
             (VISITS, DataType::Counter, (Strategy::MultiLeader, Schema::default())),
             (PAGES, DataType::Document, (Strategy::MultiLeader, counted)),
         ] {
@@ -143,8 +147,15 @@ impl Application<'_> {
         self.move_home(random.pick([ACCOUNTS, SAVINGS]), random).await;
     }
 
+    /// Returns the home of the bank, as far as `region` knows.
+    pub(super) async fn home_of_bank(self, region: RegionIndex) -> Option<RegionIndex> {
+        let table = self.call(region, async |client| client.table(ACCOUNTS)).await?.ok()?;
+        let home = table.shape.strategy.home()?;
+        self.0.names.iter().position(|name| *name == home)
+    }
+
     pub(super) async fn check_bank_serves(self) -> Result<(), Violation> {
-        for region in 0..self.0.plan.regions {
+        for region in self.living_regions() {
             while self.check_sum(region, Consistency::Strong).await?.is_none() {
                 self.0.wait_to_retry(ACCOUNTS, region).await?;
             }

@@ -48,21 +48,20 @@ impl<'a> Consumer<'a> {
     /// Reads on until it has the position of every region, and compares its copy with theirs.
     pub(super) async fn finish(&mut self) -> Result<(), Violation> {
         let workload = self.application.0;
-        let mut region = 0;
-        while region < workload.plan.regions {
-            while self.advance().await {}
-            match self.scan(region).await {
-                Some((items, position)) if self.position.as_ref() == Some(&position) => {
-                    if items != self.items {
-                        let detail = format!(
-                            "{} shows {items:?}, the consumer {:?}",
-                            workload.names[region], self.items
-                        );
-                        return Err(Invariant::Fed.violated(detail));
+        for region in self.application.living_regions() {
+            let items = loop {
+                while self.advance().await {}
+                match self.scan(region).await {
+                    Some((items, position)) if self.position.as_ref() == Some(&position) => {
+                        break items;
                     }
-                    region += 1;
+                    _ => workload.wait_to_retry("of the consumer", region).await?,
                 }
-                _ => workload.wait_to_retry("of the consumer", region).await?,
+            };
+            if items != self.items {
+                let name = workload.names[region];
+                let detail = format!("{name} shows {items:?}, the consumer {:?}", self.items);
+                return Err(Invariant::Fed.violated(detail));
             }
         }
         Ok(())

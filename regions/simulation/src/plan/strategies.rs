@@ -76,6 +76,16 @@ impl WorldPlan {
         plan
     }
 
+    /// Plans the loss of a home that takes the place of [`Self::application`] for one seed in five.
+    pub fn occasional_loss(seed: u64) -> Option<Self> {
+        seed.is_multiple_of(5).then(|| Self::with_lost_home(seed))
+    }
+
+    /// Plans a world of the application in which the home of the bank is cut off, and never returns.
+    pub fn with_lost_home(seed: u64) -> Self {
+        Self { loses_home: true, run_ms: 20_000, faults: Vec::new(), ..Self::application(seed) }
+    }
+
     /// Plans a world whose operator adds a region that never starts. The tables must serve as before.
     pub fn with_absent_region(seed: u64) -> Self {
         Self { absent_region: Some("absent"), ..Self::three_or_five(seed) }

@@ -42,7 +42,7 @@ impl World {
         self.calm_network();
         self.mend();
         if self.promotion.is_none() {
-            self.kept_down.clear();
+            self.kept_down.retain(|site| Some(*site) == self.lost_region);
         }
         for from in 0..self.regions.len() {
             let region = &mut self.regions[from];

@@ -321,7 +321,9 @@ impl World {
             self.follow_up(FaultFollowUp::Clock { region });
         }
         let links = (0..sites).flat_map(|from| (0..sites).map(move |to| (from, to)));
-        for (from, to) in links.filter(|(from, to)| from != to) {
+        let lost = self.lost_region;
+        let is_kept = |site| Some(site) != lost;
+        for (from, to) in links.filter(|&(from, to)| from != to && is_kept(from) && is_kept(to)) {
             self.follow_up(FaultFollowUp::Link { from, to });
             if from.max(to) < regions {
                 self.follow_up(FaultFollowUp::Resume { region: from, peer: to });

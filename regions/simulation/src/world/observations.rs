@@ -66,6 +66,7 @@ impl World {
             }
             ObservedEvent::Committed(region, payload) => self.on_committed(region, &payload),
             ObservedEvent::Submitted(submission) => self.env.oracle.submitted(submission),
+            ObservedEvent::Read { .. } if !self.env.oracle.models_items => {}
             ObservedEvent::Read { item, shown, vector } => {
                 let expected = self.env.oracle.visible_at(&item, &vector);
                 if shown != expected && !self.env.oracle.has_partial_streams {
@@ -83,6 +84,8 @@ impl World {
             ObservedEvent::SurveyDue(workload) => drop(workload.send(self.survey())),
             ObservedEvent::Noted(line) => self.env.log(|| line),
             ObservedEvent::OutageDue => self.begin_outage(),
+            ObservedEvent::CutOffDue(region) => self.cut_off_for_good(region),
+            ObservedEvent::LossDue(region) => self.keep_down(region, false),
             ObservedEvent::WorkloadEnded(verdict) => {
                 self.workload = None;
                 // No workload defines its tables a second time.

@@ -1,4 +1,4 @@
-//! These faults leave a region heard by all, but unable to get writes confirmed.
+//! These faults keep a home from getting writes confirmed. Most leave it heard by all.
 
 use super::World;
 use crate::coverage::FaultKind;
@@ -17,6 +17,15 @@ impl World {
         self.env.log(|| format!("{name}: {fault}"));
         self.env.coverage.fault(fault);
         self.impair(fault, region, self.env.plan.run_ms);
+    }
+
+    /// Cuts all links of `region`. Healing neither repairs them nor starts the region again.
+    pub(super) fn cut_off_for_good(&mut self, region: RegionIndex) {
+        self.lost_region = Some(region);
+        self.env.coverage.fault(FaultKind::RegionCutOff);
+        for peer in (0..self.sites()).filter(|peer| *peer != region) {
+            self.cut_both_ways(region, peer);
+        }
     }
 
     /// Leaves `space` bytes. With an even number, overwriting needs space too.

@@ -23,3 +23,12 @@ fn one_seed_gives_one_world_of_the_application() {
     (plan.regions, plan.run_ms) = (3, 10_000);
     assert_eq!(run(&plan).trace, run(&plan).trace);
 }
+
+#[test]
+fn sessions_and_feed_positions_outlive_a_home_that_never_returns() {
+    let mut plan = WorldPlan::with_lost_home(1);
+    (plan.regions, plan.run_ms) = (3, 12_000);
+    let outcome = run(&plan);
+    assert_eq!(outcome.violation, None);
+    assert!(outcome.coverage.paths().any(|path| path == (PathKind::HomeOutlived, 1)));
+}

@@ -88,3 +88,13 @@ fn a_share_that_is_spent_twice_is_found() {
 fn a_share_that_is_inherited_without_reports_is_found() {
     assert_found(Bug::InheritedUnreported, "a share on an old copy");
 }
+
+#[test]
+fn a_void_version_that_is_accepted_is_found() {
+    assert_found(Bug::VoidVersionAccepted, "a void version after a collection");
+}
+
+#[test]
+fn a_deadline_that_is_judged_late_is_found() {
+    assert_found(Bug::DeadlineJudgedLate, "leases that are renewed late");
+}

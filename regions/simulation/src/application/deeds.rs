@@ -1,0 +1,105 @@
+//! The version of a void write never matches again, and that of an inherited write still does.
+//!
+//! Each region has a clerk, who rewrites one deed until a write stays unconfirmed. If the region shows that write, the
+//! clerk keeps its version, and leaves the deed alone. The version is used once the collection horizon has passed it.
+
+use core::time::Duration;
+
+use tokio::time::sleep;
+use tombolo_causality::VersionVector;
+use tombolo_datatypes::Operation;
+use tombolo_replication::Consistency;
+use tombolo_replication::leader::Condition;
+use tombolo_replication::request::{ErrorCode, Guarantees, Item, ItemWrite, WriteOptions};
+
+use super::{Application, json, values, write};
+use crate::coverage::PathKind;
+use crate::invariant::{Invariant, Violation};
+use crate::network::RegionIndex;
+
+/// Registers in the group of the bank.
+pub(super) const DEEDS: &str = "deeds";
+
+const PAUSE: Duration = Duration::from_millis(500);
+/// A clerk gives a write up before a failover can void it.
+const WRITE_TIMEOUT: Duration = Duration::from_millis(800);
+/// The pauses within which the horizon passes a version. It never passes a write that was lost with its region.
+const HORIZON_PAUSES_MAX: usize = 20;
+
+/// An unconfirmed write, as a region has shown it.
+pub(super) struct Unconfirmed {
+    key: u64,
+    item: Item,
+}
+
+impl Application<'_> {
+    /// Writes deeds in `region` until the world heals. Returns the unconfirmed writes that it has seen.
+    pub(super) async fn write_deeds(self, region: RegionIndex) -> Vec<Unconfirmed> {
+        let mut seen = Vec::new();
+        let mut key = self.0.next_number();
+        while !self.0.is_healed() {
+            sleep(PAUSE).await;
+            let value = self.0.next_number();
+            let deed = write(DEEDS, key, Operation::Put(json(&value.to_string())));
+            let guarantees = Guarantees { timeout: WRITE_TIMEOUT, ..Guarantees::default() };
+            let options = WriteOptions { guarantees, ..WriteOptions::default() };
+            if matches!(self.write_one(region, deed, options).await, Some(Ok(_))) {
+                continue;
+            }
+            if let Some(Ok(item)) = self.get(region, DEEDS, key, Consistency::Eventual).await
+                && values(&item) == [value]
+            {
+                seen.push(Unconfirmed { key, item });
+            }
+            key = self.0.next_number();
+        }
+        seen
+    }
+
+    /// Writes on each of the versions, after healing. That must succeed exactly if the deed still has the value.
+    pub(super) async fn use_versions(self, seen: Vec<Unconfirmed>) -> Result<(), Violation> {
+        let Some(region) = self.living_regions().next() else { return Ok(()) };
+        let versions = seen.iter().flat_map(|write| write.item.version.iter());
+        let is_collected = self.await_horizon(region, versions.collect()).await;
+        for Unconfirmed { key, item } in seen {
+            let now = loop {
+                match self.get(region, DEEDS, key, Consistency::Strong).await {
+                    Some(Ok(now)) => break now,
+                    _ => self.0.wait_to_retry(DEEDS, region).await?,
+                }
+            };
+            let condition = Some(Condition::Versions(vec![item.version.clone()]));
+            let deed = ItemWrite { condition, ..write(DEEDS, key, Operation::Put(json("0"))) };
+            let has_matched = match self.write_one(region, deed, WriteOptions::default()).await {
+                Some(Ok(_)) => true,
+                Some(Err(failure)) if failure.code == ErrorCode::VersionMismatch => false,
+                _ => continue,
+            };
+            let is_void = values(&now) != values(&item);
+            if has_matched == is_void {
+                let verdict = if has_matched { "accepts" } else { "refuses" };
+                let [now, then] = [&now, &item].map(values);
+                let detail =
+                    format!("deed {key} is {now:?}, and {verdict} the version of {then:?}");
+                return Err(Invariant::Linearizable.violated(detail));
+            }
+            if is_void && is_collected && now.value.is_some() {
+                self.0.record_path(PathKind::VoidVersionRefused);
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns true once the collection horizon of `region` includes `changes`.
+    async fn await_horizon(self, region: RegionIndex, changes: VersionVector) -> bool {
+        for _ in 0..HORIZON_PAUSES_MAX {
+            let horizon = self
+                .call_region(region, async |region| Ok(region.view().catalog().horizon().clone()));
+            if matches!(horizon.await, Some(Ok(horizon)) if horizon.descends(&changes)) {
+                return true;
+            }
+            sleep(PAUSE).await;
+        }
+        false
+    }
+}

@@ -1,0 +1,30 @@
+//! These scenarios run the application, whose bank has a home.
+
+use super::Scenario;
+use super::Step::{CutOffHome, Expect, Mend, Ready, Wait};
+use crate::coverage::PathKind as P;
+use crate::plan::WorldPlan;
+
+/// Runs the workload for that time.
+fn workload(plan: &mut WorldPlan, run_ms: u64) {
+    (plan.has_strategies, plan.has_application, plan.run_ms) = (true, true, run_ms);
+}
+
+#[rustfmt::skip]
+pub(super) const ALL: &[Scenario] = &[
+    Scenario {
+        name: "a void version after a collection",
+        regions: 3,
+        tune: |plan| workload(plan, 13_000),
+        steps: &[
+            Ready, Wait(2_000), CutOffHome, Wait(5_000), Mend,
+            Expect(&[], &[P::VoidVersionRefused]),
+        ],
+    },
+    Scenario {
+        name: "leases that are renewed late",
+        regions: 3,
+        tune: |plan| workload(plan, 12_000),
+        steps: &[Ready, Expect(&[], &[P::LeaseRenewed])],
+    },
+];
