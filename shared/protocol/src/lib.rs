@@ -34,6 +34,7 @@ mod live;
 mod members;
 mod position;
 mod probe;
+mod redis_message;
 mod replica_table;
 mod row;
 mod rules;
@@ -75,6 +76,7 @@ pub use journal::{JournalFrame, JournalFrameBuilder, JournalRecord, StreamStart}
 pub use ledger_record::{decode_ledger_record, encode_ledger_record};
 pub use position::{RegionPosition, decode_position, encode_position};
 pub use probe::{Probe, ProbeReply};
+pub use redis_message::RedisMessage;
 pub use row::{decode_row, encode_row, row_has_deadline, row_is_contested, row_is_tentative};
 pub use session::{
     SessionKey, SessionToken, SessionTokenError, TOKEN_BYTES_MAX, decode_session, encode_session,

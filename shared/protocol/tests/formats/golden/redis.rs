@@ -1,18 +1,18 @@
-//! These fixtures cover every write to a Redis key, and its row. The largest keys fit their formats.
+//! These fixtures cover every write to a Redis key, its row, and a message. The largest keys fit their formats.
 
 use std::sync::Arc;
 
 use tombolo_causality::{Dot, ReplicaId};
 use tombolo_datatypes::redis::{Draft, Kind, Part, position_between, score_bytes};
 use tombolo_datatypes::{DataType, Delta, ItemLimits, ItemState, Outcome, Path};
-use tombolo_protocol::{decode_change, decode_row, encode_row, seal};
+use tombolo_protocol::{RedisMessage, decode_change, decode_row, encode_row, seal};
 use tombolo_replication::{Body, Change, ItemDelta, Key, TableId};
 use tombolo_resolvers::ResolverKind;
 
 use super::changes::{change, eu, stamp, us};
 use super::golden;
 
-pub(crate) const NAMES: [&str; 2] = ["change-redis", "row-redis"];
+pub(crate) const NAMES: [&str; 3] = ["change-redis", "row-redis", "redis-message"];
 
 fn bytes(text: &str) -> Arc<[u8]> {
     text.as_bytes().into()
@@ -106,4 +106,13 @@ fn a_large_collection_fits_its_limit_and_its_row_and_deletion_fit_a_change() {
     check(200_000, &|it, nth| {
         drop(it.insert(Kind::List, position_between(None, None, 2 * nth as u64), bytes("xxx")));
     });
+}
+
+#[test]
+fn a_published_message() {
+    let after = [(eu(), 300)].into_iter().collect();
+    let message = RedisMessage { connection: 7, after, content: b"reload" };
+    let bytes = golden(NAMES[2], &message.encode().unwrap());
+    assert_eq!(RedisMessage::decode(&bytes), Ok(message));
+    assert!(RedisMessage::decode(&bytes[..4]).is_err());
 }
