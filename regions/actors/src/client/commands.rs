@@ -8,11 +8,12 @@ use tokio::time::Instant;
 use tombolo_protocol::{ItemRequest, ItemResponse};
 use tombolo_replication::access::Scope;
 use tombolo_replication::request::Guarantees;
-use tombolo_replication::{Strategy, TableDefinition};
+use tombolo_replication::{Consistency, Strategy, TableDefinition};
 use tombolo_storage::View;
 
-use super::Client;
 use super::call::{Call, Served};
+use super::home::survives_failover;
+use super::{Client, ClientContext};
 use crate::error::{RequestError, SubmitError};
 use crate::leader::{Finished, Procedure, ProcedureScope};
 
@@ -46,8 +47,17 @@ impl core::fmt::Debug for Commands<'_> {
     }
 }
 
+impl ClientContext {
+    /// Returns true if `view` has all that the session has written and read.
+    pub fn is_shown_by(&self, view: &View) -> bool {
+        view.vector().descends(self.session.written())
+            && view.vector().descends(self.session.read())
+    }
+}
+
 impl Client<'_> {
-    /// Returns a view at the table's read level. The caller checks each key against the grant.
+    /// Returns a view at the table's read level. The caller checks each key against the grant, and adds what it
+    /// reads to the session.
     pub async fn view_for(
         &mut self,
         commands: Commands<'_>,
@@ -55,10 +65,28 @@ impl Client<'_> {
         self.grant()?.check_scope(Scope::Read)?;
         self.grant()?.check_table(commands.table)?;
         let typed = || commands.to_request(false);
-        let served = self
-            .call(Guarantees::default(), Some(&typed))?
-            .read(Some(commands.table), None, None)
-            .await?;
+        let mut call = self.call(Guarantees::default(), Some(&typed))?;
+        let served = match call.plain_view(commands.table) {
+            Some(view) => Served::Here(view),
+            None => call.read(Some(commands.table), None, None).await?,
+        };
+        self.check_caught_up()?;
+        self.executed(served)
+    }
+
+    /// Works like [`Self::view_for`]. But if the table has a home, the view is one on which that could decide a write.
+    pub async fn view_at_home(
+        &mut self,
+        commands: Commands<'_>,
+    ) -> Result<Executed<Arc<View>>, RequestError> {
+        let table = self.region.view().catalog().by_name(commands.table).cloned();
+        let Some(table) = table.filter(|table| table.shape.strategy.home().is_some()) else {
+            return self.view_for(commands).await;
+        };
+        self.grant()?.check_scope(Scope::Read)?;
+        self.grant()?.check_table(commands.table)?;
+        let typed = || commands.to_request(false);
+        let served = self.call(Guarantees::default(), Some(&typed))?.view_at_home(&table).await?;
         self.check_caught_up()?;
         self.executed(served)
     }
@@ -77,9 +105,7 @@ impl Client<'_> {
             let table = call.table(id)?;
             let served = match table.shape.strategy {
                 Strategy::LeaderFollower(_) => Box::pin(call.run_at_home(&table, create)).await,
-                Strategy::MultiLeader => {
-                    call.run_here(table, create()).await.map(|it| Served::Here(it.0))
-                }
+                Strategy::MultiLeader => call.run_after_session(table, create).await,
                 Strategy::Quorum(_) => {
                     Err(RequestError::Unsupported("a quorum table takes no commands"))
                 }
@@ -104,6 +130,45 @@ impl Client<'_> {
 }
 
 impl Call<'_> {
+    /// Returns the current view, if neither the table's level nor the session needs more.
+    fn plain_view(&self, table: &str) -> Option<Arc<View>> {
+        let view = self.region.view();
+        let level = view.catalog().by_name(table)?.shape.consistency;
+        (level == Consistency::Eventual && self.client.is_shown_by(&view)).then_some(view)
+    }
+
+    async fn view_at_home(
+        &mut self,
+        table: &TableDefinition,
+    ) -> Result<Served<Arc<View>>, RequestError> {
+        let demand = self.demand_of_write(None, None);
+        if survives_failover(table) || table.shape.consistency == Consistency::Strong {
+            return self.read_at_home(table.id, None, demand).await;
+        }
+        // An `async` home decides without a majority.
+        let deadline = Instant::now() + self.guarantees.timeout;
+        Ok(match self.reach_home(&[table.id], demand, deadline).await? {
+            Served::Here(_) => Served::Here(self.region.view()),
+            Served::Elsewhere(reply) => Served::Elsewhere(reply),
+        })
+    }
+
+    /// Runs a procedure in a region that has what the session has read elsewhere.
+    async fn run_after_session(
+        &mut self,
+        table: Arc<TableDefinition>,
+        create: &dyn Fn() -> Box<dyn Procedure>,
+    ) -> Result<Served<Box<dyn Procedure>>, RequestError> {
+        if !self.client.is_shown_by(&self.region.view()) {
+            let demand = self.demand_of_write(Some(&table), None);
+            if let Some(reply) = self.satisfy(demand).await? {
+                return Ok(Served::Elsewhere(reply));
+            }
+        }
+        let (procedure, _) = self.run_here(table, create()).await?;
+        Ok(Served::Here(procedure))
+    }
+
     async fn run_here(
         &mut self,
         table: Arc<TableDefinition>,

@@ -3,7 +3,10 @@
 use std::sync::Arc;
 
 use tokio::time::Instant;
+use tombolo_causality::{Dot, RegionId, VersionVector};
+use tombolo_replication::Reign;
 use tombolo_replication::request::Guarantees;
+use tombolo_storage::View;
 
 use super::Region;
 use crate::error::SubmitError;
@@ -14,6 +17,23 @@ impl Region {
     /// Sets the handler for the commands that peers forward. The region holds it weakly.
     pub fn set_command_handler(&self, handler: &Arc<dyn ForwardHandler>) {
         self.0.handlers.set_command_handler(handler);
+    }
+
+    /// Tests each new view and acknowledgement until `is_done`, the deadline, or the region's stop.
+    pub async fn await_progress(&self, deadline: Instant, mut is_done: impl FnMut(&View) -> bool) {
+        self.0.replicas.until(deadline, |view| is_done(view).then_some(())).await;
+    }
+
+    /// Returns the holders of a write that its home has not confirmed. It leaves out those that may know of a cut
+    /// that `view` lacks, and all while a takeover decides the write's fate. `reign` is the table's in `view`.
+    pub fn unconfirmed_holders(&self, view: &View, reign: &Reign, dot: Dot) -> Vec<RegionId> {
+        if reign.takeover.is_some() {
+            return Vec::new();
+        }
+        let changes = VersionVector::from_iter([(dot.replica, dot.seq)]);
+        let mut holders = self.0.replicas.followers(view, reign, &changes);
+        holders.retain(|region| *region != self.name() || view.has_applied(&dot));
+        holders
     }
 
     /// Runs `procedure` in the leader. Returns once all that it has read and written is durable here.

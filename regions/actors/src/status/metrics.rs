@@ -131,6 +131,10 @@ pub struct RegionMetrics {
     pub redis_closed_slow: IntCounter,
     /// Redis clients that were cut off because the memory for buffers was full.
     pub redis_closed_memory: IntCounter,
+    /// Published messages that wait for their publishers' writes.
+    pub redis_messages_waiting: IntGauge,
+    /// Published messages that were dropped because they could not wait for those writes.
+    pub redis_messages_dropped: IntCounter,
     /// Entries that the change feed has sent.
     pub feed_entries: IntCounter,
     /// Reads of the feed whose position had expired.
@@ -197,6 +201,8 @@ impl RegionMetrics {
             redis_closed_invalid: counter(),
             redis_closed_slow: counter(),
             redis_closed_memory: counter(),
+            redis_messages_waiting: gauge(),
+            redis_messages_dropped: counter(),
             feed_entries: counter(),
             feed_expired: counter(),
             feed_announced: counter(),

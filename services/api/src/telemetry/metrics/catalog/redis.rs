@@ -5,7 +5,7 @@ use prometheus::proto::MetricType::{COUNTER, GAUGE};
 use super::super::Metric;
 use super::metric;
 
-pub(super) static METRICS: [Metric; 8] = [
+pub(super) static METRICS: [Metric; 10] = [
     metric(
         "tombolo_redis_connections",
         GAUGE,
@@ -47,6 +47,18 @@ pub(super) static METRICS: [Metric; 8] = [
         COUNTER,
         "Redis commands and scripts that ran in the background, because they were too long for the leader.",
         |scrape, out| out.value(&[], scrape.region.metrics().redis_background_runs.get()),
+    ),
+    metric(
+        "tombolo_redis_waiting_messages",
+        GAUGE,
+        "Published messages that wait until this region shows their publishers' writes.",
+        |scrape, out| out.value(&[], scrape.region.metrics().redis_messages_waiting.get()),
+    ),
+    metric(
+        "tombolo_redis_dropped_messages_total",
+        COUNTER,
+        "Published messages that were dropped because too many waited, or their writes came too late.",
+        |scrape, out| out.value(&[], scrape.region.metrics().redis_messages_dropped.get()),
     ),
     metric(
         "tombolo_redis_closed_total",
