@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use tombolo_actors::{Items, RequestError};
+use tombolo_causality::VersionVector;
 use tombolo_datatypes::{ItemState, Operation};
 use tombolo_keyspace::{Abort, Limits, Store, Transaction};
 use tombolo_replication::access::{Grant, Principal, Scope};
@@ -14,6 +15,7 @@ use tombolo_resp::{Bytes, Reply};
 use tombolo_storage::{KeyRange, View};
 
 use crate::batch::{Batch, Unit};
+use crate::channels::{By, check_grant, check_lengths};
 use crate::error::failed;
 use crate::reads::Reads;
 use crate::{Server, random};
@@ -110,6 +112,8 @@ pub(crate) struct Effects {
     /// The time by which deadlines were judged.
     pub(crate) now_ms: u64,
     pub(crate) replies: Vec<Reply>,
+    /// The changes to the keys that were read. The connection's later reads must not fall behind them.
+    pub(crate) seen: VersionVector,
     pub(crate) writes: Vec<(Key, Operation)>,
     /// Each channel and message.
     pub(crate) publications: Vec<[Bytes; 2]>,
@@ -119,6 +123,7 @@ struct Database<'a> {
     job: &'a Job,
     source: Source<'a>,
     now_ms: u64,
+    seen: VersionVector,
     publications: Vec<[Bytes; 2]>,
     /// `None` once it is overdrawn. Only the next call fails, so one key of any size always fits.
     work_left: Option<usize>,
@@ -161,6 +166,7 @@ impl Job {
             job: self,
             source,
             now_ms,
+            seen: VersionVector::new(),
             publications: Vec::new(),
             work_left: Some(store_work),
         };
@@ -180,6 +186,7 @@ impl Job {
             now_ms,
             replies,
             writes: transaction.finish(),
+            seen: database.seen,
             publications: database.publications,
         })
     }
@@ -233,6 +240,9 @@ impl Store for Database<'_> {
                 get(view).inspect(|state| reads.add_item(key.clone(), state.clone()))
             }
         }?;
+        if let Some(state) = &state {
+            self.seen.join(state.context());
+        }
         self.work_left = left.checked_sub(
             OPENED_KEY_BYTES + state.as_ref().map_or(0, |it| it.footprint().shared_bytes),
         );
@@ -265,6 +275,7 @@ impl Store for Database<'_> {
             table.shape.strategy.home().map(|_| reads.add_scan(view, prefix, self.now_ms));
         for row in view.scan(&table.id, &range).map_err(abort)? {
             let (key, state) = row.map_err(abort)?;
+            self.seen.join(state.context());
             if let Some(scanned) = &mut scanned {
                 scanned.add_row(&state);
             }
@@ -284,10 +295,11 @@ impl Store for Database<'_> {
     }
 
     fn publish(&mut self, channel: &Bytes, message: &Bytes) -> Result<Reply, Abort> {
-        if let Err(refusal) = crate::channels::check_publication(self.job.grant(), channel, message)
-        {
+        if let Err(refusal) = check_lengths(channel, message) {
             return Ok(refusal);
         }
+        // As with a key, `NOPERM` ends the whole unit, so that nothing of it is written.
+        check_grant(self.job.grant(), Scope::Write, By::Name, channel).map_err(Abort::Failed)?;
         let channels = &self.job.server.channels;
         self.work_left = self
             .work_left

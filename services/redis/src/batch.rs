@@ -4,11 +4,26 @@ use core::ops::Range;
 use std::sync::{Arc, LazyLock};
 
 use tombolo_keyspace::{Access, Command, check_arity, item_key};
-use tombolo_replication::{Change, Key};
+use tombolo_protocol::RedisMessage;
+use tombolo_replication::{Change, Gate, Key};
 use tombolo_resp::{Bytes, Parser, Protocol, RequestLimits, encode_request};
 
 /// The number of databases.
 pub(crate) const DATABASES: usize = 16;
+
+/// The first byte of a forwarded batch that only the home may answer, since protocol 5.
+const FOR_HOME: u8 = b'H';
+/// The same for any other batch.
+const FOR_ANY: u8 = b'A';
+
+/// The region that publishes the messages of a forwarded batch.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Publisher {
+    /// The client's own, which knows the connection's other writes and messages.
+    Sender,
+    /// The one that executes it, before protocol 5.
+    Receiver,
+}
 
 /// A command on data, with the right number of arguments.
 #[derive(Clone, Debug)]
@@ -36,6 +51,8 @@ pub(crate) enum Unit {
 pub(crate) struct Batch {
     pub(crate) table: &'static str,
     pub(crate) protocol: Protocol,
+    /// True if a database's home must answer even if the batch only reads.
+    pub(crate) needs_home: bool,
     units: Arc<Vec<Unit>>,
     /// The units that have no reply yet.
     open: Range<usize>,
@@ -66,7 +83,7 @@ impl Unit {
     }
 
     /// True if it has an effect, and so must never be sent to a home twice.
-    fn writes(&self) -> bool {
+    pub(crate) fn writes(&self) -> bool {
         self.calls().iter().any(|call| call.command.access == Access::Write) || self.publishes()
     }
 
@@ -89,7 +106,8 @@ impl Unit {
 
 impl Batch {
     pub(crate) fn new(database: usize, protocol: Protocol, units: Vec<Unit>) -> Self {
-        Self { table: table_of(database), protocol, open: 0..units.len(), units: Arc::new(units) }
+        let table = table_of(database);
+        Self { table, protocol, needs_home: false, open: 0..units.len(), units: Arc::new(units) }
     }
 
     pub(crate) fn units(&self) -> &[Unit] {
@@ -108,8 +126,8 @@ impl Batch {
         self.open.start += answered;
     }
 
-    pub(crate) fn first(&self) -> Self {
-        Self { open: self.open.start..self.open.start + 1, ..self.clone() }
+    pub(crate) fn first(&self, count: usize) -> Self {
+        Self { open: self.open.start..self.open.start + count, ..self.clone() }
     }
 
     pub(crate) fn writes(&self) -> bool {
@@ -140,8 +158,12 @@ impl Batch {
         keys.into_iter().take(Change::ITEMS_MAX).filter_map(|key| item_key(key)).collect()
     }
 
-    pub(crate) fn encode(&self) -> Vec<u8> {
-        let mut out = vec![if self.protocol == Protocol::Resp2 { b'2' } else { b'3' }];
+    pub(crate) fn encode(&self, gate: Gate) -> Vec<u8> {
+        let mut out = Vec::new();
+        if gate.allows(RedisMessage::PROTOCOL_MIN) {
+            out.push(if self.needs_home { FOR_HOME } else { FOR_ANY });
+        }
+        out.push(if self.protocol == Protocol::Resp2 { b'2' } else { b'3' });
         let named =
             |name: &str, arguments: &[Bytes]| [&[name.as_bytes().into()], arguments].concat();
         for unit in self.units() {
@@ -161,8 +183,14 @@ impl Batch {
     }
 
     /// The inverse of [`Self::encode`].
-    pub(crate) fn decode(table: &str, mut body: &[u8]) -> Option<Self> {
+    pub(crate) fn decode(table: &str, mut body: &[u8]) -> Option<(Self, Publisher)> {
         let database = (0..DATABASES).find(|it| table_of(*it) == table)?;
+        let needs_home = body.first() == Some(&FOR_HOME);
+        let mut publisher = Publisher::Receiver;
+        if let [FOR_HOME | FOR_ANY, rest @ ..] = body {
+            publisher = Publisher::Sender;
+            body = rest;
+        }
         let protocol =
             if *body.split_off_first()? == b'2' { Protocol::Resp2 } else { Protocol::Resp3 };
         // The frame has bounded the body.
@@ -185,26 +213,44 @@ impl Batch {
                 _ => Unit::One(Call::parse(request)?),
             });
         }
-        Some(Self::new(database, protocol, units))
+        Some((Self { needs_home, ..Self::new(database, protocol, units) }, publisher))
     }
 }
 
 #[cfg(test)]
 mod tests {
+    use tombolo_replication::Catalog;
+
     use super::*;
+
+    fn gate(protocol: u8) -> Gate {
+        let mut catalog = Catalog::default();
+        catalog.upgrade(protocol);
+        catalog.gate()
+    }
 
     #[test]
     fn a_forwarded_batch_keeps_its_bytes() {
         let body =
             "3*3|$5|MULTI|$1|k|$1|v|*2|$4|incr|$1|k|*1|$4|EXEC|*2|$3|GET|$0||*2|$5|WATCH|$1|k|"
                 .replace('|', "\r\n");
-        let batch = Batch::decode("redis-15", body.as_bytes()).unwrap();
+        let (batch, publisher) = Batch::decode("redis-15", body.as_bytes()).unwrap();
         assert!(matches!(batch.units(), [Unit::Multi { .. }, Unit::One(_), Unit::Watch(_)]));
-        assert_eq!(batch.encode(), body.as_bytes());
+        assert_eq!(publisher, Publisher::Receiver);
+        assert_eq!(batch.encode(gate(4)), body.as_bytes());
+        for (first, needs_home) in [('A', false), ('H', true)] {
+            let newer = format!("{first}{body}");
+            let (batch, publisher) = Batch::decode("redis-15", newer.as_bytes()).unwrap();
+            assert_eq!(batch.needs_home, needs_home);
+            assert_eq!(publisher, Publisher::Sender);
+            assert_eq!(batch.encode(gate(5)), newer.as_bytes());
+            assert_eq!(batch.encode(gate(4)), body.as_bytes());
+        }
         for (table, body) in [
             ("redis-16", &*body),
             ("redis-0", &body[..50]),
             ("redis-0", "2"),
+            ("redis-0", "H"),
             ("redis-0", "2GET\n"),
         ] {
             assert!(Batch::decode(table, body.as_bytes()).is_none(), "{table} {body}");

@@ -1,11 +1,16 @@
-//! A message goes to the outbox of each subscriber, and to the other regions. A publisher never waits.
+//! A message goes to the outbox of each subscriber, and to the other regions. A publisher never waits,
+//! but its message may, until the region shows the publisher's writes.
 
 mod outbox;
 mod remote;
+mod waiting;
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 
+use tokio::sync::Notify;
+use tokio::time::{Instant, sleep, timeout_at};
+use tombolo_causality::VersionVector;
 use tombolo_datatypes::redis::key_prefix;
 use tombolo_keyspace::matches;
 use tombolo_replication::access::{Grant, Scope};
@@ -13,6 +18,7 @@ use tombolo_resp::{Bytes, Reply};
 
 use self::outbox::Message;
 pub(crate) use self::outbox::Outbox;
+use self::waiting::{Published, Waiting};
 use crate::error::failed;
 use crate::{Server, lock};
 
@@ -28,6 +34,9 @@ const REDIS_MESSAGE_BYTES_MAX: usize = 512 << 10;
 /// The size of all distinct patterns. Every message is compared with them.
 const CHANNEL_PATTERNS_BYTES_MAX: usize = 16 << 10;
 
+/// With more waiting messages than this, their task rests four times as long as it has worked.
+const UNPACED_MESSAGES: usize = 64;
+
 /// The way in which a subscription names channels.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum By {
@@ -37,28 +46,29 @@ pub(crate) enum By {
 
 type Subscriptions = [BTreeMap<Bytes, Vec<Arc<Outbox>>>; 2];
 
-/// The subscribers of each channel, and of each pattern.
 #[derive(Debug, Default)]
-pub(crate) struct Channels(Mutex<Subscriptions>);
+pub(crate) struct Channels {
+    /// The subscribers of each channel, and of each pattern.
+    subscriptions: Mutex<Subscriptions>,
+    /// It is locked before the subscriptions, and until a message is delivered and sent. That keeps the order.
+    waiting: Mutex<Waiting>,
+    began_waiting: Notify,
+}
 
-pub(crate) fn check_publication(
-    grant: &Grant,
-    channel: &[u8],
-    message: &[u8],
-) -> Result<(), Reply> {
+pub(crate) fn check_lengths(channel: &[u8], message: &[u8]) -> Result<(), Reply> {
+    if channel.len() > CHANNEL_BYTES_MAX {
+        return Err(Reply::error(format!("ERR the channel exceeds {CHANNEL_BYTES_MAX} bytes")));
+    }
     if message.len() > REDIS_MESSAGE_BYTES_MAX {
         return Err(Reply::error(format!(
             "ERR the message exceeds {REDIS_MESSAGE_BYTES_MAX} bytes"
         )));
     }
-    check(grant, Scope::Write, By::Name, channel)
+    Ok(())
 }
 
 /// Checks a name as a key. A pattern must be granted whatever it matches.
-pub(crate) fn check(grant: &Grant, scope: Scope, by: By, name: &[u8]) -> Result<(), Reply> {
-    if name.len() > CHANNEL_BYTES_MAX {
-        return Err(Reply::error(format!("ERR the channel exceeds {CHANNEL_BYTES_MAX} bytes")));
-    }
+pub(crate) fn check_grant(grant: &Grant, scope: Scope, by: By, name: &[u8]) -> Result<(), Reply> {
     let literal =
         name.split(|byte| by == By::Pattern && b"*?[\\".contains(byte)).next().unwrap_or(name);
     grant.check(scope, TABLE, key_prefix(literal)).map_err(|denial| failed(&denial.into()))
@@ -71,7 +81,7 @@ impl Channels {
         name: &Bytes,
         outbox: &Arc<Outbox>,
     ) -> Result<(), Reply> {
-        let names = &mut lock(&self.0)[by as usize];
+        let names = &mut lock(&self.subscriptions)[by as usize];
         if by == By::Pattern
             && bytes_of(names) + name.len() > CHANNEL_PATTERNS_BYTES_MAX
             && !names.contains_key(name)
@@ -85,7 +95,7 @@ impl Channels {
     }
 
     pub(crate) fn unsubscribe(&self, by: By, name: &[u8], outbox: &Arc<Outbox>) {
-        let names = &mut lock(&self.0)[by as usize];
+        let names = &mut lock(&self.subscriptions)[by as usize];
         let Some(outboxes) = names.get_mut(name) else { return };
         outboxes.retain(|it| !Arc::ptr_eq(it, outbox));
         if outboxes.is_empty() {
@@ -94,20 +104,20 @@ impl Channels {
     }
 
     pub(crate) fn names(&self, by: By) -> Vec<Bytes> {
-        lock(&self.0)[by as usize].keys().cloned().collect()
+        lock(&self.subscriptions)[by as usize].keys().cloned().collect()
     }
 
     pub(crate) fn pattern_bytes(&self) -> usize {
-        bytes_of(&lock(&self.0)[By::Pattern as usize])
+        bytes_of(&lock(&self.subscriptions)[By::Pattern as usize])
     }
 
     pub(crate) fn subscribers(&self, channel: &[u8]) -> usize {
-        lock(&self.0)[By::Name as usize].get(channel).map_or(0, Vec::len)
+        lock(&self.subscriptions)[By::Name as usize].get(channel).map_or(0, Vec::len)
     }
 
     /// Counts the subscriptions that a message would reach.
     pub(crate) fn receivers(&self, channel: &[u8]) -> usize {
-        receivers(&lock(&self.0), channel).map(|(_, outboxes)| outboxes.len()).sum()
+        receivers(&lock(&self.subscriptions), channel).map(|(_, outboxes)| outboxes.len()).sum()
     }
 }
 
@@ -129,20 +139,81 @@ fn receivers<'a>(
 }
 
 impl Server {
-    pub(crate) fn publish(&self, channel: &Bytes, message: &Bytes) {
-        // The lock gives all regions this one's order.
-        let subscriptions = lock(&self.channels.0);
-        self.deliver(&subscriptions, channel, message);
-        for fragment in remote::fragments(channel, message) {
-            self.region.pubsub().publish(&fragment);
+    /// Publishes each channel's message for a `connection` that has written the changes `after`.
+    pub(crate) async fn publish(
+        &self,
+        connection: usize,
+        after: &VersionVector,
+        publications: Vec<[Bytes; 2]>,
+    ) {
+        for [channel, content] in publications {
+            let published = Published {
+                region: self.region.name(),
+                connection: connection as u64,
+                after: after.clone(),
+                channel,
+                content,
+            };
+            {
+                let mut waiting = lock(&self.channels.waiting);
+                self.send_to_regions(&published);
+                self.accept(&mut waiting, published);
+            }
+            // Subscribers on this worker must get their turn.
+            tokio::task::yield_now().await;
         }
     }
 
-    fn deliver(&self, subscriptions: &Subscriptions, channel: &Bytes, message: &Bytes) {
-        for (pattern, outboxes) in receivers(subscriptions, channel) {
+    /// Delivers a message, lets it wait, or drops it.
+    fn accept(&self, waiting: &mut Waiting, published: Published) {
+        if waiting.is_due(&published, self.region.view().vector()) {
+            return self.deliver(&published);
+        }
+        if self.channels.receivers(&published.channel) == 0 {
+            return;
+        }
+        let metrics = self.region.metrics();
+        if !waiting.add(published, Instant::now()) {
+            return metrics.redis_messages_dropped.inc();
+        }
+        metrics.redis_messages_waiting.inc();
+        if waiting.len() == 1 {
+            self.channels.began_waiting.notify_one();
+        }
+    }
+
+    /// Delivers the waiting messages as their writes arrive, until the region stops.
+    pub(crate) async fn release_messages(self: Arc<Self>) {
+        loop {
+            let began = Instant::now();
+            let (visible, count, deadline) = {
+                let mut waiting = lock(&self.channels.waiting);
+                let visible = Arc::clone(self.region.view().vector());
+                let dropped = waiting.release(&visible, began, &mut |due| self.deliver(&due));
+                let metrics = self.region.metrics();
+                metrics.redis_messages_dropped.inc_by(dropped);
+                metrics.redis_messages_waiting.set(waiting.len().try_into().unwrap_or(i64::MAX));
+                (visible, waiting.len(), waiting.next_deadline())
+            };
+            let Some(deadline) = deadline else {
+                self.channels.began_waiting.notified().await;
+                continue;
+            };
+            if count > UNPACED_MESSAGES {
+                sleep(4 * began.elapsed()).await;
+            }
+            if let Ok(Err(_)) = timeout_at(deadline, self.region.await_changes(&visible)).await {
+                return;
+            }
+        }
+    }
+
+    fn deliver(&self, Published { channel, content, .. }: &Published) {
+        let subscriptions = lock(&self.channels.subscriptions);
+        for (pattern, outboxes) in receivers(&subscriptions, channel) {
             let mut parts =
                 vec![Reply::bulk(if pattern.is_some() { "pmessage" } else { "message" })];
-            parts.extend(pattern.into_iter().chain([channel, message]).cloned().map(Reply::Bulk));
+            parts.extend(pattern.into_iter().chain([channel, content]).cloned().map(Reply::Bulk));
             let message = Message::new(Reply::Push(parts), outboxes.len(), &self.budget);
             for outbox in outboxes {
                 outbox.push(&message, &self.budget);

@@ -26,8 +26,8 @@ thread_local! {
     static OPEN: RefCell<Weak<Combination>> = const { RefCell::new(Weak::new()) };
 }
 
-/// A batch's replies, and the sequence of this replica's change that they rest on.
-type Outcome = Result<(Vec<Reply>, u64), Box<Failure>>;
+/// A batch's effects, and the sequence of this replica's change that they rest on.
+type Outcome = Result<(Effects, u64), Box<Failure>>;
 
 /// A job, and the batches of clients with the same table and rights.
 #[derive(Debug)]
@@ -85,23 +85,26 @@ impl Job {
         if context.hop != Hop::First || !self.batch.units().iter().all(is_plain) {
             return Ok(Effects::default());
         }
-        let Some(mut prefetched) = self.prefetch() else { return Ok(Effects::default()) };
+        let Some(mut prefetched) = self.prefetch(context) else { return Ok(Effects::default()) };
         let Some(outcome) =
             OPEN.with_borrow(Weak::upgrade).and_then(|open| open.join(self, &mut prefetched))
         else {
             return Box::pin(self.begin_combination(context, prefetched)).await;
         };
-        let (replies, seq) =
+        let (effects, seq) =
             outcome.await.or(Err(SubmitError::Unknown))?.map_err(RequestError::Remote)?;
         if seq > 0 {
             context.session.record_write(Dot::new(self.server.region.replica(), seq));
         }
-        Ok(Effects { replies, ..Effects::default() })
+        Ok(effects)
     }
 
-    /// Returns `None` if the batch may have to wait for a home or a database.
-    fn prefetch(&self) -> Option<Prefetched> {
+    /// Returns `None` if the batch may have to wait for a home, a database or its session.
+    fn prefetch(&self, context: &ClientContext) -> Option<Prefetched> {
         let view = self.server.region.view();
+        if !context.is_shown_by(&view) {
+            return None;
+        }
         let table = view
             .catalog()
             .by_name(self.batch.table)
@@ -123,13 +126,17 @@ impl Job {
 
         let seq = context.session.written().get(&self.server.region.replica());
         let own = |replies: &[Reply]| replies.len().min(self.batch.units().len());
+        let seen = result.as_ref().map(|effects| effects.seen.clone()).unwrap_or_default();
         let mut others =
             result.as_mut().map(|it| it.replies.split_off(own(&it.replies)).into_iter());
         let mut joined = lock(&combination.joined);
         joined.room = 0;
         for (batch, sender) in joined.batches.drain(..) {
             let outcome = match &mut others {
-                Ok(replies) => Ok((replies.take(batch.units().len()).collect(), seq)),
+                Ok(replies) => {
+                    let replies = replies.take(batch.units().len()).collect();
+                    Ok((Effects { replies, seen: seen.clone(), ..Effects::default() }, seq))
+                }
                 Err(error) => Err(Box::new(error.failure())),
             };
             // Its connection may have ended.

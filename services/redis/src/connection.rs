@@ -2,7 +2,9 @@
 
 mod commands;
 mod dispatch;
+mod flush;
 mod handshake;
+mod history;
 mod information;
 mod multi;
 #[cfg(test)]
@@ -11,6 +13,7 @@ mod pipeline;
 mod scripts;
 mod subscriptions;
 mod waits;
+mod watch;
 
 use core::future::{pending, poll_fn};
 use core::pin::{Pin, pin};
@@ -22,13 +25,15 @@ use std::sync::Arc;
 use tokio::time::{Instant, sleep_until, timeout};
 use tombolo_actors::ClientContext;
 use tombolo_api::mount::{Admission, Refusal, Socket};
-use tombolo_causality::{Session, VersionVector};
+use tombolo_causality::Session;
 use tombolo_replication::read_router::Hop;
 use tombolo_resp::{Bytes, Protocol, Reply, RequestError, RequestLimits};
 
-use self::multi::{Multi, Watched};
+use self::history::History;
+use self::multi::Multi;
 use self::pipeline::Pipeline;
 use self::subscriptions::Subscriptions;
+use self::watch::Watched;
 use crate::Server;
 use crate::budget::Held;
 use crate::stream::Stream;
@@ -60,9 +65,9 @@ struct Connection<'a> {
     login_deadline: Instant,
     protocol: Protocol,
     database: usize,
+    /// It has a session only while a batch runs: that of the batch's database.
     context: ClientContext,
-    /// The changes that `WAIT` asks about.
-    written: VersionVector,
+    history: History,
     /// The memory of the request that is being dispatched.
     request_bytes: usize,
     pipeline: Pipeline,
@@ -89,7 +94,7 @@ pub(crate) async fn serve(server: Arc<Server>, socket: Socket, admission: Admiss
         protocol: Protocol::Resp2,
         database: 0,
         context: ClientContext::new(Hop::First, Session::new()),
-        written: VersionVector::new(),
+        history: History::default(),
         request_bytes: 0,
         pipeline: Pipeline::default(),
         multi: None,

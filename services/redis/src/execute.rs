@@ -10,12 +10,7 @@ use std::time::Instant;
 
 use tombolo_actors::host::permits::run_blocking;
 use tombolo_actors::host::reads::fetch_items;
-use tombolo_actors::{
-    Client, ClientContext, Commands, Executed, ForwardAnswer, ForwardHandler, ForwardRequest,
-    Procedure, RequestError,
-};
-use tombolo_causality::RegionId;
-use tombolo_protocol::{ItemRequest, ItemResponse};
+use tombolo_actors::{Client, ClientContext, Commands, Executed, Procedure, RequestError};
 use tombolo_replication::ItemKey;
 use tombolo_resp::Reply;
 use tombolo_storage::View;
@@ -30,35 +25,40 @@ use crate::reads::Reads;
 const BACKGROUND_ATTEMPTS: usize = 4;
 
 impl Server {
-    /// Returns the replies to the first units of `batch`, at least one. An error concerns all its units.
+    /// Executes the first units of `batch`, at least one. An error concerns all its units. The caller publishes
+    /// the messages.
     pub(crate) async fn execute(
         self: &Arc<Self>,
         context: &mut ClientContext,
         batch: Batch,
-    ) -> Result<Vec<Reply>, RequestError> {
+    ) -> Result<Effects, RequestError> {
         let job = Job { server: Arc::clone(self), principal: context.principal.clone(), batch };
-        let effects = if !job.batch.uses_keys() {
+        let mut effects = if !job.batch.uses_keys() {
             job.on_view(self.region.view()).await
         } else if job.batch.writes() {
             job.write(context).await
         } else {
             job.read(context).await
         }?;
-        for [channel, message] in &effects.publications {
-            self.publish(channel, message);
-            // Subscribers on this worker must get their turn.
-            tokio::task::yield_now().await;
-        }
-        Ok(effects.replies)
+        // A repaired key can name changes that the log has not brought. The session need not wait for those.
+        effects.seen.meet(self.region.view().vector());
+        context.session.record_read(&effects.seen);
+        Ok(effects)
     }
 }
 
 impl Job {
     async fn read(&self, context: &mut ClientContext) -> Result<Effects, RequestError> {
-        let commands = Commands { table: self.batch.table, encode: &|| self.batch.encode() };
-        let view = match Client::new(&self.server.region, context).view_for(commands).await? {
+        let commands = Commands { table: self.batch.table, encode: &|| self.encode() };
+        let mut client = Client::new(&self.server.region, context);
+        let executed = if self.batch.needs_home {
+            Box::pin(client.view_at_home(commands)).await
+        } else {
+            client.view_for(commands).await
+        };
+        let view = match executed? {
             Executed::Here(view) => view,
-            Executed::Elsewhere(replies) => return Ok(self.decode(&replies)),
+            Executed::Elsewhere(answer) => return Ok(self.decode(&answer)),
         };
         if view.is_remote()
             && let Some(table) = view.catalog().by_name(self.batch.table)
@@ -96,7 +96,7 @@ impl Job {
         if !effects.replies.is_empty() {
             return Ok(effects);
         }
-        let first = Self { batch: self.batch.first(), ..self.clone() };
+        let first = Self { batch: self.batch.first(1), ..self.clone() };
         Box::pin(first.write_long(context)).await
     }
 
@@ -140,13 +140,13 @@ impl Job {
         context: &mut ClientContext,
         work: &dyn Fn() -> Work,
     ) -> Result<Effects, RequestError> {
-        let commands = Commands { table: self.batch.table, encode: &|| self.batch.encode() };
+        let commands = Commands { table: self.batch.table, encode: &|| self.encode() };
         let create = || {
             Box::new(Write { keys: OnceCell::new(), work: work(), done: Effects::default() })
                 as Box<dyn Procedure>
         };
         Ok(match Client::new(&self.server.region, context).run(commands, &create).await? {
-            Executed::Elsewhere(replies) => self.decode(&replies),
+            Executed::Elsewhere(answer) => self.decode(&answer),
             Executed::Here(write) => match (write as Box<dyn Any>).downcast::<Write>() {
                 Ok(write) => write.done,
                 Err(_) => unreachable!("the leader returns the procedure that it was given"),
@@ -182,32 +182,5 @@ impl Job {
             )
         });
         Ok(drafted.await?)
-    }
-
-    /// Reads the replies of another region.
-    fn decode(&self, mut body: &[u8]) -> Effects {
-        let count = self.batch.units().len();
-        let replies = match Reply::decode(&mut body) {
-            Ok(Reply::Array(replies)) if (1..=count).contains(&replies.len()) => replies,
-            _ => vec![Reply::error("UNCONFIRMED the home region sent an invalid reply"); count],
-        };
-        Effects { replies, ..Effects::default() }
-    }
-}
-
-impl ForwardHandler for Server {
-    fn answer(self: Arc<Self>, _: RegionId, request: ForwardRequest) -> ForwardAnswer {
-        let execute = async move |context: &mut ClientContext, request| {
-            let batch = match request {
-                ItemRequest::Commands { table, body, .. } => Batch::decode(&table, &body),
-                _ => None,
-            };
-            let batch = batch
-                .ok_or(RequestError::Unsupported("the home region cannot read the command"))?;
-            let (protocol, mut body) = (batch.protocol, Vec::new());
-            Reply::Array(self.execute(context, batch).await?).encode(protocol, &mut body);
-            Ok(ItemResponse::Replies(body))
-        };
-        Box::pin(async move { Client::answer_by(&request.body, execute).await.reply })
     }
 }

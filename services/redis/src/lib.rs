@@ -19,6 +19,7 @@ mod combining;
 mod connection;
 mod error;
 mod execute;
+mod forwarding;
 mod procedure;
 mod reads;
 mod stream;
@@ -46,7 +47,7 @@ const BACKGROUND_SCRIPTS: usize = 1;
 #[derive(Debug)]
 pub struct Redis {
     server: Arc<Server>,
-    tasks: [JoinHandle<()>; 2],
+    tasks: [JoinHandle<()>; 3],
 }
 
 /// The state that all connections share.
@@ -83,6 +84,7 @@ impl Redis {
         region.set_command_handler(&(Arc::clone(&server) as Arc<dyn ForwardHandler>));
         let tasks = [
             spawn_local(Arc::clone(&server).receive_publications()),
+            spawn_local(Arc::clone(&server).release_messages()),
             spawn_local(Arc::clone(&server).wake_blocked()),
         ];
         Arc::new(Self { server, tasks })

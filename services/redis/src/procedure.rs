@@ -85,10 +85,11 @@ pub(crate) fn together_or_singly(
     let time = 2 * began.elapsed() + Allowance::SHORT.scripts.time;
     let (mut all, mut bytes) = (Effects::default(), 0);
     for unit in units.chunks(1) {
-        let Effects { mut replies, publications, .. } = outcome(attempt(unit));
+        let Effects { mut replies, seen, publications, .. } = outcome(attempt(unit));
         let Some(reply) = replies.pop() else { break };
         bytes += Reply::bytes(&reply);
         all.replies.push(reply);
+        all.seen.join(&seen);
         all.publications.extend(publications);
         if bytes >= REPLIES_BYTES || began.elapsed() > time {
             break;

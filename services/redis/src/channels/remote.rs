@@ -5,13 +5,22 @@
 use std::collections::HashMap;
 use std::sync::Arc;
 
-use tombolo_protocol::Publication;
+use tombolo_causality::{RegionId, VersionVector};
+use tombolo_protocol::{DecodeError, EncodeError, Publication, RedisMessage};
+use tombolo_replication::Gate;
 use tombolo_resp::Bytes;
 
+use super::waiting::Published;
 use crate::{Server, lock, random};
 
-/// The start of a publication's channel. The Redis channel follows.
-const PREFIX: &[u8] = b"redis/";
+/// The start of a publication's channel, if its fragments form a [`RedisMessage`]. The Redis channel follows.
+const PREFIX: &[u8] = b"redis5/";
+
+/// The same if they form only the content, as before protocol 5.
+const BARE_PREFIX: &[u8] = b"redis/";
+
+/// The start of both.
+const COMMON_PREFIX: &[u8] = b"redis";
 
 const FRAGMENT_BYTES: usize = 60 << 10;
 
@@ -23,15 +32,34 @@ struct Assembly {
     bytes: Vec<u8>,
 }
 
-pub(super) fn fragments(channel: &[u8], mut message: &[u8]) -> Vec<Publication> {
+/// Returns the fragments of a message, in the newest form that all regions read.
+fn encode(published: &Published, gate: Gate) -> Result<Vec<Publication>, EncodeError> {
+    let Published { connection, after, channel, content, .. } = published;
+    if !gate.allows(RedisMessage::PROTOCOL_MIN) {
+        return Ok(fragments(&[BARE_PREFIX, channel].concat(), content));
+    }
+    let message = RedisMessage { connection: *connection, after: after.clone(), content };
+    Ok(fragments(&[PREFIX, channel].concat(), &message.encode()?))
+}
+
+/// Reads the assembled `bytes` of a publication's `channel`.
+fn decode(region: RegionId, channel: &[u8], bytes: &[u8]) -> Result<Published, DecodeError> {
+    let (channel, message) = if let Some(channel) = channel.strip_prefix(BARE_PREFIX) {
+        (channel, RedisMessage { connection: 0, after: VersionVector::new(), content: bytes })
+    } else {
+        let unknown = DecodeError::Malformed { what: "channel of a Redis message" };
+        (channel.strip_prefix(PREFIX).ok_or(unknown)?, RedisMessage::decode(bytes)?)
+    };
+    let RedisMessage { connection, after, content } = message;
+    Ok(Published { region, connection, after, channel: channel.into(), content: content.into() })
+}
+
+fn fragments(channel: &[u8], mut message: &[u8]) -> Vec<Publication> {
     let (id, count) =
         (random().to_be_bytes(), u8::try_from(message.len() / FRAGMENT_BYTES + 1).unwrap_or(0));
     let fragment = |nth| {
         let bytes = message.split_off(..FRAGMENT_BYTES).unwrap_or(message);
-        Publication {
-            channel: [PREFIX, channel].concat(),
-            payload: [&id[..], &[nth, count], bytes].concat(),
-        }
+        Publication { channel: channel.to_vec(), payload: [&id[..], &[nth, count], bytes].concat() }
     };
     (0..count).map(fragment).collect()
 }
@@ -53,13 +81,26 @@ impl Assembly {
 }
 
 impl Server {
-    /// Delivers the messages of other regions, until this one stops.
+    pub(super) fn send_to_regions(&self, published: &Published) {
+        match encode(published, self.region.view().catalog().gate()) {
+            Ok(fragments) => {
+                for fragment in &fragments {
+                    self.region.pubsub().publish(fragment);
+                }
+            }
+            Err(error) => tracing::warn!(%error, "cannot send a Redis message to other regions"),
+        }
+    }
+
+    /// Accepts the messages of other regions, until this one stops.
     pub(crate) async fn receive_publications(self: Arc<Self>) {
-        let (mut subscriber, mut assemblies) =
-            (self.region.pubsub().subscribe(PREFIX), HashMap::<_, Assembly>::new());
+        let mut subscriber = self.region.pubsub().subscribe(COMMON_PREFIX);
+        let mut assemblies = HashMap::<RegionId, Assembly>::new();
         while let Some((region, Publication { channel, payload })) = subscriber.next().await {
-            if let Some(message) = assemblies.entry(region).or_default().add(&payload) {
-                self.deliver(&lock(&self.channels.0), &channel[PREFIX.len()..].into(), &message);
+            let Some(bytes) = assemblies.entry(region).or_default().add(&payload) else { continue };
+            match decode(region, &channel, &bytes) {
+                Ok(published) => self.accept(&mut lock(&self.channels.waiting), published),
+                Err(error) => tracing::warn!(%region, %error, "invalid Redis message"),
             }
         }
     }
@@ -67,13 +108,43 @@ impl Server {
 
 #[cfg(test)]
 mod tests {
+    use tombolo_causality::{Incarnation, ReplicaId};
+    use tombolo_replication::Catalog;
+
     use super::*;
+
+    #[test]
+    fn a_message_names_its_writes_only_once_all_regions_read_that() {
+        let region = RegionId::new("a").unwrap();
+        let after: VersionVector =
+            [(ReplicaId::new(region, Incarnation(1)), 5)].into_iter().collect();
+        let sent = Published {
+            region,
+            connection: 7,
+            after: after.clone(),
+            channel: Bytes::from(*b"c"),
+            content: Bytes::from(*b"hi"),
+        };
+        for (protocol, channel, after) in
+            [(4, "redis/c", VersionVector::new()), (5, "redis5/c", after)]
+        {
+            let mut catalog = Catalog::default();
+            catalog.upgrade(protocol);
+            let fragment = encode(&sent, catalog.gate()).unwrap().remove(0);
+            assert_eq!(fragment.channel, channel.as_bytes());
+            let bytes = Assembly::default().add(&fragment.payload).unwrap();
+            let received = decode(region, &fragment.channel, &bytes).unwrap();
+            assert_eq!(received.after, after);
+            assert_eq!(received.channel, sent.channel);
+            assert_eq!(received.content, sent.content);
+        }
+    }
 
     #[test]
     fn a_message_arrives_whole_or_not_at_all() {
         let messages =
             [vec![], vec![1; 2 * FRAGMENT_BYTES], vec![2; 2 * FRAGMENT_BYTES + 1], vec![3]];
-        let all: Vec<_> = messages.iter().flat_map(|it| fragments(b"c", it)).collect();
+        let all: Vec<_> = messages.iter().flat_map(|it| fragments(b"redis/c", it)).collect();
         assert_eq!((&all[7].channel[..], &all[7].payload[8..]), (&b"redis/c"[..], &[0, 1, 3][..]));
         for (lost, arrived) in [(0..0, &[0, 1, 2, 3][..]), (2..3, &[0, 2, 3]), (2..5, &[0, 3])] {
             let (mut sent, mut assembly) = (all.clone(), Assembly::default());

@@ -68,6 +68,10 @@ impl Connection<'_> {
                 .check_scope(Scope::Write)
                 .map_err(|denial| failed(&denial.into()))?;
         }
+        // In a transaction it runs after the writes, which is too late to refuse it.
+        if let ("pubsub", Request::Other(_, words)) = (name, &request) {
+            self.check_pubsub(&words[1..])?;
+        }
         // The rest of a pipeline would run wrongly without these.
         if !matches!(name, "multi" | "exec" | "discard" | "watch" | "unwatch" | "select") {
             self.admission.admit().map_err(|refusal| refused(&refusal))?;

@@ -1,7 +1,5 @@
 //! A transaction queues commands until `EXEC`. Those on data then run as one unit, and the others after it.
 
-use core::iter::zip;
-
 use tombolo_keyspace::Access;
 use tombolo_resp::{Bytes, Parser, Reply};
 
@@ -21,15 +19,6 @@ pub(super) struct Multi {
     /// The database of the calls.
     database: Option<usize>,
     has_failed: bool,
-    pub(super) bytes: usize,
-}
-
-/// The watched keys of each database, each followed by its version.
-#[derive(Default)]
-pub(super) struct Watched {
-    versions: [Vec<Bytes>; DATABASES],
-    /// True if a key could not be watched. A client that pipelines has not seen that.
-    is_incomplete: bool,
     pub(super) bytes: usize,
 }
 
@@ -122,21 +111,26 @@ impl Connection<'_> {
 
     pub(super) async fn exec(&mut self) -> Answer {
         let multi = self.multi.take().ok_or_else(|| Reply::error("ERR EXEC without MULTI"))?;
-        let Watched { mut versions, is_incomplete, .. } = core::mem::take(&mut self.watched);
-        if multi.has_failed || is_incomplete {
+        let watched = core::mem::take(&mut self.watched);
+        if multi.has_failed || watched.is_incomplete {
             return Err(Reply::error(
                 "EXECABORT Transaction discarded because of previous errors.",
             ));
         }
-        let database = multi.database.unwrap_or(self.database);
-        let own =
-            Unit::Multi { watched: core::mem::take(&mut versions[database]), calls: multi.calls };
-        // The keys of other databases are checked just before.
-        for (other, watched) in versions.into_iter().enumerate().filter(|(_, it)| !it.is_empty()) {
-            array(self.execute_one(other, Unit::Multi { watched, calls: Vec::new() }).await)?;
+        if watched.has_changed {
+            return Ok(Reply::NullArray);
         }
-        let (mut of_calls, mut replies) =
-            (array(self.execute_one(database, own).await)?.into_iter(), Vec::new());
+        let database = multi.database.unwrap_or(self.database);
+        // The keys of other databases are checked just before.
+        for other in (0..DATABASES).filter(|other| *other != database) {
+            let watched = watched.of(other);
+            if !watched.is_empty() {
+                self.transact(other, watched, Vec::new()).await?;
+            }
+        }
+        let mut of_calls =
+            self.transact(database, watched.of(database), multi.calls).await?.into_iter();
+        let mut replies = Vec::new();
         let mut room = self.limits().request_bytes_max;
         for (place, handler, words) in multi.others {
             replies.extend(of_calls.by_ref().take(place - replies.len()));
@@ -153,35 +147,24 @@ impl Connection<'_> {
         Ok(Reply::Array(replies))
     }
 
+    /// Returns the replies to `calls`. A home compares the versions, even if the calls only read.
+    async fn transact(
+        &mut self,
+        database: usize,
+        watched: Vec<Bytes>,
+        calls: Vec<Call>,
+    ) -> Result<Vec<Reply>, Reply> {
+        let unit = Unit::Multi { watched, calls };
+        let reply = if unit.names_versions() {
+            self.execute_at_home(database, unit).await
+        } else {
+            self.execute_one(database, unit).await
+        };
+        if let Reply::Array(replies) = reply { Ok(replies) } else { Err(reply) }
+    }
+
     pub(super) fn discard(&mut self) -> Answer {
         self.multi.take().ok_or_else(|| Reply::error("ERR DISCARD without MULTI"))?;
         self.unwatch()
     }
-
-    pub(super) async fn watch(&mut self, keys: &[Bytes]) -> Answer {
-        if self.multi.is_some() {
-            return Err(Reply::error("ERR WATCH inside MULTI is not allowed"));
-        }
-        let versions = array(self.execute_one(self.database, Unit::Watch(keys.to_vec())).await);
-        for (key, version) in
-            zip(keys, versions.inspect_err(|_| self.watched.is_incomplete = true)?)
-        {
-            let pair = [
-                key.clone(),
-                if let Reply::Bulk(version) = version { version } else { Bytes::default() },
-            ];
-            self.watched.bytes += Parser::bytes_of(&pair);
-            self.watched.versions[self.database].extend(pair);
-        }
-        Ok(Reply::OK)
-    }
-
-    pub(super) fn unwatch(&mut self) -> Answer {
-        self.watched = Watched::default();
-        Ok(Reply::OK)
-    }
-}
-
-fn array(reply: Reply) -> Result<Vec<Reply>, Reply> {
-    if let Reply::Array(replies) = reply { Ok(replies) } else { Err(reply) }
 }

@@ -3,14 +3,15 @@
 use core::future::pending;
 use core::pin::pin;
 use std::collections::VecDeque;
+use std::sync::Arc;
 
 use tombolo_datatypes::DataType;
-use tombolo_resp::{Bytes, Parser, Reply};
+use tombolo_replication::TableDefinition;
+use tombolo_resp::{Parser, Reply};
 
-use super::commands::Answer;
 use super::{Closed, Connection};
-use crate::batch::{Batch, Call, Unit, table_of};
-use crate::error::{failed, refused, syntax};
+use crate::batch::{Batch, Unit};
+use crate::error::{failed, refused};
 
 /// A batch takes no more commands once they have this size.
 const BATCH_BYTES: usize = 256 << 10;
@@ -49,7 +50,12 @@ impl Connection<'_> {
                 Batch::new(self.database, self.protocol, core::mem::take(&mut self.pipeline.units));
             while !batch.units().is_empty() {
                 self.wait_for_room().await?;
-                for reply in self.execute(&mut batch).await {
+                let replies = if self.compares_versions() {
+                    Box::pin(self.execute_and_compare(&mut batch)).await
+                } else {
+                    self.execute(&mut batch).await
+                };
+                for reply in replies {
                     self.pipeline.replies.pop_front();
                     self.send(&reply);
                     self.send_known_replies();
@@ -82,95 +88,63 @@ impl Connection<'_> {
             .swap_remove(0)
     }
 
+    /// Lets the database's home execute `unit`, if there is one.
+    pub(super) async fn execute_at_home(&mut self, database: usize, unit: Unit) -> Reply {
+        let mut batch = Batch::new(database, self.protocol, vec![unit]);
+        batch.needs_home = true;
+        Box::pin(self.execute(&mut batch)).await.swap_remove(0)
+    }
+
     /// Takes at least one unit from `batch`, and returns a reply for each.
-    async fn execute(&mut self, batch: &mut Batch) -> Vec<Reply> {
+    pub(super) async fn execute(&mut self, batch: &mut Batch) -> Vec<Reply> {
         // A full disk refuses a batch with any write, but still serves its reads.
-        let first = self.server.region.is_storage_full().then(|| batch.first());
+        let first = self.server.region.is_storage_full().then(|| batch.first(1));
         let part = first.as_ref().unwrap_or(batch);
         let replies =
             self.try_execute(part).await.unwrap_or_else(|error| vec![error; part.units().len()]);
         batch.advance(replies.len());
-        let session = &mut self.context.session;
-        if !session.is_empty() {
-            self.written.join(session.written());
-            // The connection stays in this region, so it need not wait again for what is here.
-            session.prune(self.server.region.view().vector());
-        }
         replies
     }
 
     async fn try_execute(&mut self, batch: &Batch) -> Result<Vec<Reply>, Reply> {
-        if batch.uses_keys() {
-            self.prepare_table(batch).await?;
+        let table = if batch.uses_keys() { self.prepare_table(batch).await? } else { None };
+        let region = &self.server.region;
+        if let Some(table) = &table {
+            self.context.session = self.history.take_session(table, region);
         }
-        self.server.execute(&mut self.context, batch.clone()).await.map_err(|error| failed(&error))
+        let executed = self.server.execute(&mut self.context, batch.clone()).await;
+        let session = core::mem::take(&mut self.context.session);
+        if let Some(table) = &table {
+            let failure = executed.as_ref().err().map(|error| error.failure().outcome);
+            self.history.record(table, region, session, failure);
+        }
+        let effects = executed.map_err(|error| failed(&error))?;
+        if !effects.publications.is_empty() {
+            let after = self.history.writes(&region.view());
+            self.server.publish(self.id, &after, effects.publications).await;
+        }
+        Ok(effects.replies)
     }
 
     /// Checks the batch's table, or defines it for a write.
-    async fn prepare_table(&self, batch: &Batch) -> Result<(), Reply> {
+    async fn prepare_table(&self, batch: &Batch) -> Result<Option<Arc<TableDefinition>>, Reply> {
         self.context.grant().check_table(batch.table).map_err(|denial| failed(&denial.into()))?;
-        match self.data_type(batch.table) {
-            Some(other) if !other.is_redis() => {
-                return Err(Reply::error(format!(
-                    "ERR table {:?} has the type {other}, not redis",
-                    batch.table
-                )));
-            }
+        match self.table(batch.table) {
+            Some(table) if !table.shape.data_type.is_redis() => Err(Reply::error(format!(
+                "ERR table {:?} has the type {}, not redis",
+                batch.table, table.shape.data_type
+            ))),
             None if batch.writes() => {
                 Box::pin(self.admission.define_table(batch.table, DataType::Redis))
                     .await
-                    .map_err(|it| refused(&it))?;
+                    .map_err(|refusal| refused(&refusal))?;
+                Ok(self.table(batch.table))
             }
-            _ => {}
+            table => Ok(table),
         }
-        Ok(())
     }
 
-    fn data_type(&self, table: &str) -> Option<DataType> {
-        self.server.region.view().catalog().by_name(table).map(|table| table.shape.data_type)
-    }
-
-    /// Deletes all keys, a page at a time: one change could not hold them.
-    pub(super) async fn delete_all(&mut self, databases: &[usize], arguments: &[Bytes]) -> Answer {
-        check_mode(arguments)?;
-        let unit = |words: &[&[u8]]| {
-            Call::parse(words.iter().map(|it| (*it).into()).collect()).map(Unit::One)
-        };
-        for &database in databases {
-            let mut cursor = self
-                .data_type(table_of(database))
-                .filter(|it| it.is_redis())
-                .map(|_| Bytes::from(*b"0"));
-            while let Some(scan) = cursor.and_then(|it| unit(&[b"scan", &it, b"count", b"1000"])) {
-                let page = self.execute_one(database, scan).await;
-                let Reply::Array(parts) = &page else { return Err(page) };
-                let [Reply::Bulk(next), Reply::Array(keys)] = &parts[..] else { return Err(page) };
-                let deletion = |key: &Reply| {
-                    if let Reply::Bulk(key) = key { unit(&[b"del", key]) } else { None }
-                };
-                let mut batch =
-                    Batch::new(database, self.protocol, keys.iter().filter_map(deletion).collect());
-                while !batch.units().is_empty() {
-                    let replies = Box::pin(self.execute(&mut batch)).await;
-                    replies
-                        .into_iter()
-                        .find(|it| matches!(it, Reply::Error(_)))
-                        .map_or(Ok(()), Err)?;
-                }
-                cursor = (&**next != b"0").then(|| next.clone());
-            }
-        }
-        Ok(Reply::OK)
-    }
-}
-
-/// Checks the argument of a flush, which has no effect here.
-pub(super) fn check_mode(arguments: &[Bytes]) -> Result<(), Reply> {
-    match arguments {
-        [] => Ok(()),
-        [mode] if mode.eq_ignore_ascii_case(b"sync") || mode.eq_ignore_ascii_case(b"async") => {
-            Ok(())
-        }
-        _ => Err(syntax()),
+    pub(super) fn table(&self, name: &str) -> Option<Arc<TableDefinition>> {
+        self.server.region.view().catalog().by_name(name).cloned()
     }
 }

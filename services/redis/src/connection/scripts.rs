@@ -8,7 +8,7 @@ use tombolo_resp::{Bytes, Reply};
 use super::Connection;
 use super::commands::{Action, Answer, subcommand, unknown_subcommand};
 use super::dispatch::Request;
-use super::pipeline::check_mode;
+use super::flush::check_mode;
 use crate::attempt::Allowance;
 use crate::batch::Call;
 use crate::error::failed;

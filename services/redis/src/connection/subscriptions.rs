@@ -10,7 +10,7 @@ use tombolo_resp::{Bytes, Reply};
 use super::commands::{Answer, subcommand, unknown_subcommand};
 use super::{Closed, Connection};
 use crate::Server;
-use crate::channels::{By, Outbox, check};
+use crate::channels::{By, Outbox, check_grant, check_lengths};
 
 /// The memory of a subscription beside its name.
 const SUBSCRIPTION_BYTES: usize = 160;
@@ -137,6 +137,18 @@ impl Connection<'_> {
         self.send(&self.subscriptions.confirmation(by, "unsubscribe", Some(name)));
     }
 
+    /// Checks the grant for the names in a `PUBSUB` command.
+    pub(super) fn check_pubsub(&self, arguments: &[Bytes]) -> Result<(), Reply> {
+        let (name, names) = subcommand(arguments);
+        let by = match name.as_str() {
+            "channels" => By::Pattern,
+            "numsub" => By::Name,
+            _ => return Ok(()),
+        };
+        names.iter().try_for_each(|name| self.check_channel(by, name))
+    }
+
+    /// Answers a `PUBSUB` command that has passed [`Self::check_pubsub`].
     pub(super) fn pubsub(&self, arguments: &[Bytes]) -> Answer {
         let ((name, arguments), channels) = (subcommand(arguments), &self.server.channels);
         let granted = |by| {
@@ -144,9 +156,6 @@ impl Connection<'_> {
         };
         match (name.as_str(), arguments) {
             ("channels", [] | [_]) => {
-                arguments
-                    .iter()
-                    .try_for_each(|pattern| self.check_channel(By::Pattern, pattern))?;
                 let tails = arguments
                     .iter()
                     .flat_map(|pattern| pattern.iter().skip_while(|it| **it != b'*'));
@@ -162,7 +171,6 @@ impl Connection<'_> {
             ("numsub", names) => {
                 let mut counts = Vec::new();
                 for name in names {
-                    self.check_channel(By::Name, name)?;
                     counts.extend([
                         Reply::Bulk(name.clone()),
                         Reply::count(channels.subscribers(name)),
@@ -176,6 +184,7 @@ impl Connection<'_> {
     }
 
     fn check_channel(&self, by: By, name: &[u8]) -> Result<(), Reply> {
-        check(self.context.grant(), Scope::Read, by, name)
+        check_lengths(name, &[])?;
+        check_grant(self.context.grant(), Scope::Read, by, name)
     }
 }

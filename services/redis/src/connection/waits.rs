@@ -4,7 +4,6 @@ use core::pin::{Pin, pin};
 use core::time::Duration;
 
 use tokio::time::{Instant, timeout_at};
-use tombolo_causality::Dot;
 use tombolo_keyspace::{Blocking, item_key};
 use tombolo_resp::{Bytes, Reply};
 
@@ -53,20 +52,14 @@ impl Connection<'_> {
                 (_, Ok(Err(_))) => return Ok(Err(Reply::error("ERR timeout is negative"))),
             };
         let region = self.server.region.clone();
-        let dots: Vec<_> =
-            self.written.iter().map(|(replica, seq)| Dot::new(replica, seq)).collect();
-        let held = async {
-            for dot in &dots {
-                if region.wait_for_holders(*dot, wanted.saturating_add(1), FOR_EVER).await.is_err()
-                {
-                    break;
-                }
-            }
-        };
+        let deadline = deadline(Some(timeout_ms).filter(|it| *it > 0));
+        let mut history = self.history.clone();
+        let held = region.await_progress(deadline, |view| {
+            history.replicas(&region, view) >= wanted || history.is_final()
+        });
         let _counted = Held::new(&region.metrics().redis_blocked, 1);
-        self.wait_until(deadline(Some(timeout_ms).filter(|it| *it > 0)), pin!(held)).await?;
-        let holders = dots.iter().map(|dot| region.holders(dot).len()).min();
-        Ok(Ok(Reply::count(holders.unwrap_or(region.members().members().len()).saturating_sub(1))))
+        self.wait_until(deadline, pin!(held)).await?;
+        Ok(Ok(Reply::count(self.history.replicas(&region, &region.view()))))
     }
 
     /// Returns true if `event` comes before the deadline.

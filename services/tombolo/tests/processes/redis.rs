@@ -2,7 +2,9 @@
 
 mod connections;
 mod differential;
+mod failover;
 mod import;
+mod lag;
 mod regions;
 mod rest;
 
@@ -10,6 +12,7 @@ use std::net::{Ipv4Addr, SocketAddr};
 use std::path::Path;
 use std::process::Command;
 
+use serde_json::json;
 use tombolo_topology::Settings;
 
 use crate::support::{
@@ -26,6 +29,25 @@ fn start_alone(change: &dyn Fn(&mut Settings)) -> Cluster {
     });
     cluster.at_mut("a").start();
     cluster
+}
+
+/// Gives a database the home `a`, and the default read level. Only an operator moves the home.
+fn define_with_home(cluster: &Cluster, database: u8, acks: &str) {
+    let strategy =
+        json!({"mode": "leader_follower", "home": "a", "acks": acks, "failover_after_ms": null});
+    let table = json!({"type": "redis", "strategy": strategy});
+    cluster.at("a").call("PUT", &format!("/v1/tables/redis-{database}"), Some(&table)).expect(201);
+    for mut client in cluster.all().map(RespClient::to) {
+        await_reply(&mut client, &format!("SELECT {database}; DEL nothing"), "OK; 0");
+    }
+}
+
+/// Makes `b` the home of database 0, without `a`.
+fn fail_over(cluster: &Cluster) {
+    let target = json!({"region": "b", "kind": "unplanned"});
+    eventually("b becomes the home", || {
+        cluster.at("b").send_admin("POST", "/v1/tables/redis-0/home", Some(&target)).status == 200
+    });
 }
 
 fn await_reply(client: &mut RespClient, commands: &str, expected: &str) {

@@ -4,9 +4,9 @@ use std::thread;
 
 use serde_json::json;
 
-use super::{await_blocked, await_reply};
+use super::{await_blocked, await_reply, fail_over};
 use crate::strategies::{isolate, reconnect};
-use crate::support::{Cluster, Distance, RespClient, eventually, listen_for_redis};
+use crate::support::{Cluster, Distance, RespClient, listen_for_redis};
 
 fn start() -> Cluster {
     Cluster::start_with(Distance::None, &listen_for_redis)
@@ -104,10 +104,7 @@ fn a_home_decides_locks_scripts_and_pops_through_a_failover() {
 
     cluster.at_mut("a").kill();
     assert!(c.ask("GET n").starts_with("TRYAGAIN home region a is"));
-    eventually("b becomes the home", || {
-        let target = json!({"region": "b", "kind": "unplanned"});
-        cluster.at("b").send_admin("POST", "/v1/tables/redis-0/home", Some(&target)).status == 200
-    });
+    fail_over(&cluster);
     await_reply(c, "GET lock", "me");
     assert_eq!(
         c.ask("SET lock you NX; BLPOP jobs 0; MULTI; INCR n; EXEC"),

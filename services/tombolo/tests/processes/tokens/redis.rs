@@ -61,6 +61,27 @@ fn a_redis_client_has_the_rights_of_its_token_until_that_is_revoked() {
 }
 
 #[test]
+fn a_command_that_gets_noperm_has_written_nothing() {
+    let cluster = start_alone(&listen_for_redis);
+    let a = cluster.at("a");
+    let token =
+        issue(a, &json!({"name": "ann", "scopes": ["read", "write"], "tables": ["redis-0"]}));
+    let [mut ann, mut other] = [a; 2].map(RespClient::to);
+    let login = format!("AUTH {}; SET k 1; SELECT 1; SET k 1", create(a, "all"));
+    assert_eq!(other.ask(&login), "OK; OK; OK; OK");
+    assert_eq!(ann.ask(&format!("AUTH {token}")), "OK");
+    for line in [
+        "FLUSHALL",
+        "EVAL redis.call('DEL','k')redis.call('PUBLISH','c',1) 0",
+        "MULTI; DEL k; PUBLISH c 1; EXEC",
+        "MULTI; DEL k; PUBSUB NUMSUB c; EXEC",
+    ] {
+        assert!(ann.ask(line).contains("NOPERM"), "{line}");
+        assert_eq!(ann.ask("GET k"), "1", "{line}");
+    }
+}
+
+#[test]
 fn a_redis_client_without_a_token_gets_little_time_and_memory() {
     let cluster = start_alone(&|settings| {
         listen_for_redis(settings);

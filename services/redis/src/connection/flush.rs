@@ -1,0 +1,98 @@
+//! `FLUSHDB` and `FLUSHALL` delete a page of keys at a time, because one change could not hold them all.
+//!
+//! They check every grant and home first. After the first deletion, any error is `UNCONFIRMED`.
+
+use tombolo_replication::access::Scope;
+use tombolo_resp::{Bytes, Reply};
+
+use super::Connection;
+use super::commands::Answer;
+use crate::batch::{Batch, Call, Unit, table_of};
+use crate::error::{failed, halfway, syntax};
+
+/// The cursor that begins and ends a scan.
+const NO_CURSOR: &[u8] = b"0";
+
+impl Connection<'_> {
+    pub(super) async fn delete_all(&mut self, databases: &[usize], arguments: &[Bytes]) -> Answer {
+        check_mode(arguments)?;
+        self.context.grant().check_scope(Scope::Write).map_err(|denial| failed(&denial.into()))?;
+        let mut databases = databases.to_vec();
+        databases.retain(|database| {
+            self.table(table_of(*database)).is_some_and(|table| table.shape.data_type.is_redis())
+        });
+        // The first database is checked by its first page.
+        for &database in databases.iter().skip(1) {
+            self.scan(database, NO_CURSOR, b"1").await?;
+        }
+        let mut has_deleted = false;
+        for database in databases {
+            if let Err(error) = self.delete_keys(database, &mut has_deleted).await {
+                return Err(if has_deleted { halfway(&error) } else { error });
+            }
+        }
+        Ok(Reply::OK)
+    }
+
+    async fn delete_keys(&mut self, database: usize, has_deleted: &mut bool) -> Result<(), Reply> {
+        let mut cursor = Bytes::from(NO_CURSOR);
+        loop {
+            let (next, keys) = self.scan(database, &cursor, b"1000").await?;
+            let deletions = keys.iter().map(|key| match key {
+                Reply::Bulk(key) => unit(&[b"del", key]),
+                _ => Err(invalid_page()),
+            });
+            let deletions = deletions.collect::<Result<_, _>>()?;
+            let mut batch = Batch::new(database, self.protocol, deletions);
+            while !batch.units().is_empty() {
+                let replies = Box::pin(self.execute(&mut batch)).await;
+                *has_deleted |= replies.iter().any(|reply| matches!(reply, Reply::Integer(1..)));
+                if let Some(error) = replies.iter().find(|reply| matches!(reply, Reply::Error(_))) {
+                    return Err(error.clone());
+                }
+            }
+            if *next == *NO_CURSOR {
+                return Ok(());
+            }
+            cursor = next;
+        }
+    }
+
+    /// Returns the next cursor and a page of keys. A home lists them, because this region may lack some.
+    async fn scan(
+        &mut self,
+        database: usize,
+        cursor: &[u8],
+        count: &[u8],
+    ) -> Result<(Bytes, Vec<Reply>), Reply> {
+        let scan = unit(&[b"scan", cursor, b"count", count])?;
+        match self.execute_at_home(database, scan).await {
+            error @ Reply::Error(_) => Err(error),
+            Reply::Array(parts) => match <[Reply; 2]>::try_from(parts) {
+                Ok([Reply::Bulk(next), Reply::Array(keys)]) => Ok((next, keys)),
+                _ => Err(invalid_page()),
+            },
+            _ => Err(invalid_page()),
+        }
+    }
+}
+
+fn unit(words: &[&[u8]]) -> Result<Unit, Reply> {
+    let request = words.iter().map(|word| Bytes::from(*word)).collect();
+    Call::parse(request).map(Unit::One).ok_or_else(syntax)
+}
+
+fn invalid_page() -> Reply {
+    Reply::error("ERR the home region sent an invalid page of keys")
+}
+
+/// Checks the argument of a flush, which has no effect here.
+pub(super) fn check_mode(arguments: &[Bytes]) -> Result<(), Reply> {
+    match arguments {
+        [] => Ok(()),
+        [mode] if mode.eq_ignore_ascii_case(b"sync") || mode.eq_ignore_ascii_case(b"async") => {
+            Ok(())
+        }
+        _ => Err(syntax()),
+    }
+}

@@ -1,0 +1,176 @@
+//! A connection remembers what it has read and written, for its later reads, its messages and `WAIT`.
+//!
+//! Each database has its own session, so a home that lags or is lost delays no other database. The last write to a
+//! database follows the earlier ones, so it stands for all of them.
+
+use std::collections::BTreeMap;
+
+use tombolo_actors::Region;
+use tombolo_causality::{Dot, Session, VersionVector};
+use tombolo_replication::request::RequestOutcome;
+use tombolo_replication::{Reign, TableDefinition, TableId};
+use tombolo_storage::View;
+
+#[derive(Clone, Debug, Default)]
+pub(super) struct History {
+    databases: BTreeMap<TableId, Database>,
+    /// True if a write is void, stranded or unanswered, and the connection has made none since.
+    has_lost_write: bool,
+}
+
+#[derive(Clone, Debug, Default)]
+struct Database {
+    /// It counts earlier writes as reads, so a write in it is that of the running batch.
+    session: Session,
+    last_write: Option<Write>,
+}
+
+#[derive(Clone, Copy, Debug)]
+struct Write {
+    dot: Dot,
+    /// The write was made in this epoch or a later one.
+    epoch: u32,
+    /// False if the client got `UNCONFIRMED`. Only such a write can become void.
+    is_confirmed: bool,
+}
+
+impl Write {
+    /// Returns the last sequence of the write's home that a failover has kept, if the write is void, or stranded
+    /// and not among the `visible` changes.
+    fn lost_after(self, reign: &Reign, visible: &VersionVector) -> Option<u64> {
+        if !self.is_confirmed && reign.forgotten >= self.epoch.max(1) {
+            return Some(0);
+        }
+        let mut ends = reign.ends.iter();
+        let end = ends.find(|end| {
+            let is_stranded = end.epoch >= self.epoch
+                && end.replica == self.dot.replica
+                && reign.has_stranded(end.epoch, self.dot);
+            let is_lost =
+                if end.cut.is_some() { !self.is_confirmed } else { !visible.contains(&self.dot) };
+            is_stranded && is_lost
+        })?;
+        Some(end.accepted)
+    }
+}
+
+impl History {
+    /// Lends the session of `table` to a batch. [`Self::record`] takes it back.
+    pub(super) fn take_session(&mut self, table: &TableDefinition, region: &Region) -> Session {
+        if let Some(database) = self.databases.get_mut(&table.id) {
+            return core::mem::take(&mut database.session);
+        }
+        // The table may replace one that was dropped.
+        self.drop_lost(&region.view());
+        Session::new()
+    }
+
+    /// Records a batch that began when `table` was current. `failure` is the outcome of its error, if it had one.
+    pub(super) fn record(
+        &mut self,
+        table: &TableDefinition,
+        region: &Region,
+        mut session: Session,
+        failure: Option<RequestOutcome>,
+    ) {
+        let written = session.written().iter().next();
+        if let Some((replica, seq)) = written {
+            self.drop_lost(&region.view());
+            self.has_lost_write = false;
+            self.databases.entry(table.id).or_default().last_write = Some(Write {
+                dot: Dot::new(replica, seq),
+                epoch: table.reign.holder.map_or(0, |holder| holder.epoch),
+                is_confirmed: failure.is_none(),
+            });
+            session.merge();
+        } else if failure == Some(RequestOutcome::Unknown) {
+            self.has_lost_write = true;
+        }
+        self.databases.entry(table.id).or_default().session = session;
+    }
+
+    /// Returns the writes that a message must follow.
+    pub(super) fn writes(&mut self, view: &View) -> VersionVector {
+        self.drop_lost(view);
+        let writes = self.databases.values().filter_map(|database| database.last_write);
+        writes.map(|write| (write.dot.replica, write.dot.seq)).collect()
+    }
+
+    /// True if no wait can change the result of [`Self::replicas`].
+    pub(super) fn is_final(&self) -> bool {
+        self.has_lost_write || self.databases.values().all(|database| database.last_write.is_none())
+    }
+
+    /// Counts the regions that hold all writes, beside the one that made them.
+    pub(super) fn replicas(&mut self, region: &Region, view: &View) -> usize {
+        self.drop_lost(view);
+        if self.has_lost_write {
+            return 0;
+        }
+        let holders = self.databases.iter().filter_map(|(id, database)| {
+            let Write { dot, is_confirmed, .. } = database.last_write?;
+            if is_confirmed {
+                return Some(region.holders(&dot).len());
+            }
+            Some(region.unconfirmed_holders(view, &view.catalog().by_id(id)?.reign, dot).len())
+        });
+        holders.min().unwrap_or_else(|| region.members().members().len()).saturating_sub(1)
+    }
+
+    /// Forgets dropped tables, and the writes that a failover has lost.
+    fn drop_lost(&mut self, view: &View) {
+        self.databases.retain(|id, database| {
+            let Some(table) = view.catalog().by_id(id) else { return false };
+            if let Some(write) = &mut database.last_write
+                && let Some(kept) = write.lost_after(&table.reign, view.vector())
+            {
+                write.dot.seq = kept;
+                write.is_confirmed = true;
+                self.has_lost_write = true;
+            }
+            true
+        });
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use tombolo_causality::{Incarnation, RegionId, ReplicaId};
+    use tombolo_replication::{Cut, ReignEnd};
+
+    use super::*;
+
+    fn dot(seq: u64) -> Dot {
+        Dot::new(ReplicaId::new(RegionId::new("a").unwrap(), Incarnation(1)), seq)
+    }
+
+    /// Returns a reign whose predecessor, of epoch 2, ended after the sequence 10.
+    fn failed_over(cut: Option<Cut>) -> Reign {
+        let replica = dot(1).replica;
+        let end = ReignEnd { epoch: 2, replica, accepted: 10, fenced_by: Some(dot(1)), cut };
+        Reign { epoch: 3, ends: vec![end], ..Reign::default() }
+    }
+
+    #[test]
+    fn a_cut_loses_the_unconfirmed_writes_of_its_own_reign() {
+        let reign = failed_over(Some(Cut::Open));
+        let visible = [(dot(1).replica, 20)].into_iter().collect();
+        let void = Write { dot: dot(11), epoch: 2, is_confirmed: false };
+        assert_eq!(void.lost_after(&reign, &visible), Some(10));
+        assert_eq!(Write { epoch: 1, ..void }.lost_after(&reign, &visible), Some(10));
+        assert_eq!(Write { dot: dot(10), ..void }.lost_after(&reign, &visible), None);
+        // The region has become the home again.
+        assert_eq!(Write { epoch: 4, ..void }.lost_after(&reign, &visible), None);
+        let much_later = Reign { epoch: 40, forgotten: 2, ..Reign::default() };
+        assert_eq!(void.lost_after(&much_later, &visible), Some(0));
+    }
+
+    #[test]
+    fn a_stranded_write_is_lost_unless_it_has_arrived() {
+        let reign = failed_over(None);
+        let stranded = Write { dot: dot(11), epoch: 2, is_confirmed: true };
+        assert_eq!(stranded.lost_after(&reign, &VersionVector::new()), Some(10));
+        let arrived = [(dot(1).replica, 11)].into_iter().collect();
+        assert_eq!(stranded.lost_after(&reign, &arrived), None);
+    }
+}
