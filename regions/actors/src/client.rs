@@ -79,7 +79,7 @@ pub struct ClientContext {
     pub served_by: Option<RegionId>,
     /// The times of a write's steps, if this region made it.
     pub times: Option<WriteTimes>,
-    /// The time of the last call's view, if that was a `strong` read.
+    /// The time of the last call's view, if a home has answered it.
     view_expiry_ms: Option<u64>,
 }
 

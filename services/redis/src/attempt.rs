@@ -136,17 +136,16 @@ impl Effects {
 }
 
 impl Job {
-    /// Executes at least one of `units`, all in one transaction.
+    /// Executes at least one of `units`, all in one transaction. Deadlines up to `now_ms` have passed.
     pub(crate) fn attempt<'a>(
         &'a self,
         source: Source<'a>,
+        now_ms: u64,
         units: &[&Unit],
         allowance: Allowance,
     ) -> Result<Effects, Abort> {
         let (region, Allowance { steps, bytes, store_work, scripts }) =
             (&self.server.region, allowance);
-        let now_ms =
-            if let Source::Leader(items) = &source { items.now_ms() } else { region.expiry_ms() };
         // All scripts of the attempt share their time.
         let began = OnceCell::new();
         let eval = |source: &Bytes,

@@ -34,7 +34,7 @@ impl Server {
     ) -> Result<Effects, RequestError> {
         let job = Job { server: Arc::clone(self), principal: context.principal.clone(), batch };
         let mut effects = if !job.batch.uses_keys() {
-            job.on_view(self.region.view()).await
+            job.on_view(self.region.view(), self.region.expiry_ms()).await
         } else if job.batch.writes() {
             job.write(context).await
         } else {
@@ -60,6 +60,8 @@ impl Job {
             Executed::Here(view) => view,
             Executed::Elsewhere(answer) => return Ok(self.decode(&answer)),
         };
+        drop(client);
+        let now_ms = context.expiry_ms(&self.server.region);
         if view.is_remote()
             && let Some(table) = view.catalog().by_name(self.batch.table)
         {
@@ -67,15 +69,15 @@ impl Job {
                 self.batch.keys().into_iter().map(|key| ItemKey { table: table.id, key }).collect();
             fetch_items(&view, &items).await?;
         }
-        self.on_view(view).await
+        self.on_view(view, now_ms).await
     }
 
-    async fn on_view(&self, view: Arc<View>) -> Result<Effects, RequestError> {
+    async fn on_view(&self, view: Arc<View>, now_ms: u64) -> Result<Effects, RequestError> {
         let mut attempt =
-            |units: &[&Unit]| self.attempt(Source::Worker(&view), units, Allowance::SHORT);
+            |units: &[&Unit]| self.attempt(Source::Worker(&view), now_ms, units, Allowance::SHORT);
         let effects = self.batch.with_units(&mut |units| together_or_singly(units, &mut attempt));
         if effects.replies.is_empty() {
-            Ok(Box::pin(self.in_background(Some(view))).await?.1)
+            Ok(Box::pin(self.in_background(Some((view, now_ms)))).await?.1)
         } else {
             Ok(effects)
         }
@@ -154,10 +156,10 @@ impl Job {
         })
     }
 
-    /// Drafts the first unit on `view`, or on the latest one.
+    /// Drafts the first unit on a view with its time, or on the latest one.
     async fn in_background(
         &self,
-        view: Option<Arc<View>>,
+        timed_view: Option<(Arc<View>, u64)>,
     ) -> Result<(Reads, Effects), RequestError> {
         let (job, server) = (self.clone(), &self.server);
         let permits = if self.batch.units()[0].has_script() {
@@ -167,11 +169,12 @@ impl Job {
         };
         let permit = permits.acquire().await?;
         server.region.metrics().redis_background_runs.inc();
-        let view = view.map_or_else(|| server.region.feed_view(), Ok)?;
+        let (view, now_ms) = timed_view.map_or_else(|| server.region.timed_view(), Ok)?;
         let drafted = run_blocking(permit, move || {
             let mut reads = Reads::default();
             let source = Source::Background(&view, &mut reads, Instant::now());
-            let effects = outcome(job.attempt(source, &[&job.batch.units()[0]], Allowance::LONG));
+            let effects =
+                outcome(job.attempt(source, now_ms, &[&job.batch.units()[0]], Allowance::LONG));
             (
                 reads,
                 if effects.replies.is_empty() {

@@ -60,7 +60,8 @@ impl Procedure for Write {
 
 fn execute(job: &Job, units: &[&Unit], allowance: Allowance, items: &mut dyn Items) -> Effects {
     together_or_singly(units, &mut |units| {
-        let effects = job.attempt(Source::Leader(items), units, allowance)?;
+        let now_ms = items.now_ms();
+        let effects = job.attempt(Source::Leader(items), now_ms, units, allowance)?;
         commit(items, &Reads::default(), effects)
     })
 }

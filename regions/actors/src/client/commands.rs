@@ -56,8 +56,8 @@ impl ClientContext {
 }
 
 impl Client<'_> {
-    /// Returns a view at the table's read level. The caller checks each key against the grant, and adds what it
-    /// reads to the session.
+    /// Returns a view at the table's read level. The caller checks each key against the grant, adds what it
+    /// reads to the session, and judges deadlines by [`ClientContext::expiry_ms`].
     pub async fn view_for(
         &mut self,
         commands: Commands<'_>,
@@ -148,7 +148,11 @@ impl Call<'_> {
         // An `async` home decides without a majority.
         let deadline = Instant::now() + self.guarantees.timeout;
         Ok(match self.reach_home(&[table.id], demand, deadline).await? {
-            Served::Here(_) => Served::Here(self.region.view()),
+            Served::Here(_) => {
+                let (view, expiry_ms) = self.region.timed_view()?;
+                self.client.view_expiry_ms = Some(expiry_ms);
+                Served::Here(view)
+            }
             Served::Elsewhere(reply) => Served::Elsewhere(reply),
         })
     }

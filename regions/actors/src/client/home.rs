@@ -241,7 +241,7 @@ impl Call<'_> {
         confirmed.map_err(|_| {
             self.unavailable(own, "no majority confirms that it is still the home".to_owned())
         })?;
-        let (read, expiry_ms) = self.region.timed_view();
+        let (read, expiry_ms) = self.region.timed_view()?;
         fetch_items(&read, item).await?;
         let changes = Replicas::changes(&read, item)?;
         for table in tables {

@@ -6,6 +6,7 @@ use tombolo_datatypes::ItemState;
 use tombolo_storage::View;
 
 use super::Region;
+use crate::error::RequestError;
 
 impl Region {
     /// Returns the time up to which deadlines have passed, in ms since 1970.
@@ -18,12 +19,13 @@ impl Region {
         if state.may_expire() { self.expiry_ms() } else { 0 }
     }
 
-    /// Returns the current view, and the time up to which deadlines have passed as of that view.
-    pub(crate) fn timed_view(&self) -> (Arc<View>, u64) {
+    /// Returns the current view, and the time up to which deadlines have passed as of that view. Fails if a state
+    /// transfer may have left the view incomplete.
+    pub fn timed_view(&self) -> Result<(Arc<View>, u64), RequestError> {
         let clock_ms = self.0.home_clock.view_ms();
-        let view = self.view();
+        let view = self.feed_view()?;
         let expiry_ms = view.catalog().expiry_ms(clock_ms);
-        (view, expiry_ms)
+        Ok((view, expiry_ms))
     }
 
     pub(super) fn clock_ms(&self) -> u64 {

@@ -7,6 +7,7 @@ mod forwarding;
 mod groups;
 mod homes;
 mod leader_follower;
+mod leases;
 mod lost_home;
 mod quorum;
 mod void_versions;

@@ -1,0 +1,60 @@
+//! A `strong` read judges deadlines as of its view, however long that view waits for its confirmation.
+
+use std::thread;
+use std::time::{Duration, Instant};
+
+use serde_json::{Value, json};
+
+use super::{home_at, put, wait_serving};
+use crate::support::{Cluster, Distance, Region, RespClient, listen_for_redis, throttle};
+
+/// The time in which the reads reach the home. If they come later, they prove less.
+const ARRIVAL: Duration = Duration::from_millis(200);
+
+/// Reads the lease in each way that waits for all writes of the view. Returns true for a read that found it gone.
+fn is_missed(home: &Region, way: usize) -> bool {
+    match way {
+        0 => RespClient::to(home).ask("GET lease") == "nil",
+        1 => {
+            let reads = json!({"reads": [{"table": "redis-0", "key": "lease"}]});
+            home.call("POST", "/v1/reads", Some(&reads)).body["items"] == json!([Value::Null])
+        }
+        _ => {
+            home.call("GET", "/v1/tables/redis-0/items?prefix=lease", None).body["items"]
+                == json!([])
+        }
+    }
+}
+
+/// Returns the reads that missed the lease, or `None` if its renewal came too late.
+fn missed_reads(home: &Region, ttl: Duration) -> Option<[bool; 3]> {
+    let taken = RespClient::to(home).ask(&format!("SET lease ann PX {}", ttl.as_millis()));
+    assert_eq!(taken, "OK");
+    let deadline = Instant::now() + ttl;
+    home.control_link("c", "pause");
+    put(home, "redis-0", "unconfirmed?timeout_ms=10", &[], 1).expect(504);
+    thread::scope(|scope| {
+        let reads = [0, 1, 2].map(|way| scope.spawn(move || is_missed(home, way)));
+        throttle(ARRIVAL);
+        let mut holder = RespClient::to(home);
+        holder.tell("PERSIST lease");
+        throttle(deadline.saturating_duration_since(Instant::now()));
+        home.control_link("c", "resume");
+        let missed = reads.map(|read| read.join().unwrap());
+        (holder.next_text() == "1").then_some(missed)
+    })
+}
+
+#[test]
+fn no_strong_read_misses_a_lease_that_was_renewed_in_time() {
+    let cluster = Cluster::start_with(Distance::None, &listen_for_redis);
+    let a = cluster.at("a");
+    let table = json!({"type": "redis", "consistency": "strong", "strategy": home_at("a", "sync")});
+    a.call("PUT", "/v1/tables/redis-0", Some(&table)).expect(201);
+    wait_serving(a, "redis-0");
+    let missed = (1..=10).find_map(|attempt| {
+        cluster.converge();
+        missed_reads(a, Duration::from_millis(500 + 250 * attempt))
+    });
+    assert_eq!(missed, Some([false; 3]));
+}
