@@ -3,17 +3,18 @@
 //! actix-http has such a loop, but it limits neither streams nor idle time, runs a request on after its reset,
 //! and does not announce a stop.
 
+mod heads;
+mod paced;
+
 use core::future::poll_fn;
 use core::pin::pin;
 use core::time::Duration;
-use std::time::SystemTime;
 
 use actix_http::error::PayloadError;
 use actix_web::HttpResponse;
 use actix_web::body::{BodySize, MessageBody as _};
 use actix_web::dev::Payload;
 use actix_web::http::Method;
-use actix_web::http::header::{self, HeaderMap, HeaderValue, HttpDate, TryIntoHeaderValue as _};
 use actix_web::web::Bytes;
 use futures_util::stream::{self, FuturesUnordered, StreamExt as _};
 use h2::server::{Builder, SendResponse};
@@ -21,6 +22,8 @@ use h2::{Reason, RecvStream};
 use tokio::time::{Instant, sleep, timeout};
 use tombolo_tls::TlsStream;
 
+use self::heads::Received;
+use self::paced::Paced;
 use super::api::RequestHead;
 use super::listener::HEAD_TIMEOUT;
 use super::startup_gate::StartupGate;
@@ -32,6 +35,10 @@ const STREAMS_MAX: u32 = 128;
 const HEAD_BYTES_MAX: u32 = 128 << 10;
 /// The bytes of bodies that one connection may send ahead.
 const WINDOW_BYTES: u32 = 1 << 20;
+/// The most unread frames of bodies on one connection, if each has one byte. The window does not count their overhead.
+const SHORT_FRAMES_MAX: usize = 4_096;
+/// h2 charges a frame the bytes by which it is shorter than this.
+const FRAME_OVERHEAD_BYTES: usize = 256;
 /// The time in which an idle client must confirm that its connection ends.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(1);
 
@@ -55,7 +62,9 @@ pub(super) async fn serve(
     let mut builder = Builder::new();
     builder.max_concurrent_streams(STREAMS_MAX).max_header_list_size(HEAD_BYTES_MAX);
     builder.initial_window_size(WINDOW_BYTES).initial_connection_window_size(WINDOW_BYTES);
-    let Ok(Ok(mut server)) = timeout(HEAD_TIMEOUT, builder.handshake(stream)).await else {
+    builder.data_frame_budget(SHORT_FRAMES_MAX * (FRAME_OVERHEAD_BYTES - 1));
+    let Ok(Ok(mut server)) = timeout(HEAD_TIMEOUT, builder.handshake(Paced::new(stream))).await
+    else {
         return tracing::debug!("a client did not begin HTTP/2");
     };
     let (mut running, mut is_closing) = (FuturesUnordered::new(), false);
@@ -96,11 +105,15 @@ async fn answer(
     mut respond: SendResponse<Bytes>,
     stall: Duration,
 ) {
-    let (http::request::Parts { method, uri, headers, .. }, body) = request.into_parts();
-    let mut headers = HeaderMap::from(headers);
-    if let Some(host) = uri.authority().and_then(|it| HeaderValue::from_str(it.as_str()).ok()) {
-        headers.insert(header::HOST, host);
-    }
+    let (head, body) = request.into_parts();
+    let Received { method, uri, headers } = match heads::received(&head) {
+        Ok(received) => received,
+        Err(error) => {
+            tracing::debug!(%error, "cannot read an HTTP/2 request");
+            return respond.send_reset(Reason::PROTOCOL_ERROR);
+        }
+    };
+    drop(head);
     let head = RequestHead { connection, method: &method, uri: &uri, headers: &headers };
     let reply = tokio::select! {
         biased;
@@ -134,17 +147,11 @@ async fn send(
 ) -> Result<(), h2::Error> {
     let (head, body) = reply.into_parts();
     let mut body = pin!(body);
-    let mut response = http::Response::new(());
-    *response.status_mut() = head.status();
-    let headers = response.headers_mut();
-    headers.extend(head.headers().iter().map(|(name, value)| (name.clone(), value.clone())));
-    headers.extend(
-        HttpDate::from(SystemTime::now()).try_into_value().ok().map(|date| (header::DATE, date)),
-    );
+    let mut response = heads::to_send(head.head()).map_err(|_| Reason::INTERNAL_ERROR)?;
     let mut left = match body.size() {
         _ if matches!(head.status().as_u16(), 204 | 304) => Some(0),
         BodySize::Sized(bytes) => {
-            headers.insert(header::CONTENT_LENGTH, bytes.into());
+            response.headers_mut().insert(http::header::CONTENT_LENGTH, bytes.into());
             Some(bytes)
         }
         BodySize::None => Some(0),

@@ -1,5 +1,7 @@
 //! These tests speak HTTP/2 over TLS to both listeners.
 
+mod frames;
+
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
@@ -14,6 +16,7 @@ use tempfile::TempDir;
 use tokio::net::TcpStream;
 use tokio::task::JoinHandle;
 use tokio_rustls::TlsConnector;
+use tokio_rustls::client::TlsStream;
 use tombolo_tls::{Authority, Validity};
 use tombolo_topology::Settings;
 use tombolo_topology::settings::TlsMode;
@@ -22,13 +25,9 @@ use crate::support::Running;
 
 /// Starts a region that also accepts TLS, with the register table `reg`. The directory has its authority.
 async fn start(set: impl FnOnce(&mut Settings)) -> (Running, TempDir) {
-    let (directory, validity) = (tempfile::tempdir().unwrap(), Validity::days(1));
+    let directory = tempfile::tempdir().unwrap();
     let running = Running::start_with(|settings| {
-        let authority =
-            Authority::create(directory.path(), &settings.cluster.id, validity).unwrap();
-        let own = authority.issue(settings.region.name, &[], validity).unwrap();
-        (settings.tls.cert_file, settings.tls.key_file) = (own.certificate.into(), own.key.into());
-        (settings.tls.api, settings.tls.admin) = (TlsMode::Optional, TlsMode::Optional);
+        offer_tls(settings, &directory);
         set(settings);
     })
     .await;
@@ -36,12 +35,17 @@ async fn start(set: impl FnOnce(&mut Settings)) -> (Running, TempDir) {
     (running, directory)
 }
 
-/// Returns a connection, and a task that ends with it.
+/// Lets both listeners accept TLS, with a new authority in `directory`.
+pub(crate) fn offer_tls(settings: &mut Settings, directory: &TempDir) {
+    let validity = Validity::days(1);
+    let authority = Authority::create(directory.path(), &settings.cluster.id, validity).unwrap();
+    let own = authority.issue(settings.region.name, &[], validity).unwrap();
+    (settings.tls.cert_file, settings.tls.key_file) = (own.certificate.into(), own.key.into());
+    (settings.tls.api, settings.tls.admin) = (TlsMode::Optional, TlsMode::Optional);
+}
+
 #[expect(deprecated, reason = "the product uses this provider")]
-async fn connect(
-    address: SocketAddr,
-    authority: &TempDir,
-) -> (SendRequest<Bytes>, JoinHandle<Result<(), h2::Error>>) {
+async fn handshake(address: SocketAddr, authority: &TempDir) -> TlsStream<TcpStream> {
     let mut roots = RootCertStore::empty();
     let file = Authority::files(authority.path()).certificate;
     roots.add(CertificateDer::from_pem_file(file).unwrap()).unwrap();
@@ -52,11 +56,20 @@ async fn connect(
     config.alpn_protocols = vec![b"h2".to_vec(), b"http/1.1".to_vec()];
     let stream = TcpStream::connect(address).await.unwrap();
     let stream = TlsConnector::from(Arc::new(config)).connect(address.ip().into(), stream).await;
-    let (client, connection) = h2::client::handshake(stream.unwrap()).await.unwrap();
+    stream.unwrap()
+}
+
+/// Returns a connection, and a task that ends with it.
+pub(crate) async fn connect(
+    address: SocketAddr,
+    authority: &TempDir,
+) -> (SendRequest<Bytes>, JoinHandle<Result<(), h2::Error>>) {
+    let stream = handshake(address, authority).await;
+    let (client, connection) = h2::client::handshake(stream).await.unwrap();
     (client, tokio::spawn(connection))
 }
 
-fn head(method: &str, path: &str) -> http::Request<()> {
+pub(crate) fn head(method: &str, path: &str) -> http::Request<()> {
     http::Request::builder()
         .method(method)
         .uri(format!("https://localhost{path}"))
