@@ -6,6 +6,7 @@
 //!  a peer's header ────────────────────────────────────────────▶ Principal ───────────▶ rule ─▶ handler
 //! ```
 //!
+//! The request's [guard](crate::request::guard) then checks the credential for as long as the request lasts.
 //! Without `security.tokens`, clients have no principal and their credentials are not read.
 
 pub(crate) mod credential;
@@ -17,6 +18,7 @@ mod penalties;
 mod signatures;
 
 use core::net::SocketAddr;
+use core::sync::atomic::AtomicUsize;
 use core::time::Duration;
 use std::io;
 use std::sync::Arc;
@@ -27,7 +29,7 @@ use tombolo_protocol::{PRINCIPAL_HEADER, decode_principal};
 use tombolo_replication::access::{Principal, Secret, TokenRefusal};
 use tombolo_topology::Settings;
 
-pub(crate) use self::credential::bearer;
+use self::credential::{Credential, bearer};
 use self::jwt::JwtVerifier;
 use self::limits::Limits;
 pub(crate) use self::limits::Usage;
@@ -48,6 +50,8 @@ pub(crate) struct Access {
     jwt: Option<JwtVerifier>,
     pub(crate) limits: Limits,
     guesses: Penalties,
+    /// The number of times that this node has begun to serve its region, as its holder or as a follower.
+    roles: AtomicUsize,
 }
 
 impl Access {
@@ -59,12 +63,13 @@ impl Access {
             jwt: JwtVerifier::start(&settings.jwt)?,
             limits: Limits::new(&settings.security),
             guesses: Penalties::default(),
+            roles: AtomicUsize::new(0),
         })
     }
 
     /// Gives the request its principal, and refuses it unless `rule` and the limits allow it.
     pub(crate) async fn admit(
-        &self,
+        self: &Arc<Self>,
         region: &Region,
         request: &mut ApiRequest<'_>,
         rule: Rule,
@@ -79,7 +84,12 @@ impl Access {
                 Some(self.verify_sent(region, request, bearer(request.headers)?).await?)
             }
             Source::Client(_) | Source::Console => match self.logins.credential(request.headers) {
-                Some(credential) => Some(self.verify(region, &credential).await?),
+                Some(credential) => {
+                    let principal = self.verify(region, &credential).await?;
+                    let id = self.logins.id(request.headers).ok_or(BadCredential::Missing)?;
+                    self.watch(region, request, Credential::Login(id));
+                    Some(principal)
+                }
                 None => Some(self.verify_sent(region, request, bearer(request.headers)?).await?),
             },
         };
@@ -128,17 +138,19 @@ impl Access {
         }
     }
 
-    /// Verifies the credential that `request` has sent, and delays the answer to a guess.
+    /// Verifies the credential that `request` has sent, and has its guard watch it. Delays the answer to a guess.
     pub(crate) async fn verify_sent(
-        &self,
+        self: &Arc<Self>,
         region: &Region,
         request: &ApiRequest<'_>,
         credential: &str,
     ) -> Result<Arc<Principal>, Problem> {
-        match request.connection() {
-            Some(connection) => self.verify_from(region, connection.from(), credential).await,
-            None => self.verify(region, credential).await,
-        }
+        let principal = match request.connection() {
+            Some(connection) => self.verify_from(region, connection.from(), credential).await?,
+            None => self.verify(region, credential).await?,
+        };
+        self.watch(region, request, Credential::Sent(credential.into()));
+        Ok(principal)
     }
 
     /// Verifies the credential of the client at `from`, and delays the answer to a guess.
@@ -162,15 +174,24 @@ impl Access {
         region: &Region,
         credential: &str,
     ) -> Result<Arc<Principal>, Problem> {
-        if let Some(jwt) = self.jwt.as_ref().filter(|_| !credential.starts_with(Secret::PREFIX)) {
-            return Box::pin(jwt.verify(credential)).await;
+        match self.verifier_of(credential) {
+            Some(jwt) => Box::pin(jwt.verify(credential)).await,
+            None => verify_token(region, credential),
         }
-        let secret = credential.parse().map_err(BadCredential::Token)?;
-        region.tokens().check(&secret).map_err(|error| match error {
-            Unverified::Refused(refusal) => BadCredential::Token(refusal).into(),
-            Unverified::Outdated => Problem::TokensOutdated,
-        })
     }
+
+    /// Returns `None` if `credential` can only be a token.
+    fn verifier_of(&self, credential: &str) -> Option<&JwtVerifier> {
+        self.jwt.as_ref().filter(|_| !credential.starts_with(Secret::PREFIX))
+    }
+}
+
+fn verify_token(region: &Region, token: &str) -> Result<Arc<Principal>, Problem> {
+    let secret = token.parse().map_err(BadCredential::Token)?;
+    region.tokens().check(&secret).map_err(|error| match error {
+        Unverified::Refused(refusal) => BadCredential::Token(refusal).into(),
+        Unverified::Outdated => Problem::TokensOutdated,
+    })
 }
 
 /// Returns the principal on whose behalf a peer calls.

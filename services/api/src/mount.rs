@@ -1,7 +1,8 @@
 //! A mount serves another protocol below one prefix of the API listener.
 //!
 //! It shares REST's connections, TLS, credentials, limits and memory. It does its own routing, and words its own
-//! errors. It reaches items only through [`Caller::client`], which checks the grant.
+//! errors. It reaches items only through [`Caller::client`], which checks the grant. Its bodies and answers
+//! end with their credential, without its help.
 //!
 //! A protocol without HTTP is a [`SocketService`], which gets whole connections from the Redis listener.
 
@@ -15,8 +16,10 @@ use core::fmt::Debug;
 use std::sync::Arc;
 
 use actix_web::HttpResponse;
-use actix_web::http::StatusCode;
+use actix_web::http::{StatusCode, header};
+use actix_web::web::Bytes;
 use futures_util::future::LocalBoxFuture;
+use serde_json::json;
 use tokio::net::TcpStream;
 use tokio_util::either::Either;
 use tombolo_actors::RequestError;
@@ -25,7 +28,9 @@ use tombolo_tls::TlsStream;
 pub use self::admission::Admission;
 pub use self::caller::Caller;
 pub use self::request::MountRequest;
+pub use self::upgrade::ClientBytes;
 use crate::problem::{Problem, Subject};
+use crate::request::guard;
 
 /// The server of one protocol. All HTTP workers share it.
 pub trait Mount: Debug + Send + Sync {
@@ -34,6 +39,27 @@ pub trait Mount: Debug + Send + Sync {
 
     /// Answers a request on an HTTP worker. The request has no principal before [`MountRequest::admit`].
     fn answer<'a>(&'a self, request: &'a mut MountRequest<'_>) -> LocalBoxFuture<'a, HttpResponse>;
+
+    /// Words a refusal, also one of the server: a foreign origin, or a credential that has ended meanwhile.
+    fn refuse(&self, Refusal { status, code, detail }: Refusal) -> HttpResponse {
+        let mut response = HttpResponse::build(status);
+        if status == StatusCode::UNAUTHORIZED {
+            response.insert_header((header::WWW_AUTHENTICATE, "Bearer"));
+        }
+        let problem = json!({"status": status.as_u16(), "code": code, "detail": detail});
+        response.content_type("application/problem+json").body(problem.to_string())
+    }
+}
+
+/// Lets a stream end in order when its credential ends. Any other answer breaks off.
+///
+/// `words` returns the bytes that replace the stream's next chunk and all later ones. It returns `None` if that chunk
+/// must still be sent, because it continues a message.
+pub fn set_farewell(
+    response: &mut HttpResponse,
+    words: impl Fn(Refusal) -> Option<Bytes> + 'static,
+) {
+    guard::set_farewell(response, move |problem| words(problem.into()));
 }
 
 /// A client's connection, after any TLS handshake.

@@ -175,7 +175,10 @@ pub(crate) enum Problem {
          admin.hosts_allowed"
     )]
     ForeignHost { host: String },
-    #[error("the admin listener refuses cross-origin requests from {origin:?}")]
+    #[error(
+        "the admin listener refuses cross-origin requests from {origin:?}; if that page is its \
+         console, add the name to admin.hosts_allowed"
+    )]
     ForeignOrigin { origin: String },
     #[error("the origin {origin:?} is not in http.cors_allow_origins")]
     UnlistedOrigin { origin: String },

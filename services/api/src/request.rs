@@ -9,6 +9,7 @@ pub(crate) mod definition;
 pub(crate) mod entries;
 pub(crate) mod forwarding;
 pub(crate) mod guarantees;
+pub(crate) mod guard;
 pub(crate) mod idempotency;
 pub(crate) mod javascript;
 pub(crate) mod patch;
@@ -17,6 +18,7 @@ pub(crate) mod query;
 pub(crate) mod sessions;
 pub(crate) mod ttl;
 
+use core::pin::pin;
 use std::borrow::Cow;
 
 use actix_web::HttpResponse;
@@ -34,6 +36,7 @@ use tombolo_replication::{Key, SpanContext};
 use self::audit::AuditTrail;
 use self::body::{BodyLimits, Media, parse_json};
 use self::context::ApiContext;
+use self::guard::Guard;
 use self::query::Query;
 use crate::http::connections::{ClientConnection, Relayed};
 use crate::http::percent::{Plus, decode};
@@ -60,6 +63,8 @@ pub(crate) struct ApiRequest<'a> {
     pub(crate) route: Option<Route<'a>>,
     pub(crate) headers: &'a HeaderMap,
     pub(crate) payload: Payload,
+    /// It watches the credential once a client's request is admitted.
+    pub(crate) guard: &'a Guard,
     /// The body's part of the memory for requests, once it is read.
     pub(crate) reservation: Option<OwnedSemaphorePermit>,
     /// The session, and the guarantees that the response reports.
@@ -176,9 +181,15 @@ impl<'a> ApiRequest<'a> {
         cx: &ApiContext,
         limits: BodyLimits,
     ) -> Result<Bytes, Problem> {
-        let (body, reservation) =
-            cx.body_budget.read(self.headers, &mut self.payload, limits).await?;
+        let read = pin!(cx.body_budget.read(self.headers, &mut self.payload, limits));
+        let (body, reservation) = self.guard.during(read).await??;
         self.reservation = reservation;
         Ok(body)
+    }
+
+    /// Reads an operator's body, which must not wait for the memory that applications hold.
+    pub(crate) async fn unreserved_body(&mut self, limits: BodyLimits) -> Result<Bytes, Problem> {
+        let read = pin!(body::read(self.headers, &mut self.payload, limits));
+        self.guard.during(read).await?
     }
 }

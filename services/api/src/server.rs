@@ -9,6 +9,7 @@ pub(crate) mod host_check;
 mod http2;
 mod listener;
 mod node;
+mod origin;
 mod redis;
 pub(crate) mod send_budget;
 pub(crate) mod startup_gate;

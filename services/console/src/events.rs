@@ -18,7 +18,6 @@ use futures_util::{StreamExt, stream};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::Instant;
 
-use crate::backend::AdminCall;
 use crate::cluster::alarms::AlarmBadge;
 use crate::console::route;
 use crate::context::{Context, Method};
@@ -29,14 +28,15 @@ use crate::view::{Page, Rendered};
 pub(crate) const EVENT_STREAMS_MAX: usize = 32;
 const INTERVAL: Duration = Duration::from_millis(500);
 const ALARMS_INTERVAL: Duration = Duration::from_secs(1);
-/// A page that is not live makes no calls, so its stream checks the session this often.
-const SESSION_CHECK_INTERVAL: Duration = Duration::from_secs(10);
+
+/// The last event of a stream whose session has ended. The server sends it if it finds that first.
+pub const ENDED_EVENT: &str = "event: ended\ndata: \n\n";
 
 struct Subscription {
     cx: Context,
     /// The content that the browser has.
     sent: String,
-    /// The earliest time for the next rendering or check of the session.
+    /// The earliest time for the next rendering.
     due: Instant,
     is_live: bool,
     /// The badge that the browser has.
@@ -65,7 +65,7 @@ pub(crate) fn respond(cx: Context, streams: Arc<Semaphore>) -> Response {
                     (subscription, INTERVAL),
                 ))
             })
-            .chain(stream::iter([event("ended", "")]))
+            .chain(stream::iter([ENDED_EVENT.to_owned()]))
             .boxed_local()
         }
         Err(_) => stream::iter([event("busy", "")]).boxed_local(),
@@ -81,8 +81,7 @@ impl Subscription {
             return Some(event("beat", ""));
         }
         let Some(path) = self.cx.filled("live").filter(|_| self.is_live) else {
-            self.due = Instant::now() + SESSION_CHECK_INTERVAL;
-            return (!self.has_session_ended().await).then(|| event("beat", ""));
+            return Some(event("beat", ""));
         };
         Some(match route(&self.cx, Method::Get, path).await {
             Ok(Rendered::Page(Page { html, refresh: Some(refresh), .. })) => {
@@ -111,13 +110,6 @@ impl Subscription {
         let badge =
             AlarmBadge::read(&self.cx).await.filter(|it| self.alarms.as_ref() != Some(it))?;
         Some(event("alarms", &self.alarms.insert(badge).to_string()))
-    }
-
-    /// Asks with a call that every scope may make.
-    async fn has_session_ended(&self) -> bool {
-        let call = AdminCall::get("/v1/tables");
-        self.cx.principal().is_some()
-            && self.cx.send(call).await.is_err_and(|error| error.is_unauthenticated())
     }
 }
 

@@ -33,4 +33,5 @@ pub use backend::{AdminCall, AdminReply, Backend};
 pub use console::{Access, AlarmSummary, Console};
 pub use data::difference::{Difference, FieldDifference};
 pub use data::rehearsal::{Rehearsal, RehearsedItem};
+pub use events::ENDED_EVENT;
 pub use http::{Request, Response, ResponseBody};

@@ -1,6 +1,7 @@
 //! `_compact` drops the bodies of replaced revisions from the caller's documents, in all regions.
 
 use tombolo_actors::host::blocking;
+use tombolo_api::mount::MountRequest;
 use tombolo_datatypes::{Revise, RevisionsState};
 use tombolo_replication::Key;
 use tombolo_replication::access::Scope;
@@ -11,11 +12,15 @@ use crate::database::Database;
 use crate::error::CouchError;
 
 /// Compacts one batch of documents after the other, and returns when all are done.
-pub(crate) async fn run(mut db: Database) -> Result<(), CouchError> {
+pub(crate) async fn run(
+    mut db: Database,
+    request: &mut MountRequest<'_>,
+) -> Result<(), CouchError> {
     db.caller.grant().check_scope(Scope::Write)?;
     let mut rest = Some(KeyRange::all().with_prefix(db.key_prefix()));
     while let Some(range) = rest {
-        db.caller.check().await?;
+        db.caller.check_running()?;
+        request.check_credential()?;
         let reader = db.clone();
         let keys;
         (keys, rest) =

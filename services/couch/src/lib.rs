@@ -41,7 +41,7 @@ use futures_util::future::LocalBoxFuture;
 use md5::{Digest, Md5};
 use serde_json::json;
 use tombolo_actors::Region;
-use tombolo_api::mount::{Mount, MountRequest};
+use tombolo_api::mount::{Mount, MountRequest, Refusal};
 use tombolo_datatypes::DataType;
 
 use self::changes::Feeds;
@@ -118,7 +118,7 @@ impl Couch {
             (Resource::BulkGet, _) => bulk_get::answer(db, &query, request).await,
             (Resource::RevsDiff, _) => revs_diff::answer(db, request).await,
             (Resource::Compact, _) => {
-                compaction::run(db).await.map(|()| reply::ok(StatusCode::ACCEPTED))
+                compaction::run(db, request).await.map(|()| reply::ok(StatusCode::ACCEPTED))
             }
             (Resource::ViewCleanup, _) => Ok(reply::ok(StatusCode::ACCEPTED)),
             // Every write is durable before its answer.
@@ -148,16 +148,22 @@ impl Mount for Couch {
     }
 
     fn answer<'a>(&'a self, request: &'a mut MountRequest<'_>) -> LocalBoxFuture<'a, HttpResponse> {
-        Box::pin(async {
-            let mut response = self.dispatch(request).await.unwrap_or_else(|it| it.response());
-            let headers = response.headers_mut();
-            headers.insert(X_CONTENT_TYPE_OPTIONS, HeaderValue::from_static("nosniff"));
-            if !headers.contains_key(CACHE_CONTROL) {
-                headers.insert(CACHE_CONTROL, HeaderValue::from_static("no-store"));
-            }
-            response
-        })
+        Box::pin(async { finish(self.dispatch(request).await.unwrap_or_else(|it| it.response())) })
     }
+
+    fn refuse(&self, refusal: Refusal) -> HttpResponse {
+        finish(CouchError::from(refusal).response())
+    }
+}
+
+/// Adds the headers of every answer.
+fn finish(mut response: HttpResponse) -> HttpResponse {
+    let headers = response.headers_mut();
+    headers.insert(X_CONTENT_TYPE_OPTIONS, HeaderValue::from_static("nosniff"));
+    if !headers.contains_key(CACHE_CONTROL) {
+        headers.insert(CACHE_CONTROL, HeaderValue::from_static("no-store"));
+    }
+    response
 }
 
 async fn create(

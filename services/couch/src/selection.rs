@@ -110,8 +110,7 @@ impl Selection {
             let read = self
                 .read(move |slice| Ok((listing.fill(slice, &mut out)?.then_some(listing), out)));
             let (rest, out) = read.await?;
-            // This comes last, so that nothing written after a revocation is sent.
-            db.caller.check().await?;
+            db.caller.check_running()?;
             match rest {
                 Some(rest) if out.is_empty() => listing = rest,
                 _ => return Ok((out.into(), rest)),

@@ -21,10 +21,9 @@ mod socket;
 use std::sync::Arc;
 
 use actix_web::HttpResponse;
-use actix_web::http::{StatusCode, header};
+use actix_web::http::StatusCode;
 use futures_util::future::LocalBoxFuture;
 use percent_encoding::percent_decode_str;
-use serde_json::json;
 use tombolo_actors::{Region, RequestError};
 use tombolo_api::mount::{Mount, MountRequest, Refusal};
 use tombolo_replication::Key;
@@ -52,9 +51,9 @@ impl Yjs {
             let detail = format!("Table {name:?} has the type {}, not text", table.shape.data_type);
             return Err(Refusal { status: StatusCode::CONFLICT, code: "wrong_type", detail });
         }
-        let (mut response, payload) = request.upgrade()?;
+        let (response, incoming) = request.upgrade()?;
         let seat = self.0.enter(&table, key)?;
-        Ok(response.body(socket::open(seat, caller, may_write, payload)))
+        Ok(socket::open(seat, caller, may_write, response, incoming))
     }
 }
 
@@ -64,7 +63,9 @@ impl Mount for Yjs {
     }
 
     fn answer<'a>(&'a self, request: &'a mut MountRequest<'_>) -> LocalBoxFuture<'a, HttpResponse> {
-        Box::pin(async { self.connect(request).await.unwrap_or_else(|refusal| refuse(&refusal)) })
+        Box::pin(async {
+            self.connect(request).await.unwrap_or_else(|refusal| self.refuse(refusal))
+        })
     }
 }
 
@@ -76,13 +77,4 @@ fn parse_path(path: &str) -> Result<(&str, Key), Refusal> {
     let key = percent_decode_str(key).decode_utf8();
     let key = key.map_err(|_| bad_key("The key is not UTF-8".into()))?;
     Ok((table, Key::new(&key).map_err(|error| bad_key(error.to_string()))?))
-}
-
-fn refuse(Refusal { status, code, detail }: &Refusal) -> HttpResponse {
-    let mut response = HttpResponse::build(*status);
-    if *status == StatusCode::UNAUTHORIZED {
-        response.insert_header((header::WWW_AUTHENTICATE, "Bearer"));
-    }
-    let problem = json!({"status": status.as_u16(), "code": code, "detail": detail});
-    response.content_type("application/problem+json").body(problem.to_string())
 }

@@ -2,7 +2,9 @@
 //!
 //! A room never waits for an editor. One that falls behind is cut off, and catches up when it reconnects.
 
+use core::cell::Cell;
 use std::collections::VecDeque;
+use std::rc::Rc;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use actix_http::ws::{OpCode, Parser};
@@ -106,22 +108,32 @@ impl Outbox {
         self.closed.wait().await
     }
 
+    /// Returns the last frame, once the socket is closed.
+    pub(crate) fn close_frame(&self) -> Option<Bytes> {
+        let close = self.closed.get()?;
+        let mut frame = BytesMut::new();
+        Parser::write_close(&mut frame, Some(close.reason()), false);
+        Some(frame.freeze())
+    }
+
     /// Returns the bytes for the connection, which end with the close frame.
-    pub(crate) fn chunks(self: Arc<Self>) -> impl Stream<Item = Bytes> {
-        stream::unfold(Some((self, Bytes::new())), async |state| {
-            let (outbox, mut rest) = state?;
+    ///
+    /// `may_close` tells whether a close frame could stand in place of the latest chunk.
+    pub(crate) fn chunks(self: Arc<Self>, may_close: Rc<Cell<bool>>) -> impl Stream<Item = Bytes> {
+        stream::unfold(Some((self, Bytes::new(), may_close)), async |state| {
+            let (outbox, mut rest, may_close) = state?;
+            may_close.set(rest.is_empty());
             while rest.is_empty() {
-                if let Some(close) = outbox.closed.get() {
-                    let mut frame = BytesMut::new();
-                    Parser::write_close(&mut frame, Some(close.reason()), false);
-                    return Some((frame.freeze(), None));
+                if let Some(frame) = outbox.close_frame() {
+                    may_close.set(false);
+                    return Some((frame, None));
                 }
                 match outbox.pop() {
                     Some(frame) => rest = frame,
                     None => outbox.changed.notified().await,
                 }
             }
-            Some((rest.split_to(rest.len().min(CHUNK_BYTES)), Some((outbox, rest))))
+            Some((rest.split_to(rest.len().min(CHUNK_BYTES)), Some((outbox, rest, may_close))))
         })
     }
 
@@ -156,8 +168,21 @@ mod tests {
                 outbox.send(&Message::Update(vec![0; 1 << 20].into()));
             }
             assert!(memory.reserve(memory_mib << 20).is_ok());
-            let sent: Vec<_> = outbox.chunks().collect().await;
+            let sent: Vec<_> = outbox.chunks(Rc::default()).collect().await;
             assert_eq!(sent, [&b"\x88\x1d\x03\xf0The editor reads too slowly"[..]]);
         }
+    }
+
+    #[tokio::test]
+    async fn a_close_frame_may_replace_only_the_first_chunk_of_another_frame() {
+        let outbox = Outbox::new(Budget::of(1 << 20));
+        let may_close = Rc::new(Cell::new(false));
+        outbox.send(&Message::Update(vec![0; CHUNK_BYTES].into()));
+        let chunks = Arc::clone(&outbox).chunks(Rc::clone(&may_close));
+        let flags = chunks.map(|_| {
+            outbox.close(Close::Left);
+            may_close.get()
+        });
+        assert_eq!(flags.collect::<Vec<_>>().await, [true, false, false]);
     }
 }

@@ -2,18 +2,20 @@
 
 mod frames;
 
+use core::cell::Cell;
 use core::convert::Infallible;
 use core::time::Duration;
+use std::rc::Rc;
 use std::sync::Arc;
 
 use actix_http::ws::OpCode;
-use actix_web::body::{BodyStream, MessageBody};
-use actix_web::dev::Payload;
+use actix_web::body::BodyStream;
 use actix_web::web::Bytes;
+use actix_web::{HttpResponse, HttpResponseBuilder};
 use futures_util::{StreamExt, stream};
 use tokio::task::spawn_local;
 use tokio::time::{sleep, timeout};
-use tombolo_api::mount::Caller;
+use tombolo_api::mount::{Caller, ClientBytes, set_farewell};
 
 use self::frames::{Frames, Incoming};
 use crate::close::Close;
@@ -36,38 +38,45 @@ struct Socket {
     outbox: Arc<Outbox>,
 }
 
-/// Starts a socket's task. Returns the bytes for the editor.
+/// Starts a socket's task. Returns `response` with the bytes for the editor.
 pub(crate) fn open(
     seat: Seat,
     caller: Caller,
     may_write: bool,
-    payload: Payload,
-) -> impl MessageBody {
+    mut response: HttpResponseBuilder,
+    incoming: ClientBytes,
+) -> HttpResponse {
     let outbox = Outbox::new(seat.inbox.memory.clone());
     let editor =
         Editor { caller: caller.clone(), outbox: Arc::clone(&outbox), may_write, is_asked: false };
-    let chunks = Arc::clone(&outbox).chunks();
-    let task = spawn_local(Socket { seat, caller, outbox }.run(Box::new(editor), payload));
+    let may_close = Rc::new(Cell::new(true));
+    let chunks = Arc::clone(&outbox).chunks(Rc::clone(&may_close));
+    let socket = Socket { seat, caller, outbox: Arc::clone(&outbox) };
+    let task = spawn_local(socket.run(Box::new(editor), incoming));
     let end = stream::once(task).filter_map(async |_| None);
-    BodyStream::new(chunks.chain(end).map(Ok::<_, Infallible>))
+    let mut response = response.body(BodyStream::new(chunks.chain(end).map(Ok::<_, Infallible>)));
+    set_farewell(&mut response, move |refusal| {
+        outbox.close(refusal.into());
+        outbox.close_frame().filter(|_| may_close.get())
+    });
+    response
 }
 
 impl Socket {
-    async fn run(self, editor: Box<Editor>, mut payload: Payload) {
+    async fn run(self, editor: Box<Editor>, mut incoming: ClientBytes) {
         let close = tokio::select! {
             biased;
             close = self.outbox.closed() => close.clone(),
-            refusal = self.caller.ended() => refusal.into(),
+            refusal = self.caller.stopped() => refusal.into(),
             never = self.keep_alive() => match never {},
-            Err(close) = self.read(editor, &mut payload) => close,
+            Err(close) = self.read(editor, &mut incoming) => close,
         };
         self.outbox.close(close);
         self.outbox.closed().await.record(self.caller.region().metrics());
         // A room that has ended has no editors left.
         self.seat.inbox.send(Event::Left(self.seat.editor)).await.ok();
         drop(self);
-        let drain =
-            async { while let Ok(Some(Ok(_))) = timeout(LINGER_PAUSE, payload.next()).await {} };
+        let drain = async { while timeout(LINGER_PAUSE, incoming.discard()).await == Ok(true) {} };
         timeout(LINGER, drain).await.ok();
     }
 
@@ -80,16 +89,19 @@ impl Socket {
         }
     }
 
-    async fn read(&self, editor: Box<Editor>, payload: &mut Payload) -> Result<Infallible, Close> {
+    async fn read(
+        &self,
+        editor: Box<Editor>,
+        bytes: &mut ClientBytes,
+    ) -> Result<Infallible, Close> {
         let inbox = &self.seat.inbox;
         let bytes_max = self.caller.region().settings().items.item_bytes_max;
         let mut frames = Frames::new(bytes_max, inbox.memory.reserve(0)?);
         inbox.send(Event::Joined(self.seat.editor, editor)).await?;
         loop {
             let chunk =
-                timeout(EDITOR_SILENCE_MAX, payload.next()).await.map_err(|_| Close::Silent)?;
-            frames.extend(&chunk.and_then(Result::ok).ok_or(Close::Left)?)?;
-            self.caller.check().await?;
+                timeout(EDITOR_SILENCE_MAX, bytes.read()).await.map_err(|_| Close::Silent)??;
+            frames.extend(&chunk.ok_or(Close::Left)?)?;
             while let Some(incoming) = frames.next()? {
                 match incoming {
                     Incoming::Ping(bytes) => {

@@ -2,38 +2,67 @@
 //!
 //! REST takes it only as a bearer. Clients of other protocols cannot all set that header.
 
+use core::sync::atomic::Ordering;
 use std::borrow::Cow;
 use std::sync::Arc;
 
 use actix_web::http::header::{self, HeaderMap};
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
-use tombolo_actors::Region;
+use tombolo_actors::{Region, SubmitError};
 use tombolo_replication::access::TokenRefusal;
 
-use super::Access;
+use super::{Access, verify_token};
 use crate::problem::{BadCredential, Problem};
+use crate::request::ApiRequest;
 
 /// The subprotocol of a WebSocket that precedes the credential.
 pub(crate) const BEARER_PROTOCOL: &str = "bearer";
 
-/// The credential of a request that outlasts its admission.
-#[derive(Clone)]
-pub(crate) struct Credential {
-    access: Arc<Access>,
-    /// The token or JWT, if the region needs one.
-    text: Option<Arc<str>>,
+/// The credential that has admitted a request.
+pub(super) enum Credential {
+    /// A token or a JWT.
+    Sent(Box<str>),
+    /// The id of a console's session, which holds one.
+    Login(blake3::Hash),
 }
 
-impl Credential {
-    pub(crate) fn new(access: &Arc<Access>, text: Option<&str>) -> Self {
-        Self { access: Arc::clone(access), text: text.map(Arc::from) }
+impl Access {
+    /// Lets the guard of a client's request check `credential` from now on.
+    pub(super) fn watch(
+        self: &Arc<Self>,
+        region: &Region,
+        request: &ApiRequest<'_>,
+        credential: Credential,
+    ) {
+        // The console's calls end with the request for their page.
+        if request.connection().is_none() {
+            return;
+        }
+        let access = Arc::clone(self);
+        let region = region.clone();
+        let role = self.roles.load(Ordering::Relaxed);
+        request.guard.watch(move || match &credential {
+            _ if access.roles.load(Ordering::Relaxed) != role => Err(SubmitError::Stopping.into()),
+            Credential::Sent(text) => access.verify_again(&region, text),
+            Credential::Login(id) => {
+                let text = access.logins.credential_of(id).ok_or(BadCredential::Missing)?;
+                access.verify_again(&region, &text)
+            }
+        });
     }
 
-    /// Fails once the credential is revoked or has expired.
-    pub(crate) async fn check(&self, region: &Region) -> Result<(), Problem> {
-        let Some(text) = &self.text else { return Ok(()) };
-        self.access.verify(region, text).await.map(drop)
+    /// Ends the guarded requests of a node's former role, whose copy of the tokens hears of no more revocations.
+    pub(crate) fn change_role(&self) {
+        self.roles.fetch_add(1, Ordering::Relaxed);
+    }
+
+    /// Verifies a credential that was valid before. It never waits for the provider's keys.
+    fn verify_again(&self, region: &Region, credential: &str) -> Result<(), Problem> {
+        match self.verifier_of(credential) {
+            Some(jwt) => jwt.verify_again(credential),
+            None => verify_token(region, credential).map(drop),
+        }
     }
 }
 

@@ -69,6 +69,13 @@ impl JwtVerifier {
         Ok(verified.ok_or(Problem::KeysUnavailable)??)
     }
 
+    /// Verifies a JWT with the present keys.
+    pub(super) fn verify_again(&self, jwt: &str) -> Result<(), Problem> {
+        let keys = self.keys.current().ok_or(Problem::KeysUnavailable)?;
+        self.verify_with(&keys, jwt)?;
+        Ok(())
+    }
+
     fn verify_with(&self, keys: &KeySet, jwt: &str) -> Result<Arc<Principal>, BadCredential> {
         let cache = || keys.verified.lock().unwrap_or_else(PoisonError::into_inner);
         let hash = blake3::hash(jwt.as_bytes());

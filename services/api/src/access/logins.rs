@@ -86,12 +86,17 @@ impl Logins {
     /// Returns the credential of the request's session. An `Authorization: Bearer` header takes precedence.
     pub(super) fn credential(&self, headers: &HeaderMap) -> Option<Arc<str>> {
         let id = self.id(headers).filter(|_| super::bearer(headers).is_err())?;
+        self.credential_of(&id)
+    }
+
+    /// Returns the credential of the session `id`, unless that has ended.
+    pub(super) fn credential_of(&self, id: &blake3::Hash) -> Option<Arc<str>> {
         let mut sessions = self.sessions();
-        let session = sessions.get(&id).filter(|it| it.began.elapsed() < LOGIN_AGE_MAX)?;
+        let session = sessions.get(id).filter(|it| it.began.elapsed() < LOGIN_AGE_MAX)?;
         Some(Arc::clone(&session.credential))
     }
 
-    fn id(&self, headers: &HeaderMap) -> Option<blake3::Hash> {
+    pub(super) fn id(&self, headers: &HeaderMap) -> Option<blake3::Hash> {
         // Other applications on the host may set cookies that are not ASCII.
         let cookies =
             headers.get_all(header::COOKIE).flat_map(|it| it.as_bytes().split(|b| *b == b';'));

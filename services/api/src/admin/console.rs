@@ -15,15 +15,18 @@ use actix_web::web::Bytes;
 use futures_util::stream::{LocalBoxStream, StreamExt as _};
 use tokio::sync::{Semaphore, watch};
 use tombolo_actors::SubmitError;
-use tombolo_console::{Access as Permission, Backend, Console, Request, Response, ResponseBody};
+use tombolo_console::{
+    Access as Permission, Backend, Console, ENDED_EVENT, Request, Response, ResponseBody,
+};
 use tombolo_topology::Settings;
 
 use crate::access::Access;
 use crate::http::route::Rule;
 use crate::problem::{BadCredential, Limit, Problem, Subject};
 use crate::request::ApiRequest;
-use crate::request::body::{self, BodyLimits};
+use crate::request::body::BodyLimits;
 use crate::request::context::ApiContext;
+use crate::request::guard::set_farewell;
 
 pub(crate) const FORM: &str = "application/x-www-form-urlencoded";
 
@@ -60,7 +63,7 @@ impl ConsoleMount {
     /// Answers `/console`, `/console.js` and every path below `/console/`.
     pub(crate) async fn answer(
         &self,
-        (cx, access): (&ApiContext, &Access),
+        (cx, access): (&ApiContext, &Arc<Access>),
         request: &mut ApiRequest<'_>,
         backend: Arc<dyn Backend>,
     ) -> Result<HttpResponse, Problem> {
@@ -124,6 +127,7 @@ impl ConsoleMount {
         method: &Method,
         response: Response,
     ) -> Result<HttpResponse, Problem> {
+        let is_stream = matches!(response.body, ResponseBody::Events(_));
         let body = match response.body {
             ResponseBody::Full(bytes) => BoxBody::new(bytes),
             ResponseBody::Events(_) if method == Method::HEAD => BoxBody::new(()),
@@ -132,6 +136,9 @@ impl ConsoleMount {
         let status =
             StatusCode::from_u16(response.status).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);
         let mut reply = cx.responses.without_body(status).set_body(body);
+        if is_stream {
+            set_farewell(&mut reply, |_| Some(Bytes::from_static(ENDED_EVENT.as_bytes())));
+        }
         for (name, value) in response.headers {
             if let (Ok(name), Ok(value)) =
                 (HeaderName::try_from(name), HeaderValue::try_from(value))
@@ -180,7 +187,7 @@ async fn read_form(
     if media.is_some_and(|media| !media.trim().eq_ignore_ascii_case(FORM)) {
         return Err(Problem::MediaType { expected: FORM });
     }
-    Ok(body::read(headers, &mut request.payload, BodyLimits { bytes_max, ..limits }).await?.into())
+    Ok(request.unreserved_body(BodyLimits { bytes_max, ..limits }).await?.into())
 }
 
 fn text<'a>(headers: &'a HeaderMap, name: &HeaderName) -> Option<&'a str> {

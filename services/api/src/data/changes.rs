@@ -9,7 +9,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use actix_web::HttpResponse;
-use actix_web::body::{BodyStream, BoxBody};
 use actix_web::http::header::{self, HeaderMap, HeaderName, HeaderValue};
 use actix_web::http::{Method, StatusCode};
 use tokio::sync::{Semaphore, watch};
@@ -21,8 +20,6 @@ use tombolo_topology::Settings;
 use self::stream::EventStream;
 use self::tail::Tail;
 use super::scan;
-use crate::access::credential::Credential;
-use crate::access::{Access, bearer};
 use crate::problem::Problem;
 use crate::request::ApiRequest;
 use crate::request::context::ApiContext;
@@ -62,7 +59,6 @@ impl Streams {
 pub(crate) async fn get(
     cx: &ApiContext,
     request: &mut ApiRequest<'_>,
-    access: &Arc<Access>,
     streams: &Streams,
 ) -> Result<HttpResponse, Problem> {
     // A message from the console cannot carry a stream.
@@ -70,12 +66,10 @@ pub(crate) async fn get(
     let is_stream = is_connected && accepts_events(request.headers);
     let guarantees = request.read_guarantees(cx)?;
     let query = query(request, is_stream, guarantees.wait)?;
-    let text = (access.is_on && is_connected).then(|| bearer(request.headers)).transpose()?;
-    let credential = Credential::new(access, text);
     let mut client = Client::new(&cx.region, &mut request.context);
     if is_stream {
         let subscription = client.subscribe(&query, guarantees).await?;
-        let stream = EventStream::new(cx.region.clone(), subscription, credential, streams)?;
+        let stream = EventStream::new(cx.region.clone(), subscription, streams)?;
         return Ok(stream_reply(cx, request.method, stream));
     }
     let mut is_stopping = streams.stop_signal();
@@ -86,7 +80,6 @@ pub(crate) async fn get(
             return Err(SubmitError::Stopping.into());
         }
     };
-    credential.check(&cx.region).await?;
     Ok(cx.responses.json(StatusCode::OK, page_json(cx, &page)?))
 }
 
@@ -150,5 +143,5 @@ fn stream_reply(cx: &ApiContext, method: &Method, stream: EventStream) -> HttpRe
     if method == Method::HEAD {
         return reply;
     }
-    reply.set_body(BoxBody::new(BodyStream::new(stream.into_chunks())))
+    stream.into_body_of(reply)
 }

@@ -15,10 +15,11 @@ use tombolo_replication::access::Principal;
 use tombolo_topology::settings::{Listener, TlsMode};
 
 use super::Refusal;
-use super::caller::{CHECK_INTERVAL, stopping};
+use super::caller::stopping;
 use crate::access::{Access, Usage};
 use crate::http::connections::OpenConnection;
 use crate::problem::{AccessRefusal, Problem};
+use crate::request::guard::CHECK_INTERVAL;
 use crate::telemetry::metrics::RequestMetrics;
 
 /// The access of one connection of a [`super::SocketService`].

@@ -10,10 +10,10 @@ use tombolo_actors::SubmitError;
 
 use super::{Caller, Refusal};
 use crate::access::Access;
-use crate::access::credential::{Credential, in_any_form};
+use crate::access::credential::in_any_form;
 use crate::data::changes::Streams;
 use crate::http::route::{PATH_BYTES_MAX, Rule};
-use crate::problem::{AccessRefusal, Problem, excerpt};
+use crate::problem::{AccessRefusal, Problem};
 use crate::request::ApiRequest;
 use crate::request::body::BodyLimits;
 use crate::request::context::ApiContext;
@@ -25,8 +25,6 @@ pub struct MountRequest<'a> {
     pub(crate) streams: &'a Streams,
     pub(crate) inner: ApiRequest<'a>,
     pub(crate) prefix: &'static str,
-    /// The origin of the calling page, if it is not allowed.
-    pub(crate) foreign_origin: Option<&'a str>,
     /// The refusal of access and its cause, for the metrics and the log.
     pub(crate) refused: Option<(AccessRefusal, String)>,
 }
@@ -52,7 +50,7 @@ impl<'a> MountRequest<'a> {
         self.inner.query().0
     }
 
-    /// Checks the request's origin, credential and limits. It refuses all clients during a state transfer.
+    /// Checks the request's credential and limits. It refuses all clients during a state transfer.
     pub async fn admit(&mut self) -> Result<Caller, Refusal> {
         self.authenticate().await.map_err(|problem| self.refuse(problem))
     }
@@ -62,7 +60,6 @@ impl<'a> MountRequest<'a> {
         if self.inner.uri.path().len() > PATH_BYTES_MAX {
             return Err(Problem::PathTooLong { bytes_max: PATH_BYTES_MAX });
         }
-        self.check_origin()?;
         let text = access.is_on.then(|| in_any_form(self.headers())).transpose()?;
         if let Some(text) = &text {
             let principal = access.verify_sent(region, &self.inner, text).await?;
@@ -74,7 +71,6 @@ impl<'a> MountRequest<'a> {
         Ok(Caller {
             region: region.clone(),
             context: self.inner.context.clone(),
-            credential: Credential::new(access, text.as_deref()),
             is_stopping: self.streams.stop_signal(),
         })
     }
@@ -87,16 +83,15 @@ impl<'a> MountRequest<'a> {
     /// Reads the body, and reserves its memory until the request is answered.
     pub async fn body(&mut self, bytes_max: usize) -> Result<Bytes, Refusal> {
         let limits = BodyLimits { bytes_max, is_upload: true, ..self.cx.body_limits };
-        Ok(self.inner.body(self.cx, limits).await?)
+        self.inner.body(self.cx, limits).await.map_err(|problem| self.refuse(problem))
     }
 
-    /// A browser opens a socket or posts a form for any site, without a preflight. So the server must refuse.
-    pub(super) fn check_origin(&self) -> Result<(), Problem> {
-        self.foreign_origin
-            .map_or(Ok(()), |it| Err(Problem::UnlistedOrigin { origin: excerpt(it) }))
+    /// Fails once the credential has ended. Only a request that writes in many steps must ask.
+    pub fn check_credential(&mut self) -> Result<(), Refusal> {
+        self.inner.guard.check().map_err(|problem| self.refuse(problem))
     }
 
-    pub(super) fn refuse(&mut self, problem: Problem) -> Refusal {
+    pub(crate) fn refuse(&mut self, problem: Problem) -> Refusal {
         if let Some(kind) = problem.refusal() {
             self.refused = Some((kind, problem.to_string()));
         }

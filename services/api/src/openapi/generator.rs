@@ -131,8 +131,8 @@ fn describe(operation: &OperationSpec, listener: ListenerKind) -> Operation {
         class if class.is_read(operation.verb) => &["starting", "storage_unavailable"],
         _ => &["starting", "storage_unavailable", "forward_unanswered"],
     };
-    let common =
-        problems::EVERY_CALL.iter().chain(contract).chain(operators).chain(access).chain(data);
+    let common = problems::EVERY_CALL.iter().chain(contract).chain(operators);
+    let common = common.chain(problems::PAGE_CALL).chain(access).chain(data);
     let codes = operation.problems.iter().copied().flatten().chain(common).chain(relayed).copied();
     for (status, meaning) in problems::by_status(operation.class, codes) {
         described = described

@@ -23,7 +23,9 @@ use crate::problem::{BadCredential, Limit, Problem, ProblemEntry};
 
 type Codes = &'static [&'static str];
 
-pub(super) const ADMIN_CALL: Codes = &["foreign_host", "foreign_origin"];
+pub(super) const ADMIN_CALL: Codes = &["foreign_host"];
+/// The error of any call that a web page makes.
+pub(super) const PAGE_CALL: Codes = &["foreign_origin"];
 /// The errors of any call that may need a token.
 pub(super) const GUARDED_CALL: Codes = &[
     "unauthenticated",

@@ -66,7 +66,8 @@ fn every_code_is_documented_and_refuses_something() {
 
     let common =
         problems::ADMIN_CALL.iter().chain(problems::GUARDED_CALL).chain(problems::EVERY_CALL);
-    let common = common.chain(problems::V1_CALL).chain(problems::DATA_CALL);
+    let common =
+        common.chain(problems::V1_CALL).chain(problems::DATA_CALL).chain(problems::PAGE_CALL);
     let refusing: BTreeSet<_> = RouteClass::ALL
         .into_iter()
         .flat_map(operations::for_class)

@@ -6,7 +6,7 @@ use actix_web::http::header;
 use tombolo_replication::Function;
 
 use super::ApiRequest;
-use super::body::{self, BodyLimits};
+use super::body::BodyLimits;
 use super::context::ApiContext;
 use crate::problem::Problem;
 
@@ -24,7 +24,7 @@ impl ApiRequest<'_> {
             return Err(Problem::MediaType { expected: JAVASCRIPT });
         }
         let limits = BodyLimits { bytes_max: Function::SOURCE_BYTES_MAX, ..cx.body_limits };
-        let bytes = body::read(self.headers, &mut self.payload, limits).await?;
+        let bytes = self.unreserved_body(limits).await?;
         let source = str::from_utf8(&bytes).map_err(|error| {
             let lines = bytes[..error.valid_up_to()].split(|byte| *byte == b'\n');
             bad("the source is not UTF-8", lines.count().try_into().ok())

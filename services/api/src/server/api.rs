@@ -11,6 +11,7 @@ mod mounts;
 mod peer_calls;
 mod watch;
 
+use core::pin::pin;
 use std::borrow::Cow;
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -63,6 +64,7 @@ use crate::problem::{Problem, excerpt};
 use crate::request::context::ApiContext;
 use crate::request::forwarding::from_forward_reply;
 use crate::request::guarantees;
+use crate::request::guard::{Effect, Guard};
 use crate::request::query::Query;
 use crate::request::sessions::Sessions;
 use crate::request::{ApiRequest, Source};
@@ -87,6 +89,7 @@ impl<'a> RequestHead<'a> {
         self,
         route: Option<Route<'a>>,
         payload: Payload,
+        guard: &'a Guard,
         trace: Option<&'a RequestSpan<'a>>,
     ) -> ApiRequest<'a> {
         let Self { connection, method, uri, headers } = self;
@@ -98,6 +101,7 @@ impl<'a> RequestHead<'a> {
             route,
             headers,
             payload,
+            guard,
             context: ClientContext::new(Hop::First, Session::new()),
             span: trace.and_then(RequestSpan::context),
             trace,
@@ -177,7 +181,8 @@ impl Api {
         let (class, verb) = (route.map(Route::class), Verb::from_method(method));
         let span =
             cx.tracer.begin(class.zip(verb), connection.scheme(), uri, headers, Hop::First, began);
-        let mut request = head.request(route, payload, span.as_ref());
+        let guard = Guard::default();
+        let mut request = head.request(route, payload, &guard, span.as_ref());
         let cors = (listener == ListenerKind::Api).then_some(&self.0.cors);
         let preflight = cors.and_then(|cors| {
             cors.preflight(route.map(Route::allow), method, headers, &cx.responses)
@@ -224,39 +229,35 @@ impl Api {
 
     /// Makes the checks that all routes share, and dispatches the request.
     async fn handle(&self, request: &mut ApiRequest<'_>) -> Result<HttpResponse, Problem> {
-        let ApiRequest { method, headers, .. } = *request;
+        let ApiRequest { headers, guard, .. } = *request;
         let token = self.0.sessions.read(headers, request.query());
         let token = token.map(|session| request.context.session = session.unwrap_or_default());
         request.joined_token =
             self.0.sessions.joined(headers, &request.context.session, &self.cx().region);
-        let path = request.uri.path();
-        if path.len() > PATH_BYTES_MAX {
-            return Err(Problem::PathTooLong { bytes_max: PATH_BYTES_MAX });
-        }
-        let escaped = || route::escaped(path, Verb::from_method(method));
-        let route = request.route.ok_or_else(|| Problem::NoSuchRoute { escaped: escaped() })?;
-        let verb = Verb::from_method(method).filter(|verb| route.accepts(*verb));
-        let verb = verb.ok_or_else(|| Problem::MethodNotAllowed {
-            method: method.clone(),
-            allow: route.allow(),
-            escaped: escaped(),
-        })?;
+        let (route, verb) = match find_call(request) {
+            Ok(call) => call,
+            // The preflight of an unlisted page ends here, and its refusal must name the setting.
+            Err(problem) => return self.check_origin(request).and(Err(problem)),
+        };
         self.admit(request, route, verb).await?;
         // Check the session token last, so that unknown routes stay 404.
         token?;
         let needs_data = route.needs_data();
         self.check_caught_up(needs_data)?;
         check_parameters(request.query(), route.class(), verb)?;
-        let result = match self.dispatch(request, route, verb).await {
-            Err(Problem::Request(RequestError::Relayed(reply))) => {
-                Ok(from_forward_reply(self.cx(), *reply))
-            }
-            result => result,
-        };
-        // A state transfer may have begun during the read, which then saw a partial state.
         let is_read = route.class().is_read(verb);
-        self.check_caught_up(needs_data && is_read)?;
-        if needs_data { self.0.send_budget.admit(result?, is_read) } else { result }
+        let handler = pin!(async {
+            let result = match self.dispatch(request, route, verb).await {
+                Err(Problem::Request(RequestError::Relayed(reply))) => {
+                    Ok(from_forward_reply(self.cx(), *reply))
+                }
+                result => result,
+            };
+            // A state transfer may have begun during the read, which then saw a partial state.
+            self.check_caught_up(needs_data && is_read)?;
+            if needs_data { self.0.send_budget.admit(result?, is_read) } else { result }
+        });
+        guard.answer(if is_read { Effect::Reads } else { Effect::MayWrite }, handler).await
     }
 
     /// Refuses a request for data during a state transfer.
@@ -285,7 +286,7 @@ impl Api {
             Route::Transactions => Box::pin(entries::transact(cx, request, access)).await,
             Route::Batch => Box::pin(entries::batch(cx, request, access)).await,
             Route::Reads => Box::pin(entries::read(cx, request, access)).await,
-            Route::Changes => Box::pin(changes::get(cx, request, access, &self.0.streams)).await,
+            Route::Changes => Box::pin(changes::get(cx, request, &self.0.streams)).await,
             Route::History { .. } => Box::pin(history::get(cx, request)).await,
             Route::Tables => Box::pin(tables::list(cx, request)).await,
             Route::Table { .. } if is_read => Box::pin(tables::get(cx, request)).await,
@@ -386,6 +387,24 @@ impl Api {
     pub(crate) fn cx(&self) -> &ApiContext {
         &self.0.cx
     }
+}
+
+/// Returns the route and the verb of a request that has both.
+fn find_call<'a>(request: &ApiRequest<'a>) -> Result<(Route<'a>, Verb), Problem> {
+    let path = request.uri.path();
+    if path.len() > PATH_BYTES_MAX {
+        return Err(Problem::PathTooLong { bytes_max: PATH_BYTES_MAX });
+    }
+    let verb = Verb::from_method(request.method);
+    let escaped = || route::escaped(path, verb);
+    let route = request.route.ok_or_else(|| Problem::NoSuchRoute { escaped: escaped() })?;
+    let accepted = verb.filter(|verb| route.accepts(*verb));
+    let accepted = accepted.ok_or_else(|| Problem::MethodNotAllowed {
+        method: request.method.clone(),
+        allow: route.allow(),
+        escaped: escaped(),
+    })?;
+    Ok((route, accepted))
 }
 
 /// Refuses unknown parameters, and those of other calls that would do harm if they were ignored.

@@ -1,7 +1,8 @@
 //! CORS lets pages of the configured origins call the API listener. It is off by default.
 //!
-//! Browsers enforce it: REST answers a request from any origin. That listener reads no cookies, so a
-//! page sends its token in a header. The admin listener is never opened to other sites ([`crate::server::host_check`]).
+//! With tokens, browsers enforce it: REST answers a request from any origin. That listener reads no cookies, so a
+//! page sends its token in a header. Without tokens, the server refuses [other pages](super::origin) itself.
+//! The admin listener is never opened to other sites ([`crate::server::host_check`]).
 
 use actix_web::HttpResponse;
 use actix_web::http::Method;
@@ -9,6 +10,7 @@ use actix_web::http::header::{self, HeaderMap, HeaderName, HeaderValue};
 use tombolo_topology::settings::WebOrigin;
 
 use crate::http::reply::ResponseHeaders;
+use crate::problem::{Problem, excerpt};
 
 /// The extra headers that a page may send. Tracing libraries add the last three by themselves, and a browser
 /// sends no request if one of its headers is missing here.
@@ -33,11 +35,7 @@ pub(crate) struct Cors {
 }
 
 impl Cors {
-    pub(crate) fn new(mut origins: Vec<WebOrigin>) -> Self {
-        if origins.iter().any(WebOrigin::is_any) {
-            // The wildcard makes the other origins redundant.
-            origins.retain(WebOrigin::is_any);
-        }
+    pub(crate) fn new(origins: Vec<WebOrigin>) -> Self {
         Self { origins }
     }
 
@@ -105,21 +103,31 @@ impl Cors {
         }
     }
 
-    /// Returns the calling page's origin, unless it is allowed or is the host that was called.
-    pub(crate) fn foreign_origin<'a>(&self, headers: &'a HeaderMap) -> Option<&'a str> {
+    /// Refuses a page unless it is listed or calls its own host. Only tokens make that safe from DNS rebinding.
+    pub(crate) fn check_own_or_listed(&self, headers: &HeaderMap) -> Result<(), Problem> {
         let text = |name| headers.get(name).map(|value| value.to_str().unwrap_or_default());
-        let origin = text(header::ORIGIN)?;
+        let Some(origin) = text(header::ORIGIN) else { return Ok(()) };
         let hosts = origin.split_once("://").zip(text(header::HOST));
         let is_own = hosts.is_some_and(|((_, page), called)| page.eq_ignore_ascii_case(called));
-        (!is_own && self.allowed(headers).is_none()).then_some(origin)
+        if is_own || self.lists(origin) {
+            return Ok(());
+        }
+        Err(Problem::UnlistedOrigin { origin: excerpt(origin) })
+    }
+
+    /// Returns true if the settings allow `origin`.
+    pub(crate) fn lists(&self, origin: &str) -> bool {
+        let page = origin.parse::<WebOrigin>().ok();
+        self.origins.iter().any(|listed| listed.is_any() || page.as_ref() == Some(listed))
     }
 
     /// Returns the value of `Access-Control-Allow-Origin`, if the origin is allowed.
     fn allowed(&self, headers: &HeaderMap) -> Option<HeaderValue> {
         let origin = headers.get(header::ORIGIN)?;
-        let page = origin.to_str().ok()?.parse::<WebOrigin>().ok();
-        let is_allowed = |allowed: &&WebOrigin| allowed.is_any() || page.as_ref() == Some(*allowed);
-        let allowed = self.origins.iter().find(is_allowed)?;
-        Some(if allowed.is_any() { HeaderValue::from_static("*") } else { origin.clone() })
+        if !self.lists(origin.to_str().ok()?) {
+            return None;
+        }
+        let is_any = self.origins.iter().any(WebOrigin::is_any);
+        Some(if is_any { HeaderValue::from_static("*") } else { origin.clone() })
     }
 }

@@ -13,7 +13,7 @@ use crate::http::connections::ClientConnection;
 use crate::problem::{Problem, excerpt};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-struct Authority<'a> {
+pub(super) struct Authority<'a> {
     host: &'a str,
     port: Option<u16>,
 }
@@ -64,7 +64,7 @@ fn check_at(
 }
 
 impl<'a> Authority<'a> {
-    fn parse(text: &'a str) -> Option<Self> {
+    pub(super) fn parse(text: &'a str) -> Option<Self> {
         let host_end = match text.strip_prefix('[') {
             Some(rest) => rest.find(']')? + 2,
             None => text.find(':').unwrap_or(text.len()),
@@ -82,12 +82,12 @@ impl<'a> Authority<'a> {
         Self { port: self.port.or(Some(default)), ..self }
     }
 
-    fn is_among(self, names: &[HostName]) -> bool {
+    pub(super) fn is_among(self, names: &[HostName]) -> bool {
         names.iter().any(|name| self.host.eq_ignore_ascii_case(name.as_str()))
     }
 
     /// Returns the host's IP address, or `None` for a name.
-    fn ip(self) -> Option<IpAddr> {
+    pub(super) fn ip(self) -> Option<IpAddr> {
         let v6 = self.host.strip_prefix('[').and_then(|host| host.strip_suffix(']'));
         let ip = match v6 {
             Some(v6) => v6.parse::<Ipv6Addr>().ok().map(IpAddr::V6),
@@ -96,11 +96,12 @@ impl<'a> Authority<'a> {
         ip.map(|ip| ip.to_canonical())
     }
 
+    pub(super) fn is_loopback(self) -> bool {
+        self.ip().is_some_and(|ip| ip.is_loopback()) || self.host.eq_ignore_ascii_case("localhost")
+    }
+
     fn is_own(self, listener: IpAddr) -> bool {
-        match self.ip() {
-            Some(ip) => ip.is_loopback() || ip == listener.to_canonical(),
-            None => self.host.eq_ignore_ascii_case("localhost"),
-        }
+        self.is_loopback() || self.ip() == Some(listener.to_canonical())
     }
 }
 

@@ -68,6 +68,7 @@ impl NodeServers {
         redis: Option<Arc<dyn SocketService>>,
     ) -> ServedRegion {
         let StartingServers { access, connections, admin_address, .. } = &self.servers;
+        access.change_role();
         let nodes = Some(Arc::clone(&self.gate.relay.nodes));
         let api = Arc::new(Api::new(
             region,

@@ -1,6 +1,7 @@
 //! These tests cover a region that needs tokens.
 
 mod confinement;
+mod ending;
 mod jwt;
 mod limits;
 mod login;
@@ -164,5 +165,13 @@ async fn an_idempotency_key_belongs_to_its_principal() {
         }
     }
     assert_eq!(values, [1, 1, 2, 2]);
+    secured.stop().await;
+}
+
+#[actix_rt::test]
+async fn with_a_token_rest_answers_a_page_of_any_origin() {
+    let secured = Secured::start().await;
+    let page = secured.root.at(secured.running.api).with("Origin: https://shop.example");
+    assert_eq!(page.send("PUT", "/v1/tables/reg/items/k", "1").await.status, 201);
     secured.stop().await;
 }

@@ -1,6 +1,6 @@
 //! These tests check that allowed origins may call the API listener, and none may call the admin listener.
 
-use crate::support::{Reply, Running, call, refused};
+use crate::support::{Reply, Running, call, exchange, refused};
 
 const PAGE: &str = "Origin: https://shop.example\r\n";
 
@@ -82,10 +82,10 @@ async fn other_origins_get_no_cors_headers() {
         let preflight_headers =
             format!("Origin: {origin}\r\nAccess-Control-Request-Method: PUT\r\n");
         let preflight = running.call("OPTIONS", path, &preflight_headers, "").await;
-        assert_eq!(preflight.refusal(), refused(405, "method_not_allowed"), "{origin}");
+        assert_eq!(preflight.refusal(), refused(403, "foreign_origin"), "{origin}");
         assert_eq!(allowed_origin(&preflight), None, "{origin}");
         let reply = running.call("GET", path, &format!("Origin: {origin}\r\n"), "").await;
-        assert_eq!((reply.status, allowed_origin(&reply)), (404, None), "{origin}");
+        assert_eq!((reply.status, allowed_origin(&reply)), (403, None), "{origin}");
     }
     let nowhere = format!("{PAGE}Access-Control-Request-Method: PUT\r\n");
     let nowhere = running.call("OPTIONS", "/v1/nowhere", &nowhere, "").await;
@@ -121,7 +121,7 @@ async fn cors_is_off_by_default_and_on_the_admin_listener() {
 
     let running = start(&[]).await;
     let preflight = running.call("OPTIONS", "/v1/tables", &preflight_headers, "").await;
-    assert_eq!(preflight.refusal(), refused(405, "method_not_allowed"));
+    assert_eq!(preflight.refusal(), refused(403, "foreign_origin"));
     let reply = running.call("GET", "/v1/tables", PAGE, "").await;
     assert_eq!((allowed_origin(&reply), reply.header("vary")), (None, Some("tombolo-session")));
     running.stop().await;
@@ -138,12 +138,34 @@ async fn a_name_that_is_allowed_is_the_listeners_own() {
             "PUT /v1/tables/t HTTP/1.1\r\nHost: {host}\r\n{origin}Connection: close\r\n\
              Content-Length: 19\r\n\r\n{{\"type\":\"register\"}}"
         );
-        crate::support::exchange(running.admin, head.as_bytes()).await
+        exchange(running.admin, head.as_bytes()).await
     };
     assert_eq!(put("db.example", "").await.status, 201);
     assert_eq!(put("db.example:7402", "Origin: https://db.example\r\n").await.status, 200);
     assert_eq!(put("a.db.example", "").await.refusal(), refused(403, "foreign_host"));
     let page = put("db.example", "Origin: https://evil.example\r\n").await;
     assert_eq!(page.refusal(), refused(403, "foreign_origin"));
+    running.stop().await;
+}
+
+#[actix_rt::test]
+async fn without_tokens_a_page_that_calls_by_its_own_name_is_refused_with_the_setting() {
+    let running = start(&["https://shop.example"]).await;
+    let send = async |address, line: &str, page: &str| {
+        let head = format!("{line} HTTP/1.1\r\nHost: {page}\r\nOrigin: http://{page}\r\n\r\n");
+        exchange(address, head.as_bytes()).await
+    };
+    for (address, setting) in
+        [(running.api, "http.cors_allow_origins"), (running.admin, "admin.hosts_allowed")]
+    {
+        for line in ["DELETE /v1/tables/reg", "GET /v1/tables", "GET /livez", "OPTIONS /v1/batch"] {
+            let reply = send(address, line, "evil.example:7401").await;
+            assert_eq!(reply.status, 403, "{line}");
+            assert!(reply.problem()["detail"].as_str().unwrap().contains(setting), "{reply:?}");
+        }
+        for page in ["localhost:3000", "[::1]", "10.0.0.5:7401"] {
+            assert_eq!(send(address, "GET /v1/tables/reg", page).await.status, 200, "{page}");
+        }
+    }
     running.stop().await;
 }

@@ -166,3 +166,20 @@ async fn an_idle_connection_is_closed_in_order() {
     assert!(client.ready().await.unwrap_err().is_go_away());
     running.stop().await;
 }
+
+#[actix_rt::test]
+async fn a_page_is_judged_by_the_authority_that_it_calls() {
+    let (running, authority) = start(|_| {}).await;
+    let (mut client, _) = connect(running.api, &authority).await;
+    for (called, page, status) in [
+        ("10.0.0.5", "10.0.0.5", 200),
+        ("10.0.0.6", "10.0.0.5", 403),
+        ("evil.example", "evil.example", 403),
+    ] {
+        let request = http::Request::get(format!("https://{called}/v1/tables"));
+        let request = request.header("host", page).header("origin", format!("https://{page}"));
+        let (response, _) = client.send_request(request.body(()).unwrap(), true).unwrap();
+        assert_eq!(response.await.unwrap().status(), status, "{page} at {called}");
+    }
+    running.stop().await;
+}

@@ -84,19 +84,16 @@ fn principals_share_no_notice_and_no_answer_of_a_peer() {
 #[test]
 fn the_end_of_a_session_ends_its_streams_and_shows_the_login() {
     run(async {
-        for target in ["/console/events?live=map", "/console/events"] {
-            let mock = Mock::healthy();
-            mock.sign_in("ada", Grant::ALL);
-            let ResponseBody::Events(mut events) = mock.request(target, None).await.body else {
-                panic!("the body is no stream")
-            };
-            events.next().await.unwrap();
-            for name in ["region", "tables"] {
-                mock.edit(OWN, name, |it| *it = json!({"status": 401}));
-            }
-            let rest = events.take(100).collect::<String>().await;
-            assert_eq!(rest.replace("event: beat\ndata: \n\n", ""), "event: ended\ndata: \n\n");
-            assert_has(&text(mock.request("/console/map", None).await), &["id=\"login\""]);
-        }
+        let mock = Mock::healthy();
+        mock.sign_in("ada", Grant::ALL);
+        let response = mock.request("/console/events?live=map", None).await;
+        let ResponseBody::Events(mut events) = response.body else {
+            panic!("the body is no stream")
+        };
+        events.next().await.unwrap();
+        mock.edit(OWN, "region", |it| *it = json!({"status": 401}));
+        let rest = events.take(100).collect::<String>().await;
+        assert_eq!(rest.replace("event: beat\ndata: \n\n", ""), "event: ended\ndata: \n\n");
+        assert_has(&text(mock.request("/console/map", None).await), &["id=\"login\""]);
     });
 }

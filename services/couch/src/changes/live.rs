@@ -2,8 +2,10 @@
 //!
 //! A feed that cannot go on ends with its last sequence. The client's next request then gets the error.
 
+use core::cell::RefCell;
 use core::convert::Infallible;
 use core::time::Duration;
+use std::rc::Rc;
 use std::sync::Arc;
 
 use actix_web::HttpResponse;
@@ -11,6 +13,7 @@ use actix_web::web::Bytes;
 use futures_util::{StreamExt, stream};
 use tokio::time::{Instant, sleep_until};
 use tombolo_actors::ConsumerPermit;
+use tombolo_api::mount::set_farewell;
 
 use super::page::Page;
 use super::watcher::{Watch, Watcher};
@@ -77,25 +80,32 @@ impl Live {
         if page.is_none() {
             return Ok(response.body(first));
         }
-        let rest = stream::unfold((self, page), async |(mut live, page)| {
+        // The farewell lags behind `ending`, because the chunk that it replaces is never sent.
+        let farewell = Rc::new(RefCell::new(None));
+        let state = (self, page, Rc::clone(&farewell));
+        let rest = stream::unfold(state, async |(mut live, page, farewell)| {
+            farewell.replace(Some(Bytes::from(live.ending.clone())));
             let (chunk, page) = live.advance(page?).await.unwrap_or_else(|error| {
                 tracing::debug!(%error, "a CouchDB feed has ended early");
                 (core::mem::take(&mut live.ending).into_bytes(), None)
             });
-            Some((chunk, (live, page)))
+            Some((chunk, (live, page, farewell)))
         });
         let chunks =
             stream::iter([first]).chain(rest).filter(|it| core::future::ready(!it.is_empty()));
         // The header keeps nginx from holding rows back.
         response.insert_header(("x-accel-buffering", "no"));
-        Ok(response.streaming(chunks.map(|chunk| Ok::<_, Infallible>(Bytes::from(chunk)))))
+        let mut response =
+            response.streaming(chunks.map(|chunk| Ok::<_, Infallible>(Bytes::from(chunk))));
+        set_farewell(&mut response, move |_| farewell.take());
+        Ok(response)
     }
 
     async fn advance(&mut self, mut page: Box<Page>) -> Result<Progress, CouchError> {
         let due = self.sent_at + self.silence;
         if self.is_waiting && Instant::now() < due {
             tokio::select! {
-                refusal = self.db.caller.ended() => return Err(refusal.into()),
+                refusal = self.db.caller.stopped() => return Err(refusal.into()),
                 () = self.watch.woken() => {
                     page.extend(&self.watch.reset());
                     self.is_waiting = false;
@@ -119,8 +129,7 @@ impl Live {
         let read =
             self.selection.read(move |slice| Ok((page.add_rows(slice, &mut out)?, out, page)));
         let (has_more, mut out, page) = read.await?;
-        // This comes last, so that nothing written after a revocation is sent.
-        self.db.caller.check().await?;
+        self.db.caller.check_running()?;
         (self.is_waiting, self.ending) = (!has_more, page.ending()?);
         if !out.is_empty() {
             self.sent_at = Instant::now();

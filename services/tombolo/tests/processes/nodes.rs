@@ -1,5 +1,6 @@
 //! Tests the nodes of a region that do not hold its lease.
 
+mod access;
 mod reads;
 mod relay;
 mod roles;

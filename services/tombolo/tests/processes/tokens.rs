@@ -4,6 +4,7 @@ mod audit;
 mod bounded_counters;
 mod commands;
 mod console;
+mod couch;
 mod custom_resolvers;
 mod entries;
 mod feed;

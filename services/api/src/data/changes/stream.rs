@@ -5,12 +5,16 @@
 //!
 //! A stream that cannot go on ends with a comment. The consumer's next request then gets the error.
 
+use core::cell::Cell;
 use core::convert::Infallible;
+use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
 
+use actix_web::HttpResponse;
+use actix_web::body::{BodyStream, BoxBody};
 use actix_web::web::Bytes;
-use futures_util::stream::{self, Stream};
+use futures_util::stream;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, watch};
 use tokio::task::yield_now;
 use tokio::time::{Instant, Interval, MissedTickBehavior, interval_at};
@@ -21,20 +25,20 @@ use tombolo_replication::feed::{FeedFilter, Since};
 
 use super::shared_batch::{Rendered, SharedBatch};
 use super::tail::{BATCH_ENTRIES, Next, TailReader};
-use super::{Credential, Streams, entry_json};
+use super::{Streams, entry_json};
 use crate::problem::Problem;
+use crate::request::guard::set_farewell;
 
 /// The size at which a chunk is sent. A larger entry is sent in parts.
 const CHUNK_BYTES: usize = 32 << 10;
 /// The longest silence of a stream.
 const KEEP_ALIVE_INTERVAL: Duration = Duration::from_secs(5);
-/// The interval at which an idle stream checks its credential and its table.
+/// The interval at which an idle stream checks its table.
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 pub(super) struct EventStream {
     region: Region,
     filter: Arc<FeedFilter>,
-    credential: Credential,
     tail: TailReader,
     /// The position before `sending`.
     position: VersionVector,
@@ -66,7 +70,6 @@ impl EventStream {
     pub(super) fn new(
         region: Region,
         Subscription { filter, first, permit }: Subscription,
-        credential: Credential,
         streams: &Streams,
     ) -> Result<Self, Problem> {
         let mut checks = interval_at(Instant::now() + CHECK_INTERVAL, CHECK_INTERVAL);
@@ -75,7 +78,6 @@ impl EventStream {
             tail: streams.tail.join(&region),
             region,
             filter,
-            credential,
             position: first.start.clone(),
             sending: Some(Sending::new(SharedBatch::new(first)?, false)),
             large: None,
@@ -90,14 +92,19 @@ impl EventStream {
         Ok(stream)
     }
 
-    pub(super) fn into_chunks(self) -> impl Stream<Item = Result<Bytes, Infallible>> {
-        stream::unfold(Some(Box::new(self)), async |stream| {
-            let mut stream = stream?;
+    pub(super) fn into_body_of(self, mut reply: HttpResponse) -> HttpResponse {
+        let is_between_events = Rc::new(Cell::new(true));
+        let may_end = Rc::clone(&is_between_events);
+        set_farewell(&mut reply, move |problem| may_end.get().then(|| last_comment(&problem)));
+        let chunks = stream::unfold(Some((Box::new(self), is_between_events)), async |state| {
+            let (mut stream, is_between_events) = state?;
+            is_between_events.set(stream.large.is_none());
             Some(match stream.next_chunk().await {
-                Ok(chunk) => (Ok(chunk), Some(stream)),
-                Err(problem) => (Ok(format!(": {}\n\n", problem.entry().code).into()), None),
+                Ok(chunk) => (Ok::<_, Infallible>(chunk), Some((stream, is_between_events))),
+                Err(problem) => (Ok(last_comment(&problem)), None),
             })
-        })
+        });
+        reply.set_body(BoxBody::new(BodyStream::new(chunks)))
     }
 
     /// Waits for the next bytes. It fails only between two events.
@@ -125,24 +132,24 @@ impl EventStream {
                 _ if self.sent_at.elapsed() >= KEEP_ALIVE_INTERVAL => self.add_keep_alive()?,
                 Next::Nothing => self.wait().await?,
                 Next::Journal => {
-                    self.check().await?;
+                    self.check()?;
                     let since = Since::After(self.position.clone());
                     let batch = self.region.read_feed(since, &self.filter, BATCH_ENTRIES).await?;
                     self.sending = Some(Sending::new(SharedBatch::new(batch)?, false));
                 }
             }
         }
-        // This comes last, so that no entry written after a revocation is sent.
-        self.check().await?;
+        self.check()?;
         self.sent_at = Instant::now();
         Ok(core::mem::take(&mut self.chunk).into())
     }
 
-    async fn check(&self) -> Result<(), Problem> {
+    /// Fails once the server stops.
+    fn check(&self) -> Result<(), Problem> {
         if *self.is_stopping.borrow() {
             return Err(SubmitError::Stopping.into());
         }
-        self.credential.check(&self.region).await
+        Ok(())
     }
 
     /// Waits for the tail's next batch, or for the next check.
@@ -155,7 +162,7 @@ impl EventStream {
                 return changed.map_err(|_| SubmitError::Stopping.into());
             }
         }
-        self.check().await?;
+        self.check()?;
         let view = self.region.feed_view()?;
         if let Some(table) = &self.filter.table
             && self.position.descends(view.vector())
@@ -221,6 +228,10 @@ impl EventStream {
         self.chunk.extend_from_slice(format!(": keep-alive\nid: {position}\n\n").as_bytes());
         Ok(())
     }
+}
+
+fn last_comment(problem: &Problem) -> Bytes {
+    format!(": {}\n\n", problem.entry().code).into()
 }
 
 impl Sending {

@@ -3,6 +3,8 @@
 use core::fmt::Display;
 
 use actix_web::HttpResponse;
+use actix_web::http::header;
+use tombolo_topology::settings::HostName;
 
 use super::Api;
 use super::peer_calls::CONSOLE_HEADER;
@@ -12,9 +14,10 @@ use crate::problem::{AccessRefusal, Problem};
 use crate::request::audit::AuditTrail;
 use crate::request::{ApiRequest, Source};
 use crate::server::host_check;
+use crate::server::origin::{self, Listed};
 
 impl Api {
-    /// Checks the request's host, credential, limits and grant. Begins the audit trail of an operator's action.
+    /// Checks the request's host, origin, credential, limits and grant. Begins the audit trail of an operator's action.
     pub(super) async fn admit(
         &self,
         request: &mut ApiRequest<'_>,
@@ -39,10 +42,9 @@ impl Api {
             && connection.listener == ListenerKind::Admin
             && is_checked
         {
-            let mut hosts = region.settings().admin.hosts_allowed.clone();
-            hosts.extend(self.admin_url().and_then(|url| url.host_name()));
-            host_check::check(request.headers, connection, &hosts)?;
+            host_check::check(request.headers, connection, &self.admin_hosts())?;
         }
+        self.check_origin(request)?;
         // The console admits its requests itself, because its login and its files need no token.
         if !is_console(class) {
             access.admit(region, request, rule).await?;
@@ -58,6 +60,29 @@ impl Api {
             None => {}
         }
         Ok(())
+    }
+
+    /// Without tokens, refuses a web page that may not call the request's listener.
+    pub(super) fn check_origin(&self, request: &ApiRequest<'_>) -> Result<(), Problem> {
+        if self.0.access.is_on || !request.headers.contains_key(header::ORIGIN) {
+            return Ok(());
+        }
+        match request.connection().map(|connection| connection.listener) {
+            Some(ListenerKind::Api) => {
+                origin::check(request.headers, Listed::Origins(&self.0.cors))
+            }
+            Some(ListenerKind::Admin) => {
+                origin::check(request.headers, Listed::Hosts(&self.admin_hosts()))
+            }
+            None => Ok(()),
+        }
+    }
+
+    /// Returns the names under which the admin listener answers.
+    fn admin_hosts(&self) -> Vec<HostName> {
+        let mut hosts = self.cx().region.settings().admin.hosts_allowed.clone();
+        hosts.extend(self.admin_url().and_then(|url| url.host_name()));
+        hosts
     }
 
     /// Lets another region's console do no more than this region's own.

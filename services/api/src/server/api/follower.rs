@@ -10,6 +10,7 @@ use super::{Api, RequestHead};
 use crate::http::route::{ListenerKind, Route, Verb};
 use crate::problem::Problem;
 use crate::request::guarantees;
+use crate::request::guard::Guard;
 
 impl Api {
     /// Answers a read, or returns `None` if the holder must.
@@ -23,7 +24,9 @@ impl Api {
         if !cx.region.is_current() {
             return None;
         }
-        let (began, mut request) = (Instant::now(), head.request(route, payload, None));
+        let began = Instant::now();
+        let guard = Guard::default();
+        let mut request = head.request(route, payload, &guard, None);
         let mut reply = match self.handle(&mut request).await {
             Ok(reply) => reply,
             Err(problem @ Problem::Limited { .. }) => self.refuse(&request, &problem),

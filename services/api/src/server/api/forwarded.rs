@@ -23,6 +23,7 @@ use super::peer_calls::{self, RELAY_PREFIX};
 use crate::http::route::{ListenerKind, Route, Verb};
 use crate::problem::Problem;
 use crate::request::forwarding::to_forward_reply;
+use crate::request::guard::Guard;
 use crate::request::{ApiRequest, Source};
 use crate::telemetry::traces::RequestSpan;
 
@@ -107,6 +108,7 @@ impl Api {
         let route = Route::parse(uri.path(), ListenerKind::Admin).filter(is_open);
         let call = route.map(Route::class).zip(Verb::from_method(&method));
         let span = self.cx().tracer.begin(call, "http", &uri, &headers, hop, began);
+        let guard = Guard::default();
         let mut request = ApiRequest {
             source,
             listener,
@@ -114,6 +116,7 @@ impl Api {
             uri: &uri,
             headers: &headers,
             payload: Payload::from(Bytes::from(body)),
+            guard: &guard,
             context: ClientContext::new(hop, Session::new()),
             route,
             span: span.as_ref().and_then(RequestSpan::context),

@@ -1,19 +1,21 @@
-//! Requests for another protocol go to its mount. They get the headers, metrics and send budget of REST.
+//! Requests for another protocol go to its mount. They get the headers, metrics, guard and send budget of REST.
 
 use core::cell::RefCell;
 use core::net::SocketAddr;
+use core::pin::pin;
 use std::sync::Arc;
 use std::time::Instant;
 
 use actix_web::HttpResponse;
 use actix_web::dev::Payload;
-use actix_web::http::StatusCode;
+use actix_web::http::{Method, StatusCode};
 
 use super::{Api, RequestHead, Shared};
 use crate::http::route::{ListenerKind, Verb};
 use crate::http::unread;
 use crate::mount::{Admission, Mount, MountRequest, Socket};
-use crate::problem::AccessRefusal;
+use crate::problem::{AccessRefusal, Problem};
+use crate::request::guard::{Effect, Guard};
 
 /// The methods that a page may use below a mount.
 const METHODS: &str = "GET, HEAD, POST, PUT, DELETE";
@@ -52,21 +54,19 @@ impl Api {
         head: RequestHead<'_>,
         payload: Payload,
     ) -> HttpResponse {
-        let Shared { cx, access, streams, cors, requests, send_budget, .. } = &*self.0;
+        let Shared { cx, access, streams, cors, requests, .. } = &*self.0;
         let (began, prefix) = (Instant::now(), mount.prefix());
-        let mut request = MountRequest {
-            cx,
-            access,
-            streams,
-            inner: head.request(None, payload, None),
-            prefix,
-            foreign_origin: cors.foreign_origin(head.headers),
-            refused: None,
+        let guard = Guard::default();
+        let inner = head.request(None, payload, &guard, None);
+        let mut request = MountRequest { cx, access, streams, inner, prefix, refused: None };
+        let preflight = cors.preflight(Some(METHODS), head.method, head.headers, &cx.responses);
+        let answered = if let Some(preflight) = preflight {
+            Ok(preflight)
+        } else {
+            let effect = if head.method.is_safe() { Effect::Reads } else { Effect::MayWrite };
+            guard.answer(effect, pin!(self.call_mount(mount, &mut request))).await
         };
-        let reply = match cors.preflight(Some(METHODS), head.method, head.headers, &cx.responses) {
-            Some(preflight) => preflight,
-            None => mount.answer(&mut request).await,
-        };
+        let mut reply = answered.unwrap_or_else(|problem| mount.refuse(request.refuse(problem)));
         // The mount has worded these refusals itself.
         let by_status = match reply.status() {
             StatusCode::FORBIDDEN => Some(AccessRefusal::Forbidden),
@@ -77,14 +77,30 @@ impl Api {
         if let Some((kind, cause)) = request.refused.or(by_status) {
             self.record_refusal(&request.inner, Some(prefix), kind, &cause);
         }
-        // A read may be a POST, so the status tells whether the request has written.
-        let is_read = reply.status() == StatusCode::OK;
-        let reply = send_budget.admit(reply, is_read);
-        let mut reply = reply.unwrap_or_else(|problem| problem.reply(&cx.responses));
         cx.responses.complete(&mut reply);
         cors.add_headers_with_credentials(head.headers, &mut reply);
         let verb = Verb::from_method(head.method);
         requests.record_mounted(prefix, verb, reply.status(), began.elapsed());
         unread::close_if_unread(reply, request.inner.payload)
+    }
+
+    async fn call_mount(
+        &self,
+        mount: &dyn Mount,
+        request: &mut MountRequest<'_>,
+    ) -> Result<HttpResponse, Problem> {
+        let Shared { cx, access, cors, send_budget, .. } = &*self.0;
+        if access.is_on {
+            // A browser opens a socket or posts a form for any site, without a preflight.
+            cors.check_own_or_listed(request.headers())?;
+        }
+        self.check_origin(&request.inner)?;
+        let reply = mount.answer(request).await;
+        // A read may be a POST, so the status tells whether the request has written.
+        let is_read = reply.status() == StatusCode::OK;
+        if is_read && request.method() == Method::POST {
+            request.inner.guard.check()?;
+        }
+        Ok(send_budget.admit(reply, is_read).unwrap_or_else(|problem| problem.reply(&cx.responses)))
     }
 }

@@ -6,16 +6,16 @@ use super::{Caller, Secured, column};
 use crate::support::{Reply, exchange, refused};
 
 /// Returns a browser that shows a page of the console.
-fn browser(secured: &Secured) -> Caller {
+pub(super) fn browser(secured: &Secured) -> Caller {
     let origin = format!("Origin: http://{}", secured.running.admin);
     secured.anonymous().with(&origin).with("Content-Type: application/x-www-form-urlencoded")
 }
 
-async fn log_in(secured: &Secured, token: &str) -> Reply {
+pub(super) async fn log_in(secured: &Secured, token: &str) -> Reply {
     browser(secured).send("POST", "/console/login", &format!("token={token}")).await
 }
 
-fn cookie(login: &Reply) -> String {
+pub(super) fn cookie(login: &Reply) -> String {
     format!("Cookie: {}", login.header("set-cookie").unwrap().split(';').next().unwrap())
 }
 
