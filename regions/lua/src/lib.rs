@@ -14,16 +14,18 @@ use vm::Vm;
 
 /// Runs a script. Compile and runtime errors are `Ok(Reply::Error(..))`, in Redis's words.
 ///
-/// `call` executes one command. If it returns `None`, the script ends with [`Stop::Host`].
+/// `call` executes one command. `lack` gets the name of a library or a function that only Redis has, and returns the
+/// error message. If either returns `None`, the script ends with [`Stop::Host`].
 pub fn run(
     source: &Bytes,
     keys: &[Bytes],
     arguments: &[Bytes],
     limits: Limits,
     call: &mut dyn FnMut(Vec<Bytes>) -> Option<Reply>,
+    lack: &dyn Fn(&str) -> Option<String>,
 ) -> Result<Reply, Stop> {
     Vm::with(limits, &mut |vm| match vm.compile(source)? {
-        Ok(script) => vm.run(script, source, keys, arguments, call),
+        Ok(script) => vm.run(script, source, keys, arguments, call, lack),
         Err(line) => Ok(Reply::error(line)),
     })
 }

@@ -23,7 +23,7 @@ pub enum Stop {
     Memory,
     /// It exceeded [`Limits::time`].
     Time,
-    /// The host did not answer a command.
+    /// The host has ended it.
     Host,
 }
 

@@ -124,6 +124,7 @@ impl Vm {
         keys: &[Bytes],
         arguments: &[Bytes],
         call: &mut dyn FnMut(Vec<Bytes>) -> Option<Reply>,
+        lack: &dyn Fn(&str) -> Option<String>,
     ) -> mlua::Result<Reply> {
         let converter = |version: u32| {
             let protocol = if version == 3 { Protocol::Resp3 } else { Protocol::Resp2 };
@@ -139,8 +140,10 @@ impl Vm {
             };
             Ok((converter.value(&reply)?, matches!(reply, Reply::Error(_))))
         };
+        let report = |_: &Lua, name: String| lack(&name).ok_or_else(|| self.meter.stop(Stop::Host));
         let (result, version, place): (Value, u32, Value) = self.lua.scope(|scope| {
-            self.run.call((script, keys, arguments, scope.create_function_mut(execute)?, seed))
+            let execute = scope.create_function_mut(execute)?;
+            self.run.call((script, keys, arguments, execute, scope.create_function(report)?, seed))
         })?;
         Ok(match (converter(version).reply(&result, 0)?, place) {
             (Reply::Error(line), Value::String(place)) => {
@@ -163,7 +166,8 @@ mod tests {
         let limits = Limits { steps: 10_000, memory_bytes: 64 << 20, time: Duration::MAX };
         let small = (0..2000).map(|number| format!("return {number}"));
         for source in small.chain(["KEYS[1] = ('x'):rep(4e6)".to_owned()]) {
-            crate::run(&source.as_bytes().into(), &[], &[], limits, &mut |_| None).unwrap();
+            crate::run(&source.as_bytes().into(), &[], &[], limits, &mut |_| None, &|_| None)
+                .unwrap();
             IDLE.set(IDLE.take().inspect(|vm| {
                 assert!(vm.lua.used_memory() <= IDLE_BYTES);
                 assert!(vm.cache.len() <= CACHE_BYTES / ENTRY_BYTES);

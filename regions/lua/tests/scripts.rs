@@ -13,12 +13,14 @@ fn bytes(text: &str) -> Bytes {
 }
 
 fn eval(source: &str, limits: Limits) -> Result<Reply, Stop> {
-    run(&bytes(source), &[bytes("k")], &[bytes("v")], limits, &mut |words| match &*words[0] {
+    let call = &mut |words: Vec<Bytes>| match &*words[0] {
         b"stop" => None,
         b"fail" => Some(Reply::error("MY fault")),
         b"map" => Some(Reply::Map(vec![Reply::bulk("a"), Reply::Double(1.5)])),
         _ => Some(Reply::Array(words.into_iter().map(Reply::Bulk).collect())),
-    })
+    };
+    let lack = &|name: &str| Some(format!("{name} is not supported"));
+    run(&bytes(source), &[bytes("k")], &[bytes("v")], limits, call, lack)
 }
 
 fn wire(source: &str) -> String {
@@ -55,10 +57,13 @@ fn a_runtime_error_names_the_script_and_line() {
         ("redis.call({})", "ERR Lua redis lib command arguments must be strings or integers"),
         ("x = 1", "ERR user_script:1: Attempt to modify a readonly table"),
         (
-            "load()",
-            "ERR user_script:1: Script attempted to access nonexistent global variable 'load'",
+            "dofile()",
+            "ERR user_script:1: Script attempted to access nonexistent global variable 'dofile'",
         ),
         ("cjson.encode(1)", "ERR user_script:1: The Lua library 'cjson' is not supported"),
+        ("load()", "ERR user_script:1: The Lua function 'load' is not supported"),
+        ("redis.debug()", "ERR user_script:1: The Lua function 'redis.debug' is not supported"),
+        ("redis.nothing()", "ERR user_script:1: attempt to call field 'nothing' (a nil value)"),
         ("table.sort({{}, {}})", "ERR user_script:1: attempt to compare two table values"),
         ("local function f() table.sort({1, 2}, f) end f()", "ERR C stack overflow"),
     ] {
@@ -128,6 +133,18 @@ fn a_script_cannot_catch_a_stop() {
         }
     }
     assert_eq!(eval("while 1 do end", Limits { time: Duration::ZERO, ..LIMITS }), Err(Stop::Time));
+}
+
+#[test]
+fn the_host_can_end_a_script_that_needs_what_only_redis_has() {
+    let eval = |source: &str| run(&bytes(source), &[], &[], LIMITS, &mut |_| None, &|_| None);
+    for body in ["cjson.encode(1)", "local f = string.dump f()", "redis.set_repl(redis.REPL_AOF)"] {
+        for call in ["f()", "pcall(pcall, f)", "xpcall(f, type)", "xpcall(error, f)"] {
+            let source = format!("local function f() {body} end {call}");
+            assert_eq!(eval(&source), Err(Stop::Host), "{source}");
+        }
+    }
+    assert_eq!(eval("return redis.acl_check_cmd and 1 or 2"), Ok(Reply::Integer(2)));
 }
 
 #[test]

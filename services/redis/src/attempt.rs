@@ -151,13 +151,14 @@ impl Job {
         let eval = |source: &Bytes,
                     keys: &[Bytes],
                     arguments: &[Bytes],
-                    call: &mut dyn FnMut(Vec<Bytes>) -> Option<Reply>| {
+                    call: &mut dyn FnMut(Vec<Bytes>) -> Option<Reply>,
+                    lack: &dyn Fn(&str) -> Option<String>| {
             let time = scripts
                 .time
                 .checked_sub(began.get_or_init(Instant::now).elapsed())
                 .ok_or(Abort::Exhausted)?;
-            tombolo_lua::run(source, keys, arguments, tombolo_lua::Limits { time, ..scripts }, call)
-                .or(Err(Abort::Exhausted))
+            let limits = tombolo_lua::Limits { time, ..scripts };
+            tombolo_lua::run(source, keys, arguments, limits, call, lack).or(Err(Abort::Exhausted))
         };
         let limits =
             Limits { value_bytes_max: region.settings().http.value_bytes_max, steps, bytes };

@@ -11,6 +11,7 @@ mod lists;
 mod pops;
 mod ranges;
 mod scans;
+mod scripts;
 mod server;
 mod sets;
 mod sorted_sets;
@@ -26,5 +27,6 @@ pub(crate) static GROUPS: &[&[Command]] = &[
     lists::COMMANDS,
     keys::COMMANDS,
     expiry::COMMANDS,
+    scripts::COMMANDS,
     server::COMMANDS,
 ];

@@ -17,7 +17,7 @@ fn request(line: &str) -> (&'static Command, Vec<Bytes>) {
 
 /// A script is a number, and calls its arguments that often.
 fn begin(store: &mut Memory, now_ms: u64) -> Transaction<'_> {
-    let eval: crate::Eval = &|source, _, arguments, call| {
+    let eval: crate::Eval = &|source, _, arguments, call, _| {
         let calls = 0..tombolo_resp::parse_integer(source).unwrap();
         Ok(Reply::count(calls.map_while(|_| call(arguments.to_vec())).count()))
     };

@@ -15,13 +15,14 @@ use crate::open_key::OpenKey;
 use crate::random::Random;
 use crate::{Abort, Command, Limits, Store, check_arity, item_key};
 
-/// Runs a script, given its source, `KEYS`, `ARGV` and `redis.call`.
-/// If a call returns `None`, the script must stop, and the transaction returns its own [`Abort`].
+/// Runs a script, given its source, `KEYS`, `ARGV`, `redis.call`, and a function that turns the name of a lacking
+/// library into an error message. If either function returns `None`, the script must stop, and its result is ignored.
 pub type Eval<'a> = &'a dyn Fn(
     &Bytes,
     &[Bytes],
     &[Bytes],
     &mut dyn FnMut(Vec<Bytes>) -> Option<Reply>,
+    &dyn Fn(&str) -> Option<String>,
 ) -> Result<Reply, Abort>;
 
 /// A pipeline, a `MULTI` or a script on one database.
@@ -33,6 +34,8 @@ pub struct Transaction<'a> {
     pub(crate) now_ms: u64,
     pub(crate) random: Random,
     pub(crate) drafts: BTreeMap<Key, Box<Draft>>,
+    /// While a script runs: the keys that it has opened, each with its draft from before the script.
+    savepoint: Option<BTreeMap<Key, Option<Box<Draft>>>>,
 }
 
 impl<'a> Transaction<'a> {
@@ -44,7 +47,15 @@ impl<'a> Transaction<'a> {
         now_ms: u64,
         seed: u64,
     ) -> Self {
-        Self { store, eval, budget: limits, now_ms, random: Random(seed), drafts: BTreeMap::new() }
+        Self {
+            store,
+            eval,
+            budget: limits,
+            now_ms,
+            random: Random(seed),
+            drafts: BTreeMap::new(),
+            savepoint: None,
+        }
     }
 
     /// Runs a request, which includes the name. A blocking command answers at once, as it does in `MULTI`.
@@ -105,9 +116,39 @@ impl<'a> Transaction<'a> {
         self.budget.check_value(longest)
     }
 
+    /// Remembers the drafts as they are now, until [`Self::release_savepoint`] or [`Self::roll_back`].
+    pub(crate) fn set_savepoint(&mut self) {
+        self.savepoint = Some(BTreeMap::new());
+    }
+
+    pub(crate) fn release_savepoint(&mut self) {
+        self.savepoint = None;
+    }
+
+    /// Takes back the writes since the savepoint.
+    pub(crate) fn roll_back(&mut self) {
+        for (key, earlier) in self.savepoint.take().unwrap_or_default() {
+            match earlier {
+                Some(draft) => self.drafts.insert(key, draft),
+                None => self.drafts.remove(&key),
+            };
+        }
+    }
+
+    /// Adds a key to the savepoint, before its draft changes.
+    pub(crate) fn save(&mut self, key: &Key) {
+        if let Some(savepoint) = &mut self.savepoint
+            && !savepoint.contains_key(key)
+        {
+            savepoint.insert(key.clone(), self.drafts.get(key).cloned());
+        }
+    }
+
     /// Opens a key of any kind.
     pub(crate) fn any(&mut self, key: &[u8]) -> Outcome<OpenKey<'_>> {
-        let draft = match self.drafts.entry(checked_key(key)?) {
+        let item = checked_key(key)?;
+        self.save(&item);
+        let draft = match self.drafts.entry(item) {
             Entry::Occupied(entry) => entry.into_mut(),
             Entry::Vacant(entry) => {
                 self.budget.spend_bytes(key.len())?;

@@ -93,6 +93,26 @@ local function error_line(problem)
   return type(line) == "string" and line
 end
 
+-- The host's function that turns the name of something that only Redis has into a message. It may end the script.
+local lack
+-- The name of the last such function that the script has looked up.
+local missed
+
+-- Such a function is nil, so that a script can test for it.
+local function lacks_functions(library, prefix, names)
+  setmetatable(library, {
+    __index = function(_, name)
+      if names[name] then missed = "The Lua function '" .. prefix .. name .. "'" end
+    end,
+  })
+end
+
+-- Returns the message about that function, if the problem is a call of nil.
+local function missed_call(problem)
+  return missed and type(problem) == "string" and find(problem, "attempt to call", 1, true)
+    and find(problem, "a nil value", 1, true) and lack(missed)
+end
+
 -- Lua's pcall fails an assertion of debug builds when it returns many values, so they travel in a table.
 local function pack(...) return { count = select("#", ...), ... } end
 
@@ -103,7 +123,7 @@ local function protect(handler, ...)
   local ok, result = pcall(packed, ...)
   if ok then return true, unpack(result, 1, result.count) end
   rethrow_stop(result)
-  result = library_error(result) or result
+  result = missed_call(result) or library_error(result) or result
   if handler then return false, (select(2, protect(nil, handler, result))) end
   return false, error_line(result) or result
 end
@@ -118,11 +138,16 @@ globals.string, globals.table = readonly(strings), readonly(tables)
 local string_meta = getmetatable("")
 string_meta.__index, string_meta.__metatable = strings, readonly({ __index = globals.string })
 
-local unsupported = { bit = true, cjson = true, cmsgpack = true, struct = true }
+lacks_functions(strings, "string.", { dump = true })
+
+local LACKING_GLOBALS = {
+  bit = "library", cjson = "library", cmsgpack = "library", coroutine = "library", struct = "library",
+  collectgarbage = "function", gcinfo = "function", load = "function", loadstring = "function",
+}
 
 setmetatable(globals, {
   __index = function(_, name)
-    if unsupported[name] then fail("The Lua library '" .. name .. "' is not supported") end
+    if LACKING_GLOBALS[name] then fail(lack("The Lua " .. LACKING_GLOBALS[name] .. " '" .. name .. "'")) end
     fail("Script attempted to access nonexistent global variable '" .. tostring(name) .. "'")
   end,
 })

@@ -8,6 +8,7 @@ local redis = {
   REDIS_VERSION = "7.0.15", REDIS_VERSION_NUM = 0x07000f,
 }
 globals.redis = readonly(redis)
+lacks_functions(redis, "redis.", { acl_check_cmd = true, breakpoint = true, debug = true })
 
 function redis.call(...)
   local reply, failed = execute({ ... }, select("#", ...), version)
@@ -55,6 +56,10 @@ end
 function redis.replicate_commands() return true end
 
 function redis.set_repl(flags)
+  flags = tonumber(flags)
+  if flags == redis.REPL_NONE or flags == redis.REPL_AOF or flags == redis.REPL_REPLICA then
+    fail(lack("Any flag of redis.set_repl but REPL_ALL"))
+  end
   if flags ~= redis.REPL_ALL then error({ err = "ERR Only REPL_ALL is supported: every write replicates" }) end
 end
 
@@ -68,12 +73,13 @@ local function describe(problem)
   rethrow_stop(problem)
   if error_line(problem) then return error_line(problem) end
   if type(problem) == "table" then return "ERR unknown error" end
-  local message = library_error(problem)
+  local message = missed_call(problem) or library_error(problem)
   return "ERR " .. (message and place .. message or tostring(problem))
 end
 
 -- Returns the result and the RESP version. If the script raised an error, its place follows.
-local function run(script, keys, arguments, host, random)
+local function run(script, keys, arguments, host, report, random)
+  lack, missed = report, nil
   globals.KEYS, globals.ARGV, execute, seed, version, place = keys, arguments, host, random, 2, ""
   local ok, result = xpcall(function() return (script()) end, locate)
   globals.KEYS, globals.ARGV = false, false

@@ -148,7 +148,10 @@ pub(super) fn flush(tx: &mut Transaction, request: &Request) -> Outcome {
         deleted.push((key.clone(), draft));
         Ok(())
     })?;
-    tx.drafts.extend(deleted);
+    for (key, draft) in deleted {
+        tx.save(&key);
+        tx.drafts.insert(key, draft);
+    }
     Ok(Reply::OK)
 }
 

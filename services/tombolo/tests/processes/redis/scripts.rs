@@ -1,0 +1,141 @@
+//! A script that fails for lack of something that Redis has writes nothing. Other errors keep its writes.
+
+use tombolo_resp::Reply;
+
+use super::{start_alone, start_redis};
+use crate::support::RespClient;
+
+const LACKING: &str = "is not supported in scripts; nothing was written by this script";
+
+/// Lists the globals of a script, and the members of those that are tables.
+const NAMES: &str = "local names = {}
+for name, value in pairs(_G) do
+  names[#names + 1] = name
+  if type(value) == 'table' and name ~= '_G' then
+    for member in pairs(value) do names[#names + 1] = name .. '.' .. member end
+  end
+end
+return names";
+
+/// Lists the commands that a script may call, with some subcommand other than `HELP` if they have any.
+const COMMANDS: &str = "local function is_callable(command)
+  for _, flag in ipairs(command[3]) do if flag.ok == 'noscript' then return false end end
+  for _, subcommand in ipairs(command[10]) do
+    if is_callable(subcommand) and not subcommand[1]:find('|help') then return true end
+  end
+  return #command[10] == 0
+end
+local names = {}
+for _, command in ipairs(redis.call('COMMAND')) do
+  if is_callable(command) then names[#names + 1] = command[1] end
+end
+return names";
+
+fn list(client: &mut RespClient, script: &str) -> Vec<String> {
+    client.send(&[vec!["EVAL", script, "0"]]).unwrap();
+    let names = client.next_text();
+    assert!(names.starts_with('['), "{names}");
+    names.trim_matches(['[', ']']).split(' ').map(str::to_owned).collect()
+}
+
+/// Runs a script on a list of one job. Returns its reply, and whether the job is still there.
+fn run_on_job(client: &mut RespClient, script: &str) -> (String, bool) {
+    client.ask("DEL jobs; RPUSH jobs job");
+    client.send(&[vec!["EVAL", script, "0"]]).unwrap();
+    (client.next_text(), client.ask("LLEN jobs") == "1")
+}
+
+fn after_pop(rest: &str) -> String {
+    format!("redis.call('LPOP', 'jobs') {rest}")
+}
+
+#[test]
+fn a_script_has_all_that_redis_offers_or_writes_nothing() {
+    let cluster = start_alone(&|_| {});
+    let (_redis, _, mut real) = start_redis(cluster.folder(), &[]);
+    let mut own = RespClient::to(cluster.at("a"));
+    let mut scripts = Vec::new();
+    // In Redis the first is internal, and the second only raises an error.
+    let unusable = ["__redis__err__handler", "table.setn"];
+    for name in list(&mut real, NAMES).iter().filter(|name| !unusable.contains(&name.as_str())) {
+        scripts.push(format!("if {name} == nil then {name}() end return 'present'"));
+    }
+    for name in list(&mut real, COMMANDS) {
+        if tombolo_keyspace::Command::find(name.as_bytes()).is_none() {
+            scripts.push(format!("redis.call('{name}')"));
+        }
+    }
+    assert!(scripts.contains(&"redis.call('xadd')".to_owned()));
+    for script in scripts {
+        let (reply, is_kept) = run_on_job(&mut own, &after_pop(&script));
+        assert!(reply == "present" || is_kept && reply.contains(LACKING), "{script}: {reply}");
+    }
+}
+
+#[test]
+fn a_script_can_catch_a_lack_only_before_it_writes() {
+    let cluster = start_alone(&|_| {});
+    let mut client = RespClient::to(cluster.at("a"));
+    for (attempt, name) in [
+        ("pcall(function() return cjson.decode('1') end)", "The Lua library 'cjson'"),
+        ("pcall(redis.acl_check_cmd, 'GET')", "The Lua function 'redis.acl_check_cmd'"),
+        ("redis.pcall('xadd', 's', '*', 'a', 1)", "The command 'XADD'"),
+    ] {
+        let refused = (format!("ERR {name} {LACKING}"), true);
+        assert_eq!(run_on_job(&mut client, &after_pop(attempt)), refused);
+        let fallback = format!("{attempt} return redis.call('LPOP', 'jobs')");
+        assert_eq!(run_on_job(&mut client, &fallback), ("job".to_owned(), false));
+    }
+    let passed_on = format!("local reply = redis.pcall('XLEN', 's') {}", after_pop("return reply"));
+    let refused = (format!("ERR The command 'XLEN' {LACKING}"), true);
+    assert_eq!(run_on_job(&mut client, &passed_on), refused);
+}
+
+#[test]
+fn other_errors_keep_a_script_s_writes_as_in_redis() {
+    let cluster = start_alone(&|_| {});
+    let (_redis, _, real) = start_redis(cluster.folder(), &[]);
+    for mut client in [RespClient::to(cluster.at("a")), real] {
+        for rest in [
+            "error('mine')",
+            "return redis.error_reply('mine')",
+            "if not redis.acl_check_cmd then error('mine') end error('mine')",
+            "nothing()",
+            "os.time()",
+            "redis.nothing()",
+            "redis.set_repl(9)",
+            "redis.call('NOTHING')",
+            "redis.call('GET')",
+            "redis.call('MULTI')",
+            "redis.call('SET', 'k', 'v', 'NOTHING')",
+        ] {
+            let (reply, is_kept) = run_on_job(&mut client, &after_pop(rest));
+            assert!(reply.starts_with("ERR") && !is_kept, "{rest}: {reply}");
+        }
+    }
+}
+
+#[test]
+fn the_commands_around_such_a_script_keep_their_writes() {
+    let cluster = start_alone(&|_| {});
+    let [mut client, mut subscriber] = [cluster.at("a"); 2].map(RespClient::to);
+    assert!(matches!(subscriber.call("SUBSCRIBE news"), Reply::Array(_)));
+    let refusal = format!("ERR The Lua library 'bit' {LACKING}");
+    let eval = |command: &str| format!("EVAL redis.call('INCR','n')redis.call({command})bit() 0");
+    for command in ["'SET','new',1", "'FLUSHDB'"] {
+        assert_eq!(
+            client.ask(&format!("SET n 1; MULTI; INCR n; {}; INCR n; EXEC", eval(command))),
+            format!("OK; OK; QUEUED; QUEUED; QUEUED; [2 {refusal} 3]")
+        );
+    }
+    let publishing = eval("'PUBLISH','news','void'");
+    assert_eq!(
+        client.ask(&format!("INCR n; {publishing}; INCR n; PUBLISH news real; KEYS *")),
+        format!("4; {refusal}; 5; 1; [n]")
+    );
+    assert_eq!(subscriber.next_text(), "[message news real]");
+    assert_eq!(
+        client.ask(&format!("MULTI; INCR n; {publishing}; EXEC; GET n")),
+        format!("OK; QUEUED; QUEUED; {refusal}; 5")
+    );
+}

@@ -1,0 +1,155 @@
+//! These commands run scripts.
+//!
+//! As in Redis, an error keeps a script's earlier writes. But a script that pops a job and then needs `cjson` would
+//! drop every job here, and none in Redis. So a script that fails for lack of something that Redis has writes nothing.
+//! It may catch that error before its first write, to choose another way. Later it cannot.
+
+use core::cell::{Cell, RefCell};
+
+use tombolo_resp::Reply;
+
+use crate::arguments::{Request, integer, is, magnitude};
+use crate::budget::STEP_BYTES;
+use crate::command::Group;
+use crate::fault::{Fault, Outcome, ensure};
+use crate::{Abort, Access, Command, Transaction, check_arity};
+
+const GROUP: Group = Group("Scripts");
+const NOT_IN_SCRIPTS: [&str; 8] =
+    ["eval", "eval_ro", "blpop", "brpop", "blmove", "brpoplpush", "bzpopmin", "bzpopmax"];
+const WRITES_NOTHING: &str = "A script writes nothing if it exceeds its limits, or fails for lack of a library or a command.";
+
+/// The commands that scripts can call in Redis 7, and not here.
+const LACKING_COMMANDS: &str = "asking bitcount bitfield bitfield_ro bitop bitpos cluster command copy dump \
+    flushall geoadd geodist geohash geopos georadius georadius_ro georadiusbymember georadiusbymember_ro \
+    geosearch geosearchstore getbit hexpire hexpireat hexpiretime hpersist hpexpire hpexpireat hpexpiretime \
+    hpttl httl info lastsave lcs lolwut memory migrate move object pfadd pfcount pfdebug pfmerge pfselftest \
+    pubsub readonly readwrite restore restore-asking select setbit slowlog sort sort_ro spublish swapdb xack \
+    xadd xautoclaim xclaim xdel xgroup xinfo xlen xpending xrange xread xreadgroup xrevrange xsetid xtrim \
+    zdiff zdiffstore zinter zintercard zinterstore zunion zunionstore";
+
+/// The end of the message about anything lacking.
+const IS_LACKING: &str = "is not supported in scripts; nothing was written by this script";
+
+pub(super) const COMMANDS: &[Command] = &[
+    GROUP
+        .write("eval", -3, |tx, it| eval(tx, it, Access::Write))
+        .key_count_at(2)
+        .differs(WRITES_NOTHING),
+    GROUP
+        .read("eval_ro", -3, |tx, it| eval(tx, it, Access::Read))
+        .key_count_at(2)
+        .differs(WRITES_NOTHING),
+];
+
+/// What a running script has done.
+#[derive(Default)]
+struct Script {
+    /// True once it has called a command that writes or publishes.
+    has_written: Cell<bool>,
+    has_published: Cell<bool>,
+    /// The reason why it was stopped.
+    fault: RefCell<Option<Fault>>,
+}
+
+fn eval(tx: &mut Transaction, request: &Request, access: Access) -> Outcome {
+    let count = integer(&request[2])?;
+    ensure(count >= 0, "ERR Number of keys can't be negative")?;
+    let (keys, arguments) = request[3..]
+        .split_at_checked(magnitude(count))
+        .ok_or("ERR Number of keys can't be greater than number of args")?;
+    let script = Script::default();
+    tx.set_savepoint();
+    let reply = (tx.eval)(
+        &request[1],
+        keys,
+        arguments,
+        &mut |request| script.call(tx, &request, access),
+        &|name| script.lack(name),
+    );
+    let line = match (script.fault.take(), reply) {
+        (Some(Fault::Abort(abort)), _) | (None, Err(abort)) => return Err(abort.into()),
+        (Some(Fault::Error(line)), _) => line,
+        // The script may also have caught the error, and passed it on after some writes.
+        (None, Ok(Reply::Error(line))) if line.contains(IS_LACKING) => line,
+        (None, Ok(reply)) => {
+            tx.release_savepoint();
+            return Ok(reply);
+        }
+    };
+    if script.has_published.get() {
+        // The store drops messages only together with their transaction.
+        return Err(Abort::Failed(Reply::Error(line)).into());
+    }
+    tx.roll_back();
+    Err(Fault::Error(line))
+}
+
+impl Script {
+    /// Answers `redis.call`, or stops the script.
+    fn call(&self, tx: &mut Transaction, request: &Request, access: Access) -> Option<Reply> {
+        let reply = match callable(request, access) {
+            Ok(command) => {
+                self.has_written.set(self.has_written.get() || writes(command));
+                self.has_published.set(self.has_published.get() || command.name == "publish");
+                tx.run(command, request)
+            }
+            Err(line) => Ok(match lacking_command(request) {
+                Some(name) => Reply::error(format!("ERR {}", self.lack(&name)?)),
+                None => Reply::error(line),
+            }),
+        };
+        match reply.and_then(|reply| pay_for(tx, reply)) {
+            Ok(reply) => Some(reply),
+            Err(abort) => {
+                self.fault.replace(Some(abort.into()));
+                None
+            }
+        }
+    }
+
+    /// Returns the error message for the use of `name`, or stops a script that has written.
+    fn lack(&self, name: &str) -> Option<String> {
+        let message = format!("{name} {IS_LACKING}");
+        if self.has_written.get() {
+            self.fault.replace(Some(format!("ERR {message}").into()));
+            return None;
+        }
+        Some(message)
+    }
+}
+
+/// The interpreter copies a reply into its own memory, so it costs only time here.
+fn pay_for(tx: &mut Transaction, reply: Reply) -> Result<Reply, Abort> {
+    let bytes = reply.bytes();
+    tx.budget.check_room(bytes)?;
+    tx.budget.spend_steps(1 + bytes / STEP_BYTES)?;
+    Ok(reply)
+}
+
+fn writes(command: &Command) -> bool {
+    command.access == Access::Write || command.name == "publish"
+}
+
+fn callable(request: &Request, access: Access) -> Result<&'static Command, &'static str> {
+    let name = request
+        .first()
+        .ok_or("ERR Please specify at least one argument for this redis lib call")?;
+    let command = Command::find(name).ok_or("ERR Unknown Redis command called from script")?;
+    if check_arity(command.name, command.arity, request).is_err() {
+        Err("ERR Wrong number of args calling Redis command from script")
+    } else if NOT_IN_SCRIPTS.contains(&command.name) {
+        Err("ERR This Redis command is not allowed from script")
+    } else if access == Access::Read && writes(command) {
+        Err("ERR Write commands are not allowed from read-only scripts.")
+    } else {
+        Ok(command)
+    }
+}
+
+/// Names the request's command, if only Redis lets scripts call it.
+fn lacking_command(request: &Request) -> Option<String> {
+    let called = request.first()?;
+    let name = LACKING_COMMANDS.split(' ').find(|name| is(called, name))?;
+    Some(format!("The command '{}'", name.to_ascii_uppercase()))
+}
