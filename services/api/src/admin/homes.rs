@@ -8,7 +8,9 @@ use serde_json::value::RawValue;
 use tombolo_actors::{HomeReport, MovePreview, StrandedWrite, find_table};
 use tombolo_causality::RegionId;
 use tombolo_datatypes::{Element, Operation};
+use tombolo_protocol::encode_version;
 use tombolo_replication::access::Grant;
+use tombolo_replication::leader::Condition;
 use tombolo_replication::{TableDefinition, Takeover};
 
 use crate::http::rfc3339;
@@ -148,6 +150,15 @@ struct Stranded {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[cfg_attr(test, schema(value_type = Option<Value>))]
     ttl_ms: Option<serde_json::Value>,
+    /// The `If-Match` of that request, if it needs one.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    if_match: Option<String>,
+    /// The `If-None-Match` of that request, if it needs one: `*`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    if_none_match: Option<&'static str>,
+    /// The reason why a void write to a Redis key cannot be restored. It then has no `method`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    refusal: Option<&'static str>,
     /// The number of void writes of its change in all tables, if there are several. Reports may list fewer.
     #[serde(skip_serializing_if = "Option::is_none")]
     change_writes: Option<usize>,
@@ -160,7 +171,7 @@ pub(crate) async fn get(
 ) -> Result<HttpResponse, Problem> {
     let table = find_table(&cx.region.view(), &request.name()?)?.clone();
     let report = cx.region.homes().report(table).await?;
-    Ok(cx.responses.serialize(StatusCode::OK, &HomeBody::new(cx, request.context.grant(), report)))
+    Ok(cx.responses.serialize(StatusCode::OK, &HomeBody::new(cx, request.context.grant(), report)?))
 }
 
 /// Answers `POST /v1/tables/{table}/home`.
@@ -182,7 +193,7 @@ pub(crate) async fn fail_over(
     } else {
         homes.move_home(&table, to, takeover).await?
     };
-    Ok(cx.responses.serialize(StatusCode::OK, &HomeBody::new(cx, request.context.grant(), report)))
+    Ok(cx.responses.serialize(StatusCode::OK, &HomeBody::new(cx, request.context.grant(), report)?))
 }
 
 /// Answers `POST /v1/failover`.
@@ -217,7 +228,7 @@ pub(crate) async fn fail_over_all(
     let tables = reports
         .into_iter()
         .map(|report| HomeBody::new(cx, request.context.grant(), report))
-        .collect();
+        .collect::<Result<_, _>>()?;
     Ok(cx.responses.serialize(StatusCode::OK, &FailoverBody { dry_run, tables }))
 }
 
@@ -243,7 +254,7 @@ fn names(regions: impl IntoIterator<Item = RegionId>) -> Vec<String> {
 }
 
 impl HomeBody {
-    fn new(cx: &ApiContext, grant: &Grant, report: HomeReport) -> Self {
+    fn new(cx: &ApiContext, grant: &Grant, report: HomeReport) -> Result<Self, Problem> {
         let HomeReport { table, home, mut stranded, mut incomplete, preview } = report;
         let count = stranded.len();
         stranded.retain(|write| grant.may_read(table.name.as_str(), write.key.as_str()));
@@ -257,7 +268,8 @@ impl HomeBody {
         let view = cx.region.view();
         let members = table.group().into_iter().flat_map(|group| view.catalog().tables_of(group));
         let members = members.map(|member| member.name.to_string());
-        Self {
+        let stranded = stranded.into_iter().map(|write| Stranded::new(write, &table));
+        Ok(Self {
             table: table.name.to_string(),
             group: table.group().map(|group| group.to_string()),
             group_tables: members.filter(|name| grant.covers_table(name)).collect(),
@@ -272,10 +284,10 @@ impl HomeBody {
             deposed: names(table.reign.deposed.iter().copied()),
             dry_run: preview.is_some(),
             result: preview.map(MoveResult::from),
-            stranded: stranded.into_iter().map(|write| Stranded::new(write, &table)).collect(),
+            stranded: stranded.collect::<Result<_, _>>()?,
             stranded_complete: incomplete.is_none(),
             note: incomplete,
-        }
+        })
     }
 }
 
@@ -287,7 +299,7 @@ impl From<MovePreview> for MoveResult {
 }
 
 impl Stranded {
-    fn new(write: StrandedWrite, table: &TableDefinition) -> Self {
+    fn new(write: StrandedWrite, table: &TableDefinition) -> Result<Self, Problem> {
         let (method, body) = write.operation.and_then(request_for).unzip();
         let ttl_ms = match write.expires_at_ms {
             _ if !matches!(body, Some(Some(_))) => None,
@@ -297,17 +309,21 @@ impl Stranded {
                 (write.item_expires || table.shape.schema.ttl_ms.is_some()).then(|| "none".into())
             }
         };
-        Self {
+        let version = write.condition.as_ref().and_then(Condition::named);
+        Ok(Self {
             key: write.key.as_str().to_owned(),
             change: write.change.to_string(),
             written_in: write.change.replica.region.to_string(),
             written_at: rfc3339::text(write.written_at_ms),
             void: write.is_void,
-            method,
+            method: method.filter(|_| write.refusal.is_none()),
             value: body.flatten().and_then(|body| RawValue::from_string(body).ok()),
             ttl_ms,
+            if_match: version.as_ref().map(encode_version).transpose()?,
+            if_none_match: matches!(write.condition, Some(Condition::Absent)).then_some("*"),
+            refusal: write.refusal.filter(|_| write.is_void),
             change_writes: Some(write.change_writes).filter(|count| *count > 1),
-        }
+        })
     }
 }
 

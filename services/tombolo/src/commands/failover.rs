@@ -58,6 +58,12 @@ struct Stranded {
     value: Option<Box<RawValue>>,
     /// The time to live that repeats the write: a number, or `"none"`.
     ttl_ms: Option<Value>,
+    /// The version that the item must still have.
+    if_match: Option<String>,
+    /// `*` if the item must still be missing.
+    if_none_match: Option<String>,
+    /// The reason why it cannot be restored.
+    refusal: Option<String>,
     /// The number of void writes of its change, if there are several.
     change_writes: Option<usize>,
 }

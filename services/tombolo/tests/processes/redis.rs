@@ -7,6 +7,7 @@ mod import;
 mod lag;
 mod regions;
 mod rest;
+mod restore;
 mod scripts;
 
 use std::net::{Ipv4Addr, SocketAddr};

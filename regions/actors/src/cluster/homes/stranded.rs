@@ -1,10 +1,13 @@
 //! The state keeps the void writes. A journal search finds those that a failover has merged, or would strand.
 
+mod redis;
+
 use std::collections::BTreeMap;
 
 use tombolo_causality::Dot;
 use tombolo_datatypes::{Operation, TentativeWrite};
 use tombolo_protocol::decode_change;
+use tombolo_replication::leader::Condition;
 use tombolo_replication::tentative::VoidWrite;
 use tombolo_replication::{Body, ItemKey, Key, ReignEnd, TableDefinition, TableId};
 use tombolo_storage::{LogRead, LogReader, StorageError, View};
@@ -26,6 +29,10 @@ pub struct StrandedWrite {
     pub written_at_ms: u64,
     /// An operation with its effect. The amount of an increment is known only if it was tentative.
     pub operation: Option<Operation>,
+    /// The condition under which the operation repeats the write, if it needs one.
+    pub condition: Option<Condition>,
+    /// The reason why the operation must not be sent.
+    pub refusal: Option<&'static str>,
     /// The deadline that it gave its item, in ms since 1970.
     pub expires_at_ms: Option<u64>,
     /// True if its item has a deadline now.
@@ -34,6 +41,8 @@ pub struct StrandedWrite {
     pub change_writes: usize,
     /// True if it has no effect. Otherwise it merges as a concurrent write.
     pub is_void: bool,
+    /// The writes to the item's root cell that it replaced, sorted.
+    replaced: Vec<Dot>,
 }
 
 /// The writes found so far, the latest reign first.
@@ -61,6 +70,9 @@ pub(super) fn search(
         let state = view.get(&ItemKey { table: table.id, key: write.key.clone() })?;
         write.item_expires = state.is_some_and(|state| state.may_expire());
         write.change_writes = counts.get(&write.change).copied().unwrap_or(0);
+    }
+    if table.shape.data_type.is_redis() {
+        redis::restrict(view, table.id, &mut writes)?;
     }
     Ok((writes, is_whole))
 }
@@ -118,10 +130,13 @@ impl Search {
                 change: written.dot,
                 written_at_ms: written.stamp.millis(),
                 operation: delta.operation(Some(*increment)),
+                condition: None,
+                refusal: None,
                 expires_at_ms: delta.deadline.as_ref().map(|it| it.at_ms),
                 item_expires: false,
                 change_writes: 0,
                 is_void: true,
+                replaced: delta.ctx.clone(),
             };
             bytes += delta.bytes();
             if !self.add(epoch, write) || bytes >= STRANDED_SEARCH_BYTES_MAX {
@@ -159,10 +174,13 @@ impl Search {
                         change: change.dot,
                         written_at_ms: change.stamp.millis(),
                         operation: item.delta.operation(tentative.map(|it| it.increment)),
+                        condition: None,
+                        refusal: None,
                         expires_at_ms: item.delta.deadline.as_ref().map(|it| it.at_ms),
                         item_expires: false,
                         change_writes: 0,
                         is_void: end.cut.is_some() && change.tentative.is_some(),
+                        replaced: item.delta.ctx,
                     };
                     if !self.add(end.epoch, write) {
                         return Ok(false);

@@ -5,7 +5,7 @@
 use serde_json::value::RawValue;
 use serde_json::{Value, json};
 
-use super::{Reign, Stranded};
+use super::Reign;
 use crate::cli::Format;
 use crate::client::{Resource, RestCall};
 use crate::commands::CommandContext;
@@ -19,6 +19,8 @@ struct VoidWrite<'a> {
     method: &'static str,
     body: Option<&'a RawValue>,
     ttl_ms: Option<&'a Value>,
+    if_match: Option<&'a str>,
+    if_none_match: Option<&'a str>,
 }
 
 pub(super) fn run(cx: &mut CommandContext<'_>, reign: Reign, change: &str) -> Result<(), CliError> {
@@ -30,13 +32,7 @@ pub(super) fn run(cx: &mut CommandContext<'_>, reign: Reign, change: &str) -> Re
     let table = plain(&reign.table);
     reigns.insert(0, reign);
     check_whole(&reigns, change)?;
-    let writes = void_writes(&reigns, change).ok_or_else(|| CliError::Usage {
-        detail: format!(
-            "REST cannot repeat a write of change {}, so nothing was restored; repeat it with the \
-             client that made it",
-            plain(change)
-        ),
-    })?;
+    let writes = void_writes(&reigns, change).ok_or_else(|| refusal(&reigns, change))?;
     let call = match &writes[..] {
         [] => {
             let detail = format!(
@@ -46,10 +42,13 @@ pub(super) fn run(cx: &mut CommandContext<'_>, reign: Reign, change: &str) -> Re
             );
             return Err(CliError::Usage { detail });
         }
-        [VoidWrite { table, key, method, body, ttl_ms }] => {
+        [VoidWrite { table, key, method, body, ttl_ms, if_match, if_none_match }] => {
             let ttl = ttl_ms.map(|ttl| ("ttl_ms", ttl.to_string().replace('"', "")));
             let item = Resource::item(table, key).with_all(ttl.as_slice());
-            let call = RestCall::new(method, &cx.options.url, item);
+            let mut conditions = Vec::new();
+            conditions.extend(if_match.map(|version| ("If-Match", format!("\"{version}\""))));
+            conditions.extend(if_none_match.map(|any| ("If-None-Match", any.to_owned())));
+            let call = RestCall::new(method, &cx.options.url, item).headers(conditions);
             body.iter().fold(call, |call, body| call.json(body.get()))
         }
         _ => RestCall::new("POST", &cx.options.url, Resource::at("/v1/transactions"))
@@ -80,23 +79,52 @@ fn check_whole(reigns: &[Reign], change: &str) -> Result<(), CliError> {
     Err(CliError::Usage { detail })
 }
 
+/// Explains why a write of `change` cannot be repeated.
+fn refusal(reigns: &[Reign], change: &str) -> CliError {
+    let writes = reigns.iter().flat_map(|reign| &reign.stranded);
+    let mut writes = writes.filter(|write| write.change == change);
+    let reason = writes.find_map(|write| write.refusal.as_deref());
+    let detail = format!(
+        "REST cannot repeat a write of change {}, so nothing was restored{}; repeat it with the \
+         client that made it",
+        plain(change),
+        reason.map(|reason| format!(": {}", plain(reason))).unwrap_or_default()
+    );
+    CliError::Usage { detail }
+}
+
 /// Returns the void writes of `change`, or `None` if one of them cannot be repeated.
 fn void_writes<'a>(reigns: &'a [Reign], change: &str) -> Option<Vec<VoidWrite<'a>>> {
     let all = reigns.iter().flat_map(|it| it.stranded.iter().map(|write| (&it.table, write)));
     all.filter(|(_, write)| write.void && write.change == change)
-        .map(|(table, Stranded { key, method, value, ttl_ms, .. })| {
-            let method =
-                ["PUT", "PATCH", "DELETE"].into_iter().find(|it| method.as_deref() == Some(it))?;
-            Some(VoidWrite { table, key, method, body: value.as_deref(), ttl_ms: ttl_ms.as_ref() })
+        .map(|(table, write)| {
+            let listed = write.method.as_deref()?;
+            Some(VoidWrite {
+                table,
+                key: &write.key,
+                method: ["PUT", "PATCH", "DELETE"].into_iter().find(|method| *method == listed)?,
+                body: write.value.as_deref(),
+                ttl_ms: write.ttl_ms.as_ref(),
+                if_match: write.if_match.as_deref(),
+                if_none_match: write.if_none_match.as_deref(),
+            })
         })
         .collect()
 }
 
 fn transaction(writes: &[VoidWrite<'_>]) -> String {
-    let entry = |VoidWrite { table, key, method, body, ttl_ms }: &VoidWrite<'_>| {
+    let entry = |write: &VoidWrite<'_>| {
+        let VoidWrite { table, key, method, body, ttl_ms, if_match, if_none_match } = write;
         let (operation, operand) = (method.to_lowercase(), body.map_or("true", RawValue::get));
-        let ttl = ttl_ms.map(|ttl| format!(r#","ttl_ms":{ttl}"#)).unwrap_or_default();
-        format!(r#"{{"table":{},"key":{},"{operation}":{operand}{ttl}}}"#, json!(table), json!(key))
+        let mut options = String::new();
+        options.extend(ttl_ms.map(|ttl| format!(r#","ttl_ms":{ttl}"#)));
+        options.extend(if_match.map(|version| format!(r#","if_match":{}"#, json!(version))));
+        options.extend(if_none_match.map(|any| format!(r#","if_none_match":{}"#, json!(any))));
+        format!(
+            r#"{{"table":{},"key":{},"{operation}":{operand}{options}}}"#,
+            json!(table),
+            json!(key)
+        )
     };
     format!(r#"{{"writes":[{}]}}"#, writes.iter().map(entry).collect::<Vec<_>>().join(","))
 }
@@ -117,14 +145,15 @@ mod tests {
 
     #[test]
     fn a_void_transaction_is_repeated_whole_or_not_at_all() {
-        let put = r#""key":"x","method":"PUT","value":1.50,"ttl_ms":9"#;
+        let put = r#""key":"x","method":"PUT","value":1.50,"ttl_ms":9,"if_none_match":"*""#;
+        let delete = r#""key":"y","method":"DELETE","if_match":"v""#;
         let reigns = [
             reign("a", &[("1", put), ("2", put)]),
-            reign("b", &[("1", r#""key":"y","method":"DELETE""#), ("2", r#""key":"z""#)]),
+            reign("b", &[("1", delete), ("2", r#""key":"z""#)]),
         ];
         assert_eq!(
             transaction(&void_writes(&reigns, "1").unwrap()),
-            r#"{"writes":[{"table":"a","key":"x","put":1.50,"ttl_ms":9},{"table":"b","key":"y","delete":true}]}"#
+            r#"{"writes":[{"table":"a","key":"x","put":1.50,"ttl_ms":9,"if_none_match":"*"},{"table":"b","key":"y","delete":true,"if_match":"v"}]}"#
         );
         assert!(void_writes(&reigns, "2").is_none());
     }
