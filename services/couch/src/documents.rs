@@ -12,6 +12,7 @@ use tombolo_datatypes::{RevisionDraft, RevisionId, RevisionsState};
 use tombolo_replication::access::Scope;
 
 use crate::body::{self, DOCUMENTS_BYTES_MAX};
+use crate::checkpoints;
 use crate::database::Database;
 use crate::error::CouchError;
 use crate::multipart::{self, Writer};
@@ -28,10 +29,11 @@ pub(crate) async fn get(
     request: &MountRequest<'_>,
 ) -> Result<HttpResponse, CouchError> {
     db.fetch(&mut once(&*id)).await?;
-    let tree = db.tree(&*db.view().await?, &id, Scope::Read)?;
-    if let Some(checkpoint) = tree.checkpoint() {
-        return Ok(HttpResponse::Ok().content_type(JSON).body(render::local(&id, checkpoint)));
+    if id.starts_with("_local/") {
+        let checkpoint = checkpoints::read(&db, &id).await?.ok_or_else(CouchError::missing)?;
+        return Ok(HttpResponse::Ok().content_type(JSON).body(render::local(&id, &checkpoint)));
     }
+    let tree = db.tree(&*db.view().await?, &id, Scope::Read)?;
     let (options, metrics) = (Options::of(query)?, db.caller.region().metrics());
     if let Some(revs) = open_revisions(&tree, query)? {
         metrics.couch_read.inc_by(revs.iter().filter_map(|it| tree.body(it)).count() as u64);

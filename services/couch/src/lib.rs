@@ -15,6 +15,7 @@ mod body;
 mod bulk_docs;
 mod bulk_get;
 mod changes;
+mod checkpoints;
 mod compaction;
 mod database;
 mod documents;

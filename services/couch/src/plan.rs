@@ -13,6 +13,7 @@ use tombolo_replication::access::Scope;
 use tombolo_replication::request::ENTRIES_MAX;
 use tombolo_storage::View;
 
+use crate::checkpoints;
 use crate::database::Database;
 use crate::error::CouchError;
 use crate::server::random_id;
@@ -142,7 +143,7 @@ impl Plan {
         };
         let (_, tree) = last.insert((key.clone(), tree));
         if Checkpoint::is_key(key.as_str()) {
-            let (number, revise) = local(tree, submission, self.mode)?;
+            let (number, revise) = local(&self.db, tree, submission, self.mode)?;
             return Ok((format!("0-{number}"), Some(self.push(key, revise))));
         }
         let Submission { rev, ancestry, draft, .. } = submission;
@@ -204,6 +205,7 @@ fn path(rev: Option<&str>, ancestry: Vec<RevisionId>) -> Result<Vec<RevisionId>,
 
 /// Returns the next number of a local document, and the write that gives it.
 fn local(
+    db: &Database,
     tree: &RevisionsState,
     Submission { rev, draft, .. }: Submission,
     mode: Mode,
@@ -217,7 +219,9 @@ fn local(
         Mode::Edit => named.ok_or(RevisionError::InvalidId)?,
         Mode::Replicate => stored,
     };
-    let (number, json) =
-        if draft.is_deleted { (0, None) } else { (replaces.saturating_add(1), Some(draft.json)) };
-    Ok((number, Revise::Checkpoint { replaces: Some(replaces), json }))
+    if draft.is_deleted {
+        return Ok((0, Revise::Checkpoint { replaces: Some(replaces), json: None }));
+    }
+    let json = Some(checkpoints::to_store(db, tree, draft.json)?);
+    Ok((replaces.saturating_add(1), Revise::Checkpoint { replaces: Some(replaces), json }))
 }

@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use tokio::sync::OwnedSemaphorePermit;
 use tokio::time::{Instant, sleep, timeout_at};
-use tombolo_causality::{Dot, RegionId, VersionVector};
+use tombolo_causality::{Dot, RegionId, ReplicaId, VersionVector};
 use tombolo_replication::Membership;
 use tombolo_replication::acknowledgements::{ConcernStatus, WriteConcern};
 use tombolo_replication::read_router::{
@@ -192,6 +192,13 @@ impl Region {
             self.0.metrics.refused_waiting.inc();
         }
         permit.map(WaitPermit)
+    }
+
+    /// Waits until this region shows every write that the peer `replica` has acknowledged. Returns false if that is
+    /// not certain within `wait`, or if the replica's incarnation has ended.
+    pub async fn catch_up_with(&self, replica: ReplicaId, wait: Duration) -> bool {
+        let Some(_permit) = self.wait_permit() else { return false };
+        self.0.replicas.catch_up_with(replica, Instant::now() + wait).await
     }
 
     /// Waits until `regions_min` regions are known to have applied `dot` durably. Returns all known holders.

@@ -1,10 +1,12 @@
 // These tests move PouchDB between regions that lag, die and restart. A feed may repeat changes, and must skip none.
 
 import assert from "node:assert/strict";
+import type { EventEmitter } from "node:events";
+import { rm } from "node:fs/promises";
 import { test } from "node:test";
 import PouchDB from "pouchdb-core";
 import { AP, Cluster, EU, eventually, US } from "../cluster.js";
-import { assertSame, create, type Database, device, documents, edit, ids, LIVE, remote, tapped } from "./databases.js";
+import { assertSame, create, type Database, device, documents, edit, type Fields, ids, LIVE, remote, tapped } from "./databases.js";
 
 const cluster = await Cluster.start();
 
@@ -160,4 +162,116 @@ void test("live sync survives a killed region, whether the device moves or waits
     });
     await eventually(() => assertSame(mover, waiter, us, eu, ap));
     assert.deepEqual(await ids(waiter), ["before", "mover", "server", "waiter"]);
+});
+
+/** Pushes to a region, and returns the ids that the device has offered it. */
+async function offered(phone: Database, region: Database): Promise<string[]> {
+    const offers: string[] = [];
+    const db = remote(region.name, {
+        fetch: (url, init) => {
+            if ((url as string).includes("/_revs_diff")) {
+                offers.push(...Object.keys(JSON.parse(init?.body as string) as Fields));
+            }
+            return PouchDB.fetch(url, init);
+        },
+    });
+    await phone.replicate.to(db);
+    return offers;
+}
+
+/** Starts a live push. `hold` delays it until the next `store`, which returns once its document is checkpointed. */
+function livePush(phone: Database, region: Database) {
+    let gate: Promise<void> | undefined;
+    let open: (() => void) | undefined;
+    const db = remote(region.name, {
+        fetch: async (url, init) => {
+            await gate;
+            return PouchDB.fetch(url, init);
+        },
+    });
+    const push = phone.replicate.to(db, { live: true });
+    let checkpoint: unknown;
+    (push as unknown as EventEmitter).on("checkpoint", (event: Fields) => (checkpoint = event.checkpoint ?? checkpoint));
+    return {
+        hold: () => void (gate = new Promise((resolve) => (open = resolve))),
+        cancel: () => push.cancel(),
+        async store(_id: string): Promise<void> {
+            await phone.put({ _id });
+            open?.();
+            const { update_seq } = await phone.info();
+            await eventually(() => assert.equal(checkpoint, update_seq));
+        },
+    };
+}
+
+void test("a push goes on from its checkpoint in whichever connected region it reaches", async () => {
+    const regions = await create(cluster, "touring");
+    const phone = device();
+    for (const [n, region] of [US, US, EU, US, AP, EU, EU, AP].entries()) {
+        await phone.put({ _id: `n${n}` });
+        assert.deepEqual(await offered(phone, regions[region]), [`n${n}`]);
+        await cluster.converged();
+    }
+});
+
+void test("a region that has only the start of a live push gets the rest, and a pull still resumes there", async () => {
+    const [us, eu] = await create(cluster, "behind");
+    const phone = device();
+    const push = livePush(phone, us);
+    await push.store("before");
+    await phone.replicate.from(us);
+    await cluster.converged();
+    await cluster.whileCutOff(US, async () => {
+        await push.store("during");
+        push.cancel();
+        await phone.put({ _id: "after" });
+        assert.deepEqual(await offered(phone, eu), ["before", "during", "after"]);
+        await phone.put({ _id: "later" });
+        assert.deepEqual(await offered(phone, eu), ["later"]);
+        const { db, reported } = tapped(eu.name);
+        await phone.replicate.from(db);
+        assert.deepEqual(reported.sort(), ["after", "during", "later"]);
+        await phone.replicate.to(us);
+        await assertSame(phone, us, eu);
+    });
+});
+
+for (const [place, second] of Object.entries({ same: US, other: EU })) {
+    void test(`a live push is not trusted after a second one to the ${place} region has overtaken it`, async () => {
+        const regions = await create(cluster, `overtaken-${place}`);
+        const phone = device();
+        const push = livePush(phone, regions[US]);
+        await push.store("first");
+        await cluster.converged();
+        push.hold();
+        await phone.put({ _id: "second" });
+        await phone.replicate.to(regions[second]);
+        await cluster.converged();
+        await cluster.whileCutOff(US, async () => {
+            await push.store("third");
+            push.cancel();
+            await phone.replicate.to(regions[EU]);
+            await assertSame(phone, regions[EU]);
+        });
+    });
+}
+
+void test("a push brings back what its region lost with its disk", async () => {
+    const [us, eu] = await create(cluster, "lost");
+    const phones = [device(), device()];
+    const pushes = phones.map((phone) => livePush(phone, eu));
+    for (const [n, push] of pushes.entries()) await push.store(`kept${n}`);
+    await cluster.converged();
+    await cluster.whileCutOff(EU, async () => {
+        for (const [n, push] of pushes.entries()) {
+            await push.store(`lost${n}`);
+            push.cancel();
+        }
+        await cluster.whileDead(EU, () => rm(`${cluster.running.said("data=")}/eu-west`, { recursive: true }));
+    });
+    await cluster.converged();
+    await phones[0].replicate.to(eu);
+    await phones[1].replicate.to(us);
+    await cluster.converged();
+    assert.deepEqual(await ids(eu), ["kept0", "kept1", "lost0", "lost1"]);
 });

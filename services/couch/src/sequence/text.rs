@@ -54,17 +54,24 @@ impl Codec {
 
     /// Decodes `since`. It fails only if no server could have issued it.
     pub(crate) fn decode(&self, text: &str) -> Result<Sequence, CouchError> {
-        let (number, rest) = text.split_once('-').unwrap_or((text, ""));
+        let number = text.split_once('-').map_or(text, |(number, _)| number);
         if number.parse::<u64>().is_err() {
             return Err(CouchError::bad_request(
                 "Malformed sequence supplied in 'since' parameter.",
             ));
         }
-        let bytes = URL_SAFE_NO_PAD.decode(rest).unwrap_or_default();
-        let parts = bytes.split_last_chunk::<CHECKSUM_BYTES>();
-        let own = parts
-            .filter(|(bytes, sum)| blake3::keyed_hash(&self.0, bytes).as_bytes().starts_with(*sum));
-        Ok(own.and_then(|(bytes, _)| from_bytes(bytes)).unwrap_or_default())
+        Ok(self.decode_own(text).unwrap_or_default())
+    }
+
+    /// Decodes a sequence, if it was issued for this table and key prefix.
+    pub(crate) fn decode_own(&self, text: &str) -> Option<Sequence> {
+        let (_, encoded) = text.split_once('-')?;
+        let bytes = URL_SAFE_NO_PAD.decode(encoded).ok()?;
+        let (bytes, sum) = bytes.split_last_chunk::<CHECKSUM_BYTES>()?;
+        if !blake3::keyed_hash(&self.0, bytes).as_bytes().starts_with(sum) {
+            return None;
+        }
+        from_bytes(bytes)
     }
 }
 

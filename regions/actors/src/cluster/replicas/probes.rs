@@ -6,7 +6,7 @@ use std::time::Duration;
 use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
 use tokio::time::{Instant, sleep, timeout_at};
-use tombolo_causality::{RegionId, VersionVector};
+use tombolo_causality::{RegionId, ReplicaId, VersionVector};
 use tombolo_protocol::{Probe, ProbeReply};
 use tombolo_replication::ItemKey;
 use tombolo_storage::View;
@@ -111,6 +111,17 @@ impl Replicas {
             }
         }
         Ok(())
+    }
+
+    /// Waits until this region has applied all that `replica` holds now. Returns false if its region does not answer
+    /// in time, or runs as another incarnation.
+    pub(crate) async fn catch_up_with(&self, replica: ReplicaId, deadline: Instant) -> bool {
+        let probe = Probe { item: None, suspect: None };
+        let Ok(ProbeResult { reply, .. }) = self.probe(replica.region, &probe, deadline).await
+        else {
+            return false;
+        };
+        reply.replica == replica && self.wait_until_applied(&reply.vector, deadline).await
     }
 
     /// Returns the changes to `item` in `view`, or the whole vector without an item.
