@@ -308,4 +308,12 @@ impl Store for Database<'_> {
         self.publications.push([channel.clone(), message.clone()]);
         Ok(Reply::count(channels.receivers(channel)))
     }
+
+    fn published(&self) -> usize {
+        self.publications.len()
+    }
+
+    fn keep_published(&mut self, count: usize) {
+        self.publications.truncate(count);
+    }
 }

@@ -31,6 +31,12 @@ pub trait Store {
 
     /// Takes a message, and returns the reply to `PUBLISH`.
     fn publish(&mut self, channel: &Bytes, message: &Bytes) -> Result<Reply, Abort>;
+
+    /// Returns the number of messages that it has taken.
+    fn published(&self) -> usize;
+
+    /// Drops all but the first `count` of those messages.
+    fn keep_published(&mut self, count: usize);
 }
 
 /// Returns the key of the item that holds a Redis key, unless it is too long.

@@ -47,7 +47,6 @@ pub(super) const COMMANDS: &[Command] = &[
 struct Script {
     /// True once it has called a command that writes or publishes.
     has_written: Cell<bool>,
-    has_published: Cell<bool>,
     /// The reason why it was stopped.
     fault: RefCell<Option<Fault>>,
 }
@@ -59,6 +58,7 @@ fn eval(tx: &mut Transaction, request: &Request, access: Access) -> Outcome {
         .split_at_checked(magnitude(count))
         .ok_or("ERR Number of keys can't be greater than number of args")?;
     let script = Script::default();
+    let published = tx.store.published();
     tx.set_savepoint();
     let reply = (tx.eval)(
         &request[1],
@@ -77,10 +77,7 @@ fn eval(tx: &mut Transaction, request: &Request, access: Access) -> Outcome {
             return Ok(reply);
         }
     };
-    if script.has_published.get() {
-        // The store drops messages only together with their transaction.
-        return Err(Abort::Failed(Reply::Error(line)).into());
-    }
+    tx.store.keep_published(published);
     tx.roll_back();
     Err(Fault::Error(line))
 }
@@ -91,7 +88,6 @@ impl Script {
         let reply = match callable(request, access) {
             Ok(command) => {
                 self.has_written.set(self.has_written.get() || writes(command));
-                self.has_published.set(self.has_published.get() || command.name == "publish");
                 tx.run(command, request)
             }
             Err(line) => Ok(match lacking_command(request) {

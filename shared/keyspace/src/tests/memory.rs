@@ -74,4 +74,10 @@ impl Store for Memory {
     fn publish(&mut self, _: &Bytes, _: &Bytes) -> Result<Reply, Abort> {
         Ok(Reply::Integer(0))
     }
+
+    fn published(&self) -> usize {
+        0
+    }
+
+    fn keep_published(&mut self, _: usize) {}
 }

@@ -136,6 +136,6 @@ fn the_commands_around_such_a_script_keep_their_writes() {
     assert_eq!(subscriber.next_text(), "[message news real]");
     assert_eq!(
         client.ask(&format!("MULTI; INCR n; {publishing}; EXEC; GET n")),
-        format!("OK; QUEUED; QUEUED; {refusal}; 5")
+        format!("OK; QUEUED; QUEUED; [6 {refusal}]; 6")
     );
 }
