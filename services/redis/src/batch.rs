@@ -130,6 +130,11 @@ impl Batch {
         Self { open: self.open.start..self.open.start + count, ..self.clone() }
     }
 
+    /// True if it takes or returns a cursor, which only the region that made it knows.
+    pub(crate) fn has_cursor(&self) -> bool {
+        self.units().iter().flat_map(Unit::calls).any(|call| call.command.name == "scan")
+    }
+
     pub(crate) fn writes(&self) -> bool {
         self.units().iter().any(Unit::writes)
     }

@@ -53,6 +53,8 @@ impl Job {
         let mut client = Client::new(&self.server.region, context);
         let executed = if self.batch.needs_home {
             Box::pin(client.view_at_home(commands)).await
+        } else if self.batch.has_cursor() {
+            Box::pin(client.view_here(commands)).await
         } else {
             client.view_for(commands).await
         };

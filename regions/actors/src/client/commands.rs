@@ -74,6 +74,21 @@ impl Client<'_> {
         self.executed(served)
     }
 
+    /// Works like [`Self::view_for`], for commands whose cursors only this region knows. It waits longer for the
+    /// session's changes, and turns to another region only for a `strong` table.
+    pub async fn view_here(
+        &mut self,
+        commands: Commands<'_>,
+    ) -> Result<Executed<Arc<View>>, RequestError> {
+        let table = self.region.view().catalog().by_name(commands.table).cloned();
+        if table.is_none_or(|table| table.shape.consistency == Consistency::Strong) {
+            return self.view_for(commands).await;
+        }
+        self.grant()?.check_scope(Scope::Read)?;
+        let patient = Guarantees { wait: Guarantees::default().timeout, ..Guarantees::default() };
+        self.view(Some(commands.table), None, patient).await.map(Executed::Here)
+    }
+
     /// Works like [`Self::view_for`]. But if the table has a home, the view is one on which that could decide a write.
     pub async fn view_at_home(
         &mut self,

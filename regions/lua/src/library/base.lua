@@ -19,7 +19,7 @@ local function pick(from, names)
 end
 
 -- Each of these makes at most one pass over its arguments.
-local globals = pick(_G, "_VERSION assert error getmetatable ipairs next pairs rawequal rawget select tonumber tostring type")
+local globals = pick(_G, "_VERSION assert error getmetatable ipairs next pairs rawequal select tonumber tostring type")
 local strings = pick(string, "char len lower reverse sub upper")
 local tables = pick(table, "getn maxn")
 
@@ -145,9 +145,22 @@ local LACKING_GLOBALS = {
   collectgarbage = "function", gcinfo = "function", load = "function", loadstring = "function",
 }
 
+-- Returns the message about a global that only Redis has.
+local function missed_global(name)
+  return LACKING_GLOBALS[name] and lack("The Lua " .. LACKING_GLOBALS[name] .. " '" .. name .. "'")
+end
+
+-- Scripts test for a global this way, because reading a missing one is an error.
+function globals.rawget(t, key)
+  if not rawequal(t, globals._G) then return (rawget(t, key)) end
+  if not missed_global(key) then return (rawget(globals, key)) end
+  return nil
+end
+
 setmetatable(globals, {
   __index = function(_, name)
-    if LACKING_GLOBALS[name] then fail(lack("The Lua " .. LACKING_GLOBALS[name] .. " '" .. name .. "'")) end
+    local message = missed_global(name)
+    if message then fail(message) end
     fail("Script attempted to access nonexistent global variable '" .. tostring(name) .. "'")
   end,
 })

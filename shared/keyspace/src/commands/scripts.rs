@@ -2,9 +2,9 @@
 //!
 //! As in Redis, an error keeps a script's earlier writes. But a script that pops a job and then needs `cjson` would
 //! drop every job here, and none in Redis. So a script that fails for lack of something that Redis has writes nothing.
-//! It may catch that error before its first write, to choose another way. Later it cannot.
+//! It may catch that error before its first write, to choose another way. If that fails too, it still writes nothing.
 
-use core::cell::{Cell, RefCell};
+use core::cell::{Cell, OnceCell, RefCell};
 
 use tombolo_resp::Reply;
 
@@ -47,6 +47,8 @@ pub(super) const COMMANDS: &[Command] = &[
 struct Script {
     /// True once it has called a command that writes or publishes.
     has_written: Cell<bool>,
+    /// The message about the first thing that it has lacked, even if it caught that error.
+    lacked: OnceCell<String>,
     /// The reason why it was stopped.
     fault: RefCell<Option<Fault>>,
 }
@@ -67,12 +69,13 @@ fn eval(tx: &mut Transaction, request: &Request, access: Access) -> Outcome {
         &mut |request| script.call(tx, &request, access),
         &|name| script.lack(name),
     );
-    let line = match (script.fault.take(), reply) {
-        (Some(Fault::Abort(abort)), _) | (None, Err(abort)) => return Err(abort.into()),
-        (Some(Fault::Error(line)), _) => line,
-        // The script may also have caught the error, and passed it on after some writes.
-        (None, Ok(Reply::Error(line))) if line.contains(IS_LACKING) => line,
-        (None, Ok(reply)) => {
+    let line = match (script.fault.take(), reply, script.lacked.get()) {
+        (Some(Fault::Abort(abort)), ..) | (None, Err(abort), _) => return Err(abort.into()),
+        (Some(Fault::Error(line)), ..) => line,
+        (None, Ok(Reply::Error(line)), Some(_)) if line.contains(IS_LACKING) => line,
+        // It has caught the error, but may have failed for the same cause.
+        (None, Ok(Reply::Error(line)), Some(lacked)) => format!("{line} ({lacked})").into(),
+        (None, Ok(reply), _) => {
             tx.release_savepoint();
             return Ok(reply);
         }
@@ -107,6 +110,7 @@ impl Script {
     /// Returns the error message for the use of `name`, or stops a script that has written.
     fn lack(&self, name: &str) -> Option<String> {
         let message = format!("{name} {IS_LACKING}");
+        self.lacked.get_or_init(|| message.clone());
         if self.has_written.get() {
             self.fault.replace(Some(format!("ERR {message}").into()));
             return None;

@@ -45,9 +45,12 @@ const TO_C: [(&str, &str); 2] = [("a", "c"), ("b", "c")];
 const FROM_A: [(&str, &str); 2] = [("a", "b"), ("a", "c")];
 
 #[test]
-fn a_transaction_in_a_lagging_region_loses_no_update() {
+fn a_lagging_region_loses_no_update_and_no_cursor() {
     let cluster = start(LONG_SILENCE);
     let [mut a, _, mut c] = cluster.all().map(RespClient::to);
+    assert_eq!(a.ask("MSET x 1 y 1; WAIT 2 0"), "OK; 2");
+    let page = c.ask("SCAN 0 COUNT 1");
+    let cursor = page.trim_start_matches('[').split(' ').next().unwrap();
     for (from, to) in TO_C {
         let shape = LinkShape::with_delay(Duration::from_millis(2_500));
         cluster.wan().slow_one_way(from, to, shape).unwrap();
@@ -62,6 +65,12 @@ fn a_transaction_in_a_lagging_region_loses_no_update() {
         c.ask(&format!("MULTI; SET k {}; EXEC", read + 1)) == "OK; QUEUED; [OK]"
     });
     assert_eq!(a.ask("GET k"), "151");
+    // The transaction is still on its way, and the home does not know the cursor.
+    eventually("the scan goes on", || {
+        let page = c.ask(&format!("SCAN {cursor}"));
+        assert!(page.starts_with('[') || page.starts_with("TRYAGAIN"), "{page}");
+        page == "[0 [other x y]]"
+    });
 }
 
 #[test]

@@ -89,6 +89,11 @@ fn a_script_can_catch_a_lack_only_before_it_writes() {
     let passed_on = format!("local reply = redis.pcall('XLEN', 's') {}", after_pop("return reply"));
     let refused = (format!("ERR The command 'XLEN' {LACKING}"), true);
     assert_eq!(run_on_job(&mut client, &passed_on), refused);
+    for probe in ["rawget(_G, 'cjson')", "select(2, pcall(function() return cjson end))"] {
+        let script = format!("local json = {probe} {}", after_pop("return json.decode('1')"));
+        let (reply, is_kept) = run_on_job(&mut client, &script);
+        assert!(is_kept && reply.ends_with(&format!("'cjson' {LACKING})")), "{reply}");
+    }
 }
 
 #[test]
