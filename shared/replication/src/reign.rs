@@ -161,6 +161,12 @@ impl Reign {
         self.deposed.contains(&region) && (was_home() || self.ends.len() >= Self::ENDS_MAX)
     }
 
+    /// Returns the changes that ended reigns of `region` while it did not respond.
+    pub fn fences_of(&self, region: RegionId) -> impl Iterator<Item = Dot> {
+        let ends = self.ends.iter().filter(move |end| end.replica.region == region);
+        ends.filter_map(|end| end.fenced_by)
+    }
+
     /// Returns the last sequence of `replica` that a successor had when it began to serve, or 0.
     pub fn accepted_from(&self, replica: ReplicaId) -> u64 {
         let ends = self.ends.iter().filter(|end| end.replica == replica);

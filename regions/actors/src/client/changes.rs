@@ -86,9 +86,11 @@ impl Client<'_> {
             let permit = region.0.feed.read_permits.acquire().await?;
             let (view, handle) = (region.feed_view()?, region.clone());
             self.context.session.record_read(view.vector());
+            let expiry_ms = self.context.view_expiry_ms;
             let (mut entries, next, folds) = run_blocking(permit, move || {
                 let mut folds = Folds::default();
-                entries(&handle, &view, batch, &mut folds).map(|(list, next)| (list, next, folds))
+                let (list, next) = entries(&handle, &view, expiry_ms, batch, &mut folds)?;
+                Ok::<_, RequestError>((list, next, folds))
             })
             .await??;
             let next = resolve(region, &mut entries, folds).await?.unwrap_or(next);
@@ -135,21 +137,25 @@ impl Client<'_> {
         mut guarantees: Guarantees,
     ) -> Result<(), RequestError> {
         let region = self.region;
+        let mut asked_at_ms = None;
         if let Some(table) = name.and_then(|name| region.view().catalog().by_name(name).cloned()) {
             let level = guarantees.consistency.unwrap_or(table.shape.consistency).level();
             let source = level.source(table.shape.strategy, region.members().members().len());
             let is_remote = table.shape.strategy.home().is_some_and(|home| home != region.name());
             if matches!(source, ReadSource::Home) && is_remote {
+                asked_at_ms = Some(region.expiry_ms());
                 Box::pin(catch_up_with_home(region, &table, guarantees)).await?;
                 guarantees.consistency = Some(Consistency::Session);
             }
         }
         let mut call = self.call(guarantees, None)?;
         call.http = None;
-        match call.read(name, None, None).await? {
-            Served::Here(_) => Ok(()),
-            Served::Elsewhere(_) => Err(RouteError::Stale.into()),
+        if let Served::Elsewhere(_) = call.read(name, None, None).await? {
+            return Err(RouteError::Stale.into());
         }
+        // The home may have extended a deadline after it answered.
+        self.context.view_expiry_ms = self.context.view_expiry_ms.or(asked_at_ms);
+        Ok(())
     }
 }
 
@@ -200,6 +206,7 @@ async fn catch_up_with_home(
 fn entries(
     region: &Region,
     view: &View,
+    expiry_ms: Option<u64>,
     batch: FeedBatch,
     folds: &mut Folds,
 ) -> Result<(Vec<FeedEntry>, VersionVector), RequestError> {
@@ -209,7 +216,7 @@ fn entries(
     for change in batch.changes {
         let (first, after) = (entries.len(), change.after());
         for Changed { table, item } in change.changed {
-            let item = match item.map(|id| region.feed_item(view, &id)).transpose()? {
+            let item = match item.map(|id| region.feed_item(view, &id, expiry_ms)).transpose()? {
                 // The entry of the table's drop follows.
                 Some(None) => continue,
                 Some(Some((item, fold))) => {

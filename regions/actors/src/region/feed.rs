@@ -109,14 +109,17 @@ impl Region {
     }
 
     /// Returns the item that an entry shows and the work that it still needs, or `None` if its table is dropped.
+    /// It judges deadlines by `expiry_ms`, or else by the present.
     pub fn feed_item(
         &self,
         view: &View,
         id: &ItemKey,
+        expiry_ms: Option<u64>,
     ) -> Result<Option<(Item, Option<Rendering>)>, RequestError> {
         let Some(table) = view.catalog().by_id(&id.table) else { return Ok(None) };
         let Some(state) = view.get(id)? else { return Ok(Some((Item::absent(id.clone()), None))) };
-        let item = Item::at(id.clone(), &state, table.shape.resolver, self.expiry_ms_for(&state));
+        let now_ms = expiry_ms.unwrap_or_else(|| self.expiry_ms_for(&state));
+        let item = Item::at(id.clone(), &state, table.shape.resolver, now_ms);
         let fold = Rendering::of(view.catalog(), table, &item, &state);
         Ok(Some((item, fold)))
     }

@@ -46,7 +46,7 @@ impl Region {
     /// Lists the items whose function has failed for a reader, and would fail again.
     pub fn resolver_failures(&self) -> Vec<ResolverFailure> {
         let view = self.view();
-        self.0.folding.failures.list(|id| match self.feed_item(&view, id)? {
+        self.0.folding.failures.list(|id| match self.feed_item(&view, id, None)? {
             Some((_, Some(Rendering::Fold(fold)))) => Ok(Some(fold)),
             _ => Ok::<_, RequestError>(None),
         })

@@ -5,7 +5,7 @@
 
 use std::collections::BTreeMap;
 
-use tombolo_causality::ReplicaId;
+use tombolo_causality::{Dot, ReplicaId};
 
 use super::{ReadRouter, RoutingContext};
 use crate::Catalog;
@@ -30,8 +30,16 @@ impl RoutingContext<'_> {
         if region == self.own.region || reachable().any(|peer| peer.region == region) {
             return None;
         }
+        // A table that gives up its home forgets who is deposed. A fence that the region has not seen still tells.
+        let has_seen = |fence: Dot| {
+            let mut peers = self.peers.iter();
+            catalog.horizon().contains(&fence)
+                || peers.any(|peer| peer.region == region && peer.vector.contains(&fence))
+        };
         let reigns = catalog.iter().map(|table| &table.reign);
-        let deposing = reigns.filter(|reign| reign.has_deposed_home(region));
+        let deposing = reigns.filter(|reign| {
+            reign.has_deposed_home(region) || reign.fences_of(region).any(|fence| !has_seen(fence))
+        });
         let accepted = deposing.map(|reign| reign.accepted_from(replica)).max()?;
         let held = reachable().map(|peer| peer.vector.get(&replica));
         Some(held.fold(accepted.max(self.visible.get(&replica)), u64::max))
@@ -40,7 +48,7 @@ impl RoutingContext<'_> {
 
 #[cfg(test)]
 mod tests {
-    use tombolo_causality::{Dot, VersionVector};
+    use tombolo_causality::VersionVector;
     use tombolo_datatypes::DataType;
     use tombolo_resolvers::ResolverKind;
 
@@ -50,7 +58,7 @@ mod tests {
     use crate::reign::{Reign, ReignEnd};
     use crate::{Consistency, Strategy, TableDefinition, TableId, TableName, TableShape};
 
-    /// One table was at home in `a`, and the next home had its changes up to 5.
+    /// One table was at home in `a`, until the change 1 of `b` fenced it. The next home had its changes up to 5.
     fn catalog(deposed: &[&str]) -> Catalog {
         let shape = TableShape {
             data_type: DataType::Counter,
@@ -61,8 +69,8 @@ mod tests {
         };
         let id = TableId(Dot::new(replica("a"), 1));
         let mut table = TableDefinition::new(id, TableName::new("t").unwrap(), shape);
-        let end =
-            ReignEnd { epoch: 1, replica: replica("a"), accepted: 5, fenced_by: None, cut: None };
+        let fenced_by = Some(Dot::new(replica("b"), 1));
+        let end = ReignEnd { epoch: 1, replica: replica("a"), accepted: 5, fenced_by, cut: None };
         table.reign.ends.push(end);
         table.reign.deposed = deposed.iter().copied().map(region).collect();
         let mut catalog = Catalog::default();
@@ -111,8 +119,15 @@ mod tests {
     }
 
     #[test]
-    fn a_home_that_is_reachable_or_not_deposed_is_waited_for() {
-        let peers = |is_usable| [peer("a", is_usable, upto(5)), peer("c", true, upto(5))];
+    fn a_home_stays_deposed_when_its_table_changes_its_strategy() {
+        let peers = [peer("a", false, upto(5)), peer("c", true, upto(5))];
+        assert_eq!(waived(upto(9), &[], peers), [(replica("a"), 5)]);
+    }
+
+    #[test]
+    fn a_home_that_is_reachable_or_has_returned_is_waited_for() {
+        let returned = || vector(&[("a", 5), ("b", 1)]);
+        let peers = |is_usable| [peer("a", is_usable, returned()), peer("c", true, upto(5))];
         assert_eq!(waived(upto(9), &["a"], peers(true)), []);
         assert_eq!(waived(upto(9), &[], peers(false)), []);
     }

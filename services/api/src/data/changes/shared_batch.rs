@@ -85,7 +85,7 @@ impl SharedEntry {
         let found = {
             let view = region.feed_view()?;
             fetch_items(&view, item).await?;
-            item.as_ref().map(|id| region.feed_item(&view, id)).transpose()?
+            item.as_ref().map(|id| region.feed_item(&view, id, None)).transpose()?
         };
         let item = match found {
             Some(None) => return Ok(None),

@@ -5,8 +5,8 @@ use std::time::{Duration, Instant};
 
 use serde_json::{Value, json};
 
-use super::{home_at, put, wait_serving};
-use crate::support::{Cluster, Distance, Region, RespClient, listen_for_redis, throttle};
+use super::{home_at, wait_serving};
+use crate::support::{Cluster, Distance, Region, RespClient, item, listen_for_redis, throttle};
 
 /// The time in which the reads reach the home. If they come later, they prove less.
 const ARRIVAL: Duration = Duration::from_millis(200);
@@ -27,19 +27,21 @@ fn is_missed(home: &Region, way: usize) -> bool {
 }
 
 /// Returns the reads that missed the lease, or `None` if its renewal came too late.
-fn missed_reads(home: &Region, ttl: Duration) -> Option<[bool; 3]> {
+fn missed_reads(cluster: &Cluster, ttl: Duration) -> Option<[bool; 3]> {
+    let [home, _, follower] = cluster.all();
+    let control_follower = |action| ["a", "b"].map(|peer| follower.control_link(peer, action));
     let taken = RespClient::to(home).ask(&format!("SET lease ann PX {}", ttl.as_millis()));
     assert_eq!(taken, "OK");
     let deadline = Instant::now() + ttl;
-    home.control_link("c", "pause");
-    put(home, "redis-0", "unconfirmed?timeout_ms=10", &[], 1).expect(504);
+    control_follower("pause");
+    home.call("PUT", &item("redis-0", "unconfirmed?timeout_ms=10"), Some(&json!("1"))).expect(504);
     thread::scope(|scope| {
         let reads = [0, 1, 2].map(|way| scope.spawn(move || is_missed(home, way)));
         throttle(ARRIVAL);
         let mut holder = RespClient::to(home);
         holder.tell("PERSIST lease");
         throttle(deadline.saturating_duration_since(Instant::now()));
-        home.control_link("c", "resume");
+        control_follower("resume");
         let missed = reads.map(|read| read.join().unwrap());
         (holder.next_text() == "1").then_some(missed)
     })
@@ -54,7 +56,7 @@ fn no_strong_read_misses_a_lease_that_was_renewed_in_time() {
     wait_serving(a, "redis-0");
     let missed = (1..=10).find_map(|attempt| {
         cluster.converge();
-        missed_reads(a, Duration::from_millis(500 + 250 * attempt))
+        missed_reads(&cluster, Duration::from_millis(500 + 250 * attempt))
     });
     assert_eq!(missed, Some([false; 3]));
 }
