@@ -56,6 +56,8 @@ impl World {
     /// Records any fork after the directory of `region` was replaced.
     pub(super) fn record_fork(&mut self, region: RegionIndex, fork_points: ForkPoints) {
         self.forks.remove(&region);
+        // They may be of a history that is now abandoned. No disk of another region could bring those back.
+        self.saved_rows.clear();
         if !fork_points.is_empty() {
             let name = self.regions[region].name;
             self.env.log(|| format!("the history of {name} forks at {fork_points:?}"));
