@@ -127,7 +127,7 @@ mod tests {
     #[test]
     fn names_end_in_their_unit() {
         const UNITS: [&str; 3] = ["_seconds", "_bytes", "_changes"];
-        const COUNTS: [&str; 18] = [
+        const COUNTS: [&str; 19] = [
             "_entries",
             "_nodes",
             "_rooms",
@@ -146,6 +146,7 @@ mod tests {
             "_tables",
             "_indexes",
             "_items",
+            "_messages",
         ];
         for Metric { name, kind, help, .. } in catalog::all() {
             let measured = name.trim_end_matches("_total");
