@@ -173,8 +173,8 @@ impl<'a> Client<'a> {
         };
         // The session records deletions too, so that the item cannot reappear.
         self.context.session.record_read(state.context());
-        // An item without a deadline needs no clock.
-        let now_ms = if state.may_expire() { self.context.expiry_ms(self.region) } else { 0 };
+        let view_expiry_ms = self.context.view_expiry_ms;
+        let now_ms = view_expiry_ms.unwrap_or_else(|| self.region.expiry_ms_for(&state));
         let mut item = Item::at(id, &state, table.shape.resolver, now_ms);
         if let (Some(Condition::Versions(versions)), Some(_)) = (condition, &item.value) {
             let horizon = view.catalog().horizon_in(&table.id);

@@ -54,7 +54,8 @@ impl Client<'_> {
         };
         self.check_caught_up()?;
         let permit = self.region.0.scan_permits.acquire().await?;
-        let (reads, now_ms) = (reads.to_vec(), self.context.expiry_ms(self.region));
+        let reads = reads.to_vec();
+        let now_ms = self.context.expiry_ms(self.region);
         let (mut items, folds, read) =
             run_blocking(permit, move || items(&view, reads, now_ms)).await??;
         self.context.session.record_read(&read);

@@ -83,7 +83,8 @@ impl Client<'_> {
             required =
                 first.iter().filter(|(replica, seq)| *seq > everywhere.get(replica)).collect();
         }
-        let (range, now_ms) = (range.clone(), self.context.expiry_ms(self.region));
+        let range = range.clone();
+        let now_ms = self.context.expiry_ms(self.region);
         let granted = KeyRange::all().with_prefix(&self.context.grant().key_prefix);
         let direction = if range.is_reverse { Direction::Descending } else { Direction::Ascending };
         let order = ScanOrder { direction, ..ScanOrder::by_key(table.id) };

@@ -15,7 +15,7 @@ impl Region {
     }
 
     /// Returns [`Self::expiry_ms`] if `state` has a deadline. Other items need no clock, and get 0.
-    pub fn expiry_ms_for(&self, state: &ItemState) -> u64 {
+    pub(crate) fn expiry_ms_for(&self, state: &ItemState) -> u64 {
         if state.may_expire() { self.expiry_ms() } else { 0 }
     }
 

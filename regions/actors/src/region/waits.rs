@@ -217,7 +217,7 @@ impl Region {
     }
 
     /// Works like [`Self::wait_for_copies`], for a caller that limits its waits itself.
-    pub async fn wait_for_holders(
+    pub(crate) async fn wait_for_holders(
         &self,
         dot: Dot,
         regions_min: usize,

@@ -29,7 +29,7 @@ const KEY: u64 = 1_000;
 const SERVES_WITHIN: Duration = Duration::from_secs(15);
 const PAUSE: Duration = Duration::from_millis(500);
 
-/// What the client holds of the home.
+/// A session and a position of the feed, both with changes that only the home had.
 #[derive(Clone)]
 struct Held {
     session: Session,

@@ -9,8 +9,8 @@
 //! | a read that has waited | before its answer begins | the request is refused |
 //! | a long or streamed answer | after each piece is made, and before it is sent | it ends with its farewell, or breaks off |
 //!
-//! Whatever waits is also checked once a second. A write that has its body is never cut short, because its client
-//! must learn the outcome. Without a credential a guard does nothing.
+//! The guard also checks a waiting request once a second. It never cuts short a write that has its body, because the
+//! client must learn the outcome. Without a credential a guard does nothing.
 
 mod answer;
 
@@ -37,7 +37,7 @@ type Check = Rc<dyn Fn() -> Result<(), Problem>>;
 #[derive(Clone, Default)]
 pub(crate) struct Guard(OnceCell<Check>);
 
-/// What a request is known to do before its handler runs.
+/// The effect of a request, as far as its method and route tell.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Effect {
     Reads,

@@ -1,8 +1,8 @@
 //! `WATCH` notes the versions of keys, and `EXEC` runs only if their home still has these versions.
 //!
-//! That alone is not enough. A client watches a balance of 100, and then reads 150 from a write that a failover voids.
-//! The home has the watched version again, and `EXEC` would store 151. So a command that sees a watched key
-//! compares its version too, and a difference aborts the transaction.
+//! A void write can escape this check. A client watches a balance of 100, and then reads 150 from a write that a
+//! failover voids. The home has the watched version again, and `EXEC` would store 151. So a command that sees a watched
+//! key compares its version too, and a difference aborts the transaction.
 
 use core::iter::zip;
 use std::collections::BTreeMap;

@@ -42,7 +42,7 @@ pub(super) const COMMANDS: &[Command] = &[
         .differs(WRITES_NOTHING),
 ];
 
-/// What a running script has done.
+/// The state of a running script.
 #[derive(Default)]
 struct Script {
     /// True once it has called a command that writes or publishes.

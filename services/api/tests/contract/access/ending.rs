@@ -145,7 +145,8 @@ async fn the_consoles_stream_ends_with_logout_or_revocation() {
 async fn in_http2_a_revocation_ends_its_download_and_upload_but_not_the_connection() {
     let authority = tempfile::tempdir().unwrap();
     let secured = Secured::start_patient(|settings| http2::offer_tls(settings, &authority)).await;
-    let (long, new) = ("/v1/tables/reg/items/long", "/v1/tables/reg/items/new");
+    let long = "/v1/tables/reg/items/long";
+    let new = "/v1/tables/reg/items/new";
     secured.root.send("PUT", long, &format!("\"{}\"", "v".repeat(500_000))).await;
     for listener in [secured.running.api, secured.running.admin] {
         let (id, bearer) = secured.administrator().await;

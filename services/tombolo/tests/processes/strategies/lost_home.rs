@@ -23,7 +23,8 @@ fn nothing_that_a_client_holds_waits_for_a_deposed_home() {
     let feed = format!("/v1/changes?since={}", Consumer::from_now(a).position);
     cluster.at_mut("a").kill();
 
-    let (b, c) = (cluster.at("b"), cluster.at("c"));
+    let b = cluster.at("b");
+    let c = cluster.at("c");
     let shipped = item("views", "shipped?wait_ms=0");
     let refused = b.client().send("GET", &shipped, &session, b"").unwrap();
     assert_refused(&refused, 503, "stale_replica", "not_applied");
