@@ -23,6 +23,7 @@ mod procedures;
 pub(crate) mod record_expiry;
 mod remote_changes;
 mod repair;
+mod requests;
 pub(crate) mod retention;
 mod transfer;
 
@@ -52,12 +53,13 @@ use self::journal::LeaderJournal;
 use self::materializer::{Close, MaterializerActor};
 pub(crate) use self::messages::{
     ApplyRun, AwaitDurable, DecideMembers, DecideTable, Expire, MembersDecision, ProposeHorizon,
-    Recall, RejectedChange, Stop, Submit, TableDecision,
+    RejectedChange, Stop, Submit, TableDecision,
 };
 pub(crate) use self::open_run::OpenRun;
 pub(crate) use self::procedures::{Finished, ProcedureScope, RunProcedure};
 pub use self::procedures::{Items, Procedure};
 pub(crate) use self::repair::{ItemRepairError, RepairCounts, RepairItems};
+pub(crate) use self::requests::Recall;
 pub(crate) use self::transfer::{RunTransferStep, TransferStep, TransferStepError};
 use crate::error::SubmitError;
 use crate::host::clock::instant;
@@ -118,6 +120,7 @@ pub(crate) struct LeaderActor {
     metrics: Arc<RegionMetrics>,
     observer_slot: ObserverSlot,
     disk_space: Arc<DiskSpace>,
+    started: Instant,
     fetch_queue: FetchQueue,
     group_waiters: Waiters,
     /// The time that the open group's batches took to decide.
@@ -181,6 +184,7 @@ impl LeaderActor {
             metrics: parts.metrics,
             observer_slot: parts.observer_slot,
             disk_space: parts.disk_space,
+            started: instant(),
             fetch_queue: FetchQueue::default(),
             group_waiters: Vec::new(),
             group_batch_time: Duration::ZERO,
@@ -200,6 +204,7 @@ impl LeaderActor {
             leader.materialize(sealed, ctx);
         }
         leader.continue_slices(ctx);
+        ctx.run_interval(leader.overlay.request_tick(), Self::age_requests);
         leader
     }
 

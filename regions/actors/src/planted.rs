@@ -10,6 +10,7 @@ use tombolo_causality::{HybridTimestamp, RegionId, ReplicaId, VersionVector};
 use tombolo_datatypes::{DeltaBody, ItemState, RegisterDelta, Stock};
 use tombolo_protocol::decode_change;
 use tombolo_replication::escrow::Holders;
+use tombolo_replication::idempotency::LedgerLookup;
 use tombolo_replication::incarnation::IncarnationVerdict;
 use tombolo_replication::intake::Input;
 use tombolo_replication::leader::{Condition, ItemCommand, WriteCommand};
@@ -51,11 +52,13 @@ pub enum Bug {
     VoidVersionAccepted,
     /// A `strong` read judges deadlines only after its view is confirmed.
     DeadlineJudgedLate,
+    /// An idempotency key is found only until its layer is in the state.
+    StoredKeyForgotten,
 }
 
 impl Bug {
     /// All bugs.
-    pub const ALL: [Self; 14] = [
+    pub const ALL: [Self; 15] = [
         Self::AcknowledgedEarly,
         Self::TieToTheLatecomer,
         Self::IncarnationReused,
@@ -70,6 +73,7 @@ impl Bug {
         Self::InheritedUnreported,
         Self::VoidVersionAccepted,
         Self::DeadlineJudgedLate,
+        Self::StoredKeyForgotten,
     ];
 
     /// Its name on the page of findings.
@@ -89,6 +93,7 @@ impl Bug {
             Self::InheritedUnreported => "share inherited without reports",
             Self::VoidVersionAccepted => "void version accepted",
             Self::DeadlineJudgedLate => "deadline judged late",
+            Self::StoredKeyForgotten => "stored key forgotten",
         }
     }
 }
@@ -131,6 +136,13 @@ pub(crate) fn alter_verdict(verdict: IncarnationVerdict) -> IncarnationVerdict {
 
 pub(crate) fn alter_still_runs(still_runs: bool) -> bool {
     still_runs && !is_planted(Bug::DuplicateAdmitted)
+}
+
+pub(crate) fn forget_stored_keys(mut lookup: LedgerLookup) -> LedgerLookup {
+    if is_planted(Bug::StoredKeyForgotten) {
+        lookup.records.drain(..lookup.stored);
+    }
+    lookup
 }
 
 pub(crate) fn time_of_view(expiry_ms: Option<u64>) -> Option<u64> {

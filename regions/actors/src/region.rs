@@ -229,7 +229,7 @@ impl Region {
         command: WriteCommand,
     ) -> impl Future<Output = Result<WriteAnswer, SubmitError>> + use<> {
         let command = WriteCommand { clock_ms: self.clock_ms(), ..command };
-        let prefetched = self.prefetch(core::slice::from_ref(&command));
+        let prefetched = self.prefetch(core::slice::from_ref(&command), |request| request);
         let enqueued =
             self.enqueue(|enqueued, reply| Submit { command, prefetched, enqueued, reply });
         async move { enqueued?.await.unwrap_or(Err(SubmitError::Unknown)) }
@@ -246,13 +246,22 @@ impl Region {
         for command in &mut commands {
             command.clock_ms = clock_ms;
         }
-        let prefetched = self.prefetch(&commands);
+        let prefetched = self.prefetch(&commands, |request| request.of_run(0));
         let enqueued =
             self.enqueue(|enqueued, reply| SubmitBatch { commands, prefetched, enqueued, reply });
         enqueued?.await.unwrap_or(Err(SubmitError::Unknown))
     }
 
-    fn prefetch(&self, commands: &[WriteCommand]) -> Prefetched {
+    /// Reads ahead for `commands`. `recorded` gives the identity under which the leader looks each one up.
+    fn prefetch(
+        &self,
+        commands: &[WriteCommand],
+        recorded: fn(RequestIdentity) -> RequestIdentity,
+    ) -> Prefetched {
+        if self.may_prefetch() {
+            let requests = commands.iter().filter_map(|command| command.request).map(recorded);
+            self.0.views.load().prefetch_requests(requests.flat_map(|request| request.keys()));
+        }
         let items = commands.iter().flat_map(|command| &command.items);
         self.prefetch_items(&mut items.map(|it| (&it.item.table, &it.item.key)))
     }
@@ -262,11 +271,16 @@ impl Region {
         &self,
         items: &mut dyn Iterator<Item = (&'a TableId, &'a Key)>,
     ) -> Prefetched {
-        if self.0.disk_space.is_short() || self.lease().is_some() {
-            // A read might wait for space, or for the database.
-            return Prefetched::default();
+        if self.may_prefetch() {
+            self.0.views.load().prefetch(items)
+        } else {
+            Prefetched::default()
         }
-        self.0.views.load().prefetch(items)
+    }
+
+    /// Returns false if a read might wait for space, or for the database.
+    fn may_prefetch(&self) -> bool {
+        !self.0.disk_space.is_short() && self.lease().is_none()
     }
 
     fn enqueue<T, M: Message<Result = ()> + Send + 'static>(

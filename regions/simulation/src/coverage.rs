@@ -114,6 +114,7 @@ counted! {
         RefusedStale => "request refused as stale",
         SessionLetGo => "session dropped lost writes",
         Repeated => "idempotent request replayed",
+        RepeatedFromState => "idempotent request replayed from the state",
         SeveralWritten => "several items written as one change",
         ConditionUnmet => "condition unmet",
         PastTheLog => "peer behind the journal",

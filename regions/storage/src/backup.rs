@@ -52,7 +52,7 @@ const CACHE_BYTES: usize = 8 << 20;
 
 /// The limits for one batch of idempotency records.
 const REQUEST_LIMITS: ListingLimits =
-    ListingLimits { items_max: 1_024, bytes_max: CHUNK_BYTES, row_bytes_max: usize::MAX };
+    ListingLimits { items_max: 16_384, bytes_max: CHUNK_BYTES, row_bytes_max: usize::MAX };
 
 /// A failure to write a backup. The partial copy has no manifest.
 #[derive(Debug, thiserror::Error)]

@@ -134,8 +134,7 @@ impl StateImporter<'_> {
             }
             PartContent::Requests(records) => {
                 for record in records {
-                    self.overlay.stage_request(record.clone())?;
-                    self.leader.insert_record(record);
+                    self.overlay.stage_request(record)?;
                 }
             }
             PartContent::NoSuchTable => {}

@@ -9,20 +9,21 @@
 
 mod hints;
 mod items;
+mod requests;
 
 use core::ops::Bound;
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use crossbeam_skiplist::SkipSet;
 use tombolo_datatypes::{Footprint, ItemState};
 
-use tombolo_replication::idempotency::LedgerRecord;
+use tombolo_replication::idempotency::{LedgerLimits, LedgerRecord, LedgerUse};
 use tombolo_replication::index::IndexId;
-use tombolo_replication::state_transfer::RecordPosition;
 use tombolo_replication::tentative::VoidWrite;
 
 use self::items::Items;
+use self::requests::{RecentRecord, RecentRequests};
 use crate::byte_range::ByteRange;
 use crate::filter::{Filter, KeyHash};
 use crate::versions::Versions;
@@ -41,10 +42,7 @@ pub(crate) struct Layer {
     unbuilt: SkipSet<IndexId>,
     /// The inverted earliest deadline of any version, so that the default stands for none.
     inverted_deadline: AtomicU64,
-    /// The idempotency records and their commits, in change order.
-    requests: Mutex<Vec<(u64, LedgerRecord)>>,
-    /// The expired idempotency records, in this layer or below it.
-    expired_requests: Mutex<Vec<RecordPosition>>,
+    requests: Mutex<RecentRequests>,
     /// The void writes and their commits.
     void: Mutex<Vec<(u64, VoidWrite)>>,
     bytes: AtomicUsize,
@@ -130,9 +128,14 @@ impl Layer {
         }
     }
 
-    pub(crate) fn add_request(&self, commit: u64, record: LedgerRecord) {
-        self.add_weight(VERSION_BYTES);
-        self.requests.lock().unwrap_or_else(PoisonError::into_inner).push((commit, record));
+    pub(crate) fn add_request(&self, commit: u64, record: LedgerRecord, limits: LedgerLimits) {
+        self.add_weight(LedgerUse::of(&record).bytes);
+        let life_ms = record.life_ms(limits);
+        self.requests().add(RecentRecord { commit, record: Arc::new(record), life_ms });
+    }
+
+    pub(crate) fn requests(&self) -> MutexGuard<'_, RecentRequests> {
+        self.requests.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     pub(crate) fn add_void(&self, commit: u64, void: VoidWrite) {
@@ -144,26 +147,6 @@ impl Layer {
     pub(crate) fn void_writes(&self, commit: u64) -> Vec<VoidWrite> {
         let void = self.void.lock().unwrap_or_else(PoisonError::into_inner);
         void.iter().filter(|(added, _)| *added <= commit).map(|(_, void)| void.clone()).collect()
-    }
-
-    /// Marks idempotency records as expired. Materializing this layer deletes them from the state.
-    pub(crate) fn expire_requests(&self, expired: Vec<RecordPosition>) {
-        self.expired_requests.lock().unwrap_or_else(PoisonError::into_inner).extend(expired);
-    }
-
-    pub(crate) fn expired_requests(&self) -> Vec<RecordPosition> {
-        self.expired_requests.lock().unwrap_or_else(PoisonError::into_inner).clone()
-    }
-
-    /// Returns the idempotency records after `after` that are visible at `commit`.
-    pub(crate) fn requests_after(
-        &self,
-        after: Option<RecordPosition>,
-        commit: u64,
-    ) -> Vec<LedgerRecord> {
-        let requests = self.requests.lock().unwrap_or_else(PoisonError::into_inner);
-        let added = requests.iter().filter(|(added, _)| *added <= commit).map(|(_, record)| record);
-        added.filter(|record| Some(RecordPosition::of(record)) > after).cloned().collect()
     }
 
     /// Iterates in order over the keys of items that were ever contested, starting at `from`.

@@ -66,11 +66,4 @@ impl Materializer {
             collected,
         })
     }
-
-    #[cfg(test)]
-    pub(crate) fn requests(
-        &self,
-    ) -> Result<Vec<tombolo_replication::idempotency::LedgerRecord>, StorageError> {
-        self.state.requests()
-    }
 }

@@ -8,6 +8,7 @@
 
 mod announcements;
 mod indexing;
+mod requests;
 mod sealing;
 mod staging;
 mod tentative;
@@ -20,9 +21,11 @@ use arc_swap::ArcSwap;
 use tombolo_causality::VersionVector;
 use tombolo_datatypes::ItemState;
 use tombolo_protocol::{JournalFrameBuilder, RegionPosition};
+use tombolo_replication::idempotency::{IdempotencyKeyHash, LedgerLimits};
 use tombolo_replication::{Catalog, Exceptions, ItemKey, Key, TableId};
 
 use self::indexing::StaleHints;
+use self::requests::LedgerClock;
 use self::sealing::PendingLayer;
 pub use self::sealing::RetiredLayer;
 use self::tentative::TentativeItems;
@@ -119,11 +122,13 @@ pub struct Overlay {
     staged_texts: Vec<ItemKey>,
     /// The items that have changed without a change, and are not yet announced.
     unannounced: BTreeSet<ItemKey>,
+    ledger_clock: LedgerClock,
 }
 
 impl Overlay {
     pub(crate) fn new(
         options: OverlayOptions,
+        requests: LedgerLimits,
         snapshot: Arc<dyn StateSource>,
         recovered: Checkpoint,
         durable_end: JournalPosition,
@@ -158,6 +163,7 @@ impl Overlay {
             staged_counters: Vec::new(),
             staged_texts: Vec::new(),
             unannounced: BTreeSet::new(),
+            ledger_clock: LedgerClock::resume(&*snapshot, requests),
             view: Arc::new(ArcSwap::from_pointee(view)),
             readers: Readers::default(),
             oldest_read: 1,
@@ -249,6 +255,15 @@ impl Overlay {
     ) -> Option<Fetch> {
         let keys = items.map(|(table, key)| stored_key(table, key));
         Fetch::of(&self.snapshot, &mut keys.filter(|key| self.in_memory(key).is_none()))
+    }
+
+    /// Works like [`Self::missing`], and also covers [`Self::look_up`] of the idempotency `keys`.
+    pub fn missing_with<'a>(
+        &self,
+        items: impl Iterator<Item = (&'a TableId, &'a Key)>,
+        keys: impl Iterator<Item = IdempotencyKeyHash>,
+    ) -> Option<Fetch> {
+        Fetch::with_requests(self.missing(items), &self.snapshot, keys)
     }
 
     /// Returns the journal position after the last published group.

@@ -12,6 +12,7 @@ mod deadlines;
 mod edits;
 mod file;
 mod layer_writer;
+pub(crate) mod ledger;
 mod open_database;
 mod remote;
 mod requests;
@@ -29,7 +30,6 @@ use std::sync::{Arc, Mutex};
 use redb::{Database, ReadOnlyTable, ReadTransaction, ReadableDatabase, WriteTransaction};
 
 use tombolo_replication::Catalog;
-use tombolo_replication::idempotency::LedgerRecord;
 
 pub(crate) use self::bulk_load::BulkRow;
 pub(crate) use self::checkpoint::Checkpoint;
@@ -39,6 +39,7 @@ pub(crate) use self::layer_writer::Sweeps;
 use self::open_database::OpenDatabase;
 pub use self::remote::{DatabaseReads, allow_database_reads};
 pub(crate) use self::remote::{RemoteSnapshot, RemoteState};
+pub(crate) use self::requests::key as record_key;
 pub(crate) use self::snapshot::{ScanEntry, SmallRow, StateSnapshot};
 pub(crate) use self::source::{Engine, Scan, StateSource, StateStore};
 use crate::disk::{Disk, DiskFile};
@@ -179,11 +180,6 @@ impl StateDatabase {
             meta => meta?,
         };
         Checkpoint::read(|name| Ok(meta.get(name)?.map(|bytes| bytes.value().to_vec())))
-    }
-
-    /// Returns the idempotency records, oldest first.
-    pub(crate) fn requests(&self) -> Result<Vec<LedgerRecord>, StorageError> {
-        requests::read(&self.database.begin_read()?)
     }
 
     pub(crate) fn snapshot(&self) -> Result<StateSnapshot, StorageError> {

@@ -10,7 +10,7 @@ use tempfile::TempDir;
 use tombolo_causality::{HybridTimestamp, Incarnation, RegionId, ReplicaId, VersionVector};
 use tombolo_datatypes::{DataType, ItemState, JsonText, Operation};
 use tombolo_protocol::{encode_position, seal};
-use tombolo_replication::idempotency::{IdempotentRequest, LedgerLimits};
+use tombolo_replication::idempotency::{IdempotentRequest, LedgerLimits, LedgerRecord};
 use tombolo_replication::leader::{Applier, ItemCommand, Leader, MemberDecision, WriteCommand};
 use tombolo_replication::{
     Catalog, Change, Consistency, ItemKey, Key, MemberAddress, MemberCommand, Membership,
@@ -199,6 +199,12 @@ impl TestStore {
         let json = JsonText::parse(value.to_string().as_bytes()).unwrap();
         let command = ItemCommand::new(item.clone(), Operation::Put(json));
         self.submit(WriteCommand { request: Some(request.into()), ..WriteCommand::from(command) });
+    }
+
+    /// Returns the record that would answer `request`.
+    pub(crate) fn repeated(&mut self, request: IdempotentRequest) -> Option<Arc<LedgerRecord>> {
+        let lookup = self.overlay.look_up(&request.into()).unwrap();
+        self.leader.repeated(&request.into(), &lookup).unwrap()
     }
 
     pub(crate) fn operate(&mut self, item: &ItemKey, operation: Operation) -> SealedChange {

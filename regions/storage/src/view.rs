@@ -9,6 +9,7 @@ mod index;
 mod listing;
 mod peer_requests;
 mod prefetch;
+mod requests;
 
 use std::sync::Arc;
 
@@ -21,9 +22,10 @@ use tombolo_replication::{Catalog, Digest, Digester, Exceptions, ItemKey, Key, T
 pub use self::contested::ContestedItem;
 pub use self::fetch::Fetch;
 pub use self::index::{IndexProgress, IndexRow};
-pub use self::listing::{ListingLimits, RequestPage, StatePage};
+pub use self::listing::{ListingLimits, StatePage};
 pub use self::peer_requests::OfferAnswered;
 pub use self::prefetch::Prefetched;
+pub use self::requests::RequestPage;
 use crate::byte_range::ByteRange;
 use crate::item_bytes::{item_bytes, key_of, table_bytes};
 use crate::layer::Layer;

@@ -165,8 +165,17 @@ impl<'a> ApiRequest<'a> {
     }
 
     /// Identifies the request, if it has an idempotency key.
-    pub(crate) fn identity(&self, body: &[u8]) -> Result<Option<RequestIdentity>, Problem> {
-        idempotency::read(self.method, self.target(), self.headers, body)
+    pub(crate) fn identity(
+        &self,
+        cx: &ApiContext,
+        body: &[u8],
+    ) -> Result<Option<RequestIdentity>, Problem> {
+        let Some(identity) = idempotency::read(self.method, self.target(), self.headers, body)?
+        else {
+            return Ok(None);
+        };
+        let ttl = cx.region.settings().requests.idempotency_ttl;
+        Ok(Some(RequestIdentity { life_s: idempotency::read_life(self.headers, ttl)?, ..identity }))
     }
 
     /// Reads a JSON body. Refuses a body that is declared as another media type.

@@ -4,6 +4,7 @@
 
 mod writes;
 
+use core::num::NonZeroU32;
 use core::time::Duration;
 use std::sync::Arc;
 
@@ -11,6 +12,7 @@ use serde::{Deserialize, Serialize};
 use tombolo_causality::Session;
 use tombolo_datatypes::JsonText;
 use tombolo_replication::access::Principal;
+use tombolo_replication::idempotency::RequestIdentity;
 use tombolo_replication::leader::Condition;
 use tombolo_replication::request::{Guarantees, ItemWrite, Returns, WriteOptions};
 use tombolo_replication::{Consistency, Key, Membership};
@@ -20,7 +22,7 @@ use self::writes::{
 };
 use crate::access::{PrincipalV1, principal_from_wire, principal_to_wire};
 use crate::definition::decode_consistency;
-use crate::envelope::{append, collect_exact, decode_exact, strip_version};
+use crate::envelope::{append, collect_exact, decode_exact, strip_version, take};
 use crate::limits::ITEMS_MAX;
 use crate::rules::{at_most, require};
 use crate::types::decode_json;
@@ -29,6 +31,8 @@ use crate::wire::raw;
 use crate::{DecodeError, EncodeError, ScanCursor, decode_cursor, encode_cursor};
 
 const VERSION: u8 = 1;
+/// The version that begins with the life of the request's idempotency key.
+const WITH_LIFE: u8 = 2;
 const WHAT: &str = "item request";
 const READS: &str = "reads of a request";
 
@@ -61,6 +65,27 @@ pub enum ItemRequest {
     ReadMany { reads: Vec<(String, Key)>, guarantees: Guarantees },
     /// Executes Redis commands, with the default guarantees.
     Commands { table: String, body: Vec<u8>, writes: bool },
+}
+
+impl ItemRequest {
+    fn key_life_s(&self) -> Option<NonZeroU32> {
+        match self {
+            Self::Write { options, .. }
+            | Self::Transact { options, .. }
+            | Self::Batch { options, .. } => options.identity?.life_s,
+            _ => None,
+        }
+    }
+
+    /// Returns the identity of a write with an idempotency key.
+    pub fn identity_mut(&mut self) -> Option<&mut RequestIdentity> {
+        match self {
+            Self::Write { options, .. }
+            | Self::Transact { options, .. }
+            | Self::Batch { options, .. } => options.identity.as_mut(),
+            _ => None,
+        }
+    }
 }
 
 /// The items that a scan asks for.
@@ -189,13 +214,27 @@ impl ForwardedRequest {
         let principal = self.principal.as_deref().map(principal_to_wire).transpose()?;
         let session = encode_session(&self.session)?;
         let wire = (session, encode_guarantees(guarantees), request, principal);
-        append(WHAT, vec![VERSION], &wire)
+        match self.request.key_life_s() {
+            None => append(WHAT, vec![VERSION], &wire),
+            Some(life_s) => append(WHAT, vec![WITH_LIFE], &(life_s, wire)),
+        }
     }
 
     /// The inverse of [`Self::encode`].
     pub fn decode(bytes: &[u8]) -> Result<Self, DecodeError> {
+        let [WITH_LIFE, rest @ ..] = bytes else {
+            return Self::decode_fields(strip_version(WHAT, VERSION, bytes)?);
+        };
+        let (life_s, fields) = take(WHAT, rest)?;
+        let mut decoded = Self::decode_fields(fields)?;
+        let identity = decoded.request.identity_mut();
+        identity.ok_or(DecodeError::Malformed { what: "life of a key" })?.life_s = Some(life_s);
+        Ok(decoded)
+    }
+
+    fn decode_fields(fields: &[u8]) -> Result<Self, DecodeError> {
         let (session, guarantees, request, principal): (_, _, _, Option<PrincipalV1<'_>>) =
-            decode_exact(WHAT, strip_version(WHAT, VERSION, bytes)?)?;
+            decode_exact(WHAT, fields)?;
         let guarantees = decode_guarantees(guarantees)?;
         let request = match request {
             RequestV1::Get(table, key, condition) => {

@@ -89,6 +89,8 @@ pub(crate) enum RecordedBodyV1<'a, Items> {
     Items(Items),
     /// The code and the detail.
     Refused(&'a str, &'a str),
+    /// The life of the record in seconds, and the items.
+    ShortLived(core::num::NonZeroU32, Items),
 }
 
 #[derive(Serialize, Deserialize)]

@@ -58,7 +58,7 @@ impl Principal {
         hasher.finalize_xof().fill(&mut key);
         request.key = IdempotencyKeyHash(key);
         // The records of earlier releases belong to no principal.
-        request.into()
+        identity.derived(request)
     }
 }
 
@@ -74,7 +74,7 @@ mod tests {
         let own = |id: &str, name: &str| {
             let (id, name, limits) = (id.into(), name.into(), RequestLimits::default());
             let principal = Principal { id, name, grant: Grant::ALL, limits };
-            principal.own(RequestIdentity { request, legacy_key: Some(key) })
+            principal.own(RequestIdentity { legacy_key: Some(key), ..request.into() })
         };
         assert_eq!(own("a", "one"), own("a", "other"));
         assert_ne!(own("a", "one").request.key, own("b", "one").request.key);

@@ -8,7 +8,7 @@ use tombolo_causality::Epoch;
 
 use tombolo_resolvers::ResolverKind;
 
-use crate::idempotency::RecordedBody;
+use crate::idempotency::{IdempotencyRecord, RecordedBody};
 use crate::leader::TableOperation;
 use crate::request::Ttl;
 use crate::tentative::Tentative;
@@ -196,14 +196,19 @@ impl RecordedBody {
     }
 }
 
+impl IdempotencyRecord {
+    fn protocol_min(&self) -> u8 {
+        self.response.body.protocol_min().max(needs(Self::LIFE_PROTOCOL_MIN, self.life_s.is_some()))
+    }
+}
+
 impl Change {
     /// The first protocol that reads a stamp with an epoch, as a home's write or a global claim has.
     pub const EPOCH_PROTOCOL_MIN: u8 = 3;
 
     /// Returns the first protocol that reads this change.
     pub fn protocol_min(&self) -> u8 {
-        let answer =
-            self.idempotency.as_ref().map_or(Gate::FIRST, |it| it.response.body.protocol_min());
+        let answer = self.idempotency.as_ref().map_or(Gate::FIRST, IdempotencyRecord::protocol_min);
         (self.body.protocol_min().max(answer))
             .max(needs(Self::EPOCH_PROTOCOL_MIN, self.stamp.epoch() != Epoch::default()))
             .max(needs(Tentative::PROTOCOL_MIN, self.tentative.is_some()))

@@ -7,6 +7,7 @@ mod ledger;
 mod values;
 
 use core::iter::zip;
+use core::num::NonZeroU32;
 use std::sync::Arc;
 
 use tombolo_causality::{Dot, HybridTimestamp, VersionVector};
@@ -14,7 +15,7 @@ use tombolo_datatypes::{JsonText, RegisterState};
 use tombolo_resolvers::{Siblings, VisibleItem, VisibleValue, WriteId};
 
 pub use self::identity::RequestIdentity;
-pub use self::ledger::{Ledger, LedgerLimits, LedgerLookup};
+pub use self::ledger::{LedgerLimits, LedgerLookup, LedgerUse};
 use crate::request::{Failure, Item, ItemValue, Returns, WrittenItem};
 use crate::tentative::Fate;
 use crate::{Body, Catalog, Change, ConflictRecord, ItemKey, TableDefinition, TableId};
@@ -43,6 +44,13 @@ pub struct IdempotencyRecord {
     pub request: IdempotentRequest,
     /// The response.
     pub response: RecordedResponse,
+    /// The shorter life that the client has asked for. Only a response with [`RecordedBody::Items`] has one.
+    pub life_s: Option<NonZeroU32>,
+}
+
+impl IdempotencyRecord {
+    /// The first protocol that reads a record with a life of its own.
+    pub const LIFE_PROTOCOL_MIN: u8 = 5;
 }
 
 /// The data needed to repeat a response.
@@ -144,10 +152,16 @@ impl LedgerRecord {
         Some(Self { record, dot: change.dot, stamp: change.stamp.time(), tentative })
     }
 
-    /// Returns the fate of the request's write.
-    pub(crate) fn fate(&self, catalog: &Catalog) -> Fate {
-        let Some((table, epoch)) = self.tentative else { return Fate::Committed };
-        catalog.by_id(&table).map_or(Fate::Committed, |table| catalog.fate(table, epoch, self.dot))
+    /// Returns true if a failover has voided the request's write, which frees its key.
+    pub fn is_void(&self, catalog: &Catalog) -> bool {
+        let Some((table, epoch)) = self.tentative else { return false };
+        catalog.by_id(&table).is_some_and(|it| catalog.fate(it, epoch, self.dot) == Fate::Void)
+    }
+
+    /// Returns the time for which a ledger with `limits` keeps the record at least.
+    pub fn life_ms(&self, limits: LedgerLimits) -> u64 {
+        let asked_ms = self.record.life_s.map(|life_s| u64::from(life_s.get()) * 1_000);
+        asked_ms.map_or(limits.ttl_ms, |asked_ms| asked_ms.min(limits.ttl_ms))
     }
 
     /// Repeats the response for each of `items`. Where [`WrittenItem::has_current_values`] is set, the caller

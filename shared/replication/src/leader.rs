@@ -43,7 +43,7 @@ pub use self::reigns::ReignStep;
 pub use self::state_join::{JoinScope, MergeAuthority, StateJoinError};
 pub use self::tables::{TableCommand, TableOperation};
 use crate::idempotency::{LedgerLookup, LedgerRecord, RequestIdentity};
-use crate::state_transfer::{Adopted, RecordPosition};
+use crate::state_transfer::Adopted;
 use crate::{Body, Catalog, Change, Exceptions, ItemKey, Streams};
 
 /// The state machine that decides local writes and applies remote ones.
@@ -57,6 +57,8 @@ pub struct Leader {
     limits: ItemLimits,
     /// The changes that have been here for the whole conflict retention period.
     expired_conflicts: VersionVector,
+    /// The size up to which the ledger keeps the values of a response.
+    room_for_values: usize,
 }
 
 impl Leader {
@@ -69,6 +71,7 @@ impl Leader {
             horizon: Arc::default(),
             limits: ItemLimits::default(),
             expired_conflicts: VersionVector::new(),
+            room_for_values: usize::MAX,
         };
         leader.refresh_deps();
         leader
@@ -108,25 +111,20 @@ impl Leader {
     }
 
     /// Returns the record of an idempotent request that was already executed and must not be decided again.
+    ///
+    /// Notes the ledger's room for values, which the next decision respects.
     pub fn repeated(
         &mut self,
         request: &RequestIdentity,
+        lookup: &LedgerLookup,
     ) -> Result<Option<Arc<LedgerRecord>>, WriteRefusal> {
-        match self.applier.recognize(request) {
-            LedgerLookup::New => Ok(None),
-            LedgerLookup::Done(record) => Ok(Some(record)),
-            LedgerLookup::Reused => Err(WriteRefusal::IdempotencyKeyReused),
-            LedgerLookup::Full { retry_after_ms } => {
-                Err(WriteRefusal::TooManyIdempotencyKeys { retry_after_ms })
-            }
-        }
+        self.room_for_values = lookup.limits.room_for_values(lookup.used);
+        lookup.recognize(request, self.catalog())
     }
 
-    /// Expires the idempotency records in `expired.requests` now, and the conflicts in `expired.conflicts` at
-    /// their items' next writes. Returns the records to delete from storage.
-    pub fn expire(&mut self, expired: ExpiredChanges) -> Vec<RecordPosition> {
+    /// Expires the conflicts in `expired.conflicts` at their items' next writes.
+    pub fn expire(&mut self, expired: ExpiredChanges) {
         self.expired_conflicts = expired.conflicts;
-        self.applier.expire_requests(expired.now_ms, &expired.requests)
     }
 
     /// Joins a remote change; see [`Applier::apply`]. It also checks the dependency on the local stream,
@@ -150,11 +148,6 @@ impl Leader {
     /// Replaces the catalog with one from a state transfer.
     pub fn replace_catalog(&mut self, catalog: Arc<Catalog>) {
         self.applier.replace_catalog(catalog);
-    }
-
-    /// Adds an idempotency record from another region.
-    pub fn insert_record(&mut self, record: LedgerRecord) {
-        self.applier.insert_record(record);
     }
 
     /// Returns the quarantined changes, including staged ones.
@@ -204,10 +197,6 @@ impl Leader {
 /// The changes that have outlived their retention periods here, regardless of their stamps.
 #[derive(Clone, Debug, PartialEq, Eq, Default)]
 pub struct ExpiredChanges {
-    /// The confirmed time, in ms since 1970.
-    pub now_ms: u64,
-    /// The changes whose idempotency records have expired.
-    pub requests: VersionVector,
     /// The changes whose conflicts have expired.
     pub conflicts: VersionVector,
 }

@@ -1,6 +1,6 @@
 //! The timeline records when changes were applied here, using clocks that confirm each other.
 //!
-//! Conflicts and idempotency records expire by age, but a stamp is only as accurate as its author's clock. A
+//! Conflicts expire by age, but a stamp is only as accurate as its author's clock. A
 //! region therefore periodically marks its applied vector with all known clock readings. These clocks measure
 //! a mark's age, and a change is as old as the first mark that contains it. A constant clock error cancels
 //! out, and the other clocks outvote a step.

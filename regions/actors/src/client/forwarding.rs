@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use tombolo_causality::RegionId;
 use tombolo_protocol::{EncodeError, ForwardedRequest, ForwardedResponse, ItemResponse};
+use tombolo_replication::idempotency::IdempotencyRecord;
 
 use super::call::Call;
 use super::{Client, HttpForm};
@@ -105,12 +106,17 @@ impl Call<'_> {
 
     /// Packs the typed form, unless there is an HTTP form and this one is too new for a member or too long.
     fn typed_form(&self, timeout: Duration) -> Result<Option<ForwardRequest>, RequestError> {
-        let is_allowed = self.region.view().catalog().gate().allows(ForwardedRequest::PROTOCOL_MIN);
+        let gate = self.region.view().catalog().gate();
+        let is_allowed = gate.allows(ForwardedRequest::PROTOCOL_MIN);
         let Some(typed) = self.typed.filter(|_| is_allowed || self.http_form().is_none()) else {
             return Ok(None);
         };
         let (session, principal) = (self.client.session.clone(), self.client.principal.clone());
-        let request = ForwardedRequest { session, principal, request: typed() };
+        let mut request = ForwardedRequest { session, principal, request: typed() };
+        if let Some(identity) = request.request.identity_mut() {
+            // An older member keeps every key for the whole time.
+            identity.life_s.take_if(|_| !gate.allows(IdempotencyRecord::LIFE_PROTOCOL_MIN));
+        }
         let body = match encode_within(&request, body_bytes_max(self.region.settings())) {
             Ok(body) => body,
             // The client's own text may be shorter: a comma is shorter than a long element's length prefix.

@@ -12,7 +12,7 @@ use tombolo_replication::leader::{Batch, Effect, Run, WriteCommand, WriteRefusal
 use tombolo_replication::request::ErrorCode;
 use tombolo_storage::Prefetched;
 
-use super::fetching::{Items, ReadsItems};
+use super::fetching::{Items, ReadsItems, Requests};
 use super::{AnsweredItems, LeaderActor, WriteAnswer, send_reply};
 use crate::error::SubmitError;
 use crate::host::clock::{instant, wall_ms};
@@ -61,6 +61,10 @@ impl ReadsItems for SubmitBatch {
     fn items(&self) -> Items<'_> {
         let items = self.commands.iter().flat_map(|command| &command.items);
         Box::new(items.map(|it| (&it.item.table, &it.item.key)))
+    }
+
+    fn requests(&self) -> Requests<'_> {
+        Box::new(self.commands.iter().filter_map(|command| Some(command.request?.of_run(0))))
     }
 
     fn resume(self: Box<Self>, leader: &mut LeaderActor, ctx: &mut Context<LeaderActor>) {
@@ -126,8 +130,7 @@ impl LeaderActor {
         if command.tables().any(|id| self.machine.catalog().by_id(&id).is_none()) {
             return Err(WriteRefusal::NoSuchTable.into());
         }
-        let first = command.request.map(|request| self.machine.repeated(&request.of_run(0)));
-        if first.transpose()?.flatten().is_none() {
+        if self.repeated(command.request.map(|request| request.of_run(0)))?.is_none() {
             self.check_unconfirmed(&command, &states)?;
         }
         Ok(Batch::new(command, states))
@@ -153,6 +156,10 @@ impl LeaderActor {
         ctx: &mut Context<Self>,
     ) -> Result<AnsweredRun, SubmitError> {
         self.admission_error().map_or(Ok(()), Err)?;
+        if let Some((record, _)) = self.repeated(batch.next_identity())? {
+            self.metrics.repeated.inc();
+            return Ok(AnsweredRun::Written(WriteAnswer::repeated(batch.repeat(&record), record)));
+        }
         let mut deletions = Vec::new();
         let run = self.machine.decide_run(wall_ms(), batch, &mut deletions);
         for deletion in deletions {
@@ -160,10 +167,6 @@ impl LeaderActor {
         }
         let (dot, items) = match run? {
             _ if self.is_failed => return Err(SubmitError::Unknown),
-            Run::Repeated(items, record) => {
-                self.metrics.repeated.inc();
-                return Ok(AnsweredRun::Written(WriteAnswer::repeated(items, record)));
-            }
             Run::Unwritten(items) => (None, items),
             Run::Written(decided) => (Some(decided.change.dot), self.stage_ahead(*decided, ctx)),
         };

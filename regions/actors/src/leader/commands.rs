@@ -8,7 +8,7 @@ use tombolo_datatypes::ItemState;
 use tombolo_replication::leader::{Decided, DecidedItem, PerItem, WriteCommand, WriteRefusal};
 use tombolo_storage::{Prefetched, StorageError, with_causes};
 
-use super::fetching::{Items, ReadsItems};
+use super::fetching::{Items, ReadsItems, Requests};
 use super::{AnsweredItems, LeaderActor, Submit, Waiter, WriteAnswer, send_reply};
 use crate::error::SubmitError;
 use crate::host::clock::{instant, wall_ms};
@@ -20,6 +20,10 @@ type States = PerItem<Option<Arc<ItemState>>>;
 impl ReadsItems for Submit {
     fn items(&self) -> Items<'_> {
         Box::new(self.command.items.iter().map(|it| (&it.item.table, &it.item.key)))
+    }
+
+    fn requests(&self) -> Requests<'_> {
+        Box::new(self.command.request.into_iter())
     }
 
     fn resume(self: Box<Self>, leader: &mut LeaderActor, ctx: &mut Context<LeaderActor>) {
@@ -61,12 +65,14 @@ impl LeaderActor {
                 Err(refusal) => return self.refuse(refusal, reply),
             }
         }
-        match command.request.map(|request| self.machine.repeated(&request)) {
-            None | Some(Ok(None)) => {}
-            Some(Ok(Some(record))) => {
+        match self.repeated(command.request) {
+            Ok(None) => {}
+            Ok(Some((record, lookup))) => {
                 self.metrics.repeated.inc();
                 let record = match (claimed, states.as_slice()) {
-                    (Some(_), [Some(state)]) => self.machine.winning_attempt(record, state),
+                    (Some(_), [Some(state)]) => {
+                        self.machine.winning_attempt(record, &lookup, state)
+                    }
                     _ => record,
                 };
                 let items = command.items.into_iter().map(|it| it.item).collect();
@@ -75,7 +81,7 @@ impl LeaderActor {
                 return self
                     .when_durable(move |result| send_reply(reply, result.map(|()| repeated)));
             }
-            Some(Err(refusal)) => return self.refuse(refusal, reply),
+            Err(error) => return self.decline(error, reply),
         }
         if let Err(error) = self.check_unconfirmed(&command, &states) {
             return self.decline(error, reply);
@@ -144,12 +150,15 @@ impl LeaderActor {
         }
         match self.states_for(&command, prefetched) {
             Ok(states) => Ok((command, states)),
-            Err(error) => {
-                self.fail(&error);
-                let unreadable = || SubmitError::Unreadable { detail: with_causes(&error) };
-                Err(error.database().cloned().map_or_else(unreadable, SubmitError::from))
-            }
+            Err(error) => Err(self.unreadable(&error)),
         }
+    }
+
+    /// Ends the region after a failed read of its state, and returns the error for the client.
+    pub(super) fn unreadable(&mut self, error: &StorageError) -> SubmitError {
+        self.fail(error);
+        let unreadable = || SubmitError::Unreadable { detail: with_causes(error) };
+        error.database().cloned().map_or_else(unreadable, SubmitError::from)
     }
 
     /// Refuses a command while one of its items or tables is full of tentative writes.

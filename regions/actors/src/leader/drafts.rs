@@ -43,8 +43,16 @@ impl Handler<DraftChange> for LeaderActor {
         }
         let mut basis = Catalog::changes(&self.machine.catalog().named(), self.machine.applied());
         basis.join(&frontier);
-        let founding = self.membership.founding();
-        let draft = self.machine.draft(wall_ms(), stream, &basis, founding, command);
+        let request =
+            if let CatalogCommand::Table(table) = &command { table.request } else { None };
+        let draft = match self.repeated(request) {
+            Ok(None) => {
+                self.machine.draft(wall_ms(), stream, &basis, self.membership.founding(), command)
+            }
+            Ok(Some((record, _))) => Ok(Draft::Unchanged(Some(record.dot))),
+            Err(SubmitError::Refused(refusal)) => Err(refusal),
+            Err(error) => return super::send_reply(reply, Err(error)),
+        };
         let hash_before = self.overlay.position().streams.get(&stream).hash;
         super::send_reply(reply, Ok(Drafted { draft, basis, hash_before }));
     }

@@ -2,11 +2,13 @@
 //!
 //! Messages keep their order. One statement fetches the rows for all that wait, while the leader commits a group.
 
+use core::iter::once;
 use std::collections::VecDeque;
 
 use actix::prelude::*;
+use tombolo_replication::idempotency::RequestIdentity;
 use tombolo_replication::{Key, TableId};
-use tombolo_storage::with_causes;
+use tombolo_storage::{Fetch, Overlay, with_causes};
 
 use super::LeaderActor;
 use crate::host::reads::in_background;
@@ -18,12 +20,28 @@ const FETCHES_PER_MESSAGE: u8 = 4;
 /// The items that a message reads.
 pub(super) type Items<'a> = Box<dyn Iterator<Item = (&'a TableId, &'a Key)> + 'a>;
 
+/// The idempotent requests that a message looks up.
+pub(super) type Requests<'a> = Box<dyn Iterator<Item = RequestIdentity> + 'a>;
+
 /// A message that reads items.
 pub(super) trait ReadsItems: 'static {
     fn items(&self) -> Items<'_>;
 
+    fn requests(&self) -> Requests<'_> {
+        Box::new(core::iter::empty())
+    }
+
     /// Handles the message, once its rows are in memory.
     fn resume(self: Box<Self>, leader: &mut LeaderActor, ctx: &mut Context<LeaderActor>);
+}
+
+/// Returns the fetch that `messages` need, if any.
+fn missing<'a>(
+    overlay: &Overlay,
+    messages: impl Iterator<Item = &'a dyn ReadsItems> + Clone,
+) -> Option<Fetch> {
+    let keys = messages.clone().flat_map(ReadsItems::requests).flat_map(|request| request.keys());
+    overlay.missing_with(messages.flat_map(ReadsItems::items), keys)
 }
 
 #[derive(Default)]
@@ -42,7 +60,8 @@ impl LeaderActor {
         ctx: &mut Context<Self>,
     ) -> Option<M> {
         let is_ready = || {
-            self.fetch_queue.messages.is_empty() && self.overlay.missing(message.items()).is_none()
+            self.fetch_queue.messages.is_empty()
+                && missing(&self.overlay, once(&message as _)).is_none()
         };
         if self.journal.health.lease.is_none() || self.is_ending() || is_ready() {
             return Some(message);
@@ -74,8 +93,8 @@ impl LeaderActor {
         let queued = self.fetch_queue.messages.iter();
         // If the rows of all did not fit, those of the first may.
         let count = if self.fetch_queue.fetches < 2 { usize::MAX } else { 1 };
-        let fetch = self.overlay.missing(queued.take(count).flat_map(|message| message.items()));
-        let fetched = in_background(move || fetch.map_or(Ok(()), tombolo_storage::Fetch::run));
+        let fetch = missing(&self.overlay, queued.take(count).map(Box::as_ref));
+        let fetched = in_background(move || fetch.map_or(Ok(()), Fetch::run));
         Self::spawn_then(ctx, fetched, |leader, result, ctx| {
             if let Err(error) = result {
                 tracing::warn!(error = with_causes(&error), "cannot fetch the items of writes");
@@ -92,7 +111,7 @@ impl LeaderActor {
         loop {
             let gives_up = self.fetch_queue.fetches >= FETCHES_PER_MESSAGE || self.is_ending();
             let is_ready = |it: &mut Box<dyn ReadsItems>| {
-                gives_up || self.overlay.missing(it.items()).is_none()
+                gives_up || missing(&self.overlay, once(&**it)).is_none()
             };
             let Some(message) = self.fetch_queue.messages.pop_front_if(is_ready) else { return };
             self.fetch_queue.fetches = 0;

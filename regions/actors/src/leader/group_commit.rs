@@ -34,6 +34,7 @@ impl LeaderActor {
             return;
         }
         self.group_batch_time = Duration::ZERO;
+        self.overlay.set_uptime(instant() - self.started);
         match self.announce(ctx).and_then(|()| self.overlay.close_group(self.machine.catalog())) {
             Ok(None) => self.stop_if_done(ctx),
             Ok(Some(group)) => {

@@ -8,11 +8,8 @@ use actix::prelude::*;
 use tokio::sync::oneshot;
 use tombolo_causality::{Dot, RegionId, VersionVector};
 use tombolo_protocol::RefusalCode;
-use tombolo_replication::idempotency::{LedgerRecord, RequestIdentity};
 use tombolo_replication::intake::DeliveredChange;
-use tombolo_replication::leader::{
-    ExpiredChanges, MemberDecision, TableCommand, WriteCommand, WriteRefusal,
-};
+use tombolo_replication::leader::{ExpiredChanges, MemberDecision, TableCommand, WriteCommand};
 use tombolo_replication::{Change, MemberCommand, Streams, TableName};
 use tombolo_storage::Prefetched;
 
@@ -61,7 +58,7 @@ pub(crate) struct RejectedChange {
     pub(crate) streams: Streams,
 }
 
-/// Expires old conflicts and idempotency records.
+/// Expires old conflicts.
 #[derive(Debug, Message)]
 #[rtype(result = "()")]
 pub(crate) struct Expire(pub(crate) ExpiredChanges);
@@ -107,15 +104,6 @@ pub(crate) struct ProposeHorizon {
     pub(crate) horizon: VersionVector,
 }
 
-/// Looks up the answer that any region gave to an idempotent request. The reply comes once it is durable
-/// here.
-#[derive(Debug, Message)]
-#[rtype(result = "()")]
-pub(crate) struct Recall {
-    pub(crate) request: RequestIdentity,
-    pub(crate) reply: oneshot::Sender<Result<Option<Arc<LedgerRecord>>, SubmitError>>,
-}
-
 /// Replies once everything decided so far is durable.
 #[derive(Debug, Message)]
 #[rtype(result = "()")]
@@ -150,17 +138,15 @@ impl Handler<DecideTable> for LeaderActor {
         if let Some(error) = self.admission_error() {
             return super::send_reply(reply, Err(error));
         }
-        if let Some(request) = &command.request {
-            match self.machine.repeated(request) {
-                Ok(None) => {}
-                Ok(Some(record)) => {
-                    let decision = TableDecision::Existing(record.dot);
-                    return self.when_durable(move |result| {
-                        super::send_reply(reply, result.map(|()| decision));
-                    });
-                }
-                Err(refusal) => return self.refuse(refusal, reply),
+        match self.repeated(command.request) {
+            Ok(None) => {}
+            Ok(Some((record, _))) => {
+                let decision = TableDecision::Existing(record.dot);
+                return self.when_durable(move |result| {
+                    super::send_reply(reply, result.map(|()| decision));
+                });
             }
+            Err(error) => return self.decline(error, reply),
         }
         let name = command.name.clone();
         match self.machine.decide_table(wall_ms(), command) {
@@ -233,31 +219,7 @@ impl Handler<Expire> for LeaderActor {
     type Result = ();
 
     fn handle(&mut self, Expire(expired): Expire, _: &mut Self::Context) {
-        let gone = self.machine.expire(expired);
-        self.overlay.expire_requests(gone);
-    }
-}
-
-impl Handler<Recall> for LeaderActor {
-    type Result = ();
-
-    fn handle(&mut self, Recall { request, reply }: Recall, _: &mut Self::Context) {
-        // A lookup writes nothing, so it needs no free space.
-        if self.is_failed || self.stopping.is_some() {
-            return super::send_reply(reply, Err(SubmitError::Stopping));
-        }
-        match self.machine.repeated(&request) {
-            // The ledger's capacity is checked when the request is decided.
-            Ok(None) | Err(WriteRefusal::TooManyIdempotencyKeys { .. }) => {
-                super::send_reply(reply, Ok(None));
-            }
-            Ok(Some(record)) => {
-                self.when_durable(move |result| {
-                    super::send_reply(reply, result.map(|()| Some(record)));
-                });
-            }
-            Err(refusal) => self.refuse(refusal, reply),
-        }
+        self.machine.expire(expired);
     }
 }
 

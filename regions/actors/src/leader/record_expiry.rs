@@ -1,4 +1,4 @@
-//! The expiry task marks when changes were applied, and expires old conflicts and idempotency records.
+//! The expiry task marks when changes were applied, and expires old conflicts.
 //!
 //! It takes the time from several clocks. A region with peers expires nothing until one of them reports its
 //! clock.
@@ -9,7 +9,6 @@ use std::sync::Arc;
 use actix::Addr;
 use arc_swap::ArcSwap;
 use tokio::time::{Instant, MissedTickBehavior, interval_at};
-use tombolo_causality::VersionVector;
 use tombolo_replication::Timeline;
 use tombolo_replication::clock_skew::Clocks;
 use tombolo_replication::leader::ExpiredChanges;
@@ -34,7 +33,6 @@ pub(crate) struct ExpiryTask {
     pub(crate) views: Arc<ArcSwap<View>>,
     pub(crate) disk: Arc<dyn Disk>,
     pub(crate) leader: Addr<LeaderActor>,
-    pub(crate) idempotency_ttl: Duration,
     pub(crate) conflict_retention: Duration,
 }
 
@@ -47,21 +45,11 @@ impl ExpiryTask {
     pub(crate) async fn run(self) {
         let mut timeline = applied_at::read(&*self.disk).unwrap_or_else(|error| {
             let error = with_causes(&error);
-            tracing::warn!(
-                error,
-                "cannot read the expiry times; conflicts and idempotency keys will expire late"
-            );
+            tracing::warn!(error, "cannot read the expiry times; conflicts will expire late");
             Timeline::default()
         });
-        // The last mark gives a lower bound for the present time.
-        let marked_ms = timeline.marks().last().and_then(|last| last.clocks.reached_ms());
         let started = Instant::now();
-        let known =
-            ExpiredChanges { now_ms: marked_ms.unwrap_or_default(), ..ExpiredChanges::default() };
-        if self.leader.send(Expire(known)).await.is_err() {
-            return;
-        }
-        let every = self.idempotency_ttl.min(self.conflict_retention) / MARKS_PER_PERIOD;
+        let every = self.conflict_retention / MARKS_PER_PERIOD;
         let every = every.clamp(INTERVAL_MIN, INTERVAL_MAX);
         let mut due = interval_at(started + every.min(INITIAL_DELAY), every);
         due.set_missed_tick_behavior(MissedTickBehavior::Delay);
@@ -71,10 +59,7 @@ impl ExpiryTask {
             if clocks.reached_ms().is_some() {
                 self.mark(&mut timeline, &clocks);
             }
-            let now_ms = clocks.reached_ms().unwrap_or_else(|| {
-                marked_ms.unwrap_or_default().saturating_add(ms(started.elapsed()))
-            });
-            let expired = self.expired(&timeline, &clocks, now_ms);
+            let expired = self.expired(&timeline, &clocks);
             if self.leader.send(Expire(expired)).await.is_err() {
                 return;
             }
@@ -84,26 +69,16 @@ impl ExpiryTask {
     fn mark(&self, timeline: &mut Timeline, now: &Clocks) {
         // Keep only the vector: holding the view would keep old state from being freed.
         let applied = Arc::clone(self.views.load().vector());
-        let age_max = self.idempotency_ttl.max(self.conflict_retention);
-        if timeline.mark(now, &applied, ms(age_max))
+        if timeline.mark(now, &applied, ms(self.conflict_retention))
             && let Err(error) = applied_at::write(&*self.disk, timeline)
         {
             let error = with_causes(&error);
-            tracing::warn!(
-                error,
-                "cannot save the expiry times; conflicts and idempotency keys may expire late"
-            );
+            tracing::warn!(error, "cannot save the expiry times; conflicts may expire late");
         }
     }
 
-    fn expired(&self, timeline: &Timeline, now: &Clocks, now_ms: u64) -> ExpiredChanges {
-        let applied_before = |kept: Duration| -> VersionVector {
-            timeline.applied_before(now, ms(kept)).cloned().unwrap_or_default()
-        };
-        ExpiredChanges {
-            now_ms,
-            requests: applied_before(self.idempotency_ttl),
-            conflicts: applied_before(self.conflict_retention),
-        }
+    fn expired(&self, timeline: &Timeline, now: &Clocks) -> ExpiredChanges {
+        let conflicts = timeline.applied_before(now, ms(self.conflict_retention));
+        ExpiredChanges { conflicts: conflicts.cloned().unwrap_or_default() }
     }
 }

@@ -29,6 +29,8 @@ pub struct RegionMetrics {
     pub journal: Histogram,
     /// Repeated requests that got their recorded answer.
     pub repeated: IntCounter,
+    /// Lookups of a repeated request that found its record in the state.
+    pub repeated_from_state: IntCounter,
     /// Commands refused because their condition failed.
     pub conditions_unmet: IntCounter,
     /// Writes that too few regions were known to hold in time.
@@ -150,6 +152,7 @@ impl RegionMetrics {
             decide: durations(),
             journal: durations(),
             repeated: counter(),
+            repeated_from_state: counter(),
             conditions_unmet: counter(),
             concerns_unmet: counter(),
             quorums_unmet: counter(),

@@ -91,6 +91,15 @@ pub(super) const ALL: &[Scenario] = &[
         steps: &[Ready, LoseAnswers, Wait(10_000), Expect(&[F::AnswerLost], &[P::Repeated])],
     },
     Scenario {
+        name: "keys that are only on disk",
+        regions: 2,
+        tune: |plan| {
+            plan.answer_lost_one_in = 2;
+            plan.tuning.seal_bytes = 1;
+        },
+        steps: &[Ready, LoseAnswers, Wait(10_000), Expect(&[F::AnswerLost], &[P::Repeated])],
+    },
+    Scenario {
         name: "a region behind the logs",
         regions: 2,
         tune: short_logs,

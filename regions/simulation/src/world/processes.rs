@@ -336,6 +336,7 @@ fn count_work(env: &mut crate::env::WorldEnv, running: &ProcessState) {
     let metrics = opened.region.metrics();
     for (count, path) in [
         (metrics.materialize.get_sample_count(), PathKind::Materialized),
+        (metrics.repeated_from_state.get(), PathKind::RepeatedFromState),
         (metrics.items_collected.get(), PathKind::ItemForgotten),
     ] {
         if count > 0 {

@@ -98,3 +98,8 @@ fn a_void_version_that_is_accepted_is_found() {
 fn a_deadline_that_is_judged_late_is_found() {
     assert_found(Bug::DeadlineJudgedLate, "leases that are renewed late");
 }
+
+#[test]
+fn a_key_that_is_forgotten_once_it_is_on_disk_is_found() {
+    assert_found(Bug::StoredKeyForgotten, "keys that are only on disk");
+}

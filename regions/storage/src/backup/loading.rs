@@ -7,6 +7,7 @@ use std::sync::Arc;
 
 use tombolo_protocol::encode_position;
 use tombolo_replication::Catalog;
+use tombolo_replication::idempotency::LedgerLimits;
 
 use super::restoring::MARKER;
 use super::{BackupManifest, CHUNK_BYTES, RestoreError, is_half_restored};
@@ -39,7 +40,7 @@ pub fn load(
     RemoteJournal::create(lease, &encode_position(view.position()).map_err(StorageError::from)?)?;
     small_file::replace(&records, MARKER, b"").map_err(StorageError::Disk)?;
     clear_state(lease)?;
-    copy_state(&view, RemoteState::open(lease, &Arc::default(), CHUNK_BYTES)?)?;
+    copy_state(&view, RemoteState::open(lease, &Arc::default(), CHUNK_BYTES)?, options.requests)?;
     token_file::write(&records, &token_file::read(&**restored)?)?;
     Identity::read(&**restored)?.ok_or(StorageError::Lost { what: "identity" })?.write(&records)?;
     // Without its records, the store opens despite the marker.
@@ -62,7 +63,11 @@ fn clear_state(lease: &Lease) -> Result<(), StorageError> {
     }
 }
 
-fn copy_state(view: &View, mut state: RemoteState) -> Result<(), StorageError> {
+fn copy_state(
+    view: &View,
+    mut state: RemoteState,
+    limits: LedgerLimits,
+) -> Result<(), StorageError> {
     let after = Checkpoint {
         position: (**view.position()).clone(),
         catalog: (**view.catalog()).clone(),
@@ -82,7 +87,7 @@ fn copy_state(view: &View, mut state: RemoteState) -> Result<(), StorageError> {
         write_if(&mut layer, CHUNK_BYTES)?;
     }
     for record in view.snapshot.requests(None)? {
-        layer.add_request(1, record?);
+        layer.add_request(1, record?, limits);
         write_if(&mut layer, CHUNK_BYTES)?;
     }
     for table in after.catalog.iter() {

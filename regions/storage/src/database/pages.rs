@@ -31,6 +31,24 @@ pub(crate) fn first_page(
     reader.read(space, Selection::Range { start, end, is_descending, limit }, PAGE_BYTES)
 }
 
+/// Reads the entries that exist among `keys`, which are distinct and ascend.
+pub(crate) fn get(
+    reader: &dyn DatabaseReader,
+    space: Space,
+    mut keys: &[Vec<u8>],
+) -> Result<Vec<Entry>, DatabaseError> {
+    let mut found = Vec::new();
+    while !keys.is_empty() {
+        let page = reader.read(space, Selection::Keys(keys), PAGE_BYTES)?;
+        keys = match page.entries.last().filter(|_| page.is_full()) {
+            Some((last, _)) => &keys[keys.partition_point(|key| key <= last)..],
+            None => &[],
+        };
+        found.extend(page.entries);
+    }
+    Ok(found)
+}
+
 /// Returns the revision of `space`.
 pub(crate) fn revision(reader: &dyn DatabaseReader, space: Space) -> Result<u64, DatabaseError> {
     Ok(reader.read(space, Selection::Keys(&[]), PAGE_BYTES)?.revision)

@@ -107,7 +107,7 @@ impl Overlay {
     }
 
     /// Seals the active layer after the last closed group, which need not be published yet.
-    fn seal_between_groups(&mut self) {
+    pub(super) fn seal_between_groups(&mut self) {
         let (view, commit, joined) = (self.view.load_full(), self.commit - 1, self.joined_ahead());
         let after = (view.commit == commit).then(|| Checkpoint {
             position: (*view.position).clone(),
@@ -160,6 +160,7 @@ impl Overlay {
 
     /// Starts a new active layer and returns the previous one.
     fn rotate_layer(&mut self) -> Arc<Layer> {
+        self.active.requests().sealed_ms = self.ledger_clock.now_ms;
         self.active_number += 1;
         self.active_journaled_bytes = 0;
         self.is_seal_requested = false;

@@ -6,7 +6,6 @@ use tombolo_causality::HybridTimestamp;
 use tombolo_datatypes::ItemState;
 use tombolo_replication::idempotency::LedgerRecord;
 use tombolo_replication::leader::AppliedChange;
-use tombolo_replication::state_transfer::RecordPosition;
 use tombolo_replication::tentative::CommitPoint;
 use tombolo_replication::{Body, Catalog, ItemKey, SealedChange};
 
@@ -51,7 +50,7 @@ impl Overlay {
 
     fn stage_record(&mut self, sealed: &SealedChange) {
         if let Some(record) = LedgerRecord::of(&sealed.change) {
-            self.active.add_request(self.commit, record);
+            self.add_request(record);
         }
     }
 
@@ -84,11 +83,6 @@ impl Overlay {
             items.iter().try_for_each(|item| self.commit_tentative(&item.table, point))?;
         }
         Ok(())
-    }
-
-    /// Marks idempotency records as expired. This is not journaled, so they reappear after a crash.
-    pub fn expire_requests(&mut self, expired: Vec<RecordPosition>) {
-        self.active.expire_requests(expired);
     }
 
     /// Adds the shared memory of a large state to the active layer, apart from what the cache or that layer

@@ -111,6 +111,12 @@ impl Overlay {
     ) -> Result<(), StorageError> {
         for item in self.tentative.decided(table.id, &fate) {
             let Some(state) = self.latest(&item)? else { continue };
+            let writes = state.undo_log().into_iter().flat_map(|undo| &undo.writes);
+            for write in
+                writes.filter(|it| matches!(fate(it.written), Fate::Void | Fate::Forgotten))
+            {
+                self.active.requests().undo(write.written);
+            }
             let (state, void) =
                 resolve(table.shape.resolver.resolver(), &state, &fate, self.catalog.horizon());
             self.stage_state(&item, Arc::new(state));

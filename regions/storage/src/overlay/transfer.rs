@@ -43,7 +43,7 @@ impl Overlay {
         let record = encode_ledger_record(&request)?;
         self.frame.add_request(&record)?;
         self.count_record(&record);
-        self.active.add_request(self.commit, request);
+        self.add_request(request);
         Ok(())
     }
 

@@ -1,13 +1,15 @@
 //! These methods bulk-load a new state file in key order, to copy a region.
 //!
 //! The file is not a valid state until [`StateDatabase::finish_load`] records its checkpoint. It has no
-//! index entries: the region that opens it builds them.
+//! index of items or of idempotency keys: the region that opens it builds them.
 
 use std::sync::Arc;
 
 use tombolo_datatypes::ItemState;
+use tombolo_protocol::encode_ledger_record;
 use tombolo_replication::Catalog;
 use tombolo_replication::idempotency::LedgerRecord;
+use tombolo_replication::state_transfer::RecordPosition;
 use tombolo_replication::tentative::VoidWrite;
 
 use super::builds::Builds;
@@ -43,7 +45,14 @@ impl StateDatabase {
     /// Adds idempotency records, durably.
     pub(crate) fn add_requests(&self, records: &[LedgerRecord]) -> Result<(), StorageError> {
         let transaction = self.database.begin_write()?;
-        requests::write(&transaction, records, &[])?;
+        let mut table = transaction.open_table(requests::REQUESTS)?;
+        for record in records {
+            table.insert(
+                &requests::key(RecordPosition::of(record)),
+                &*encode_ledger_record(record)?,
+            )?;
+        }
+        drop(table);
         Ok(transaction.commit()?)
     }
 

@@ -3,7 +3,6 @@
 use std::sync::Arc;
 
 use tombolo_replication::Catalog;
-use tombolo_replication::idempotency::LedgerRecord;
 
 use super::{Checkpoint, Compactor, StateDatabase, StateSource, StateStore, Sweeps};
 use crate::StorageError;
@@ -26,10 +25,6 @@ impl StateFile {
 impl StateStore for StateFile {
     fn checkpoint(&self) -> Result<Checkpoint, StorageError> {
         self.state.checkpoint()
-    }
-
-    fn requests(&self) -> Result<Vec<LedgerRecord>, StorageError> {
-        self.state.requests()
     }
 
     fn snapshot(&self, catalog: &Catalog) -> Result<(Arc<dyn StateSource>, bool), StorageError> {

@@ -1,6 +1,6 @@
 //! This module writes a layer to the state, together with one slice of the background work.
 //!
-//! The slice builds indexes, and removes expired items and tombstones. One commit makes both durable. A part of the runs is
+//! The slice builds indexes, and removes expired items, tombstones and idempotency records. One commit makes both durable. A part of the runs is
 //! merged afterwards.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -15,7 +15,7 @@ use super::rows::ItemTables;
 use super::runs::{RunPlan, RunWriter};
 use super::tentative::write_void;
 use super::tombstones::Sweep;
-use super::{Checkpoint, StateDatabase, StateSource, catch_damage, edits, requests, write_meta};
+use super::{Checkpoint, StateDatabase, StateSource, catch_damage, edits, write_meta};
 use crate::StorageError;
 use crate::byte_range::ByteRange;
 use crate::indexes::Indexes;
@@ -34,6 +34,7 @@ impl Sweeps {
     pub(crate) fn has_work(&self, snapshot: &dyn StateSource, catalog: &Catalog) -> bool {
         !snapshot.builds().are_finished()
             || self.expiry.is_due(catalog, snapshot.earliest_deadline())
+            || snapshot.ledger().summary().has_expired()
     }
 }
 
@@ -89,6 +90,7 @@ impl StateDatabase {
             builds.advance(&self.snapshot()?, &mut writer.edits, slice_bytes)?;
             writer.write_edits()?;
         }
+        self.write_requests(&snapshot, layer, after.replay_from)?;
 
         let mut transaction = self.database.begin_write()?;
         self.record_peak(&transaction)?;
@@ -104,8 +106,6 @@ impl StateDatabase {
         }
         builds.write(&transaction, &snapshot.builds)?;
         drop(snapshot);
-        let (added, expired) = (layer.requests_after(None, u64::MAX), layer.expired_requests());
-        requests::write(&transaction, &added, &expired)?;
         write_void(&transaction, &layer.void_writes(u64::MAX), (before, &after.catalog))?;
         write_meta(&transaction, before, after)?;
         transaction.set_quick_repair(true);

@@ -12,16 +12,16 @@ mod snapshot;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use tombolo_protocol::{encode_ledger_record, encode_void_write};
+use tombolo_protocol::encode_void_write;
 use tombolo_replication::Catalog;
-use tombolo_replication::idempotency::LedgerRecord;
 
 use self::draft::Draft;
 pub use self::fetching::{DatabaseReads, allow_database_reads};
 use self::slices::Passes;
 pub(crate) use self::snapshot::RemoteSnapshot;
 use super::builds::Builds;
-use super::{Checkpoint, StateSource, StateStore, requests, tentative};
+use super::ledger::{self, LedgerEdit};
+use super::{Checkpoint, StateSource, StateStore, tentative};
 use crate::byte_range::ByteRange;
 use crate::database::{Batch, Space, pages};
 use crate::indexes::Indexes;
@@ -40,6 +40,7 @@ enum Section {
     Garbage = b'g',
     /// Its rows name their replicas themselves.
     Items = b'i',
+    Ledger = b'l',
     Meta = b'm',
     Requests = b'q',
     Tombstones = b'r',
@@ -136,15 +137,27 @@ impl RemoteState {
         })?;
         Ok(collected)
     }
+
+    /// Adds the idempotency records of `layer`, and removes expired ones.
+    fn add_requests(
+        &self,
+        draft: &mut Draft<'_>,
+        layer: &Layer,
+        after: &Checkpoint,
+    ) -> Result<(), StorageError> {
+        ledger::update(&*self.latest, layer, after.replay_from, &mut |edit| {
+            match edit {
+                LedgerEdit::Record(key, record) => draft.set(Section::Requests, &key, record),
+                LedgerEdit::Row(key, row) => draft.set(Section::Ledger, &key, row),
+            }
+            Ok(())
+        })
+    }
 }
 
 impl StateStore for RemoteState {
     fn checkpoint(&self) -> Result<Checkpoint, StorageError> {
         self.latest.checkpoint()
-    }
-
-    fn requests(&self) -> Result<Vec<LedgerRecord>, StorageError> {
-        self.latest.requests(None)?.collect()
     }
 
     fn snapshot(&self, catalog: &Catalog) -> Result<(Arc<dyn StateSource>, bool), StorageError> {
@@ -168,13 +181,7 @@ impl StateStore for RemoteState {
                 Some(Vec::new()),
             );
         }
-        for entry in layer.requests_after(None, u64::MAX) {
-            let key = requests::key(entry.stamp, entry.record.request.key.0);
-            draft.set(Section::Requests, &key, Some(encode_ledger_record(&entry)?));
-        }
-        for expired in layer.expired_requests() {
-            draft.set(Section::Requests, &requests::key(expired.stamp, expired.key.0), None);
-        }
+        self.add_requests(&mut draft, layer, after)?;
         for void in layer.void_writes(u64::MAX).iter().filter(|it| tentative::is_kept(it, catalog))
         {
             draft.set(Section::Void, &tentative::void_key(void), Some(encode_void_write(void)?));
@@ -189,6 +196,10 @@ impl StateStore for RemoteState {
     }
 
     fn write_slice(&mut self, checkpoint: &Checkpoint) -> Result<u64, StorageError> {
+        let indexes = Indexes::default();
+        let mut draft = Draft::new(&indexes);
+        self.add_requests(&mut draft, &Layer::default(), checkpoint)?;
+        self.commit(&draft.finish())?;
         self.slice(&checkpoint.catalog, &Layer::default())
     }
 }

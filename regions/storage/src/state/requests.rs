@@ -1,48 +1,76 @@
-//! This table stores idempotency records in time order.
+//! The state file has a table of idempotency records in time order, and one for the other rows of the
+//! [ledger](super::ledger).
 
 use core::ops::Bound;
 
-use redb::{ReadOnlyTable, ReadTransaction, ReadableTable, TableDefinition, WriteTransaction};
-use tombolo_causality::HybridTimestamp;
-use tombolo_protocol::{decode_ledger_record, encode_ledger_record};
+use redb::{ReadOnlyTable, TableDefinition};
+use tombolo_protocol::decode_ledger_record;
 use tombolo_replication::idempotency::LedgerRecord;
 use tombolo_replication::state_transfer::RecordPosition;
 
+use super::ledger::{self, LedgerEdit};
+use super::{StateDatabase, StateSnapshot};
 use crate::StorageError;
+use crate::journal::JournalPosition;
+use crate::layer::Layer;
 
-/// The key is the big-endian stamp followed by the idempotency key.
-pub(super) const REQUESTS: TableDefinition<'static, &[u8; KEY_BYTES], &[u8]> =
+/// The big-endian stamp of a record, followed by its idempotency key.
+pub(crate) type RecordKey = [u8; 24];
+
+pub(super) const REQUESTS: TableDefinition<'static, &RecordKey, &[u8]> =
     TableDefinition::new("requests");
 
-const KEY_BYTES: usize = 24;
+/// It is named like a run, because a compaction of 0.3.0 can copy no other table with values.
+pub(super) const LEDGER: TableDefinition<'static, &[u8], &[u8]> =
+    TableDefinition::new("run-ledger");
 
-pub(super) fn write(
-    transaction: &WriteTransaction,
-    records: &[LedgerRecord],
-    expired: &[RecordPosition],
-) -> Result<(), StorageError> {
-    let mut requests = transaction.open_table(REQUESTS)?;
-    for entry in records {
-        let key = key(entry.stamp, entry.record.request.key.0);
-        requests.insert(&key, &*encode_ledger_record(entry)?)?;
+/// The pages that an edit dirties beside its value, on average.
+const EDIT_BYTES: usize = 256;
+
+pub(super) type RequestTable = ReadOnlyTable<&'static RecordKey, &'static [u8]>;
+pub(super) type LedgerTable = ReadOnlyTable<&'static [u8], &'static [u8]>;
+
+impl StateDatabase {
+    /// Brings the ledger of `snapshot` up to `layer`, in transactions that the next durable commit covers.
+    pub(super) fn write_requests(
+        &self,
+        snapshot: &StateSnapshot,
+        layer: &Layer,
+        position: Option<JournalPosition>,
+    ) -> Result<(), StorageError> {
+        let mut edits = Vec::new();
+        let mut bytes = 0;
+        ledger::update(snapshot, layer, position, &mut |edit| {
+            let (LedgerEdit::Record(_, value) | LedgerEdit::Row(_, value)) = &edit;
+            bytes += EDIT_BYTES + value.as_ref().map_or(0, Vec::len);
+            edits.push(edit);
+            if bytes >= self.chunk_bytes() {
+                bytes = 0;
+                self.write_ledger_edits(&mut edits)?;
+            }
+            Ok(())
+        })?;
+        self.write_ledger_edits(&mut edits)
     }
-    for position in expired {
-        requests.remove(&key(position.stamp, position.key.0))?;
+
+    fn write_ledger_edits(&self, edits: &mut Vec<LedgerEdit>) -> Result<(), StorageError> {
+        if edits.is_empty() {
+            return Ok(());
+        }
+        let transaction = self.begin_chunk()?;
+        let mut records = transaction.open_table(REQUESTS)?;
+        let mut rows = transaction.open_table(LEDGER)?;
+        for edit in edits.drain(..) {
+            match edit {
+                LedgerEdit::Record(key, Some(record)) => records.insert(&key, &*record)?,
+                LedgerEdit::Record(key, None) => records.remove(&key)?,
+                LedgerEdit::Row(key, Some(row)) => rows.insert(&*key, &*row)?,
+                LedgerEdit::Row(key, None) => rows.remove(&*key)?,
+            };
+        }
+        drop((records, rows));
+        Ok(transaction.commit()?)
     }
-    Ok(())
-}
-
-/// Reads all records, oldest first.
-pub(super) fn read(transaction: &ReadTransaction) -> Result<Vec<LedgerRecord>, StorageError> {
-    let Some(requests) = open(transaction)? else { return Ok(Vec::new()) };
-    requests.iter()?.map(|entry| decode(entry?.1.value())).collect()
-}
-
-pub(super) type RequestTable = ReadOnlyTable<&'static [u8; KEY_BYTES], &'static [u8]>;
-
-/// Opens the table, or returns `None` if it was never created.
-pub(super) fn open(transaction: &ReadTransaction) -> Result<Option<RequestTable>, StorageError> {
-    super::open_if_present(transaction, REQUESTS)
 }
 
 /// Iterates over the records after `after`, oldest first.
@@ -50,9 +78,9 @@ pub(super) fn scan(
     records: &RequestTable,
     after: Option<RecordPosition>,
 ) -> Result<impl Iterator<Item = Result<LedgerRecord, StorageError>> + use<>, StorageError> {
-    let after = after.map(|after| key(after.stamp, after.key.0));
+    let after = after.map(key);
     let from = after.as_ref().map_or(Bound::Unbounded, Bound::Excluded);
-    let found = records.range::<&[u8; KEY_BYTES]>((from, Bound::Unbounded))?;
+    let found = records.range::<&RecordKey>((from, Bound::Unbounded))?;
     Ok(found.map(|entry| decode(entry?.1.value())))
 }
 
@@ -61,9 +89,9 @@ pub(super) fn decode(record: &[u8]) -> Result<LedgerRecord, StorageError> {
     decoded.map_err(|source| StorageError::Decode { what: "idempotency record", source })
 }
 
-pub(super) fn key(stamp: HybridTimestamp, key_hash: [u8; 16]) -> [u8; KEY_BYTES] {
-    let mut key = [0; KEY_BYTES];
-    key[..8].copy_from_slice(&stamp.to_bits().to_be_bytes());
-    key[8..].copy_from_slice(&key_hash);
+pub(crate) fn key(position: RecordPosition) -> RecordKey {
+    let mut key = RecordKey::default();
+    key[..8].copy_from_slice(&position.stamp.to_bits().to_be_bytes());
+    key[8..].copy_from_slice(&position.key.0);
     key
 }

@@ -3,7 +3,7 @@
 use core::ops::Bound;
 use std::sync::Arc;
 
-use redb::{ReadOnlyTable, ReadTransaction};
+use redb::{AccessGuard, ReadOnlyTable, ReadTransaction};
 use tombolo_datatypes::ItemState;
 use tombolo_protocol::RowReplicas;
 use tombolo_replication::idempotency::LedgerRecord;
@@ -15,9 +15,10 @@ use tombolo_replication::{Key, TableId};
 use super::builds::Builds;
 use super::compaction::{self, ReplacedFile};
 use super::edits::List;
+use super::ledger::{SUMMARY_KEY, StoredLedger};
 use super::rows::{SMALL_ROW_BYTES, decode, read_replicas};
 use super::runs::RowTables;
-use super::source::{Engine, Scan, StateSource};
+use super::source::{Engine, RowVisitor, Scan, StateSource};
 use super::tentative::TentativeTables;
 use super::{
     CONTESTED, ITEMS, META, StateDatabase, catch_damage, deadlines, guard_scan, open_if_present,
@@ -25,6 +26,7 @@ use super::{
 };
 use crate::StorageError;
 use crate::byte_range::ByteRange;
+use crate::database::Entry;
 use crate::merge::{Row, Source};
 
 pub(crate) type ScanEntry = Row<Arc<ItemState>>;
@@ -40,6 +42,8 @@ pub(crate) struct StateSnapshot {
     /// The tables, or `None` before the first layer.
     pub(super) tables: Option<Tables>,
     pub(super) builds: Builds,
+    pub(super) ledger: StoredLedger,
+    pub(super) ledger_rows: Option<requests::LedgerTable>,
     /// The transaction, from which a search opens its index.
     pub(super) transaction: ReadTransaction,
     /// The earliest deadline of any row.
@@ -83,12 +87,16 @@ impl StateSnapshot {
                 items,
                 replicas: Arc::new(read_replicas(&meta)?),
                 contested: transaction.open_table(CONTESTED)?,
-                requests: requests::open(&transaction)?,
+                requests: open_if_present(&transaction, requests::REQUESTS)?,
                 tentative: TentativeTables::open(&transaction)?,
             });
         }
+        let ledger_rows = open_if_present(&transaction, requests::LEDGER)?;
+        let summary = ledger_rows.as_ref().map(|rows| rows.get(SUMMARY_KEY)).transpose()?.flatten();
         Ok(Self {
             tables,
+            ledger: StoredLedger::decode(summary.as_ref().map(AccessGuard::value))?,
+            ledger_rows,
             builds: Builds::read(&transaction)?,
             earliest_deadline: deadlines::earliest(&transaction, 0)?,
             exceeds_cache: peak > 0,
@@ -176,6 +184,27 @@ impl StateSource for StateSnapshot {
         let found =
             catch_damage(|| records.map(|records| requests::scan(records, after)).transpose())?;
         Ok(Box::new(guard_scan(found)))
+    }
+
+    fn ledger(&self) -> &StoredLedger {
+        &self.ledger
+    }
+
+    fn ledger_rows(&self, keys: &[&[u8]], visit: RowVisitor<'_>) -> Result<(), StorageError> {
+        let Some(rows) = &self.ledger_rows else { return Ok(()) };
+        catch_damage(|| {
+            keys.iter()
+                .try_for_each(|key| rows.get(key)?.map_or(Ok(()), |row| visit(key, row.value())))
+        })
+    }
+
+    fn ledger_range(&self, range: &ByteRange) -> Result<Scan<'_, Entry>, StorageError> {
+        let Some(rows) = &self.ledger_rows else { return Ok(Box::new(core::iter::empty())) };
+        let entries = catch_damage(|| Ok(rows.range::<&[u8]>(range.bounds())?))?;
+        Ok(Box::new(guard_scan(Some(entries.map(|entry| {
+            let (key, row) = entry?;
+            Ok((key.value().to_vec(), row.value().to_vec()))
+        })))))
     }
 
     fn contested(&self, from: Bound<&[u8]>) -> Result<Scan<'_, Box<[u8]>>, StorageError> {

@@ -12,14 +12,19 @@ use tombolo_replication::tentative::VoidWrite;
 use tombolo_replication::{Catalog, Key, TableId};
 
 use super::builds::Builds;
+use super::ledger::StoredLedger;
 use super::{Checkpoint, RemoteSnapshot, StateSnapshot};
 use crate::StorageError;
 use crate::byte_range::ByteRange;
+use crate::database::Entry;
 use crate::layer::Layer;
 use crate::merge::Source;
 
 /// The results of a scan, up to its first error.
 pub(crate) type Scan<'a, T> = Box<dyn Iterator<Item = Result<T, StorageError>> + 'a>;
+
+/// A callback for a key and its row.
+pub(crate) type RowVisitor<'a> = &'a mut dyn FnMut(&[u8], &[u8]) -> Result<(), StorageError>;
 
 /// The snapshot of one engine, for what only that one has.
 pub(crate) enum Engine<'a> {
@@ -56,6 +61,14 @@ pub(crate) trait StateSource: Send + Sync + Debug {
         after: Option<RecordPosition>,
     ) -> Result<Scan<'_, LedgerRecord>, StorageError>;
 
+    fn ledger(&self) -> &StoredLedger;
+
+    /// Passes `visit` those rows of the ledger that exist among `keys`, which are distinct and ascend.
+    fn ledger_rows(&self, keys: &[&[u8]], visit: RowVisitor<'_>) -> Result<(), StorageError>;
+
+    /// Iterates over the rows of the ledger within `range`.
+    fn ledger_range(&self, range: &ByteRange) -> Result<Scan<'_, Entry>, StorageError>;
+
     /// Iterates in order over the keys of contested items, starting at `from`.
     fn contested(&self, from: Bound<&[u8]>) -> Result<Scan<'_, Box<[u8]>>, StorageError>;
 
@@ -83,9 +96,6 @@ pub(crate) trait StateSource: Send + Sync + Debug {
 /// The single writer of the state. A write is durable at return, and gives the number of collected rows.
 pub(crate) trait StateStore: Send + Debug {
     fn checkpoint(&self) -> Result<Checkpoint, StorageError>;
-
-    /// Returns the idempotency records, oldest first.
-    fn requests(&self) -> Result<Vec<LedgerRecord>, StorageError>;
 
     /// Returns the latest state, and true if a slice is due under `catalog`.
     fn snapshot(&self, catalog: &Catalog) -> Result<(Arc<dyn StateSource>, bool), StorageError>;

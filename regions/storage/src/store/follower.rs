@@ -6,7 +6,6 @@
 use std::sync::Arc;
 
 use arc_swap::ArcSwap;
-use tombolo_replication::idempotency::Ledger;
 
 use super::read_ahead;
 use super::replay::Replay;
@@ -179,7 +178,7 @@ impl Follower {
 
     /// Installs the awaited state if replay has reached it.
     fn adopt_snapshot(&mut self) -> bool {
-        let Replay { overlay, sealed, applier, .. } = &mut self.replay;
+        let Replay { overlay, sealed, .. } = &mut self.replay;
         let Some(covered) = self.awaited.take_if(|it| *it <= overlay.durable_end()) else {
             return false;
         };
@@ -197,8 +196,7 @@ impl Follower {
             });
             *sealed = sealed.take().or_else(|| overlay.next_layer());
         }
-        // Only the holder answers repeated requests, and announces items.
-        *applier = applier.clone().with_ledger(Ledger::new(self.options.requests));
+        // Only the holder announces items.
         overlay.take_unannounced(usize::MAX);
         true
     }

@@ -8,7 +8,7 @@ use tombolo_protocol::{
     JoinedItem, JournalFrame, JournalRecord, RegionPosition, decode_catalog, decode_exceptions,
     decode_joined_item, decode_ledger_record, decode_position,
 };
-use tombolo_replication::idempotency::{Ledger, LedgerLimits};
+use tombolo_replication::idempotency::LedgerLimits;
 use tombolo_replication::leader::{Applier, ApplyError};
 use tombolo_replication::{Exceptions, SealedChange};
 
@@ -18,7 +18,7 @@ use crate::journal::{JournalPosition, JournalReader, StoredFrame};
 use crate::log::malformed;
 use crate::materializer::{Materializer, SealedLayer};
 use crate::overlay::Overlay;
-use crate::state::{Checkpoint, StateSource, StateStore};
+use crate::state::{Checkpoint, StateSource, StateStore, ledger};
 use crate::{Prefetched, StorageError};
 
 fn replay_from(
@@ -52,20 +52,18 @@ pub(super) struct Replay {
 
 impl Replay {
     pub(super) fn from_checkpoint(
-        state: Box<dyn StateStore>,
+        mut state: Box<dyn StateStore>,
         reader: &JournalReader,
         options: &StoreOptions,
         overflow: OverflowPolicy,
     ) -> Result<(Self, Materializer), StorageError> {
         let checkpoint = state.checkpoint()?;
-        let (from, requests) = (replay_from(&checkpoint, reader)?, state.requests()?);
+        let from = replay_from(&checkpoint, reader)?;
+        ledger::index_records(&mut *state, &checkpoint, options.requests)?;
         let (snapshot, _) = state.snapshot(&checkpoint.catalog)?;
         let mut materializer = Materializer::new(state, checkpoint.clone());
         let mut replay =
             Self::new(snapshot, checkpoint, from, (options.overlay, options.requests))?;
-        for record in requests {
-            replay.applier.insert_record(record);
-        }
         let views = replay.overlay.views();
         let windows = read_ahead::windows(reader, from, &views);
         read_ahead::for_each(windows, options.has_state_thread, |window| {
@@ -84,10 +82,9 @@ impl Replay {
         let Checkpoint { position, catalog, exceptions, .. } = &checkpoint;
         let applier =
             Applier::resume(position.streams.vector(), position.stamp_floor, catalog.clone())
-                .with_exceptions(Exceptions::clone(exceptions))
-                .with_ledger(Ledger::new(requests));
+                .with_exceptions(Exceptions::clone(exceptions));
         let materialized = checkpoint.replay_from;
-        let mut overlay = Overlay::new(overlay, snapshot, checkpoint, from);
+        let mut overlay = Overlay::new(overlay, requests, snapshot, checkpoint, from);
         overlay.load_tentative()?;
         Ok(Self { applier, overlay, sealed: None, has_imported: false, materialized })
     }
@@ -130,9 +127,7 @@ impl Replay {
                     self.applier.replace_catalog(catalog);
                 }
                 JournalRecord::Request(bytes) => {
-                    let kept = decode_ledger_record(bytes).map_err(malformed)?;
-                    self.overlay.stage_request(kept.clone())?;
-                    self.applier.insert_record(kept);
+                    self.overlay.stage_request(decode_ledger_record(bytes).map_err(malformed)?)?;
                 }
                 JournalRecord::Position(bytes) => {
                     let RegionPosition { streams, stamp_floor } =

@@ -9,7 +9,6 @@ use std::sync::Arc;
 use tombolo_datatypes::{DataType, Operation};
 use tombolo_replication::ItemKey;
 use tombolo_replication::idempotency::{IdempotencyKeyHash, IdempotentRequest, RequestHash};
-use tombolo_replication::leader::ExpiredChanges;
 
 use super::*;
 use crate::small_file::read_up_to;
@@ -220,7 +219,7 @@ fn an_interrupted_creation_starts_over() {
 }
 
 fn recorded_seq(region: &mut TestStore, request: &IdempotentRequest) -> Option<u64> {
-    region.leader.repeated(&(*request).into()).unwrap().map(|record| record.dot.seq)
+    region.repeated(*request).map(|record| record.dot.seq)
 }
 
 /// Recovers records first from the journal, then from both the state and the journal.
@@ -244,24 +243,4 @@ fn idempotency_records_are_recovered_from_journal_and_state() {
     let mut region = region.reopen(NEVER_SEALS);
     assert_eq!(recorded_seq(&mut region, &request(1)), first);
     assert_eq!(recorded_seq(&mut region, &request(2)), Some(3));
-}
-
-#[test]
-fn expired_idempotency_records_leave_the_state() {
-    let mut region = TestStore::new(SEALS_EACH_GROUP);
-    let table = region.define("notes", DataType::Register);
-    let request =
-        IdempotentRequest { key: IdempotencyKeyHash([1; 16]), hash: RequestHash([1; 16]) };
-    region.put_idempotent(&item(table, "k"), 1, request);
-    let sealed = region.commit().unwrap();
-    region.install(&sealed);
-    let records = |region: &TestStore| region.materializer.requests().unwrap().len();
-    assert_eq!(records(&region), 1);
-    let requests = region.leader.applied().clone();
-    let expired = region.leader.expire(ExpiredChanges { requests, ..ExpiredChanges::default() });
-    region.overlay.expire_requests(expired);
-    region.put(&item(table, "k"), 2);
-    let sealed = region.commit().unwrap();
-    region.install(&sealed);
-    assert_eq!(records(&region), 0);
 }

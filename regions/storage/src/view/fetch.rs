@@ -2,12 +2,13 @@
 
 use std::sync::Arc;
 
+use tombolo_replication::idempotency::IdempotencyKeyHash;
 use tombolo_replication::{Key, TableId};
 
 use super::View;
 use crate::item_bytes::{ItemBytes, stored_key};
 use crate::layer::Layer;
-use crate::state::{Engine, Scan, StateSource};
+use crate::state::{Engine, Scan, StateSource, ledger};
 use crate::{DatabaseReads, StorageError};
 
 /// The entries of a list whose items are fetched together.
@@ -18,6 +19,8 @@ const FETCHED_ENTRIES: usize = 128;
 pub struct Fetch {
     snapshot: Arc<dyn StateSource>,
     keys: Vec<ItemBytes>,
+    /// The idempotency keys to look up in the ledger's index.
+    requests: Vec<IdempotencyKeyHash>,
 }
 
 impl Fetch {
@@ -28,13 +31,33 @@ impl Fetch {
     ) -> Option<Self> {
         let Engine::Database(remote) = snapshot.engine() else { return None };
         let keys: Vec<_> = keys.filter(|key| !remote.is_cached(key)).collect();
-        (!keys.is_empty()).then(|| Self { snapshot: Arc::clone(snapshot), keys })
+        (!keys.is_empty()).then(|| Self {
+            snapshot: Arc::clone(snapshot),
+            keys,
+            requests: Vec::new(),
+        })
+    }
+
+    /// Adds to `items` those idempotency `keys` that `snapshot` has not looked up yet.
+    pub(crate) fn with_requests(
+        items: Option<Self>,
+        snapshot: &Arc<dyn StateSource>,
+        keys: impl Iterator<Item = IdempotencyKeyHash>,
+    ) -> Option<Self> {
+        let Engine::Database(_) = snapshot.engine() else { return None };
+        let requests: Vec<_> = keys.filter(|key| !snapshot.ledger().knows(*key)).collect();
+        if requests.is_empty() {
+            return items;
+        }
+        let keys = items.map(|fetch| fetch.keys).unwrap_or_default();
+        Some(Self { snapshot: Arc::clone(snapshot), keys, requests })
     }
 
     /// Reads the rows into the cache, as far as they fit. It blocks.
     pub fn run(self) -> Result<(), StorageError> {
         let Engine::Database(remote) = self.snapshot.engine() else { return Ok(()) };
-        Ok(remote.fetch(&self.keys)?)
+        remote.fetch(&self.keys)?;
+        ledger::prefetch(remote, &self.requests).map(drop)
     }
 }
 

@@ -1,14 +1,11 @@
 //! A view lists a span of keys in bounded pages of states or digests.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use tombolo_causality::VersionVector;
 use tombolo_datatypes::ItemState;
-use tombolo_protocol::{encode_ledger_record, encode_row};
-use tombolo_replication::idempotency::LedgerRecord;
+use tombolo_protocol::encode_row;
 use tombolo_replication::reconciler::{ItemCopy, Listing, Span};
-use tombolo_replication::state_transfer::RecordPosition;
 use tombolo_replication::{Digest, ItemKey, Key, TableId};
 
 use super::View;
@@ -98,9 +95,6 @@ impl View {
 /// A page of item states, and a flag that is true on the last page.
 pub type StatePage = (Vec<(Key, Arc<ItemState>)>, bool);
 
-/// A page of idempotency records, and a flag that is true on the last page.
-pub type RequestPage = (Vec<LedgerRecord>, bool);
-
 impl View {
     /// Returns the first page of states in `span`, or `None` if the table does not exist. An oversized first
     /// state is returned alone.
@@ -123,33 +117,6 @@ impl View {
             items.push((key, state));
         }
         Ok(Some((items, true)))
-    }
-
-    /// Returns a page of idempotency records after `after`, oldest first. An oversized first record is
-    /// returned alone.
-    pub fn requests(
-        &self,
-        after: Option<RecordPosition>,
-        limits: ListingLimits,
-    ) -> Result<RequestPage, StorageError> {
-        let in_layers =
-            self.layers.iter().flat_map(|layer| layer.requests_after(after, self.commit));
-        let mut all: BTreeMap<_, _> =
-            in_layers.map(|record| (RecordPosition::of(&record), record)).collect();
-        for record in self.snapshot.requests(after)?.take(limits.items_max + 1) {
-            let record = record?;
-            all.insert(RecordPosition::of(&record), record);
-        }
-        let (mut records, mut bytes) = (Vec::new(), 0);
-        for record in all.into_values() {
-            bytes += encode_ledger_record(&record)?.len();
-            let is_full = records.len() >= limits.items_max || bytes > limits.bytes_max;
-            if is_full && !records.is_empty() {
-                return Ok((records, false));
-            }
-            records.push(record);
-        }
-        Ok((records, true))
     }
 }
 

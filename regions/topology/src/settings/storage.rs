@@ -70,8 +70,8 @@ section! {
         /// The time for which a retry gets the original answer.
         "idempotency_ttl_s" idempotency_ttl: Duration [Seconds] = Duration::from_hours(24),
             range(1, 366 * 86_400);
-        /// The memory for these records: about 400 bytes each, plus the value in the answer. When it is full,
-        /// new keys get 429. No record is dropped early.
+        /// Recorded values of more than 256 bytes may fill half of this. While a member runs 0.3.0 or earlier,
+        /// it bounds all records, at about 400 bytes each, and new keys beyond it get 429.
         "idempotency_bytes_max" idempotency_bytes_max: usize [Bytes] = 256 << 20,
             range(1 << 10, 16 << 30);
     }

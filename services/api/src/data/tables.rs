@@ -235,7 +235,7 @@ async fn read_command(
     let name = TableName::new(&request.name()?)?;
     let sent = if method == Method::DELETE { None } else { Some(request.json(cx).await?) };
     let body = sent.as_ref().map_or(&[][..], |sent| sent.as_str().as_bytes());
-    let identity = request.identity(body)?.map(|identity| request.context.own(identity));
+    let identity = request.identity(cx, body)?.map(|identity| request.context.own(identity));
     let (operation, kind) = match (method, sent) {
         (&Method::PUT, Some(text)) if repeats_original(cx, &name, &text) => {
             (TableOperation::Alter(None), CallKind::Repetition)

@@ -1,7 +1,9 @@
 //! This module describes the calls on several items.
 
 use super::operations::{OperationSpec, ResponseSpec, json, json_body, read};
-use super::parameters::{ACKS, CURRENT_VALUE, IDEMPOTENCY_KEY, ORDERED, READ, SCOPE, TTL, WRITE};
+use super::parameters::{
+    ACKS, CURRENT_VALUE, IDEMPOTENCY_KEY, IDEMPOTENCY_TTL, ORDERED, READ, SCOPE, TTL, WRITE,
+};
 use super::problems::{
     BEHIND, CONCERN, CONDITIONS, ENTRIES, GUARANTEES, JSON_BODY, PATCH_ITEM, PUT_ITEM, READ_ROWS,
     UNANSWERED, UNMET, WRITE_ITEM,
@@ -14,7 +16,7 @@ const TRANSACT: OperationSpec = OperationSpec {
     id: "transact",
     tag: "items",
     summary: "Write several items as one change: all of them or none",
-    parameters: &[&[&TTL, &IDEMPOTENCY_KEY], &WRITE, &ORDERED],
+    parameters: &[&[&TTL, &IDEMPOTENCY_KEY, &IDEMPOTENCY_TTL], &WRITE, &ORDERED],
     body: Some(json_body(
         "The writes, each to another item. Their tables must share a strategy, and a `group` if they have \
          a home. A refusal names its entry in `index`.",

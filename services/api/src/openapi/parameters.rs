@@ -183,7 +183,7 @@ pub(super) static ORDERED: [&Param; 3] = [
     ),
 ];
 /// The conditions and the idempotency key of a write.
-pub(super) static WRITE_CONDITIONS: [&Param; 3] = [
+pub(super) static WRITE_CONDITIONS: [&Param; 4] = [
     &header(
         "If-Match",
         "The item or table must have one of these `ETag` versions. With `*`, it must exist. For an item \
@@ -191,6 +191,7 @@ pub(super) static WRITE_CONDITIONS: [&Param; 3] = [
     ),
     &header("If-None-Match", "With `*`, the item or table must not exist."),
     &IDEMPOTENCY_KEY,
+    &IDEMPOTENCY_TTL,
 ];
 pub(super) static IDEMPOTENCY_KEY: Param = Param {
     schema: idempotency_key,
@@ -198,6 +199,14 @@ pub(super) static IDEMPOTENCY_KEY: Param = Param {
         "Idempotency-Key",
         "A request repeated with the same key takes effect once and gets the first response. \
          Query parameters other than `ttl_ms` do not make it a different request.",
+    )
+};
+pub(super) static IDEMPOTENCY_TTL: Param = Param {
+    schema: at_least_one,
+    ..header(
+        "Idempotency-TTL",
+        "The seconds for which the `Idempotency-Key` must be kept, at most `requests.idempotency_ttl_s`. \
+         A short life saves disk. A region may keep the key longer.",
     )
 };
 pub(super) static PREFER: Param = header(

@@ -20,8 +20,14 @@ use crate::telemetry::traces::{
 };
 
 /// The forwarded headers, apart from those that may have several lines.
-const FORWARDED_HEADERS: [&str; 5] =
-    ["accept", "content-type", "content-encoding", "idempotency-key", "tombolo-session"];
+const FORWARDED_HEADERS: [&str; 6] = [
+    "accept",
+    "content-type",
+    "content-encoding",
+    "idempotency-key",
+    "idempotency-ttl",
+    "tombolo-session",
+];
 
 /// The parts of a request that a peer needs to answer it in HTTP.
 #[derive(Debug)]

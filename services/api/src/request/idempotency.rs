@@ -4,6 +4,8 @@
 //! the `key` of `/item?key=` is part of the resource. Reusing a key with another body, other conditions or
 //! another `ttl_ms` is refused.
 
+use core::num::NonZeroU32;
+use core::time::Duration;
 use std::borrow::Cow;
 
 use actix_web::http::Method;
@@ -19,6 +21,8 @@ use crate::request::body::Media;
 use crate::request::query::Query;
 
 pub(crate) static IDEMPOTENCY_KEY: HeaderName = HeaderName::from_static("idempotency-key");
+
+static IDEMPOTENCY_TTL: HeaderName = HeaderName::from_static("idempotency-ttl");
 
 const KEY_CHARS_MAX: usize = 255;
 
@@ -54,7 +58,26 @@ pub(crate) fn read(
     let path = canonical_path(target)?;
     let legacy_key = (path != target).then(|| name(target));
     let request = IdempotentRequest { key: name(&path), hash };
-    Ok(Some(RequestIdentity { request, legacy_key }))
+    Ok(Some(RequestIdentity { request, legacy_key, life_s: None }))
+}
+
+/// Reads the life that a request asks for its key. A region that keeps keys for `ttl` can promise no longer one.
+pub(crate) fn read_life(headers: &HeaderMap, ttl: Duration) -> Result<Option<NonZeroU32>, Problem> {
+    if !headers.contains_key(&IDEMPOTENCY_TTL) {
+        return Ok(None);
+    }
+    let digits = String::from_utf8(joined(headers, &IDEMPOTENCY_TTL)).ok();
+    let digits = digits.filter(|text| text.bytes().all(|byte| byte.is_ascii_digit()));
+    let max_s = ttl.as_secs();
+    match digits.and_then(|digits| digits.parse::<NonZeroU32>().ok()) {
+        Some(life_s) if u64::from(life_s.get()) <= max_s => Ok(Some(life_s)),
+        _ => Err(Problem::BadHeader {
+            name: IDEMPOTENCY_TTL.to_string(),
+            detail: format!(
+                "send it once, with 1 to {max_s} seconds (`requests.idempotency_ttl_s`)"
+            ),
+        }),
+    }
 }
 
 /// Joins the lines of `name` like [`crate::http::entity_tags::joined`], but accepts any bytes.

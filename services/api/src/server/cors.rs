@@ -15,8 +15,8 @@ use crate::problem::{Problem, excerpt};
 /// The extra headers that a page may send. Tracing libraries add the last three by themselves, and a browser
 /// sends no request if one of its headers is missing here.
 const REQUEST_HEADERS: HeaderValue = HeaderValue::from_static(
-    "authorization, content-type, if-match, if-none-match, idempotency-key, last-event-id, prefer, \
-     tombolo-session, traceparent, tracestate, baggage",
+    "authorization, content-type, if-match, if-none-match, idempotency-key, idempotency-ttl, \
+     last-event-id, prefer, tombolo-session, traceparent, tracestate, baggage",
 );
 /// The extra headers that a page may read.
 const EXPOSED_HEADERS: HeaderValue = HeaderValue::from_static(

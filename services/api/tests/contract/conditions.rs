@@ -325,31 +325,27 @@ async fn only_applied_requests_are_remembered() {
 }
 
 #[actix_rt::test]
-async fn at_capacity_new_idempotency_keys_are_refused_and_old_ones_answered() {
+async fn idempotency_keys_outgrow_their_memory_and_are_all_answered() {
     let running = Running::start_with(|settings| {
         settings.requests.idempotency_bytes_max = 1_200;
+        settings.overlay.seal_bytes = 4_096;
     });
     let running = running.await;
     running.define("reg", r#"{"type":"register"}"#).await;
     let put = async |name: u32| {
         let headers = format!("Content-Type: application/json\r\nIdempotency-Key: {name}\r\n");
-        running.call("PUT", ITEM, &headers, "1").await
+        running.call("PUT", ITEM, &headers, &name.to_string()).await
     };
-    let mut done = 0;
-    let refusal = loop {
-        let reply = put(done).await;
-        if reply.status >= 400 {
-            break reply;
-        }
-        done += 1;
-        assert!(done < 10, "nothing was refused");
-    };
-    // `Retry-After` is the time until the first key expires.
-    let retry_after_s = refusal.header("retry-after").unwrap().parse::<u64>().unwrap();
-    assert!((86_300..=86_401).contains(&retry_after_s), "{retry_after_s}");
-    let (status, code, ..) = refusal.refusal();
-    assert_eq!((status, &*code), (429, "too_many_idempotency_keys"));
-    assert!(done > 1 && put(0).await.status == 201);
+    let mut first = Vec::new();
+    for name in 0..40 {
+        first.push(put(name).await);
+    }
+    for (name, first) in (0..).zip(first) {
+        let again = put(name).await;
+        assert!(first.status < 300, "{name}: {}", first.status);
+        assert_eq!((again.status, again.body), (first.status, first.body));
+    }
+    assert_eq!(running.get(ITEM).await.json()["value"], 39);
     running.stop().await;
 }
 

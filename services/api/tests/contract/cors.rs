@@ -33,6 +33,7 @@ async fn a_page_that_is_allowed_may_ask_send_and_read() {
         "content-type",
         "if-match",
         "idempotency-key",
+        "idempotency-ttl",
         "tombolo-session",
         "traceparent",
         "tracestate",

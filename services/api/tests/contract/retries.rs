@@ -134,3 +134,37 @@ fn hash(parts: &[&str]) -> [u8; 16] {
     let bytes: Vec<_> = with_lengths.collect();
     blake3::hash(&bytes).as_bytes()[..16].try_into().unwrap()
 }
+
+#[actix_rt::test]
+async fn the_life_of_a_key_is_checked_and_may_differ_in_a_repetition() {
+    let running =
+        Running::start_with(|it| it.requests.idempotency_ttl = core::time::Duration::from_hours(1))
+            .await;
+    running.define("cnt", r#"{"type":"counter"}"#).await;
+    let with_life = |life: &str| format!("{IDEMPOTENT}Idempotency-TTL: {life}\r\n");
+    for life in ["0", "-1", "+1", "1.5", "x", "", "3601", "99999999999", "1\r\nIdempotency-TTL: 1"]
+    {
+        let reply = running.call("PATCH", ITEM, &with_life(life), ADD_1).await;
+        assert_eq!(reply.refusal(), refused(400, "bad_header"), "{life}");
+    }
+    let first = running.call("PATCH", ITEM, &with_life("3600"), ADD_1).await;
+    for headers in [IDEMPOTENT, &with_life("5")] {
+        assert_eq!(running.call("PATCH", ITEM, headers, ADD_1).await.body, first.body);
+    }
+    assert_eq!(value(&running).await, 1);
+    running.stop().await;
+}
+
+#[actix_rt::test]
+async fn an_idle_region_forgets_a_key_after_its_life() {
+    let ttl = core::time::Duration::from_secs(1);
+    let running = Running::start_with(|it| it.requests.idempotency_ttl = ttl).await;
+    running.define("cnt", r#"{"type":"counter"}"#).await;
+    let began = std::time::Instant::now();
+    while add(&running, ITEM).await.json()["value"] == 1 {
+        assert!(began.elapsed() < 60 * ttl, "the key is never forgotten");
+        actix_rt::time::sleep(ttl / 10).await;
+    }
+    assert!(began.elapsed() >= ttl);
+    running.stop().await;
+}

@@ -26,14 +26,20 @@ pub(crate) fn encode<'a>(
     record: &'a IdempotencyRecord,
     replicas: &mut ReplicaTable,
 ) -> Result<IdempotencyV1<'a>, EncodeError> {
-    let IdempotencyRecord { request, response } = record;
+    let IdempotencyRecord { request, response, life_s } = record;
     require("recorded deadline", response.expires_at_ms.is_none())?;
+    let context = replicas.vector(&response.context)?;
+    let body = match (encode_body(&response.body, replicas, encode_items)?, life_s) {
+        (body, None) => body,
+        (RecordedBodyV1::Items(items), Some(life_s)) => RecordedBodyV1::ShortLived(*life_s, items),
+        (_, Some(_)) => return Err(EncodeError::Unencodable { what: "life of a record" }),
+    };
     Ok(IdempotencyV1 {
         name: request.key.0,
         request_hash: request.hash.0,
         existed: response.existed,
-        context: replicas.vector(&response.context)?,
-        body: encode_body(&response.body, replicas, encode_items)?,
+        context,
+        body,
     })
 }
 
@@ -97,7 +103,11 @@ pub(crate) fn decode(
     let body = decode_body(&wire.body, replicas, |items| decode_items(items, replicas))?;
     let context = replicas.vector(&wire.context)?;
     let response = RecordedResponse { existed: wire.existed, context, expires_at_ms: None, body };
-    Ok(IdempotencyRecord { request, response })
+    let life_s = match wire.body {
+        RecordedBodyV1::ShortLived(life_s, _) => Some(life_s),
+        _ => None,
+    };
+    Ok(IdempotencyRecord { request, response, life_s })
 }
 
 fn decode_items(
@@ -145,6 +155,8 @@ fn decode_body<Items>(
             ErrorCode::named(code),
             (*detail).to_owned(),
         ))),
-        RecordedBodyV1::Items(responses) => RecordedBody::Items(items(responses)?),
+        RecordedBodyV1::Items(responses) | RecordedBodyV1::ShortLived(_, responses) => {
+            RecordedBody::Items(items(responses)?)
+        }
     })
 }

@@ -90,7 +90,7 @@ pub(super) fn encode_writes<'a>(
             ttl,
         ))
     });
-    let identity = |RequestIdentity { request, legacy_key }| {
+    let identity = |RequestIdentity { request, legacy_key, .. }| {
         (request.key.0, request.hash.0, legacy_key.map(|key| key.0))
     };
     Ok(WritesV1 {
@@ -128,7 +128,7 @@ pub(super) fn decode_writes(
 
 fn decode_identity((key, hash, legacy_key): IdentityV1) -> RequestIdentity {
     let request = IdempotentRequest { key: IdempotencyKeyHash(key), hash: RequestHash(hash) };
-    RequestIdentity { request, legacy_key: legacy_key.map(IdempotencyKeyHash) }
+    RequestIdentity { request, legacy_key: legacy_key.map(IdempotencyKeyHash), life_s: None }
 }
 
 pub(super) fn encode_condition(

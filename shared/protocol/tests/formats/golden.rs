@@ -72,8 +72,11 @@ fn read_frame(bytes: &[u8]) -> Frame {
 
 #[test]
 fn changes() {
-    for (name, change) in
-        changes::all().into_iter().chain(strategies::changes()).chain(protocol_4::changes())
+    for (name, change) in changes::all()
+        .into_iter()
+        .chain(strategies::changes())
+        .chain(protocol_4::changes())
+        .chain(protocol_5::changes())
     {
         let bytes = golden(name, &seal(change.clone()).unwrap().bytes);
         assert_eq!(change_dot(&bytes), Ok(change.dot), "{name}");
@@ -130,7 +133,12 @@ fn a_frame_in_parts() {
 
 #[test]
 fn each_change_states_the_protocol_that_introduced_its_format() {
-    let groups = [(1, changes::all()), (3, strategies::changes()), (4, protocol_4::changes())];
+    let groups = [
+        (1, changes::all()),
+        (3, strategies::changes()),
+        (4, protocol_4::changes()),
+        (5, protocol_5::changes()),
+    ];
     for (protocol, changes) in groups {
         for (name, change) in changes {
             let protocol = if name == "change-redefine-many" { 4 } else { protocol };
@@ -340,6 +348,7 @@ fn session_tokens() {
 fn every_golden_file_is_checked() {
     let names = changes::all().into_iter().chain(strategies::changes()).map(|(name, _)| name);
     let names = names.chain(protocol_4::changes().into_iter().map(|(name, _)| name));
+    let names = names.chain(protocol_5::changes().into_iter().map(|(name, _)| name));
     let names = names.chain(rows::all().into_iter().map(|(name, _)| name));
     let names =
         names.chain(frames::all().into_iter().chain(strategies::frames()).map(|(name, _)| name));

@@ -7,15 +7,13 @@ use tombolo_datatypes::{ItemState, TentativeWrite};
 use tombolo_resolvers::WriteId;
 
 use super::{AppliedChange, ApplyError};
-use crate::idempotency::{Ledger, LedgerLimits, LedgerLookup, LedgerRecord, RequestIdentity};
-use crate::state_transfer::RecordPosition;
 use crate::tentative::{self, Fate, TentativeItem, VoidWrite};
 use crate::{
     AgreedHorizon, Body, Catalog, Change, Consistency, Exceptions, ItemDelta, ItemKey, Membership,
     QuarantineReason, Streams, TableDefinition, TableId,
 };
 
-/// A region's applied vector, clock, catalog, quarantine and idempotency ledger.
+/// A region's applied vector, clock, catalog and quarantine.
 #[derive(Clone, Debug)]
 pub struct Applier {
     applied: VersionVector,
@@ -24,20 +22,18 @@ pub struct Applier {
     latest_stamp: HybridTimestamp,
     catalog: Arc<Catalog>,
     exceptions: Exceptions,
-    ledger: Ledger,
 }
 
 impl Applier {
     /// Resumes from the changes in `applied`, whose largest stamp is `stamp_floor`.
     pub fn resume(applied: VersionVector, stamp_floor: HybridTimestamp, catalog: Catalog) -> Self {
         let clock = HybridClock::resume(stamp_floor);
-        let ledger = Ledger::new(LedgerLimits::default());
         let exceptions = Exceptions::default();
         let catalog = Arc::new(catalog);
-        Self { applied, clock, latest_stamp: stamp_floor, catalog, exceptions, ledger }
+        Self { applied, clock, latest_stamp: stamp_floor, catalog, exceptions }
     }
 
-    /// Returns a copy for drafting a catalog change, without the idempotency records.
+    /// Returns a copy for drafting a catalog change.
     pub(super) fn scratch(&self) -> Self {
         let empty = Self::resume(self.applied.clone(), self.latest_stamp, Catalog::default());
         Self { clock: self.clock.clone(), catalog: Arc::clone(&self.catalog), ..empty }
@@ -49,38 +45,9 @@ impl Applier {
         Self { exceptions, ..self }
     }
 
-    /// Sets the idempotency ledger. Add stored records with [`Self::insert_record`].
-    #[must_use]
-    pub fn with_ledger(self, ledger: Ledger) -> Self {
-        Self { ledger, ..self }
-    }
-
     #[must_use]
     pub(super) fn with_clock_ahead_max(self, ahead_ms_max: u64) -> Self {
         Self { clock: self.clock.with_ahead_max(ahead_ms_max), ..self }
-    }
-
-    pub(super) fn recognize(&mut self, request: &RequestIdentity) -> LedgerLookup {
-        self.ledger.recognize(request)
-    }
-
-    pub(super) fn ledger(&self) -> &Ledger {
-        &self.ledger
-    }
-
-    /// Expires the idempotency records of the changes in `expired`; see [`Ledger::expire`].
-    pub(super) fn expire_requests(
-        &mut self,
-        now_ms: u64,
-        expired: &VersionVector,
-    ) -> Vec<RecordPosition> {
-        self.ledger.expire(now_ms, expired);
-        self.ledger.take_removed()
-    }
-
-    /// Adds the idempotency record, if any, of a change that was just decided here.
-    pub(super) fn record_response(&mut self, change: &Change) {
-        self.ledger.record_local(change);
     }
 
     /// Returns the applied changes.
@@ -160,9 +127,6 @@ impl Applier {
             }
             (None, Body::Upgrade(protocol)) => Arc::make_mut(&mut self.catalog).upgrade(*protocol),
             (None, Body::Announce(_) | Body::Stub(_)) => {}
-        }
-        if applied.void.is_empty() {
-            self.ledger.record_applied(change);
         }
         self.observe(change.stamp);
         self.applied.learn(dot);
@@ -287,21 +251,7 @@ impl Applier {
 
     /// Replaces the catalog with one from a state transfer.
     pub fn replace_catalog(&mut self, catalog: Arc<Catalog>) {
-        let before = core::mem::replace(&mut self.catalog, catalog);
-        self.ledger.remove_if(.., |record| match record.fate(&self.catalog) {
-            Fate::Void => true,
-            Fate::Forgotten => record.fate(&before) == Fate::Tentative,
-            Fate::Committed | Fate::Tentative => false,
-        });
-    }
-
-    /// Adds an idempotency record, unless its write is void.
-    pub fn insert_record(&mut self, record: LedgerRecord) {
-        if record.fate(&self.catalog) == Fate::Void {
-            self.ledger.discard(&record);
-        } else {
-            self.ledger.insert(record);
-        }
+        self.catalog = catalog;
     }
 
     pub(super) fn define(&mut self, definition: TableDefinition) {
@@ -310,11 +260,6 @@ impl Applier {
 
     pub(super) fn redefine(&mut self, definition: &TableDefinition) {
         Arc::make_mut(&mut self.catalog).redefine(definition);
-        // The keys of void writes are free again. Only the latest end can be new.
-        if let Some(end) = definition.reign.ends.last().filter(|end| end.cut.is_some()) {
-            let after = Dot::new(end.replica, end.accepted)..=Dot::new(end.replica, u64::MAX);
-            self.ledger.remove_if(after, |record| record.fate(&self.catalog) == Fate::Void);
-        }
     }
 
     pub(super) fn alter(&mut self, table: &TableId, consistency: Consistency, dot: Dot) {

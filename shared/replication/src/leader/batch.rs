@@ -22,6 +22,8 @@ pub struct Batch {
     /// The command, without its items. Its identity is that of the current run.
     command: WriteCommand,
     identity: Option<RequestIdentity>,
+    /// True once a run had no record. No earlier attempt has reached the later ones then.
+    is_new: bool,
     items: PerItem<ItemCommand>,
     /// The number of decided entries.
     decided: usize,
@@ -38,8 +40,6 @@ pub enum Run {
     Written(Box<Decided>),
     /// All entries are checks, or are refused.
     Unwritten(PerItem<DecidedItem>),
-    /// An earlier request with the same idempotency key has decided the entries on these items.
-    Repeated(Vec<ItemKey>, Arc<LedgerRecord>),
 }
 
 impl Batch {
@@ -55,12 +55,33 @@ impl Batch {
                 firsts[*at] = same[0];
             }
         }
-        Self { identity: command.request, command, items, decided: 0, firsts, states }
+        Self {
+            identity: command.request,
+            is_new: false,
+            command,
+            items,
+            decided: 0,
+            firsts,
+            states,
+        }
     }
 
     /// Returns true if every entry is decided.
     pub fn is_done(&self) -> bool {
         self.decided == self.items.len()
+    }
+
+    /// Returns the identity of the next run, if an earlier attempt may have decided that.
+    pub fn next_identity(&self) -> Option<RequestIdentity> {
+        self.identity.filter(|_| !self.is_new).map(|identity| identity.of_run(self.decided))
+    }
+
+    /// Passes the entries that the next run's `record` answers, and returns their items.
+    pub fn repeat(&mut self, record: &LedgerRecord) -> Vec<ItemKey> {
+        let entries = self.items[self.decided..].iter().take(record.responses().len().max(1));
+        let items: Vec<_> = entries.map(|entry| entry.item.clone()).collect();
+        self.decided += items.len();
+        items
     }
 
     fn state(&self, at: usize) -> Option<&ItemState> {
@@ -80,8 +101,8 @@ impl Batch {
 impl Leader {
     /// Decides the next run of `batch`. After an error, the entries from that run on are undecided.
     ///
-    /// The caller has ruled out [`Self::is_fenced`]. It first stages the `deletions` of expired items, also after
-    /// an error.
+    /// The caller has ruled out [`Self::is_fenced`], and a record of [`Batch::next_identity`]. It first stages the
+    /// `deletions` of expired items, also after an error.
     pub fn decide_run(
         &mut self,
         now_ms: u64,
@@ -92,14 +113,7 @@ impl Leader {
             return Err(WriteRefusal::NotAMember);
         }
         batch.command.request = batch.identity.map(|it| it.of_run(batch.decided));
-        if let Some(request) = &batch.command.request
-            && let Some(record) = self.repeated(request)?
-        {
-            let items = batch.items[batch.decided..].iter().take(record.responses().len().max(1));
-            let items: Vec<_> = items.map(|it| it.item.clone()).collect();
-            batch.decided += items.len();
-            return Ok(Run::Repeated(items, record));
-        }
+        batch.is_new = true;
         let entries = self.take_entries(now_ms, batch, deletions)?;
         batch.decided += entries.len();
         if entries.iter().all(|entry| entry.prepared().is_none()) {

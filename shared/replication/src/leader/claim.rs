@@ -10,7 +10,7 @@ use tombolo_causality::Epoch;
 use tombolo_datatypes::{Basis, ItemState, WriteId};
 
 use super::{Leader, WriteRefusal};
-use crate::idempotency::LedgerRecord;
+use crate::idempotency::{LedgerLookup, LedgerRecord};
 use crate::{Body, Catalog, Change, ItemDelta, ItemKey};
 
 impl Catalog {
@@ -28,13 +28,12 @@ impl Leader {
     pub fn winning_attempt(
         &self,
         first: Arc<LedgerRecord>,
+        lookup: &LedgerLookup,
         state: &ItemState,
     ) -> Arc<LedgerRecord> {
         let winner = state.latest_write().map(|(latest, _)| latest.stamp.time());
-        let request = first.record.request;
-        let attempts = self.applier.ledger().records(request.key);
-        let attempts = attempts.filter(|it| it.record.request == request);
-        attempts.max_by_key(|it| Some(it.stamp) == winner).cloned().unwrap_or(first)
+        let attempts = lookup.attempts(first.record.request, self.catalog());
+        attempts.max_by_key(|it| (Some(it.stamp) == winner, it.stamp)).cloned().unwrap_or(first)
     }
 
     /// Rewrites the [open claim](Catalog::open_claim) of `item` if its term is below `term`. Returns the

@@ -48,8 +48,10 @@ pub enum Draft {
 
 impl Leader {
     /// Drafts `command` as the next change of `stream`, on the applied catalog changes in `basis`.
+    ///
+    /// For an idempotent request, the caller must check [`Self::repeated`] first.
     pub fn draft(
-        &mut self,
+        &self,
         now_ms: u64,
         stream: ReplicaId,
         basis: &VersionVector,
@@ -62,11 +64,6 @@ impl Leader {
         let mut scratch = Self::resume(stream, Applier::scratch(&self.applier));
         let mut change = match command {
             CatalogCommand::Table(command) => {
-                if let Some(request) = &command.request
-                    && let Some(record) = self.repeated(request)?
-                {
-                    return Ok(Draft::Unchanged(Some(record.dot)));
-                }
                 let present = self.catalog().by_name(command.name.as_str());
                 match scratch.decide_table(now_ms, *command)? {
                     Some(change) => Box::new(change),

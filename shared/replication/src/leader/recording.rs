@@ -10,7 +10,7 @@ use super::prepare::Prepared;
 use super::write::Entry;
 use super::{Decided, DecidedItem, Effect, Leader, PerItem, WriteRefusal};
 use crate::idempotency::{
-    IdempotencyRecord, IdempotentRequest, RecordedBody, RecordedConflict, RecordedResponse,
+    IdempotencyRecord, RecordedBody, RecordedConflict, RecordedResponse, RequestIdentity,
 };
 use crate::request::Returns;
 
@@ -39,17 +39,17 @@ impl Leader {
         Ok(())
     }
 
-    /// Adds the response to the change and to the ledger. The entries take `entry_bytes` of the change.
+    /// Adds the response to the change. The entries take `entry_bytes` of the change.
     pub(super) fn record(
-        &mut self,
+        &self,
         decided: &mut Decided,
-        request: IdempotentRequest,
+        identity: RequestIdentity,
         returns: Returns,
         entry_bytes: usize,
     ) {
         let (mut room, returns) = if self.may_omit_values() {
             let in_change = self.change_bytes_max().saturating_sub(entry_bytes);
-            (self.applier.ledger().room_for_values().min(in_change), returns)
+            (self.room_for_values.min(in_change), returns)
         } else {
             (usize::MAX, Returns::Value)
         };
@@ -59,15 +59,20 @@ impl Leader {
             response
         };
         let mut responses: PerItem<_> = decided.items.iter().map(record).collect();
-        // Only a list has room for a deadline.
-        let response = if let [RecordedResponse { expires_at_ms: None, .. }] = &*responses {
+        // A region may keep a key longer than asked. It does so for a settlement, whose response is no list.
+        let may_shorten = self.catalog().gate().allows(IdempotencyRecord::LIFE_PROTOCOL_MIN)
+            && decided.items.iter().all(|item| item.settled.is_none());
+        let life_s = identity.life_s.filter(|_| may_shorten);
+        // Only a list has room for a deadline or a life.
+        let is_plain = matches!(&*responses, [RecordedResponse { expires_at_ms: None, .. }]);
+        let response = if is_plain && life_s.is_none() {
             responses.remove(0)
         } else {
             let body = RecordedBody::Items(responses.into_vec());
             RecordedResponse { body, ..RecordedResponse::default() }
         };
-        decided.change.idempotency = Some(IdempotencyRecord { request, response });
-        self.applier.record_response(&decided.change);
+        decided.change.idempotency =
+            Some(IdempotencyRecord { request: identity.request, response, life_s });
     }
 }
 

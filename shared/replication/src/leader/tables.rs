@@ -80,8 +80,7 @@ impl Leader {
             let table = self.catalog().by_name(name.as_str()).map(Arc::clone);
             let body = table.map_or(RecordedBody::Empty, RecordedBody::Table);
             let response = RecordedResponse { existed, body, ..RecordedResponse::default() };
-            change.idempotency = Some(IdempotencyRecord { request, response });
-            self.applier.record_response(&change);
+            change.idempotency = Some(IdempotencyRecord { request, response, life_s: None });
         }
         Ok(Some(change))
     }

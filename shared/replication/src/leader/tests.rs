@@ -21,9 +21,7 @@ use tombolo_resolvers::{ResolverKind, VisibleItem, VisibleValue};
 
 use super::*;
 use crate::fixtures::replica;
-use crate::idempotency::{
-    IdempotencyKeyHash, IdempotentRequest, Ledger, LedgerLimits, RecordedBody, RequestHash,
-};
+use crate::idempotency::{IdempotencyKeyHash, IdempotentRequest, RecordedBody, RequestHash};
 use crate::{
     Consistency, Exceptions, ItemDelta, Key, QuarantineReason, Strategy, TableDefinition, TableId,
     TableName, TableShape,
@@ -195,38 +193,10 @@ fn a_write_that_leaves_siblings_returns_them_all() {
     assert_eq!(shown, ["1", "2"]);
 }
 
-#[test]
-fn idempotency_survives_a_slow_clock_and_a_full_ledger() {
-    const DAY_MS: u64 = 86_400_000;
-    let limits = LedgerLimits { ttl_ms: DAY_MS, bytes_max: 600 };
-    let nothing = Applier::resume(VersionVector::new(), HybridTimestamp::ZERO, Catalog::default());
-    let mut a = Leader::resume(replica("a"), nothing.with_ledger(Ledger::new(limits)));
-    let table = TableId(define(&mut a, "hits", DataType::Counter).dot);
-    let advance_to = |a: &mut Leader, now_ms| {
-        a.expire(ExpiredChanges { now_ms, ..ExpiredChanges::default() });
-    };
-    advance_to(&mut a, 10 * DAY_MS);
-    let request = |name| IdempotentRequest {
-        key: IdempotencyKeyHash([name; 16]),
-        hash: RequestHash([1; 16]),
-    };
-    let command = |name| WriteCommand {
-        request: Some(request(name).into()),
-        ..WriteCommand::from(command(table, "k", Operation::Increment(1)))
-    };
-    a.decide(8 * DAY_MS, command(1), &[None]).unwrap();
-    let is_done = |a: &mut Leader| a.repeated(&request(1).into()).unwrap().is_some();
-    assert!(is_done(&mut a));
-    let other = a.repeated(&request(2).into());
-    assert!(matches!(other, Err(WriteRefusal::TooManyIdempotencyKeys { .. })), "{other:?}");
-
-    // A clock step does not count as elapsed time.
-    advance_to(&mut a, 15 * DAY_MS);
-    assert!(is_done(&mut a));
-    for hour in 1..=25 {
-        advance_to(&mut a, 15 * DAY_MS + hour * DAY_MS / 24);
-    }
-    assert!(!is_done(&mut a));
+/// Returns the lookup in a ledger that has the records of `changes`.
+fn ledger_of<'a>(changes: impl IntoIterator<Item = &'a Change>) -> LedgerLookup {
+    let records = changes.into_iter().filter_map(LedgerRecord::of).map(Arc::new).collect();
+    LedgerLookup { records, ..LedgerLookup::default() }
 }
 
 #[test]

@@ -166,7 +166,7 @@ impl Leader {
         let mut decided =
             Decided { change: Change { span: command.span, tentative, ..change }, items };
         if let Some((identity, entry_bytes)) = recorded {
-            self.record(&mut decided, identity.request, command.returns, entry_bytes);
+            self.record(&mut decided, identity, command.returns, entry_bytes);
         }
         Ok(decided)
     }

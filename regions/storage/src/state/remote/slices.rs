@@ -46,6 +46,7 @@ impl RemoteState {
     pub(super) fn has_work(&self, catalog: &Catalog) -> bool {
         self.latest.has_garbage()
             || !self.latest.builds().are_finished()
+            || self.latest.ledger().summary().has_expired()
             || self.passes.expiry.is_some()
             || self.is_expiry_due(catalog)
     }

@@ -21,11 +21,12 @@ use super::cache::RowCache;
 use super::fetching::{Fetcher, decode};
 use crate::StorageError;
 use crate::byte_range::ByteRange;
-use crate::database::{Batch, DatabaseError, DatabaseReader, Page, Selection, Space, pages};
+use crate::database::{Batch, DatabaseError, DatabaseReader, Entry, Page, Selection, Space, pages};
 use crate::item_bytes::{key_of, table_bytes};
 use crate::merge::Source;
 use crate::state::builds::Builds;
-use crate::state::source::{Engine, Scan};
+use crate::state::ledger::{SUMMARY_KEY, StoredLedger};
+use crate::state::source::{Engine, RowVisitor, Scan};
 use crate::state::{Checkpoint, StateSource, deadlines, requests, tentative};
 
 #[derive(Debug)]
@@ -35,6 +36,7 @@ pub(crate) struct RemoteSnapshot {
     pin: ArcSwapOption<Box<dyn DatabaseReader>>,
     is_superseded: AtomicBool,
     builds: Builds,
+    ledger: StoredLedger,
     earliest_deadline: Option<u64>,
     /// The prefix of the next keys to remove.
     pub(super) garbage: Option<Vec<u8>>,
@@ -54,7 +56,8 @@ impl RemoteSnapshot {
             Arc::new(Fetcher::new(database, RowCache::new(revision, cache_bytes))),
             revision,
             pin,
-        )
+        )?
+        .with_stored_ledger()
     }
 
     /// Returns the state after this node has committed `batch`.
@@ -67,7 +70,12 @@ impl RemoteSnapshot {
                 self.fetcher.cache().insert(key, row.into(), revision);
             }
         }
-        Self::at(Arc::clone(&self.fetcher), revision, None)
+        let summary_key = Section::Ledger.key(SUMMARY_KEY);
+        let ledger = match batch.written.iter().find(|(key, _)| *key == summary_key) {
+            Some((_, summary)) => StoredLedger::decode(Some(summary))?,
+            None => self.ledger.unchanged(),
+        };
+        Ok(Self { ledger, ..Self::at(Arc::clone(&self.fetcher), revision, None)? })
     }
 
     /// Returns the state of `pin`, which another node has brought to the later `revision`.
@@ -80,7 +88,13 @@ impl RemoteSnapshot {
         let outdated = core::mem::replace(&mut *self.fetcher.cache(), empty);
         // Free the rows outside the lock.
         drop(outdated);
-        Self::at(Arc::clone(&self.fetcher), revision, Some(pin))
+        Self::at(Arc::clone(&self.fetcher), revision, Some(pin))?.with_stored_ledger()
+    }
+
+    fn with_stored_ledger(self) -> Result<Self, StorageError> {
+        let found = pages::get(&self, Space::State, &[Section::Ledger.key(SUMMARY_KEY)])?;
+        let ledger = StoredLedger::decode(found.first().map(|(_, summary)| &summary[..]))?;
+        Ok(Self { ledger, ..self })
     }
 
     fn at(
@@ -94,6 +108,7 @@ impl RemoteSnapshot {
             pin: pin.map(Arc::new).into(),
             is_superseded: false.into(),
             builds: Builds::default(),
+            ledger: StoredLedger::new(None),
             earliest_deadline: None,
             garbage: None,
             tentative: OnceLock::new(),
@@ -217,9 +232,27 @@ impl StateSource for RemoteSnapshot {
         &self,
         after: Option<RecordPosition>,
     ) -> Result<Scan<'_, LedgerRecord>, StorageError> {
-        let after = after.map(|after| requests::key(after.stamp, after.key.0));
+        let after = after.map(requests::key);
         let from = after.as_ref().map_or(Bound::Unbounded, |key| Bound::Excluded(&key[..]));
         Ok(self.entries(rest_of(Section::Requests, from), |_, record| requests::decode(record)))
+    }
+
+    fn ledger(&self) -> &StoredLedger {
+        &self.ledger
+    }
+
+    fn ledger_rows(&self, keys: &[&[u8]], visit: RowVisitor<'_>) -> Result<(), StorageError> {
+        for keys in keys.chunks(pages::PAGE_ENTRIES) {
+            let keys: Vec<_> = keys.iter().map(|key| Section::Ledger.key(key)).collect();
+            let found = pages::get(self, Space::State, &keys)?;
+            found.iter().try_for_each(|(key, row)| visit(&key[1..], row))?;
+        }
+        Ok(())
+    }
+
+    fn ledger_range(&self, range: &ByteRange) -> Result<Scan<'_, Entry>, StorageError> {
+        let range = range.under(&Section::Ledger.key(&[]));
+        Ok(self.entries(range, |key, row| Ok((key.to_vec(), row.to_vec()))))
     }
 
     fn contested(&self, from: Bound<&[u8]>) -> Result<Scan<'_, Box<[u8]>>, StorageError> {

@@ -132,7 +132,7 @@ impl Home {
     }
 
     fn remembers(&mut self, by: i64) -> bool {
-        self.region.leader.repeated(&request(by).into()).unwrap().is_some()
+        self.region.repeated(request(by)).is_some()
     }
 
     fn reopen(self, options: OverlayOptions) -> Self {

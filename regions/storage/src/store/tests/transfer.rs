@@ -166,10 +166,7 @@ fn transferred_state_survives_a_restart() {
         assert_eq!(recipient.leader.applied(), &**theirs.vector());
         assert_eq!(pulled(&recipient, 3), (items, 7));
         for nth in 0..7 {
-            assert!(
-                recipient.leader.repeated(&idempotent_request(nth).into()).unwrap().is_some(),
-                "{nth}"
-            );
+            assert!(recipient.repeated(idempotent_request(nth)).is_some(), "{nth}");
         }
     }
 }

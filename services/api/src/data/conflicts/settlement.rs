@@ -34,7 +34,7 @@ pub(crate) async fn settle(
 ) -> Result<HttpResponse, Problem> {
     let guarantees = request.write_guarantees(cx)?;
     let condition = conditions::for_write(request.headers)?;
-    let identity = request.identity(&[])?;
+    let identity = request.identity(cx, &[])?;
     let id: ConflictId = id.parse().map_err(|_| Problem::NoSuchConflict)?;
     let (query, span, grant) = (request.query(), request.span, request.context.grant().clone());
     let mut client = request.client(cx, &[]);

@@ -323,8 +323,11 @@ fn idempotency() -> impl Strategy<Value = IdempotencyRecord> {
     let response = (any::<bool>(), vector(), body).prop_map(|(existed, context, body)| {
         RecordedResponse { existed, context, expires_at_ms: None, body }
     });
-    (idempotent_request(), response)
-        .prop_map(|(request, response)| IdempotencyRecord { request, response })
+    (idempotent_request(), response).prop_map(|(request, response)| IdempotencyRecord {
+        request,
+        response,
+        life_s: None,
+    })
 }
 
 pub(crate) fn change() -> impl Strategy<Value = Change> {

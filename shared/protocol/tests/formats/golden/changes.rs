@@ -101,6 +101,7 @@ pub(crate) fn put_with_everything() -> Change {
         deps: Arc::new([(eu(), 70_000), (ap(), u64::MAX)].into_iter().collect()),
         horizon: Arc::new([(eu(), 69_000)].into_iter().collect()),
         idempotency: Some(IdempotencyRecord {
+            life_s: None,
             request: idempotent_request(),
             response: RecordedResponse {
                 expires_at_ms: None,
@@ -197,7 +198,7 @@ pub(crate) fn idempotent_restore() -> Change {
         body: RecordedBody::Settled(Box::new(RecordedConflict { item, record })),
         ..RecordedResponse::default()
     };
-    Change { idempotency: Some(IdempotencyRecord { request, response }), ..restore() }
+    Change { idempotency: Some(IdempotencyRecord { request, response, life_s: None }), ..restore() }
 }
 
 fn idempotent_increment() -> Change {
@@ -208,7 +209,11 @@ fn idempotent_increment() -> Change {
 pub(crate) fn idempotent_put(body: RecordedBody) -> Change {
     let response = RecordedResponse { context: vector(), body, ..RecordedResponse::default() };
     Change {
-        idempotency: Some(IdempotencyRecord { request: idempotent_request(), response }),
+        idempotency: Some(IdempotencyRecord {
+            request: idempotent_request(),
+            response,
+            life_s: None,
+        }),
         ..put(20, "1")
     }
 }
@@ -261,7 +266,11 @@ fn idempotent_alter() -> Change {
     let body = RecordedBody::Table(Arc::new(TableDefinition { altered, ..defined }));
     let response = RecordedResponse { existed: true, body, ..RecordedResponse::default() };
     Change {
-        idempotency: Some(IdempotencyRecord { request: idempotent_request(), response }),
+        idempotency: Some(IdempotencyRecord {
+            request: idempotent_request(),
+            response,
+            life_s: None,
+        }),
         ..alter()
     }
 }

@@ -1,13 +1,26 @@
-//! These fixtures cover the messages that carry the number of protocol 5.
+//! These fixtures cover the formats of protocol 5, and the messages that carry its number.
+
+use core::num::NonZeroU32;
 
 use tombolo_causality::VersionVector;
 use tombolo_protocol::{Frame, Hello, Purpose, Welcome};
+use tombolo_replication::idempotency::{RecordedBody, RecordedResponse};
 use tombolo_replication::{Body, Catalog, Change, RunningHash, StreamPosition};
 
-use super::changes::{ap, change, us, vector};
+use super::changes::{ap, change, idempotent_put, us, vector};
 
 pub(crate) fn upgrade() -> Change {
     change(1, Body::Upgrade(5))
+}
+
+pub(crate) fn changes() -> Vec<(&'static str, Change)> {
+    vec![("change-named-short-lived", short_lived())]
+}
+
+fn short_lived() -> Change {
+    let mut change = idempotent_put(RecordedBody::Items(vec![RecordedResponse::default()]));
+    change.idempotency.as_mut().unwrap().life_s = NonZeroU32::new(300);
+    change
 }
 
 pub(crate) fn catalog() -> Catalog {

@@ -1,5 +1,6 @@
 //! These fixtures cover forwarded requests on items, their responses, and records without values.
 
+use core::num::NonZeroU32;
 use core::time::Duration;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -109,10 +110,13 @@ pub(crate) fn requests() -> Vec<(&'static str, ForwardedRequest)> {
     let legacy_key = Some(IdempotencyKeyHash([9; 16]));
     let options = WriteOptions {
         guarantees,
-        identity: Some(RequestIdentity { request: idempotent_request(), legacy_key }),
+        identity: Some(RequestIdentity { request: idempotent_request(), legacy_key, life_s: None }),
         returns: Returns::Version,
         span: Some(SpanContext { trace: [1; 16], span: [2; 8] }),
     };
+    let life_s = NonZeroU32::new(300);
+    let identity = Some(RequestIdentity { life_s, ..idempotent_request().into() });
+    let with_life = WriteOptions { identity, ..options };
     let entries =
         || vec![write((Operation::Check, None)), write((Operation::Patch(json("{}")), None))];
     let reads = vec![(table.clone(), key("k"))];
@@ -133,6 +137,10 @@ pub(crate) fn requests() -> Vec<(&'static str, ForwardedRequest)> {
         ),
         ("item-request-transact", ItemRequest::Transact { writes: entries(), options }),
         ("item-request-batch", ItemRequest::Batch { writes: entries(), options }),
+        (
+            "item-request-with-key-life",
+            ItemRequest::Batch { writes: entries(), options: with_life },
+        ),
         ("item-request-read-many", ItemRequest::ReadMany { reads, guarantees }),
     ]
     .map(|(name, request)| {

@@ -1,142 +1,114 @@
-//! The ledger answers repetitions, and keeps each record for its lifetime.
+//! These tests choose the record that answers a request.
 
-use tombolo_causality::{Dot, Incarnation, RegionId, ReplicaId};
+use core::num::NonZeroU32;
+
+use tombolo_causality::{Dot, HybridTimestamp, Incarnation, RegionId, ReplicaId};
 
 use super::*;
-use crate::fixtures::upto;
 use crate::idempotency::{IdempotencyRecord, RecordedResponse, RequestHash};
 
-const LIMITS: LedgerLimits = LedgerLimits { ttl_ms: 100, bytes_max: 1_000 };
+const LIMITS: LedgerLimits = LedgerLimits { ttl_ms: 5_000, bytes_max: 1_000 };
+const CURRENT: u8 = 1;
+const LEGACY: u8 = 2;
+
+type Answer = Result<Option<Arc<LedgerRecord>>, WriteRefusal>;
 
 fn request(key: u8, hash: u8) -> IdempotentRequest {
     IdempotentRequest { key: IdempotencyKeyHash([key; 16]), hash: RequestHash([hash; 16]) }
 }
 
-fn stored(key: u8, hash: u8, seq: u64, at_ms: u64) -> LedgerRecord {
-    let replica = ReplicaId::new(RegionId::new("a").unwrap(), Incarnation(1));
-    let record =
-        IdempotencyRecord { request: request(key, hash), response: RecordedResponse::default() };
-    let stamp = HybridTimestamp::new(at_ms, 0);
-    LedgerRecord { record, dot: Dot::new(replica, seq), stamp, tentative: None }
+fn stored(key: u8, hash: u8) -> LedgerRecord {
+    let response = RecordedResponse::default();
+    let record = IdempotencyRecord { request: request(key, hash), response, life_s: None };
+    LedgerRecord { record, dot: dot("a", 1), stamp: HybridTimestamp::ZERO, tentative: None }
 }
 
-#[test]
-fn a_repetition_is_distinguished_from_key_reuse() {
-    let mut ledger = Ledger::new(LIMITS);
-    assert_eq!(ledger.look_up(&request(1, 1)), LedgerLookup::New);
-    ledger.insert(stored(1, 1, 7, 10));
-    assert_eq!(ledger.look_up(&request(1, 1)), LedgerLookup::Done(stored(1, 1, 7, 10).into()));
-    assert_eq!(ledger.look_up(&request(1, 2)), LedgerLookup::Reused);
-    assert_eq!(ledger.look_up(&request(2, 1)), LedgerLookup::New);
+fn dot(region: &str, seq: u64) -> Dot {
+    Dot::new(ReplicaId::new(RegionId::new(region).unwrap(), Incarnation(1)), seq)
 }
 
-#[test]
-fn a_record_expires_by_the_local_age_of_its_change() {
-    let mut ledger = Ledger::new(LIMITS);
-    for seq in 1..=3 {
-        ledger.insert(stored(u8::try_from(seq).unwrap(), 1, seq, 10));
-    }
-    ledger.expire(500, &upto(2));
-    assert_eq!(ledger.look_up(&request(1, 1)), LedgerLookup::New);
-    assert!(matches!(ledger.look_up(&request(3, 1)), LedgerLookup::Done(_)));
-    let removed = ledger.take_removed();
-    assert_eq!(removed, [1, 2].map(|n| RecordPosition::of(&stored(n, 1, n.into(), 10))));
-    ledger.expire(500, &upto(3));
-    assert_eq!((ledger.bytes(), ledger.take_removed().len()), (0, 1));
-}
-
-#[test]
-fn stamps_expire_nothing_below_capacity() {
-    let mut ledger = Ledger::new(LIMITS);
-    ledger.expire(1_000_000, &VersionVector::new());
-    // One author's clock was behind, and the other's was ahead.
-    ledger.insert(stored(1, 1, 1, 10));
-    ledger.insert(stored(2, 1, 2, 9_000_000));
-    for key in [1, 2] {
-        assert!(matches!(ledger.look_up(&request(key, 1)), LedgerLookup::Done(_)), "{key}");
+fn attempt(region: &str, seq: u64, at_ms: u64) -> LedgerRecord {
+    LedgerRecord {
+        dot: dot(region, seq),
+        stamp: HybridTimestamp::new(at_ms, 0),
+        ..stored(CURRENT, 7)
     }
 }
 
-#[test]
-fn a_full_ledger_refuses_new_keys_and_answers_old_ones() {
-    let mut ledger = Ledger::new(LIMITS);
-    ledger.expire(1, &VersionVector::new());
-    for key in 1..=3 {
-        assert_eq!(ledger.look_up(&request(key, 1)), LedgerLookup::New, "{key}");
-        ledger.insert(stored(key, 1, key.into(), 0));
+fn lookup(records: &[LedgerRecord]) -> LedgerLookup {
+    LedgerLookup {
+        records: records.iter().cloned().map(Arc::new).collect(),
+        stored: 0,
+        limits: LIMITS,
+        used: records.iter().map(LedgerUse::of).sum(),
+        first_expiry_ms: 40,
     }
-    assert_eq!(ledger.look_up(&request(4, 1)), LedgerLookup::Full { retry_after_ms: 100 });
-    assert!(matches!(ledger.look_up(&request(1, 1)), LedgerLookup::Done(_)));
+}
+
+/// Answers a request with the hash 7, which has both keys.
+fn answer_under(catalog: &Catalog, records: &[LedgerRecord]) -> Answer {
+    let legacy_key = Some(IdempotencyKeyHash([LEGACY; 16]));
+    let identity = RequestIdentity { legacy_key, ..request(CURRENT, 7).into() };
+    lookup(records).recognize(&identity, catalog)
+}
+
+fn answer(records: &[LedgerRecord]) -> Answer {
+    answer_under(&Catalog::default(), records)
+}
+
+fn assert_answers(winner: &LedgerRecord, loser: &LedgerRecord) {
+    for order in [[winner, loser], [loser, winner]] {
+        assert_eq!(answer(&order.map(Clone::clone)), Ok(Some(Arc::new(winner.clone()))));
+    }
 }
 
 #[test]
-fn a_full_ledger_evicts_records_with_expired_stamps() {
-    let mut ledger = Ledger::new(LIMITS);
-    for key in 1..=3 {
-        ledger.insert(stored(key, 1, key.into(), 0));
+fn a_repetition_is_distinguished_from_reuse_under_either_key() {
+    assert_eq!(answer(&[]), Ok(None));
+    for key in [CURRENT, LEGACY] {
+        assert_eq!(answer(&[stored(key, 7)]), Ok(Some(stored(key, 7).into())));
+        assert_eq!(answer(&[stored(key, 8)]), Err(WriteRefusal::IdempotencyKeyReused));
     }
-    ledger.expire(100, &VersionVector::new());
-    assert_eq!(ledger.look_up(&request(4, 1)), LedgerLookup::Full { retry_after_ms: 1 });
-    ledger.expire(101, &VersionVector::new());
-    assert_eq!(ledger.look_up(&request(4, 1)), LedgerLookup::New);
-    assert!(matches!(ledger.look_up(&request(3, 1)), LedgerLookup::Done(_)));
+}
+
+#[test]
+fn the_current_key_wins_if_both_have_a_record() {
+    assert_answers(&stored(CURRENT, 7), &stored(LEGACY, 7));
+    assert_answers(&stored(CURRENT, 7), &stored(LEGACY, 8));
+}
+
+/// A client used one key for two requests whose queries also differed.
+#[test]
+fn a_reused_current_key_does_not_hide_the_legacy_record() {
+    assert_answers(&stored(LEGACY, 7), &stored(CURRENT, 8));
 }
 
 #[test]
 fn the_earlier_record_of_a_key_wins() {
-    let (early, late) = (stored(1, 1, 1, 10), of_b(stored(1, 1, 2, 20)));
-    assert_eq!(winners([&early, &late]), [early.clone(), early]);
+    assert_answers(&attempt("b", 1, 10), &attempt("a", 2, 5_010));
+    assert_answers(&attempt("a", 1, 10), &attempt("b", 1, 10));
 }
 
 #[test]
 fn the_later_record_wins_if_the_earlier_had_expired() {
-    let (expired, late) = (stored(1, 1, 1, 10), of_b(stored(1, 1, 2, 111)));
-    assert_eq!(winners([&expired, &late]), [late.clone(), late]);
+    assert_answers(&attempt("b", 2, 5_011), &attempt("a", 1, 10));
     // A replica reuses a key only after its record expired, regardless of the stamps.
-    let (expired, late) = (stored(1, 1, 1, 900), stored(1, 1, 2, 901));
-    assert_eq!(winners([&expired, &late]), [late.clone(), late]);
-}
-
-/// The loser may share the winner's position. Deleting it would lose the winner at the next restart.
-#[test]
-fn only_losing_records_are_deleted_from_storage() {
-    let mut ledger = Ledger::new(LIMITS);
-    let (wins, lost) = (stored(1, 1, 1, 10), of_b(stored(1, 1, 1, 10)));
-    ledger.insert(lost.clone());
-    ledger.insert(wins.clone());
-    ledger.insert(lost);
-    assert_eq!(ledger.take_removed(), []);
-    assert_eq!(ledger.look_up(&request(1, 1)), LedgerLookup::Done(wins.clone().into()));
-    ledger.insert(stored(1, 1, 2, 20));
-    assert_eq!(ledger.take_removed(), [RecordPosition::of(&wins)]);
+    assert_answers(&attempt("a", 2, 901), &attempt("a", 1, 900));
+    let mut short_lived = attempt("a", 1, 10);
+    short_lived.record.life_s = NonZeroU32::new(1);
+    assert_answers(&attempt("b", 2, 1_011), &short_lived);
 }
 
 #[test]
-fn each_record_of_a_key_lasts_its_own_lifetime() {
-    let mut ledger = Ledger::new(LIMITS);
-    let (early, late) = (stored(1, 1, 1, 10), of_b(stored(1, 1, 2, 20)));
-    ledger.insert(early.clone());
-    ledger.insert(late.clone());
-    ledger.expire(110, &upto(1));
-    assert_eq!(ledger.take_removed(), [RecordPosition::of(&early)]);
-    assert_eq!(ledger.look_up(&request(1, 1)), LedgerLookup::Done(late.into()));
-}
-
-fn of_b(stored: LedgerRecord) -> LedgerRecord {
-    let replica = ReplicaId::new(RegionId::new("b").unwrap(), Incarnation(1));
-    LedgerRecord { dot: Dot::new(replica, stored.dot.seq), ..stored }
-}
-
-/// Returns the winner of two records for one key, for both orders of arrival.
-fn winners([one, other]: [&LedgerRecord; 2]) -> [LedgerRecord; 2] {
-    [[one, other], [other, one]].map(|order| {
-        let mut ledger = Ledger::new(LIMITS);
-        for record in order {
-            ledger.insert(record.clone());
-        }
-        let LedgerLookup::Done(stored) = ledger.look_up(&one.record.request) else {
-            panic!("neither was kept")
-        };
-        Arc::unwrap_or_clone(stored)
-    })
+fn the_ledger_is_full_only_while_a_member_keeps_it_in_memory() {
+    let others = [3, 4, 5].map(|key| stored(key, 7));
+    let mut catalog = Catalog::default();
+    catalog.upgrade(4);
+    assert_eq!(answer_under(&catalog, &others[..2]), Ok(None));
+    let full = Err(WriteRefusal::TooManyIdempotencyKeys { retry_after_ms: 40 });
+    assert_eq!(answer_under(&catalog, &others), full);
+    let with_legacy = [&others[..], &[stored(LEGACY, 7)]].concat();
+    assert_eq!(answer_under(&catalog, &with_legacy), Ok(Some(stored(LEGACY, 7).into())));
+    catalog.upgrade(5);
+    assert_eq!(answer_under(&catalog, &others), Ok(None));
 }

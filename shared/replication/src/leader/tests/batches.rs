@@ -6,7 +6,23 @@ use super::*;
 use crate::idempotency::RequestIdentity;
 use crate::request::Ttl;
 
-type States = BTreeMap<ItemKey, Arc<ItemState>>;
+/// The items and the changes that a leader's storage would have.
+#[derive(Default)]
+struct States {
+    items: BTreeMap<ItemKey, Arc<ItemState>>,
+    changes: Vec<Change>,
+}
+
+impl States {
+    fn new() -> Self {
+        Self::default()
+    }
+
+    fn stage(&mut self, decided: &Decided) {
+        self.items.extend(decided.states());
+        self.changes.push(decided.change.clone());
+    }
+}
 
 fn identity() -> RequestIdentity {
     IdempotentRequest { key: IdempotencyKeyHash([1; 16]), hash: RequestHash([0; 16]) }.into()
@@ -23,7 +39,7 @@ fn on(condition: Condition, item: ItemCommand) -> ItemCommand {
 /// Decides at most `limit` runs. Spells a written entry `w`, a check `c`, a refusal `x`, a repeated entry `r` and
 /// the deletion of an expired item `d`.
 fn runs(leader: &mut Leader, states: &mut States, command: &WriteCommand, limit: usize) -> String {
-    let found = command.items.iter().map(|it| states.get(&it.item).cloned()).collect();
+    let found = command.items.iter().map(|it| states.items.get(&it.item).cloned()).collect();
     let (mut batch, mut spelled) = (Batch::new(command.clone(), found), Vec::new());
     let letter = |item: &DecidedItem| match item.effect {
         Effect::Written => 'w',
@@ -31,16 +47,23 @@ fn runs(leader: &mut Leader, states: &mut States, command: &WriteCommand, limit:
         Effect::Refused(_) => 'x',
     };
     while !batch.is_done() && spelled.len() < limit {
+        if let Some(request) = batch.next_identity()
+            && let Some(record) = leader.repeated(&request, &ledger_of(&states.changes)).unwrap()
+        {
+            spelled.push("r".repeat(batch.repeat(&record).len()));
+            continue;
+        }
         let mut deletions = Vec::new();
         let run = leader.decide_run(1, &mut batch, &mut deletions).unwrap();
-        states.extend(deletions.iter().flat_map(Decided::states));
+        for deletion in &deletions {
+            states.stage(deletion);
+        }
         let entries: String = match run {
             Run::Written(decided) => {
-                states.extend(decided.states());
+                states.stage(&decided);
                 decided.items.iter().map(letter).collect()
             }
             Run::Unwritten(items) => items.iter().map(letter).collect(),
-            Run::Repeated(items, _) => "r".repeat(items.len()),
         };
         spelled.push("d".repeat(deletions.len()) + &entries);
     }
@@ -89,10 +112,11 @@ fn a_batch_passes_the_term_of_a_claim_to_no_other_item() {
     let mut a = upgraded("a");
     let t = TableId(define(&mut a, "t", DataType::Register).dot);
     let claim = WriteCommand { claim: 3, ..command(t, "claimed", put("1")).into() };
-    let mut states: States = a.decide(1, claim, &[None]).unwrap().states().into_iter().collect();
+    let mut states = States::new();
+    states.stage(&a.decide(1, claim, &[None]).unwrap());
     let write = batch(["claimed", "k", "m"].map(|key| command(t, key, put("2"))));
     assert_eq!(runs(&mut a, &mut states, &write, 9), "w ww");
-    let terms = states.values().map(|state| state.latest_stamp().unwrap().epoch().claim);
+    let terms = states.items.values().map(|state| state.latest_stamp().unwrap().epoch().claim);
     assert_eq!(terms.collect::<Vec<_>>(), [3, 0, 0]);
 }
 
@@ -106,7 +130,7 @@ fn an_expired_item_is_absent_for_a_check_and_is_deleted_before_a_write() {
     assert_eq!(runs(&mut a, &mut states, &expiring, 9), "ww");
 
     let transaction = WriteCommand { clock_ms: 9, ..batch([check("k"), add("m")]) };
-    let mut found: Vec<_> = states.values().cloned().map(Some).collect();
+    let mut found: Vec<_> = states.items.values().cloned().map(Some).collect();
     let mut deletions = Vec::new();
     a.delete_expired(1, &transaction, &mut found, &mut deletions).unwrap();
     assert_eq!(deletions.len(), 1);
@@ -114,7 +138,7 @@ fn an_expired_item_is_absent_for_a_check_and_is_deleted_before_a_write() {
     let items = [check("k"), on(Condition::Present, add("k")), add("k"), add("k")];
     let write = WriteCommand { clock_ms: 9, ..batch(items) };
     assert_eq!(runs(&mut a, &mut states, &write, 9), "dcxw w");
-    let visible = ResolverKind::Merge.resolver().visible(&states[&add("k").item]);
+    let visible = ResolverKind::Merge.resolver().visible(&states.items[&add("k").item]);
     assert_eq!(visible.value().unwrap().to_json(), JsonText::from(2));
 }
 

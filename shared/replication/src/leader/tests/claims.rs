@@ -99,11 +99,12 @@ fn a_claim_that_all_members_have_needs_no_rewrite() {
     assert_eq!(x.rewrite_claim(1, (&granted.items[0].item, &granted.items[0].state), 2), Ok(None));
 }
 
-/// Returns the change of the attempt that answers a repetition of `claimed`.
-fn answering(leader: &mut Leader, claimed: &Decided, state: &ItemState) -> Dot {
-    let request = claimed.change.idempotency.as_ref().unwrap().request.into();
-    let first = leader.repeated(&request).unwrap().unwrap();
-    leader.winning_attempt(first, state).dot
+/// Returns the change of the attempt that answers a repetition.
+fn answering(leader: &mut Leader, attempts: [&Decided; 2], state: &ItemState) -> Dot {
+    let lookup = ledger_of(attempts.map(|attempt| &attempt.change));
+    let request = lookup.records[0].record.request.into();
+    let first = leader.repeated(&request, &lookup).unwrap().unwrap();
+    leader.winning_attempt(first, &lookup, state).dot
 }
 
 #[test]
@@ -111,9 +112,9 @@ fn of_two_attempts_at_one_claim_the_higher_term_answers() {
     let ([mut x, mut y, _], table) = cluster(DataType::Register, ResolverKind::LastWriteWins);
     let (earlier, later) = (claim(&mut x, table, 1, put("1")), claim(&mut y, table, 2, put("1")));
     let state = joined(&mut x, &later.change, Some(&earlier.items[0].state));
-    assert_eq!(answering(&mut x, &later, &state), later.change.dot);
+    assert_eq!(answering(&mut x, [&earlier, &later], &state), later.change.dot);
     let state = joined(&mut y, &earlier.change, Some(&later.items[0].state));
-    assert_eq!(answering(&mut y, &later, &state), later.change.dot);
+    assert_eq!(answering(&mut y, [&earlier, &later], &state), later.change.dot);
 }
 
 #[test]
@@ -124,5 +125,5 @@ fn of_two_attempts_at_one_claim_the_rewritten_one_answers() {
     let (_, rewritten) =
         z.rewrite_claim(30_000, (&earlier.items[0].item, &found), 3).unwrap().unwrap();
     let state = joined(&mut z, &later.change, Some(&rewritten));
-    assert_eq!(answering(&mut z, &later, &state), earlier.change.dot);
+    assert_eq!(answering(&mut z, [&earlier, &later], &state), earlier.change.dot);
 }

@@ -97,7 +97,7 @@ fn an_added_region_counts_once_it_has_caught_up_with_the_present_list() {
     decide(&mut a, add("d"));
     let list = Arc::clone(a.catalog().members().unwrap());
     assert_eq!([names(list.members()), names(list.joining())], ["ab", "cd"]);
-    let mut caught_up = |name, version| {
+    let caught_up = |name, version| {
         let command = CatalogCommand::CaughtUp { region: region(name), version };
         a.draft(1_000, replica("b"), &VersionVector::new(), &list, command).unwrap()
     };

@@ -125,8 +125,9 @@ fn a_repetition_of_several_items_gets_each_first_response() {
             assert_eq!(decided, Err(WriteRefusal::UpgradeNeeded { protocol_min: 4 }));
             continue;
         }
-        let first = decided.unwrap().items.into_iter().map(|it| it.into_response(Returns::Value));
-        let record = a.repeated(&identity(1)).unwrap().unwrap();
+        let decided = decided.unwrap();
+        let record = a.repeated(&identity(1), &ledger_of([&decided.change])).unwrap().unwrap();
+        let first = decided.items.into_iter().map(|it| it.into_response(Returns::Value));
         assert_eq!(
             record.repeat(items.map(|it| it.item), Returns::Value),
             first.collect::<Vec<_>>()
@@ -150,45 +151,46 @@ fn a_value_that_was_not_asked_for_is_recorded_only_for_older_members() {
 }
 
 #[test]
-fn large_values_fill_less_than_half_of_the_ledger_of_the_writer_and_of_a_peer() {
-    let limits = LedgerLimits { bytes_max: 200_000, ..LedgerLimits::default() };
+fn a_value_that_the_ledger_has_no_room_for_is_shipped_only_for_older_members() {
     for (mut a, is_upgraded) in [(leader("a"), false), (upgraded("a"), true)] {
-        a.applier = a.applier.with_ledger(Ledger::new(limits));
-        let mut peer = Ledger::new(limits);
         let s = table(&mut a, "s", DataType::Set);
+        let mut lookup = LedgerLookup::default();
+        lookup.used.large_bytes = lookup.limits.bytes_max / 2 - 10_000;
+        assert_eq!(a.repeated(&identity(1), &lookup), Ok(None));
         // The set's text has just over 10,000 bytes.
-        let mut state =
-            a.decide(1, command(s, "k", add(1_000..3_000)), &[None]).unwrap().items.remove(0).state;
-        for nth in 0..200 {
-            let request = identity(nth);
-            assert_eq!(a.repeated(&request), Ok(None));
-            let write = command(s, "k", add(nth.into()..i64::from(nth) + 1));
-            let write = WriteCommand { request: Some(request), ..write.into() };
-            let mut decided = a.decide(2, write, &[Some(&state)]).unwrap();
-            let is_shipped = matches!(recorded(&decided), RecordedBody::Value(_));
-            assert_eq!(is_shipped, nth < 9 || !is_upgraded, "{nth}");
-            peer.record_applied(&decided.change);
-            let first = decided.items.remove(0);
-            state = Arc::clone(&first.state);
-
-            let LedgerLookup::Done(in_peer) = peer.look_up(&request.request) else {
-                panic!("{nth}")
-            };
-            let repeat = |record: &LedgerRecord| {
-                record.repeat([first.item.clone()], Returns::Value).remove(0)
-            };
-            let mut repeated = repeat(&a.repeated(&request).unwrap().unwrap());
-            assert_eq!(repeated, repeat(&in_peer));
-            assert_eq!(
-                (&repeated.item.version, repeated.has_current_values),
-                (state.context(), nth >= 9)
-            );
-            if repeated.has_current_values {
-                assert_eq!(repeated.item.value, None);
-                repeated.add_current_values(&state, first.resolver, Returns::Value);
-            }
-            let Some(ItemValue::Json(text, _)) = repeated.item.value else { panic!("{nth}") };
-            assert_eq!(text, first.returned().value().unwrap().to_json());
+        let write = command(s, "k", add(1_000..3_000));
+        let write = WriteCommand { request: Some(identity(1)), ..write.into() };
+        let decided = a.decide(2, write, &[None]).unwrap();
+        let first = &decided.items[0];
+        let record = LedgerRecord::of(&decided.change).unwrap();
+        let mut repeated = record.repeat([first.item.clone()], Returns::Value).remove(0);
+        assert_eq!(&repeated.item.version, first.state.context());
+        assert_eq!(repeated.has_current_values, is_upgraded);
+        if repeated.has_current_values {
+            assert_eq!(repeated.item.value, None);
+            repeated.add_current_values(&first.state, first.resolver, Returns::Value);
         }
+        let Some(ItemValue::Json(text, _)) = repeated.item.value else { panic!("no value") };
+        assert_eq!(text, first.returned().value().unwrap().to_json());
+    }
+}
+
+#[test]
+fn a_shorter_life_is_recorded_once_all_members_read_it() {
+    let life_s = core::num::NonZeroU32::new(60);
+    for (protocol, recorded_life_s) in [(4, None), (5, life_s)] {
+        let mut catalog = Catalog::default();
+        catalog.upgrade(protocol);
+        let applier = Applier::resume(VersionVector::new(), HybridTimestamp::ZERO, catalog);
+        let mut a = Leader::resume(replica("a"), applier);
+        let write = command(table(&mut a, "n", DataType::Counter), "k", Operation::Increment(2));
+        let request = Some(RequestIdentity { life_s, ..identity(1) });
+        let mut decided = a.decide(1, WriteCommand { request, ..write.into() }, &[None]).unwrap();
+        assert!(decided.change.protocol_min() <= protocol);
+        let record = LedgerRecord::of(&decided.change).unwrap();
+        assert_eq!(record.record.life_s, recorded_life_s);
+        let first = decided.items.remove(0);
+        let repeated = record.repeat([first.item.clone()], Returns::Value);
+        assert_eq!(repeated, [first.into_response(Returns::Value)]);
     }
 }

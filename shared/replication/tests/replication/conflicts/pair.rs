@@ -87,7 +87,7 @@ impl Region {
 
     pub(crate) fn expire_conflicts(&mut self) {
         let conflicts = self.leader.applied().clone();
-        self.leader.expire(ExpiredChanges { conflicts, ..ExpiredChanges::default() });
+        self.leader.expire(ExpiredChanges { conflicts });
     }
 
     pub(crate) fn digest(&self) -> (String, u64) {

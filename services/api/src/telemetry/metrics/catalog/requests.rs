@@ -6,7 +6,7 @@ use super::super::Metric;
 use super::super::requests::STATUS_CLASSES;
 use super::metric;
 
-pub(super) static METRICS: [Metric; 20] = [
+pub(super) static METRICS: [Metric; 21] = [
     metric(
         "tombolo_http_connections",
         GAUGE,
@@ -83,6 +83,12 @@ pub(super) static METRICS: [Metric; 20] = [
         COUNTER,
         "Requests that repeated an Idempotency-Key and got the earlier answer without a new write.",
         |scrape, out| out.value(&[], scrape.region.metrics().repeated.get()),
+    ),
+    metric(
+        "tombolo_idempotency_keys",
+        GAUGE,
+        "Idempotency keys that the region remembers.",
+        |scrape, out| out.value(&[], scrape.region.view().ledger_use().records),
     ),
     metric(
         "tombolo_conditions_unmet_total",

@@ -1,0 +1,81 @@
+//! A layer holds the idempotency records of its changes, until they move to the state's ledger.
+
+use core::ops::Bound;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use tombolo_causality::{Dot, HybridTimestamp};
+use tombolo_datatypes::WriteId;
+use tombolo_replication::idempotency::{IdempotencyKeyHash, LedgerRecord, LedgerUse};
+use tombolo_replication::state_transfer::RecordPosition;
+
+/// An idempotency record in a layer.
+#[derive(Clone, Debug)]
+pub(crate) struct RecentRecord {
+    pub(crate) commit: u64,
+    pub(crate) record: Arc<LedgerRecord>,
+    pub(crate) life_ms: u64,
+}
+
+/// The idempotency records of one layer.
+#[derive(Debug, Default)]
+pub(crate) struct RecentRequests {
+    by_position: BTreeMap<RecordPosition, RecentRecord>,
+    by_key: BTreeSet<(IdempotencyKeyHash, HybridTimestamp)>,
+    /// The changes that a failover has undone. Their records may be in this layer or below it.
+    undone: BTreeSet<(HybridTimestamp, Dot)>,
+    used: LedgerUse,
+    /// The ledger's clock when the layer was sealed. The lives of its records begin then.
+    pub(crate) sealed_ms: u64,
+    /// True if the layer indexes a part of the stored records, and more parts follow.
+    pub(crate) is_partial: bool,
+}
+
+impl RecentRequests {
+    pub(super) fn add(&mut self, recent: RecentRecord) {
+        let position = RecordPosition::of(&recent.record);
+        self.used = self.used + LedgerUse::of(&recent.record);
+        self.by_key.insert((position.key, position.stamp));
+        if let Some(replaced) = self.by_position.insert(position, recent) {
+            self.used = self.used - LedgerUse::of(&replaced.record);
+        }
+    }
+
+    /// Frees the key of the request that made `written`, if it had one.
+    pub(crate) fn undo(&mut self, written: WriteId) {
+        self.undone.insert((written.stamp.time(), written.dot));
+    }
+
+    pub(crate) fn has_undone(&self, record: &LedgerRecord) -> bool {
+        self.undone.contains(&(record.stamp, record.dot))
+    }
+
+    pub(crate) fn undone(&self) -> Vec<(HybridTimestamp, Dot)> {
+        self.undone.iter().copied().collect()
+    }
+
+    pub(crate) fn used(&self) -> LedgerUse {
+        self.used
+    }
+
+    /// Iterates over the records of `key`, staged ones included.
+    pub(crate) fn of_key(
+        &self,
+        key: IdempotencyKeyHash,
+    ) -> impl Iterator<Item = &Arc<LedgerRecord>> {
+        let from_key = self.by_key.range((key, HybridTimestamp::ZERO)..);
+        let stamps = from_key.take_while(move |(other, _)| *other == key).map(|(_, stamp)| *stamp);
+        let found =
+            stamps.filter_map(move |stamp| self.by_position.get(&RecordPosition { stamp, key }));
+        found.map(|recent| &recent.record)
+    }
+
+    /// Iterates over the records after `after`, oldest first.
+    pub(crate) fn after(
+        &self,
+        after: Option<RecordPosition>,
+    ) -> impl Iterator<Item = &RecentRecord> {
+        let from = after.map_or(Bound::Unbounded, Bound::Excluded);
+        self.by_position.range((from, Bound::Unbounded)).map(|(_, recent)| recent)
+    }
+}
