@@ -210,6 +210,65 @@ tests:
             exp_annotations: { summary: "a knows bounded counters that are oversold", runbook: docs/alerts/counter-deficit.md }
       - { alertname: TomboloCounterDeficit, eval_time: 7m, exp_alerts: [] }
 
+  - name: TomboloNearLimit
+    interval: 1m
+    input_series:
+      - { series: 'tombolo_capacity_used_ratio{instance="a",resource="disk"}', values: 0.8x9 0.96x80 }
+      - { series: 'tombolo_capacity_level{instance="a",resource="disk"}', values: 1x9 2x80 }
+      - { series: 'tombolo_capacity_used_ratio{instance="a",resource="memory"}', values: 0.85x90 }
+      - { series: 'tombolo_capacity_level{instance="a",resource="memory"}', values: 0x90 }
+      - { series: 'tombolo_capacity_used_ratio{instance="quiet",resource="feeds"}', values: 1x3 0.5x86 }
+      - { series: 'tombolo_capacity_level{instance="quiet",resource="feeds"}', values: 2x3 0x86 }
+    alert_rule_test:
+      - { alertname: TomboloNearLimit, eval_time: 4m, exp_alerts: [] }
+      - alertname: TomboloNearLimit
+        eval_time: 5m
+        exp_alerts:
+          - exp_labels: { severity: warning, instance: a, resource: disk }
+            exp_annotations: { summary: "a uses 80% of its limit of disk", runbook: docs/alerts/near-limit.md }
+      - alertname: TomboloNearLimit
+        eval_time: 15m
+        exp_alerts:
+          - exp_labels: { severity: warning, instance: a, resource: disk }
+            exp_annotations: { summary: "a uses 96% of its limit of disk", runbook: docs/alerts/near-limit.md }
+          - exp_labels: { severity: critical, instance: a, resource: disk }
+            exp_annotations: { summary: "a uses 96% of its limit of disk", runbook: docs/alerts/near-limit.md }
+
+  - name: TomboloRefusingRequests
+    interval: 1m
+    input_series:
+      - { series: 'tombolo_application_requests_total{instance="a"}', values: 0+1000x90 }
+      - { series: 'tombolo_capacity_refusals_total{instance="a",code="overloaded"}', values: 0+10x90 }
+      - { series: 'tombolo_capacity_refusals_total{instance="a",code="storage_full"}', values: 0+10x90 }
+      - { series: 'tombolo_application_requests_total{instance="quiet"}', values: 0+1000x90 }
+      - { series: 'tombolo_capacity_refusals_total{instance="quiet",code="overloaded"}', values: 0 900+9x89 }
+    alert_rule_test:
+      - { alertname: TomboloRefusingRequests, eval_time: 5m, exp_alerts: [] }
+      - alertname: TomboloRefusingRequests
+        eval_time: 6m
+        exp_alerts:
+          - exp_labels: { severity: critical, instance: a }
+            exp_annotations: { summary: "a refuses 2% of its requests for lack of room", runbook: docs/alerts/refusing-requests.md }
+
+  - name: TomboloCollectionHeld
+    interval: 1m
+    input_series:
+      - { series: 'tombolo_collection_held_seconds{job="tombolo",instance="a",peer="c"}', values: 0+60x90 }
+      - { series: 'tombolo_capacity_full_in_seconds{job="tombolo",instance="a",resource="disk"}', values: 28800x90 }
+      - { series: 'tombolo_capacity_full_in_seconds{job="tombolo",instance="a",resource="journal"}', values: 600x90 }
+      - { series: 'tombolo_capacity_full_in_seconds{job="tombolo",instance="a",resource="tables"}', values: 60x90 }
+      - { series: 'tombolo_collection_held_seconds{job="tombolo",instance="quiet",peer="c"}', values: 0+60x15 stale }
+    alert_rule_test:
+      - { alertname: TomboloCollectionHeld, eval_time: 15m, exp_alerts: [] }
+      - alertname: TomboloCollectionHeld
+        eval_time: 16m
+        exp_alerts:
+          - exp_labels: { severity: warning, job: tombolo, instance: a, peer: c }
+            exp_annotations:
+              summary: "a keeps deleted items, tombstones and journal while c is away"
+              description: "Its disk is full in 8h 0m 0s. Its journal is full in 10m 0s. Bring c back, or run `tombolo members remove c`."
+              runbook: docs/alerts/collection-held.md
+
   - name: TomboloStorageFull
     interval: 1m
     input_series:
@@ -222,21 +281,6 @@ tests:
         exp_alerts:
           - exp_labels: { severity: critical, instance: a }
             exp_annotations: { summary: "The disk of a is full", runbook: docs/alerts/storage-full.md }
-
-  - name: TomboloJournalNearLimit
-    interval: 1m
-    input_series:
-      - { series: 'tombolo_journal_kept_bytes{instance="a"}', values: 81x90 }
-      - { series: 'tombolo_journal_limit_bytes{instance="a"}', values: 100x90 }
-      - { series: 'tombolo_journal_kept_bytes{instance="quiet"}', values: 80x90 }
-      - { series: 'tombolo_journal_limit_bytes{instance="quiet"}', values: 100x90 }
-    alert_rule_test:
-      - { alertname: TomboloJournalNearLimit, eval_time: 9m, exp_alerts: [] }
-      - alertname: TomboloJournalNearLimit
-        eval_time: 10m
-        exp_alerts:
-          - exp_labels: { severity: warning, instance: a }
-            exp_annotations: { summary: "The journal of a is near its limit", runbook: docs/alerts/journal-near-limit.md }
 
   - name: TomboloSlowDisk
     interval: 1m
@@ -367,38 +411,6 @@ tests:
         exp_alerts:
           - exp_labels: { severity: warning, instance: a }
             exp_annotations: { summary: "A custom resolver fails for items of a", runbook: docs/alerts/resolver-failing.md }
-
-  - name: TomboloConnectionsNearLimit
-    interval: 1m
-    input_series:
-      - { series: 'tombolo_http_connections{instance="a",listener="api"}', values: 91x90 }
-      - { series: 'tombolo_http_connections_max{instance="a",listener="api"}', values: 100x90 }
-      - { series: 'tombolo_http_connections{instance="quiet",listener="api"}', values: 90x90 }
-      - { series: 'tombolo_http_connections_max{instance="quiet",listener="api"}', values: 100x90 }
-    alert_rule_test:
-      - { alertname: TomboloConnectionsNearLimit, eval_time: 4m, exp_alerts: [] }
-      - alertname: TomboloConnectionsNearLimit
-        eval_time: 5m
-        exp_alerts:
-          - exp_labels: { severity: warning, instance: a, listener: api }
-            exp_annotations: { summary: "The api listener of a is nearly full", runbook: docs/alerts/connections-near-limit.md }
-
-  - name: TomboloMemoryNearLimit
-    interval: 1m
-    input_series:
-      - { series: 'tombolo_memory_bytes{instance="a"}', values: 91x90 }
-      - { series: 'tombolo_memory_limit_bytes{instance="a"}', values: 100x90 }
-      - { series: 'tombolo_memory_bytes{instance="quiet"}', values: 90x90 }
-      - { series: 'tombolo_memory_limit_bytes{instance="quiet"}', values: 100x90 }
-      - { series: 'tombolo_memory_bytes{instance="unbounded"}', values: 90x90 }
-      - { series: 'tombolo_memory_limit_bytes{instance="unbounded"}', values: 0x90 }
-    alert_rule_test:
-      - { alertname: TomboloMemoryNearLimit, eval_time: 9m, exp_alerts: [] }
-      - alertname: TomboloMemoryNearLimit
-        eval_time: 10m
-        exp_alerts:
-          - exp_labels: { severity: warning, instance: a }
-            exp_annotations: { summary: "The memory of a is near its bound", runbook: docs/alerts/memory-near-limit.md }
 
   - name: TomboloSpansDropped
     interval: 1m

@@ -122,6 +122,47 @@ groups:
           summary: "{{ $labels.instance }} knows bounded counters that are oversold"
           runbook: docs/alerts/counter-deficit.md
 
+  - name: tombolo-capacity
+    rules:
+      # The two rules differ in their severity. The warning lasts while the resource is critical.
+      - alert: TomboloNearLimit
+        expr: tombolo_capacity_used_ratio and tombolo_capacity_level >= 1
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} uses {{ $value | humanizePercentage }} of its limit of {{ $labels.resource }}"
+          runbook: docs/alerts/near-limit.md
+
+      - alert: TomboloNearLimit
+        expr: tombolo_capacity_used_ratio and tombolo_capacity_level >= 2
+        for: 5m
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.instance }} uses {{ $value | humanizePercentage }} of its limit of {{ $labels.resource }}"
+          runbook: docs/alerts/near-limit.md
+
+      - alert: TomboloRefusingRequests
+        expr: |
+          sum without (code) (rate(tombolo_capacity_refusals_total[2m]))
+          / rate(tombolo_application_requests_total[2m]) > 0.01
+        for: 5m
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.instance }} refuses {{ $value | humanizePercentage }} of its requests for lack of room"
+          runbook: docs/alerts/refusing-requests.md
+
+      - alert: TomboloCollectionHeld
+        expr: tombolo_collection_held_seconds > 900
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} keeps deleted items, tombstones and journal while {{ $labels.peer }} is away"
+          description: >-
+            {{ range printf "tombolo_capacity_full_in_seconds{job=%q,instance=%q,resource=~'disk|journal|largest_item'}"
+            $labels.job $labels.instance | query | sortByLabel "resource" -}}
+            Its {{ .Labels.resource }} is full in {{ .Value | humanizeDuration }}. {{ end -}}
+            Bring {{ $labels.peer }} back, or run `tombolo members remove {{ $labels.peer }}`.
+          runbook: docs/alerts/collection-held.md
+
   - name: tombolo-storage
     rules:
       - alert: TomboloStorageFull
@@ -131,14 +172,6 @@ groups:
         annotations:
           summary: "The disk of {{ $labels.instance }} is full"
           runbook: docs/alerts/storage-full.md
-
-      - alert: TomboloJournalNearLimit
-        expr: tombolo_journal_kept_bytes / tombolo_journal_limit_bytes > 0.8
-        for: 10m
-        labels: { severity: warning }
-        annotations:
-          summary: "The journal of {{ $labels.instance }} is near its limit"
-          runbook: docs/alerts/journal-near-limit.md
 
       - alert: TomboloSlowDisk
         expr: histogram_quantile(0.99, rate(tombolo_journal_sync_duration_seconds_bucket[5m])) > 0.25
@@ -217,22 +250,6 @@ groups:
         annotations:
           summary: "A custom resolver fails for items of {{ $labels.instance }}"
           runbook: docs/alerts/resolver-failing.md
-
-      - alert: TomboloConnectionsNearLimit
-        expr: tombolo_http_connections / tombolo_http_connections_max > 0.9
-        for: 5m
-        labels: { severity: warning }
-        annotations:
-          summary: "The {{ $labels.listener }} listener of {{ $labels.instance }} is nearly full"
-          runbook: docs/alerts/connections-near-limit.md
-
-      - alert: TomboloMemoryNearLimit
-        expr: tombolo_memory_bytes / (tombolo_memory_limit_bytes > 0) > 0.9
-        for: 10m
-        labels: { severity: warning }
-        annotations:
-          summary: "The memory of {{ $labels.instance }} is near its bound"
-          runbook: docs/alerts/memory-near-limit.md
 
       - alert: TomboloSpansDropped
         expr: rate(tombolo_trace_spans_dropped_total[5m]) > 0

@@ -76,6 +76,11 @@ impl BackupWriteError {
     }
 }
 
+/// Returns the start of the names of a region's scheduled backups. Their time follows it.
+pub fn scheduled_prefix(cluster: &str, region: &str) -> String {
+    format!("scheduled.{cluster}.{region}.")
+}
+
 /// Writes a backup of `view` into the empty directory `disk`; durable at return. The manifest records
 /// `author` and the wall-clock time `taken_at_ms`.
 ///

@@ -115,6 +115,8 @@ pub struct Overlay {
     indexes: Indexes,
     stale: StaleHints,
     tentative: TentativeItems,
+    /// The memory of the largest state that was staged under `catalog`.
+    largest_item_bytes: usize,
     /// The number of writes that the open group voids.
     staged_void: u64,
     /// The bounded counters that the open group changes.
@@ -159,6 +161,7 @@ impl Overlay {
             has_work: Sweeps::default().has_work(&*snapshot, &view.catalog)
                 || snapshot.has_garbage(),
             tentative: TentativeItems::default(),
+            largest_item_bytes: 0,
             staged_void: 0,
             staged_counters: Vec::new(),
             staged_texts: Vec::new(),
@@ -292,6 +295,12 @@ impl Overlay {
     /// Returns the approximate memory use of all layers.
     pub fn bytes(&self) -> usize {
         self.active.bytes() + self.pending.iter().map(|s| s.layer.bytes()).sum::<usize>()
+    }
+
+    /// Returns the memory of the largest item that was written since the catalog last changed, with its
+    /// tombstones. Each collection changes the catalog, and may shrink the item.
+    pub fn largest_item_bytes(&self) -> usize {
+        self.largest_item_bytes
     }
 
     /// Returns the number of records in the open group.

@@ -75,6 +75,12 @@ impl View {
         &self.position
     }
 
+    /// Counts the changes beyond the collection horizon.
+    pub fn uncollected_changes(&self) -> u64 {
+        let horizon = self.catalog.horizon();
+        self.vector.iter().map(|(replica, seq)| seq.saturating_sub(horizon.get(&replica))).sum()
+    }
+
     /// Returns the approximate memory use of this view's layers.
     pub fn overlay_bytes(&self) -> usize {
         self.layers.iter().map(|layer| layer.bytes()).sum()

@@ -29,8 +29,10 @@ pub use self::admission::Admission;
 pub use self::caller::Caller;
 pub use self::request::MountRequest;
 pub use self::upgrade::ClientBytes;
+pub use crate::problem::Shortage;
 use crate::problem::{Problem, Subject};
 use crate::request::guard;
+pub use crate::telemetry::capacity::{Fills, Resource};
 
 /// The server of one protocol. All HTTP workers share it.
 pub trait Mount: Debug + Send + Sync {
@@ -47,7 +49,15 @@ pub trait Mount: Debug + Send + Sync {
             response.insert_header((header::WWW_AUTHENTICATE, "Bearer"));
         }
         let problem = json!({"status": status.as_u16(), "code": code, "detail": detail});
-        response.content_type("application/problem+json").body(problem.to_string())
+        let mut response =
+            response.content_type("application/problem+json").body(problem.to_string());
+        Shortage::mark(&mut response, Shortage::of_code(code));
+        response
+    }
+
+    /// Returns the present use of each of its limits that can fill up.
+    fn resources(&self) -> Vec<Resource> {
+        Vec::new()
     }
 }
 
@@ -69,6 +79,11 @@ pub type Socket = Either<TcpStream, Box<TlsStream>>;
 pub trait SocketService: Debug + Send + Sync {
     /// Serves one connection on an HTTP worker. It must return soon after [`Admission::ended`] does.
     fn serve(self: Arc<Self>, socket: Socket, admission: Admission) -> LocalBoxFuture<'static, ()>;
+
+    /// Returns the present use of each of its limits that can fill up.
+    fn resources(&self) -> Vec<Resource> {
+        Vec::new()
+    }
 }
 
 /// An error as REST would report it.

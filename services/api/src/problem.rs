@@ -5,6 +5,7 @@
 mod access;
 mod detail;
 mod reply;
+mod shortage;
 mod table;
 
 use core::time::Duration;
@@ -26,6 +27,7 @@ pub(crate) use self::access::{AccessRefusal, BadCredential, Limit};
 pub(crate) use self::detail::{Expected, Subject};
 #[cfg(test)]
 pub(crate) use self::reply::ProblemBody;
+pub use self::shortage::Shortage;
 #[cfg(test)]
 pub(crate) use self::table::ProblemEntry;
 use crate::http::percent::PercentError;

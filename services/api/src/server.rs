@@ -1,9 +1,9 @@
 //! This module starts and stops a region's two HTTP servers.
 
 pub(crate) mod api;
-mod capacity;
 mod client;
 pub(crate) mod cors;
+mod file_budget;
 mod framing;
 pub(crate) mod host_check;
 mod http2;
@@ -27,8 +27,8 @@ use tombolo_tls::Tls;
 use tombolo_topology::Settings;
 
 use self::api::Api;
-use self::capacity::Capacity;
-pub use self::capacity::UNAUTHENTICATED_DIVISOR;
+use self::file_budget::FileBudget;
+pub use self::file_budget::UNAUTHENTICATED_DIVISOR;
 use self::listener::server;
 pub use self::node::{NodeServers, ServedRegion};
 use self::startup_gate::{Service, StartupGate};
@@ -81,7 +81,7 @@ pub struct StartingServers {
 ///
 /// It must be called within a tokio runtime. The servers ignore signals, so the caller must stop them.
 pub fn open(settings: &Settings, tls: &Tls, listeners: Listeners) -> io::Result<StartingServers> {
-    let Capacity { workers, api, admin } = Capacity::for_process(settings)?;
+    let FileBudget { workers, api, admin } = FileBudget::for_process(settings)?;
     let connections = [api, admin].map(Connections::new);
     let (gate, access) = (StartupGate::new(settings, tls), Arc::new(Access::new(settings)?));
     let [api_connections, admin_connections] = connections.each_ref();

@@ -4,7 +4,7 @@ use actix_web::HttpResponse;
 use actix_web::http::StatusCode;
 use serde::Serialize;
 use tombolo_actors::host::blocking;
-use tombolo_api::mount::MountRequest;
+use tombolo_api::mount::{MountRequest, Shortage};
 use tombolo_replication::access::Scope;
 
 use crate::body::{self, DOCUMENTS_BYTES_MAX};
@@ -53,7 +53,10 @@ pub(crate) async fn answer(
         rev: rev.as_deref(),
         error: error.as_ref(),
     });
-    Ok(reply::json(StatusCode::CREATED, &rows.collect::<Vec<_>>()))
+    let mut response = reply::json(StatusCode::CREATED, &rows.collect::<Vec<_>>());
+    let shortage = outcomes.iter().find_map(|outcome| outcome.error.as_ref()?.shortage);
+    Shortage::mark(&mut response, shortage);
+    Ok(response)
 }
 
 /// Writes the submissions in as many plans as they need, which is nearly always one.

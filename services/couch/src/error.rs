@@ -5,7 +5,7 @@ use actix_web::http::StatusCode;
 use actix_web::http::header::{HeaderValue, RETRY_AFTER};
 use serde::Serialize;
 use tombolo_actors::RequestError;
-use tombolo_api::mount::Refusal;
+use tombolo_api::mount::{Refusal, Shortage};
 use tombolo_datatypes::RevisionError;
 use tombolo_replication::access::Denial;
 use tombolo_replication::request::{ErrorCode, Failure};
@@ -24,12 +24,14 @@ pub(crate) struct CouchError {
     pub(crate) status: StatusCode,
     pub(crate) error: &'static str,
     pub(crate) reason: String,
+    #[serde(skip)]
+    pub(crate) shortage: Option<Shortage>,
 }
 
 impl CouchError {
     pub(crate) fn new(status: StatusCode, error: &'static str, reason: impl AsRef<str>) -> Self {
         let printable = reason.as_ref().chars().filter(|it| !it.is_control());
-        Self { status, error, reason: printable.take(REASON_CHARS_MAX).collect() }
+        Self { status, error, reason: printable.take(REASON_CHARS_MAX).collect(), shortage: None }
     }
 
     /// Creates an error with the status 400.
@@ -80,11 +82,13 @@ impl CouchError {
     /// Names the document, which may be one of many.
     pub(crate) fn in_document(self, id: Option<&str>) -> Self {
         let Some(id) = id else { return self };
-        Self::new(self.status, self.error, format!("{} (document {id:?})", self.reason))
+        let reason = format!("{} (document {id:?})", self.reason);
+        Self { shortage: self.shortage, ..Self::new(self.status, self.error, reason) }
     }
 
     pub(crate) fn response(&self) -> HttpResponse {
         let mut response = reply::json(self.status, self);
+        Shortage::mark(&mut response, self.shortage);
         if matches!(self.status, StatusCode::TOO_MANY_REQUESTS | StatusCode::SERVICE_UNAVAILABLE) {
             response.headers_mut().insert(RETRY_AFTER, HeaderValue::from_static("1"));
         }
@@ -106,7 +110,7 @@ impl From<Refusal> for CouchError {
             (_, StatusCode::SERVICE_UNAVAILABLE) => "service_unavailable",
             _ => code,
         };
-        Self::new(status, error, detail)
+        Self { shortage: Shortage::of_code(code), ..Self::new(status, error, detail) }
     }
 }
 

@@ -8,6 +8,7 @@ use std::sync::{Arc, Mutex};
 use tokio::sync::Notify;
 use tokio::time::{Instant, sleep};
 use tombolo_actors::host::reads::read_view;
+use tombolo_api::mount::Resource;
 use tombolo_datatypes::redis::{Draft, Kind};
 use tombolo_replication::{ItemKey, Key};
 use tombolo_storage::{StorageError, View};
@@ -54,6 +55,15 @@ impl Blocked {
         }
         self.changed.notify_one();
         Some(Waiter { blocked: self, places, ready })
+    }
+
+    pub(crate) fn resource(&self) -> Resource {
+        Resource::count(
+            "redis_blocked_keys",
+            "the keys that blocked Redis clients wait for",
+            "Let each client wait for fewer keys, or spread the clients over more regions.",
+        )
+        .at(lock(&self.queues).entries, BLOCKED_KEYS_MAX)
     }
 
     fn wake(&self, view: &View, places: &[Place], now_ms: u64) -> Result<(), StorageError> {

@@ -1,6 +1,7 @@
 //! All clients' requests, replies and messages share one budget of memory.
 
 use prometheus::IntGauge;
+use tombolo_api::mount::{Fills, Resource};
 
 /// The largest budget, however much memory the region has.
 const REDIS_CLIENTS_BYTES_MAX: usize = 1 << 30;
@@ -25,6 +26,17 @@ impl Budget {
 
     pub(crate) fn hold(&self, bytes: usize) -> Held {
         Held::new(&self.used, bytes)
+    }
+
+    pub(crate) fn resource(&self) -> Resource {
+        Resource::bytes(
+            "redis_memory",
+            "the buffers of Redis clients",
+            "Shorten pipelines, find the clients that read slowly, or give the region more memory.",
+        )
+        .set_by("region.memory_bytes_max")
+        .fills(Fills::InBursts)
+        .at(self.used.get(), self.bytes_max)
     }
 
     pub(crate) fn is_exceeded(&self) -> bool {

@@ -10,6 +10,7 @@ use std::sync::{Arc, Mutex};
 
 use tokio::sync::Notify;
 use tokio::time::{Instant, sleep, timeout_at};
+use tombolo_api::mount::Resource;
 use tombolo_causality::VersionVector;
 use tombolo_datatypes::redis::key_prefix;
 use tombolo_keyspace::matches;
@@ -109,6 +110,16 @@ impl Channels {
 
     pub(crate) fn pattern_bytes(&self) -> usize {
         bytes_of(&lock(&self.subscriptions)[By::Pattern as usize])
+    }
+
+    pub(crate) fn resources(&self) -> [Resource; 3] {
+        let [messages, bytes] = lock(&self.waiting).resources();
+        let patterns = Resource::bytes(
+            "redis_patterns",
+            "the patterns of Redis subscribers",
+            "Subscribe to channels by name, or let clients share their patterns.",
+        );
+        [messages, bytes, patterns.at(self.pattern_bytes(), CHANNEL_PATTERNS_BYTES_MAX)]
     }
 
     pub(crate) fn subscribers(&self, channel: &[u8]) -> usize {

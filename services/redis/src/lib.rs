@@ -32,7 +32,7 @@ use tokio::sync::RwLock;
 use tokio::task::{JoinHandle, spawn_local};
 use tombolo_actors::host::permits::ReadPermits;
 use tombolo_actors::{ForwardHandler, Region};
-use tombolo_api::mount::{Admission, Socket, SocketService};
+use tombolo_api::mount::{Admission, Resource, Socket, SocketService};
 
 use self::batch::{DATABASES, table_of};
 use self::blocked::Blocked;
@@ -94,6 +94,11 @@ impl Redis {
 impl SocketService for Redis {
     fn serve(self: Arc<Self>, socket: Socket, admission: Admission) -> LocalBoxFuture<'static, ()> {
         Box::pin(connection::serve(Arc::clone(&self.server), socket, admission))
+    }
+
+    fn resources(&self) -> Vec<Resource> {
+        let Server { budget, blocked, channels, .. } = &*self.server;
+        [budget.resource(), blocked.resource()].into_iter().chain(channels.resources()).collect()
     }
 }
 

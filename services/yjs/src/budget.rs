@@ -1,6 +1,7 @@
 //! A budget bounds a total that many tasks add to, such as the memory of all rooms. Its gauge is the total.
 
 use prometheus::core::{AtomicU64, GenericGauge};
+use tombolo_api::mount::Resource;
 
 use crate::close::Close;
 
@@ -31,6 +32,11 @@ impl Budget {
     pub(crate) fn reserve(&self, amount: usize) -> Result<Reservation, Close> {
         let mut reservation = Reservation { budget: self.clone(), amount: 0 };
         reservation.resize(amount).map(|()| reservation)
+    }
+
+    /// Gives `resource` this budget's use and limit.
+    pub(crate) fn report(&self, resource: Resource) -> Resource {
+        resource.at(self.used.get(), self.limit)
     }
 
     pub(crate) fn is_half_used(&self) -> bool {

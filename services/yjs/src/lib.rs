@@ -25,7 +25,7 @@ use actix_web::http::StatusCode;
 use futures_util::future::LocalBoxFuture;
 use percent_encoding::percent_decode_str;
 use tombolo_actors::{Region, RequestError};
-use tombolo_api::mount::{Mount, MountRequest, Refusal};
+use tombolo_api::mount::{Mount, MountRequest, Refusal, Resource};
 use tombolo_replication::Key;
 use tombolo_replication::access::Scope;
 
@@ -66,6 +66,10 @@ impl Mount for Yjs {
         Box::pin(async {
             self.connect(request).await.unwrap_or_else(|refusal| self.refuse(refusal))
         })
+    }
+
+    fn resources(&self) -> Vec<Resource> {
+        self.0.resources()
     }
 }
 

@@ -8,7 +8,7 @@ use tokio::sync::{Semaphore, mpsc};
 use tokio::task::spawn_local;
 use tombolo_actors::Region;
 use tombolo_actors::host::blocking;
-use tombolo_api::mount::Refusal;
+use tombolo_api::mount::{Refusal, Resource};
 use tombolo_protocol::Publication;
 use tombolo_replication::{ItemKey, Key, TableDefinition};
 
@@ -72,6 +72,29 @@ impl Rooms {
             }
         });
         rooms
+    }
+
+    pub(crate) fn resources(&self) -> Vec<Resource> {
+        let sockets = Resource::count(
+            "editor_sockets",
+            "the sockets of editors",
+            "Raise http.connections_max, or spread the editors over more regions.",
+        );
+        let rooms = Resource::count(
+            "editor_rooms",
+            "the rooms of editors",
+            "Spread the editors over more regions.",
+        );
+        let memory = Resource::bytes(
+            "editor_memory",
+            "the memory of editors' rooms",
+            "Spread the editors over more regions. A region with less than 8 GiB can also get more memory.",
+        );
+        vec![
+            self.sockets.report(sockets.set_by("http.connections_max")),
+            self.count.report(rooms),
+            self.memory.report(memory.set_by("region.memory_bytes_max")),
+        ]
     }
 
     /// Finds the room of an item, or opens it on this worker.

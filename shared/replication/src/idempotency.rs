@@ -15,7 +15,7 @@ use tombolo_datatypes::{JsonText, RegisterState};
 use tombolo_resolvers::{Siblings, VisibleItem, VisibleValue, WriteId};
 
 pub use self::identity::RequestIdentity;
-pub use self::ledger::{LedgerLimits, LedgerLookup, LedgerUse};
+pub use self::ledger::{LedgerLimits, LedgerLookup, LedgerUse, keys_are_on_disk};
 use crate::request::{Failure, Item, ItemValue, Returns, WrittenItem};
 use crate::tentative::Fate;
 use crate::{Body, Catalog, Change, ConflictRecord, ItemKey, TableDefinition, TableId};

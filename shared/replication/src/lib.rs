@@ -77,7 +77,7 @@ pub use reign::{
     Cut, GroupRefusal, GroupRule, Holder, Opening, Reconfiguration, Redundancy, Reign, ReignEnd,
     Takeover, successor,
 };
-pub use schema::{IndexDefinition, Schema, SchemaError};
+pub use schema::{INDEXES_MAX, IndexDefinition, Schema, SchemaError};
 pub use span_context::SpanContext;
 pub use strategy::{
     AckPolicy, Acks, GroupName, LeaderFollower, Preset, Quorum, SemiSync, Strategy, majority,

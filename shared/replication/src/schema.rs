@@ -10,7 +10,7 @@ use crate::request::Ttl;
 use crate::{FunctionName, TableName, TableShape};
 
 /// The most indexes of a table.
-const INDEXES_MAX: usize = 16;
+pub const INDEXES_MAX: usize = 16;
 /// The most fields of an index.
 const INDEX_FIELDS_MAX: usize = 8;
 /// The largest schema, by [`Schema::bytes`]. Every step of a failover carries it in an agreed change.

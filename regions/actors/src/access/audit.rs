@@ -16,7 +16,7 @@ use crate::host::clock::wall_us;
 use crate::host::{self, Thread};
 
 /// The most entries of one kind that wait for the disk.
-const AUDIT_QUEUE_MAX: usize = 1_024;
+pub const AUDIT_QUEUE_MAX: usize = 1_024;
 
 /// The longest time for which a response waits until its entry is durable.
 const DURABLE_WAIT: Duration = Duration::from_secs(1);
@@ -78,6 +78,12 @@ impl Audit {
     /// Returns the latest `limit` entries before `before_us`, the newest first. It blocks.
     pub fn read(&self, before_us: u64, limit: usize) -> io::Result<Vec<AuditEntry>> {
         audit::read(&*self.disk, before_us, limit)
+    }
+
+    /// Returns the number of entries in the fuller queue.
+    pub fn waiting(&self) -> usize {
+        let [actions, refusals] = &self.queues;
+        AUDIT_QUEUE_MAX - actions.capacity().min(refusals.capacity())
     }
 
     /// Returns the number of entries that could not be written.

@@ -163,6 +163,16 @@ impl Tokens {
         self.known.load().is_outdated
     }
 
+    /// Counts the tokens that are valid now.
+    pub fn count_valid(&self) -> usize {
+        self.known.load().set.count_valid(wall_ms())
+    }
+
+    /// Counts the records, with those of revoked and expired tokens.
+    pub fn count_records(&self) -> usize {
+        self.known.load().set.iter().len()
+    }
+
     /// Returns all records, by id.
     pub fn all(&self) -> Vec<Token> {
         self.known.load().set.iter().cloned().collect()

@@ -53,6 +53,11 @@ impl Region {
         timeout_at(deadline.min(Instant::now() + BATCH_DELAY_MAX), caught_up).await.ok();
     }
 
+    /// Returns the number of requests that wait for other regions.
+    pub fn waiting_requests(&self) -> usize {
+        self.settings().http.waiting_requests_max - self.0.wait_permits.available_permits()
+    }
+
     /// Creates a router for a request that waits up to `wait` for the changes in `required`.
     pub fn router(&self, required: VersionVector, wait: Duration, hop: Hop) -> ReadRouter {
         ReadRouter::new(required, monotonic_ms().saturating_add(ms(wait)), hop)

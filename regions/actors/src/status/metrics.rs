@@ -83,6 +83,8 @@ pub struct RegionMetrics {
     pub conflicts: IntCounter,
     /// Bytes of changes that wait for what they depend on.
     pub held_back_bytes: GenericGauge<AtomicU64>,
+    /// Memory of the largest item that was written since the last collection.
+    pub largest_item_bytes: GenericGauge<AtomicU64>,
     /// Spans compared in verifications that this region began.
     pub spans_compared: IntCounter,
     /// Items changed by joining a peer's state.
@@ -179,6 +181,7 @@ impl RegionMetrics {
             changes_remote: counter(),
             conflicts: counter(),
             held_back_bytes: gauge(),
+            largest_item_bytes: gauge(),
             spans_compared: counter(),
             states_joined: counter(),
             states_refused: counter(),

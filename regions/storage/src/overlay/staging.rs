@@ -100,6 +100,7 @@ impl Overlay {
 
     pub(super) fn stage_state(&mut self, item: &ItemKey, state: Arc<ItemState>) {
         self.tentative.update(item, &state);
+        self.largest_item_bytes = self.largest_item_bytes.max(state.footprint().bytes);
         if state.text().is_some() && self.staged_texts.last() != Some(item) {
             self.staged_texts.push(item.clone());
         }

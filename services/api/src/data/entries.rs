@@ -16,7 +16,7 @@ use crate::data::form::Form;
 use crate::data::item_json::VersionTexts;
 use crate::data::{item_json, items};
 use crate::http::reply::with_region_scope;
-use crate::problem::{Expected, Problem, Subject};
+use crate::problem::{Expected, Problem, Shortage, Subject};
 use crate::request::body::{BodyLimits, Media};
 use crate::request::context::ApiContext;
 use crate::request::entries::{self, Action, WriteEntry};
@@ -90,14 +90,18 @@ pub(crate) async fn batch(
         Err(problem) => Some(Err(problem)),
     });
     let mut versions = VersionTexts::default();
+    let mut shortage = None;
     let body = list("results", zip(&entries, results), |out, (entry, result)| match result {
         Ok(item) => add_result(out, &mut versions, entry, &item, Some(status(entry.action, &item))),
         Err(problem) => {
+            shortage = shortage.or(Shortage::of_code(problem.entry().code));
             add_refusal(out, entry, &problem);
             Ok(())
         }
     })?;
-    Ok(cx.responses.json(StatusCode::OK, body))
+    let mut reply = cx.responses.json(StatusCode::OK, body);
+    Shortage::mark(&mut reply, shortage);
+    Ok(reply)
 }
 
 /// Answers `POST /v1/reads`.

@@ -90,6 +90,7 @@ pub(crate) enum Route<'a> {
     Settings,
     Counts,
     Series,
+    Capacity,
     Verifications,
     Events,
     Tokens,
@@ -251,6 +252,7 @@ impl<'a> Route<'a> {
             ("settings", None, None, None) => Self::Settings,
             ("counts", None, None, None) => Self::Counts,
             ("series", None, None, None) => Self::Series,
+            ("capacity", None, None, None) => Self::Capacity,
             ("verifications", None, None, None) => Self::Verifications,
             ("events", None, None, None) => Self::Events,
             ("tokens", None, None, None) => Self::Tokens,
@@ -320,6 +322,7 @@ impl<'a> Route<'a> {
             | Self::Settings
             | Self::Counts
             | Self::Series
+            | Self::Capacity
             | Self::Verifications
             | Self::Events
             | Self::Tokens

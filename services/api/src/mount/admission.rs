@@ -18,7 +18,7 @@ use super::Refusal;
 use super::caller::stopping;
 use crate::access::{Access, Usage};
 use crate::http::connections::OpenConnection;
-use crate::problem::{AccessRefusal, Problem};
+use crate::problem::{AccessRefusal, Problem, Shortage};
 use crate::request::guard::CHECK_INTERVAL;
 use crate::telemetry::metrics::RequestMetrics;
 
@@ -85,6 +85,13 @@ impl Admission {
         self.requests.record_refusal(self.remote, principal.as_deref(), route, kind, &cause);
     }
 
+    /// Counts `commands` that the service has refused, if the error's `code` means a lack of room.
+    pub fn record_shortage(&self, code: &str, commands: usize) {
+        if let Some(shortage) = Shortage::of_code(code) {
+            self.requests.record_refused_commands(shortage, commands as u64);
+        }
+    }
+
     /// Waits until the current credential is revoked or has expired, or the server or the region stops.
     ///
     /// It also ends a plain connection once TLS is required.
@@ -124,6 +131,7 @@ impl Admission {
             let route = Some(Listener::Redis.name());
             self.requests.record_refusal(self.remote, principal, route, kind, &problem);
         }
+        self.record_shortage(problem.entry().code, 1);
         problem.into()
     }
 }

@@ -20,7 +20,7 @@ static PAGES: &[ResponseSpec] = &[
     html(404, "The page does not exist."),
 ];
 
-pub(super) static OPERATIONS: [OperationSpec; 8] = [
+pub(super) static OPERATIONS: [OperationSpec; 9] = [
     read(
         RouteClass::Cluster,
         "get_cluster",
@@ -51,6 +51,14 @@ pub(super) static OPERATIONS: [OperationSpec; 8] = [
         "region",
         "Get the last hour's latency by route and lag by link",
         &[json(200, "The series.", "Series")],
+        &[],
+    ),
+    read(
+        RouteClass::Capacity,
+        "get_capacity",
+        "region",
+        "Get the use of everything that can fill up, and the recent refusals for lack of room",
+        &[json(200, "The capacity.", "Capacity")],
         &[],
     ),
     read(

@@ -193,6 +193,7 @@ pub(super) fn all() -> Vec<(String, RefOr<Schema>)> {
     add::<settings::SettingsBody>(&mut all);
     add::<counts::CountsBody>(&mut all);
     add::<series::SeriesBody>(&mut all);
+    add::<crate::telemetry::capacity::CapacityReport>(&mut all);
     add::<events::EventsBody>(&mut all);
     add::<homes::HomeRequestBody>(&mut all);
     add::<homes::HomeBody>(&mut all);

@@ -11,7 +11,7 @@ use tombolo_causality::RegionId;
 use tombolo_replication::request::{ErrorCode, Failure};
 
 use super::table::{ProblemEntry, Retry};
-use super::{BadCredential, Limit, Problem, Subject};
+use super::{BadCredential, Limit, Problem, Shortage, Subject};
 use crate::http::reply::{ResponseHeaders, set_acks, with_global_scope, with_region_scope};
 
 /// The value of `WWW-Authenticate` for a request without a token (RFC 6750).
@@ -103,6 +103,7 @@ impl Problem {
         let body = serde_json::to_vec(&body).unwrap_or_default();
         let content_type = HeaderValue::from_static("application/problem+json");
         let mut reply = responses.reply(status, content_type, body);
+        Shortage::mark(&mut reply, Shortage::of_code(code));
         if retry == Retry::Later {
             let after_ms = match self {
                 Self::Limited { retry_after, .. } => {

@@ -10,6 +10,7 @@ use tombolo_actors::{Client, ForwardReply, ForwardRequest, HttpForm};
 use crate::http::entity_tags;
 use crate::http::route::{Route, RouteClass};
 use crate::http::vocabulary::PROTOCOL_4_PARAMETERS;
+use crate::problem::Shortage;
 use crate::request::ApiRequest;
 use crate::request::context::ApiContext;
 use crate::request::preferences::PREFER;
@@ -116,6 +117,8 @@ impl HttpForm for Sent<'_> {
 /// Converts a peer's reply into this region's response.
 pub(crate) fn from_forward_reply(cx: &ApiContext, reply: ForwardReply) -> HttpResponse {
     let status = StatusCode::from_u16(reply.status).unwrap_or(StatusCode::BAD_GATEWAY);
+    let shortage =
+        if status >= StatusCode::TOO_MANY_REQUESTS { shortage(&reply.body) } else { None };
     let mut response = HttpResponse::with_body(status, Bytes::from(reply.body).boxed());
     for (name, value) in reply.headers {
         if let (Ok(name), Ok(value)) = (HeaderName::try_from(name), HeaderValue::try_from(value)) {
@@ -123,7 +126,14 @@ pub(crate) fn from_forward_reply(cx: &ApiContext, reply: ForwardReply) -> HttpRe
         }
     }
     cx.responses.mark_forwarded(&mut response);
+    Shortage::mark(&mut response, shortage);
     response
+}
+
+/// Returns the shortage that a peer's problem names.
+fn shortage(body: &[u8]) -> Option<Shortage> {
+    let problem: serde_json::Value = serde_json::from_slice(body).ok()?;
+    Shortage::of_code(problem["code"].as_str()?)
 }
 
 /// Converts a response into the reply to a forwarded request.

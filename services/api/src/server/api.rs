@@ -4,6 +4,7 @@
 //! or middleware.
 
 mod admission;
+mod capacity;
 mod console_backend;
 mod follower;
 mod forwarded;
@@ -70,7 +71,7 @@ use crate::request::sessions::Sessions;
 use crate::request::{ApiRequest, Source};
 use crate::server::cors::Cors;
 use crate::server::send_budget::SendBudget;
-use crate::telemetry::metrics;
+use crate::telemetry::capacity::Capacity;
 use crate::telemetry::metrics::RequestMetrics;
 use crate::telemetry::series::Series;
 use crate::telemetry::traces::RequestSpan;
@@ -125,6 +126,7 @@ struct Shared {
     counts: Counts,
     events: EventLog,
     series: Series,
+    capacity: Capacity,
     send_budget: SendBudget,
     sessions: Sessions,
     requests: Arc<RequestMetrics>,
@@ -154,6 +156,7 @@ impl Api {
             counts: Counts::new(),
             events: EventLog::new(region.name()),
             series: Series::default(),
+            capacity: Capacity::new(),
             send_budget: SendBudget::new(settings.http.unsent_bytes_max),
             sessions: Sessions::new(&settings.cluster),
             requests: Arc::new(
@@ -206,6 +209,7 @@ impl Api {
         }
         let duration = now.saturating_duration_since(began);
         self.0.requests.record_request(class, verb, reply.status(), duration);
+        self.0.requests.record_shortage(class, &reply);
         unread::close_if_unread(reply, request.payload)
     }
 
@@ -275,7 +279,7 @@ impl Api {
         route: Route<'_>,
         verb: Verb,
     ) -> Result<HttpResponse, Problem> {
-        let Shared { cx, access, console, counts, series, requests, .. } = &*self.0;
+        let Shared { cx, access, console, counts, series, .. } = &*self.0;
         let is_read = verb.is_safe();
         match route {
             Route::Item { .. } if is_read => items::get(cx, request).await,
@@ -315,17 +319,8 @@ impl Api {
             Route::Settings => Ok(settings::list(cx)),
             Route::Counts => Ok(Box::pin(counts.get(cx, request.context.grant())).await),
             Route::Series => Ok(cx.responses.serialize(StatusCode::OK, &series.body())),
-            Route::Metrics => {
-                let tally = cx.tracer.tally();
-                Ok(metrics::get(
-                    &cx.region,
-                    cx.nodes.as_deref(),
-                    requests,
-                    &cx.connections,
-                    tally,
-                    &cx.responses,
-                ))
-            }
+            Route::Capacity => Ok(cx.responses.serialize(StatusCode::OK, &self.capacity())),
+            Route::Metrics => Ok(self.metrics()),
             Route::Digests => Box::pin(digests::get(cx, request)).await,
             Route::Verify => Box::pin(verify::run(cx)).await,
             Route::Events => {
@@ -355,11 +350,12 @@ impl Api {
         }
     }
 
-    /// Samples the series, records events and counts on demand, until the future is dropped.
+    /// Samples the series and the capacity, records events and counts on demand, until the future is dropped.
     pub(crate) async fn gather_statistics(self) {
         let Shared { cx, counts, series, requests, .. } = &*self.0;
         tokio::join!(
             series.run(&cx.region, requests),
+            self.sample_capacity(),
             counts.run(&cx.region),
             events::changes::record(&cx.region, &self.0.events),
             self.record_alarms(),

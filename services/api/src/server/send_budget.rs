@@ -15,6 +15,7 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tombolo_actors::SubmitError;
 
 use crate::problem::Problem;
+use crate::telemetry::capacity::{Fills, Resource};
 
 /// The size of a chunk. A response that fits in one is not counted.
 const CHUNK_BYTES: usize = 32 << 10;
@@ -37,6 +38,17 @@ impl SendBudget {
     /// Allows `bytes_max` in total, or one response of any size.
     pub(crate) fn new(bytes_max: usize) -> Self {
         Self { bytes_max, space: Arc::new(Semaphore::new(bytes_max)) }
+    }
+
+    pub(crate) fn resource(&self) -> Resource {
+        Resource::bytes(
+            "unsent_answers",
+            "the long answers that clients have not read",
+            "Find the slow clients, or raise http.unsent_bytes_max.",
+        )
+        .set_by("http.unsent_bytes_max")
+        .fills(Fills::InBursts)
+        .at(self.bytes_max - self.space.available_permits(), self.bytes_max)
     }
 
     /// Reserves space for a large response and splits it into chunks.

@@ -19,10 +19,11 @@ use prometheus::proto::MetricType;
 use tombolo_actors::{LinkStatus, Nodes, Region};
 use tombolo_tls::Tls;
 
-pub(crate) use self::requests::RequestMetrics;
+pub(crate) use self::requests::{ApplicationCounts, RequestMetrics};
 use self::samples::Samples;
 use crate::http::connections::Connections;
 use crate::http::reply::ResponseHeaders;
+use crate::telemetry::capacity::CapacityReport;
 use crate::telemetry::traces::TraceTally;
 
 /// The text format that every collector reads.
@@ -56,6 +57,8 @@ struct Scrape<'a> {
     /// Each listener's name and connections.
     connections: [(&'static str, &'a Connections); 2],
     tally: &'a TraceTally,
+    capacity: &'a CapacityReport,
+    applications: ApplicationCounts,
 }
 
 /// Answers `GET /metrics`. `connections` are those of the API listener and of the admin listener.
@@ -65,6 +68,7 @@ pub(crate) fn get(
     requests: &RequestMetrics,
     connections: &[Arc<Connections>; 2],
     tally: &TraceTally,
+    capacity: &CapacityReport,
     responses: &ResponseHeaders,
 ) -> HttpResponse {
     if let Some(nodes) = nodes.filter(|_| region.is_follower()) {
@@ -72,7 +76,16 @@ pub(crate) fn get(
     }
     let [applications, operators] = connections;
     let connections = [("api", &**applications), ("admin", &**operators)];
-    let scrape = Scrape { region, links: region.links(), requests, connections, tally };
+    let applications = requests.of_applications(region.metrics().redis_commands.get());
+    let scrape = Scrape {
+        region,
+        links: region.links(),
+        requests,
+        connections,
+        tally,
+        capacity,
+        applications,
+    };
     let own =
         catalog::of_region().map(|metric| encode(metric, |out| (metric.collect)(&scrape, out)));
     let page = own.collect::<String>()
@@ -126,7 +139,7 @@ mod tests {
 
     #[test]
     fn names_end_in_their_unit() {
-        const UNITS: [&str; 3] = ["_seconds", "_bytes", "_changes"];
+        const UNITS: [&str; 5] = ["_seconds", "_bytes", "_changes", "_ratio", "_level"];
         const COUNTS: [&str; 19] = [
             "_entries",
             "_nodes",

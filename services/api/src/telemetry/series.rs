@@ -40,13 +40,14 @@ impl Series {
         let mut ticks = interval_at(Instant::now() + period, period);
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         let mut sampler = Sampler::default();
-        let mut totals = Totals::read(requests);
+        let read = || Totals::read(requests.of_applications(region.metrics().redis_commands.get()));
+        let mut totals = read();
         loop {
             for _ in 0..SAMPLES {
                 ticks.tick().await;
                 sampler.sample(&region.links());
             }
-            let earlier = core::mem::replace(&mut totals, Totals::read(requests));
+            let earlier = core::mem::replace(&mut totals, read());
             let load = Some(totals.since(earlier));
             self.push(Point { load, ..sampler.finish(region.now_ms() / 1_000, requests) });
         }

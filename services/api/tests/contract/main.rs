@@ -6,6 +6,7 @@ mod backups;
 mod bodies;
 mod bounded_counters;
 mod caching;
+mod capacity;
 mod conditions;
 mod conflicts;
 mod connections;

@@ -13,7 +13,7 @@ use crate::openapi::check;
 use crate::support::{Running, call, refused};
 
 /// Asks until the report is `ready`, and checks it against the `OpenAPI` document.
-async fn report(running: &Running, path: &str, ready: impl Fn(&Value) -> bool) -> Value {
+pub(crate) async fn report(running: &Running, path: &str, ready: impl Fn(&Value) -> bool) -> Value {
     let document = call(running.admin, "GET", "/openapi.json", "", "").await.json();
     let poll = async {
         loop {
@@ -39,7 +39,7 @@ async fn reports_are_for_operators_and_hide_secrets() {
     let secret = settings.find(|setting| setting["key"] == "cluster.session_secret").unwrap();
     assert_eq!(secret["value"], "(hidden)");
     assert!(!all.to_string().contains("sesame"));
-    for path in ["/v1/settings", "/v1/counts", "/v1/series", "/v1/verifications"] {
+    for path in ["/v1/settings", "/v1/counts", "/v1/series", "/v1/capacity", "/v1/verifications"] {
         assert_eq!(running.get(path).await.refusal(), refused(404, "no_such_route"));
     }
     running.stop().await;

@@ -9,6 +9,7 @@ use core::time::Duration;
 use std::collections::HashSet;
 
 use tokio::time::Instant;
+use tombolo_api::mount::{Fills, Resource};
 use tombolo_causality::{RegionId, VersionVector};
 use tombolo_resp::Bytes;
 
@@ -50,6 +51,21 @@ impl Published {
 impl Waiting {
     pub(super) fn len(&self) -> usize {
         self.messages.len()
+    }
+
+    pub(super) fn resources(&self) -> [Resource; 2] {
+        let remedy = "Repair the link that `tombolo links` shows as lagging, or publish less.";
+        [
+            Resource::count(
+                "redis_waiting_messages",
+                "the Redis messages that wait for their publishers' writes",
+                remedy,
+            )
+            .at(self.len(), WAITING_MESSAGES_MAX),
+            Resource::bytes("redis_waiting_bytes", "the memory of waiting Redis messages", remedy)
+                .at(self.bytes, WAITING_MESSAGES_BYTES_MAX),
+        ]
+        .map(|resource| resource.fills(Fills::InBursts))
     }
 
     pub(super) fn next_deadline(&self) -> Option<Instant> {

@@ -118,7 +118,10 @@ impl Connection<'_> {
             let failure = executed.as_ref().err().map(|error| error.failure().outcome);
             self.history.record(table, region, session, failure);
         }
-        let effects = executed.map_err(|error| failed(&error))?;
+        let effects = executed.map_err(|error| {
+            self.admission.record_shortage(error.failure().code.name(), batch.units().len());
+            failed(&error)
+        })?;
         if !effects.publications.is_empty() {
             let after = self.history.writes(&region.view());
             self.server.publish(self.id, &after, effects.publications).await;

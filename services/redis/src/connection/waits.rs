@@ -31,6 +31,7 @@ impl Connection<'_> {
                 || blocking.keys.iter().filter_map(|key| Some((table, item_key(key)?))).collect();
             waiter = waiter.or_else(|| server.blocked.enter(places(), blocking.kind));
             let Some(waiter) = &waiter else {
+                self.admission.record_shortage("overloaded", 1);
                 return Ok(Reply::error("TRYAGAIN too many clients are blocked"));
             };
             counted.resize(1);

@@ -3,6 +3,7 @@
 //! Only folders with such a name are ever removed. Names of clusters and regions have no dots, so series can
 //! share a repository with each other and with manual backups.
 
+use tombolo_storage::backup::scheduled_prefix;
 use tombolo_storage::with_causes;
 
 use super::Repository;
@@ -24,7 +25,7 @@ pub(super) struct ScheduledBackup {
 
 impl Series {
     pub(super) fn new(cluster: &str, region: &str) -> Self {
-        Self { prefix: format!("scheduled.{cluster}.{region}.") }
+        Self { prefix: scheduled_prefix(cluster, region) }
     }
 
     pub(super) fn folder_at(&self, time_ms: u64) -> String {

@@ -11,6 +11,7 @@ mod backups;
 mod bounded;
 mod bounded_counters;
 mod breakers;
+mod capacity;
 mod clock_skew;
 mod clocks;
 mod collection;

@@ -23,7 +23,7 @@ use crate::support::{
 };
 
 /// Starts only `a`, as a cluster of its own.
-fn start_alone(change: &dyn Fn(&mut Settings)) -> Cluster {
+pub(crate) fn start_alone(change: &dyn Fn(&mut Settings)) -> Cluster {
     let mut cluster = Cluster::unstarted(Distance::None, &|settings| {
         settings.cluster.regions.retain(|member| member.name == settings.region.name);
         listen_for_redis(settings);

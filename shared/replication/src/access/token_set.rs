@@ -56,10 +56,14 @@ impl TokenSet {
         self.get(secret.id()).ok_or(TokenRefusal::Unknown)?.check(secret, now_ms)
     }
 
+    /// Counts the tokens that are neither revoked nor expired at `now_ms`.
+    pub fn count_valid(&self, now_ms: u64) -> usize {
+        self.iter().filter(|token| token.issued.is_some() && !token.has_expired(now_ms)).count()
+    }
+
     /// Returns true if another token may be issued at `now_ms`.
     pub fn has_room(&self, now_ms: u64) -> bool {
-        let valid = self.iter().filter(|it| it.issued.is_some() && !it.has_expired(now_ms));
-        valid.count() < Self::TOKENS_MAX && self.records.len() < Self::RECORDS_MAX
+        self.count_valid(now_ms) < Self::TOKENS_MAX && self.records.len() < Self::RECORDS_MAX
     }
 
     /// Returns the set with `tokens` joined in, or `None` if they bring nothing new. The result lacks the

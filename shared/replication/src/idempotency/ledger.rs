@@ -21,6 +21,11 @@ const RECORD_BYTES: usize = 320;
 /// The values of a response are always kept up to this size, which is below a record's overhead.
 const SMALL_BYTES_MAX: usize = 256;
 
+/// Returns true if all members keep their records on disk. Until then [`LedgerLimits::bytes_max`] bounds them.
+pub fn keys_are_on_disk(catalog: &Catalog) -> bool {
+    catalog.gate().allows(ON_DISK_PROTOCOL_MIN)
+}
+
 /// The bounds of a ledger.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct LedgerLimits {
@@ -37,11 +42,6 @@ impl Default for LedgerLimits {
 }
 
 impl LedgerLimits {
-    /// Returns the bound on [`LedgerUse::bytes`]. It ends once all members keep their records on disk.
-    pub fn bytes_max_under(self, catalog: &Catalog) -> Option<usize> {
-        (!catalog.gate().allows(ON_DISK_PROTOCOL_MIN)).then_some(self.bytes_max)
-    }
-
     /// Returns the size up to which the values of the next response are kept.
     pub fn room_for_values(self, used: LedgerUse) -> usize {
         (self.bytes_max / 2).saturating_sub(used.large_bytes + 1).max(SMALL_BYTES_MAX)
@@ -145,10 +145,10 @@ impl LedgerLookup {
             }
             is_reused = true;
         }
-        let bytes_max = self.limits.bytes_max_under(catalog);
+        let is_full = self.used.bytes + RECORD_BYTES > self.limits.bytes_max;
         if is_reused {
             Err(WriteRefusal::IdempotencyKeyReused)
-        } else if bytes_max.is_some_and(|max| self.used.bytes + RECORD_BYTES > max) {
+        } else if is_full && !keys_are_on_disk(catalog) {
             Err(WriteRefusal::TooManyIdempotencyKeys { retry_after_ms: self.first_expiry_ms })
         } else {
             Ok(None)

@@ -3,6 +3,7 @@
 use serde::Serialize;
 use tombolo_actors::Region;
 
+use crate::telemetry::capacity::FileSystem;
 use crate::telemetry::memory::resident_bytes;
 use crate::telemetry::series::Load;
 
@@ -27,10 +28,10 @@ pub(super) struct Resources {
     /// CPU time per second: 1 is one busy core.
     #[cfg_attr(test, schema(required))]
     cpu_cores: Option<f64>,
-    /// Requests for tables and items. Health checks and the console's calls do not count.
+    /// Requests for tables and items, and Redis commands. Health checks and the console's calls do not count.
     #[cfg_attr(test, schema(required))]
     requests_per_s: Option<f64>,
-    /// Those of them that got a status of 500 or above.
+    /// Those of them that got a status of 500 or above, or were refused for lack of room.
     #[cfg_attr(test, schema(required))]
     errors_per_s: Option<f64>,
 }
@@ -38,12 +39,10 @@ pub(super) struct Resources {
 impl Resources {
     pub(super) fn read(region: &Region, load: Option<Load>) -> Self {
         let settings = region.settings();
-        let disk = rustix::fs::statvfs(&settings.region.data_dir).ok();
+        let disk = FileSystem::of(&settings.region.data_dir);
         Self {
-            disk_free_bytes: disk.as_ref().map(|it| it.f_bavail.saturating_mul(it.f_frsize)),
-            disk_total_bytes: disk.as_ref().map(|it| {
-                (it.f_blocks.saturating_sub(it.f_bfree) + it.f_bavail).saturating_mul(it.f_frsize)
-            }),
+            disk_free_bytes: disk.map(|disk| disk.free_bytes),
+            disk_total_bytes: disk.map(|disk| disk.total_bytes),
             journal_bytes: region.journal_kept_bytes(),
             journal_bytes_max: settings.journal.journal_bytes_max,
             memory_bytes: resident_bytes(),

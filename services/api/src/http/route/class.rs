@@ -43,6 +43,7 @@ pub(crate) enum RouteClass {
     Settings,
     Counts,
     Series,
+    Capacity,
     Verifications,
     Events,
     Tokens,
@@ -60,7 +61,7 @@ pub(crate) enum RouteClass {
 
 impl RouteClass {
     /// All classes, in the order of the documentation and of their discriminants.
-    pub(crate) const ALL: [Self; 52] = [
+    pub(crate) const ALL: [Self; 53] = [
         Self::Tables,
         Self::Table,
         Self::Item,
@@ -100,6 +101,7 @@ impl RouteClass {
         Self::Settings,
         Self::Counts,
         Self::Series,
+        Self::Capacity,
         Self::Verifications,
         Self::Events,
         Self::Tokens,
@@ -157,6 +159,7 @@ impl RouteClass {
             Self::Settings => "/v1/settings",
             Self::Counts => "/v1/counts",
             Self::Series => "/v1/series",
+            Self::Capacity => "/v1/capacity",
             Self::Verifications => "/v1/verifications",
             Self::Events => "/v1/events",
             Self::Tokens => "/v1/tokens",
@@ -177,6 +180,11 @@ impl RouteClass {
     pub(crate) fn needs_data(self) -> bool {
         let path = self.template().replace(['{', '}'], "");
         Route::parse(&path, ListenerKind::Admin).is_some_and(Route::needs_data)
+    }
+
+    /// Returns true for the calls on tables and items that applications make.
+    pub(crate) fn is_for_applications(self) -> bool {
+        self.needs_data() && !self.is_admin_only()
     }
 
     /// Returns true below `/v1/`. Elsewhere browsers, probes and scrapers may add their own parameters.
@@ -201,6 +209,7 @@ impl RouteClass {
                 | Self::Settings
                 | Self::Counts
                 | Self::Series
+                | Self::Capacity
                 | Self::Verifications
                 | Self::Events
                 | Self::Audit
@@ -237,6 +246,7 @@ impl RouteClass {
             | Self::Settings
             | Self::Counts
             | Self::Series
+            | Self::Capacity
             | Self::Verifications
             | Self::Events
             | Self::Tokens
@@ -332,6 +342,7 @@ impl Route<'_> {
             Self::Settings => RouteClass::Settings,
             Self::Counts => RouteClass::Counts,
             Self::Series => RouteClass::Series,
+            Self::Capacity => RouteClass::Capacity,
             Self::Verifications => RouteClass::Verifications,
             Self::Events => RouteClass::Events,
             Self::Tokens => RouteClass::Tokens,

@@ -60,6 +60,7 @@ impl RouteClass {
             | Self::Settings
             | Self::Counts
             | Self::Series
+            | Self::Capacity
             | Self::Metrics => Rule::Scope(Scope::Monitor),
             // Messages name tables.
             Self::Events => Rule::Cluster(Scope::Monitor),

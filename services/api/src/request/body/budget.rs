@@ -17,6 +17,7 @@ use tombolo_topology::settings::MemoryShares;
 
 use super::{BodyLimits, declared_length};
 use crate::problem::Problem;
+use crate::telemetry::capacity::{Fills, Resource};
 
 /// A body up to this size counts as part of its connection.
 const SMALL_BODY_BYTES: usize = 2 << 10;
@@ -52,6 +53,13 @@ impl BodyBudget {
             uploading: Pool::new(shares.arriving_bytes / 2, refused),
             decoded: Pool::new(shares.decoded_bytes, refused),
         }
+    }
+
+    pub(crate) fn resources(&self) -> [Resource; 2] {
+        [
+            self.arriving.resource("arriving_bodies", "the bodies that are arriving"),
+            self.decoded.resource("decoded_requests", "the memory of running requests"),
+        ]
     }
 
     /// Reads the whole body once there is room. The caller keeps the reservation until it has answered.
@@ -94,6 +102,14 @@ impl Pool {
     fn new(bytes_max: usize, refused: &IntCounter) -> Self {
         let bytes_max = bytes_max.min(Semaphore::MAX_PERMITS);
         Self { bytes_max, room: Arc::new(Semaphore::new(bytes_max)), refused: refused.clone() }
+    }
+
+    fn resource(&self, name: &'static str, description: &'static str) -> Resource {
+        let remedy = "Send fewer large requests at once, or give the region more memory.";
+        Resource::bytes(name, description, remedy)
+            .set_by("region.memory_bytes_max")
+            .fills(Fills::InBursts)
+            .at(self.bytes_max - self.room.available_permits(), self.bytes_max)
     }
 
     async fn reserve(&self, bytes: usize, wait: Duration) -> Result<OwnedSemaphorePermit, Problem> {

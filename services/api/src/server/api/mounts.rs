@@ -81,6 +81,7 @@ impl Api {
         cors.add_headers_with_credentials(head.headers, &mut reply);
         let verb = Verb::from_method(head.method);
         requests.record_mounted(prefix, verb, reply.status(), began.elapsed());
+        requests.record_shortage(None, &reply);
         unread::close_if_unread(reply, request.inner.payload)
     }
 

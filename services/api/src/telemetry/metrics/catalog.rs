@@ -1,5 +1,6 @@
 //! The catalog lists all metrics by topic.
 
+mod capacity;
 mod data;
 mod editors;
 mod feed;
@@ -44,7 +45,8 @@ pub(super) static PROCESS: [ProcessMetric; 6] = [
 
 /// The metrics of a region with data, in the order of the page.
 pub(super) fn of_region() -> impl Iterator<Item = &'static Metric> {
-    let own = region::METRICS.iter().chain(&requests::METRICS).chain(&data::METRICS);
+    let own = region::METRICS.iter().chain(&capacity::METRICS);
+    let own = own.chain(&requests::METRICS).chain(&data::METRICS);
     let own = own.chain(&feed::METRICS).chain(&editors::METRICS).chain(&redis::METRICS);
     let own = own.chain(&resolvers::METRICS).chain(&texts::METRICS);
     own.chain(&links::METRICS).chain(&security::METRICS)

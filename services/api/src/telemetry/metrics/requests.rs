@@ -4,6 +4,7 @@ use core::fmt::Display;
 use core::net::SocketAddr;
 use std::time::{Duration, Instant};
 
+use actix_web::HttpResponse;
 use actix_web::http::StatusCode;
 use prometheus::{Histogram, IntCounter};
 use tombolo_actors::metrics::{WriteTimes, counter, durations};
@@ -11,7 +12,7 @@ use tombolo_replication::access::Principal;
 use tombolo_tls::Throttle;
 
 use crate::http::route::{RouteClass, Verb};
-use crate::problem::AccessRefusal;
+use crate::problem::{AccessRefusal, Shortage};
 
 pub(super) const STATUS_CLASSES: [&str; 5] = ["1xx", "2xx", "3xx", "4xx", "5xx"];
 
@@ -23,8 +24,22 @@ pub(crate) struct RequestMetrics {
     pub(super) reply: Histogram,
     /// The refused requests, by kind.
     pub(crate) refusals: [Throttle; AccessRefusal::ALL.len()],
+    /// Applications' requests that were refused for lack of room, by code.
+    shortages: [IntCounter; Shortage::CODES.len()],
+    /// Those of them that got no status of 500 or above.
+    shortages_below_500: IntCounter,
     /// Indexed by route, then by method. Unknown ones follow the known, and mounts come last.
     endpoints: Vec<Vec<EndpointMetrics>>,
+}
+
+/// The totals of applications' requests: those for tables and items, and Redis commands.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct ApplicationCounts {
+    pub(crate) requests: u64,
+    /// Those that got a status of 500 or above, or were refused for lack of room.
+    pub(crate) errors: u64,
+    /// Those that were refused for lack of room, in the order of [`Shortage::CODES`].
+    pub(crate) refused: [u64; Shortage::CODES.len()],
 }
 
 /// The instruments of one route and method.
@@ -53,6 +68,8 @@ impl RequestMetrics {
             parse: durations(),
             reply: durations(),
             refusals: Default::default(),
+            shortages: Shortage::CODES.map(|_| counter()),
+            shortages_below_500: counter(),
             endpoints: routes.map(EndpointMetrics::of_route).collect(),
         }
     }
@@ -120,16 +137,40 @@ impl RequestMetrics {
         self.reply.observe((now - times.durable).as_secs_f64());
     }
 
-    /// Returns the number of requests for tables and items, and of their server errors.
-    pub(crate) fn of_applications(&self) -> (u64, u64) {
+    /// Counts an application's request if `response` refuses it for lack of room. A mount has no `class`.
+    pub(crate) fn record_shortage(&self, class: Option<RouteClass>, response: &HttpResponse) {
+        if let Some(shortage) = Shortage::of_response(response)
+            && class.is_none_or(RouteClass::is_for_applications)
+        {
+            self.shortages[shortage.index()].inc();
+            if !response.status().is_server_error() {
+                self.shortages_below_500.inc();
+            }
+        }
+    }
+
+    /// Counts commands of a socket service that were refused for lack of room.
+    pub(crate) fn record_refused_commands(&self, shortage: Shortage, commands: u64) {
+        self.shortages[shortage.index()].inc_by(commands);
+        self.shortages_below_500.inc_by(commands);
+    }
+
+    /// Returns the totals, with the `commands` that Redis clients have sent.
+    pub(crate) fn of_applications(&self, commands: u64) -> ApplicationCounts {
+        let mut counts = ApplicationCounts {
+            requests: commands,
+            errors: self.shortages_below_500.get(),
+            refused: self.shortages.each_ref().map(IntCounter::get),
+        };
         let routes = RouteClass::ALL.iter().zip(&self.endpoints);
-        let routes = routes.filter(|(class, _)| class.needs_data() && !class.is_admin_only());
+        let routes = routes.filter(|(class, _)| class.is_for_applications());
         let mounts = &self.endpoints[RouteClass::ALL.len() + 1..];
-        let endpoints = routes.map(|(_, endpoints)| endpoints).chain(mounts).flatten();
-        endpoints.fold((0, 0), |(requests, errors), endpoint| {
+        for endpoint in routes.map(|(_, endpoints)| endpoints).chain(mounts).flatten() {
             let [.., failed] = &endpoint.by_class;
-            (requests + endpoint.durations.get_sample_count(), errors + failed.get())
-        })
+            counts.requests += endpoint.durations.get_sample_count();
+            counts.errors += failed.get();
+        }
+        counts
     }
 
     /// Returns the endpoints that have had a request.

@@ -5,7 +5,7 @@ use std::time::Instant;
 
 use rustix::time::{ClockId, clock_gettime};
 
-use crate::telemetry::metrics::RequestMetrics;
+use crate::telemetry::metrics::ApplicationCounts;
 
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(crate) struct Load {
@@ -24,8 +24,7 @@ pub(super) struct Totals {
 }
 
 impl Totals {
-    pub(super) fn read(metrics: &RequestMetrics) -> Self {
-        let (requests, errors) = metrics.of_applications();
+    pub(super) fn read(ApplicationCounts { requests, errors, .. }: ApplicationCounts) -> Self {
         let cpu = clock_gettime(ClockId::ProcessCPUTime);
         let cpu_s = cpu.tv_sec as f64 + cpu.tv_nsec as f64 / 1e9;
         Self { at: Instant::now(), requests, errors, cpu_s }
@@ -46,23 +45,40 @@ impl Totals {
 mod tests {
     use std::time::Duration;
 
+    use actix_web::HttpResponse;
+
     use super::*;
-    use crate::http::route::RouteClass::{ConsolePage, Item, Ready};
+    use crate::http::route::RouteClass::{Batch, ConsolePage, Item, Ready};
+    use crate::problem::Shortage;
+    use crate::telemetry::metrics::RequestMetrics;
 
     #[test]
-    fn the_load_counts_requests_for_data_and_only_server_errors() {
+    fn the_load_counts_requests_for_data_and_as_errors_faults_and_shortages() {
         let metrics = RequestMetrics::new();
-        let before = Totals { cpu_s: 1.0, ..Totals::read(&metrics) };
-        for (class, status) in
-            [(Item, 200_u16), (Item, 404), (Item, 503), (Ready, 503), (ConsolePage, 200)]
-        {
-            metrics.record_request(Some(class), None, status.try_into().unwrap(), Duration::ZERO);
+        let before = Totals { cpu_s: 1.0, ..Totals::read(metrics.of_applications(0)) };
+        for (class, status, code) in [
+            (Item, 200_u16, ""),
+            (Item, 404, "no_such_item"),
+            (Item, 503, "home_unavailable"),
+            (Item, 503, "overloaded"),
+            (Item, 429, "too_many_idempotency_keys"),
+            (Batch, 200, "storage_full"),
+            (Ready, 503, "not_ready"),
+            (ConsolePage, 429, "rate_limited"),
+        ] {
+            let mut response = HttpResponse::new(status.try_into().unwrap());
+            Shortage::mark(&mut response, Shortage::of_code(code));
+            metrics.record_request(Some(class), None, response.status(), Duration::ZERO);
+            metrics.record_shortage(Some(class), &response);
         }
+        metrics.record_refused_commands(Shortage::of_code("storage_full").unwrap(), 1);
+        let counts = metrics.of_applications(2);
+        assert_eq!(counts.refused, [1, 0, 2, 0, 1]);
         let after =
-            Totals { at: before.at + Duration::from_secs(2), cpu_s: 1.5, ..Totals::read(&metrics) };
+            Totals { at: before.at + Duration::from_secs(2), cpu_s: 1.5, ..Totals::read(counts) };
         assert_eq!(
             after.since(before),
-            Load { requests_per_s: 1.5, errors_per_s: 0.5, cpu_cores: 0.25 }
+            Load { requests_per_s: 4.0, errors_per_s: 2.5, cpu_cores: 0.25 }
         );
     }
 }

@@ -14,7 +14,7 @@ const STATE: &str = "monitor operate";
 const OPEN: &str = "nobody read write monitor operate";
 
 /// Methods, a path, and the callers beside `administer` who may make the call.
-const RULES: [(&str, &str, &str); 57] = [
+const RULES: [(&str, &str, &str); 58] = [
     ("GET", "/livez", OPEN),
     ("GET", "/readyz", OPEN),
     ("GET", "/", ANY),
@@ -49,6 +49,7 @@ const RULES: [(&str, &str, &str); 57] = [
     ("GET", "/v1/counts", "monitor"),
     ("GET", "/v1/digests", "monitor"),
     ("GET", "/v1/series", "monitor"),
+    ("GET", "/v1/capacity", "monitor"),
     ("GET", "/v1/events", "monitor"),
     ("GET", "/v1/cluster", "monitor"),
     ("GET", "/v1/settings", "monitor"),

@@ -144,13 +144,7 @@ pub(super) static METRICS: [Metric; 27] = [
         "tombolo_uncollected_changes",
         GAUGE,
         "Changes newer than the tombstone purge horizon. The region still keeps their tombstones.",
-        |scrape, out| {
-            let view = scrape.region.view();
-            let horizon = view.catalog().horizon();
-            let beyond =
-                view.vector().iter().map(|(replica, seq)| seq - horizon.get(&replica).min(seq));
-            out.value(&[], beyond.sum::<u64>());
-        },
+        |scrape, out| out.value(&[], scrape.region.view().uncollected_changes()),
     ),
     metric(
         "tombolo_items_forgotten_total",

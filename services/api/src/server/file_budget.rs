@@ -29,7 +29,7 @@ pub const UNAUTHENTICATED_DIVISOR: u64 = 8;
 const FILES_PER_WORKER: u64 = 4;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Capacity {
+pub(super) struct FileBudget {
     /// Threads that answer applications.
     pub(super) workers: usize,
     /// Connections of applications, divided equally among the workers.
@@ -46,8 +46,8 @@ struct TooFewFiles {
 const REMEDY: &str =
     "raise the limit with LimitNOFILE= in a systemd unit, or with ulimit -Hn in a shell";
 
-impl Capacity {
-    /// Computes and logs this process's capacity. Warns if it is below the settings.
+impl FileBudget {
+    /// Computes and logs this process's budget. Warns if it is below the settings.
     pub(super) fn for_process(settings: &Settings) -> io::Result<Self> {
         let files_max = getrlimit(Resource::Nofile).current.unwrap_or(u64::MAX);
         if files_max < FILES_MIN {
@@ -61,8 +61,8 @@ impl Capacity {
         // A node keeps half of its files for connections to the holder and to the database.
         let own_files =
             if settings.storage.url.is_some() { FILES_MIN.max(files_max / 2) } else { files_max };
-        let capacity = Self::within(own_files, requested, settings);
-        let Self { workers, api, admin } = capacity;
+        let budget = Self::within(own_files, requested, settings);
+        let Self { workers, api, admin } = budget;
         tracing::info!(files_max, api, admin, "connection limits");
         let connections_max = settings.http.connections_max;
         if api < connections_max {
@@ -77,7 +77,7 @@ impl Capacity {
                  {REMEDY}"
             );
         }
-        Ok(capacity)
+        Ok(budget)
     }
 
     fn within(files_max: u64, workers: usize, settings: &Settings) -> Self {
@@ -106,7 +106,7 @@ mod tests {
 
     fn within(files_max: u64, workers: usize) -> (usize, usize, usize) {
         let settings = Settings::for_region(RegionId::new("us-east").unwrap(), "/data");
-        let Capacity { workers, api, admin } = Capacity::within(files_max, workers, &settings);
+        let FileBudget { workers, api, admin } = FileBudget::within(files_max, workers, &settings);
         (workers, api, admin)
     }
 
@@ -124,15 +124,15 @@ mod tests {
     fn unauthenticated_connections_get_an_eighth_at_most() {
         let mut settings = Settings::for_region(RegionId::new("us-east").unwrap(), "/data");
         settings.replication.unauthenticated_connections_max = 10_000;
-        assert_eq!(Capacity::within(1_024, 2, &settings).api, 534);
-        assert_eq!(Capacity::within(4_096, 4, &settings).api, 3_136);
+        assert_eq!(FileBudget::within(1_024, 2, &settings).api, 534);
+        assert_eq!(FileBudget::within(4_096, 4, &settings).api, 3_136);
     }
 
     #[test]
     fn a_small_bound_of_the_settings_stays() {
         let mut settings = Settings::for_region(RegionId::new("us-east").unwrap(), "/data");
         settings.http.connections_max = 1;
-        assert_eq!(Capacity::within(64, 1, &settings).api, 1);
-        assert_eq!(Capacity::within(u64::MAX, 1, &settings).api, 1);
+        assert_eq!(FileBudget::within(64, 1, &settings).api, 1);
+        assert_eq!(FileBudget::within(u64::MAX, 1, &settings).api, 1);
     }
 }

@@ -1,0 +1,153 @@
+//! The capacity report shows how full each [`Resource`] is, and when it will be full.
+//!
+//! ```text
+//!  resources ─ every 5 s ─▶ histories ─▶ growth ─┬─▶ report ─▶ /v1/capacity, /metrics
+//!      └─────────────── at each call ────────────┘
+//! ```
+//!
+//! The region decides each level, so the alert, the console and `doctor` agree. Histories live in memory only.
+
+mod absences;
+mod assessment;
+mod history;
+mod machine;
+mod refusals;
+mod region;
+mod resource;
+
+use core::time::Duration;
+use std::collections::BTreeMap;
+use std::sync::{Mutex, MutexGuard, PoisonError};
+
+use serde::Serialize;
+use tokio::time::{Instant, sleep};
+use tombolo_actors::Region;
+use tombolo_actors::host::blocking;
+use tombolo_causality::RegionId;
+
+use self::absences::{Absences, Held};
+use self::assessment::Assessment;
+use self::history::{History, KEPT, Sample};
+pub(crate) use self::machine::FileSystem;
+use self::refusals::{RefusalHistory, Refusals};
+pub use self::resource::{Fills, Resource};
+use crate::telemetry::metrics::RequestMetrics;
+
+/// The time between two samples.
+const INTERVAL: Duration = Duration::from_secs(5);
+
+/// The use of everything that can fill up in a region.
+#[derive(Debug, Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = Capacity))]
+pub(crate) struct CapacityReport {
+    pub(crate) resources: Vec<Assessment>,
+    refusals: Refusals,
+    /// It is null unless a member stays away.
+    #[cfg_attr(test, schema(required))]
+    held: Option<Held>,
+    /// Each of those members, with the length of its absence.
+    #[serde(skip)]
+    pub(crate) absences: BTreeMap<RegionId, Duration>,
+}
+
+/// The recent samples of a region's resources.
+#[derive(Debug)]
+pub(crate) struct Capacity(Mutex<Samples>);
+
+#[derive(Debug)]
+struct Samples {
+    histories: BTreeMap<&'static str, History>,
+    /// The latest reading of the resources that are too slow for each report.
+    slow_resources: Vec<Resource>,
+    refusals: RefusalHistory,
+    absences: Absences,
+}
+
+impl Capacity {
+    pub(crate) fn new() -> Self {
+        Self(Mutex::new(Samples {
+            histories: BTreeMap::new(),
+            slow_resources: Vec::new(),
+            refusals: RefusalHistory::new(),
+            absences: Absences::default(),
+        }))
+    }
+
+    /// Samples until the future is dropped. `of_servers` reads the resources that the region does not own.
+    pub(crate) async fn run(
+        &self,
+        region: &Region,
+        requests: &RequestMetrics,
+        of_servers: impl Fn() -> Vec<Resource>,
+    ) {
+        let sample = async {
+            loop {
+                self.sample(region, requests, of_servers());
+                sleep(INTERVAL).await;
+            }
+        };
+        // The backups may lie on a network's disk, whose stall must not stop the other samples.
+        let read_slow_resources = async {
+            loop {
+                let region = region.clone();
+                match blocking(move || machine::slow_resources(&region)).await {
+                    Ok(resources) => self.samples().slow_resources = resources,
+                    Err(error) => tracing::warn!(%error, "cannot measure open files and backups"),
+                }
+                sleep(INTERVAL).await;
+            }
+        };
+        tokio::join!(sample, read_slow_resources);
+    }
+
+    fn sample(&self, region: &Region, requests: &RequestMetrics, of_servers: Vec<Resource>) {
+        let resources = self.read(region, of_servers);
+        let mut samples = self.samples();
+        let now = Instant::now();
+        for Resource { name, used, .. } in resources {
+            samples.histories.entry(name).or_default().push(Sample { at: now, value: used });
+        }
+        samples.refusals.push(now, requests.of_applications(region.metrics().redis_commands.get()));
+        samples.absences.update(region, now);
+    }
+
+    pub(crate) fn report(
+        &self,
+        region: &Region,
+        requests: &RequestMetrics,
+        of_servers: Vec<Resource>,
+    ) -> CapacityReport {
+        let resources = self.read(region, of_servers);
+        let mut samples = self.samples();
+        let now = Instant::now();
+        let absences = samples.absences.update(region, now);
+        // The time before a member left would dilute the growth since then.
+        let absent_for = absences.values().max().copied().unwrap_or(KEPT);
+        let assess = |resource: Resource| {
+            let is_held = region::GROW_WHILE_HELD.contains(&resource.name);
+            let history = samples.histories.entry(resource.name).or_default();
+            Assessment::new(resource, history, now, if is_held { absent_for } else { KEPT })
+        };
+        let resources: Vec<_> = resources.into_iter().map(assess).collect();
+        CapacityReport {
+            held: Held::new(&absences, region.view().uncollected_changes(), &resources),
+            refusals: samples
+                .refusals
+                .until(requests.of_applications(region.metrics().redis_commands.get())),
+            resources,
+            absences,
+        }
+    }
+
+    fn read(&self, region: &Region, of_servers: Vec<Resource>) -> Vec<Resource> {
+        let mut resources = machine::resources(region);
+        resources.extend(&self.samples().slow_resources);
+        resources.extend(region::resources(region).chain(of_servers));
+        resources.retain(|resource| resource.limit > 0);
+        resources
+    }
+
+    fn samples(&self) -> MutexGuard<'_, Samples> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}

@@ -1,0 +1,131 @@
+//! A member that stays away holds collection, so the other regions fill up.
+//!
+//! They keep deleted and expired items, the tombstones inside items, and the journal for it. A link may pass
+//! from `down` to `needs_snapshot` meanwhile, so the absence has its own start.
+
+use core::time::Duration;
+use std::collections::BTreeMap;
+
+use serde::Serialize;
+use tokio::time::Instant;
+use tombolo_actors::{Impairment, LinkState, Region};
+use tombolo_causality::RegionId;
+
+use super::assessment::Assessment;
+use super::region::GROW_WHILE_HELD;
+
+/// A shorter absence is a restart, unless collections are more frequent.
+const GRACE: Duration = Duration::from_mins(1);
+
+/// Each absent member, with the time at which it was noticed and its absence until then.
+#[derive(Debug, Default)]
+pub(super) struct Absences(BTreeMap<RegionId, (Instant, Duration)>);
+
+/// Members that stay away. This region keeps deleted and expired items, tombstones and journal for them, until
+/// they return or are removed.
+#[derive(Debug, Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = HeldCollection))]
+pub(crate) struct Held {
+    members: Vec<String>,
+    /// The longest of their absences, at most the time since this region started.
+    since_s: u64,
+    /// The writes that collection has not passed. A transaction or a batch counts once.
+    uncollected_items: u64,
+    /// The names of the resources that grow meanwhile.
+    resources: Vec<&'static str>,
+    /// The one of them that will be full first, or else the first.
+    resource: &'static str,
+    /// The time until then. It is null if none grows steadily.
+    #[cfg_attr(test, schema(required))]
+    full_in_s: Option<u64>,
+}
+
+impl Absences {
+    /// Returns the members that hold collection, each with the length of its absence.
+    pub(super) fn update(&mut self, region: &Region, now: Instant) -> BTreeMap<RegionId, Duration> {
+        let members = region.members();
+        let mut absent = BTreeMap::new();
+        for link in region.links() {
+            let is_member = members.listed().iter().any(|member| member.region == link.peer);
+            let before_ms = match link.state {
+                _ if !is_member || !region.is_member() => continue,
+                LinkState::Up | LinkState::Lagging => match link.impairment {
+                    None | Some(Impairment::Stopping) => continue,
+                    Some(_) => 0,
+                },
+                _ => region.now_ms().saturating_sub(link.since_ms),
+            };
+            let known = self.0.get(&link.peer).copied();
+            absent.insert(link.peer, known.unwrap_or((now, Duration::from_millis(before_ms))));
+        }
+        self.0 = absent;
+        let grace = GRACE.min(region.settings().items.removals_forgotten_every);
+        let lengths =
+            self.0.iter().map(|(peer, (noticed, before))| (*peer, now - *noticed + *before));
+        lengths.filter(|(_, length)| *length >= grace).collect()
+    }
+}
+
+impl Held {
+    /// Returns `None` if nobody is absent.
+    pub(super) fn new(
+        absences: &BTreeMap<RegionId, Duration>,
+        uncollected_items: u64,
+        assessments: &[Assessment],
+    ) -> Option<Self> {
+        let since_s = absences.values().max()?.as_secs();
+        let growing: Vec<_> = assessments
+            .iter()
+            .filter(|resource| GROW_WHILE_HELD.contains(&resource.name))
+            .collect();
+        // A full journal drops its oldest segments, and must not hide a disk that is still filling.
+        let time_left = |resource: &Assessment| resource.full_in_s.filter(|left_s| *left_s > 0);
+        let first =
+            growing.iter().min_by_key(|resource| time_left(resource).unwrap_or(u64::MAX))?;
+        Some(Self {
+            members: absences.keys().map(ToString::to_string).collect(),
+            since_s,
+            uncollected_items,
+            resources: growing.iter().map(|resource| resource.name).collect(),
+            resource: first.name,
+            full_in_s: first.full_in_s,
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::{Value, json};
+
+    use super::super::Resource;
+    use super::super::history::{History, KEPT};
+    use super::*;
+
+    fn held(forecasts: [(&'static str, Option<u64>); 3]) -> Value {
+        let assessments = forecasts.map(|(name, full_in_s)| {
+            let resource = Resource::bytes(name, "x", "X.").at(1, 2);
+            let mut assessment =
+                Assessment::new(resource, &History::default(), Instant::now(), KEPT);
+            assessment.full_in_s = full_in_s;
+            assessment
+        });
+        let absences = [("b", 70), ("c", 90)]
+            .map(|(name, s)| (RegionId::new(name).unwrap(), Duration::from_secs(s)));
+        json!(Held::new(&absences.into(), 7, &assessments))
+    }
+
+    #[test]
+    fn held_collection_names_the_resource_that_fills_first() {
+        assert_eq!(
+            held([("disk", Some(900)), ("journal", Some(300)), ("tables", Some(1))]),
+            json!({
+                "members": ["b", "c"], "since_s": 90, "uncollected_items": 7,
+                "resources": ["disk", "journal"], "resource": "journal", "full_in_s": 300,
+            })
+        );
+        for (disk, journal) in [(Some(900), Some(0)), (Some(900), None), (None, None)] {
+            let held = held([("disk", disk), ("journal", journal), ("tables", None)]);
+            assert_eq!(json!([held["resource"], held["full_in_s"]]), json!(["disk", disk]));
+        }
+    }
+}

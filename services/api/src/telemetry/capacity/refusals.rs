@@ -1,0 +1,88 @@
+//! The report counts the recent requests that were refused for lack of room.
+
+use core::time::Duration;
+use std::collections::{BTreeMap, VecDeque};
+
+use serde::Serialize;
+use tokio::time::Instant;
+
+use crate::problem::Shortage;
+use crate::telemetry::metrics::ApplicationCounts;
+
+const WINDOW: Duration = Duration::from_mins(5);
+
+/// The counts at each sample within the window, oldest first.
+#[derive(Debug)]
+pub(super) struct RefusalHistory {
+    /// The counts at the start of the window.
+    before: ApplicationCounts,
+    samples: VecDeque<(Instant, ApplicationCounts)>,
+}
+
+/// The recent requests of applications, and those that were refused for lack of room.
+#[derive(Debug, PartialEq, Eq, Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+pub(super) struct Refusals {
+    /// The period of these numbers. A younger region counts from its start.
+    window_s: u64,
+    /// Requests for tables and items, and Redis commands.
+    requests: u64,
+    /// A batch counts once if any of its entries was refused.
+    refused: u64,
+    /// The refused requests by their code.
+    codes: BTreeMap<&'static str, u64>,
+}
+
+impl RefusalHistory {
+    pub(super) fn new() -> Self {
+        Self { before: ApplicationCounts::default(), samples: VecDeque::new() }
+    }
+
+    pub(super) fn push(&mut self, now: Instant, counts: ApplicationCounts) {
+        while let Some((_, oldest)) = self.samples.pop_front_if(|(at, _)| now - *at >= WINDOW) {
+            self.before = oldest;
+        }
+        self.samples.push_back((now, counts));
+    }
+
+    pub(super) fn until(&self, latest: ApplicationCounts) -> Refusals {
+        let mut codes = BTreeMap::new();
+        for (index, code) in Shortage::CODES.into_iter().enumerate() {
+            if let refused @ 1.. = latest.refused[index].saturating_sub(self.before.refused[index])
+            {
+                codes.insert(code, refused);
+            }
+        }
+        Refusals {
+            window_s: WINDOW.as_secs(),
+            requests: latest.requests.saturating_sub(self.before.requests),
+            refused: codes.values().sum(),
+            codes,
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn refusals_leave_the_report_after_five_minutes() {
+        let start = Instant::now();
+        let mut history = RefusalHistory::new();
+        let mut report_at = |s: u64| {
+            let refused = [s.min(100), 0, 0, 0, 0];
+            let counts = ApplicationCounts { requests: 10 * s, errors: 0, refused };
+            history.push(start + Duration::from_secs(s), counts);
+            history.until(counts)
+        };
+        let expected = |requests, refused| {
+            let codes = [("overloaded", refused)].into_iter().filter(|_| refused > 0).collect();
+            Refusals { window_s: 300, requests, refused, codes }
+        };
+        assert_eq!(report_at(60), expected(600, 60));
+        assert_eq!(report_at(100), expected(1_000, 100));
+        assert_eq!(report_at(360), expected(3_000, 40));
+        assert_eq!(report_at(400), expected(3_000, 0));
+    }
+}

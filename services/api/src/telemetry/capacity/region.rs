@@ -1,0 +1,147 @@
+//! These resources belong to the region's storage, to its queues and to the cluster's catalog.
+
+use tombolo_actors::{AUDIT_QUEUE_MAX, Region};
+use tombolo_replication::access::TokenSet;
+use tombolo_replication::{Catalog, Exceptions, INDEXES_MAX, Membership, Streams};
+
+use super::resource::{Fills, Resource};
+
+/// The resources that grow while a member is away.
+pub(super) const GROW_WHILE_HELD: [&str; 3] = ["disk", "journal", "largest_item"];
+
+/// A state transfer carries no larger item.
+const TRANSFERRED_ITEM_BYTES: u64 = 512 << 20;
+/// The shares of the caches and queues leave a quarter of the memory to everything else.
+const UNSHARED_MEMORY_DIVISOR: u64 = 4;
+/// A vector never loses an entry, so it warns early.
+const VECTOR_WARNING_PERCENT: u64 = 50;
+
+pub(super) fn resources(region: &Region) -> impl Iterator<Item = Resource> {
+    storage(region).into_iter().chain(catalog(region)).chain(queues(region))
+}
+
+fn storage(region: &Region) -> Vec<Resource> {
+    let settings = region.settings();
+    let metrics = region.metrics();
+    let view = region.view();
+    let unshared_bytes = settings.memory_bytes_max().unwrap_or(u64::MAX) / UNSHARED_MEMORY_DIVISOR;
+    let key_bytes = if keys_are_on_disk(view.catalog()) { 0 } else { view.ledger_use().bytes };
+    vec![
+        Resource::bytes(
+            "journal",
+            "the journal",
+            "Bring back or remove the member that is behind, or raise journal.journal_bytes_max. \
+             At the limit, that member will need a state transfer.",
+        )
+        .set_by("journal.journal_bytes_max")
+        .fills(Fills::WithTime)
+        .at(region.journal_kept_bytes(), settings.journal.journal_bytes_max),
+        Resource::bytes(
+            "largest_item",
+            "the memory of the largest item, with its tombstones",
+            "Bring back or remove a member that is away, so that tombstones are collected. \
+             Otherwise split the item, or give the region more memory.",
+        )
+        .set_by("region.memory_bytes_max")
+        .fills(Fills::WithTime)
+        .at(metrics.largest_item_bytes.get(), unshared_bytes.min(TRANSFERRED_ITEM_BYTES)),
+        Resource::bytes(
+            "idempotency_keys",
+            "the memory of idempotency keys in a member with 0.3.0 or earlier",
+            "Upgrade all members, or raise requests.idempotency_bytes_max in each.",
+        )
+        .set_by("requests.idempotency_bytes_max")
+        .fills(Fills::WithTime)
+        .at(key_bytes, settings.requests.idempotency_bytes_max),
+        Resource::count(
+            "version_vector",
+            "the entries of the version vector",
+            "Stop a region that keeps restarting, and bring back or remove a member that is away. \
+             Only an export into a new cluster frees entries.",
+        )
+        .fills(Fills::WithTime)
+        .warns_at_percent(VECTOR_WARNING_PERCENT)
+        .at(view.vector().len(), Streams::REPLICAS_MAX),
+        Resource::count(
+            "quarantine",
+            "the quarantined changes",
+            "Send clients to a region that has applied them, and report the reason that the log gives.",
+        )
+        .fills(Fills::WithTime)
+        .at(view.exceptions().len(), Exceptions::CHANGES_MAX),
+    ]
+}
+
+fn catalog(region: &Region) -> Vec<Resource> {
+    let view = region.view();
+    let catalog = view.catalog();
+    let indexes = catalog.iter().map(|table| table.shape.schema.indexes.len()).max();
+    vec![
+        Resource::count(
+            "tables",
+            "the tables",
+            "Drop unused tables, or let users share a table by key prefixes.",
+        )
+        .fills(Fills::WithTime)
+        .at(catalog.len(), Catalog::TABLES_MAX),
+        Resource::count("indexes", "the indexes of the table with the most", "Drop unused indexes.")
+            .fills(Fills::ByOperators)
+            .at(indexes.unwrap_or(0), INDEXES_MAX),
+        Resource::count("resolvers", "the custom resolvers", "Delete unused resolvers.")
+            .fills(Fills::ByOperators)
+            .at(catalog.functions().len(), Catalog::FUNCTIONS_MAX),
+        Resource::count("members", "the members", "Remove the members that are gone.")
+            .fills(Fills::ByOperators)
+            .at(region.members().listed().len(), Membership::MEMBERS_MAX),
+        Resource::count(
+            "tokens",
+            "the valid tokens",
+            "Revoke unused tokens, and give users and devices JWTs instead.",
+        )
+        .fills(Fills::WithTime)
+        .at(region.tokens().count_valid(), TokenSet::TOKENS_MAX),
+        Resource::count(
+            "token_records",
+            "the tokens, with revoked and expired ones",
+            "Give new tokens an expiry, or use JWTs. A revoked token without an expiry counts for ever.",
+        )
+        .fills(Fills::WithTime)
+        .at(region.tokens().count_records(), TokenSet::RECORDS_MAX),
+    ]
+}
+
+fn queues(region: &Region) -> Vec<Resource> {
+    let settings = region.settings();
+    vec![
+        Resource::count(
+            "feeds",
+            "the streams of the change feed and the live feeds of devices",
+            "Raise changes.streams_max and http.connections_max, or spread the clients over more regions.",
+        )
+        .set_by("changes.streams_max")
+        .at(region.feed_consumers(), settings.changes.streams_max),
+        Resource::count(
+            "waiting_requests",
+            "the requests that wait for other regions",
+            "Check `tombolo links`. If they are healthy, raise http.waiting_requests_max.",
+        )
+        .set_by("http.waiting_requests_max")
+        .fills(Fills::InBursts)
+        .at(region.waiting_requests(), settings.http.waiting_requests_max),
+        Resource::bytes(
+            "held_back_changes",
+            "the received changes that wait for their causes",
+            "Repair the link that `tombolo links` shows as down or lagging.",
+        )
+        .set_by("replication.held_back_bytes_max")
+        .fills(Fills::InBursts)
+        .at(region.metrics().held_back_bytes.get(), settings.replication.held_back_bytes_max),
+        Resource::count(
+            "audit_queue",
+            "the audit entries that wait for the disk",
+            "Check the disk, and stop a client that floods the admin listener.",
+        )
+        .fills(Fills::InBursts)
+        .at(region.audit().waiting(), AUDIT_QUEUE_MAX),
+    ]
+}

@@ -1,0 +1,90 @@
+//! These tests check the report of what can fill up, and its count of refusals.
+
+use std::time::Duration;
+
+use serde_json::{Value, json};
+use tombolo_actors::NewToken;
+use tombolo_replication::access::{Grant, RequestLimits};
+
+use crate::reports::report;
+use crate::support::{Running, call, refused};
+
+async fn capacity(running: &Running) -> Value {
+    report(running, "/v1/capacity", |_| true).await
+}
+
+async fn resource(running: &Running, name: &str) -> Value {
+    let capacity = capacity(running).await;
+    let mut resources = capacity["resources"].as_array().unwrap().iter();
+    resources.find(|resource| resource["name"] == name).unwrap().clone()
+}
+
+#[actix_rt::test]
+async fn idempotency_keys_warn_before_they_are_refused() {
+    let running =
+        Running::start_partitioned(|settings| settings.requests.idempotency_bytes_max = 8_000)
+            .await;
+    let mut levels = Vec::new();
+    let mut accepted = 0;
+    loop {
+        let headers = format!("Content-Type: application/json\r\nIdempotency-Key: {accepted}\r\n");
+        let reply = running.call("PUT", "/v1/tables/before/items/k", &headers, "1").await;
+        if reply.status >= 400 {
+            assert_eq!(reply.refusal(), refused(429, "too_many_idempotency_keys"));
+            break;
+        }
+        accepted += 1;
+        assert!(accepted < 100, "nothing was refused");
+        levels.push(resource(&running, "idempotency_keys").await["level"].take());
+    }
+    levels.dedup();
+    assert_eq!(json!(levels), json!(["ok", "warning", "critical"]));
+    let codes = json!({"too_many_idempotency_keys": 1});
+    assert_eq!(
+        capacity(&running).await["refusals"],
+        json!({"window_s": 300, "requests": accepted + 1, "refused": 1, "codes": codes})
+    );
+    let metrics = call(running.admin, "GET", "/metrics", "", "").await;
+    for line in [
+        "tombolo_capacity_level{resource=\"idempotency_keys\"} 2",
+        "tombolo_capacity_refusals_total{code=\"too_many_idempotency_keys\"} 1",
+    ] {
+        assert!(metrics.text().lines().any(|found| found == line), "{line}");
+    }
+    running.stop().await;
+}
+
+#[actix_rt::test]
+async fn an_absent_member_is_named_and_waiting_for_it_is_no_lack_of_room() {
+    let running = Running::start_partitioned(|settings| {
+        settings.items.removals_forgotten_every = Duration::from_millis(100);
+        settings.replication.definition_timeout = Duration::from_millis(750);
+    })
+    .await;
+    running.define_pending("reg", r#"{"type":"register"}"#).await;
+    let capacity = report(&running, "/v1/capacity", |report| !report["held"].is_null()).await;
+    assert_eq!(capacity["held"]["members"], json!(["eu-west"]));
+    assert_eq!(capacity["refusals"]["refused"], 0);
+    assert_eq!(resource(&running, "tables").await["used"], 2);
+    running.stop().await;
+}
+
+#[actix_rt::test]
+async fn a_revoked_token_still_counts_among_the_records() {
+    let running = Running::start().await;
+    let tokens = running.region().tokens();
+    let new = || NewToken {
+        name: "job".to_owned(),
+        grant: Grant::ALL,
+        limits: RequestLimits::default(),
+        lifetime: None,
+    };
+    tokens.create(new()).await.unwrap();
+    let revoked = tokens.create(new()).await.unwrap();
+    tokens.revoke(revoked.id()).await.unwrap();
+    for (name, used, limit) in [("tokens", 1, 10_000), ("token_records", 2, 100_000)] {
+        let resource = resource(&running, name).await;
+        assert_eq!(json!([resource["used"], resource["limit"]]), json!([used, limit]), "{name}");
+    }
+    running.stop().await;
+}
