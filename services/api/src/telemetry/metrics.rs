@@ -71,9 +71,6 @@ pub(crate) fn get(
     capacity: &CapacityReport,
     responses: &ResponseHeaders,
 ) -> HttpResponse {
-    if let Some(nodes) = nodes.filter(|_| region.is_follower()) {
-        return get_for_node(nodes, region.tls());
-    }
     let [applications, operators] = connections;
     let connections = [("api", &**applications), ("admin", &**operators)];
     let applications = requests.of_applications(region.metrics().redis_commands.get());

@@ -16,6 +16,9 @@ impl Api {
     /// Answers `GET /metrics`.
     pub(super) fn metrics(&self) -> HttpResponse {
         let Shared { cx, requests, .. } = &*self.0;
+        if let Some(nodes) = cx.nodes.as_deref().filter(|_| cx.region.is_follower()) {
+            return metrics::get_for_node(nodes, cx.region.tls());
+        }
         metrics::get(
             &cx.region,
             cx.nodes.as_deref(),
