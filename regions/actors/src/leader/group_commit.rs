@@ -81,7 +81,7 @@ impl LeaderActor {
     fn publish(&mut self, closed: PendingGroup, end: JournalPosition, ctx: &mut Context<Self>) {
         let now = instant();
         let sealed = self.overlay.publish(&closed.group, end);
-        self.record_sizes();
+        self.record_largest_item();
         if let writes @ 1.. = closed.group.void_writes {
             self.metrics.void_writes.inc_by(writes);
             tracing::warn!(
@@ -107,7 +107,7 @@ impl LeaderActor {
     }
 
     /// Publishes the size that only the leader knows.
-    pub(super) fn record_sizes(&self) {
+    pub(super) fn record_largest_item(&self) {
         self.metrics.largest_item_bytes.set(self.overlay.largest_item_bytes() as u64);
     }
 

@@ -2,6 +2,7 @@
 
 use tombolo_actors::{AUDIT_QUEUE_MAX, Region};
 use tombolo_replication::access::TokenSet;
+use tombolo_replication::idempotency::keys_are_on_disk;
 use tombolo_replication::{Catalog, Exceptions, INDEXES_MAX, Membership, Streams};
 
 use super::resource::{Fills, Resource};
