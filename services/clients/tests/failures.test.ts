@@ -27,21 +27,23 @@ const refuse = (status: number, code: string): Fault => {
     return () => Promise.resolve(Response.json(problem, { status }));
 };
 
-/** Returns a client whose requests meet these faults in turn, and the region and key of each write. */
+/** Returns a client whose requests meet these faults in turn, and the region, key and key's life of each write. */
 function behind(faults: Fault[], options: ClientOptions = {}) {
     const regions: number[] = [];
     const used = new Set<string | null>();
+    const lives: (string | null)[] = [];
     const db = new Client(cluster.urls, {
         ...options,
         fetch: (url, init) => {
             if (init.method !== "GET") {
                 regions.push(cluster.urls.indexOf(new URL(url).origin));
                 used.add(new Headers(init.headers).get("Idempotency-Key"));
+                lives.push(new Headers(init.headers).get("Idempotency-TTL"));
             }
             return (faults.shift() ?? pass)(() => fetch(url, init));
         },
     });
-    return { db, regions, used };
+    return { db, regions, used, lives };
 }
 
 void test("a write that may have arrived is repeated in its region with its key", async () => {
@@ -59,6 +61,58 @@ void test("an unknown outcome is reported and can be repeated", async () => {
     const item = await db.get("hits", "unknown");
     assert.deepEqual([results, item?.value], [[{ key: "unknown", version: item?.version }], 1]);
     assert.deepEqual([regions, [...used]], [[0, 0], [error.idempotency_key]]);
+});
+
+void test("a life goes with each key, and only on request", async () => {
+    const { db, lives } = behind([lose], { idempotency_ttl_s: 600 });
+    assert.equal((await db.patch("hits", "life", ONE)).value, 1);
+    await db.batch([{ table: "hits", key: "life", patch: ONE }], { idempotency_key: "own" });
+    await db.defineTable("hits", { type: "counter" });
+    await db.patch("hits", "life", ONE, { idempotency_key: null });
+    assert.deepEqual(lives, ["600", "600", "600", "600", null]);
+    const plain = behind([]);
+    await plain.db.patch("hits", "life", ONE);
+    assert.deepEqual(plain.lives, [null]);
+});
+
+void test("a life is a whole number of seconds", () => {
+    for (const idempotency_ttl_s of [0, -1, 1.5, NaN, Infinity, 1e21]) {
+        assert.throws(() => new Client(cluster.urls, { idempotency_ttl_s }), /idempotency_ttl_s/);
+    }
+});
+
+void test("a call stops repeating at half the life", async (context) => {
+    let nowMs = performance.now();
+    context.mock.method(performance, "now", () => nowMs);
+    const late = (fault: Fault): Fault => {
+        return (send) => {
+            nowMs += 200_000;
+            return fault(send);
+        };
+    };
+    const options = { idempotency_ttl_s: 600, retry_ms: 3_600_000 };
+    const lost = behind([late(lose), pass, late(lose)], options);
+    await assert.rejects(lost.db.patch("hits", "half", ONE), OutcomeUnknown);
+    assert.deepEqual(lost.regions, [0, 0]);
+    const limited = late(refuse(429, "rate_limited"));
+    const refused = behind([limited, limited], options);
+    await assert.rejects(refused.db.patch("hits", "never", ONE), { code: "rate_limited" });
+    assert.deepEqual(refused.regions, [0, 0]);
+});
+
+void test("half the life counts from the first attempt through repeat", async (context) => {
+    let nowMs = Math.ceil(performance.now());
+    context.mock.method(performance, "now", () => nowMs);
+    const { db, regions } = behind([lose, pass, lose], { idempotency_ttl_s: 600, retry_ms: 0 });
+    const first = await db.patch("hits", "old", ONE).catch((error: unknown) => error);
+    assert.ok(first instanceof OutcomeUnknown);
+    nowMs += 299_999;
+    const second = await first.repeat().catch((error: unknown) => error);
+    assert.ok(second instanceof OutcomeUnknown);
+    assert.deepEqual(regions, [0, 0]);
+    nowMs += 1;
+    await assert.rejects(second.repeat(), { name: "OutcomeUnknown", message: /Half of idempotency_ttl_s/ });
+    assert.deepEqual(regions, [0, 0]);
 });
 
 void test("a refused repetition, a missing key and an abort leave the outcome unknown", async () => {

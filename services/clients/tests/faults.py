@@ -86,6 +86,7 @@ class Proxy(ThreadingHTTPServer):
         self.url = f"http://127.0.0.1:{self.server_port}"
         self.faults = faults
         self.keys: list[str | None] = []
+        self.key_lives: list[str | None] = []
         threading.Thread(target=self.serve_forever, args=(0.01,), daemon=True).start()
 
     def __exit__(self, *_: object) -> None:
@@ -100,6 +101,7 @@ class Relay(BaseHTTPRequestHandler):
         body = self.rfile.read(int(self.headers.get("Content-Length", 0)))
         if self.command != "GET":
             self.server.keys.append(self.headers["Idempotency-Key"])
+            self.server.key_lives.append(self.headers["Idempotency-TTL"])
         fault = self.server.faults.pop(0) if self.server.faults else None
         if isinstance(fault, dict):
             problem = {"detail": "planted", "outcome": "not_applied", "retryable": True, **fault}

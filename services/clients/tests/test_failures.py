@@ -2,6 +2,7 @@
 
 import itertools
 import unittest
+from unittest import mock
 
 from tombolo import Client, OutcomeUnknown, PositionExpired, Refused, Unreachable
 
@@ -46,6 +47,61 @@ class LostAnswers(unittest.TestCase):
         self.assertEqual((caught.exception.region, [caught.exception.idempotency_key]), (first.url, first.keys))
         self.assertEqual(caught.exception.repeat()["value"], 1)
         self.assertEqual(second.keys, [])
+
+    def stopped_clock(self):
+        """Returns the clock by which the client repeats. Only a test moves it, through `return_value`."""
+        clock = self.enterContext(mock.patch("tombolo._cluster.time")).monotonic
+        clock.return_value = 1000
+        return clock
+
+    def test_a_life_goes_with_each_key_and_only_on_request(self):
+        db, first, second = self.behind("lose", idempotency_ttl_s=600)
+        self.assertEqual(db.patch("hits", "life", ONE)["value"], 1)
+        db.with_session().batch([{"table": "hits", "key": "life", "patch": ONE}], idempotency_key="own")
+        db.define_table("hits", {"type": "counter"})
+        db.patch("hits", "life", ONE, idempotency_key=None)
+        self.assertEqual(first.key_lives + second.key_lives, ["600", "600", "600", "600", None])
+        db, first, _ = self.behind()
+        db.patch("hits", "life", ONE)
+        self.assertEqual(first.key_lives, [None])
+
+    def test_a_life_is_a_whole_number_of_seconds(self):
+        for life in (0, -1, 1.5, 60.0, True, "60"):
+            with self.assertRaisesRegex(ValueError, "idempotency_ttl_s"):
+                Client(self.cluster.urls, idempotency_ttl_s=life)
+
+    def test_a_call_stops_repeating_at_half_the_life(self):
+        clock = self.stopped_clock()
+        db, first, second = self.behind("lose", "lose", idempotency_ttl_s=600, retry_s=3600)
+
+        def answer_late():
+            clock.return_value += 200
+
+        # After each lost answer the client reads the table's strategy in the other region.
+        second.faults.extend([answer_late] * 2)
+        self.assertRaises(OutcomeUnknown, db.patch, "hits", "half", ONE)
+        self.assertEqual((len(first.keys), second.keys), (2, []))
+
+    def test_half_the_life_counts_from_the_first_attempt_through_repeat(self):
+        clock = self.stopped_clock()
+        db, first, _ = self.behind("lose", "lose", idempotency_ttl_s=600, retry_s=0)
+        with self.assertRaises(OutcomeUnknown) as caught:
+            db.patch("hits", "old", ONE)
+        clock.return_value += 299
+        with self.assertRaises(OutcomeUnknown) as repeated:
+            caught.exception.repeat()
+        self.assertEqual(len(first.keys), 2)
+        clock.return_value += 1
+        with self.assertRaisesRegex(OutcomeUnknown, "Half of idempotency_ttl_s") as late:
+            repeated.exception.repeat()
+        self.assertEqual(first.keys, [late.exception.idempotency_key] * 2)
+
+    def test_a_write_without_effect_is_refused_at_half_the_life(self):
+        clock = self.stopped_clock()
+        clock.side_effect = itertools.count(1000, 300)
+        db, first, _ = self.behind({"status": 429, "code": "rate_limited"}, idempotency_ttl_s=600, retry_s=3600)
+        self.assertRaises(Refused, db.patch, "hits", "never", ONE)
+        self.assertEqual(len(first.keys), 1)
 
     def test_a_refused_repetition_leaves_the_outcome_unknown(self):
         db, _, _ = self.behind("lose", {"status": 401, "code": "unauthenticated"})

@@ -29,6 +29,8 @@ export interface Call {
      * changes. Without them in the session, it would apply a repetition itself.
      */
     firstHeader?: Header | undefined;
+    /** The monotonic time from which a write that may have arrived is no longer repeated. */
+    repeatsUntil?: number;
 }
 
 export interface Region {

@@ -6,7 +6,16 @@
 // A call that regions refuse for its session until its time is up makes the session give up the lost changes.
 
 import { type Call, Failure, type Region, type Reply, type Send, refusalOf, sender, tablePath } from "./attempt.js";
-import { OutcomeUnknown, Refused, SESSION_LOST, Unreachable, Untrusted, isStale, isTransient } from "./errors.js";
+import {
+    OutcomeUnknown,
+    Refused,
+    SESSION_LOST,
+    TomboloError,
+    Unreachable,
+    Untrusted,
+    isStale,
+    isTransient,
+} from "./errors.js";
 import { isLost, salvage, surviving, withView } from "./loss.js";
 import { type Header, Session } from "./session.js";
 import type { BatchResult, ClientOptions, OnSessionLoss, Problem, Table } from "./shapes.js";
@@ -16,6 +25,7 @@ export const PAUSE_MS_MAX = 1000;
 /** A region that has failed is asked last for this long. */
 const AVOID_MS = 30_000;
 const LIVE = { method: "GET", target: "/livez" };
+const KEY_TOO_OLD = "Half of idempotency_ttl_s has passed, so a repetition might be applied twice";
 
 export class Cluster {
     readonly session: Session;
@@ -23,6 +33,7 @@ export class Cluster {
     readonly #send: Send;
     readonly #retryMs: number;
     readonly #onSessionLoss: OnSessionLoss;
+    readonly #keyLifeS: number | undefined;
 
     constructor(urls: readonly string[], options: ClientOptions) {
         if (urls.length === 0) throw new TypeError("A client needs at least one region");
@@ -38,13 +49,23 @@ export class Cluster {
         if (!["refuse", "wait", "continue"].includes(this.#onSessionLoss)) {
             throw new TypeError('on_session_loss must be "refuse", "wait" or "continue"');
         }
+        this.#keyLifeS = options.idempotency_ttl_s;
+        if (this.#keyLifeS !== undefined && !(Number.isSafeInteger(this.#keyLifeS) && this.#keyLifeS >= 1)) {
+            throw new TypeError("idempotency_ttl_s must be a whole number of seconds, at least 1");
+        }
         this.session = new Session(options.session ?? "");
     }
 
     /** Returns the call's result. `reached` is a region that an earlier attempt of a write may have reached. */
     async call(call: Call, reached?: Region, { mayRenew } = { mayRenew: true }): Promise<unknown> {
-        const deadline = performance.now() + this.#retryMs;
         const key = call.headers?.["Idempotency-Key"];
+        let repeatsUntil = Infinity;
+        if (key && this.#keyLifeS) {
+            call = { ...call, headers: { ...call.headers, "Idempotency-TTL": String(this.#keyLifeS) } };
+            // The other half allows for a slow request, and for the regions' clocks.
+            repeatsUntil = call.repeatsUntil ?? performance.now() + (1000 * this.#keyLifeS) / 2;
+        }
+        const deadline = Math.min(performance.now() + this.#retryMs, repeatsUntil);
         const tried = new Set<Region>();
         let isFree = call.write?.repeatsAnywhere ?? false;
         let pauseMs = PAUSE_MS_MIN;
@@ -60,6 +81,7 @@ export class Cluster {
                 header = isFree ? undefined : call.firstHeader;
                 header ??= await this.session.header((part) => this.#join(region, call, part));
                 if (!reached) this.#reportLoss(call);
+                else if (performance.now() >= repeatsUntil) throw new Failure(new TomboloError(KEY_TOO_OLD), false);
                 const result = await this.#attempt(region, call, header);
                 return reached && Array.isArray(result) ? doubtRefusals(result as BatchResult[]) : result;
             } catch (caught) {
@@ -72,7 +94,7 @@ export class Cluster {
             if (isStale(failure.error)) stale = header;
             if (call.write && failure.mayHaveApplied && !reached) {
                 reached = region;
-                call = { ...call, firstHeader: header };
+                call = { ...call, firstHeader: header, repeatsUntil };
             }
             if (!isTransient(failure.error) || (reached && !key && !isFree)) break;
             // Another call has renewed the session meanwhile.

@@ -60,7 +60,10 @@ export class OutcomeUnknown extends TomboloError {
         override readonly cause: Error,
         readonly region: string,
         readonly idempotency_key: string | undefined,
-        /** Sends the write again with its key, to a region where that is safe. Returns what the call would have. */
+        /**
+         * Sends the write again with its key, to a region where that is safe. Returns what the call would have.
+         * After half of the client's `idempotency_ttl_s` it sends nothing, and throws this error again.
+         */
         readonly repeat: () => Promise<unknown>,
     ) {
         super(`The write to ${region} may have taken effect: ${cause.message}`);

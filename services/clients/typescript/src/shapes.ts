@@ -16,6 +16,11 @@ export interface ClientOptions {
     /** The time after which a call starts no further round. The default is 10,000. */
     retry_ms?: number;
     /**
+     * Asks the regions to keep each idempotency key only this many whole seconds, which saves their disks. The client
+     * then repeats a write for at most half of that time, also through `OutcomeUnknown.repeat`. It is off by default.
+     */
+    idempotency_ttl_s?: number;
+    /**
      * What happens when only unreachable regions have changes of the session. With "refuse", the default, one call
      * fails, and the session goes on without them. With "continue" none fails. With "wait" the session keeps them.
      */

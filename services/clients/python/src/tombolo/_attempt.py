@@ -34,6 +34,8 @@ class Call:
     # The session of an attempt that may have arrived. Its region may have forwarded it to one that has the session's
     # changes. Without them in the session, it would apply a repetition itself.
     first_header: Header | None = None
+    # The monotonic time from which a write that may have arrived is no longer repeated.
+    repeats_until: float | None = None
 
 
 class Failure(Exception):

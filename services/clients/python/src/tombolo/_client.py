@@ -50,6 +50,9 @@ class Client:
 
     `on_session_loss` says what happens when only unreachable regions have changes of the session. With "refuse" one
     call fails, and the session goes on without them. With "continue" none fails. With "wait" the session keeps them.
+
+    `idempotency_ttl_s` asks the regions to keep each idempotency key only that long, which saves their disks. The
+    client then repeats a write for at most half of that time, also through `OutcomeUnknown.repeat`.
     """
 
     def __init__(
@@ -62,15 +65,19 @@ class Client:
         timeout_s: float = 10.0,
         retry_s: float = 10.0,
         on_session_loss: OnSessionLoss = "refuse",
+        idempotency_ttl_s: int | None = None,
     ) -> None:
         urls = [regions] if isinstance(regions, str) else regions
         if not urls:
             raise ValueError("A client needs at least one region")
         if on_session_loss not in get_args(OnSessionLoss):
             raise ValueError('on_session_loss must be "refuse", "wait" or "continue"')
+        if idempotency_ttl_s is not None and (type(idempotency_ttl_s) is not int or idempotency_ttl_s < 1):
+            raise ValueError("idempotency_ttl_s must be a whole number of seconds, at least 1")
         tls = ca if ca is None or isinstance(ca, ssl.SSLContext) else trusting(ca)
         sender = Sender(token, timeout_s)
-        self._cluster = Cluster([Region(url, tls) for url in urls], sender, Session(session), retry_s, on_session_loss)
+        listeners = [Region(url, tls) for url in urls]
+        self._cluster = Cluster(listeners, sender, Session(session), retry_s, on_session_loss, idempotency_ttl_s)
 
     def __enter__(self) -> Self:
         return self

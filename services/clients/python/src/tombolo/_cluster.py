@@ -7,6 +7,7 @@ A call that regions refuse for its session until its time is up makes the sessio
 """
 
 import logging
+import math
 import random
 import time
 from collections.abc import Collection, Sequence
@@ -15,7 +16,7 @@ from functools import partial
 from typing import Any
 
 from ._attempt import Call, Failure, Reply, Sender, table_path
-from ._errors import SESSION_LOST, OutcomeUnknown, Refused, Untrusted, is_stale, is_transient
+from ._errors import SESSION_LOST, OutcomeUnknown, Refused, TomboloError, Untrusted, is_stale, is_transient
 from ._loss import is_lost, salvage, surviving, with_view
 from ._region import Region
 from ._session import Header, Session
@@ -23,6 +24,7 @@ from ._shapes import OnSessionLoss
 
 PAUSE_S_MIN = 0.05
 PAUSE_S_MAX = 1.0
+KEY_TOO_OLD = "Half of idempotency_ttl_s has passed, so a repetition might be applied twice"
 
 
 @dataclass(frozen=True)
@@ -34,11 +36,17 @@ class Cluster:
     session: Session
     retry_s: float
     on_session_loss: OnSessionLoss
+    idempotency_ttl_s: int | None
 
     def call(self, call: Call, reached: Region | None = None, *, may_renew: bool = True) -> Any:
         """Returns the answer's JSON. `reached` is a region that an earlier attempt of a write may have reached."""
-        deadline = time.monotonic() + self.retry_s
         key = call.headers.get("Idempotency-Key")
+        repeats_until = math.inf
+        if key and self.idempotency_ttl_s:
+            call = replace(call, headers={**call.headers, "Idempotency-TTL": str(self.idempotency_ttl_s)})
+            # The other half allows for a slow request, and for the regions' clocks.
+            repeats_until = call.repeats_until or time.monotonic() + self.idempotency_ttl_s / 2
+        deadline = min(time.monotonic() + self.retry_s, repeats_until)
         is_free = call.repeats_anywhere
         tried: set[Region] = set()
         pause_s = PAUSE_S_MIN
@@ -55,6 +63,8 @@ class Cluster:
                 header = header or self.session.header(partial(self._join, region))
                 if not reached:
                     self._report_loss(call)
+                elif time.monotonic() >= repeats_until:
+                    raise OutcomeUnknown(TomboloError(KEY_TOO_OLD), reached.url, key, partial(self.call, call, reached))
                 result = self._attempt(region, call, header)
                 return _doubt_refusals(result) if reached and isinstance(result, list) else result
             except Failure as caught:
@@ -65,7 +75,7 @@ class Cluster:
             stale = header if is_stale(failure.error) else stale
             if call.is_write and failure.may_have_applied and not reached:
                 reached = region
-                call = replace(call, first_header=header)
+                call = replace(call, first_header=header, repeats_until=repeats_until)
             if not is_transient(failure.error) or (reached and not key and not is_free):
                 break
             if stale and stale.era != self.session.era and (is_free or not reached):

@@ -57,6 +57,7 @@ class OutcomeUnknown(TomboloError):
     """A write was not confirmed, and may have taken effect.
 
     `repeat()` sends it again with its key, to a region where that is safe. It returns what the call would have.
+    After half of the client's `idempotency_ttl_s` it sends nothing, and raises this error again.
     """
 
     def __init__(self, cause: TomboloError, region: str, key: str | None, repeat: Callable[[], Any]) -> None:
