@@ -134,9 +134,6 @@ fn main() -> ExitCode {
 
 /// Runs a benchmark on one thread, to leave the server as much CPU as possible.
 fn measure(benchmark: &Measure) -> anyhow::Result<()> {
-    if cfg!(debug_assertions) {
-        bail!("cannot measure with a debug build; run with --profile dist");
-    }
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     let measured = until_signal(async { benchmark.run().await?.measured });
     LocalSet::new().block_on(&runtime, measured)

@@ -3,7 +3,7 @@
 use std::fs::File;
 use std::path::{Path, PathBuf};
 
-use anyhow::Context as _;
+use anyhow::{Context as _, anyhow, bail};
 use clap::Args;
 use serde::Serialize;
 use tempfile::TempDir;
@@ -34,6 +34,9 @@ pub(crate) struct BenchCommand<B: Args> {
     /// Measures this binary instead of target/dist/tombolo.
     #[arg(long, value_name = "FILE")]
     binary: Option<PathBuf>,
+    /// Only checks that the benchmark works, which a debug build can do too. The report cannot be published.
+    #[arg(long)]
+    smoke: bool,
 }
 
 #[derive(Debug)]
@@ -62,6 +65,9 @@ impl<B: Benchmark> BenchCommand<B> {
     /// Runs the benchmark, then prints and writes its report. Fails only in setup or output; the returned
     /// value holds any measurement error.
     pub(crate) async fn run(&self) -> anyhow::Result<FinishedRun> {
+        if cfg!(debug_assertions) && !self.smoke {
+            bail!("cannot measure with a debug build; run with --profile dist");
+        }
         self.json.as_deref().map_or(Ok(()), check_file)?;
         let binary = Binary::find(self.binary.as_deref())?;
         let prefix = format!("tombolo-{}-", B::NAME);
@@ -74,6 +80,8 @@ impl<B: Benchmark> BenchCommand<B> {
         let measured = self.benchmark.measure(&mut run).await;
         if let Err(error) = &measured {
             run.report.fail(error);
+        } else if self.smoke {
+            run.report.fail(&anyhow!("the benchmark works, but --smoke gives no valid figures"));
         }
         let shown = report::show(&run.report);
         run.report.write(self.json.as_deref())?;
@@ -110,6 +118,33 @@ mod tests {
         }
     }
 
+    #[derive(Debug, Args, Serialize)]
+    struct Succeeds {}
+
+    impl Benchmark for Succeeds {
+        const NAME: &str = "succeeds";
+        const TITLE: &str = "One that measures nothing";
+
+        async fn measure(&self, _: &mut BenchRun) -> anyhow::Result<()> {
+            Ok(())
+        }
+    }
+
+    #[test]
+    fn a_debug_build_gives_no_report_that_could_be_published() {
+        let folder = tempfile::tempdir().unwrap();
+        let runtime = tokio::runtime::Builder::new_current_thread().enable_time().build().unwrap();
+        let run = |smoke| {
+            let json = Some(folder.path().join("a.json"));
+            let binary = std::env::current_exe().ok();
+            runtime.block_on(BenchCommand { benchmark: Succeeds {}, json, binary, smoke }.run())
+        };
+        assert_eq!(run(false).is_err(), cfg!(debug_assertions));
+        let done = run(true).unwrap();
+        done.measured.unwrap();
+        assert!(done.report.has_failed());
+    }
+
     #[test]
     fn files_that_cannot_be_written_are_refused_before_anything_is_measured() {
         let folder = tempfile::tempdir().unwrap();
@@ -124,7 +159,8 @@ mod tests {
     fn a_failed_run_reports_its_results_and_error() {
         let folder = tempfile::tempdir().unwrap();
         let (json, binary) = (folder.path().join("a.json"), std::env::current_exe().ok());
-        let command = BenchCommand { benchmark: BreaksOff {}, json: Some(json.clone()), binary };
+        let command =
+            BenchCommand { benchmark: BreaksOff {}, json: Some(json.clone()), binary, smoke: true };
         let runtime = tokio::runtime::Builder::new_current_thread().enable_time().build().unwrap();
         let done = runtime.block_on(command.run()).unwrap();
         assert_eq!(done.measured.unwrap_err().to_string(), "the disk is gone");
