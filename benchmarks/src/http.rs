@@ -111,6 +111,11 @@ pub(crate) fn request(server: SocketAddr, method: &str, path: &str, body: Option
     format!("{method} {path} HTTP/1.1\r\nHost: {server}\r\n{media}{length}\r\n{body}")
 }
 
+/// Adds a header to a formatted request.
+pub(crate) fn with_header(request: &str, name: &str, value: &str) -> String {
+    request.replacen("\r\n", &format!("\r\n{name}: {value}\r\n"), 1)
+}
+
 /// Makes one call on a new connection and returns its JSON. Fails unless the status is 2xx.
 pub(crate) async fn call(
     server: SocketAddr,

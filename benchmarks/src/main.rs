@@ -9,11 +9,13 @@ mod binary;
 mod cluster;
 mod database;
 mod disk;
+mod endurance;
 mod floor;
 mod growth;
 mod heal;
 mod http;
 mod idle;
+mod keys;
 mod latency;
 mod load;
 mod loopback;
@@ -74,6 +76,10 @@ enum Measure {
     Write(BenchCommand<write::Options>),
     /// Speed, memory, disk and restarts of one region as the number of items grows.
     Growth(BenchCommand<growth::Options>),
+    /// Memory, disk and the cost of a write over half an hour, with three users, an outage and restarts.
+    Endurance(BenchCommand<endurance::Options>),
+    /// Ten million idempotency keys in bounded memory, and keyed writes compared with unkeyed ones.
+    Keys(BenchCommand<keys::Options>),
     /// Writes, memory and takeovers of a region on Postgres.
     Database(BenchCommand<database::Options>),
     /// The cost of an add to a set of 100 and of 100,000 elements, in the writer and in a peer.
@@ -159,6 +165,8 @@ impl Measure {
         match self {
             Self::Write(command) => command.run().await,
             Self::Growth(command) => command.run().await,
+            Self::Endurance(command) => command.run().await,
+            Self::Keys(command) => command.run().await,
             Self::Database(command) => command.run().await,
             Self::Sets(command) => command.run().await,
             Self::Application(command) => command.run().await,

@@ -19,7 +19,7 @@ use crate::binary;
 use crate::machine::RunMetadata;
 use crate::noise::MachineNoise;
 pub(crate) use compare::{Options as CompareOptions, run as compare};
-pub(crate) use figures::{median, per_second, quotient, whole};
+pub(crate) use figures::{median, mib, per_second, quotient, whole};
 pub(crate) use goal::{GoalThreshold, PerformanceGoal, table as goal_table};
 pub(crate) use table::{ReportCell, ReportTable};
 pub(crate) use times::Percentiles;

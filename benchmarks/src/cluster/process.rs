@@ -90,6 +90,14 @@ impl ServerProcess {
         }
     }
 
+    /// Fails with the log if the process has exited.
+    pub(crate) fn check_running(&mut self) -> anyhow::Result<()> {
+        match self.child.try_wait()? {
+            Some(status) => bail!("{} has exited: {status}\n{}", self.name, self.log_tail()),
+            None => Ok(()),
+        }
+    }
+
     /// Returns the CPU time used, to the clock tick.
     pub(crate) fn cpu(&self) -> anyhow::Result<Duration> {
         self.cpu_ticks().map(tree::time_of)

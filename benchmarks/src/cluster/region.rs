@@ -143,14 +143,19 @@ impl BenchRegion {
 
     /// Fetches one metric by its name and labels, spelled as in `/metrics`.
     pub(crate) async fn metric(&self, series: &str) -> anyhow::Result<u64> {
-        let value = value_of(series, &self.metrics().await?);
-        value.with_context(|| format!("{} has no metric {series}", self.name))
+        self.metric_in(&self.metrics().await?, series)
+    }
+
+    /// Finds one metric among those that were fetched.
+    pub(crate) fn metric_in(&self, metrics: &str, series: &str) -> anyhow::Result<u64> {
+        value_of(series, metrics).with_context(|| format!("{} has no metric {series}", self.name))
     }
 
     /// Fetches all metrics in the Prometheus text format.
     pub(crate) async fn metrics(&self) -> anyhow::Result<String> {
         let mut connection = KeepAliveConnection::open(self.admin).await?;
-        let request = http::request(self.admin, "GET", "/metrics", None);
+        let request =
+            self.credentials.authorize(http::request(self.admin, "GET", "/metrics", None));
         let answer = connection.exchange(request.as_bytes()).await?;
         answer.check()?;
         Ok(str::from_utf8(answer.body())?.to_owned())

@@ -1,10 +1,12 @@
-//! Starts regions that require TLS on all listeners, and tokens. The binary's own commands make the credentials.
+//! Starts regions that require tokens, with or without TLS. The binary's own commands make the credentials.
 
+use std::net::{Ipv4Addr, TcpListener};
 use std::path::Path;
 use std::process::Command;
 
 use anyhow::{Context as _, ensure};
 use serde_json::json;
+use tombolo_topology::Settings;
 use tombolo_topology::settings::{TlsMode, TlsSettings};
 
 use super::{BenchCluster, BenchRegion, hold_addresses, settings_of};
@@ -40,14 +42,58 @@ impl BenchCluster {
             };
             regions.push(BenchRegion::start(binary, folder, settings, ProcessSession::Shared)?);
         }
+        let admin = regions.first().context("the cluster has no regions")?.admin;
+        let (cluster, token) = Self::sign_in(binary, folder, regions, &anonymous).await?;
+        let operator = anonymous.with_token(&token);
+        cluster.define(load::TABLE_PATH, "register").await?;
+        // Without `read`, answers would lack the value, and be cheaper than those without a token.
+        let new = json!({ "name": "load", "scopes": ["read", "write"] }).to_string();
+        let created = http::call_as(&operator, admin, "POST", "/v1/tokens", Some(&new)).await?;
+        let token = created["token"].as_str().context("the response has no token")?;
+        Ok((cluster, anonymous.with_token(token)))
+    }
+
+    /// Starts regions that require tokens, in plain text. Creates no table, and returns a token that may do everything.
+    ///
+    /// The regions listen on the ports after `base_port`, so that no connection takes the port of one that is down.
+    pub(crate) async fn start_with_tokens(
+        binary: &Binary,
+        folder: &Path,
+        names: &[&str],
+        base_port: u16,
+        adjust: impl Fn(&mut Settings),
+    ) -> anyhow::Result<(Self, String)> {
+        let mut held = Vec::new();
+        for port in (base_port + 1..).take(3 * names.len()) {
+            let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, port));
+            held.push(listener.with_context(|| format!("cannot listen on port {port}"))?);
+        }
+        let all = settings_of(names, folder, &held)?;
+        drop(held);
+        let mut regions = Vec::new();
+        for mut settings in all {
+            settings.security.tokens = true;
+            adjust(&mut settings);
+            regions.push(BenchRegion::start(binary, folder, settings, ProcessSession::Shared)?);
+        }
+        Self::sign_in(binary, folder, regions, &ClientCredentials::default()).await
+    }
+
+    /// Waits until the regions are linked and know an operator's token, which it returns.
+    async fn sign_in(
+        binary: &Binary,
+        folder: &Path,
+        mut regions: Vec<BenchRegion>,
+        anonymous: &ClientCredentials,
+    ) -> anyhow::Result<(Self, String)> {
         for region in &mut regions {
             region.credentials = anonymous.clone();
             region.wait_ready().await?;
         }
         let first = regions.first().context("the cluster has no regions")?;
-        let (admin, config) = (first.admin, format!("{}.toml", first.name()));
-        let operator =
-            anonymous.with_token(tombolo(&["tokens", "recover", "--config", &config])?.trim());
+        let config = format!("{}.toml", first.name());
+        let token = output_of(binary, folder, &["tokens", "recover", "--config", &config])?;
+        let operator = anonymous.with_token(token.trim());
         for region in &mut regions {
             region.credentials = operator.clone();
             // The token takes a moment to reach the other regions.
@@ -57,12 +103,7 @@ impl BenchCluster {
         }
         let cluster = Self { regions };
         cluster.wait_linked().await?;
-        cluster.define(load::TABLE_PATH, "register").await?;
-        // Without `read`, answers would lack the value, and be cheaper than those without a token.
-        let new = json!({ "name": "load", "scopes": ["read", "write"] }).to_string();
-        let created = http::call_as(&operator, admin, "POST", "/v1/tokens", Some(&new)).await?;
-        let token = created["token"].as_str().context("the response has no token")?;
-        Ok((cluster, anonymous.with_token(token)))
+        Ok((cluster, token.trim().to_owned()))
     }
 }
 

@@ -2,7 +2,7 @@
 
 use super::{CONNECTIONS, Options};
 use crate::load::{KEY_BYTES, VALUE_BYTES};
-use crate::report::{BenchReport, GoalThreshold, ReportTable, median, quotient, whole};
+use crate::report::{BenchReport, GoalThreshold, ReportTable, median, mib, quotient, whole};
 use crate::trial::{self, LoadTrial};
 
 /// The item count of the goals for memory and disk at rest.
@@ -45,10 +45,6 @@ impl Size {
 fn mean(trials: &[LoadTrial], figure: impl Fn(&LoadTrial) -> f64) -> Option<f64> {
     let sum = trials.iter().map(figure).reduce(|sum, figure| sum + figure)?;
     Some(sum * quotient(1, trials.len() as u64))
-}
-
-fn mib(bytes: u64) -> f64 {
-    quotient(bytes, 1 << 20)
 }
 
 /// Adds all sizes to the report, smallest first.

@@ -71,6 +71,6 @@ impl ClientCredentials {
     /// Adds the token to a formatted request.
     pub(crate) fn authorize(&self, request: String) -> String {
         let Some(token) = &self.token else { return request };
-        request.replacen("\r\n", &format!("\r\nAuthorization: Bearer {token}\r\n"), 1)
+        super::with_header(&request, "Authorization", &format!("Bearer {token}"))
     }
 }

@@ -63,6 +63,8 @@ pub(super) struct StoreReply {
 pub(crate) enum StoreProtocol {
     /// Tombolo's REST API.
     Tombolo,
+    /// The same with a new `Idempotency-Key` on each single write, as the clients send it.
+    KeyedTombolo,
     /// The same over TLS, with a token on each request.
     SecureTombolo(ClientCredentials),
     /// RESP 2: SET and GET.
@@ -79,6 +81,9 @@ impl StoreProtocol {
     pub(super) fn dialect(&self, server: SocketAddr) -> anyhow::Result<Box<dyn Dialect>> {
         Ok(match self {
             Self::Tombolo => Box::new(tombolo::Tombolo::new(server, ClientCredentials::default())),
+            Self::KeyedTombolo => {
+                Box::new(tombolo::Tombolo::new(server, ClientCredentials::default()).with_keys())
+            }
             Self::SecureTombolo(credentials) => {
                 Box::new(tombolo::Tombolo::new(server, credentials.clone()))
             }

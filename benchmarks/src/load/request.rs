@@ -4,6 +4,8 @@ use std::fmt;
 
 use anyhow::Context as _;
 use memchr::memmem;
+use rand::rngs::SmallRng;
+use rand::{RngExt as _, SeedableRng as _};
 use serde_json::Value;
 
 /// The table of all benchmarks.
@@ -15,6 +17,9 @@ pub(crate) const VALUE_BYTES: usize = 100;
 pub(crate) const KEY_BYTES: usize = 1 + KEY_DIGITS;
 /// The most items that keys can number: their letter runs from `k` to `z`.
 pub(crate) const KEYS_MAX: u32 = 16 * KEYS_PER_LETTER;
+
+/// Stands for the idempotency key in a template. A write gets as many hex digits, which follow from its number.
+pub(super) const REQUEST_KEY: &str = "________________________________";
 
 const KEYS_PER_LETTER: u32 = 10_000_000;
 const KEY_DIGITS: usize = 7;
@@ -71,6 +76,7 @@ pub(super) struct Template {
     bytes: Vec<u8>,
     keys_at: Vec<usize>,
     stamps_at: Vec<usize>,
+    request_key_at: Option<usize>,
 }
 
 impl Template {
@@ -79,7 +85,8 @@ impl Template {
         let bytes = bytes.into();
         let [keys_at, stamps_at] = [KeyNumber(0).to_string(), "0".repeat(STAMP_DIGITS)]
             .map(|text| memmem::find_iter(&bytes, &text).collect());
-        Self { bytes, keys_at, stamps_at }
+        let request_key_at = memmem::find(&bytes, REQUEST_KEY.as_bytes());
+        Self { bytes, keys_at, stamps_at, request_key_at }
     }
 
     /// Returns the number of items that the request names.
@@ -99,6 +106,10 @@ impl Template {
         for (at, (_, stamp)) in self.stamps_at.iter().zip(writes) {
             write_digits(&mut self.bytes[*at..][..STAMP_DIGITS], stamp.0);
         }
+        if let (Some(at), [(_, stamp), ..]) = (self.request_key_at, writes) {
+            let random = SmallRng::seed_from_u64(stamp.0).random();
+            write_hex_digits(&mut self.bytes[at..][..REQUEST_KEY.len()], random);
+        }
         &self.bytes
     }
 }
@@ -107,6 +118,13 @@ fn write_digits(place: &mut [u8], mut number: u64) {
     for digit in place.iter_mut().rev() {
         *digit = b'0' + (number % 10) as u8;
         number /= 10;
+    }
+}
+
+fn write_hex_digits(place: &mut [u8], mut number: u128) {
+    for digit in place {
+        *digit = b"0123456789abcdef"[(number % 16) as usize];
+        number /= 16;
     }
 }
 

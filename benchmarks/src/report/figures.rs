@@ -19,6 +19,10 @@ pub(crate) fn quotient(dividend: u64, divisor: u64) -> f64 {
     if divisor == 0 { 0.0 } else { dividend as f64 / divisor as f64 }
 }
 
+pub(crate) fn mib(bytes: u64) -> f64 {
+    quotient(bytes, 1 << 20)
+}
+
 pub(crate) fn per_second(count: u64, time: Duration) -> f64 {
     let microseconds = u64::try_from(time.as_micros()).unwrap_or(u64::MAX);
     quotient(count, microseconds) * 1e6

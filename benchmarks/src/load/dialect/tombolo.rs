@@ -9,7 +9,7 @@ use serde_json::Value;
 use super::{Dialect, StoreReply};
 use crate::http::{self, ClientCredentials};
 use crate::load::client::StoreOverloaded;
-use crate::load::request::Template;
+use crate::load::request::{REQUEST_KEY, Template};
 use crate::load::{ITEMS_PATH, KeyNumber, WriteNumber, value};
 
 #[derive(Debug)]
@@ -30,6 +30,13 @@ impl Tombolo {
         let get = http::request(server, "GET", &path, None);
         let [put, get] = [put, get].map(|request| Template::new(credentials.authorize(request)));
         Self { put, get, batch: Template::default(), entries: None, server, credentials }
+    }
+
+    /// Gives each single write an `Idempotency-Key`.
+    pub(super) fn with_keys(mut self) -> Self {
+        let put = String::from_utf8_lossy(self.put.patch(KeyNumber(0), WriteNumber(0)));
+        self.put = Template::new(http::with_header(&put, "Idempotency-Key", REQUEST_KEY));
+        self
     }
 }
 
@@ -112,6 +119,25 @@ mod tests {
         assert_eq!(tombolo.put(key, stamp), put.as_bytes());
         let get = http::request(server, "GET", path, None);
         assert_eq!(tombolo.get(key), get.as_bytes());
+    }
+
+    #[test]
+    fn each_write_has_its_own_key_of_32_hex_digits() {
+        let server = "127.0.0.1:7401".parse().unwrap();
+        let mut tombolo = Tombolo::new(server, ClientCredentials::default()).with_keys();
+        let [first, second, again] = [1, 2, 1].map(|stamp| {
+            let stamp = WriteNumber(stamp);
+            let put = String::from_utf8(tombolo.put(KeyNumber(7), stamp).to_vec()).unwrap();
+            let key = put.lines().find_map(|line| line.strip_prefix("Idempotency-Key: ")).unwrap();
+            let path = "/v1/tables/bench/items/k0000007";
+            let unkeyed = http::request(server, "PUT", path, Some(&value(stamp)));
+            assert_eq!(put, http::with_header(&unkeyed, "Idempotency-Key", key));
+            assert_eq!(key.len(), 32);
+            u128::from_str_radix(key, 16).unwrap()
+        });
+        assert_eq!(first, again);
+        // Neighbours in time must not be neighbours on the disk.
+        assert_ne!(first >> 112, second >> 112);
     }
 
     #[test]
