@@ -8,5 +8,6 @@ pub(crate) mod identity_check;
 pub(crate) mod inspection;
 pub(crate) mod join_check;
 pub(crate) mod state_transfer;
+pub(crate) mod stopped_region;
 pub(crate) mod transfer_check;
 pub(crate) mod verification;

@@ -114,6 +114,17 @@ impl Follower {
         self.catch_up(seal_bytes.saturating_mul(4 * (sealed_layers_max + 1)).max(pages::PAGE_BYTES))
     }
 
+    /// Applies the journal to its very end. Only use it on a stopped region, where no renewal will confirm the
+    /// last frame.
+    pub fn read_to_end(&mut self) -> Result<(), StorageError> {
+        let from = self.reader.end();
+        self.journal.advance(&[u8::MAX])?;
+        for window in read_ahead::windows(&self.reader.clone(), from, &self.views()) {
+            self.replay.apply_window(window?, None)?;
+        }
+        Ok(())
+    }
+
     fn catch_up(&mut self, overlay_bytes_max: usize) -> Result<Followed, StorageError> {
         let was_pending = PendingTransfer::read(&self.records)?.is_some();
         let ((renewal, revision), mut followed) =

@@ -1,0 +1,80 @@
+//! An offline command reads the data of a stopped region, in a directory or in a database. It changes nothing.
+
+use std::fmt::Debug;
+use std::sync::Arc;
+
+use tombolo_storage::database::Database;
+use tombolo_storage::disk::{CopyOnWriteDisk, Disk};
+use tombolo_storage::journal::JournalReader;
+use tombolo_storage::{
+    Follower, Identity, OpenMode, Store, StoreOptions, View, allow_database_reads,
+};
+use tombolo_topology::Settings;
+
+use crate::error::StartError;
+use crate::host::data_directory::{check_owner, store_options};
+
+/// A scan reads each row once, so a small cache is enough.
+const CACHE_BYTES: usize = 32 << 20;
+
+/// The data of a stopped region, as its next start would find it.
+#[derive(Debug)]
+pub struct StoppedRegion {
+    /// Its cluster and its replica.
+    pub identity: Identity,
+    /// Its state after the last change.
+    pub view: Arc<View>,
+    /// Its journal.
+    pub journal: JournalReader,
+    /// Its small files.
+    pub files: Arc<dyn Disk>,
+    /// Keeps the state open for `view`.
+    _store: Box<dyn Debug>,
+}
+
+impl StoppedRegion {
+    /// Opens a directory, which must belong to the region of `settings` if they are given. Returns `None` if it
+    /// holds no region.
+    pub fn in_directory(
+        disk: CopyOnWriteDisk,
+        settings: Option<&Settings>,
+    ) -> Result<Option<Self>, StartError> {
+        let files: Arc<dyn Disk> = Arc::new(disk);
+        let Some(identity) = Identity::read(&*files)? else {
+            Store::check_absent(&*files)?;
+            return Ok(None);
+        };
+        let defaults = Settings::for_region(identity.replica.region, "");
+        if let Some(settings) = settings {
+            check_owner(&identity, settings)?;
+        }
+        let options = reading_options(settings.unwrap_or(&defaults))?;
+        let store = Store::open(&files, OpenMode::Existing, &options)?;
+        let view = store.overlay.views().load_full();
+        let journal = store.reader.clone();
+        Ok(Some(Self { identity, view, journal, files, _store: Box::new(store) }))
+    }
+
+    /// Opens the region of `settings` without taking its lease, so the caller must check that no node runs.
+    /// Returns `None` if the database lacks the region.
+    pub fn in_database(
+        database: Arc<dyn Database>,
+        settings: &Settings,
+    ) -> Result<Option<Self>, StartError> {
+        allow_database_reads();
+        let Some(mut follower) = Follower::open(database, &reading_options(settings)?)? else {
+            return Ok(None);
+        };
+        follower.read_to_end()?;
+        let files = follower.records();
+        let Some(identity) = Identity::read(&*files)? else { return Ok(None) };
+        check_owner(&identity, settings)?;
+        let view = follower.views().load_full();
+        let journal = follower.reader();
+        Ok(Some(Self { identity, view, journal, files, _store: Box::new(follower) }))
+    }
+}
+
+fn reading_options(settings: &Settings) -> Result<StoreOptions, StartError> {
+    Ok(StoreOptions { cache_bytes: CACHE_BYTES, ..store_options(settings)? })
+}
