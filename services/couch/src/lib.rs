@@ -49,6 +49,7 @@ use self::changes::Feeds;
 use self::database::Database;
 use self::error::CouchError;
 use self::query::Query;
+pub use self::render::replicated_revision;
 use self::route::{Resource, Route, ServerCall};
 
 /// A replicator starts anew when this changes. No restart or change of region requires that.

@@ -1,5 +1,6 @@
 //! A revision is rendered as its stored body with CouchDB's special members around it.
 
+use std::io;
 use std::sync::Arc;
 
 use base64::Engine;
@@ -58,6 +59,8 @@ pub(crate) struct Document<'a> {
 enum Carrier {
     Base64,
     Parts,
+    /// Base64 for the bytes that the body holds, and stubs for the others.
+    Held,
 }
 
 impl<'a> Document<'a> {
@@ -177,8 +180,12 @@ impl<'a> Document<'a> {
             member(out, "content_type", &attachment.content_type);
             member(out, "revpos", &attachment.revpos);
             member(out, "digest", &attachment.digest);
-            match (attachment.revpos > known, carrier) {
-                (true, Carrier::Base64) => {
+            let is_due = match carrier {
+                Carrier::Base64 | Carrier::Parts => attachment.revpos > known,
+                Carrier::Held => attachment.data.bytes().is_some(),
+            };
+            match (is_due, carrier) {
+                (true, Carrier::Base64 | Carrier::Held) => {
                     member(out, "data", &STANDARD.encode(bytes(attachment)?));
                 }
                 (is_due, _) => {
@@ -210,6 +217,20 @@ pub(crate) fn winner(
     options: &Options,
 ) -> Result<(), CouchError> {
     Document::find(id, tree, tree.winner().map(|it| &it.id))?.json(out, options)
+}
+
+/// Renders a revision as a replicator sends it: with its ancestry in `tree`, and the attachments that `body` holds.
+pub fn replicated_revision(
+    id: &str,
+    tree: &RevisionsState,
+    rev: &RevisionId,
+    body: &RevisionBody,
+) -> io::Result<Vec<u8>> {
+    let mut out = Vec::new();
+    let options = Options { revs: true, ..Options::default() };
+    let written = Document { id, tree, rev, body }.write(&mut out, &options, Carrier::Held);
+    written.map_err(io::Error::other)?;
+    Ok(out)
 }
 
 pub(crate) fn local(id: &str, checkpoint: &Checkpoint) -> Vec<u8> {

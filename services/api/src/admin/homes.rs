@@ -7,7 +7,6 @@ use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 use tombolo_actors::{HomeReport, MovePreview, StrandedWrite, find_table};
 use tombolo_causality::RegionId;
-use tombolo_datatypes::{Element, Operation};
 use tombolo_protocol::encode_version;
 use tombolo_replication::access::Grant;
 use tombolo_replication::leader::Condition;
@@ -16,6 +15,7 @@ use tombolo_replication::{TableDefinition, Takeover};
 use crate::http::rfc3339;
 use crate::problem::{Problem, excerpt};
 use crate::request::ApiRequest;
+use crate::request::bodies::request_for;
 use crate::request::context::ApiContext;
 use crate::request::definition::strategy;
 
@@ -325,30 +325,4 @@ impl Stranded {
             change_writes: Some(write.change_writes).filter(|count| *count > 1),
         })
     }
-}
-
-/// Returns the method and the body of a request that performs `operation`.
-fn request_for(operation: Operation) -> Option<(&'static str, Option<String>)> {
-    let list = |elements: &[Element]| {
-        elements.iter().map(|element| element.text().as_str()).collect::<Vec<_>>().join(",")
-    };
-    Some(match operation {
-        Operation::Put(value) => ("PUT", Some(value.as_str().to_owned())),
-        Operation::Switch(value) => ("PUT", Some(value.to_string())),
-        Operation::Increment(by) => ("PATCH", Some(format!(r#"{{"increment":{by}}}"#))),
-        Operation::Elements { added, removed } => {
-            let body = format!(r#"{{"add":[{}],"remove":[{}]}}"#, list(&added), list(&removed));
-            ("PATCH", Some(body))
-        }
-        Operation::Delete => ("DELETE", None),
-        Operation::Patch(patch) => ("PATCH", Some(patch.as_str().to_owned())),
-        Operation::Settle(_)
-        | Operation::Revise(_)
-        | Operation::Redis(_)
-        | Operation::Text(_)
-        | Operation::Check
-        | Operation::Transfer(_) => {
-            return None;
-        }
-    })
 }

@@ -4,7 +4,7 @@
 
 use serde_json::{Map, Value, json};
 use tombolo_causality::RegionId;
-use tombolo_datatypes::{DataType, JsonText, Operation};
+use tombolo_datatypes::{DataType, Element, JsonText, Operation};
 use tombolo_replication::leader::TableOperation;
 use tombolo_replication::request::{ItemWrite, Ttl};
 use tombolo_replication::{Key, Strategy, TableShape};
@@ -84,6 +84,32 @@ pub fn write_definition(shape: &TableShape) -> serde_json::Result<String> {
         body["indexes"][name]["fields"] = index.fields.iter().map(ToString::to_string).collect();
     }
     Ok(body.to_string())
+}
+
+/// Returns the method and the body of a request that performs `operation`.
+pub fn request_for(operation: Operation) -> Option<(&'static str, Option<String>)> {
+    let list = |elements: &[Element]| {
+        elements.iter().map(|element| element.text().as_str()).collect::<Vec<_>>().join(",")
+    };
+    Some(match operation {
+        Operation::Put(value) => ("PUT", Some(value.as_str().to_owned())),
+        Operation::Switch(value) => ("PUT", Some(value.to_string())),
+        Operation::Increment(by) => ("PATCH", Some(format!(r#"{{"increment":{by}}}"#))),
+        Operation::Elements { added, removed } => {
+            let body = format!(r#"{{"add":[{}],"remove":[{}]}}"#, list(&added), list(&removed));
+            ("PATCH", Some(body))
+        }
+        Operation::Delete => ("DELETE", None),
+        Operation::Patch(patch) => ("PATCH", Some(patch.as_str().to_owned())),
+        Operation::Settle(_)
+        | Operation::Revise(_)
+        | Operation::Redis(_)
+        | Operation::Text(_)
+        | Operation::Check
+        | Operation::Transfer(_) => {
+            return None;
+        }
+    })
 }
 
 /// Parses the body of a multi-leader table's PATCH, in a cluster of `regions`.
