@@ -9,10 +9,12 @@ use crate::{Finding, Tree};
 const ENUMS: [&str; 3] = ["DataType::", "TypeState::", "DeltaBody::"];
 
 /// The paths that may name a data type.
-const ALLOWED: [&str; 11] = [
+const ALLOWED: [&str; 12] = [
     "shared/datatypes/src/types/",
     // It lists each type's resolvers in an exhaustive `match`.
     "shared/resolvers/src/kind.rs",
+    // It describes each type's deltas in an exhaustive `match`.
+    "services/unshipped/src/delta.rs",
     // These build samples and placeholders.
     "shared/protocol/src/calls.rs",
     "shared/replication/src/fixtures.rs",

@@ -14,6 +14,7 @@ mod simulate;
 mod strategy;
 mod tables;
 mod ttl;
+mod unshipped;
 mod version;
 
 use std::path::{Path, PathBuf};
@@ -47,6 +48,7 @@ pub(crate) use self::simulate::Simulate;
 pub(crate) use self::strategy::{Failover, StrategyArgs};
 pub(crate) use self::tables::{Alter, Define, SchemaArgs, TablesArgs, TablesSubcommand};
 pub(crate) use self::ttl::TimeToLive;
+pub(crate) use self::unshipped::ExportUnshipped;
 
 /// A geo-replicated store in which every region accepts writes.
 ///
@@ -138,6 +140,7 @@ pub(crate) enum CliCommand {
     Restore(Restore),
     #[command(args = ClientArgs::hidden_except(&["output"]))]
     RecoverFork(RecoverFork),
+    ExportUnshipped(ExportUnshipped),
     Watch(Watch),
     #[command(args = ClientArgs::hidden_except(&[]))]
     Simulate(Simulate),

@@ -24,6 +24,7 @@ mod scan;
 mod tables;
 mod tokens;
 mod transact;
+mod unshipped;
 mod value;
 mod verify;
 mod watch;
@@ -91,6 +92,7 @@ fn execute(options: &ClientArgs, command: &CliCommand) -> Result<(), CliError> {
         CliCommand::Backups(arguments) => backups::list(&mut cx, arguments),
         CliCommand::Restore(arguments) => backups::restore(&mut cx, arguments),
         CliCommand::RecoverFork(arguments) => forks::recover(&mut cx, arguments),
+        CliCommand::ExportUnshipped(arguments) => unshipped::run(&mut cx, arguments),
         CliCommand::Watch(arguments) => watch::run(&mut cx, arguments),
         CliCommand::Serve(_)
         | CliCommand::Demo(_)

@@ -9,6 +9,7 @@ use tombolo_files::{SourceError, TextPosition};
 use tombolo_storage::backup::RestoreError;
 use tombolo_tls::TlsError;
 use tombolo_topology::settings::SettingsError;
+use tombolo_unshipped::ExportError;
 
 use crate::client::ProblemReply;
 
@@ -141,6 +142,13 @@ pub(crate) enum CliError {
     Runtime(#[source] io::Error),
     #[error("cannot recover {}: {source}", directory.display())]
     Recover { directory: PathBuf, source: Box<ForkRecoveryError> },
+    #[error("{place} holds no region's data; for a region in a database, pass its --config")]
+    NoRegionData { place: String },
+    /// The data or the cluster does not allow an export of unshipped writes.
+    #[error("{detail}")]
+    ExportRefused { detail: String },
+    #[error("cannot export the unshipped writes of {place}: {source}")]
+    Export { place: String, source: Box<ExportError> },
     #[error("cannot write to standard output: {0}")]
     Output(#[from] io::Error),
 }
@@ -195,6 +203,7 @@ impl CliError {
             Self::Refused(ProblemReply { status: 404, .. })
             | Self::Missing { .. }
             | Self::NoManifest { .. }
+            | Self::NoRegionData { .. }
             | Self::NoBackups { .. }
             | Self::TableNotInBackup { .. } => 3,
             // The rest of a bounded counter is in regions that do not answer, so a later call may succeed.
@@ -204,6 +213,7 @@ impl CliError {
             | Self::RedisRefused { .. }
             | Self::TableExists { .. }
             | Self::FolderExists { .. }
+            | Self::ExportRefused { .. }
             | Self::Unhealthy { .. }
             | Self::FunctionFails { .. } => 4,
             Self::Advised { failure, .. } => failure.code(),

@@ -57,6 +57,9 @@ struct Removed {
     behind: Vec<String>,
 }
 
+const BEFORE_DELETION: &str = "Before you delete its data, stop it and save the writes that the cluster \
+                               lacks: tombolo export-unshipped --data-dir DIR > unshipped.ndjson";
+
 const COLUMNS: [&str; 4] = ["REGION", "STATE", "REPLICATION", "NOT YET CONFIRMED BY"];
 
 impl Member {
@@ -187,8 +190,8 @@ pub(super) fn run(cx: &mut CommandContext<'_>, arguments: &MembersArgs) -> Resul
             cx.client.send(RestCall::new("DELETE", &admin, member))?;
             warn(&cx.client.send(RestCall::new("GET", &admin, Resource::at("/v1/members")))?)?;
             if !is_heard {
-                let warning =
-                    "is unreachable, so its unreplicated writes remain only in its data directory";
+                let warning = "is unreachable, so its unreplicated writes remain only in its data \
+                               directory; `tombolo export-unshipped` lists them";
                 writeln!(io::stderr(), "tombolo: {} {warning}", plain(region)).ok();
             }
             match cx.printer.format {
@@ -196,7 +199,10 @@ pub(super) fn run(cx: &mut CommandContext<'_>, arguments: &MembersArgs) -> Resul
                     let removed = json!({"region": region, "removed": true}).to_string();
                     Ok(cx.printer.line(&removed)?)
                 }
-                Format::Table => Ok(cx.printer.line(&format!("{} is removed", plain(region)))?),
+                Format::Table => {
+                    cx.printer.line(&format!("{} is removed", plain(region)))?;
+                    Ok(cx.printer.line(BEFORE_DELETION)?)
+                }
             }
         }
     }

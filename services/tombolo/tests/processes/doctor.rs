@@ -98,7 +98,7 @@ fn it_names_each_fault_of_a_neglected_cluster() {
 }
 
 /// Returns the content of every file below `directory`.
-fn files(directory: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
+pub(crate) fn files(directory: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
     let paths = fs::read_dir(directory).unwrap().map(|entry| entry.unwrap().path());
     paths
         .flat_map(|it| {

@@ -5,6 +5,7 @@ mod command;
 mod counting;
 mod join;
 mod lost;
+mod unshipped;
 
 use std::time::Duration;
 

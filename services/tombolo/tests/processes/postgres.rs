@@ -9,7 +9,7 @@ use tombolo_topology::Settings;
 use crate::support::{Cluster, Distance};
 
 /// Puts the region into the database at `url`. Small layers make it write and read its state there.
-fn use_database(settings: &mut Settings, url: &str) {
+pub(crate) fn use_database(settings: &mut Settings, url: &str) {
     settings.storage.url = Some(url.parse().unwrap());
     settings.storage.single_copy = true;
     settings.overlay.seal_bytes = 64 << 10;

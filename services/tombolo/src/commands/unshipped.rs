@@ -1,0 +1,150 @@
+//! `tombolo export-unshipped` lists the writes that a removed region holds and its cluster lacks.
+
+mod cluster;
+mod survey;
+
+use std::io::{self, IsTerminal as _, Write as _};
+use std::path::Path;
+use std::sync::Arc;
+use std::time::Instant;
+
+use serde_json::json;
+use tombolo_actors::{StartError, StoppedRegion};
+use tombolo_postgres::Postgres;
+use tombolo_storage::StorageError;
+use tombolo_storage::database::{Database as _, DatabaseError};
+use tombolo_storage::disk::{CopyOnWriteDisk, DiskOpenError};
+use tombolo_topology::Settings;
+use tombolo_unshipped::{ExportError, Summary, export};
+
+use self::cluster::Members;
+use super::CommandContext;
+use crate::cli::{ExportUnshipped, Format};
+use crate::failure::CliError;
+use crate::output::{plain, print_note, with_spinner};
+
+/// The number of looks at a lease within its duration.
+const LEASE_POLLS: u32 = 10;
+
+pub(super) fn run(
+    cx: &mut CommandContext<'_>,
+    arguments: &ExportUnshipped,
+) -> Result<(), CliError> {
+    let settings = arguments.config.as_ref().map(|file| Settings::load(file, std::env::vars_os()));
+    let settings = settings.transpose().map_err(CliError::Settings)?;
+    let (place, region) =
+        with_spinner("opening the region's data", || open(arguments, settings.as_ref()))?;
+    let region = region.ok_or_else(|| CliError::NoRegionData { place: place.clone() })?;
+    let mut members = Members::ask(&cx.client, cx.options.admin(), &region)?;
+
+    let mut write = || export(&region, &mut members, cx.printer.out());
+    // A spinner would mix with lines on the same terminal.
+    let exported =
+        if io::stdout().is_terminal() { write() } else { with_spinner("exporting", write) };
+    let summary = exported.map_err(|error| failed(&place, error))?;
+    cx.printer.flush()?;
+    report(cx.printer.format, &region, &summary, &members.warnings);
+    Ok(())
+}
+
+/// Opens the region's data, and names its place.
+fn open(
+    arguments: &ExportUnshipped,
+    settings: Option<&Settings>,
+) -> Result<(String, Option<StoppedRegion>), CliError> {
+    let directory = match (&arguments.data_dir, settings) {
+        (Some(directory), _) => directory,
+        (None, Some(settings)) if let Some(url) = &settings.storage.url => {
+            let place = format!("the database {url}");
+            let region = open_database(&place, settings)?;
+            return Ok((place, region));
+        }
+        (None, Some(settings)) => &settings.region.data_dir,
+        (None, None) => {
+            return Err(CliError::Usage { detail: "pass --data-dir or --config".to_owned() });
+        }
+    };
+    let place = directory.display().to_string();
+    let region = open_directory(&place, directory, settings)?;
+    Ok((place, region))
+}
+
+fn open_directory(
+    place: &str,
+    directory: &Path,
+    settings: Option<&Settings>,
+) -> Result<Option<StoppedRegion>, CliError> {
+    match CopyOnWriteDisk::open(directory) {
+        Ok(disk) => {
+            StoppedRegion::in_directory(disk, settings).map_err(|error| failed(place, error))
+        }
+        Err(DiskOpenError::Locked { .. }) => Err(still_runs(place)),
+        Err(error) => Err(failed(place, StartError::from(error))),
+    }
+}
+
+fn open_database(place: &str, settings: &Settings) -> Result<Option<StoppedRegion>, CliError> {
+    let unusable = |error| failed(place, StorageError::from(error));
+    let database = Postgres::new(settings).map_err(unusable)?;
+    if is_lease_renewed(&database, settings).map_err(unusable)? {
+        return Err(still_runs(place));
+    }
+    StoppedRegion::in_database(Arc::new(database), settings).map_err(|error| failed(place, error))
+}
+
+/// Returns true if a node renews the lease. A killed node has not freed it, so this may wait for its duration.
+fn is_lease_renewed(database: &Postgres, settings: &Settings) -> Result<bool, DatabaseError> {
+    let first = database.lease()?;
+    let began = Instant::now();
+    while first.holder != 0 && began.elapsed() < settings.storage.lease {
+        #[expect(clippy::disallowed_methods, reason = "the database does not announce a renewal")]
+        std::thread::sleep(settings.storage.lease / LEASE_POLLS);
+        let now = database.lease()?;
+        if now != first {
+            return Ok(now.holder != 0);
+        }
+    }
+    Ok(false)
+}
+
+fn still_runs(place: &str) -> CliError {
+    CliError::ExportRefused { detail: format!("a region still runs on {place}; stop it first") }
+}
+
+fn failed(place: &str, error: impl Into<ExportError>) -> CliError {
+    match error.into() {
+        ExportError::Output(error) => CliError::Output(error),
+        error => CliError::Export { place: place.to_owned(), source: Box::new(error) },
+    }
+}
+
+/// Prints the summary on standard error, because standard output holds the lines.
+fn report(format: Format, region: &StoppedRegion, summary: &Summary, warnings: &[String]) {
+    let name = region.identity.replica.region;
+    if format == Format::Json {
+        let mut report = json!(summary);
+        report["region"] = name.as_str().into();
+        report["warnings"] = warnings.into();
+        writeln!(io::stderr(), "{report}").ok();
+        return;
+    }
+    for warning in warnings {
+        print_note(&plain(warning));
+    }
+    let Summary { changes, changes_not_in_journal, writes, void, from_state, incomplete, .. } =
+        *summary;
+    if changes == 0 {
+        return print_note(&format!("the cluster has every change of {name}"));
+    }
+    if changes_not_in_journal > 0 {
+        print_note(&format!(
+            "the journal of {name} no longer holds {changes_not_in_journal} of the unshipped changes, so \
+             lines with \"source\":\"state\" show their items as {name} left them"
+        ));
+    }
+    print_note(&format!(
+        "unshipped changes: {changes}, of which internal: {}; exported writes: {writes}, of which void: \
+         {void}, from the state: {from_state}, incomplete: {incomplete}; nothing was applied",
+        summary.internal_changes
+    ));
+}

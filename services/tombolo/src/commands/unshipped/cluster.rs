@@ -1,0 +1,96 @@
+//! Asks a living region which changes its cluster has, and for the totals of counters.
+
+use std::collections::BTreeMap;
+
+use serde::Deserialize;
+use tombolo_actors::StoppedRegion;
+use tombolo_causality::VersionVector;
+use tombolo_unshipped::{Cluster, Totals};
+
+use super::survey::Survey;
+use crate::client::{Address, CliClient, ProblemReply, Resource, RestCall};
+use crate::failure::CliError;
+
+#[derive(Debug, Deserialize)]
+struct History {
+    #[serde(default)]
+    totals: BTreeMap<String, String>,
+}
+
+/// The members, as one of them reports them.
+#[derive(Debug)]
+pub(super) struct Members<'a> {
+    client: &'a CliClient,
+    admin: Address,
+    vector: VersionVector,
+    /// False if the called region lags, or has failed to answer.
+    tells_totals: bool,
+    /// The reasons why the export may list too much or too little.
+    pub(super) warnings: Vec<String>,
+}
+
+impl<'a> Members<'a> {
+    /// Refuses a region at `admin` that is no member of the cluster of `stopped`.
+    pub(super) fn ask(
+        client: &'a CliClient,
+        admin: Address,
+        stopped: &StoppedRegion,
+    ) -> Result<Self, CliError> {
+        let get = |path| client.send(RestCall::new("GET", &admin, Resource::at(path)));
+        let survey = Survey {
+            stopped: &stopped.identity,
+            held: stopped.view.vector(),
+            called: get("/v1/region")?.read()?,
+            cluster: get("/v1/cluster")?.read()?,
+        };
+        if let Some(detail) = survey.refusal() {
+            return Err(CliError::ExportRefused { detail });
+        }
+        Ok(Self {
+            client,
+            admin,
+            vector: survey.vector(),
+            tells_totals: !survey.called_lags(),
+            warnings: survey.warnings(),
+        })
+    }
+
+    fn read_totals(&self, table: &str, key: &str) -> Result<Totals, CliError> {
+        let history = Resource::item(table, key).segment("history").with("consistency", "eventual");
+        let reply = match self.client.send(RestCall::new("GET", &self.admin, history)) {
+            Err(CliError::Refused(ProblemReply { status: 404, .. })) => return Ok(Totals::new()),
+            reply => reply?,
+        };
+        let mut totals = Totals::new();
+        for (replica, total) in reply.read::<History>()?.totals {
+            let (Ok(replica), Ok(total)) = (replica.parse(), total.parse()) else {
+                let detail = "a counter's totals are malformed".to_owned();
+                return Err(CliError::BadResponse { url: self.admin.to_string(), detail });
+            };
+            totals.insert(replica, total);
+        }
+        Ok(totals)
+    }
+}
+
+impl Cluster for Members<'_> {
+    fn vector(&self) -> &VersionVector {
+        &self.vector
+    }
+
+    fn totals(&mut self, table: &str, key: &str) -> Option<Totals> {
+        if !self.tells_totals {
+            return None;
+        }
+        match self.read_totals(table, key) {
+            Ok(totals) => Some(totals),
+            Err(failure) => {
+                self.tells_totals = false;
+                self.warnings.push(format!(
+                    "some amounts are unknown, because a counter of {table} cannot be read: {failure}"
+                ));
+                None
+            }
+        }
+    }
+}

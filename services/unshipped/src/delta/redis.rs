@@ -1,0 +1,152 @@
+//! A Redis key's delta holds the result of its commands, so its effects name elements and not commands.
+//!
+//! `DEL h; HSET h f v` in one pipeline gives a `delete`, and then an `update` with `{"name":"f","value":"v"}`.
+
+use std::fmt::Write as _;
+
+use serde::Serialize;
+use serde_json::value::RawValue;
+use tombolo_datatypes::redis::{Action, ElementWrite, Kind, Part, Share, Value, key_text};
+use tombolo_datatypes::{JsonText, Path, RedisDelta, VisibleValue};
+use tombolo_storage::View;
+
+use super::ItemWrite;
+use crate::ExportError;
+use crate::effect::{Effect, RedisValue};
+use crate::output::base64_if_escaped;
+
+/// A write to a field, a member or a list's element, or an increment of a string.
+#[derive(Default, Serialize)]
+struct Element {
+    #[serde(skip_serializing_if = "Option::is_none")]
+    name: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    name_base64: Option<String>,
+    /// The place in a list. Positions sort in the list's order.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    position: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    encoding: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    value: Option<Box<RawValue>>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    increment: Option<Box<RawValue>>,
+    #[serde(skip_serializing_if = "core::ops::Not::not")]
+    deleted: bool,
+}
+
+pub(super) fn effects(
+    write: &ItemWrite<'_>,
+    delta: &RedisDelta,
+    view: &View,
+) -> Result<Vec<Effect>, ExportError> {
+    let Some(key) = delta.key.as_deref() else { return Ok(Vec::new()) };
+    let mut effects = Vec::new();
+    match &key.action {
+        Action::Set(value) => {
+            let string = json(Value::Element(Kind::String, value));
+            effects.push(Effect::of_redis_value(&string)?.expiring(key.deadline));
+        }
+        Action::Delete => effects.push(Effect::new("delete")),
+        Action::Expire(_) | Action::Update => {}
+    }
+    let is_cleared = !effects.is_empty();
+
+    let mut kind = key.kind;
+    let mut elements = Vec::new();
+    for (path, touch) in &delta.touched {
+        let (element_kind, name, part) = path.redis_parts();
+        // The change also removes what another kind has left behind.
+        if key.kind.is_some_and(|kind| kind != element_kind) {
+            continue;
+        }
+        let element = match &touch.content {
+            Some(content) => Element::written(element_kind, &name, content)?,
+            None if is_cleared || part == Part::Increments => None,
+            None if keeps_earlier_value(write, path, view)? => None,
+            None => Some(Element { deleted: true, ..Element::named(element_kind, &name) }),
+        };
+        if let Some(element) = element {
+            kind = Some(element_kind);
+            elements.push(element);
+        }
+    }
+
+    if !elements.is_empty() {
+        let redis_type = kind.map(|kind| kind.name().to_owned());
+        let update = Effect { redis_type, ..Effect::with_value("update", &elements)? };
+        effects.push(update.expiring(key.deadline));
+    } else if key.kind.is_none() && !is_cleared {
+        effects.push(Effect::new("delete"));
+    } else if matches!(key.action, Action::Expire(_)) {
+        effects.push(Effect::new("expire").expiring(key.deadline));
+    }
+    Ok(effects)
+}
+
+/// Returns true if the element still has a value that the author had seen. The write then dropped only values that
+/// had lost a conflict, which looks like a removal.
+fn keeps_earlier_value(
+    write: &ItemWrite<'_>,
+    path: &Path,
+    view: &View,
+) -> Result<bool, ExportError> {
+    let state = view.get(write.item)?;
+    let Some(cell) = state.as_deref().and_then(|state| state.cell(Some(path))) else {
+        return Ok(false);
+    };
+    Ok(cell.writes(Some(path)).iter().any(|(kept, _)| {
+        let dot = kept.written.dot;
+        write.deps.contains(&dot) || dot.replica == write.dot.replica && dot.seq < write.dot.seq
+    }))
+}
+
+impl Element {
+    fn named(kind: Kind, name: &[u8]) -> Self {
+        match kind {
+            Kind::String => Self::default(),
+            Kind::List => Self { position: Some(hex(name)), ..Self::default() },
+            Kind::Hash | Kind::Set | Kind::SortedSet => {
+                let name = key_text(name).into_owned();
+                Self { name_base64: base64_if_escaped(&name), name: Some(name), ..Self::default() }
+            }
+        }
+    }
+
+    /// Returns `None` for a write that only resets increments.
+    fn written(
+        kind: Kind,
+        name: &[u8],
+        content: &ElementWrite,
+    ) -> Result<Option<Self>, ExportError> {
+        let mut element = Self::named(kind, name);
+        match content {
+            ElementWrite::Value(_) if kind == Kind::Set => {}
+            ElementWrite::Value(value) => {
+                let shown = RedisValue::parse(&json(Value::Element(kind, value)))?;
+                element.encoding = shown.encoding;
+                element.value = Some(shown.value);
+            }
+            ElementWrite::Increments(increments) => {
+                let Some(share) = increments.share else { return Ok(None) };
+                let last = Share { total: share.by, ..share };
+                let shown = RedisValue::parse(&json(Value::Increments(kind, &last, None)))?;
+                element.increment = Some(shown.value);
+            }
+        }
+        Ok(Some(element))
+    }
+}
+
+fn json(value: Value<'_>) -> JsonText {
+    VisibleValue::Redis(value).to_json()
+}
+
+fn hex(bytes: &[u8]) -> String {
+    let mut text = String::new();
+    for byte in bytes {
+        // Writing to a string cannot fail.
+        write!(text, "{byte:02x}").ok();
+    }
+    text
+}

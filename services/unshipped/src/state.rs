@@ -1,0 +1,179 @@
+//! This module exports what the state shows of the changes that the journal has released.
+//!
+//! Registers, revision trees and undo logs keep single writes. Any other item is exported whole if a released change
+//! may have touched it. Its version names only each replica's last write, so a later write does not rule that out.
+
+use tombolo_causality::{Dot, VersionVector};
+use tombolo_datatypes::{self as datatypes, ItemState, TentativeWrite};
+use tombolo_replication::request::{Item, ItemValue};
+use tombolo_replication::{ItemKey, TableDefinition};
+use tombolo_storage::{KeyRange, View};
+
+use crate::coverage::Coverage;
+use crate::delta::ItemWrite;
+use crate::effect::Effect;
+use crate::output::{Header, Output, Source};
+use crate::{Cluster, ExportError, counters};
+
+pub(crate) fn export(
+    view: &View,
+    coverage: &Coverage,
+    cluster: &mut dyn Cluster,
+    output: &mut Output<'_>,
+) -> Result<(), ExportError> {
+    for function in view.catalog().functions() {
+        if coverage.is_released(&function.installed_by) {
+            let header = Header::new(Source::State, function.installed_by);
+            output.write(header, &Effect::of_function(function)?)?;
+        }
+    }
+    for table in view.catalog().iter() {
+        Scan { view, coverage, table, cluster, output }.run()?;
+    }
+    Ok(())
+}
+
+/// The export of one table.
+struct Scan<'a, 'out> {
+    view: &'a View,
+    coverage: &'a Coverage,
+    table: &'a TableDefinition,
+    cluster: &'a mut dyn Cluster,
+    output: &'a mut Output<'out>,
+}
+
+impl Scan<'_, '_> {
+    fn run(&mut self) -> Result<(), ExportError> {
+        let view = self.view;
+        let table = self.table;
+        self.write_definition()?;
+        for entry in view.scan(&table.id, &KeyRange::all())? {
+            let (key, state) = entry?;
+            if !table.shape.data_type.is_internal_key(key.as_str()) {
+                self.write_item(&ItemKey { table: table.id, key }, &state)?;
+            }
+        }
+        for void in view.void_writes(&table.id)? {
+            let void = void?;
+            self.write_tentative(&void.item, &void.write, true)?;
+        }
+        Ok(())
+    }
+
+    fn write_definition(&mut self) -> Result<(), ExportError> {
+        let (operation, change) = if self.coverage.is_released(&self.table.id.0) {
+            ("define_table", self.table.id.0)
+        } else if self.coverage.is_released(&self.table.last_changed_by()) {
+            ("alter_table", self.table.last_changed_by())
+        } else {
+            return Ok(());
+        };
+        let table = Some(self.table.name.as_str());
+        let header = Header { table, ..Header::new(Source::State, change) };
+        self.output.write(header, &Effect::of_table(operation, self.table)?)
+    }
+
+    fn write_item(&mut self, item: &ItemKey, state: &ItemState) -> Result<(), ExportError> {
+        let committed = state.committed();
+        let mut last_writes =
+            committed.context().iter().map(|(replica, seq)| Dot::new(replica, seq));
+        if let Some(change) = last_writes.find(|dot| self.coverage.reaches_released(dot)) {
+            self.write_committed(item, committed, change)?;
+        }
+        for write in state.undo_log().into_iter().flat_map(|undo| &undo.writes) {
+            let is_void = self.coverage.is_void(self.view.catalog(), &item.table, write.written);
+            self.write_tentative(item, write, is_void)?;
+        }
+        Ok(())
+    }
+
+    fn write_committed(
+        &mut self,
+        item: &ItemKey,
+        state: &ItemState,
+        change: Dot,
+    ) -> Result<(), ExportError> {
+        let header = header(self.table, item, change);
+        // An expired item is shown too, with its deadline.
+        let shown = Item::at(item.clone(), state, self.table.shape.resolver, 0);
+        if let Some(tree) = state.revisions() {
+            for leaf in tree.leaves().filter(|leaf| self.coverage.is_released(&leaf.written.dot)) {
+                let effect = Effect::of_revision(item.key.as_str(), tree, &leaf.id, &leaf.body)?;
+                self.output.write(header.written(leaf.written), &effect)?;
+            }
+        } else if state.register().is_some() {
+            let mut writes = state.writes(usize::MAX);
+            writes.retain(|write| self.coverage.is_released(&write.written.dot));
+            for write in writes {
+                let effect = if let datatypes::Effect::Value(value) = write.effect {
+                    Effect::with_json("put", value.to_json().as_str())?
+                        .expiring(shown.expires_at_ms)
+                } else {
+                    Effect::new("delete")
+                };
+                self.output.write(header.written(write.written), &effect)?;
+            }
+        } else {
+            let effect = self.whole_value(&shown, state)?.expiring(shown.expires_at_ms);
+            self.output.write(Header { stamp: state.latest_stamp(), ..header }, &effect)?;
+        }
+        Ok(())
+    }
+
+    fn whole_value(&mut self, shown: &Item, state: &ItemState) -> Result<Effect, ExportError> {
+        let json = match &shown.value {
+            Some(ItemValue::Json(json, _)) => json.clone(),
+            Some(ItemValue::Clamped(nearest, _)) => (*nearest).into(),
+            // Only a register has siblings.
+            Some(ItemValue::Siblings(_)) | None => return Ok(Effect::new("delete")),
+        };
+        if let Some(text) = state.text() {
+            return Effect::of_text("put", text);
+        }
+        if state.redis().is_some() {
+            return Effect::of_redis_value(&json);
+        }
+        if let Some(bounds) = &shown.bounds {
+            let creation = format!(r#"{{"floor":{},"value":{}}}"#, bounds.floor, json.as_str());
+            return Effect::with_json("put", &creation);
+        }
+        let mut effect = Effect::with_json("put", json.as_str())?;
+        if state.shares().is_some() {
+            match self.cluster.totals(self.table.name.as_str(), shown.id.key.as_str()) {
+                Some(totals) => {
+                    let missing = counters::missing_amount(state, self.coverage, &totals);
+                    effect.missing_amount = Some(missing);
+                }
+                None => effect.incomplete = Some("the missing amount is unknown".to_owned()),
+            }
+        }
+        Ok(effect)
+    }
+
+    fn write_tentative(
+        &mut self,
+        item: &ItemKey,
+        tentative: &TentativeWrite,
+        is_void: bool,
+    ) -> Result<(), ExportError> {
+        let TentativeWrite { written, delta, increment } = tentative;
+        if !self.coverage.is_released(&written.dot) {
+            return Ok(());
+        }
+        let deps = &VersionVector::new();
+        let write = ItemWrite { item, delta, dot: written.dot, deps, increment: Some(*increment) };
+        let header = Header { is_void, ..header(self.table, item, written.dot).written(*written) };
+        for effect in write.effects(self.view)? {
+            self.output.write(header, &effect)?;
+        }
+        Ok(())
+    }
+}
+
+fn header<'a>(table: &'a TableDefinition, item: &'a ItemKey, change: Dot) -> Header<'a> {
+    Header {
+        table: Some(table.name.as_str()),
+        item: Some((item.key.as_str(), table.shape.data_type)),
+        ..Header::new(Source::State, change)
+    }
+}
