@@ -2,8 +2,6 @@
 //!
 //! `DEL h; HSET h f v` in one pipeline gives a `delete`, and then an `update` with `{"name":"f","value":"v"}`.
 
-use std::fmt::Write as _;
-
 use serde::Serialize;
 use serde_json::value::RawValue;
 use tombolo_datatypes::redis::{Action, ElementWrite, Kind, Part, Share, Value, key_text};
@@ -47,8 +45,8 @@ pub(super) fn effects(
             let string = json(Value::Element(Kind::String, value));
             effects.push(Effect::of_redis_value(&string)?.expiring(key.deadline));
         }
-        Action::Delete => effects.push(Effect::new("delete")),
-        Action::Expire(_) | Action::Update => {}
+        Action::Delete if key.kind.is_some() => effects.push(Effect::new("delete")),
+        Action::Delete | Action::Expire(_) | Action::Update => {}
     }
     let is_cleared = !effects.is_empty();
 
@@ -63,7 +61,7 @@ pub(super) fn effects(
         let element = match &touch.content {
             Some(content) => Element::written(element_kind, &name, content)?,
             None if is_cleared || part == Part::Increments => None,
-            None if keeps_earlier_value(write, path, view)? => None,
+            None if key.kind.is_some() && keeps_earlier_value(write, path, view)? => None,
             None => Some(Element { deleted: true, ..Element::named(element_kind, &name) }),
         };
         if let Some(element) = element {
@@ -74,9 +72,11 @@ pub(super) fn effects(
 
     if !elements.is_empty() {
         let redis_type = kind.map(|kind| kind.name().to_owned());
-        let update = Effect { redis_type, ..Effect::with_value("update", &elements)? };
-        effects.push(update.expiring(key.deadline));
-    } else if key.kind.is_none() && !is_cleared {
+        // The removal of the last element is a deletion too, so a deletion names its elements.
+        let operation = if key.kind.is_some() { "update" } else { "delete" };
+        let effect = Effect { redis_type, ..Effect::with_value(operation, &elements)? };
+        effects.push(effect.expiring(key.deadline));
+    } else if key.kind.is_none() {
         effects.push(Effect::new("delete"));
     } else if matches!(key.action, Action::Expire(_)) {
         effects.push(Effect::new("expire").expiring(key.deadline));
@@ -105,7 +105,7 @@ impl Element {
     fn named(kind: Kind, name: &[u8]) -> Self {
         match kind {
             Kind::String => Self::default(),
-            Kind::List => Self { position: Some(hex(name)), ..Self::default() },
+            Kind::List => Self { position: Some(key_text(name).into_owned()), ..Self::default() },
             Kind::Hash | Kind::Set | Kind::SortedSet => {
                 let name = key_text(name).into_owned();
                 Self { name_base64: base64_if_escaped(&name), name: Some(name), ..Self::default() }
@@ -140,13 +140,4 @@ impl Element {
 
 fn json(value: Value<'_>) -> JsonText {
     VisibleValue::Redis(value).to_json()
-}
-
-fn hex(bytes: &[u8]) -> String {
-    let mut text = String::new();
-    for byte in bytes {
-        // Writing to a string cannot fail.
-        write!(text, "{byte:02x}").ok();
-    }
-    text
 }

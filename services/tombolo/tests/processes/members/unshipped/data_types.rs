@@ -23,6 +23,7 @@ fn write_shipped(c: &Region) -> Value {
     write(c, "PUT", "bounded_counter", "k", &json!({"value": 9_000}));
     write(c, "PUT", "text", "k", &json!("Hello"));
     assert_eq!(RespClient::to(c).ask("INCRBY n 10; HSET h old 1; SET gone 1"), "10; 1; OK");
+    assert_eq!(RespClient::to(c).ask("SELECT 1; SET shipped 1"), "OK; OK");
     let file = json!({"content_type": "text/plain", "data": "aGk="});
     let document = json!({"_attachments": {"file": file}});
     c.call("PUT", "/couch/revisions/k", Some(&document)).expect(201)["rev"].clone()
@@ -58,6 +59,13 @@ fn write_unshipped(c: &Region, rev: &Value) {
     ] {
         redis.ask(command);
     }
+    redis.ask("SELECT 1; RPUSH list a b");
+    redis.ask("LPOP list");
+    redis.ask("HINCRBY h f 2");
+    redis.ask("MULTI; DEL h; HSET h g 1; EXEC");
+    redis.ask("HDEL h g");
+    redis.send(&[vec![&b"SET"[..], b"k\xff", b"\xfe\x00"]]).unwrap();
+    assert_eq!(redis.next_text(), "OK");
 }
 
 fn assert_rest_writes(export: &Export) {
@@ -103,6 +111,24 @@ fn assert_redis_writes(export: &Export) {
     );
     let deadlines = export.rows("redis-0", &["expires_at"]);
     assert!(deadlines[0][0].is_string() && deadlines[6][0].is_null(), "{deadlines}");
+
+    let rows = export.rows("redis-1", &["operation", "value"]);
+    let pushed = &rows[0][1];
+    assert!(pushed[0]["value"] == "a" && pushed[1]["value"] == "b", "{pushed}");
+    assert!(pushed[0]["position"].as_str() < pushed[1]["position"].as_str(), "{pushed}");
+    assert_eq!(
+        rows,
+        json!([
+            ["update", pushed],
+            ["update", [{"position": pushed[0]["position"], "deleted": true}]],
+            ["update", [{"name": "f", "increment": "2"}]],
+            ["delete", null],
+            ["update", [{"name": "g", "value": "1"}]],
+            ["delete", [{"name": "g", "deleted": true}]],
+            ["put", "/gA="],
+        ])
+    );
+    assert_eq!(export.rows("redis-1", &["key_base64", "encoding"])[6], json!(["a/8=", "base64"]));
 }
 
 /// Puts the writes back as the manual says.
