@@ -428,15 +428,21 @@ tests:
   - name: TomboloCertificateExpiring
     interval: 1m
     input_series:
-      - { series: 'tombolo_certificate_expiry_days{instance="a",certificate="region"}', values: 13x90 }
-      - { series: 'tombolo_certificate_expiry_days{instance="quiet",certificate="region"}', values: 14x90 }
+      - { series: 'tombolo_certificate_expiry_days{instance="a",certificate="region"}', values: 59x90 }
+      - { series: 'tombolo_certificate_expiry_days{instance="quiet",certificate="region"}', values: 60x90 }
+      - { series: 'tombolo_certificate_expiry_days{instance="quiet",certificate="https"}', values: 30x90 }
+      - { series: 'tombolo_certificate_notice_days{instance="quiet",certificate="https"}', values: 15x90 }
+      - { series: 'tombolo_certificate_expiry_days{instance="a",certificate="https"}', values: 14x90 }
+      - { series: 'tombolo_certificate_notice_days{instance="a",certificate="https"}', values: 15x90 }
     alert_rule_test:
       - { alertname: TomboloCertificateExpiring, eval_time: 9m, exp_alerts: [] }
       - alertname: TomboloCertificateExpiring
         eval_time: 10m
         exp_alerts:
           - exp_labels: { severity: warning, instance: a, certificate: region }
-            exp_annotations: { summary: "The region certificate of a has less than 14 days left", runbook: docs/alerts/certificate-expiring.md }
+            exp_annotations: { summary: "The region certificate of a must be renewed", runbook: docs/alerts/certificate-expiring.md }
+          - exp_labels: { severity: warning, instance: a, certificate: https }
+            exp_annotations: { summary: "The https certificate of a must be renewed", runbook: docs/alerts/certificate-expiring.md }
 
   - name: TomboloTlsReloadFailed
     interval: 1m

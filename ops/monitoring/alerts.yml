@@ -262,11 +262,12 @@ groups:
   - name: tombolo-security
     rules:
       - alert: TomboloCertificateExpiring
-        expr: tombolo_certificate_expiry_days < 14
+        # A region before 0.4.0 reports no notice.
+        expr: tombolo_certificate_expiry_days < (tombolo_certificate_notice_days or 0 * tombolo_certificate_expiry_days + 60)
         for: 10m
         labels: { severity: warning }
         annotations:
-          summary: "The {{ $labels.certificate }} certificate of {{ $labels.instance }} has less than 14 days left"
+          summary: "The {{ $labels.certificate }} certificate of {{ $labels.instance }} must be renewed"
           runbook: docs/alerts/certificate-expiring.md
 
       - alert: TomboloTlsReloadFailed

@@ -23,6 +23,9 @@ use crate::certificate::{self, PemFile};
 
 const DAY: Duration = Duration::from_hours(24);
 
+/// The start of the name of an authority that this module creates.
+pub(crate) const COMMON_NAME_PREFIX: &str = "Tombolo authority ";
+
 /// The names that every region's certificate has, for clients on its own machine.
 const LOCAL_HOSTS: [&str; 3] = ["localhost", "127.0.0.1", "::1"];
 
@@ -157,7 +160,7 @@ impl Authority {
 fn own_params(cluster: &str, key: &KeyPair) -> Result<CertificateParams, rcgen::Error> {
     let tag = key.der_bytes().last_chunk().copied().map_or(0, u32::from_be_bytes);
     let mut params = CertificateParams::default();
-    name(&mut params, &format!("Tombolo authority {tag:08x}"), &certificate::uri(cluster, ""))?;
+    name(&mut params, &format!("{COMMON_NAME_PREFIX}{tag:08x}"), &certificate::uri(cluster, ""))?;
     params.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
     params.key_usages = vec![KeyUsagePurpose::KeyCertSign, KeyUsagePurpose::CrlSign];
     Ok(params)

@@ -1,4 +1,4 @@
-//! These functions read PEM files, and the name and the end of a certificate.
+//! These functions read PEM files, and the name and the validity of a certificate.
 
 use std::fs::File;
 use std::io::{self, Read as _};
@@ -49,7 +49,7 @@ impl PemFile {
     pub(crate) fn certificates(&self) -> Result<Vec<Certificate>, TlsError> {
         let all: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(&self.bytes).collect();
         let is_valid =
-            |all: &Vec<Certificate>| !all.is_empty() && all.iter().all(|it| end_s(it).is_some());
+            |all: &Vec<Certificate>| !all.is_empty() && all.iter().all(|it| issuance(it).is_some());
         all.ok().filter(is_valid).ok_or_else(|| self.malformed("certificate"))
     }
 
@@ -100,13 +100,26 @@ pub(crate) fn region(
     })
 }
 
-/// Returns the end of a certificate's validity in seconds since 1970 (RFC 5280, section 4.1).
-pub(crate) fn end_s(certificate: &CertificateDer<'_>) -> Option<i64> {
+/// The issuer of a certificate, and its validity in seconds since 1970.
+pub(crate) struct Issuance {
+    /// The issuer's name, in DER.
+    pub(crate) issuer: Vec<u8>,
+    pub(crate) start_s: i64,
+    pub(crate) end_s: i64,
+}
+
+/// Reads the issuer and the validity of a certificate (RFC 5280, section 4.1).
+pub(crate) fn issuance(certificate: &CertificateDer<'_>) -> Option<Issuance> {
     let signed = fields(fields(certificate)?.first()?)?;
-    // The version is optional. The serial number, the algorithm and the issuer follow it.
+    // The version is optional. The serial number and the algorithm follow it.
     let has_version = signed.first()?.starts_with(&[VERSION_TAG]);
-    let validity = fields(signed.get(3 + usize::from(has_version))?)?;
-    yasna::parse_der(validity.get(1)?, time_s).ok()
+    let [issuer, validity, ..] = signed.get(2 + usize::from(has_version)..)? else { return None };
+    let validity = fields(validity)?;
+    Some(Issuance {
+        issuer: issuer.clone(),
+        start_s: yasna::parse_der(validity.first()?, time_s).ok()?,
+        end_s: yasna::parse_der(validity.get(1)?, time_s).ok()?,
+    })
 }
 
 /// Splits a DER sequence into its encoded fields.

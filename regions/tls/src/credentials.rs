@@ -85,27 +85,24 @@ impl Credentials {
             https_fingerprint: None,
             expiries: Vec::new(),
         };
-        let mut expire = |certificate, end_s: Option<i64>| {
-            credentials
-                .expiries
-                .extend(end_s.map(|end_s| CertificateExpiry { certificate, end_s }));
+        let expiries = |name, chain: &[Certificate]| -> Vec<_> {
+            chain.iter().filter_map(|der| CertificateExpiry::read(name, der)).collect()
         };
-        let earliest_end_s =
-            |chain: &[Certificate]| chain.iter().filter_map(certificate::end_s).min();
+        let earliest = |name, chain: &[Certificate]| {
+            expiries(name, chain).into_iter().min_by_key(|it| it.end_s)
+        };
         if let Some([authorities, own, key]) = &files.peers {
             let peers = PeerCredentials::new(&credentials.settings, authorities, own, key)?;
-            expire("region", earliest_end_s(&peers.own.cert));
+            credentials.expiries.extend(earliest("region", &peers.own.cert));
             // An old authority may stay in the file beside its successor.
-            expire(
-                "authority",
-                authorities.certificates()?.iter().filter_map(certificate::end_s).max(),
-            );
+            let authorities = expiries("authority", &authorities.certificates()?);
+            credentials.expiries.extend(authorities.into_iter().max_by_key(|it| it.end_s));
             credentials.peers = Some(peers);
         }
         if let Some([own, key]) = &files.https {
             let own = certified_key(own, key)?;
             credentials.https_fingerprint = own.cert.first().map(fingerprint);
-            expire("https", earliest_end_s(&own.cert));
+            credentials.expiries.extend(earliest("https", &own.cert));
             let mut config = ServerConfig::builder_with_provider(provider())
                 .with_safe_default_protocol_versions()?
                 .with_no_client_auth()

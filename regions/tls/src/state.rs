@@ -6,15 +6,12 @@ use std::net::SocketAddr;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use arc_swap::ArcSwap;
-use rustls::pki_types::UnixTime;
 use tokio::sync::watch;
 use tombolo_topology::Settings;
 use tombolo_topology::settings::{Listener, TlsMode};
 
 use crate::credentials::{Credentials, Files};
-use crate::{HandshakeError, Refusal, Throttle, TlsError};
-
-const DAY_S: f64 = 86_400.0;
+use crate::{CertificateExpiry, HandshakeError, Refusal, Throttle, TlsError};
 
 /// A region's TLS. Cloning shares it.
 #[derive(Clone)]
@@ -34,26 +31,6 @@ struct Reload {
     wanted: Settings,
     /// The reason why they are not in effect.
     failure: Option<String>,
-}
-
-/// The end of a certificate in use.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct CertificateExpiry {
-    /// `region`, `authority` or `https`.
-    pub certificate: &'static str,
-    /// Its end, in seconds since 1970.
-    pub end_s: i64,
-}
-
-impl CertificateExpiry {
-    /// Returns the days until its end. They are negative afterwards.
-    #[expect(
-        clippy::cast_precision_loss,
-        reason = "a float holds the seconds of millions of years"
-    )]
-    pub fn days_left(self) -> f64 {
-        (self.end_s as f64 - UnixTime::now().as_secs() as f64) / DAY_S
-    }
 }
 
 impl Tls {

@@ -100,6 +100,16 @@ async fn an_outside_authority_may_sign_through_an_intermediate_one() {
     assert_eq!(format!("{:.0}", a.expiries()[0].days_left()), "5");
 }
 
+#[test]
+fn a_certificate_of_the_own_authority_is_due_60_days_ahead_unless_it_is_issued_daily() {
+    let directory = issued();
+    let authority = Authority::open(directory.path()).unwrap();
+    for (days, is_due) in [(365, false), (90, false), (61, false), (59, true), (1, false)] {
+        authority.issue(id("a"), &[], Validity::days(days)).unwrap();
+        assert_eq!(load(&directory, "a").expiries()[0].is_due(), is_due, "{days} days");
+    }
+}
+
 #[tokio::test]
 async fn a_certificate_for_servers_only_cannot_dial() {
     let directory = outside(&[ExtendedKeyUsagePurpose::ServerAuth]);

@@ -5,17 +5,19 @@
 use std::path::{Path, PathBuf};
 use std::sync::mpsc::{RecvTimeoutError, sync_channel};
 use std::thread;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use tokio::signal::unix::{SignalKind, signal};
 use tombolo_storage::with_causes;
-use tombolo_tls::Tls;
+use tombolo_tls::{CertificateExpiry, Tls};
 use tombolo_topology::Settings;
 
 /// The time between two readings of the certificates.
 const INTERVAL: Duration = Duration::from_secs(1);
+/// The time after which a warning of an expiry is repeated.
+const REMINDER_INTERVAL: Duration = Duration::from_hours(24);
 
-/// Starts reloading, and warns of unprotected listeners. It must be called within a tokio runtime.
+/// Starts reloading, and warns of unprotected listeners and expiring certificates. It needs a tokio runtime.
 pub(crate) fn start(tls: Tls, config: PathBuf) -> std::io::Result<()> {
     warn_of_unprotected(&tls);
     let (mut hangups, (hung_up, received)) = (signal(SignalKind::hangup())?, sync_channel(1));
@@ -26,7 +28,9 @@ pub(crate) fn start(tls: Tls, config: PathBuf) -> std::io::Result<()> {
         }
     });
     let reload = move || {
+        let mut warned = Vec::new();
         loop {
+            warn_of_expiries(&tls, &mut warned);
             match received.recv_timeout(INTERVAL) {
                 Ok(()) => reload_settings(&tls, &config),
                 // It logs its own failure.
@@ -45,6 +49,21 @@ fn reload_settings(tls: &Tls, config: &Path) {
         Ok(true) => warn_of_unprotected(tls),
         Ok(false) => {}
         Err(error) => tracing::error!(error = with_causes(&error), "SIGHUP changed nothing"),
+    }
+}
+
+/// Warns once a day of each certificate that is due. `warned` holds the warnings of the last day.
+fn warn_of_expiries(tls: &Tls, warned: &mut Vec<(CertificateExpiry, Instant)>) {
+    warned.retain(|(_, at)| at.elapsed() < REMINDER_INTERVAL);
+    for expiry in tls.expiries() {
+        if expiry.is_due() && warned.iter().all(|(earlier, _)| *earlier != expiry) {
+            tracing::warn!(
+                certificate = expiry.certificate,
+                days_left = expiry.days_left().round(),
+                "a certificate expires soon or has expired; see docs/operating/rotate-certificates.md"
+            );
+            warned.push((expiry, Instant::now()));
+        }
     }
 }
 

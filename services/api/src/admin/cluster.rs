@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use actix_web::HttpResponse;
 use actix_web::http::StatusCode;
-use futures_util::future::{join_all, try_join4};
+use futures_util::future::{join, join_all, try_join4};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use tombolo_causality::RegionId;
@@ -38,6 +38,8 @@ struct Reports {
     members: Value,
     /// Its answer to `GET /v1/settings`.
     settings: Value,
+    /// Its answer to `GET /v1/capacity`, or null if it gave none, as before release 0.4.0.
+    capacity: Value,
 }
 
 /// A region that did not answer.
@@ -73,10 +75,12 @@ async fn gather(backend: &dyn Backend, name: RegionId) -> Result<Reports, Unreac
             Err(body["detail"].as_str().unwrap_or("the region refused the call").to_owned())
         }
     };
-    match try_join4(ask("/v1/region"), ask("/v1/links"), ask("/v1/members"), ask("/v1/settings"))
-        .await
-    {
-        Ok((region, links, members, settings)) => Ok(Reports { region, links, members, settings }),
-        Err(reason) => Err(Unreachable { region: name.to_string(), reason }),
+    let required =
+        try_join4(ask("/v1/region"), ask("/v1/links"), ask("/v1/members"), ask("/v1/settings"));
+    match join(required, ask("/v1/capacity")).await {
+        (Ok((region, links, members, settings)), capacity) => {
+            Ok(Reports { region, links, members, settings, capacity: capacity.unwrap_or_default() })
+        }
+        (Err(reason), _) => Err(Unreachable { region: name.to_string(), reason }),
     }
 }

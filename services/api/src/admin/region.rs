@@ -12,6 +12,7 @@ use tombolo_actors::{Deficit, Deficits, Impairment};
 use tombolo_causality::VersionVector;
 use tombolo_replication::access::Grant;
 use tombolo_storage::View;
+use tombolo_tls::CertificateExpiry;
 use tombolo_topology::settings::{AdminUrl, Listener};
 
 use self::nodes::NodeBody;
@@ -130,8 +131,33 @@ struct Security {
     /// The days until the first certificate in use expires. They are negative afterwards.
     #[cfg_attr(test, schema(required))]
     certificate_days_left: Option<f64>,
+    /// The certificates in use.
+    #[cfg_attr(test, schema(max_items = 3))]
+    certificates: Vec<Certificate>,
     /// The open connections with other regions that use no TLS.
     plain_peer_connections: usize,
+}
+
+/// The end of a certificate in use.
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+struct Certificate {
+    /// `region`, `authority` or `https`.
+    name: &'static str,
+    /// The days until it expires. They are negative afterwards.
+    days_left: f64,
+    /// The warnings begin when fewer days are left: 60, or less for a short-lived certificate.
+    notice_days: f64,
+}
+
+impl From<CertificateExpiry> for Certificate {
+    fn from(expiry: CertificateExpiry) -> Self {
+        Self {
+            name: expiry.certificate,
+            days_left: expiry.days_left(),
+            notice_days: expiry.notice_days(),
+        }
+    }
 }
 
 /// A passed health check.
@@ -210,6 +236,7 @@ pub(crate) fn get(
             tokens: region.settings().security.tokens,
             unprotected: tls.unprotected().into_iter().map(Listener::name).collect(),
             certificate_days_left: tls.expiries().iter().map(|it| it.days_left()).reduce(f64::min),
+            certificates: tls.expiries().into_iter().map(Certificate::from).collect(),
             plain_peer_connections: tls.plain_peer_connections(),
         },
     };

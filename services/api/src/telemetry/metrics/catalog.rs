@@ -29,7 +29,7 @@ const fn metric(
 }
 
 /// The metrics of a process, which a witness has too. They read only its TLS state.
-pub(super) static PROCESS: [ProcessMetric; 6] = [
+pub(super) static PROCESS: [ProcessMetric; 7] = [
     Metric {
         name: "tombolo_log_lines_dropped_total",
         kind: MetricType::COUNTER,
@@ -38,6 +38,7 @@ pub(super) static PROCESS: [ProcessMetric; 6] = [
     },
     security::UNPROTECTED,
     security::EXPIRY,
+    security::NOTICE,
     security::RELOAD,
     security::PLAIN,
     security::HANDSHAKES,

@@ -39,6 +39,8 @@ fn a_bad_reload_keeps_the_former_certificate_until_the_files_are_mended() {
     logs(a, RELOADED, || drop(issuer.issue_for("a", Validity::days(7))));
     assert!(a.metric(RELOAD_FAILED) == 0.0);
     assert_eq!(days_left(a, "region"), "7");
+    logs(a, "a certificate expires soon", || drop(issuer.issue_for("a", Validity::days(59))));
+    assert!(a.metric("tombolo_certificate_notice_days{certificate=\"region\"}") > 59.9);
 
     fs::write(&a.settings_file, "[tls").unwrap();
     logs(a, "SIGHUP changed nothing", || a.process().signal(Signal::HUP));

@@ -59,6 +59,17 @@ pub(super) const EXPIRY: ProcessMetric = Metric {
     },
 };
 
+pub(super) const NOTICE: ProcessMetric = Metric {
+    name: "tombolo_certificate_notice_days",
+    kind: GAUGE,
+    help: "Days before its expiry at which the warnings of a certificate begin: 60, or fewer for a short-lived one.",
+    collect: |tls, out| {
+        for expiry in tls.expiries() {
+            out.float(&[("certificate", expiry.certificate)], expiry.notice_days());
+        }
+    },
+};
+
 pub(super) const RELOAD: ProcessMetric = Metric {
     name: "tombolo_tls_reload_failed",
     kind: GAUGE,
