@@ -1,8 +1,8 @@
 //! The pages on the cluster's health and configuration.
 
 pub(crate) mod alarms;
+mod capacity;
 mod event_log;
-mod impact;
 mod latency;
 mod links;
 mod map;
@@ -13,7 +13,8 @@ mod resources;
 mod settings;
 mod status;
 
-use self::alarms::Alarm;
+use tombolo_findings::Finding;
+
 use self::links::Action;
 use crate::console::AlarmSummary;
 use crate::context::{Context, Method};
@@ -46,6 +47,10 @@ pub(crate) async fn route(cx: &Context, method: Method, path: &str) -> Option<Pa
 }
 
 pub(crate) async fn alarm_summaries(cx: &Context) -> Result<Vec<AlarmSummary>, Error> {
-    let summary = |Alarm { id, title, is_critical, .. }| AlarmSummary { id, title, is_critical };
+    let summary = |alarm: Finding| AlarmSummary {
+        is_critical: alarm.is_error(),
+        id: alarm.id,
+        title: alarm.title,
+    };
     Ok(alarms::read(cx).await?.into_iter().map(summary).collect())
 }

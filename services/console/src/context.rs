@@ -56,6 +56,11 @@ impl Context {
         &self.console.region
     }
 
+    /// The URL of the admin listener, as the browser reaches it.
+    pub(crate) fn url(&self) -> &str {
+        &self.url
+    }
+
     /// The viewer, unless tokens are off.
     pub(crate) fn principal(&self) -> Option<&Principal> {
         self.principal.as_deref()

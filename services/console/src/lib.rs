@@ -10,13 +10,11 @@
 mod assets;
 mod backend;
 mod cluster;
-mod command;
 mod console;
 mod context;
 mod data;
 mod error;
 mod events;
-mod format;
 mod http;
 mod layout;
 mod notices;
@@ -28,6 +26,8 @@ mod security;
 mod tests;
 mod url;
 mod view;
+
+use tombolo_findings::{command, format};
 
 pub use backend::{AdminCall, AdminReply, Backend};
 pub use console::{Access, AlarmSummary, Console};

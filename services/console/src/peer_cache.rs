@@ -15,7 +15,7 @@ use tombolo_replication::access::{Grant, Principal};
 use crate::backend::{AdminCall, AdminReply, Backend};
 
 /// The most cached answers. The entry with the oldest refresh is evicted first.
-const PEER_ANSWERS_MAX: usize = 128;
+const PEER_ANSWERS_MAX: usize = 256;
 const REFRESH_INTERVAL: Duration = Duration::from_millis(900);
 const TIMEOUT: Duration = Duration::from_secs(3);
 

@@ -1,6 +1,7 @@
 //! Tests of whole pages, against a mock of a cluster with three regions.
 
 mod alarms;
+mod capacity;
 mod causes;
 mod changes;
 mod documents;
@@ -90,7 +91,9 @@ impl Mock {
         self.edit(from, "links", |body| {
             let links = body["links"].as_array_mut().unwrap();
             let link = links.iter_mut().find(|link| link["peer"] == to).unwrap();
-            (link["state"], link["reason"]) = (json!(state), json!(reason));
+            link["state"] = json!(state);
+            link["reason"] = json!(reason);
+            link["inbound_lag_ms"] = json!(if state == "lagging" { 12_000 } else { 120 });
         });
     }
 
@@ -190,6 +193,7 @@ fn resources(region: &str) -> Value {
             "created_at": SINCE, "created_in": OWN, "expires_at": SINCE, "expired": true,
             "requests_per_s_max": 1000, "connections_max": null,
         }]},
+        "capacity": {"resources": []},
         "events": {"events": [], "unreachable": []},
         "series": {"interval_s": 5, "times": [], "routes": [], "links": []},
         "settings": {"settings": settings},

@@ -9,7 +9,7 @@ use askama::Template;
 use serde::Deserialize;
 use serde_json::{Map, json};
 
-use super::model::{Link, Links};
+use super::model::{Link, Links, Tone};
 use crate::context::Context;
 use crate::format;
 use crate::view::{NavSection, PageResult, Rendered};

@@ -4,10 +4,10 @@ use std::cmp::Reverse;
 use std::time::Duration;
 
 use askama::Template;
+use tombolo_findings::PauseImpact;
 
-use super::impact::pause::PauseImpact;
-use super::model::{Link, Links, State, Tables, Transition};
-use super::status::ClusterStatus;
+use super::model::{Link, LinkFigures, Links, State, Tables, Tone, Transition};
+use super::status;
 use crate::backend::AdminCall;
 use crate::command::Command;
 use crate::context::Context;
@@ -61,7 +61,7 @@ pub(super) async fn show(cx: &Context) -> PageResult {
 
 pub(super) async fn confirm_pause(cx: &Context) -> PageResult {
     let (at, peer) = (cx.shown(), cx.required("peer")?);
-    let status = ClusterStatus::read(cx).await?;
+    let status = status::read(cx).await?;
     if status.reports.iter().filter(|it| it.name == at || it.name == peer).count() != 2 {
         return Err(Error::Input(format!("There is no link from “{at}” to “{peer}”.")));
     }
@@ -136,14 +136,12 @@ impl LinksPage<'_> {
     }
 }
 
-impl Link {
-    /// The transitions of all breakers, each with its path, newest first.
-    fn history(&self) -> Vec<(&str, &Transition)> {
-        let mut history = Vec::new();
-        for breaker in &self.breakers {
-            history.extend(breaker.history.iter().map(|entry| (breaker.path.as_str(), entry)));
-        }
-        history.sort_by_key(|&(_, transition)| Reverse(&transition.at));
-        history
+/// The transitions of all breakers of `link`, each with its path, newest first.
+fn history(link: &Link) -> Vec<(&str, &Transition)> {
+    let mut history = Vec::new();
+    for breaker in &link.breakers {
+        history.extend(breaker.history.iter().map(|entry| (breaker.path.as_str(), entry)));
     }
+    history.sort_by_key(|&(_, transition)| Reverse(&transition.at));
+    history
 }

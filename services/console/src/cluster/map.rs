@@ -3,11 +3,13 @@
 //! The projection is equirectangular: x is the longitude and y the negated latitude.
 
 use askama::Template;
+use tombolo_findings::{ClusterStatus, Report};
 
-use super::model::State;
-use super::status::{ClusterStatus, Report};
+use super::model::{LinkFigures, State, Tone};
+use super::status;
 use crate::assets;
 use crate::context::Context;
+use crate::format;
 use crate::view::{NavSection, PageResult, Rendered};
 
 /// Width over height, as in the style sheet.
@@ -52,7 +54,7 @@ struct MapPage<'a> {
 }
 
 pub(super) async fn show(cx: &Context) -> PageResult {
-    let status = &ClusterStatus::read(cx).await?;
+    let status = &status::read(cx).await?;
     let viewport = Viewport::around(&status.reports.iter().filter_map(project).collect::<Vec<_>>());
     let markers = markers(status, &viewport);
     let mut edges = Vec::new();
@@ -61,6 +63,10 @@ pub(super) async fn show(cx: &Context) -> PageResult {
     }
     let page = MapPage { status, viewport, markers, edges, version: assets::version() };
     Rendered::page(NavSection::Map, "Map", &page).map(Rendered::live)
+}
+
+fn age(report: &Report) -> String {
+    format!("under {} old", format::counted(report.age.as_secs().max(1) + 1, "second"))
 }
 
 fn project(report: &Report) -> Option<Point> {

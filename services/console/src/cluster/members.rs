@@ -147,18 +147,12 @@ async fn or_form(outcome: PageResult, form: impl Future<Output = PageResult>) ->
     Rendered::refused(form.await, error)
 }
 
-impl Agreement {
-    fn is_silent(&self, region: &str) -> bool {
-        self.silent.iter().any(|name| name == region)
-    }
-
-    fn role(&self, region: &str) -> &'static str {
-        if self.leader.as_deref() == Some(region) {
-            "Leader"
-        } else if self.voters.iter().any(|name| name == region) {
-            "Voter"
-        } else {
-            "No vote"
-        }
+fn role(agreement: &Agreement, region: &str) -> &'static str {
+    if agreement.leader.as_deref() == Some(region) {
+        "Leader"
+    } else if agreement.voters.iter().any(|name| name == region) {
+        "Voter"
+    } else {
+        "No vote"
     }
 }

@@ -1,14 +1,20 @@
-//! The Overview: alarms, headline figures and regions.
+//! The Overview: alarms, risks, headline figures, regions and their capacity.
 
 use askama::Template;
 use serde::Deserialize;
+use tombolo_findings::{Action, ClusterStatus, Finding};
 
-use super::alarms::{self, Alarm, Control};
-use super::model::{Agreement, Link, Membership, Tables};
-use super::status::ClusterStatus;
+use super::alarms;
+use super::capacity::CapacityPanel;
+use super::model::{Link, LinkFigures, State, Tone};
+use super::resources::ResourceFigures;
+use super::status;
 use crate::context::Context;
 use crate::format;
 use crate::view::{NavSection, PageResult, Rendered};
+
+/// The page lists this many risks, and counts the rest.
+const RISKS_LISTED: usize = 20;
 
 /// `GET /v1/counts`.
 #[derive(Deserialize)]
@@ -26,22 +32,42 @@ struct Count {
 struct Overview<'a> {
     cx: &'a Context,
     status: ClusterStatus,
-    agreement: Agreement,
-    alarms: Vec<Alarm>,
+    alarms: Vec<Finding>,
+    risks: Vec<Finding>,
+    capacity: CapacityPanel,
     counts: Counts,
 }
 
 pub(super) async fn show(cx: &Context) -> PageResult {
-    let status = ClusterStatus::read(cx).await?;
-    let Membership { agreement, .. } = cx.get("/v1/members").await?;
-    let Tables { tables } = cx.get("/v1/tables").await?;
+    let mut status = status::read(cx).await?;
+    status::add_health(cx, &mut status).await?;
+    status::add_settings(cx, &mut status).await?;
+    let tables = alarms::tables(cx).await?;
     let counts = cx.get("/v1/counts").await?;
-    let alarms = alarms::all(cx, &status, &agreement, &tables);
-    let page = Overview { cx, status, agreement, alarms, counts };
+    let alarms = tombolo_findings::by_cause(tombolo_findings::alarms(&status, &tables));
+    let risks = tombolo_findings::risks(&status, &tables);
+    let capacity = CapacityPanel::new(&status);
+    let page = Overview { cx, status, alarms, risks, capacity, counts };
     Rendered::page(NavSection::Overview, "Overview", &page).map(Rendered::live)
 }
 
 impl Overview<'_> {
+    fn leader(&self) -> Option<&str> {
+        self.status.agreement()?.leader.as_deref()
+    }
+
+    fn is_every_link_up(&self) -> bool {
+        self.status.links().all(|(_, link)| link.state == State::Up)
+    }
+
+    fn counted_risks(&self) -> String {
+        format::counted(self.risks.len() as u64, "risk")
+    }
+
+    fn listed_risks(&self) -> &[Finding] {
+        self.risks.get(..RISKS_LISTED).unwrap_or(&self.risks)
+    }
+
     fn reachable(&self) -> usize {
         self.status.reports.iter().filter(|report| self.status.reaches(&report.name)).count()
     }

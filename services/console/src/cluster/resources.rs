@@ -1,26 +1,12 @@
 //! A region's load, and its use of disk and memory, as the Overview shows them.
 
-use serde::Deserialize;
+use tombolo_findings::report::Resources;
 
 use crate::format;
 
 /// A gauge has the colour of a warning from this percentage on.
 const WARNING_PERCENT: u64 = 80;
 const CRITICAL_PERCENT: u64 = 95;
-
-/// The member `resources` of `GET /v1/region`.
-#[derive(Debug, Deserialize)]
-pub(super) struct Resources {
-    pub(super) disk_free_bytes: Option<u64>,
-    pub(super) disk_total_bytes: Option<u64>,
-    journal_bytes: Option<u64>,
-    journal_bytes_max: Option<u64>,
-    pub(super) memory_bytes: Option<u64>,
-    pub(super) memory_bytes_max: Option<u64>,
-    cpu_cores: Option<f64>,
-    requests_per_s: Option<f64>,
-    errors_per_s: Option<f64>,
-}
 
 /// A size beside its bound.
 pub(super) struct Gauge {
@@ -30,24 +16,33 @@ pub(super) struct Gauge {
     pub(super) bound: Option<(String, u64)>,
 }
 
-impl Resources {
-    pub(super) fn requests(&self) -> String {
+/// The figures of a region's row.
+pub(super) trait ResourceFigures {
+    fn requests(&self) -> String;
+    fn errors(&self) -> String;
+    fn has_errors(&self) -> bool;
+    fn cpu(&self) -> String;
+    fn gauges(&self) -> [Gauge; 3];
+}
+
+impl ResourceFigures for Resources {
+    fn requests(&self) -> String {
         rate(self.requests_per_s)
     }
 
-    pub(super) fn errors(&self) -> String {
+    fn errors(&self) -> String {
         rate(self.errors_per_s)
     }
 
-    pub(super) fn has_errors(&self) -> bool {
+    fn has_errors(&self) -> bool {
         self.errors_per_s > Some(0.0)
     }
 
-    pub(super) fn cpu(&self) -> String {
+    fn cpu(&self) -> String {
         self.cpu_cores.map_or("–".into(), |cores| format!("{cores:.2} cores"))
     }
 
-    pub(super) fn gauges(&self) -> [Gauge; 3] {
+    fn gauges(&self) -> [Gauge; 3] {
         let disk = self.disk_total_bytes.zip(self.disk_free_bytes);
         [
             Gauge::new("Memory", self.memory_bytes, self.memory_bytes_max),

@@ -1,28 +1,12 @@
 //! The Settings page: every setting with its source, and the differences between regions.
 
 use askama::Template;
-use serde::Deserialize;
+use tombolo_findings::report::{Setting, Settings};
 
 use crate::context::Context;
 use crate::format;
 use crate::peer_cache::Cached;
 use crate::view::{NavSection, PageResult, Rendered};
-
-/// `GET /v1/settings`.
-#[derive(Deserialize)]
-struct Settings {
-    settings: Vec<Setting>,
-}
-
-#[derive(Deserialize)]
-struct Setting {
-    key: String,
-    value: String,
-    source: String,
-    /// True if the value is expected to differ between regions.
-    per_region: bool,
-    meaning: String,
-}
 
 /// A setting whose value differs between regions.
 struct Difference<'a> {
@@ -61,7 +45,7 @@ pub(super) async fn show(cx: &Context) -> PageResult {
         it.own.per_region || it.others.iter().flatten().any(|other| other.per_region)
     });
     let filter = cx.param("filter").unwrap_or_default().trim().to_lowercase();
-    let shown = settings.iter().filter(|it| it.matches(&filter)).collect();
+    let shown = settings.iter().filter(|it| matches(it, &filter)).collect();
     let peers = peers.iter().map(|(name, _)| name.as_str()).collect();
     let page = SettingsPage { cx, shown, peers, gaps, unexpected, expected };
     Rendered::page(NavSection::Settings, "Settings", &page).map(Rendered::live)
@@ -79,8 +63,7 @@ fn gap(peer: &str, cached: &Cached<Settings>) -> Option<String> {
     }
 }
 
-impl Setting {
-    fn matches(&self, filter: &str) -> bool {
-        [&self.key, &self.source, &self.meaning].iter().any(|it| it.to_lowercase().contains(filter))
-    }
+fn matches(setting: &Setting, filter: &str) -> bool {
+    let texts = [&setting.key, &setting.source, &setting.meaning];
+    texts.iter().any(|text| text.to_lowercase().contains(filter))
 }

@@ -3,18 +3,8 @@
 //! Browsers drop or rewrite control characters in fields. So a key with invisible characters is
 //! shown and typed as a JSON string, and otherwise travels percent-encoded in URLs.
 
+pub(crate) use crate::format::key as shown;
 use crate::url::with_query;
-
-/// The key as a page shows it. [`typed`] reads it back.
-pub(crate) fn shown(key: &str) -> String {
-    if key.trim() == key && !key.starts_with('"') && !key.chars().any(is_invisible) {
-        return key.to_owned();
-    }
-    let escape = |letter: char| {
-        if is_invisible(letter) { format!("\\u{:04x}", u32::from(letter)) } else { letter.into() }
-    };
-    serde_json::Value::from(key).to_string().chars().map(escape).collect()
-}
 
 /// The key that the text of a field means.
 pub(super) fn typed(text: &str) -> String {
@@ -24,13 +14,6 @@ pub(super) fn typed(text: &str) -> String {
 /// The link to an item's page.
 pub(crate) fn link(table: &str, key: &str) -> String {
     with_query("items/item", &[("table", table), ("key", key)])
-}
-
-/// Control characters, zero-width spaces, line separators and marks of writing direction.
-fn is_invisible(letter: char) -> bool {
-    letter.is_control()
-        || matches!(letter, '\u{200b}' | '\u{200e}' | '\u{200f}' | '\u{feff}')
-        || matches!(letter, '\u{2028}'..='\u{202e}' | '\u{2066}'..='\u{2069}')
 }
 
 #[cfg(test)]

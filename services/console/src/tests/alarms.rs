@@ -30,7 +30,7 @@ fn a_dead_region_raises_one_alarm_with_cause_effect_and_remedy() {
             &[
                 "ap-southeast (Singapore) is unreachable",
                 &format!("class=\"since\"><time datetime=\"{SINCE}\""),
-                "connection refused. eu-west cannot reach ap-southeast either.",
+                "us-east and eu-west cannot reach ap-southeast at h:1: connection refused",
                 "1,200 changes (48.0 kB) of us-east",
                 "accounts:</strong> Writes and strong reads fail",
                 "users:</strong> Reads and writes work",
@@ -75,10 +75,13 @@ fn a_sync_table_is_blocked_unless_the_lost_region_is_deposed() {
         mock.set_link("ap-southeast", "eu-west", "down", "silence");
         mock.edit(OWN, "members", |it| it["agreement"]["silent"] = json!(["eu-west"]));
         mock.edit(OWN, "tables", |it| it["tables"][0]["strategy"]["acks"] = json!("sync"));
-        assert_has(&mock.page("/console").await, &["get 504", "alter accounts --acks semi_sync"]);
+        assert_has(
+            &mock.page("/console").await,
+            &["get 504", "accounts --to ap-southeast --force"],
+        );
         mock.edit(OWN, "tables", |it| it["tables"][0]["deposed"] = json!(["eu-west"]));
         let page = mock.page("/console").await;
-        assert!(page.contains("Writes continue") && !page.contains("semi_sync"));
+        assert!(page.contains("Writes continue") && !page.contains("--force"));
     });
 }
 
@@ -161,8 +164,8 @@ fn promotion_is_offered_only_without_a_majority() {
 fn unprotected_listeners_and_expiring_certificates_raise_alarms() {
     run(async {
         for (days, expected, words) in [
-            (14, &["unprotected-us-east"][..], "without protection: api and admin."),
-            (13, &["unprotected-us-east", "certificate-eu-west"], "expires in 13 days"),
+            (60, &["unprotected-us-east"][..], "without protection: api and admin<"),
+            (59, &["unprotected-us-east", "certificate-eu-west"], "expires in 59 days"),
             (-1, &["certificate-eu-west", "unprotected-us-east"], "eu-west has expired"),
         ] {
             let mock = Mock::healthy();
@@ -178,14 +181,15 @@ fn unprotected_listeners_and_expiring_certificates_raise_alarms() {
 }
 
 #[test]
-fn scarce_disk_space_and_memory_above_its_bound_raise_alarms() {
+fn scarce_space_and_memory_of_an_earlier_release_raise_alarms() {
     run(async {
         for (free, memory, expected) in [
             (100, 500, &[][..]),
-            (99, 501, &["space-eu-west", "memory-eu-west"]),
+            (99, 501, &["capacity-disk-eu-west", "capacity-memory-eu-west"]),
             (0, 500, &["storage-eu-west"]),
         ] {
             let mock = Mock::healthy();
+            mock.edit("eu-west", "capacity", |it| *it = json!({"status": 404}));
             mock.edit("eu-west", "region", |it| {
                 it["storage_full"] = json!(free == 0);
                 it["resources"] = json!({

@@ -18,7 +18,7 @@ fn no_page_waits_for_a_peer_and_viewers_share_one_call() {
             tokio::time::sleep(Duration::from_secs(1)).await;
         }
         let asked = mock.calls.lock().unwrap().iter().filter(|call| call.peer.is_some()).count();
-        assert_eq!(asked, 6, "three resources of two peers");
+        assert_eq!(asked, 10, "five resources of two peers");
     });
 }
 

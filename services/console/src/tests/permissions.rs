@@ -68,7 +68,7 @@ fn allows_call(grant: &Grant, method: &str, target: &str) -> bool {
             has(Monitor) || has(Operate)
         }
         ("GET", ["conflicts" | "changes"] | ["tables", ..]) => has(Read),
-        ("GET", ["settings" | "counts" | "series" | "digests"]) => has(Monitor),
+        ("GET", ["settings" | "counts" | "series" | "digests" | "capacity"]) => has(Monitor),
         ("GET", ["events"]) => grant.check_unconfined(Monitor).is_ok(),
         ("POST", ["tables", _, "home"]) => has(Operate),
         _ => grant.check_unconfined(Administer).is_ok(),

@@ -136,7 +136,10 @@ fn the_failures_of_a_table_are_one_alarm_with_cause_and_remedy() {
         let page = mock.page("/console").await;
         assert_eq!(page.matches("id=\"alarm-").count(), 1);
         let title = "Version 3 of the function f fails in accounts";
-        assert_has(&page, &[title, "at least 2 items. Key a:", "tombolo resolvers install f FILE"]);
+        assert_has(
+            &page,
+            &[title, "at least 2 items; key a in accounts:", "tombolo resolvers install f FILE"],
+        );
         assert!(!page.contains("<marquee"), "{page}");
     });
 }

@@ -66,7 +66,7 @@ impl Address {
     }
 
     /// Returns the address with https, if it has no scheme and `has_ca`.
-    pub(super) fn or_https_if(&self, has_ca: bool) -> Self {
+    pub(crate) fn or_https_if(&self, has_ca: bool) -> Self {
         Self { scheme: self.scheme.or(has_ca.then_some(HTTPS)), ..self.clone() }
     }
 

@@ -1,23 +1,15 @@
 //! `tombolo doctor` examines a running cluster or a stopped region, and prints its findings.
 //!
-//! The checks of a cluster are plain functions of the regions' reports. Nothing here changes anything.
+//! The rules are those of [`tombolo_findings`], which the console shows too. Only the checks that need a stopped
+//! region's machine are here. Nothing here changes anything.
 
-mod agreement;
-mod differences;
-mod finding;
-mod links;
-mod machine;
-mod nodes;
-mod report;
 mod stopped;
-mod survival;
-#[cfg(test)]
-mod tests;
 
-use serde_json::json;
+use serde_json::{Value, json};
+use tombolo_findings::format::{counted, period};
+use tombolo_findings::report::{Table, Tables};
+use tombolo_findings::{ClusterStatus, Finding, Gathered, alarms, risks};
 
-use self::finding::{Finding, Severity, counted};
-use self::report::{Cluster, Table, Tables};
 use super::CommandContext;
 use crate::cli::{Doctor, Format};
 use crate::client::{Resource, RestCall};
@@ -38,58 +30,66 @@ pub(super) fn run(cx: &mut CommandContext<'_>, arguments: &Doctor) -> Result<(),
     };
     findings.sort_by_key(|finding| (finding.severity, finding.check));
     if cx.printer.format == Format::Json {
+        let findings: Vec<_> = findings.iter().map(to_json).collect();
         cx.printer.line(&json!({"examined": subject, "findings": findings}).to_string())?;
     } else {
-        for Finding { severity, check, problem, remedy } in &findings {
-            let (severity, problem, remedy) = (severity.name(), plain(problem), plain(remedy));
-            cx.printer.line(&format!("{severity} ({check}): {problem}\n  {remedy}\n"))?;
+        for finding in &findings {
+            let Finding { severity, check, problem, .. } = finding;
+            let heading = format!("{} ({check}): {}", severity.name(), plain(problem));
+            cx.printer.line(&format!("{heading}\n  {}\n", plain(&finding.remedy())))?;
         }
         let verdict = if findings.is_empty() { ": nothing is wrong" } else { "" };
         cx.printer.line(&format!("examined {}{verdict}", plain(&subject)))?;
     }
-    let errors = findings.iter().filter(|it| it.severity == Severity::Error).count();
-    let (errors, warnings) =
-        (counted(errors, "error"), counted(findings.len() - errors, "warning"));
-    if findings.is_empty() { Ok(()) } else { Err(CliError::Unhealthy { errors, warnings }) }
+    if findings.is_empty() {
+        return Ok(());
+    }
+    let errors = findings.iter().filter(|finding| finding.is_error()).count();
+    Err(CliError::Unhealthy {
+        errors: counted(errors as u64, "error"),
+        warnings: counted((findings.len() - errors) as u64, "warning"),
+    })
+}
+
+fn to_json(finding: &Finding) -> Value {
+    json!({
+        "severity": finding.severity.name(),
+        "check": finding.check,
+        "problem": finding.problem,
+        "remedy": finding.remedy(),
+    })
 }
 
 fn examine_running(cx: &CommandContext<'_>) -> Result<Examination, CliError> {
     let admin = cx.options.admin();
     let get = |path| cx.client.send(RestCall::new("GET", &admin, Resource::at(path)));
-    let cluster = get("/v1/cluster")?.read()?;
+    let gathered: Gathered = get("/v1/cluster")?.read()?;
+    let status = gathered.into_status(admin.or_https_if(cx.options.ca.is_some()).to_string());
     let tables = match get("/v1/tables") {
         // The region's own report has a finding for this.
         Err(CliError::Refused(problem)) if problem.code() == Some("catching_up") => Vec::new(),
         reply => reply?.read::<Tables>()?.tables,
     };
-    Ok(examine_cluster(&cluster, &tables))
+    let mut findings = alarms(&status, &tables);
+    findings.extend(risks(&status, &tables));
+    Ok(Examination { subject: subject(&status, &tables), findings })
 }
 
-fn examine_cluster(cluster: &Cluster, tables: &[Table]) -> Examination {
-    let findings = [
-        links::reachability(cluster),
-        links::replication(cluster),
-        links::clocks(cluster),
-        agreement::check(cluster),
-        cluster.regions.iter().flat_map(machine::check).collect(),
-        cluster.regions.iter().flat_map(nodes::check).collect(),
-        machine::backups(cluster),
-        differences::versions(cluster),
-        differences::settings(cluster),
-        survival::check(cluster, tables),
-    ];
-    let backup = match machine::newest_backup_age(cluster) {
-        Some(age) => format!("the newest backup is {} old", finding::duration(age)),
+fn subject(status: &ClusterStatus, tables: &[Table]) -> String {
+    let backup = match status.current().filter_map(|(_, region)| region.backup_age()).min() {
+        Some(age) => format!("the newest backup is {} old", period(age)),
         None => "no backup yet".to_owned(),
     };
-    let (regions, tables) =
-        (counted(cluster.regions.len(), "region"), counted(tables.len(), "table"));
-    let notes: Vec<_> =
-        [backup].into_iter().chain(cluster.regions.iter().filter_map(nodes::summary)).collect();
-    Examination {
-        subject: format!("{regions} and {tables} ({})", notes.join("; ")),
-        findings: findings.concat(),
+    let mut remarks = vec![backup];
+    for (report, region) in status.current() {
+        if let nodes @ [holder, ..] = region.database_nodes() {
+            let nodes = counted(nodes.len() as u64, "node");
+            remarks
+                .push(format!("{} has {nodes}, and {} holds its lease", report.name, holder.name));
+        }
     }
+    let regions = counted(status.current().count() as u64, "region");
+    format!("{regions} and {} ({})", counted(tables.len() as u64, "table"), remarks.join("; "))
 }
 
 fn with_advice(failure: CliError) -> CliError {

@@ -9,7 +9,7 @@ use std::time::Duration;
 use serde_json::json;
 use tombolo_tls::{Authority, Validity};
 
-use crate::support::{CliRun, Initialized, Region, SmallDisk, WAIT_TIMEOUT, until};
+use crate::support::{CliRun, Initialized, Region, SmallDisk, WAIT_TIMEOUT, eventually, until};
 
 /// Returns the findings as `check: problem`. Leaves out the space of the machine that runs the test.
 fn findings(run: &CliRun) -> Vec<String> {
@@ -19,7 +19,11 @@ fn findings(run: &CliRun) -> Vec<String> {
     let lines = all
         .iter()
         .map(|it| [&it["check"], &it["problem"]].map(|it| it.as_str().unwrap()).join(": "));
-    lines.filter(|line| !line.ends_with("GiB free") && !line.ends_with("TiB free")).collect()
+    lines
+        .filter(|line| {
+            !(line.contains("for the disk") && (line.contains(" GB") || line.contains(" TB")))
+        })
+        .collect()
 }
 
 /// Waits until the findings at `region` are exactly those that begin with `expected`.
@@ -60,6 +64,39 @@ fn it_is_quiet_on_a_new_cluster_and_names_a_table_a_pause_and_a_dead_region() {
 }
 
 #[test]
+fn it_agrees_with_the_console_about_a_dead_home_and_its_remedies_bring_writes_back() {
+    let mut cluster = Initialized::new();
+    cluster.start();
+    let [a, _, c] = &mut cluster.regions;
+    await_findings(a, &[]);
+    for (table, home, acks) in [("homed", "c", "async"), ("waiting", "a", "sync")] {
+        let strategy = json!({"mode": "leader_follower", "home": home, "acks": acks});
+        let definition = json!({"type": "register", "strategy": strategy});
+        a.call("PUT", &format!("/v1/tables/{table}"), Some(&definition)).expect(201);
+    }
+    c.kill();
+    let commands = until(WAIT_TIMEOUT, "both tables have a remedy", || {
+        let report = CliRun::at(a, &["doctor", "-o", "json"]).json();
+        let all = report["findings"].as_array().unwrap().iter();
+        let errors = all.filter(|it| it["check"] == "tables" && it["severity"] == "error");
+        let commands = errors.filter_map(|it| it["remedy"].as_str()?.split('`').nth(1));
+        let commands: Vec<_> = commands.map(String::from).collect();
+        if commands.len() == 2 { Ok(commands) } else { Err(report.to_string()) }
+    });
+    eventually("the console offers the same commands", || {
+        let page = a.call_admin("GET", "/console").text();
+        let mut unaddressed = commands.iter().filter_map(|it| it.split(" --admin-url").next());
+        page.contains("Critical") && unaddressed.all(|command| page.contains(command))
+    });
+    for command in &commands {
+        CliRun::at(a, &command.split(' ').skip(1).collect::<Vec<_>>()).expect(0);
+    }
+    for table in ["homed", "waiting"] {
+        a.put(table, "k", 1);
+    }
+}
+
+#[test]
 fn it_names_each_fault_of_a_neglected_cluster() {
     let mut cluster = Initialized::new();
     let [a, b, c] = &cluster.regions;
@@ -92,7 +129,7 @@ fn it_names_each_fault_of_a_neglected_cluster() {
     await_findings(&cluster.regions[0], &expected);
     if let Some(disk) = &disk {
         disk.fill();
-        expected.push("space: the disk of c");
+        expected.push("space: ");
         await_findings(&cluster.regions[0], &expected);
     }
 }

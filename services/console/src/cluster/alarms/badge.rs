@@ -2,8 +2,9 @@
 
 use askama::Template;
 use serde_json::{Map, Value, json};
+use tombolo_findings::Finding;
 
-use super::Alarm;
+use crate::cluster::model::Tone;
 use crate::context::Context;
 use crate::format;
 
@@ -35,14 +36,14 @@ impl AlarmBadge {
         })
     }
 
-    fn of(alarms: &[Alarm]) -> Self {
+    fn of(alarms: &[Finding]) -> Self {
         let mut failing = Map::new();
         for alarm in alarms {
             for table in &alarm.failing {
                 failing.entry(table).or_insert(json!({"id": alarm.id, "title": alarm.title}));
             }
         }
-        let tone = alarms.first().map_or("ok", |it| if it.is_critical { "bad" } else { "warn" });
+        let tone = alarms.first().map_or("ok", |worst| worst.severity.tone());
         let titles: Vec<_> = alarms.iter().map(|alarm| alarm.title.as_str()).collect();
         let label = format::counted(alarms.len() as u64, "alarm");
         Self { tone, label, hint: titles.join("\n"), failing: failing.into() }

@@ -8,16 +8,17 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use tombolo_actors::{DirectoryReport, StartError, inspect_directory};
+use tombolo_findings::report::Certificate;
+use tombolo_findings::{Finding, RENEW, expiring, low_space, quarantined, removed, unprotected};
 use tombolo_postgres::Postgres;
 use tombolo_storage::database::Database as _;
 use tombolo_storage::disk::{CopyOnWriteDisk, DiskOpenError};
 use tombolo_storage::{StorageError, with_causes};
-use tombolo_tls::Tls;
+use tombolo_tls::{CertificateExpiry, Tls};
 use tombolo_topology::Settings;
 use tombolo_topology::settings::{MemberSettings, PeerAddress};
 
-use super::finding::Finding;
-use super::{Examination, machine};
+use super::Examination;
 use crate::failure::CliError;
 use crate::output::with_spinner;
 
@@ -37,9 +38,9 @@ pub(super) fn examine_region(
         }
     };
     let name = settings.region.name;
-    let unprotected: Vec<_> = settings.unprotected().iter().map(|it| it.name()).collect();
+    let listeners: Vec<_> = settings.unprotected().iter().map(|it| it.name()).collect();
     let mut findings = Vec::from_iter(certificates(&settings));
-    findings.extend(machine::listeners(name.as_str(), &unprotected));
+    findings.extend(unprotected(name.as_str(), &listeners));
     let peers = settings.cluster.regions.iter().chain(&settings.cluster.witnesses);
     findings.extend(peers.filter(|peer| peer.name != name).filter_map(reachability));
     let directory = data_dir.unwrap_or(&settings.region.data_dir);
@@ -83,10 +84,16 @@ fn certificates(settings: &Settings) -> Option<Finding> {
             return Some(unusable(error, "Correct the files that [tls] names; see docs/tls.md."));
         }
     };
-    let days_left = tls.expiries().iter().map(|it| it.days_left()).reduce(f64::min)?;
+    let describe = |expiry: CertificateExpiry| Certificate {
+        name: expiry.certificate.to_owned(),
+        days_left: expiry.days_left(),
+        notice_days: expiry.notice_days(),
+    };
+    let certificates: Vec<_> = tls.expiries().into_iter().map(describe).collect();
+    let has_expired = certificates.iter().any(|certificate| certificate.days_left < 0.0);
     match tls.check_own() {
-        Err(error) if days_left >= 0.0 => Some(unusable(error, machine::RENEW)),
-        _ => machine::certificate(settings.region.name.as_str(), days_left),
+        Err(error) if !has_expired => Some(unusable(error, RENEW)),
+        _ => expiring(settings.region.name.as_str(), &certificates),
     }
 }
 
@@ -118,7 +125,7 @@ pub(super) fn examine_directory(
     let disk = rustix::fs::statvfs(directory).map_err(|error| unreadable(error.into()))?;
     let unreserved = disk.f_blocks.saturating_sub(disk.f_bfree) + disk.f_bavail;
     let [free, total] = [disk.f_bavail, unreserved].map(|it| it.saturating_mul(disk.f_frsize));
-    let mut findings = Vec::from_iter(machine::space(&name, free, total));
+    let mut findings = Vec::from_iter(low_space(&name, free, total));
     findings.extend(foreign_file(directory).map_err(unreadable)?.map(|file| {
         Finding::warning(
             "directory",
@@ -141,7 +148,7 @@ pub(super) fn examine_directory(
             if settings.is_none() =>
         {
             let mut finding = unusable(directory, &error);
-            finding.remedy.push_str(" A witness has no state: examine it with --config.");
+            finding.advice.push_str(" A witness has no state: examine it with --config.");
             findings.push(finding);
         }
         Ok(Err(error)) => findings.push(unusable(directory, &error)),
@@ -183,7 +190,7 @@ fn foreign_file(directory: &Path) -> io::Result<Option<PathBuf>> {
 }
 
 fn contents(
-    DirectoryReport { region, is_removed, paused, quarantined }: &DirectoryReport,
+    DirectoryReport { region, is_removed, paused, quarantined: changes }: &DirectoryReport,
 ) -> Vec<Finding> {
     let pause = |peer| {
         Finding::warning(
@@ -192,13 +199,8 @@ fn contents(
             format!("After its start, run `tombolo links resume {peer}` against {region}."),
         )
     };
-    let removed = is_removed.then(|| machine::removed(region.as_str()));
-    paused
-        .iter()
-        .map(pause)
-        .chain(removed)
-        .chain(machine::quarantine(region.as_str(), *quarantined))
-        .collect()
+    let removal = is_removed.then(|| removed(region.as_str()));
+    paused.iter().map(pause).chain(removal).chain(quarantined(region.as_str(), *changes)).collect()
 }
 
 fn unusable(directory: &Path, error: &StartError) -> Finding {

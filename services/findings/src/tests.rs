@@ -1,36 +1,70 @@
 //! Each fault in a cluster's reports gives exactly one finding.
 
+mod capacity;
+mod homes;
+
 use serde_json::{Value, json};
 
-use super::examine_cluster;
-use super::report::Table;
+use crate::report::Table;
+use crate::{Finding, Gathered, alarms, risks};
 
 const NAMES: [&str; 3] = ["a", "b", "c"];
 
+/// Returns the answer of a healthy cluster to `GET /v1/cluster`.
 fn healthy(names: &[&str]) -> Value {
-    let link = |peer| json!({"peer": peer, "state": "up", "breaker": "closed", "last_heard_ms": 9, "inbound_lag_ms": 9, "wrong_clock": []});
-    let setting =
-        |key, value| json!({"key": key, "value": value, "source": "default", "per_region": false});
+    let link = |peer| {
+        json!({
+            "peer": peer, "state": "up", "since": "", "breaker": "closed", "breakers": [],
+            "last_heard_ms": 9, "inbound_lag_ms": 9, "wrong_clock": [], "outbound_pending_changes": 0,
+            "outbound_pending_bytes": 0, "bytes_sent": 0, "bytes_received": 0,
+        })
+    };
+    let backups = json!({
+        "key": "backup.interval_s", "value": "0", "source": "default", "per_region": false, "meaning": "",
+    });
     let members: Vec<_> =
         names.iter().map(|it| json!({"region": it, "replication": format!("{it}:3")})).collect();
     let report = |name| {
         json!({
             "region": {
-                "region": name, "is_member": true, "version": "0.3.0", "exceptions": [],
+                "region": name, "is_member": true, "members": names, "version": "0.3.0", "exceptions": [],
                 "clock": "2030-01-09T12:00:00.000Z", "started_at": "2030-01-09T00:00:00.000Z",
                 "storage_full": false, "catching_up": false,
             },
             "links": {"links": names.iter().filter(|it| *it != name).map(link).collect::<Vec<_>>()},
-            "members": {"members": members, "agreement": {"begun": true, "leader": "a", "witnesses": [], "silent": []}},
-            "settings": {"settings": [setting("replication.silence_ms_max", "1000"), setting("backup.interval_s", "0")]},
+            "members": {"members": members, "agreement": {
+                "begun": true, "leader": "a", "term": 1, "voters": names, "witnesses": [], "silent": [],
+                "upgrade_needed": [],
+            }},
+            "settings": {"settings": [backups]},
         })
     };
     json!({"regions": names.iter().map(report).collect::<Vec<_>>(), "unreachable": []})
 }
 
+/// Changes the reports as the death of `name` would.
+fn lose(cluster: &mut Value, name: &str) {
+    let unreachable = json!({"region": name, "reason": "away"});
+    cluster["unreachable"].as_array_mut().unwrap().push(unreachable);
+    let reports = cluster["regions"].as_array_mut().unwrap();
+    reports.retain(|report| report["region"]["region"] != name);
+    for report in reports {
+        report["members"]["agreement"]["silent"].as_array_mut().unwrap().push(json!(name));
+        let links = report["links"]["links"].as_array_mut().unwrap();
+        let link = links.iter_mut().find(|link| link["peer"] == name).unwrap();
+        link["state"] = json!("down");
+        link["breaker"] = json!("open");
+    }
+}
+
+fn findings(cluster: Value, tables: &[Table]) -> Vec<Finding> {
+    let gathered: Gathered = serde_json::from_value(cluster).unwrap();
+    let status = gathered.into_status("http://a:2".into());
+    alarms(&status, tables).into_iter().chain(risks(&status, tables)).collect()
+}
+
 fn problems(cluster: Value, tables: &[Table]) -> Vec<String> {
-    let findings = examine_cluster(&serde_json::from_value(cluster).unwrap(), tables).findings;
-    findings.into_iter().map(|it| it.problem).collect()
+    findings(cluster, tables).into_iter().map(|finding| finding.problem).collect()
 }
 
 /// Sets members of objects in a healthy cluster's reports.
@@ -61,13 +95,17 @@ fn a_fault_of_one_region_is_named() {
         (json!({"resources": {"disk_free_bytes": 100, "disk_total_bytes": 1000}}), ""),
         (
             json!({"resources": {"disk_free_bytes": 99, "disk_total_bytes": 1000}}),
-            "the disk of b has 99 B of 1000 B free",
+            "b uses 90% of its limit for the disk: 901 B of 1.0 kB",
         ),
         (
             json!({"resources": {"memory_bytes": 9, "memory_bytes_max": 8}}),
-            "b uses 9 B of memory, above its bound of 8 B",
+            "b uses 112% of its limit for the memory: 9 B of 8 B",
         ),
-        (json!({"security": {"unprotected": [], "certificate_days_left": 14}}), ""),
+        (json!({"security": {"unprotected": [], "certificate_days_left": 60}}), ""),
+        (
+            json!({"security": {"unprotected": [], "certificate_days_left": 59}}),
+            "a certificate of b expires in 59 days",
+        ),
         (
             json!({"security": {"unprotected": [], "certificate_days_left": -3}}),
             "a certificate of b expired 3 days ago",
@@ -89,7 +127,7 @@ fn a_fault_of_one_region_is_named() {
 
 #[test]
 fn a_scheduled_backup_is_overdue_after_two_intervals() {
-    let hourly = ("/1/settings/settings/1", &json!({"value": "3600"}));
+    let hourly = ("/1/settings/settings/0", &json!({"value": "3600"}));
     let at = |time| after(&[hourly, ("/1/region", &json!({"last_backup_at": time}))]);
     assert_eq!(at("2030-01-09T10:00:00.000Z"), "");
     assert_eq!(at("2030-01-09T09:00:00.000Z"), "the last backup of b is 3 hours old");
@@ -109,6 +147,10 @@ fn a_failing_direction_a_cut_link_and_a_dead_region_are_told_apart() {
     assert_eq!(
         after(&[(b_to_c, silent), (c_to_b, silent)]),
         "b cannot reach c at c:3: refused; nor can c reach b at b:3: refused"
+    );
+    assert_eq!(
+        after(&[(a_to_c, heard), ("/2/links/links/0", &json!({"state": "down"}))]),
+        "c reaches a, but a cannot reach c at c:3: refused; b can still reach c"
     );
     let without_c = |mut cluster: Value| {
         cluster["regions"].as_array_mut().unwrap().pop();
@@ -144,7 +186,7 @@ fn a_lasting_lag_and_a_silent_witness_are_named() {
 #[test]
 fn only_tables_that_need_one_particular_region_or_all_are_named() {
     let home = |acks, ms: Option<u64>| json!({"mode": "leader_follower", "home": "a", "acks": acks, "failover_after_ms": ms});
-    let quorum = |w, r| json!({"mode": "quorum", "n": 3, "w": w, "r": r});
+    let quorum = |w, r| json!({"mode": "quorum", "n": 3, "w": w, "r": r, "ordered": true});
     for (regions, strategy, problem) in [
         (3, json!({"mode": "multi_leader"}), ""),
         (3, home("semi_sync", Some(1_500)), ""),
@@ -170,7 +212,7 @@ fn only_tables_that_need_one_particular_region_or_all_are_named() {
 
 #[test]
 fn a_fault_of_a_node_is_named() {
-    let node = |version, address, serves_reads| json!({"name": "n", "version": version, "address": address, "serves_reads": serves_reads});
+    let node = |version, address, serves_reads| json!({"name": "n", "holds_lease": false, "version": version, "address": address, "serves_reads": serves_reads});
     for (second, problem) in [
         (node("1", "y:1", true), ""),
         (node("2", "y:1", true), "node n of b runs 2, but the holder of the lease runs 1"),

@@ -3,32 +3,36 @@
 //! Changes and their acknowledgements are relayed around a cut. Forwarded requests and quorum
 //! probes need a direct link (`docs/strategies.md`).
 
-pub(super) mod pause;
+pub(crate) mod pause;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
-use super::model::{Link, Strategy, Table};
-use super::status::ClusterStatus;
-
-/// An effect names this many tables, and counts the rest.
-const TABLES_NAMED: usize = 5;
+use crate::format::abridge;
+use crate::report::{Link, Strategy, Table};
+use crate::status::ClusterStatus;
 
 /// The severity of an effect, worst first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum ImpactLevel {
+pub enum ImpactLevel {
+    /// Some requests fail.
     Failing,
+    /// Requests work, but see older data.
     Degraded,
+    /// Nothing changes but the latency.
     Working,
 }
 
 /// One effect, and the tables that it concerns.
 #[derive(Debug)]
-pub(super) struct TableImpact {
-    pub(super) level: ImpactLevel,
-    pub(super) tables: String,
-    /// All of them; `tables` is abridged.
-    pub(super) names: Vec<String>,
-    pub(super) text: String,
+pub struct TableImpact {
+    /// How bad it is.
+    pub level: ImpactLevel,
+    /// The first few tables.
+    pub tables: String,
+    /// All of them.
+    names: Vec<String>,
+    /// The effect in words.
+    pub text: String,
 }
 
 /// The regions that this one can still work with.
@@ -42,15 +46,8 @@ struct Reachability<'a> {
 }
 
 impl ImpactLevel {
-    pub(super) fn tone(self) -> &'static str {
-        match self {
-            Self::Failing => "bad",
-            Self::Degraded => "warn",
-            Self::Working => "ok",
-        }
-    }
-
-    pub(super) fn label(self) -> &'static str {
+    /// The level's word.
+    pub fn label(self) -> &'static str {
         match self {
             Self::Failing => "failing",
             Self::Degraded => "degraded",
@@ -60,7 +57,7 @@ impl ImpactLevel {
 }
 
 /// The effects of `link`, which is not up, worst first. Tables with equal effects share one.
-pub(super) fn effects(status: &ClusterStatus, link: &Link, tables: &[Table]) -> Vec<TableImpact> {
+pub(crate) fn effects(status: &ClusterStatus, link: &Link, tables: &[Table]) -> Vec<TableImpact> {
     let names = status.reports.iter().map(|report| report.name.as_str());
     let (direct, mut relayed): (Vec<_>, Vec<_>) = names.partition(|name| status.reaches(name));
     relayed.retain(|name| status.is_relayed(name));
@@ -80,12 +77,10 @@ pub(super) fn effects(status: &ClusterStatus, link: &Link, tables: &[Table]) -> 
         .collect()
 }
 
-/// Lists the first few tables, and counts the rest.
-pub(super) fn abridge(names: &[&str]) -> String {
-    match names.split_at_checked(TABLES_NAMED) {
-        Some((first, rest @ [_, ..])) => format!("{} and {} more", first.join(", "), rest.len()),
-        _ => names.join(", "),
-    }
+/// The tables in which some requests fail.
+pub(crate) fn failing(effects: &[TableImpact]) -> BTreeSet<String> {
+    let failing = effects.iter().filter(|effect| effect.level == ImpactLevel::Failing);
+    failing.flat_map(|effect| effect.names.clone()).collect()
 }
 
 impl Reachability<'_> {

@@ -1,22 +1,21 @@
 //! The tables that a pause would stop, judged from both ends of the link.
 
 use super::{ImpactLevel, Reachability};
-use crate::cluster::model::{Link, Table};
-use crate::cluster::status::ClusterStatus;
+use crate::report::{Link, Table};
+use crate::status::ClusterStatus;
 
-pub(in crate::cluster) struct PauseImpact<'a> {
+/// The effect that a pause would have.
+#[derive(Debug)]
+pub struct PauseImpact<'a> {
     /// Each region in which tables would stop, with those tables.
-    pub(in crate::cluster) stopped: Vec<(&'a str, Vec<&'a str>)>,
+    pub stopped: Vec<(&'a str, Vec<&'a str>)>,
     /// True if a third region connects the two ends.
-    pub(in crate::cluster) is_relayed: bool,
+    pub is_relayed: bool,
 }
 
 impl<'a> PauseImpact<'a> {
-    pub(in crate::cluster) fn new(
-        status: &ClusterStatus,
-        [at, peer]: [&'a str; 2],
-        tables: &'a [Table],
-    ) -> Self {
+    /// Judges a pause of the link between two regions.
+    pub fn new(status: &ClusterStatus, [at, peer]: [&'a str; 2], tables: &'a [Table]) -> Self {
         let now = |one: &str, other: &str| {
             status.link(one, other).or(status.link(other, one)).is_some_and(Link::is_connected)
         };

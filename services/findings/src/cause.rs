@@ -2,13 +2,13 @@
 //!
 //! The cause keeps its id. It takes over the severity, the failing tables and the remedies of its consequences.
 
-use super::Alarm;
-use crate::cluster::model::{Link, State};
-use crate::cluster::status::ClusterStatus;
+use crate::finding::Finding;
+use crate::report::{Link, State};
+use crate::status::ClusterStatus;
 
 /// The subject of an alarm. A fault can only explain faults of its own kind or of a later one.
-#[derive(Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Fault {
+#[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Fault {
     /// This region reaches no other.
     Isolated,
     /// The disk of a region is full or hangs.
@@ -25,19 +25,22 @@ pub(super) enum Fault {
     Lag { region: String, peer: String },
     /// Requests to a region fail.
     Breaker(String),
-    /// A vote or a copy is missing, because these regions are away.
+    /// A region refuses requests for lack of room.
+    Refusals(String),
+    /// A vote, a home or a copy is missing, because these regions are away.
     Absent(Vec<String>),
     /// It explains no other fault, and none explains it.
-    #[default]
     Independent,
 }
 
 impl Fault {
     /// The fault of a link that is not up, as `from` reports it.
-    pub(super) fn of_link(status: &ClusterStatus, from: &str, link: &Link) -> Self {
-        let (is_remote, from, peer) = (from != status.own, from.to_owned(), link.peer.clone());
+    pub(crate) fn of_link(status: &ClusterStatus, from: &str, link: &Link) -> Self {
+        let is_remote = from != status.own;
+        let from = from.to_owned();
+        let peer = link.peer.clone();
         match link.state {
-            State::Down if is_remote || status.is_relayed(&peer) => Self::Cut([from, peer]),
+            State::Down if is_remote || !status.is_lost(&peer) => Self::Cut([from, peer]),
             State::Down => Self::Lost(peer),
             State::Paused if link.is_paused_here() => Self::Paused { is_remote, at: from, peer },
             State::Paused => Self::Paused { is_remote, at: peer, peer: from },
@@ -73,6 +76,7 @@ impl Fault {
                 Self::Lag { region: other, .. },
             )
             | (Self::Paused { at: one, .. }, Self::Paused { at: other, .. })
+            | (Self::Disk(one), Self::Refusals(other))
             | (Self::Breaker(one), Self::Breaker(other)) => one == other,
             (_, Self::Absent(names)) => names.iter().any(|name| self.hinders(name)),
             _ => false,
@@ -80,23 +84,23 @@ impl Fault {
     }
 }
 
-/// The alarms that no other explains, critical ones first.
-pub(super) fn roots(mut alarms: Vec<Alarm>) -> Vec<Alarm> {
+/// Returns the alarms that no other explains, errors first.
+pub fn by_cause(mut alarms: Vec<Finding>) -> Vec<Finding> {
     alarms.sort_by(|one, other| one.fault.cmp(&other.fault));
-    let mut roots: Vec<Alarm> = Vec::new();
+    let mut roots: Vec<Finding> = Vec::new();
     for alarm in alarms {
         match roots.iter_mut().find(|root| root.fault.explains(&alarm.fault)) {
             Some(root) => root.absorb(alarm),
             None => roots.push(alarm),
         }
     }
-    roots.sort_by_key(|alarm| !alarm.is_critical);
+    roots.sort_by_key(|alarm| alarm.severity);
     roots
 }
 
-impl Alarm {
+impl Finding {
     fn absorb(&mut self, mut other: Self) {
-        self.is_critical |= other.is_critical;
+        self.severity = self.severity.min(other.severity);
         self.failing.append(&mut other.failing);
         if self.effects.is_empty() {
             self.effects.append(&mut other.effects);

@@ -1,16 +1,11 @@
 //! This check examines the nodes of a region in a database.
 
-use super::finding::{Finding, counted};
-use super::report::Report;
+use crate::finding::Finding;
+use crate::report::Region;
 
-pub(super) fn summary(report: &Report) -> Option<String> {
-    let (holder, nodes) = (report.nodes().first()?, counted(report.nodes().len(), "node"));
-    Some(format!("{} has {nodes}, and {} holds its lease", report.name(), holder.name))
-}
-
-pub(super) fn check(report: &Report) -> Vec<Finding> {
-    let (region, mut findings) = (report.name(), Vec::new());
-    let [holder, others @ ..] = report.nodes() else { return findings };
+pub(super) fn check(region: &str, described: &Region) -> Vec<Finding> {
+    let mut findings = Vec::new();
+    let [holder, others @ ..] = described.database_nodes() else { return findings };
     let mut warn = |problem, remedy| findings.push(Finding::warning("nodes", problem, remedy));
     if others.is_empty() {
         warn(

@@ -8,7 +8,7 @@ const ADMIN_COMMANDS: [&str; 8] =
 
 /// A `tombolo` command. Its `Display` is safe to paste, whatever the arguments hold.
 #[derive(Clone, Debug)]
-pub(crate) struct Command {
+pub struct Command {
     words: Vec<String>,
     arguments: Vec<String>,
     options: Vec<String>,
@@ -19,7 +19,7 @@ pub(crate) struct Command {
 
 impl Command {
     /// The subcommand `words`, addressed to the admin listener at `url`.
-    pub(crate) fn new(url: &str, words: &[&str]) -> Self {
+    pub fn new(url: &str, words: &[&str]) -> Self {
         let is_admin = words.first().is_some_and(|word| ADMIN_COMMANDS.contains(word));
         let option = if is_admin { "--admin-url" } else { "--url" };
         Self {
@@ -32,22 +32,27 @@ impl Command {
     }
 
     /// The subcommand `words`, for a region whose admin listener has no known URL.
-    pub(crate) fn on_machine_of(region: &str, words: &[&str]) -> Self {
+    pub fn on_machine_of(region: &str, words: &[&str]) -> Self {
         Self { address: Vec::new(), machine: Some(region.to_owned()), ..Self::new("", words) }
     }
 
     /// Adds a positional argument.
-    pub(crate) fn arg(mut self, value: impl AsRef<str>) -> Self {
+    #[must_use]
+    pub fn arg(mut self, value: impl AsRef<str>) -> Self {
         self.arguments.push(value.as_ref().to_owned());
         self
     }
 
-    pub(crate) fn flag(mut self, name: &str) -> Self {
+    /// Adds an option without a value.
+    #[must_use]
+    pub fn flag(mut self, name: &str) -> Self {
         self.options.push(name.to_owned());
         self
     }
 
-    pub(crate) fn option(self, name: &str, value: impl AsRef<str>) -> Self {
+    /// Adds an option with its value.
+    #[must_use]
+    pub fn option(self, name: &str, value: impl AsRef<str>) -> Self {
         match value.as_ref() {
             value if value.starts_with('-') => self.flag(&format!("{name}={value}")),
             value => self.flag(name).flag(value),

@@ -1,0 +1,84 @@
+//! The panel of capacity, its alarms, and the risks of the Overview.
+
+use serde_json::{Value, json};
+
+use super::alarms::alarms;
+use super::{Mock, OWN, assert_has, run};
+
+fn resource(name: &str, used: u64, level: &str) -> Value {
+    json!({
+        "name": name, "description": format!("the {name}"), "used": used, "limit": 5000, "unit": "count",
+        "setting": format!("{name}.max"), "remedy": "Raise it.", "level": level, "full_in_s": 7200,
+    })
+}
+
+fn rows(html: &str) -> Vec<&str> {
+    html.split("<tr id=\"capacity-").skip(1).filter_map(|rest| rest.split('"').next()).collect()
+}
+
+#[test]
+fn the_panel_begins_with_the_worst_resource_of_any_region() {
+    run(async {
+        let mock = Mock::healthy();
+        let calm: Vec<_> = (1..=7).map(|n| resource(&format!("r{n}"), n * 100, "ok")).collect();
+        mock.edit(OWN, "capacity", |it| it["resources"] = json!(calm));
+        mock.edit("eu-west", "capacity", |it| {
+            it["resources"] = json!([resource("r1", 4900, "critical")]);
+        });
+        let page = mock.page("/console").await;
+        let (shown, folded) = page.split_once("capacity-others").unwrap();
+        assert_eq!(rows(shown), ["r1", "r7", "r6", "r5", "r4", "r3"]);
+        assert_eq!(rows(folded), ["r2"]);
+        assert_eq!(alarms(&page), ["capacity-r1-eu-west"]);
+        assert_has(&page, &["4,900", "gauge bad", "<small>full in 2 hours", "setting is r1.max"]);
+    });
+}
+
+#[test]
+fn a_region_of_an_earlier_release_shows_its_disk() {
+    run(async {
+        for region in [OWN, "eu-west"] {
+            let mock = Mock::healthy();
+            mock.edit(region, "capacity", |it| *it = json!({"status": 404}));
+            mock.edit(region, "region", |it| {
+                it["resources"] = json!({"disk_free_bytes": 500, "disk_total_bytes": 1000});
+            });
+            let page = mock.page("/console").await;
+            assert_eq!(rows(&page), ["disk"]);
+            assert_has(&page, &["No alarms", &format!("the memory of {region} are known")]);
+        }
+    });
+}
+
+#[test]
+fn a_member_that_stays_away_has_an_alarm_beside_that_of_its_link() {
+    run(async {
+        let mock = Mock::healthy();
+        mock.set_link(OWN, "eu-west", "down", "silence");
+        mock.set_link("ap-southeast", "eu-west", "down", "silence");
+        mock.edit(OWN, "capacity", |it| {
+            it["held"] = json!({
+                "members": ["eu-west"], "since_s": 600, "uncollected_items": 9, "resource": "disk",
+                "full_in_s": 28_800,
+            });
+        });
+        let page = mock.page("/console").await;
+        assert_eq!(alarms(&page), ["link-eu-west", "held-eu-west"]);
+        assert_has(
+            &page,
+            &[
+                "full in 8 hours",
+                "members/remove?region=eu-west",
+                "<code>tombolo export-unshipped<",
+            ],
+        );
+    });
+}
+
+#[test]
+fn a_risk_is_listed_with_its_remedy_and_is_no_alarm() {
+    run(async {
+        let page = Mock::healthy().page("/console").await;
+        assert_has(&page, &[">0 alarms<", ">1 risk<", "tables alter accounts --acks semi_sync"]);
+    });
+}

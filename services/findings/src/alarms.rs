@@ -1,0 +1,27 @@
+//! Alarms are the faults of the present, each with its cause, its effect on users and a remedy.
+
+mod agreement;
+pub(crate) mod capacity;
+mod clocks;
+mod homes;
+mod items;
+mod links;
+pub(crate) mod regions;
+pub(crate) mod security;
+
+use crate::finding::Finding;
+use crate::report::Table;
+use crate::status::ClusterStatus;
+
+/// Returns every fault that `status` shows. [`by_cause`](crate::by_cause) groups them.
+pub fn alarms(status: &ClusterStatus, tables: &[Table]) -> Vec<Finding> {
+    let mut alarms = links::alarms(status, tables);
+    alarms.extend(homes::alarms(status, tables));
+    alarms.extend(regions::alarms(status, tables));
+    alarms.extend(capacity::alarms(status));
+    alarms.extend(status.reports.iter().flat_map(security::alarms));
+    alarms.extend(items::alarms(status));
+    alarms.extend(agreement::alarms(status));
+    alarms.extend(clocks::alarms(status));
+    alarms
+}

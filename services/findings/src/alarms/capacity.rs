@@ -1,0 +1,206 @@
+//! Alarms on things that fill up: resources, refusals for lack of room, absent members, and the feed.
+//!
+//! A region judges the level of each resource, and names its remedy. So a new bound needs no rule here.
+
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use crate::cause::Fault;
+use crate::finding::{Action, Finding, Remedy, Severity};
+use crate::format;
+use crate::report::{Capacity, DISK, Feed, Held, Level, MEMORY, Refusals, Resource};
+use crate::status::ClusterStatus;
+
+/// Fewer refusals raise no alarm, whatever their share.
+const REFUSALS_REPORTED: u64 = 10;
+/// The share of refused requests from which they are a warning.
+const REFUSALS_WARNING_PERCENT: u64 = 1;
+/// The share from which they are an error.
+const REFUSALS_ERROR_PERCENT: u64 = 10;
+/// A feed is reported if it reaches back less than its retention, divided by this.
+const REACH_DIVISOR: u64 = 2;
+
+pub(super) fn alarms(status: &ClusterStatus) -> Vec<Finding> {
+    let mut alarms = Vec::new();
+    for (report, region) in status.current() {
+        let name = &report.name;
+        alarms.extend(region.feed.as_ref().and_then(|feed| of_feed(name, feed)));
+        let Some(capacity) = report.current_capacity() else { continue };
+        for resource in &capacity.resources {
+            // A full disk has its own alarm.
+            if resource.name != DISK || !region.storage_full {
+                alarms.extend(of_resource(name, resource));
+            }
+        }
+        alarms.extend(capacity.refusals.as_ref().and_then(|refusals| of_refusals(name, refusals)));
+    }
+    alarms.extend(of_absences(status));
+    alarms
+}
+
+/// Returns the finding for a nearly full disk that no running region reports.
+pub fn low_space(name: &str, free_bytes: u64, total_bytes: u64) -> Option<Finding> {
+    of_resource(name, &Resource::disk(free_bytes, total_bytes))
+}
+
+fn of_resource(name: &str, resource: &Resource) -> Option<Finding> {
+    let severity = match resource.level {
+        Level::Ok => return None,
+        Level::Warning => Severity::Warning,
+        Level::Critical => Severity::Error,
+    };
+    let check = match resource.name.as_str() {
+        DISK => "space",
+        MEMORY => "memory",
+        _ => "capacity",
+    };
+    let Resource { description, remedy, .. } = resource;
+    let percent = resource.percent();
+    let outlook = match resource.full_in_s {
+        Some(left_s @ 1..) => format!("; at this rate it is full in {}", period(left_s)),
+        _ => String::new(),
+    };
+    let problem = format!(
+        "{name} uses {percent}% of its limit for {description}: {} of {}{outlook}",
+        resource.used(),
+        resource.limit()
+    );
+    let advice = match &resource.setting {
+        Some(setting) if !remedy.contains(setting) => format!("{remedy} The setting is {setting}."),
+        _ => remedy.clone(),
+    };
+    let state = if percent < 100 { "is nearing" } else { "has reached" };
+    Some(Finding {
+        id: format!("capacity-{}-{name}", resource.name),
+        title: format!("{name} {state} a limit: {description}"),
+        ..Finding::new(severity, check, problem, advice)
+    })
+}
+
+fn of_refusals(name: &str, refusals: &Refusals) -> Option<Finding> {
+    let Refusals { window_s, requests, refused, codes } = refusals;
+    let percent = format::percent(*refused, *requests);
+    if *refused < REFUSALS_REPORTED || percent < REFUSALS_WARNING_PERCENT {
+        return None;
+    }
+    let severity =
+        if percent < REFUSALS_ERROR_PERCENT { Severity::Warning } else { Severity::Error };
+    let mut codes: Vec<_> = codes.iter().filter(|(_, count)| **count > 0).collect();
+    codes.sort_by_key(|(_, count)| Reverse(**count));
+    let codes: Vec<_> =
+        codes.iter().map(|(code, count)| format!("{} {code}", format::count(**count))).collect();
+    let problem = format!(
+        "{name} refused {} of {} ({percent}%) for lack of room in the last {}: {}",
+        format::count(*refused),
+        format::counted(*requests, "request"),
+        period(*window_s),
+        format::list(&codes)
+    );
+    Some(Finding {
+        id: format!("refusals-{name}"),
+        fault: Fault::Refusals(name.into()),
+        title: format!("{name} refuses requests for lack of room"),
+        effect: "Those requests get 429, 503 or 507.".into(),
+        ..Finding::new(
+            severity,
+            "capacity",
+            problem,
+            "Relieve the resource that is near its limit, or send less load. Each code has its \
+             remedy in docs/alerts/refusing-requests.md.",
+        )
+    })
+}
+
+/// All regions wait for an absent member. One alarm describes the region that will be full first. It stands
+/// beside the alarm of the link, because it has its own deadline and its own remedy.
+fn of_absences(status: &ClusterStatus) -> Vec<Finding> {
+    let mut by_members = BTreeMap::<_, Vec<_>>::new();
+    for (report, _) in status.current() {
+        if let Some(capacity) = &report.capacity
+            && let Some(held) = &capacity.held
+            && (held.uncollected_items > 0 || held.full_in_s.is_some())
+        {
+            by_members.entry(&held.members).or_default().push((&report.name, capacity, held));
+        }
+    }
+    let soonest = by_members.into_values().filter_map(|holders| {
+        holders.into_iter().min_by_key(|(_, _, held)| held.full_in_s.unwrap_or(u64::MAX))
+    });
+    soonest.map(|(name, capacity, held)| of_absence(status, name, capacity, held)).collect()
+}
+
+fn of_absence(status: &ClusterStatus, name: &str, capacity: &Capacity, held: &Held) -> Finding {
+    let absent = format::list(&held.members);
+    let resource = held.resource.as_deref().unwrap_or(DISK);
+    let growing = capacity.resource(resource).map_or(resource, |known| &known.description);
+    let outlook = match held.full_in_s {
+        Some(0) => format!("{name} has reached its limit for {growing}"),
+        Some(left_s) => {
+            format!("at this rate {name} is full in {}, at its limit for {growing}", period(left_s))
+        }
+        None => format!("these fill {growing} of {name}, but not yet at a steady rate"),
+    };
+    let problem = format!(
+        "{name} has waited {} for {absent}, and keeps the deleted items, tombstones and journal of \
+         {} for it; {outlook}",
+        period(held.since_s),
+        format::counted(held.uncollected_items, "write"),
+    );
+    // If a majority seems absent, the fault is likely here. And a member that some region reaches is not gone.
+    let is_minority = held.members.len() * 2 <= status.reports.len();
+    let is_gone = |member: &&String| !status.reaches(member) && !status.is_relayed(member);
+    let removable = held.members.iter().filter(|member| is_minority && is_gone(member));
+    let remove = |member: &String| Remedy {
+        action: Action::Remove { member: member.clone() },
+        command: status.command(&["members", "remove"]).arg(member),
+    };
+    Finding {
+        id: format!("held-{}", held.members.join("_")),
+        title: format!("Deleted and expired items pile up for {absent}"),
+        effect: "A region that is full refuses writes.".into(),
+        remedies: removable.map(remove).collect(),
+        ..Finding::warning(
+            "capacity",
+            problem,
+            format!(
+                "The growth ends with the return of {absent}. If a member stays away, `tombolo \
+                 members remove` ends it, and afterwards `tombolo export-unshipped` on its \
+                 directory saves its unshipped writes."
+            ),
+        )
+    }
+}
+
+fn of_feed(name: &str, feed: &Feed) -> Option<Finding> {
+    if !feed.is_cut_short || feed.reach_s >= feed.retention_s.div_ceil(REACH_DIVISOR) {
+        return None;
+    }
+    let needed =
+        u128::from(feed.bytes) * u128::from(feed.retention_s) / u128::from(feed.reach_s.max(1));
+    let needed = u64::try_from(needed).unwrap_or(u64::MAX);
+    let reach = period(feed.reach_s);
+    let problem = format!(
+        "the feed of {name} reaches back {reach} instead of {}, because it may keep only {}",
+        period(feed.retention_s),
+        format::bytes(feed.bytes_max)
+    );
+    let advice = format!(
+        "At this rate the retention needs {}. Raise changes.bytes_max to {needed}, and \
+         journal.journal_bytes_max to twice that, if the disk has the room. Otherwise lower \
+         changes.retention_s to the longest pause of a reader; see docs/change-feed.md.",
+        format::bytes(needed)
+    );
+    Some(Finding {
+        id: format!("feed-{name}"),
+        title: format!("The feed of {name} is far shorter than its retention"),
+        effect: format!(
+            "A reader that pauses for over {reach} gets 410, and must copy its table again."
+        ),
+        ..Finding::warning("feed", problem, advice)
+    })
+}
+
+fn period(seconds: u64) -> String {
+    format::period(Duration::from_secs(seconds))
+}

@@ -1,0 +1,146 @@
+//! Alarms on leader-follower tables whose home or followers are away.
+//!
+//! A change of the table's definition cannot mend a dead home, so each remedy here is a failover. One is offered
+//! only if the region seems lost to all, and not for a single cut link.
+
+use std::collections::BTreeSet;
+
+use crate::cause::Fault;
+use crate::finding::{Action, Finding, Remedy};
+use crate::format;
+use crate::impact;
+use crate::report::{Agreement, Link, Region, Strategy, Table};
+use crate::status::ClusterStatus;
+
+/// An alarm offers a command for each of this many tables.
+const TABLES_OFFERED: usize = 3;
+
+pub(super) fn alarms(status: &ClusterStatus, tables: &[Table]) -> Vec<Finding> {
+    let mut alarms = Vec::new();
+    if let Some(agreement) = status.agreement() {
+        let is_lost = |link: &&Link| agreement.is_silent(&link.peer) && status.is_lost(&link.peer);
+        let lost: Vec<_> = status.own_links().iter().filter(is_lost).collect();
+        alarms.extend(lost.iter().filter_map(|link| of_lost_home(status, &link.peer, tables)));
+        alarms.extend(of_lost_followers(status, &lost, tables));
+    }
+    if status.agreement().is_some_and(Agreement::lacks_leader) {
+        for alarm in &mut alarms {
+            alarm.remedies.clear();
+            alarm.advice += " That needs a Raft leader, so mend the agreement first.";
+        }
+    }
+    alarms.extend(of_copies(tables, status.reports.len()));
+    alarms
+}
+
+fn of_lost_home(status: &ClusterStatus, home: &str, tables: &[Table]) -> Option<Finding> {
+    let homed: Vec<_> = tables.iter().filter(|table| table.home() == Some(home)).collect();
+    if homed.is_empty() {
+        return None;
+    }
+    let fit =
+        status.current().find(|(report, region)| status.reaches(&report.name) && is_fit(region));
+    let to = fit.map_or(&status.own, |(report, _)| &report.name);
+    let is_forced = homed.iter().any(|table| needs_force(status, table));
+    let remedies = if homed.len() > TABLES_OFFERED {
+        let command = status.command(&["failover"]).option("--from", home).option("--to", to);
+        let command = command.flag(if is_forced { "--force" } else { "--unplanned" });
+        vec![Remedy { action: Action::FailOverAll, command }]
+    } else {
+        let kind = |table| if needs_force(status, table) { "forced" } else { "unplanned" };
+        homed.iter().map(|&table| failover(status, table, to, kind(table))).collect()
+    };
+    let risk = if is_forced {
+        "Too few regions are left to find every acknowledged write, so the move must be forced."
+    } else {
+        "Its unreplicated writes are missing until it returns."
+    };
+    Some(Finding {
+        id: format!("home-{home}"),
+        fault: Fault::Absent(vec![home.to_owned()]),
+        title: format!("Tables have lost their home {home}"),
+        remedies,
+        ..Finding::error(
+            "tables",
+            format!("writes to {} fail, because the home {home} is unreachable", names(&homed)),
+            format!("{risk} If {home} stays down, fail its tables over."),
+        )
+    })
+}
+
+fn is_fit(region: &Region) -> bool {
+    region.is_member && !region.catching_up && region.impairment.is_none()
+}
+
+/// Returns true if the regions that are left may all lack an acknowledged write (`docs/failover.md`).
+fn needs_force(status: &ClusterStatus, table: &Table) -> bool {
+    let Strategy::LeaderFollower { acks, followers, .. } = &table.strategy else { return false };
+    let absent = status.reports.iter().filter(|report| !status.reaches(&report.name)).count();
+    acks == "semi_sync" && absent > followers.unwrap_or(1)
+}
+
+/// The alarm for tables whose home waits for the peers of the `lost` links.
+fn of_lost_followers(status: &ClusterStatus, lost: &[&Link], tables: &[Table]) -> Option<Finding> {
+    let failing = impact::failing(&impact::effects(status, lost.first()?, tables));
+    let is_blocked = |table: &&Table| {
+        failing.contains(&table.name) && table.home().is_some_and(|home| status.reaches(home))
+    };
+    let blocked: Vec<_> = tables.iter().filter(is_blocked).collect();
+    if blocked.is_empty() {
+        return None;
+    }
+    let peers: Vec<_> = lost.iter().map(|link| link.peer.clone()).collect();
+    let absent = format::list(&peers);
+    let offered = blocked.iter().take(TABLES_OFFERED);
+    let remedies =
+        offered.filter_map(|table| Some(failover(status, table, table.home()?, "forced")));
+    Some(Finding {
+        id: "followers".into(),
+        fault: Fault::Absent(peers),
+        title: "Tables have lost followers that they need".into(),
+        remedies: remedies.collect(),
+        ..Finding::error(
+            "tables",
+            format!("writes to {} fail, because they wait for {absent}", names(&blocked)),
+            format!(
+                "To write with fewer copies until the return of {absent}, force a failover of each \
+                 waiting table to its present home, which strands no write."
+            ),
+        )
+    })
+}
+
+fn failover(status: &ClusterStatus, table: &Table, to: &str, kind: &'static str) -> Remedy {
+    let command = status.command(&["failover"]).arg(&table.name).option("--to", to);
+    Remedy {
+        action: Action::FailOver { table: table.name.clone(), to: to.to_owned(), kind },
+        command: command.flag(if kind == "forced" { "--force" } else { "--unplanned" }),
+    }
+}
+
+fn of_copies(tables: &[Table], members: usize) -> Option<Finding> {
+    let degraded: Vec<_> = tables.iter().filter(|table| table.is_degraded(members)).collect();
+    if degraded.is_empty() {
+        return None;
+    }
+    let deposed: BTreeSet<_> = degraded.iter().flat_map(|table| &table.deposed).cloned().collect();
+    let deposed = Vec::from_iter(deposed);
+    let names = names(&degraded);
+    let problem = format!("writes to {names} do not wait for {}", format::list(&deposed));
+    Some(Finding {
+        id: "copies".into(),
+        fault: Fault::Absent(deposed),
+        title: format!("Writes to {names} have fewer copies than usual"),
+        effect: "Writes continue, but the loss of another disk can lose acknowledged ones.".into(),
+        ..Finding::warning(
+            "tables",
+            problem,
+            "Bring those regions back. Writes wait for them again once they have caught up.",
+        )
+    })
+}
+
+fn names(tables: &[&Table]) -> String {
+    let names: Vec<_> = tables.iter().map(|table| table.name.as_str()).collect();
+    format::abridge(&names)
+}

@@ -1,0 +1,139 @@
+//! Alarms on the state of one region: its disk, its membership, and changes that it lacks.
+
+use std::collections::BTreeSet;
+
+use crate::cause::Fault;
+use crate::finding::Finding;
+use crate::format;
+use crate::report::{Region, Strategy, Table};
+use crate::status::ClusterStatus;
+
+pub(super) fn alarms(status: &ClusterStatus, tables: &[Table]) -> Vec<Finding> {
+    let mut alarms = Vec::new();
+    for (report, region) in status.current() {
+        let name = &report.name;
+        for alarm in stopping_writes(name, region) {
+            let dependent = tables.iter().filter(|table| *name == status.own || needs(table, name));
+            let failing: BTreeSet<_> = dependent.map(|table| table.name.clone()).collect();
+            alarms.push(Finding { failing, ..alarm });
+        }
+        if region.impairment.as_deref() == Some("out_of_descriptors") {
+            alarms.push(out_of_descriptors(name));
+        }
+        if region.catching_up {
+            alarms.push(catching_up(name));
+        }
+        alarms.extend(quarantined(name, region.exceptions.len()));
+    }
+    alarms
+}
+
+/// Returns true if no write to `table` succeeds without `region`.
+fn needs(table: &Table, region: &String) -> bool {
+    match &table.strategy {
+        Strategy::MultiLeader => false,
+        Strategy::LeaderFollower { home, acks, .. } => {
+            home == region || acks == "sync" && !table.deposed.contains(region)
+        }
+        Strategy::Quorum { n, w, .. } => w == n,
+    }
+}
+
+/// The faults under which a region takes no writes.
+fn stopping_writes(name: &str, region: &Region) -> Vec<Finding> {
+    let mut alarms = Vec::new();
+    if region.storage_full {
+        alarms.push(Finding {
+            id: format!("storage-{name}"),
+            fault: Fault::Disk(name.into()),
+            title: format!("The disk of {name} is full"),
+            waiting: "The other regions hold their changes until space is free.".into(),
+            effect: format!("Writes in {name} fail with 507. Reads work, but grow stale."),
+            ..Finding::error(
+                "space",
+                format!("the disk of {name} is full, so it refuses writes"),
+                "Enlarge the disk, or delete files outside the data directory. Writes then resume; \
+                 see docs/operating/full-disk.md.",
+            )
+        });
+    }
+    if region.impairment.as_deref() == Some("disk_stalled") {
+        alarms.push(Finding {
+            id: format!("disk-{name}"),
+            fault: Fault::Disk(name.into()),
+            title: format!("The disk of {name} does not respond"),
+            effect: format!(
+                "Writes in {name} hang or fail. Its tables with automatic failover move."
+            ),
+            ..Finding::error(
+                "region",
+                format!("{name} has a disk that does not respond"),
+                "Check the disk or its volume; see docs/alerts/slow-disk.md. Move its other tables \
+                 with an unplanned failover.",
+            )
+        });
+    }
+    if !region.is_member {
+        alarms.push(removed(name));
+    }
+    alarms
+}
+
+/// Returns the finding for a region that is no longer a member.
+pub fn removed(name: &str) -> Finding {
+    Finding {
+        id: format!("removed-{name}"),
+        title: format!("{name} is not a member of the cluster"),
+        effect: format!("{name} accepts no writes."),
+        ..Finding::error(
+            "region",
+            format!("{name} was removed from its cluster, and takes no writes"),
+            "Send its clients to a member. `tombolo export-unshipped` on its directory saves its \
+             unshipped writes. To use it again, add it with an empty directory; see \
+             docs/operating/add-a-region.md.",
+        )
+    }
+}
+
+fn out_of_descriptors(name: &str) -> Finding {
+    Finding {
+        id: format!("descriptors-{name}"),
+        title: format!("{name} cannot open files"),
+        effect: format!("Writes and new connections in {name} may fail."),
+        ..Finding::error(
+            "region",
+            format!("{name} has no file descriptors left"),
+            "Raise its limit of open files; see docs/connections.md.",
+        )
+    }
+}
+
+fn catching_up(name: &str) -> Finding {
+    Finding {
+        id: format!("catching-up-{name}"),
+        fault: Fault::CatchingUp(name.into()),
+        title: format!("{name} is catching up"),
+        effect: format!("Requests for items in {name} get 503."),
+        ..Finding::error(
+            "region",
+            format!("{name} is copying a snapshot, and serves no items"),
+            "Keep its links up, and wait until its /readyz answers 200.",
+        )
+    }
+}
+
+/// Returns the finding for a region that has set `changes` aside, if it has any.
+pub fn quarantined(name: &str, changes: usize) -> Option<Finding> {
+    let counted = format::counted(changes as u64, "change");
+    (changes > 0).then(|| Finding {
+        id: format!("quarantine-{name}"),
+        title: format!("{name} has quarantined {counted}"),
+        effect: format!("Reads in {name} miss those writes. Later changes are applied."),
+        ..Finding::warning(
+            "region",
+            format!("{name} has set aside {counted} that it could not apply"),
+            "Read the reasons under `exceptions` in its answer to GET /v1/region; see \
+             docs/alerts/changes-set-aside.md.",
+        )
+    })
+}

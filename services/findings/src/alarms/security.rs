@@ -1,0 +1,80 @@
+//! Alarms on a region's listeners and its certificates.
+
+use std::borrow::Borrow;
+use std::time::Duration;
+
+use crate::finding::Finding;
+use crate::format;
+use crate::report::Certificate;
+use crate::status::Report;
+
+/// The notice of a region before 0.4.0, which reports none.
+const NOTICE_DAYS: f64 = 60.0;
+
+/// The remedy for a region's own certificate.
+pub const RENEW: &str =
+    "Issue a new one with `tombolo certs issue`; see docs/operating/rotate-certificates.md.";
+
+/// An old report counts too, because an expired certificate may be the reason why no newer one comes.
+pub(super) fn alarms(report: &Report) -> Vec<Finding> {
+    let Some(region) = &report.region else { return Vec::new() };
+    let security = &region.security;
+    let certificate = match (&security.certificates[..], security.certificate_days_left) {
+        ([], Some(days_left)) => {
+            let unnamed = Certificate { name: String::new(), days_left, notice_days: NOTICE_DAYS };
+            expiring(&report.name, &[unnamed])
+        }
+        (certificates, _) => expiring(&report.name, certificates),
+    };
+    unprotected(&report.name, &security.unprotected).into_iter().chain(certificate).collect()
+}
+
+/// Returns the finding for the unprotected `listeners` of a region, if it has any.
+pub fn unprotected<T: Borrow<str>>(name: &str, listeners: &[T]) -> Option<Finding> {
+    let count = listeners.len() as u64;
+    (count > 0).then(|| Finding {
+        id: format!("unprotected-{name}"),
+        title: format!("{name} has {}", format::counted(count, "unprotected listener")),
+        effect: "Requests work, but others on the network may read or change data.".into(),
+        ..Finding::warning(
+            "security",
+            format!("{name} listens beyond loopback without protection: {}", format::list(listeners)),
+            "Turn on TLS and tokens, or listen on loopback only; see docs/operating/turn-on-tls.md.",
+        )
+    })
+}
+
+/// Returns the finding for the first to expire of the `certificates` whose notice has begun.
+pub fn expiring(name: &str, certificates: &[Certificate]) -> Option<Finding> {
+    let due = certificates.iter().filter(|it| it.days_left < it.notice_days);
+    let first = due.min_by(|one, other| one.days_left.total_cmp(&other.days_left))?;
+    let time = format::period(Duration::try_from_secs_f64(first.days_left.abs() * 86_400.0).ok()?);
+    let advice = match first.name.as_str() {
+        "authority" => {
+            "It is the authority in tls.ca_file. Replace it in all regions and clients; see \
+             docs/operating/rotate-certificates.md."
+        }
+        "https" => {
+            "It is the one that clients see. Renew it where it was issued, as with `tombolo certs \
+             issue`; see docs/operating/rotate-certificates.md."
+        }
+        _ => RENEW,
+    };
+    let subject = format!("certificate of {name}");
+    let alarm = if first.days_left < 0.0 {
+        Finding {
+            title: format!("The {subject} has expired"),
+            ..Finding::error("certificates", format!("a {subject} expired {time} ago"), advice)
+        }
+    } else {
+        Finding {
+            title: format!("The {subject} expires in {time}"),
+            ..Finding::warning("certificates", format!("a {subject} expires in {time}"), advice)
+        }
+    };
+    Some(Finding {
+        id: format!("certificate-{name}"),
+        effect: format!("With an expired certificate, new TLS connections to {name} fail."),
+        ..alarm
+    })
+}

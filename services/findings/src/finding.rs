@@ -1,0 +1,143 @@
+//! A finding says what is wrong, how bad it is, and what to do.
+
+use std::collections::BTreeSet;
+
+use crate::cause::Fault;
+use crate::command::Command;
+use crate::format;
+use crate::impact::TableImpact;
+
+/// One fault or risk. Only the console shows the members after `remedies`, and it leaves out empty ones.
+#[derive(Debug)]
+pub struct Finding {
+    /// How bad it is.
+    pub severity: Severity,
+    /// The check's name in the manual. Scripts may rely on it.
+    pub check: &'static str,
+    /// The facts, in words that stand alone. It has no capital and no full stop.
+    pub problem: String,
+    /// What to do, in sentences. The last one is the step that `remedies` take.
+    pub advice: String,
+    /// The commands that follow the advice.
+    pub remedies: Vec<Remedy>,
+    /// Names the cause of an alarm. It stays the same while consequences come and go.
+    pub id: String,
+    /// The heading of an alarm.
+    pub title: String,
+    /// The time at which it began.
+    pub since: Option<String>,
+    /// The changes that it holds up, one line for each direction.
+    pub waiting: String,
+    /// The effects on single tables.
+    pub effects: Vec<TableImpact>,
+    /// The effect on all tables.
+    pub effect: String,
+    /// The tables in which some requests fail.
+    pub failing: BTreeSet<String>,
+    /// The other faults that this one explains, after [`by_cause`](crate::by_cause).
+    pub consequences: Vec<Finding>,
+    pub(crate) fault: Fault,
+}
+
+/// The severity of a finding, worst first.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Severity {
+    /// Something fails now, or is about to. The console calls it critical.
+    Error,
+    /// Something will fail, or would in an outage.
+    Warning,
+}
+
+/// A step that mends a finding.
+#[derive(Debug)]
+pub struct Remedy {
+    /// The step, for which the console offers a button.
+    pub action: Action,
+    /// The command that takes it.
+    pub command: Command,
+}
+
+/// The kinds of remedy.
+#[derive(Debug)]
+#[expect(missing_docs, reason = "the text of each variant names its fields")]
+pub enum Action {
+    /// The region `at` resumes its link to `peer`.
+    Resume { at: String, peer: String },
+    /// The home of `table` moves `to` a region. The `kind` is `unplanned` or `forced`.
+    FailOver { table: String, to: String, kind: &'static str },
+    /// All tables of one home move.
+    FailOverAll,
+    /// The reachable regions form a new majority.
+    Promote,
+    /// The `member` leaves the cluster.
+    Remove { member: String },
+    /// The definition of `table` changes.
+    Alter { table: String },
+    /// The counter `key` of `table` is incremented.
+    Increment { table: String, key: String },
+    /// The `function` that fails in `table` gets a new version.
+    Install { function: String, table: String },
+}
+
+impl Finding {
+    /// Returns a finding without details for the console.
+    pub fn new(
+        severity: Severity,
+        check: &'static str,
+        problem: String,
+        advice: impl Into<String>,
+    ) -> Self {
+        Self {
+            severity,
+            check,
+            problem,
+            advice: advice.into(),
+            remedies: Vec::new(),
+            id: String::new(),
+            title: String::new(),
+            since: None,
+            waiting: String::new(),
+            effects: Vec::new(),
+            effect: String::new(),
+            failing: BTreeSet::new(),
+            consequences: Vec::new(),
+            fault: Fault::Independent,
+        }
+    }
+
+    /// Returns an error.
+    pub fn error(check: &'static str, problem: String, advice: impl Into<String>) -> Self {
+        Self::new(Severity::Error, check, problem, advice)
+    }
+
+    /// Returns a warning.
+    pub fn warning(check: &'static str, problem: String, advice: impl Into<String>) -> Self {
+        Self::new(Severity::Warning, check, problem, advice)
+    }
+
+    /// Returns true for an error.
+    pub fn is_error(&self) -> bool {
+        self.severity == Severity::Error
+    }
+
+    /// Returns the advice and its commands as one text.
+    pub fn remedy(&self) -> String {
+        let commands: Vec<_> =
+            self.remedies.iter().map(|remedy| format!("`{}`", remedy.command)).collect();
+        if commands.is_empty() {
+            self.advice.clone()
+        } else {
+            format!("{} To do so, run {}.", self.advice, format::list(&commands))
+        }
+    }
+}
+
+impl Severity {
+    /// Returns the word that `tombolo doctor` prints.
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::Error => "error",
+            Self::Warning => "warning",
+        }
+    }
+}

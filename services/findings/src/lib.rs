@@ -1,0 +1,32 @@
+//! This crate says what is wrong with a cluster, and what to do. The console and `tombolo doctor` both show its
+//! findings, so they agree on each severity and each remedy.
+//!
+//! ```text
+//!  admin calls ─▶ ClusterStatus ─┬─ alarms ─▶ faults of the present
+//!                                └─ risks  ─▶ choices that would hurt in an outage
+//! ```
+//!
+//! Every rule is a function of the regions' reports. The crate makes no call, reads no clock and stores nothing.
+
+mod alarms;
+mod cause;
+pub mod command;
+mod finding;
+pub mod format;
+mod impact;
+pub mod report;
+mod risks;
+mod status;
+#[cfg(test)]
+mod tests;
+
+pub use alarms::alarms;
+pub use alarms::capacity::low_space;
+pub use alarms::regions::{quarantined, removed};
+pub use alarms::security::{RENEW, expiring, unprotected};
+pub use cause::by_cause;
+pub use finding::{Action, Finding, Remedy, Severity};
+pub use impact::pause::PauseImpact;
+pub use impact::{ImpactLevel, TableImpact};
+pub use risks::risks;
+pub use status::{ClusterStatus, Gathered, Report};

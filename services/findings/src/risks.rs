@@ -1,0 +1,62 @@
+//! Risks are choices and omissions that harm nothing yet, but would in an outage. They may last for years, so the
+//! console lists them apart from its alarms.
+
+mod backups;
+mod nodes;
+mod survival;
+
+use std::collections::BTreeMap;
+
+use crate::finding::Finding;
+use crate::format;
+use crate::report::Table;
+use crate::status::ClusterStatus;
+
+/// Returns every risk that `status` shows. All of them are warnings.
+pub fn risks(status: &ClusterStatus, tables: &[Table]) -> Vec<Finding> {
+    let mut risks = missing_reports(status);
+    risks.extend(status.current().flat_map(|(report, region)| nodes::check(&report.name, region)));
+    risks.extend(backups::check(status));
+    risks.extend(settings(status));
+    risks.extend(survival::check(status, tables));
+    risks
+}
+
+/// The faults of a region that is connected, but does not answer, go unseen.
+fn missing_reports(status: &ClusterStatus) -> Vec<Finding> {
+    let mut risks = Vec::new();
+    for report in &status.reports {
+        let name = &report.name;
+        if let Some(reason) = &report.missing
+            && !report.is_awaited
+            && status.reaches(name)
+        {
+            risks.push(Finding::warning(
+                "reachability",
+                format!("{name} is connected, but sent no report: {reason}"),
+                format!("Run `tombolo doctor` with the --url of {name}, or upgrade it."),
+            ));
+        }
+    }
+    risks
+}
+
+fn settings(status: &ClusterStatus) -> Vec<Finding> {
+    let mut by_key = BTreeMap::<_, Vec<_>>::new();
+    for (report, _) in status.current() {
+        for setting in &report.settings {
+            by_key.entry(&setting.key).or_default().push((report.name.as_str(), setting));
+        }
+    }
+    // Defaults may follow a machine's size, or differ between releases.
+    by_key.retain(|_, all| {
+        all.iter().all(|(_, it)| !it.per_region) && all.iter().any(|(_, it)| it.source != "default")
+    });
+    let risks = by_key.iter().filter_map(|(key, all)| {
+        let values = all.iter().map(|(region, setting)| (*region, setting.value.as_str()));
+        let problem = format!("{key} differs: {}", format::difference(values)?);
+        let advice = "Give it one value in all regions, and restart those that change.";
+        Some(Finding::warning("settings", problem, advice))
+    });
+    risks.collect()
+}

@@ -1,0 +1,50 @@
+//! This check holds each region to its schedule of backups. Without any, one daily backup serves the cluster,
+//! because every region has all data.
+
+use std::time::Duration;
+
+use crate::finding::Finding;
+use crate::format;
+use crate::status::{ClusterStatus, Report};
+
+/// The age from which an unscheduled backup is overdue: a day, and time for the next one to finish.
+const OVERDUE: Duration = Duration::from_hours(26);
+
+pub(super) fn check(status: &ClusterStatus) -> Vec<Finding> {
+    let mut risks = Vec::new();
+    for (report, region) in status.current() {
+        let Some(interval_s @ 1..) = interval_s(report) else { continue };
+        let allowed = Duration::from_secs(interval_s.saturating_mul(2));
+        let problem = overdue(&report.name, region.backup_age(), region.uptime(), allowed);
+        let advice = "Its scheduled backups fail or take too long. Its log has the cause; see \
+                      docs/alerts/backup-failed.md.";
+        risks.extend(problem.map(|problem| Finding::warning("backups", problem, advice)));
+    }
+    // A region without a report may be the one that takes the backups.
+    if status.reports.iter().all(|report| report.missing.is_none() && interval_s(report) == Some(0))
+    {
+        let age = status.current().filter_map(|(_, region)| region.backup_age()).min();
+        let uptime = status.current().filter_map(|(_, region)| region.uptime()).max();
+        let problem = overdue("the cluster", age, uptime, OVERDUE);
+        let advice = "Set backup.interval_s in a region; see docs/operating/scheduled-backups.md.";
+        risks.extend(problem.map(|problem| Finding::warning("backups", problem, advice)));
+    }
+    risks
+}
+
+fn interval_s(report: &Report) -> Option<u64> {
+    report.settings.iter().find(|setting| setting.key == "backup.interval_s")?.value.parse().ok()
+}
+
+fn overdue(
+    name: &str,
+    age: Option<Duration>,
+    uptime: Option<Duration>,
+    allowed: Duration,
+) -> Option<String> {
+    match age {
+        Some(age) => (age > allowed)
+            .then(|| format!("the last backup of {name} is {} old", format::period(age))),
+        None => (uptime? > allowed).then(|| format!("{name} has no backup")),
+    }
+}

@@ -1,0 +1,226 @@
+//! The cluster at one moment, as one region sees it: its own report, and the latest one of each peer.
+
+use std::borrow::Cow;
+use std::time::Duration;
+
+use serde::Deserialize;
+use tombolo_topology::places::{PLACES, Place};
+
+use crate::command::Command;
+use crate::report::{Agreement, Capacity, Link, Links, Members, Region, Setting, Settings, State};
+
+/// An allowance for the time that a heartbeat and a report on it spend on the way.
+const TRANSIT: Duration = Duration::from_millis(500);
+
+/// The reports of all members.
+#[derive(Debug)]
+pub struct ClusterStatus {
+    /// The region that was asked.
+    pub own: String,
+    /// That region first, then its peers.
+    pub reports: Vec<Report>,
+}
+
+/// A region's account of itself and its links. A rule is silent about a part that is absent.
+#[derive(Debug, Default)]
+pub struct Report {
+    /// The region's name.
+    pub name: String,
+    /// The last known description, however old.
+    pub region: Option<Region>,
+    /// Empty unless the report is current.
+    pub links: Vec<Link>,
+    /// The members and the agreement, as it knows them.
+    pub members: Option<Members>,
+    /// Its effective settings.
+    pub settings: Vec<Setting>,
+    /// Its use of bounded things. A region before 0.4.0 reports none.
+    pub capacity: Option<Capacity>,
+    /// The URL of its admin listener, for commands.
+    pub admin_url: Option<String>,
+    /// The reason why the report is not current.
+    pub missing: Option<String>,
+    /// True if the report is missing only because its call is still under way.
+    pub is_awaited: bool,
+    /// The time since it arrived.
+    pub age: Duration,
+}
+
+/// `GET /v1/cluster`.
+#[derive(Debug, Deserialize)]
+pub struct Gathered {
+    /// The regions that answered. The first is the one that was asked.
+    regions: Vec<Answers>,
+    unreachable: Vec<Unreachable>,
+}
+
+#[derive(Debug, Deserialize)]
+struct Answers {
+    region: Region,
+    links: Links,
+    members: Members,
+    settings: Settings,
+    capacity: Option<Capacity>,
+}
+
+#[derive(Debug, Deserialize)]
+struct Unreachable {
+    region: String,
+    reason: String,
+}
+
+impl Gathered {
+    /// Returns the status as the region at `admin_url` has gathered it.
+    pub fn into_status(self, admin_url: String) -> ClusterStatus {
+        let mut reports: Vec<_> = self.regions.into_iter().map(Report::from).collect();
+        let mut own = String::new();
+        if let Some(first) = reports.first_mut() {
+            first.admin_url = Some(admin_url);
+            own.clone_from(&first.name);
+        }
+        for Unreachable { region, reason } in self.unreachable {
+            reports.push(Report { name: region, missing: Some(reason), ..Report::default() });
+        }
+        ClusterStatus { own, reports }
+    }
+}
+
+impl From<Answers> for Report {
+    fn from(answers: Answers) -> Self {
+        let console_url = answers.region.console_url.as_deref();
+        let admin_url = console_url.and_then(|url| url.strip_suffix("/console")).map(String::from);
+        Self {
+            name: answers.region.name.clone(),
+            region: Some(answers.region),
+            links: answers.links.links,
+            members: Some(answers.members),
+            settings: answers.settings.settings,
+            capacity: answers.capacity,
+            admin_url,
+            ..Self::default()
+        }
+    }
+}
+
+impl ClusterStatus {
+    /// Returns true if a region is in a database.
+    pub fn has_nodes(&self) -> bool {
+        self.current().any(|(_, region)| !region.database_nodes().is_empty())
+    }
+
+    pub(crate) fn report(&self, region: &str) -> Option<&Report> {
+        self.reports.iter().find(|report| report.name == region)
+    }
+
+    /// The current reports, each with its region's description.
+    pub fn current(&self) -> impl DoubleEndedIterator<Item = (&Report, &Region)> {
+        self.reports.iter().filter_map(|report| Some((report, report.current()?)))
+    }
+
+    /// The agreement as this region sees it.
+    pub fn agreement(&self) -> Option<&Agreement> {
+        Some(&self.reports.first()?.members.as_ref()?.agreement)
+    }
+
+    /// All current links, each with the region that reports it.
+    pub fn links(&self) -> impl Iterator<Item = (&str, &Link)> {
+        self.reports.iter().flat_map(|it| it.links.iter().map(|link| (it.name.as_str(), link)))
+    }
+
+    /// The links of this region.
+    pub fn own_links(&self) -> &[Link] {
+        self.reports.first().map_or(&[], |report| &report.links)
+    }
+
+    /// The link to `to`, as `from` reports it.
+    pub fn link(&self, from: &str, to: &str) -> Option<&Link> {
+        self.report(from)?.links.iter().find(|link| link.peer == to)
+    }
+
+    /// Returns true if `region` is this one, or directly connected to it.
+    pub fn reaches(&self, region: &str) -> bool {
+        region == self.own || self.link(&self.own, region).is_some_and(Link::is_connected)
+    }
+
+    /// The other regions' links to `peer`. Unless `peer` itself has answered, a report from before it fell
+    /// silent here is no sign of life, and is left out.
+    pub(crate) fn other_links_to(&self, peer: &str) -> Vec<(&str, &Link)> {
+        let own = self.link(&self.own, peer);
+        let own = own.filter(|link| link.state == State::Down && !self.has_answered(peer));
+        let silence =
+            own.and_then(|link| link.last_heard_ms).map_or(Duration::MAX, Duration::from_millis);
+        let links = self.reports.iter().skip(1).filter_map(|report| {
+            let link = self.link(&report.name, peer)?;
+            let heard =
+                report.age + TRANSIT + Duration::from_millis(link.last_heard_ms.unwrap_or(0));
+            (!link.is_connected() || heard < silence).then_some((report.name.as_str(), link))
+        });
+        links.collect()
+    }
+
+    /// Returns true if a third region can relay changes to and from `peer`.
+    pub(crate) fn is_relayed(&self, peer: &str) -> bool {
+        self.other_links_to(peer).iter().any(|(_, link)| link.is_connected())
+    }
+
+    /// Returns true if no region is known to reach `peer`.
+    pub(crate) fn is_lost(&self, peer: &str) -> bool {
+        let is_down = self.link(&self.own, peer).is_some_and(|link| link.state == State::Down);
+        is_down && !self.is_relayed(peer) && !self.has_answered(peer)
+    }
+
+    fn has_answered(&self, region: &str) -> bool {
+        self.report(region).and_then(Report::current).is_some()
+    }
+
+    /// The subcommand `words`, addressed to this region.
+    pub(crate) fn command(&self, words: &[&str]) -> Command {
+        self.command_at(&self.own, words)
+    }
+
+    /// The subcommand `words`, addressed to `region`.
+    pub(crate) fn command_at(&self, region: &str, words: &[&str]) -> Command {
+        match self.report(region).and_then(|report| report.admin_url.as_deref()) {
+            Some(url) => Command::new(url, words),
+            None => Command::on_machine_of(region, words),
+        }
+    }
+}
+
+impl Report {
+    /// The region's description, if the report is current.
+    pub fn current(&self) -> Option<&Region> {
+        self.region.as_ref().filter(|_| self.missing.is_none())
+    }
+
+    /// The region's capacity, if the report is current. That of an earlier release has only disk and memory.
+    pub fn current_capacity(&self) -> Option<Cow<'_, Capacity>> {
+        let region = self.current()?;
+        match &self.capacity {
+            Some(capacity) => Some(Cow::Borrowed(capacity)),
+            None => region.resources.as_ref().map(Capacity::of_earlier_release).map(Cow::Owned),
+        }
+    }
+
+    /// The release that it last reported, or a dash.
+    pub fn version(&self) -> &str {
+        self.region.as_ref().map_or("–", |region| &region.version)
+    }
+
+    /// The latitude and longitude that the region states, or else those of its name.
+    pub fn coordinates(&self) -> Option<(f64, f64)> {
+        let stated = self.region.as_ref().and_then(|it| it.latitude.zip(it.longitude));
+        stated.or_else(|| self.place().map(|place| (place.latitude, place.longitude)))
+    }
+
+    /// The city of the region's name, unless the region states that it is elsewhere.
+    pub fn city(&self) -> Option<&'static str> {
+        let place = self.place()?;
+        let (latitude, longitude) = self.coordinates()?;
+        ((place.latitude - latitude).hypot(place.longitude - longitude) < 1.0).then_some(place.city)
+    }
+
+    fn place(&self) -> Option<&'static Place> {
+        PLACES.iter().find(|place| place.name == self.name)
+    }
+}

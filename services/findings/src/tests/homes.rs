@@ -1,0 +1,89 @@
+//! The remedies for tables whose home or followers are lost.
+
+use serde_json::{Value, json};
+
+use super::{NAMES, findings, healthy, lose};
+use crate::report::Table;
+use crate::{Severity, by_cause};
+
+fn table(name: &str, home: &str, acks: &str) -> Table {
+    let followers = (acks == "semi_sync").then_some(1);
+    let strategy =
+        json!({"mode": "leader_follower", "home": home, "acks": acks, "followers": followers});
+    serde_json::from_value(json!({"name": name, "strategy": strategy})).unwrap()
+}
+
+fn without(names: &[&str], lost: &[&str]) -> Value {
+    let mut cluster = healthy(names);
+    for name in lost {
+        lose(&mut cluster, name);
+    }
+    cluster
+}
+
+/// Returns every command that the findings offer, without the address.
+fn commands(cluster: Value, tables: &[Table]) -> Vec<String> {
+    let remedies = findings(cluster, tables).into_iter().flat_map(|finding| finding.remedies);
+    remedies.map(|it| it.command.to_string().replace(" --admin-url http://a:2", "")).collect()
+}
+
+#[test]
+fn a_dead_home_is_an_error_whose_only_remedy_is_a_failover() {
+    let tables = [table("t", "c", "async")];
+    let found = findings(without(&NAMES, &["c"]), &tables);
+    let checks: Vec<_> = found.iter().map(|it| (it.severity, it.check)).collect();
+    assert_eq!(checks, [(Severity::Error, "reachability"), (Severity::Error, "tables")]);
+    assert_eq!(found[1].problem, "writes to t fail, because the home c is unreachable");
+    let command = "`tombolo failover t --to a --unplanned --admin-url http://a:2`.";
+    assert!(found[1].remedy().ends_with(command));
+
+    let grouped = by_cause(found);
+    assert_eq!(grouped.len(), 1);
+    assert!(grouped[0].is_error() && grouped[0].remedy().ends_with(command));
+}
+
+#[test]
+fn many_tables_move_with_one_command() {
+    let tables = ["t", "u", "v", "w"].map(|name| table(name, "c", "async"));
+    assert_eq!(
+        commands(without(&NAMES, &["c"]), &tables),
+        ["tombolo failover --from c --to a --unplanned"]
+    );
+}
+
+#[test]
+fn the_new_home_is_a_region_that_takes_writes() {
+    let mut cluster = without(&NAMES, &["c"]);
+    cluster["regions"][0]["region"]["impairment"] = json!("disk_full");
+    assert_eq!(
+        commands(cluster, &[table("t", "c", "async")]),
+        ["tombolo failover t --to b --unplanned"]
+    );
+}
+
+#[test]
+fn a_move_is_forced_if_every_copy_of_a_write_may_be_away() {
+    let five = ["a", "b", "c", "d", "e"];
+    let tables = [table("t", "e", "semi_sync")];
+    assert_eq!(
+        commands(without(&five, &["e"]), &tables),
+        ["tombolo failover t --to a --unplanned"]
+    );
+    assert_eq!(
+        commands(without(&five, &["d", "e"]), &tables),
+        ["tombolo failover t --to a --force"]
+    );
+}
+
+#[test]
+fn a_lost_follower_is_deposed_by_a_move_to_the_present_home() {
+    let tables = [table("t", "b", "sync"), table("u", "b", "semi_sync")];
+    assert_eq!(commands(without(&NAMES, &["c"]), &tables), ["tombolo failover t --to b --force"]);
+}
+
+#[test]
+fn without_a_majority_the_promotion_comes_first() {
+    let mut cluster = without(&NAMES, &["b", "c"]);
+    cluster["regions"][0]["members"]["agreement"]["leader"] = Value::Null;
+    assert_eq!(commands(cluster, &[table("t", "c", "async")]), ["tombolo members promote"]);
+}
