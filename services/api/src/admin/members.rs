@@ -33,6 +33,9 @@ pub(crate) struct MembersBody {
     /// Regions that were members, and were not added again.
     removed: Vec<RemovedMember>,
     agreement: Agreement,
+    /// The protocol that the catalog has recorded; null before the first record. Earlier releases are refused.
+    #[cfg_attr(test, schema(required))]
+    protocol: Option<u8>,
     /// Names the tables whose fixed quorum fails if one region is down.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     warnings: Vec<String>,
@@ -88,12 +91,14 @@ pub(crate) fn list(cx: &ApiContext) -> HttpResponse {
         joining: members.is_joining(member.region),
         warnings: Vec::new(),
     });
+    let protocol = cx.region.view().catalog().protocol();
     let body = MembersBody {
         epoch: members.epoch(),
         orderer: orderer.to_string(),
         members: listed.collect(),
         removed: removed.collect(),
         agreement: cx.region.agreement().into(),
+        protocol: (protocol > 0).then_some(protocol),
         warnings: fragile_tables(cx).into_iter().collect(),
     };
     cx.responses.serialize(StatusCode::OK, &body)

@@ -18,6 +18,8 @@ struct List {
     removed: Vec<Removed>,
     /// Earlier releases have none.
     agreement: Option<Agreement>,
+    /// The recorded protocol. Earlier releases do not tell it.
+    protocol: Option<u8>,
 }
 
 #[derive(Debug, Deserialize)]
@@ -157,7 +159,7 @@ pub(super) fn run(cx: &mut CommandContext<'_>, arguments: &MembersArgs) -> Resul
             if cx.printer.format == Format::Json {
                 return Ok(cx.printer.line(&reply.body)?);
             }
-            let List { orderer, members, removed, agreement } = reply.read()?;
+            let List { orderer, members, removed, agreement, protocol } = reply.read()?;
             let (orderer, witnesses) = match agreement {
                 Some(it) if it.begun => (it.leader.unwrap_or_default(), it.witnesses),
                 _ => (orderer, Vec::new()),
@@ -169,7 +171,14 @@ pub(super) fn run(cx: &mut CommandContext<'_>, arguments: &MembersArgs) -> Resul
             for row in rows.chain(witnesses).chain(removed.iter().map(Removed::row)) {
                 grid.row(row);
             }
-            Ok(cx.printer.grid(&mut grid)?)
+            cx.printer.grid(&mut grid)?;
+            cx.printer.flush()?;
+            // Standard output has only the table, which scripts may read.
+            if let Some(protocol) = protocol {
+                writeln!(io::stderr(), "tombolo: the cluster has recorded protocol {protocol}")
+                    .ok();
+            }
+            Ok(())
         }
         MembersSubcommand::Promote => promote(cx, &admin),
         MembersSubcommand::Add { region, replication } => {

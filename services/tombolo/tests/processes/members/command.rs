@@ -3,7 +3,17 @@
 use serde_json::json;
 
 use super::joining_region;
-use crate::support::{CliRun, Cluster};
+use crate::support::{CliRun, Cluster, eventually};
+
+#[test]
+fn the_command_shows_the_recorded_protocol() {
+    let cluster = Cluster::start();
+    let a = cluster.at("a");
+    let recorded = || CliRun::at(a, &["members", "-o", "json"]).expect(0).json()["protocol"] == 5;
+    eventually("protocol 5 is recorded", recorded);
+    let errors = CliRun::at(a, &["members"]).expect(0).errors;
+    assert_eq!(errors, "tombolo: the cluster has recorded protocol 5\n");
+}
 
 #[test]
 fn the_command_lists_adds_and_removes_members() {
