@@ -13,6 +13,7 @@ use tombolo_replication::RunningHash;
 
 use crate::applied::check_applied;
 use crate::property::{check_error, check_round_trip};
+use crate::relative;
 
 const FRAME_BYTES_MAX: usize = 1 << 20;
 const UNPACKED_BYTES_MAX: usize = 1 << 20;
@@ -26,6 +27,7 @@ pub fn frames(bytes: &[u8]) {
     connection(&framed(bytes.get(FRAME_HEADER_BYTES..).unwrap_or_default()));
     connection(&in_parts(&framed(bytes.get(FRAME_HEADER_BYTES..).unwrap_or_default())));
     packed(bytes);
+    relative::check_change(bytes);
     forwarded(bytes);
 }
 
@@ -118,6 +120,7 @@ fn check_frame(frame: &Frame) {
     check_round_trip(frame, encode_frame, |encoded| read(encoded));
     match frame {
         Frame::Batch(batch) => check_batch(batch),
+        Frame::RelativeBatch { batch, .. } => relative::check_batch(batch),
         Frame::Forward(request) => forwarded(&request.body),
         Frame::Forwarded(answer) => forwarded(&answer.body),
         _ => {}

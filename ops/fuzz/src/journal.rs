@@ -19,6 +19,7 @@ use tombolo_storage::journal::{
 };
 
 use crate::property::{check_error, check_round_trip};
+use crate::relative;
 
 /// Inputs are truncated to this length, to keep the runs fast.
 const FILE_BYTES_MAX: usize = 8 << 10;
@@ -37,7 +38,7 @@ pub fn journal(bytes: &[u8]) {
         voter_record(bytes);
         token_file(bytes);
     }
-    payload(bytes);
+    payload(relative::expand_frame(bytes).as_deref().unwrap_or(bytes));
     file(bytes);
     file(&with_valid_checksums(bytes));
 }

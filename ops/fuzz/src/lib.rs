@@ -20,6 +20,7 @@ mod frames;
 mod journal;
 mod mutator;
 mod property;
+mod relative;
 mod resp;
 mod settings;
 mod shrink;

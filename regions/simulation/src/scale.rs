@@ -3,6 +3,7 @@
 //! `TOMBOLO_SCALE_REGIONS` lists the sizes, and `TOMBOLO_SEED` gives the seed.
 
 mod idle;
+mod incarnations;
 
 use std::{env, fs};
 
@@ -98,7 +99,8 @@ fn costs_grow_as_the_page_says() {
         let column = row(&page, "regions").iter().position(|it| *it == count as u64);
         for (name, value, tolerance) in measure(count) {
             println!("{count} regions: {name}: {value}");
-            let Some(stated) = column.map(|column| row(&page, name)[column]) else { continue };
+            let stated = column.and_then(|column| row(&page, name).get(column).copied());
+            let Some(stated) = stated else { continue };
             if value.abs_diff(stated) * 100 > value.min(stated) * tolerance {
                 outdated.push(format!("{count} regions: {name}: {value}, not {stated}"));
             }

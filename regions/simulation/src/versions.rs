@@ -11,7 +11,8 @@ use std::collections::BTreeSet;
 
 use tombolo_causality::Dot;
 use tombolo_protocol::{
-    FRAME_HEADER_BYTES, Frame, FrameHeader, Hello, Protocols, Welcome, decode_frame, encode_frame,
+    BaseVector, FRAME_HEADER_BYTES, Frame, FrameHeader, Hello, Protocols, Welcome, decode_frame,
+    encode_frame,
 };
 
 /// The protocols of the older version.
@@ -60,11 +61,13 @@ fn decode(bytes: &[u8]) -> Option<Frame> {
 }
 
 /// Translates an outgoing frame for a process that supports `protocols`, on a connection that uses `agreed`.
+/// `base` follows the base vector of that connection.
 pub(crate) fn translate_outgoing(
     frame: &[u8],
     protocols: Protocols,
     agreed: u8,
     of_newer_kind: &BTreeSet<Dot>,
+    base: &mut BaseVector,
 ) -> Vec<u8> {
     let unchanged = || frame.to_vec();
     if protocols == OLDER {
@@ -79,8 +82,14 @@ pub(crate) fn translate_outgoing(
         Some(Frame::Welcome(welcome)) if agreed == NEWER => {
             Frame::Welcome(Welcome { protocol: NEWER, ..welcome })
         }
-        Some(Frame::Batch(batch)) if !of_newer_kind.is_empty() => {
-            let changes = batch.unpack(FRAME_BYTES_MAX).map(|batch| batch.changes);
+        Some(Frame::Base { vector }) => {
+            *base = BaseVector::new(vector).unwrap_or_default();
+            return marked(unchanged(), agreed, false);
+        }
+        Some(Frame::Batch(batch) | Frame::RelativeBatch { batch, .. })
+            if !of_newer_kind.is_empty() =>
+        {
+            let changes = batch.unpack_relative(base, FRAME_BYTES_MAX).map(|batch| batch.changes);
             let changes = changes.into_iter().flatten();
             let has_newer = changes.into_iter().any(|it| of_newer_kind.contains(&it.change.dot));
             return marked(unchanged(), agreed, has_newer);

@@ -20,7 +20,7 @@ use tokio::sync::{Notify, mpsc};
 use tokio::time::{Instant, sleep, sleep_until};
 use tombolo_actors::host::{Connection, Task};
 use tombolo_causality::{Dot, RegionId};
-use tombolo_protocol::Protocols;
+use tombolo_protocol::{BaseVector, Protocols};
 
 use self::halves::ReceiveBuffer;
 use crate::Random;
@@ -53,6 +53,8 @@ pub(crate) struct WireState {
     pub(crate) protocols: Vec<Protocols>,
     /// Changes that only newer processes know how to read.
     pub(crate) of_newer_kind: BTreeSet<Dot>,
+    /// The base vector that each connection has stated last.
+    bases: BTreeMap<ConnectionId, BaseVector>,
     pub(crate) coverage: Coverage,
     pub(crate) trace: Trace,
     random: Random,
@@ -75,6 +77,7 @@ impl Wire {
             protocols: vec![Protocols::SUPPORTED; names.len()],
             names,
             of_newer_kind: BTreeSet::new(),
+            bases: BTreeMap::new(),
             coverage: Coverage::default(),
             trace: Trace::default(),
             random: Random::new(seed),
@@ -175,8 +178,9 @@ impl Wire {
         let deliveries = self.with(|state| {
             let agreed = state.network.protocol(connection);
             let protocols = state.protocols[site_of(from)];
+            let base = state.bases.entry(connection).or_default();
             let frame =
-                versions::translate_outgoing(frame, protocols, agreed, &state.of_newer_kind);
+                versions::translate_outgoing(frame, protocols, agreed, &state.of_newer_kind, base);
             if versions::is_part(&frame) {
                 state.coverage.path(PathKind::FrameSplit);
             }
@@ -205,6 +209,7 @@ impl Wire {
             let other = state.network.other_end(connection, of);
             if other.is_none_or(|other| !state.endpoints.contains_key(&(connection, other))) {
                 state.network.remove(connection);
+                state.bases.remove(&connection);
             }
         });
     }

@@ -3,7 +3,7 @@
 use std::error::Error;
 use std::io;
 
-use tombolo_protocol::{DecodeError, EncodeError};
+use tombolo_protocol::{DecodeError, EncodeError, Protocols};
 
 use crate::Exhausted;
 use crate::database::DatabaseError;
@@ -80,6 +80,15 @@ pub enum StorageError {
         /// The format found.
         format: u32,
     },
+    /// The catalog records a protocol of a newer release, so the data may hold formats that this one misreads.
+    #[error(
+        "the catalog records protocol {protocol}, but this release reads at most protocol {}",
+        Protocols::SUPPORTED.max
+    )]
+    ProtocolNewer {
+        /// The recorded protocol.
+        protocol: u8,
+    },
     /// The directory was used with the other kind of storage.
     #[error("the data directory {found}; a backup moves a region (see docs/postgres.md)")]
     OtherEngine {
@@ -151,7 +160,7 @@ impl StorageError {
     /// Returns true if the data is intact but uses the unknown format of a newer release.
     pub fn is_newer_release(&self) -> bool {
         match self {
-            Self::IdentityNewer { .. } => true,
+            Self::IdentityNewer { .. } | Self::ProtocolNewer { .. } => true,
             Self::Decode { source, .. } => matches!(
                 source,
                 DecodeError::UnknownVersion { .. }

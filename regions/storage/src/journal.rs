@@ -25,8 +25,10 @@
 //!
 //! A journal in a database has the same reader, and the same [`JournalStore`].
 //!
-//! Deliberately absent: payload formats, compression, timers, threads and expiry by age.
+//! Deliberately absent: compression, timers, threads and expiry by age. Payloads have no format here, except that a
+//! store's reader expands relative frames.
 
+mod bases;
 mod cache;
 mod error;
 mod files;

@@ -69,7 +69,7 @@ pub use importer::{Repaired, StateImportError, StateImporter};
 pub use key_range::KeyRange;
 pub use last_caught_up::LastCaughtUp;
 pub use lease::{Candidate, Lease, LeaseOptions};
-pub use log::{ChangeRun, FeedRead, FeedReader, LogRead, LogReader, RetainedChange};
+pub use log::{ChangeRun, FeedRead, FeedReader, LogRead, LogReader, LogWriter, RetainedChange};
 pub use materializer::{MaterializedLayer, Materializer, SealedLayer};
 pub use outage::mark_running;
 pub use overlay::{CommitGroup, Overlay, RetiredLayer};

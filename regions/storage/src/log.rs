@@ -7,6 +7,7 @@ mod extent;
 mod feed;
 mod marks;
 mod retained;
+mod writer;
 
 use std::collections::BTreeMap;
 
@@ -16,6 +17,7 @@ use tombolo_replication::{RunningHash, StreamPosition};
 
 pub use self::feed::{FeedRead, FeedReader};
 pub use self::retained::RetainedChange;
+pub use self::writer::LogWriter;
 use crate::StorageError;
 use crate::journal::{JournalPosition, JournalReader, ReadError, StoredFrame};
 

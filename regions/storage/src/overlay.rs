@@ -69,6 +69,16 @@ impl CommitGroup {
     pub fn before(&self) -> &Arc<RegionPosition> {
         &self.before
     }
+
+    /// Returns the region's position after this group.
+    pub(crate) fn after(&self) -> &RegionPosition {
+        &self.position
+    }
+
+    /// Returns the catalog after this group.
+    pub(crate) fn catalog(&self) -> &Catalog {
+        &self.catalog
+    }
 }
 
 /// The single writer of the in-memory layers above the state database.

@@ -155,6 +155,7 @@ impl Store {
         // An existing journal ignores this head.
         let head = encode_position(&RegionPosition::default())?;
         let (journal, reader) = Journal::open(Arc::clone(&disk), &options.journal, || head)?;
+        let reader = reader.expanding();
         if mode == OpenMode::Create && has_changes(&reader) {
             return Err(StorageError::Lost { what: "identity" });
         }

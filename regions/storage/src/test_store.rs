@@ -9,7 +9,7 @@ use std::sync::Arc;
 use tempfile::TempDir;
 use tombolo_causality::{HybridTimestamp, Incarnation, RegionId, ReplicaId, VersionVector};
 use tombolo_datatypes::{DataType, ItemState, JsonText, Operation};
-use tombolo_protocol::{encode_position, seal};
+use tombolo_protocol::seal;
 use tombolo_replication::idempotency::{IdempotentRequest, LedgerLimits, LedgerRecord};
 use tombolo_replication::leader::{Applier, ItemCommand, Leader, MemberDecision, WriteCommand};
 use tombolo_replication::{
@@ -21,8 +21,8 @@ use tombolo_resolvers::{ResolverKind, VisibleItem, VisibleValue};
 use crate::disk::{Disk, RealDisk};
 use crate::journal::{JournalOptions, JournalReader, JournalStore, SEGMENT_BYTES_MIN};
 use crate::{
-    CommitGroup, Materializer, OpenMode, Overlay, OverlayOptions, SealedLayer, StorageError, Store,
-    StoreOptions, View,
+    CommitGroup, LogWriter, Materializer, OpenMode, Overlay, OverlayOptions, SealedLayer,
+    StorageError, Store, StoreOptions, View,
 };
 
 pub(crate) const RUNS: usize = 4;
@@ -45,6 +45,7 @@ pub(crate) struct TestStore {
     pub(crate) leader: Leader,
     pub(crate) disk: Arc<dyn Disk>,
     pub(crate) now_ms: u64,
+    writer: LogWriter,
     directory: TempDir,
 }
 
@@ -126,8 +127,18 @@ impl TestStore {
     pub(crate) fn from_store(store: Store, disk: Arc<dyn Disk>, directory: TempDir) -> Self {
         let Store { overlay, journal, materializer, sealed, reader, recovered, .. } = store;
         let leader = Leader::resume(replica("here"), recovered);
-        let mut region =
-            Self { overlay, journal, materializer, reader, leader, disk, now_ms: 1, directory };
+        let writer = LogWriter::default();
+        let mut region = Self {
+            overlay,
+            journal,
+            materializer,
+            reader,
+            leader,
+            disk,
+            now_ms: 1,
+            writer,
+            directory,
+        };
         let mut next = sealed;
         while let Some(sealed) = next {
             region.install(&sealed);
@@ -265,8 +276,7 @@ impl TestStore {
 
     /// Journals and publishes a group.
     pub(crate) fn publish(&mut self, group: &CommitGroup) -> Option<SealedLayer> {
-        let head = encode_position(group.before()).unwrap();
-        self.journal.append(&[&group.payload], &head).unwrap();
+        self.writer.append(&mut *self.journal, group).unwrap();
         self.journal.sync().unwrap();
         self.overlay.publish(group, self.journal.end())
     }

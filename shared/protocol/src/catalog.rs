@@ -2,6 +2,9 @@
 //!
 //! The encoder uses the lowest version that fits: 1 for tables alone, 2 with members, 3 with a horizon, 4
 //! with a recorded protocol, 5 with a horizon that has times, 6 with functions.
+//!
+//! From protocol 5 on it uses version 7, which adds nothing. Release 0.3.0 ignores the recorded protocol but refuses
+//! that version, so it opens no state and no backup that may hold later formats.
 
 use tombolo_causality::ReplicaId;
 use tombolo_replication::{AgreedHorizon, Catalog, ExpiryTimes};
@@ -25,6 +28,8 @@ const WITH_PROTOCOL: u8 = 4;
 const WITH_TIMES: u8 = 5;
 /// The version that appends the functions to version 5.
 const WITH_FUNCTIONS: u8 = 6;
+/// The version that equals version 6, and that releases before protocol 5 refuse.
+const WITH_PROTOCOL_5: u8 = 7;
 const WHAT: &str = "catalog";
 
 /// The replicas, and the tables that refer to them.
@@ -49,7 +54,7 @@ pub fn encode_catalog(catalog: &Catalog) -> Result<Vec<u8>, EncodeError> {
         catalog.functions().map(|it| Ok((replicas.dot(it.installed_by)?, encode_function(it)?)));
     let functions = functions.collect::<Result<Vec<_>, EncodeError>>()?;
     let (horizon, tables) = (horizon.transpose()?, (replicas.into_replicas(), tables));
-    if let Some(version) = recent_version(catalog) {
+    if let Some(version) = written_version(catalog) {
         let ExpiryTimes { announced_ms, expired_ms } = catalog.expiry_times();
         let (out, v4) = (vec![version], (tables, members, horizon, catalog.protocol()));
         return match version {
@@ -63,6 +68,11 @@ pub fn encode_catalog(catalog: &Catalog) -> Result<Vec<u8>, EncodeError> {
         (Some(members), None) => append(WHAT, vec![WITH_MEMBERS], &(tables, members)),
         (members, Some(horizon)) => append(WHAT, vec![WITH_HORIZON], &(tables, members, horizon)),
     }
+}
+
+/// Returns the version to write, if that is 4 or later.
+fn written_version(catalog: &Catalog) -> Option<u8> {
+    if catalog.protocol() >= 5 { Some(WITH_PROTOCOL_5) } else { recent_version(catalog) }
 }
 
 /// Returns the lowest version that holds `catalog`, if that is 4 or later.
@@ -88,7 +98,7 @@ fn encode_horizon(
 /// The inverse of [`encode_catalog`].
 pub fn decode_catalog(bytes: &[u8]) -> Result<Catalog, DecodeError> {
     let version = *bytes.first().ok_or(DecodeError::EndsEarly)?;
-    let known = if matches!(version, WITH_MEMBERS..=WITH_FUNCTIONS) { version } else { VERSION };
+    let known = if matches!(version, WITH_MEMBERS..=WITH_PROTOCOL_5) { version } else { VERSION };
     let bytes = strip_version(WHAT, known, bytes)?;
     let ((replicas, tables), rest) = take::<TablesV1<'_>>(WHAT, bytes)?;
     let replicas = ReplicaLookup::new(&replicas)?;
@@ -111,7 +121,7 @@ pub fn decode_catalog(bytes: &[u8]) -> Result<Catalog, DecodeError> {
             times = ExpiryTimes { announced_ms, expired_ms };
             version_4
         }
-        WITH_FUNCTIONS => {
+        WITH_FUNCTIONS | WITH_PROTOCOL_5 => {
             let (version_4, announced_ms, expired_ms, functions): (
                 _,
                 _,
@@ -141,7 +151,8 @@ pub fn decode_catalog(bytes: &[u8]) -> Result<Catalog, DecodeError> {
         WHAT,
         catalog.expiry_times() == times && (times.announced_ms > 0 || times.expired_ms == 0),
     )?;
-    require(WHAT, recent_version(&catalog) == Some(version).filter(|it| *it >= WITH_PROTOCOL))?;
+    let found = Some(version).filter(|version| *version >= WITH_PROTOCOL);
+    require(WHAT, found == written_version(&catalog) || found == recent_version(&catalog))?;
     // A duplicate id would have overwritten another table.
     require(WHAT, catalog.len() == tables.len())?;
     Ok(catalog)

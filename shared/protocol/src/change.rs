@@ -19,7 +19,7 @@ use crate::settled::check_decisions;
 use crate::wire::{ChangeV1, body_kind};
 use crate::{DecodeError, EncodeError};
 
-const VERSION: u8 = 1;
+pub(crate) const VERSION: u8 = 1;
 const WHAT: &str = "change";
 
 /// Encodes `change` into its final bytes.

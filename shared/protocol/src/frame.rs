@@ -47,6 +47,19 @@ pub enum Frame {
     },
     /// Consecutive changes of one stream.
     Batch(BatchFrame),
+    /// The base vector of the next relative batches, since
+    /// [`Protocols::WITH_BASE_VECTORS`](crate::Protocols::WITH_BASE_VECTORS).
+    Base {
+        /// The changes that the sender has applied.
+        vector: VersionVector,
+    },
+    /// A batch whose changes may be relative to the connection's base vector.
+    RelativeBatch {
+        /// The [id](crate::BaseVector::id) of that base.
+        base: [u8; 8],
+        /// The changes.
+        batch: BatchFrame,
+    },
     /// A request for a missing range of changes.
     RequestChanges {
         /// The stream.
@@ -73,7 +86,8 @@ pub enum Frame {
     },
     /// The sender has durably applied `vector`.
     Acknowledge {
-        /// The acknowledged changes.
+        /// The acknowledged changes. Without an echo, it may omit entries that this connection has acknowledged,
+        /// since [`Protocols::WITH_SHORT_ACKNOWLEDGEMENTS`](crate::Protocols::WITH_SHORT_ACKNOWLEDGEMENTS).
         vector: VersionVector,
         /// The echo of the latest heartbeat, if this frame answers one.
         echo: Option<Echo>,

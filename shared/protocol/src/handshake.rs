@@ -41,6 +41,12 @@ impl Protocols {
     /// The first protocol in which a region can [hold collection](crate::Frame::CollectionHold).
     pub const WITH_HOLDS: u8 = 4;
 
+    /// The first protocol in which batches and journal frames may have a [base](crate::BaseVector).
+    pub const WITH_BASE_VECTORS: u8 = 5;
+
+    /// The first protocol in which an [acknowledgement](crate::Frame::Acknowledge) may omit entries.
+    pub const WITH_SHORT_ACKNOWLEDGEMENTS: u8 = 5;
+
     /// Refuses a region that cannot read what `gate` lets into the log.
     pub fn require(region: RegionId, protocol: u8, gate: Gate) -> Result<(), HandshakeRefusal> {
         let needed = gate.protocol();

@@ -6,10 +6,15 @@
 //!
 //! `starts` gives the previous position of each stream that the frame advances, so a reader gets the running
 //! hash from this frame alone and can skip others. Records of unknown kinds are kept and skipped.
+//!
+//! This is version 1. The journal may store it as a [`RelativeFrame`], which its reader expands.
+
+mod relative;
 
 use tombolo_causality::ReplicaId;
 use tombolo_replication::{StreamPosition, TableName};
 
+pub use self::relative::{FrameBase, RelativeFrame};
 use crate::envelope::{append, length, strip_version, take, take_prefixed};
 use crate::limits::{JOINED_BYTES_MAX, STREAMS_MAX};
 use crate::rules::{at_most, distinct};

@@ -10,6 +10,7 @@
 mod access;
 mod admission;
 mod agreement;
+mod base_vector;
 mod borrow;
 pub mod calls;
 mod catalog;
@@ -53,6 +54,7 @@ pub use access::{
 };
 pub use admission::{AdmissionPolicy, Caller, Standing};
 pub use agreement::{decode_voter_record, encode_voter_record};
+pub use base_vector::BaseVector;
 pub use borrow::BorrowRequest;
 pub use catalog::{decode_catalog, encode_catalog};
 pub use change::{change_dot, decode_change, seal};
@@ -72,7 +74,9 @@ pub use handshake::{
 pub use item_request::{ForwardedRequest, IndexQuery, ItemRequest, ScanRange};
 pub use item_response::{ForwardedResponse, ItemResponse, Page};
 pub use joined_item::{JoinedItem, decode_joined_item, encode_joined_item};
-pub use journal::{JournalFrame, JournalFrameBuilder, JournalRecord, StreamStart};
+pub use journal::{
+    FrameBase, JournalFrame, JournalFrameBuilder, JournalRecord, RelativeFrame, StreamStart,
+};
 pub use ledger_record::{decode_ledger_record, encode_ledger_record};
 pub use position::{RegionPosition, decode_position, encode_position};
 pub use probe::{Probe, ProbeReply};

@@ -23,10 +23,17 @@ pub(crate) struct ReplicaTable {
 impl ReplicaTable {
     /// Returns the index of `replica`, adding it if new. Tables are short, so a linear search suffices.
     pub(crate) fn index(&mut self, replica: ReplicaId) -> Result<u32, EncodeError> {
-        let at = self.replicas.iter().position(|known| *known == replica).unwrap_or_else(|| {
-            self.replicas.push(replica);
-            self.replicas.len() - 1
-        });
+        self.index_among(self.replicas.len(), replica)
+    }
+
+    /// Works like [`Self::index`], but searches only the first `count` replicas.
+    fn index_among(&mut self, count: usize, replica: ReplicaId) -> Result<u32, EncodeError> {
+        let at = self.replicas[..count].iter().position(|known| *known == replica).unwrap_or_else(
+            || {
+                self.replicas.push(replica);
+                self.replicas.len() - 1
+            },
+        );
         at_most(TABLE, self.replicas.len(), STREAMS_MAX)?;
         let too_large = |_| EncodeError::TooLarge { what: TABLE, actual: at, max: STREAMS_MAX };
         u32::try_from(at).map_err(too_large)
@@ -51,7 +58,11 @@ impl ReplicaTable {
     }
 
     pub(crate) fn vector(&mut self, vector: &VersionVector) -> Result<Vec<WireDot>, EncodeError> {
-        collect_exact(vector.iter().map(|(replica, seq)| Ok((self.index(replica)?, seq))))
+        // A vector repeats no replica. Searching its own entries too would make sealing quadratic in `deps`.
+        let count = self.replicas.len();
+        collect_exact(
+            vector.iter().map(|(replica, seq)| Ok((self.index_among(count, replica)?, seq))),
+        )
     }
 
     pub(crate) fn replicas(&self) -> &[ReplicaId] {

@@ -10,9 +10,8 @@
 use core::time::Duration;
 use std::sync::Arc;
 
-use tombolo_protocol::encode_position;
 use tombolo_storage::journal::{JournalPosition, JournalStore, Preparer};
-use tombolo_storage::{CommitGroup, DiskSpace, Exhausted, Shortage, StorageError};
+use tombolo_storage::{CommitGroup, DiskSpace, Exhausted, LogWriter, Shortage, StorageError};
 
 use crate::host::clock::instant;
 use crate::status::health::Health;
@@ -21,6 +20,7 @@ use crate::status::metrics::RegionMetrics;
 #[derive(Debug)]
 pub(crate) struct LeaderJournal {
     log: Box<dyn JournalStore>,
+    writer: LogWriter,
     metrics: Arc<RegionMetrics>,
     disk_space: Arc<DiskSpace>,
     pub(crate) health: Arc<Health>,
@@ -40,6 +40,7 @@ impl LeaderJournal {
     ) -> Self {
         Self {
             log,
+            writer: LogWriter::default(),
             metrics,
             disk_space,
             health,
@@ -67,13 +68,12 @@ impl LeaderJournal {
     }
 
     fn write(&mut self, group: &CommitGroup) -> Result<JournalPosition, StorageError> {
-        let head = encode_position(group.before())?;
         let began = instant();
-        self.log.append(&[&group.payload], &head)?;
+        let stored_bytes = self.writer.append(&mut *self.log, group)?;
         self.log.sync()?;
         self.last_sync = instant() - began;
         self.metrics.sync.observe(self.last_sync.as_secs_f64());
-        self.metrics.journal_bytes.inc_by(group.payload.len() as u64);
+        self.metrics.journal_bytes.inc_by(stored_bytes as u64);
         Ok(self.log.end())
     }
 

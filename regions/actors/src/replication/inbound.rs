@@ -16,7 +16,7 @@ use tokio::sync::{Notify, mpsc};
 use tokio::time::{Instant, sleep, timeout};
 use tombolo_causality::{ReplicaId, VersionVector};
 use tombolo_protocol::calls::UNAVAILABLE;
-use tombolo_protocol::{Echo, Frame, MemberReply, RefusalCode, TableReply};
+use tombolo_protocol::{BaseVector, Echo, Frame, MemberReply, Protocols, RefusalCode, TableReply};
 use tombolo_replication::intake::Input;
 use tombolo_replication::state_transfer::EndOfLog;
 use tombolo_storage::View;
@@ -40,6 +40,8 @@ pub(crate) struct InboundConnection {
     pub(crate) link: Arc<Link>,
     /// The replica named in the peer's hello.
     pub(crate) peer_replica: ReplicaId,
+    /// The negotiated protocol.
+    pub(crate) protocol: u8,
     pub(crate) links: Arc<Links>,
     pub(crate) views: Arc<ArcSwap<View>>,
     pub(crate) published: watch::Receiver<u64>,
@@ -52,10 +54,11 @@ pub(crate) struct InboundConnection {
 }
 
 /// The state that the reading half shares with the writing half.
-#[derive(Debug)]
 struct ReadProgress {
     /// The latest heartbeat that has not been echoed.
     sent_us: Cell<Option<u64>>,
+    /// The watermark of that heartbeat.
+    watermark: Cell<VersionVector>,
     heartbeat: Notify,
     /// The bytes read, including partial frames.
     bytes_read: Rc<Cell<u64>>,
@@ -76,6 +79,7 @@ impl InboundConnection {
         let (connection, outbox) = link.open_outbox();
         let echo = ReadProgress {
             sent_us: Cell::default(),
+            watermark: Cell::default(),
             heartbeat: Notify::new(),
             bytes_read: reader.bytes_read(),
             is_busy: Cell::default(),
@@ -117,6 +121,7 @@ impl InboundConnection {
 
     async fn receive(self, mut reader: FrameReader, echo: &ReadProgress) -> ConnectionError {
         let (mut counted, mut window) = (0, IntakeWindow::default());
+        let mut base = BaseVector::default();
         loop {
             let frame = match reader.read(self.frame_bytes_max, self.silence_max).await {
                 Ok(frame) => frame,
@@ -127,7 +132,7 @@ impl InboundConnection {
             self.link.traffic().bytes_received += echo.bytes_read.get() - counted;
             counted = echo.bytes_read.get();
             echo.is_busy.set(true);
-            if let Err(error) = self.handle_frame(frame, echo, &mut window).await {
+            if let Err(error) = self.handle_frame(frame, echo, &mut window, &mut base).await {
                 return error;
             }
             echo.is_busy.set(false);
@@ -139,16 +144,34 @@ impl InboundConnection {
         frame: Frame,
         echo: &ReadProgress,
         window: &mut IntakeWindow,
+        base: &mut BaseVector,
     ) -> Result<(), ConnectionError> {
         match frame {
             Frame::Batch(batch) => {
                 let batch = batch.unpack(self.frame_bytes_max).map_err(|e| malformed(&e.into()))?;
                 window.send(&self.intake, Input::Received { peer: self.link.peer, batch }).await
             }
+            Frame::Base { vector } => {
+                // The peer's vector only grows, so a lesser one is a repeated frame.
+                if vector.descends(base.vector()) {
+                    *base = BaseVector::new(vector)?;
+                }
+                Ok(())
+            }
+            Frame::RelativeBatch { base: id, batch } if id == base.id() => {
+                let batch = batch.unpack_relative(base, self.frame_bytes_max);
+                let batch = batch.map_err(|error| malformed(&error.into()))?;
+                window.send(&self.intake, Input::Received { peer: self.link.peer, batch }).await
+            }
+            Frame::RelativeBatch { .. } => Err(ConnectionError::Refusing {
+                code: RefusalCode::Malformed,
+                detail: "a batch names another base vector than its connection has".to_owned(),
+            }),
             Frame::Heartbeat { sent_us, watermark, others } => {
                 self.record_watermark(&watermark, echo.is_held.get());
                 self.links.record_relayed_vectors(&others);
                 echo.sent_us.set(Some(sent_us));
+                echo.watermark.set(watermark.clone());
                 echo.heartbeat.notify_one();
                 let input = Input::Heartbeat { peer: self.link.peer, vector: watermark };
                 window.send(&self.intake, input).await
@@ -228,11 +251,22 @@ impl InboundConnection {
         }
     }
 
+    /// Returns the entries of `vector` that exceed `common`, or all if the peer's protocol needs them.
+    fn beyond(&self, vector: &VersionVector, common: &VersionVector) -> VersionVector {
+        if self.protocol < Protocols::WITH_SHORT_ACKNOWLEDGEMENTS {
+            return vector.clone();
+        }
+        vector.iter().filter(|(replica, seq)| *seq > common.get(replica)).collect()
+    }
+
     /// Sends queued frames, and acknowledges durable changes after a commit and after each heartbeat.
     /// Quarantined changes are announced first.
     ///
     /// It also acknowledges periodically while the peer's data is in transit or queued, because the peer's
     /// heartbeats are stuck behind that data.
+    ///
+    /// The answer to a heartbeat has the whole vector. The others omit the entries that both regions had then, so
+    /// ended incarnations cost them nothing. They still name every change that the peer may lack.
     async fn send(
         &mut self,
         writer: &mut FrameWriter,
@@ -245,6 +279,7 @@ impl InboundConnection {
         let mut pacer = FramePacer::default();
         let mut keepalive = pin!(sleep(Duration::ZERO));
         let mut bytes_read = 0;
+        let mut common = VersionVector::new();
         loop {
             let frame = tokio::select! {
                 biased;
@@ -292,8 +327,15 @@ impl InboundConnection {
                 acknowledged.clone_from(view.vector());
                 pacer.record_send(Instant::now());
                 let sent_us = echo.sent_us.take();
+                let vector = if sent_us.is_some() {
+                    common = echo.watermark.take();
+                    common.meet(&acknowledged);
+                    acknowledged.clone()
+                } else {
+                    self.beyond(&acknowledged, &common)
+                };
                 let echo = sent_us.map(|sent_us| Echo { sent_us, wall_us: wall_us() });
-                let acknowledge = Frame::Acknowledge { vector: acknowledged.clone(), echo };
+                let acknowledge = Frame::Acknowledge { vector, echo };
                 [announcer.due(&view), Some(acknowledge)]
             };
             for frame in frames.iter().flatten() {

@@ -198,6 +198,7 @@ impl ReplicationListener {
         let inbound = InboundConnection {
             link,
             peer_replica: hello.replica,
+            protocol,
             links: Arc::clone(&self.links),
             views: Arc::clone(&self.views),
             published: open.published.clone(),

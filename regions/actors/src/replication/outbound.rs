@@ -3,6 +3,7 @@
 //! One half reads the peer's frames, and the other sends the shipper's batches. They run concurrently and end
 //! together, also if the peer stays silent for too long.
 
+mod batches;
 mod fork_check;
 mod heartbeats;
 mod pending_calls;
@@ -16,12 +17,13 @@ use arc_swap::ArcSwap;
 use tokio::sync::mpsc;
 use tokio::time::Instant;
 use tombolo_causality::{ReplicaId, VersionVector};
-use tombolo_protocol::{BatchFrame, Frame, Protocols, Purpose, RefusalCode, Welcome};
+use tombolo_protocol::{Frame, Protocols, Purpose, RefusalCode, Welcome};
 use tombolo_replication::clock_skew::RoundTrip;
 use tombolo_replication::shipper::{BatchExtent, Input, Limits, Output, Shipper};
 use tombolo_storage::journal::JournalReader;
 use tombolo_storage::{LogRead, LogReader, View};
 
+use self::batches::BatchPacker;
 use self::heartbeats::HeartbeatTimer;
 use self::pending_calls::PendingCalls;
 use crate::host::clock::{monotonic_us, wall_us};
@@ -144,6 +146,7 @@ impl OutboundConnection {
         let sender = SendHalf {
             shipper,
             log: Arc::new(log.into()),
+            packer: BatchPacker::new(welcome.protocol, self.compression_level),
             writer,
             calls,
             pending_calls: PendingCalls::default(),
@@ -257,6 +260,7 @@ impl ReceiveHalf<'_> {
 struct SendHalf<'a> {
     shipper: Shipper,
     log: Arc<Mutex<LogReader>>,
+    packer: BatchPacker,
     writer: FrameWriter,
     acknowledged: watch::Receiver<VersionVector>,
     incoming: mpsc::Receiver<Frame>,
@@ -411,9 +415,10 @@ impl SendHalf<'_> {
             // Treat an applied change that the log lacks as released, or it would be read for ever.
             LogRead::Released | LogRead::Nothing => return Ok(Input::Released { origin, after }),
         };
-        let changes = run.changes.iter().map(Vec::as_slice);
-        let batch = BatchFrame::pack(origin, run.hash_before, changes, outbound.compression_level)?;
-        self.write(outbound, &Frame::Batch(batch)).await?;
+        let frames = self.packer.pack(origin, &run, outbound.views.load().vector())?;
+        for frame in &frames {
+            self.write(outbound, frame).await?;
+        }
         outbound.link.traffic().batches_sent += 1;
         Ok(Input::Loaded { origin, extent: BatchExtent { last: run.last, bytes: run.bytes } })
     }

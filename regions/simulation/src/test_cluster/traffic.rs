@@ -6,6 +6,8 @@ use crate::versions::KIND;
 pub(crate) struct Count {
     pub(crate) frames: u64,
     pub(crate) bytes: u64,
+    /// The size of the shortest frame.
+    pub(crate) least_bytes: Option<u64>,
 }
 
 #[derive(Clone, Copy, Debug, Default)]
@@ -26,14 +28,16 @@ impl Traffic {
     pub(crate) fn record(&mut self, frame: &[u8]) {
         // FORMAT.md lists the kinds.
         let of_kind = match frame.get(KIND) {
-            Some(4) => Some(&mut self.batches),
+            Some(4 | 61) => Some(&mut self.batches),
             Some(6) => Some(&mut self.heartbeats),
             Some(7) => Some(&mut self.acknowledgements),
             _ => None,
         };
         for count in of_kind.into_iter().chain([&mut self.all]) {
             count.frames += 1;
-            count.bytes += frame.len() as u64;
+            let bytes = frame.len() as u64;
+            count.bytes += bytes;
+            count.least_bytes = Some(count.least_bytes.map_or(bytes, |least| least.min(bytes)));
         }
     }
 }

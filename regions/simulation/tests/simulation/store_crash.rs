@@ -65,7 +65,7 @@ impl History {
     }
 
     fn run(mut self) -> Result<(), Failure> {
-        self.peer.record_protocol()?;
+        self.peer.record_protocol(if self.random.one_in(4) { 4 } else { 5 })?;
         for _ in 0..RUNS {
             let calls_max = [60, 200, 600][usize::try_from(self.random.below(3)).unwrap()];
             self.disk.inject(DiskFault::CrashAtCall(1 + self.random.below(calls_max)));

@@ -3,6 +3,7 @@
 use std::io;
 
 use thiserror::Error;
+use tombolo_protocol::DecodeError;
 
 use super::{JournalPosition, frame::PAYLOAD_BYTES_MAX, options::SEGMENT_BYTES_MIN};
 use crate::Exhausted;
@@ -163,6 +164,14 @@ pub enum ReadError {
     FrameDamaged {
         /// The requested position.
         position: JournalPosition,
+    },
+    /// The frame is intact, but its relative changes cannot be expanded.
+    #[error("cannot expand the journal frame at {position}")]
+    Undecodable {
+        /// The start of the frame.
+        position: JournalPosition,
+        /// The underlying error.
+        source: DecodeError,
     },
     /// The disk failed.
     #[error("cannot read journal segment {segment}")]

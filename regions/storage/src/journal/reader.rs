@@ -11,6 +11,7 @@ use arc_swap::ArcSwap;
 
 use super::{
     JournalPosition, ReadError, SegmentInfo,
+    bases::Bases,
     cache::FrameCache,
     view::{FrameLocation, JournalView},
 };
@@ -22,7 +23,7 @@ pub struct StoredFrame {
     pub position: JournalPosition,
     /// The start of the next frame, which may not exist yet.
     pub next: JournalPosition,
-    /// The appended bytes.
+    /// The appended bytes. A store's reader has expanded a relative frame.
     pub payload: Vec<u8>,
 }
 
@@ -41,11 +42,15 @@ pub struct JournalReader {
     source: Mutex<Box<dyn FrameSource>>,
     view: Arc<ArcSwap<JournalView>>,
     cache: Arc<FrameCache>,
+    /// Set if the reader expands relative frames.
+    bases: Option<Arc<Bases>>,
 }
 
 impl Clone for JournalReader {
     fn clone(&self) -> Self {
-        Self::new(self.source().reopen(), Arc::clone(&self.view), Arc::clone(&self.cache))
+        let reader =
+            Self::new(self.source().reopen(), Arc::clone(&self.view), Arc::clone(&self.cache));
+        Self { bases: self.bases.clone(), ..reader }
     }
 }
 
@@ -55,7 +60,13 @@ impl JournalReader {
         view: Arc<ArcSwap<JournalView>>,
         cache: Arc<FrameCache>,
     ) -> Self {
-        Self { source: Mutex::new(source), view, cache }
+        Self { source: Mutex::new(source), view, cache, bases: None }
+    }
+
+    /// Makes this reader and its clones expand the frames that a [`LogWriter`](crate::LogWriter) has stored.
+    #[must_use]
+    pub fn expanding(self) -> Self {
+        Self { bases: Some(Arc::default()), ..self }
     }
 
     /// Returns the oldest readable position.
@@ -82,6 +93,13 @@ impl JournalReader {
     /// Returns the frame at `position`, or `None` at the durable end. The end of one segment is equivalent to
     /// the start of the next.
     pub fn read_at(&self, position: JournalPosition) -> Result<Option<StoredFrame>, ReadError> {
+        match (self.read_stored(position)?, &self.bases) {
+            (Some(frame), Some(bases)) => bases.expand(frame, |at| self.read_stored(at)).map(Some),
+            (frame, _) => Ok(frame),
+        }
+    }
+
+    fn read_stored(&self, position: JournalPosition) -> Result<Option<StoredFrame>, ReadError> {
         let Some(location) = self.view.load().locate(position)? else { return Ok(None) };
         if let Some(frame) = self.cache.at(location.position) {
             return Ok(Some(frame));

@@ -43,6 +43,7 @@ fn reader(
         Arc::clone(view),
         cache,
     )
+    .expanding()
 }
 
 impl RemoteJournal {
@@ -80,10 +81,10 @@ impl RemoteJournal {
 }
 
 impl JournalStore for RemoteJournal {
-    fn append(&mut self, pieces: &[&[u8]], head: &[u8]) -> Result<(), AppendError> {
+    fn append(&mut self, pieces: &[&[u8]], head: &[u8]) -> Result<JournalPosition, AppendError> {
         let JournalView { mut segments, end: mut at } = JournalView::clone(&self.view.load());
         let mut new_head = None;
-        if at.offset >= self.segment_bytes {
+        if !self.fits(pieces.iter().map(|piece| piece.len()).sum()) {
             new_head = Some(rows::encode_head(at.segment + 1, at.offset, head));
             rows::add_segment(Arc::make_mut(&mut segments), at.segment + 1, at.offset, head);
             at = start_of(at.segment + 1);
@@ -102,7 +103,12 @@ impl JournalStore for RemoteJournal {
         self.lease.set_journal_key(frame_key(at));
         self.cache.push(at, end, pieces);
         self.view.store(Arc::new(JournalView { segments, end }));
-        Ok(())
+        Ok(at)
+    }
+
+    /// A segment takes frames of any size until it is full.
+    fn fits(&self, _payload_bytes: usize) -> bool {
+        self.end().offset < self.segment_bytes
     }
 
     /// Every append is durable at once.

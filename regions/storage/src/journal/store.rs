@@ -6,8 +6,11 @@ use super::{AppendError, Journal, JournalPosition, Preparer};
 
 /// The write side of a journal. [`Journal`] documents each method.
 pub trait JournalStore: Send + Debug {
-    /// Appends one frame. `head` is stored only if the frame starts a segment.
-    fn append(&mut self, pieces: &[&[u8]], head: &[u8]) -> Result<(), AppendError>;
+    /// Appends one frame, and returns its position. `head` is stored only if the frame starts a segment.
+    fn append(&mut self, pieces: &[&[u8]], head: &[u8]) -> Result<JournalPosition, AppendError>;
+
+    /// Returns true if a frame with this payload would go into the current segment.
+    fn fits(&self, payload_bytes: usize) -> bool;
 
     /// Makes all appended frames durable and readable.
     fn sync(&mut self) -> Result<(), AppendError>;
@@ -23,8 +26,12 @@ pub trait JournalStore: Send + Debug {
 }
 
 impl JournalStore for Journal {
-    fn append(&mut self, pieces: &[&[u8]], head: &[u8]) -> Result<(), AppendError> {
-        self.append(pieces, || head.to_vec()).map(drop)
+    fn append(&mut self, pieces: &[&[u8]], head: &[u8]) -> Result<JournalPosition, AppendError> {
+        self.append(pieces, || head.to_vec())
+    }
+
+    fn fits(&self, payload_bytes: usize) -> bool {
+        u32::try_from(payload_bytes).is_ok_and(|payload_bytes| self.has_room_for(payload_bytes))
     }
 
     fn sync(&mut self) -> Result<(), AppendError> {

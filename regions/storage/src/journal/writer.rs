@@ -106,8 +106,7 @@ impl Journal {
         if self.unsynced_frames().is_none() {
             self.sync()?;
         }
-        let frame_end = self.end.offset.saturating_add(frame::frame_bytes(payload_bytes));
-        if frame_end > self.file_bytes {
+        if !self.has_room_for(payload_bytes) {
             return self.append_to_next(payload_bytes, pieces, &head());
         }
         self.buffer.clear();
@@ -169,6 +168,11 @@ impl Journal {
     /// Returns a preparer for a background thread. Without one, appends prepare segments themselves.
     pub fn preparer(&self) -> Preparer {
         Preparer::new(self.pool.clone())
+    }
+
+    /// Returns true if the current segment takes another frame with this payload.
+    pub(super) fn has_room_for(&self, payload_bytes: u32) -> bool {
+        self.end.offset.saturating_add(frame::frame_bytes(payload_bytes)) <= self.file_bytes
     }
 
     fn append_to_next(

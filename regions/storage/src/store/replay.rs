@@ -5,12 +5,12 @@
 use std::sync::Arc;
 
 use tombolo_protocol::{
-    JoinedItem, JournalFrame, JournalRecord, RegionPosition, decode_catalog, decode_exceptions,
-    decode_joined_item, decode_ledger_record, decode_position,
+    JoinedItem, JournalFrame, JournalRecord, Protocols, RegionPosition, decode_catalog,
+    decode_exceptions, decode_joined_item, decode_ledger_record, decode_position,
 };
 use tombolo_replication::idempotency::LedgerLimits;
 use tombolo_replication::leader::{Applier, ApplyError};
-use tombolo_replication::{Exceptions, SealedChange};
+use tombolo_replication::{Catalog, Exceptions, SealedChange};
 
 use super::read_ahead::{self, Window};
 use super::{OverflowPolicy, OverlayOptions, StoreOptions};
@@ -38,6 +38,15 @@ fn replay_from(
         }
         Some(from) => Ok(from),
     }
+}
+
+/// Refuses the data of a newer release. Replay would skip its unknown records, and so lose them silently.
+fn check_protocol(catalog: &Catalog) -> Result<(), StorageError> {
+    let protocol = catalog.protocol();
+    if protocol > Protocols::SUPPORTED.max {
+        return Err(StorageError::ProtocolNewer { protocol });
+    }
+    Ok(())
 }
 
 #[derive(Debug)]
@@ -80,6 +89,7 @@ impl Replay {
         (overlay, requests): (OverlayOptions, LedgerLimits),
     ) -> Result<Self, StorageError> {
         let Checkpoint { position, catalog, exceptions, .. } = &checkpoint;
+        check_protocol(catalog)?;
         let applier =
             Applier::resume(position.streams.vector(), position.stamp_floor, catalog.clone())
                 .with_exceptions(Exceptions::clone(exceptions));
@@ -143,6 +153,7 @@ impl Replay {
                 JournalRecord::Dropped(_) | JournalRecord::Unknown { .. } => {}
             }
         }
+        check_protocol(self.applier.catalog())?;
         let Some(group) = self.overlay.close_group(self.applier.catalog())? else { return Ok(()) };
         if let Some(sealed) = self.overlay.publish(&group, frame.next) {
             self.sealed = Some(sealed);

@@ -13,7 +13,8 @@ use tombolo_replication::{RunningHash, SealedChange};
 use super::BatchFrame;
 use crate::envelope::{append_prefixed, length, take_prefixed, to_usize};
 use crate::rules::at_most;
-use crate::{DecodeError, EncodeError, decode_change};
+use crate::wire::BatchV1;
+use crate::{BaseVector, DecodeError, EncodeError, decode_change};
 
 thread_local! {
     static COMPRESSOR: RefCell<Option<zstd::bulk::Compressor<'static>>> = const { RefCell::new(None) };
@@ -31,9 +32,23 @@ impl BatchFrame {
         changes: impl Iterator<Item = &'a [u8]>,
         compression_level: i32,
     ) -> Result<Self, EncodeError> {
+        Self::pack_relative(&BaseVector::default(), origin, hash_before, changes, compression_level)
+    }
+
+    /// Works like [`Self::pack`], but shrinks the changes against `base`.
+    pub fn pack_relative<'a>(
+        base: &BaseVector,
+        origin: ReplicaId,
+        hash_before: RunningHash,
+        changes: impl Iterator<Item = &'a [u8]>,
+        compression_level: i32,
+    ) -> Result<Self, EncodeError> {
         let mut plain = Vec::new();
+        let mut shrunk = Vec::new();
         for bytes in changes {
-            append_prefixed("a change", &mut plain, bytes)?;
+            shrunk.clear();
+            base.shrink(bytes, &mut shrunk);
+            append_prefixed("a change", &mut plain, &shrunk)?;
         }
         let unpacked_bytes = length("an uncompressed batch", plain.len())?;
         let packed = compress(&plain, compression_level).map_err(|_| EncodeError::Compression)?;
@@ -45,6 +60,15 @@ impl BatchFrame {
     /// Checks the claimed size against `unpacked_bytes_max` before allocating, and then the actual size
     /// against the claim. The intake must check that the changes belong to `origin` and have no gap.
     pub fn unpack(&self, unpacked_bytes_max: usize) -> Result<Batch, DecodeError> {
+        self.unpack_relative(&BaseVector::default(), unpacked_bytes_max)
+    }
+
+    /// The inverse of [`Self::pack_relative`]. The expanded changes must fit `unpacked_bytes_max` too.
+    pub fn unpack_relative(
+        &self,
+        base: &BaseVector,
+        unpacked_bytes_max: usize,
+    ) -> Result<Batch, DecodeError> {
         let claimed = to_usize(self.unpacked_bytes);
         at_most("bytes of an uncompressed batch", claimed, unpacked_bytes_max)?;
         let plain = decompress(&self.packed, claimed).map_err(|_| MALFORMED)?;
@@ -53,12 +77,36 @@ impl BatchFrame {
         }
         let mut changes = Vec::new();
         let mut rest = &*plain;
+        let mut bytes = Vec::new();
+        let mut expanded_bytes = 0;
         while !rest.is_empty() {
-            let (bytes, after) = take_prefixed(rest)?;
-            changes.push(SealedChange { change: decode_change(bytes)?, bytes: bytes.into() });
+            let (shrunk, after) = take_prefixed(rest)?;
+            bytes.clear();
+            base.expand(shrunk, &mut bytes)?;
+            expanded_bytes += bytes.len();
+            at_most("bytes of an expanded batch", expanded_bytes, unpacked_bytes_max)?;
+            changes.push(SealedChange { change: decode_change(&bytes)?, bytes: bytes[..].into() });
             rest = after;
         }
         Ok(Batch { origin: self.origin, hash_before: self.hash_before, changes })
+    }
+
+    pub(super) fn to_wire(&self) -> BatchV1<'_> {
+        BatchV1 {
+            origin: self.origin,
+            hash_before: self.hash_before.0,
+            unpacked_bytes: self.unpacked_bytes,
+            packed: &self.packed,
+        }
+    }
+
+    pub(super) fn from_wire(wire: &BatchV1<'_>) -> Self {
+        Self {
+            origin: wire.origin,
+            hash_before: RunningHash(wire.hash_before),
+            unpacked_bytes: wire.unpacked_bytes,
+            packed: wire.packed.to_vec(),
+        }
     }
 }
 

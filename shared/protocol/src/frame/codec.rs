@@ -18,7 +18,7 @@ use crate::exceptions::{decode_dots, encode_dots};
 use crate::limits::HOLDERS_MAX;
 use crate::rules::{ascending, at_most};
 use crate::vector::{append_horizon, decode_horizon, decode_vector, encode_vector};
-use crate::wire::{BatchV1, HelloV1, HolderV1, WelcomeV1};
+use crate::wire::{HelloV1, HolderV1, WelcomeV1};
 use crate::{DecodeError, EncodeError};
 
 const VERSION: u8 = 1;
@@ -96,6 +96,8 @@ mod kind {
     pub(super) const PART: u8 = 51;
     pub(super) const PUBLICATION: u8 = 52;
     pub(super) const COLLECTION_HOLD: u8 = 53;
+    pub(super) const BASE: u8 = 60;
+    pub(super) const RELATIVE_BATCH: u8 = 61;
 }
 
 /// Encodes a frame with its header.
@@ -113,14 +115,10 @@ pub fn encode_frame(frame: &Frame) -> Result<Vec<u8>, EncodeError> {
             append_horizon("welcome", out, &welcome.horizon)
         }
         Frame::Refused { code, detail } => append("refusal", begin(kind::REFUSED), &(code, detail)),
-        Frame::Batch(batch) => {
-            let wire = BatchV1 {
-                origin: batch.origin,
-                hash_before: batch.hash_before.0,
-                unpacked_bytes: batch.unpacked_bytes,
-                packed: &batch.packed,
-            };
-            append("batch", begin(kind::BATCH), &wire)
+        Frame::Batch(batch) => append("batch", begin(kind::BATCH), &batch.to_wire()),
+        Frame::Base { vector } => append("base vector", begin(kind::BASE), &encode_vector(vector)?),
+        Frame::RelativeBatch { base, batch } => {
+            append("batch", begin(kind::RELATIVE_BATCH), &(base, batch.to_wire()))
         }
         Frame::RequestChanges { origin, after, up_to } => {
             append("ask", begin(kind::REQUEST_CHANGES), &(origin, after, up_to))
@@ -231,14 +229,11 @@ fn decode_content(kind: u8, body: &[u8]) -> Result<Frame, DecodeError> {
             let (code, detail) = decode_exact("refusal", body)?;
             Frame::Refused { code, detail }
         }
-        kind::BATCH => {
-            let wire: BatchV1<'_> = decode_exact("batch", body)?;
-            Frame::Batch(BatchFrame {
-                origin: wire.origin,
-                hash_before: RunningHash(wire.hash_before),
-                unpacked_bytes: wire.unpacked_bytes,
-                packed: wire.packed.to_vec(),
-            })
+        kind::BATCH => Frame::Batch(BatchFrame::from_wire(&decode_exact("batch", body)?)),
+        kind::BASE => Frame::Base { vector: decode_vector(decode_exact("base vector", body)?)? },
+        kind::RELATIVE_BATCH => {
+            let (base, wire) = decode_exact("batch", body)?;
+            Frame::RelativeBatch { base, batch: BatchFrame::from_wire(&wire) }
         }
         kind::REQUEST_CHANGES => {
             let (origin, after, up_to) = decode_exact("ask", body)?;

@@ -13,6 +13,7 @@ mod functions;
 mod protocol_4;
 mod protocol_5;
 mod redis;
+mod relative;
 mod requests;
 mod revisions;
 mod rows;
@@ -220,13 +221,19 @@ fn catalogs() {
         ("catalog-with-cut", stored::catalog_with_horizon()),
         ("catalog-with-reign", strategies::catalog()),
         ("catalog-with-protocol", protocol_4::catalog()),
-        ("catalog-with-protocol-5", protocol_5::catalog()),
+        ("catalog-of-version-7", protocol_5::catalog()),
         ("catalog-with-times", expiry::catalog()),
         ("catalog-with-functions", functions::catalog()),
     ] {
         let bytes = golden(name, &encode_catalog(&catalog).unwrap());
         assert_eq!(decode_catalog(&bytes), Ok(catalog), "{name}");
     }
+}
+
+#[test]
+fn a_catalog_of_version_4_may_record_protocol_5() {
+    let bytes = unhex(&fs::read_to_string(folder().join("catalog-with-protocol-5.hex")).unwrap());
+    assert_eq!(decode_catalog(&bytes), Ok(protocol_5::catalog()));
 }
 
 #[test]
@@ -389,13 +396,14 @@ fn every_golden_file_is_checked() {
         "catalog-with-reign",
         "catalog-with-protocol",
         "catalog-with-protocol-5",
+        "catalog-of-version-7",
         "probe",
         "probe-reply",
     ]);
     let names = names.chain(requests::requests().into_iter().map(|(name, _)| name));
     let names = names.chain(requests::responses().into_iter().map(|(name, _)| name));
     let names = names.chain(bounded_counters::NAMES).chain(revisions::NAMES).chain(texts::NAMES);
-    let names = names.chain(redis::NAMES);
+    let names = names.chain(redis::NAMES).chain(relative::NAMES);
     let names: BTreeSet<_> = names.map(|name| format!("{name}.hex")).collect();
     let files = fs::read_dir(folder()).unwrap().map(|file| file.unwrap().file_name());
     let files = files.map(|name| name.into_string().unwrap()).filter(|name| name != "README.md");

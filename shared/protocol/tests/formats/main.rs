@@ -7,5 +7,6 @@ mod golden;
 mod hostile;
 mod limits;
 mod refusals;
+mod relative;
 mod replicated;
 mod round_trip;

@@ -4,11 +4,12 @@ use std::{collections::VecDeque, sync::Arc};
 
 use tombolo_causality::ReplicaId;
 use tombolo_datatypes::ItemState;
-use tombolo_protocol::{encode_position, seal};
+use tombolo_protocol::seal;
 use tombolo_replication::{Change, Consistency, ItemKey, leader::Leader};
 use tombolo_simulation::Random;
 use tombolo_storage::{
-    CommitGroup, LogReader, MaterializedLayer, Materializer, Overlay, SealedLayer, Store, View,
+    CommitGroup, LogReader, LogWriter, MaterializedLayer, Materializer, Overlay, SealedLayer,
+    Store, View,
     journal::{JournalPosition, JournalReader, JournalStore},
 };
 
@@ -32,6 +33,7 @@ pub(crate) struct StoreProcess<'a> {
     materializer: Materializer,
     reader: JournalReader,
     log: LogReader,
+    writer: LogWriter,
     replay_from: Option<JournalPosition>,
     /// The group that is closed but not yet durable.
     in_flight: Option<CommitGroup>,
@@ -58,6 +60,7 @@ impl<'a> StoreProcess<'a> {
             journal: store.journal,
             materializer: store.materializer,
             log: store.reader.log(),
+            writer: LogWriter::default(),
             reader: store.reader,
             replay_from: store.materialized,
             in_flight: None,
@@ -275,8 +278,7 @@ impl<'a> StoreProcess<'a> {
     /// Syncs, publishes and acknowledges the closed group.
     fn make_durable(&mut self) -> Result<(), Failure> {
         let Some(group) = self.in_flight.take() else { return Ok(()) };
-        let head = encode_position(group.before())?;
-        self.journal.append(&[&group.payload], &head)?;
+        self.writer.append(&mut *self.journal, &group)?;
         self.model.appended(self.journal.end().segment);
         self.journal.sync()?;
         self.sealed.extend(self.overlay.publish(&group, self.journal.end()));

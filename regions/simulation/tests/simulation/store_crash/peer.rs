@@ -65,11 +65,12 @@ impl Peer {
         Ok(())
     }
 
-    /// Records the protocol from which a state file has runs. It must be the peer's first change.
-    pub(crate) fn record_protocol(&mut self) -> Result<(), Failure> {
+    /// Records `protocol`, which must be the peer's first change. From 4 on a state file has runs, and from 5 on
+    /// the journal has relative frames.
+    pub(crate) fn record_protocol(&mut self, protocol: u8) -> Result<(), Failure> {
         let (name, shape) = missing_table(self.leader.catalog()).unwrap();
         let first = Self::new(self.replica()).leader.define(1, &name, &shape).unwrap().unwrap();
-        let sealed = seal(Change { body: Body::Upgrade(4), ..first })?;
+        let sealed = seal(Change { body: Body::Upgrade(protocol), ..first })?;
         let mut applier = empty_applier();
         applier.apply(&sealed.change, |_| Ok::<_, Infallible>(None)).unwrap();
         self.leader = Leader::resume(self.replica(), applier);

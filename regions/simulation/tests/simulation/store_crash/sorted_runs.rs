@@ -12,7 +12,7 @@ fn recover_from_crash_at(call: u64) -> Result<usize, Failure> {
     let mut history = History::new(1, None);
     (history.options.overlay.seal_bytes, history.options.overlay.sealed_layers_max) = (1, 2);
     (history.options.cache_bytes, history.options.runs_max) = (1 << 16, 4);
-    history.peer.record_protocol()?;
+    history.peer.record_protocol(5)?;
     history.tolerate_crash(|history| {
         let (store, identity) = history.open()?;
         history.identity.write(&identity, &history.disk)?;

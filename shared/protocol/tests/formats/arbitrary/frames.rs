@@ -83,9 +83,14 @@ fn refused() -> impl Strategy<Value = Frame> {
 
 fn batch() -> impl Strategy<Value = Frame> {
     let hash = any::<[u8; 16]>().prop_map(RunningHash);
-    (replica(), hash, any::<u32>(), vec(any::<u8>(), 0..300)).prop_map(
-        |(origin, hash_before, unpacked_bytes, packed)| {
-            Frame::Batch(BatchFrame { origin, hash_before, unpacked_bytes, packed })
+    let base = any::<Option<[u8; 8]>>();
+    (replica(), hash, any::<u32>(), vec(any::<u8>(), 0..300), base).prop_map(
+        |(origin, hash_before, unpacked_bytes, packed, base)| {
+            let batch = BatchFrame { origin, hash_before, unpacked_bytes, packed };
+            match base {
+                Some(base) => Frame::RelativeBatch { base, batch },
+                None => Frame::Batch(batch),
+            }
         },
     )
 }
@@ -286,6 +291,7 @@ pub(crate) fn frame() -> impl Strategy<Value = Frame> {
         welcome,
         refused(),
         batch(),
+        vector().prop_map(|vector| Frame::Base { vector }),
         request_changes,
         heartbeat,
         replica().prop_map(|replica| Frame::Sequencer { region: replica.region }),

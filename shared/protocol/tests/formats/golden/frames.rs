@@ -49,11 +49,11 @@ pub(crate) fn batched() -> Vec<SealedChange> {
 }
 
 /// Builds an uncompressed zstd frame: compressor output varies by release, but RFC 8878 fixes the format.
-pub(crate) fn batch() -> Frame {
+pub(crate) fn uncompressed<'a>(changes: impl Iterator<Item = &'a [u8]>) -> BatchFrame {
     let mut plain = Vec::new();
-    for sealed in batched() {
-        plain.extend_from_slice(&u32::try_from(sealed.bytes.len()).unwrap().to_le_bytes());
-        plain.extend_from_slice(&sealed.bytes);
+    for bytes in changes {
+        plain.extend_from_slice(&u32::try_from(bytes.len()).unwrap().to_le_bytes());
+        plain.extend_from_slice(bytes);
     }
     let unpacked_bytes = u32::try_from(plain.len()).unwrap();
     let content_bytes = u8::try_from(plain.len()).unwrap();
@@ -63,7 +63,11 @@ pub(crate) fn batch() -> Frame {
     packed.extend_from_slice(&last_raw_block[..3]);
     packed.extend_from_slice(&plain);
     let hash_before = RunningHash([0xab; 16]);
-    Frame::Batch(BatchFrame { origin: us(), hash_before, unpacked_bytes, packed })
+    BatchFrame { origin: us(), hash_before, unpacked_bytes, packed }
+}
+
+pub(crate) fn batch() -> Frame {
+    Frame::Batch(uncompressed(batched().iter().map(|sealed| &*sealed.bytes)))
 }
 
 fn refused(code: RefusalCode, detail: &str) -> Frame {

@@ -1,0 +1,72 @@
+//! This test shows that ended incarnations cost a write no bytes in the journals and on the links.
+
+use std::sync::Arc;
+
+use tombolo_actors::Region;
+
+use crate::WorldPlan;
+use crate::test_cluster::Cluster;
+
+const RESTARTS: usize = 20;
+const WRITES: u64 = 10;
+
+/// The bytes that one write of the first region costs.
+#[derive(Debug)]
+struct Cost {
+    /// In the journals of both regions.
+    journals: u64,
+    batch: u64,
+    /// The shortest acknowledgement. The answer to a heartbeat has the whole vector.
+    acknowledgement: u64,
+}
+
+fn journal_bytes(cluster: &Cluster) -> u64 {
+    cluster.regions.iter().map(|region| region.metrics().journal_bytes.get()).sum()
+}
+
+fn cost(cluster: &mut Cluster) -> Cost {
+    // The first write may state the bases, and heartbeats must have told the regions what both have.
+    cluster.put([0], 2);
+    cluster.wait(3_000);
+    let before = journal_bytes(cluster);
+    let traffic = cluster.traffic(|cluster| (0..WRITES).for_each(|_| cluster.put([0], 2)));
+    Cost {
+        journals: (journal_bytes(cluster) - before) / WRITES,
+        batch: traffic.batches.bytes_each(),
+        acknowledgement: traffic.acknowledgements.least_bytes.unwrap(),
+    }
+}
+
+fn restart_first(cluster: &mut Cluster) {
+    let old = cluster.regions[0].clone();
+    let settings = old.settings().clone();
+    cluster.run_all([(0, async move { old.stop().await })]);
+    let process = cluster.replace_process(0, &WorldPlan::single(1, 1));
+    let disk = cluster.disks[0].clone();
+    let mut started = cluster.run_all([(0, async move {
+        disk.process_end();
+        process.end();
+        Region::start_on(Arc::new(disk.for_this_process()), settings).await.unwrap()
+    })]);
+    cluster.regions[0] = started.remove(0);
+}
+
+#[test]
+fn restarts_during_an_outage_make_later_writes_no_larger() {
+    let mut cluster = Cluster::start(2, 1);
+    let new = cost(&mut cluster);
+    cluster.set_cuts(|from, to| from != to);
+    for _ in 0..RESTARTS {
+        restart_first(&mut cluster);
+        cluster.put([0], 1);
+    }
+    cluster.set_cuts(|_, _| false);
+    cluster.wait_until(|cluster| cluster.is_linked() && cluster.has_converged());
+    assert!(cluster.regions[1].view().vector().len() > RESTARTS);
+    let old = cost(&mut cluster);
+    // All these incarnations together cost less than one did before protocol 5.
+    let is_close = |old: u64, new: u64| old < new + 20;
+    assert!(is_close(old.journals, new.journals), "{old:?} after {new:?}");
+    assert!(is_close(old.batch, new.batch), "{old:?} after {new:?}");
+    assert!(is_close(old.acknowledgement, new.acknowledgement), "{old:?} after {new:?}");
+}

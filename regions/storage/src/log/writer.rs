@@ -1,0 +1,76 @@
+//! The log writer appends groups to the journal, with their `deps` as differences from a base vector.
+//!
+//! A frame states the region's vector as the new base if it is the first of a segment or of a process, or if a stream
+//! has begun. The segment's head cannot serve: it lacks the incarnations that began after it.
+
+use tombolo_protocol::{BaseVector, Protocols, RelativeFrame, encode_position};
+
+use crate::journal::{AppendError, JournalPosition, JournalStore, PAYLOAD_BYTES_MAX};
+use crate::{CommitGroup, StorageError};
+
+/// The writer of one open journal's groups.
+#[derive(Debug, Default)]
+pub struct LogWriter {
+    stated: Option<StatedBase>,
+}
+
+#[derive(Debug)]
+struct StatedBase {
+    base: BaseVector,
+    /// The frame that states it.
+    position: JournalPosition,
+    /// The number of the region's streams at that time.
+    streams: usize,
+}
+
+impl LogWriter {
+    /// Appends `group` as one frame, and returns the size of its stored payload. Durable only after a sync.
+    ///
+    /// The frame has version 1 until the catalog has recorded protocol 5. After an error, the group may be repeated.
+    pub fn append(
+        &mut self,
+        journal: &mut dyn JournalStore,
+        group: &CommitGroup,
+    ) -> Result<usize, StorageError> {
+        let payload_bytes = group.payload.len();
+        // Readers expand no frame beyond this size, however small it is stored.
+        if payload_bytes > PAYLOAD_BYTES_MAX {
+            return Err(AppendError::PayloadTooLarge { payload_bytes }.into());
+        }
+        if group.changes == 0 || !group.catalog().gate().allows(Protocols::WITH_BASE_VECTORS) {
+            append_frame(journal, &group.payload, group)?;
+            return Ok(payload_bytes);
+        }
+        let streams = &group.after().streams;
+        if let Some(stated) = &self.stated
+            && stated.streams == streams.iter().len()
+            && stated.position.segment == journal.end().segment
+        {
+            let stated_at = Some(stated.position.offset);
+            let payload = RelativeFrame::encode(&group.payload, &stated.base, stated_at)?;
+            if journal.fits(payload.len()) {
+                append_frame(journal, &payload, group)?;
+                return Ok(payload.len());
+            }
+        }
+        let base = BaseVector::new(streams.vector())?;
+        let payload = RelativeFrame::encode(&group.payload, &base, None)?;
+        let position = append_frame(journal, &payload, group)?;
+        self.stated = Some(StatedBase { base, position, streams: streams.iter().len() });
+        Ok(payload.len())
+    }
+}
+
+/// Appends `payload`. Encodes a head only for a new segment, because a head lists every stream.
+fn append_frame(
+    journal: &mut dyn JournalStore,
+    payload: &[u8],
+    group: &CommitGroup,
+) -> Result<JournalPosition, StorageError> {
+    let head =
+        if journal.fits(payload.len()) { Vec::new() } else { encode_position(group.before())? };
+    Ok(journal.append(&[payload], &head)?)
+}
+
+#[cfg(test)]
+mod tests;
