@@ -25,7 +25,7 @@ pub(super) async fn measure(run: &mut BenchRun, items: u32) -> anyhow::Result<()
     let (folder, items) = (tempfile::tempdir_in(run.folder())?, items - items % BATCH_ITEMS);
     let cluster = BenchCluster::start(&run.binary, folder.path(), &REGIONS[..1], |settings| {
         settings.items.removals_forgotten_every = Duration::from_hours(24);
-        settings.changes.bytes_max = 0;
+        settings.changes.bytes_max = Some(0);
     });
     let mut cluster = cluster.await?;
     let region = cluster.regions.first_mut().context("the cluster has no regions")?;

@@ -31,7 +31,7 @@ impl GrowingRegion {
         let (has_feed, names) = (run.binary.has_feed()?, [name]);
         let cluster = BenchCluster::start(&run.binary, run.folder(), &names, |settings| {
             if has_feed {
-                settings.changes.bytes_max = 0;
+                settings.changes.bytes_max = Some(0);
             }
         });
         let region = cluster.await?.regions.pop().context("the cluster has no regions")?;

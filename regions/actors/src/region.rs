@@ -24,7 +24,7 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use actix::{Handler, Message};
-use futures_util::future::{LocalBoxFuture, TryFutureExt as _};
+use futures_util::future::LocalBoxFuture;
 use tokio::sync::oneshot;
 use tombolo_causality::{RegionId, ReplicaId};
 use tombolo_replication::idempotency::RequestIdentity;
@@ -106,10 +106,12 @@ impl Region {
         tls: Tls,
         engine: Arc<dyn Engine>,
     ) -> LocalBoxFuture<'static, Result<Self, StartError>> {
-        Box::pin(
-            boot::start(storage, settings, tls, engine)
-                .map_ok(|parts| Self(Arc::new(parts)).with_escrow()),
-        )
+        Box::pin(async {
+            let parts = boot::start(storage, settings, tls, engine).await?;
+            let region = Self(Arc::new(parts)).with_escrow();
+            region.date_feed().await;
+            Ok(region)
+        })
     }
 
     /// Starts a region on the given disk, such as a simulated one. It refuses every function.

@@ -14,6 +14,7 @@ pub struct KeyRange {
     from: String,
     to: Option<String>,
     after: Option<Key>,
+    after_prefix: Option<String>,
     direction: Direction,
 }
 
@@ -47,6 +48,12 @@ impl KeyRange {
         Self { after: Some(key), ..self }
     }
 
+    /// Keeps the keys that the scan visits after all that start with `prefix`.
+    #[must_use]
+    pub fn after_prefix(self, prefix: impl Into<String>) -> Self {
+        Self { after_prefix: Some(prefix.into()), ..self }
+    }
+
     /// Sets the order in which the scan visits the keys.
     #[must_use]
     pub fn in_order(self, direction: Direction) -> Self {
@@ -69,6 +76,12 @@ impl KeyRange {
         if let Some(after) = &self.after {
             range.pass(after.as_str().as_bytes());
         }
+        if let Some(prefix) = &self.after_prefix {
+            match self.direction {
+                Direction::Ascending => range.pass(&[prefix.as_bytes(), &[u8::MAX]].concat()),
+                Direction::Descending => range.pass(prefix.as_bytes()),
+            }
+        }
         range
     }
 }
@@ -89,6 +102,13 @@ mod tests {
         assert_eq!(selected(&b().starting_at("bb").before("d")), ["bc", "b\u{10ffff}"]);
         assert_eq!(selected(&b().before("bc")), ["b", "b\0", "ba"]);
         assert!(selected(&b().before("")).is_empty() && selected(&b().starting_at("c")).is_empty());
+    }
+
+    #[test]
+    fn a_range_passes_a_prefix_in_either_direction() {
+        let range = KeyRange::all().after_prefix("b");
+        assert_eq!(selected(&range), ["c"]);
+        assert_eq!(selected(&range.in_order(Direction::Descending)), ["a"]);
     }
 
     #[test]

@@ -10,11 +10,13 @@ mod page;
 mod rows;
 mod watcher;
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use actix_web::HttpResponse;
 use tombolo_api::mount::MountRequest;
 use tombolo_causality::VersionVector;
+use tombolo_replication::TableId;
 
 use self::counts::Counts;
 pub(crate) use self::counts::Summary;
@@ -29,6 +31,9 @@ use crate::query::Query;
 use crate::selection::Selection;
 use crate::sequence::{Codec, Sequence};
 
+/// A table and a key prefix.
+pub(crate) type Subject = (TableId, String);
+
 /// The state that the feeds of all databases share.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Feeds {
@@ -41,6 +46,11 @@ impl Feeds {
     pub(crate) async fn summary(&self, db: &Database) -> Result<Summary, CouchError> {
         self.counts.summary(db).await
     }
+
+    /// Returns the subjects that have a live feed.
+    pub(crate) fn live_subjects(&self) -> BTreeSet<Subject> {
+        self.watcher.subjects()
+    }
 }
 
 pub(crate) async fn answer(
@@ -50,8 +60,8 @@ pub(crate) async fn answer(
     feeds: &Feeds,
 ) -> Result<HttpResponse, CouchError> {
     let now = VersionVector::clone(db.view().await?.vector());
-    let all = Selection::of(&db, feeds.counts.size(&db));
-    let (selection, selector) = filter::apply(all, &db, &query, request).await?;
+    let all = Selection::of(&db, feeds.counts.last_size(&db));
+    let (mut selection, selector) = filter::apply(all, &db, &query, request).await?;
     let (mode, codec) = (Mode::of(&query)?, Codec::new(db.table_id(), db.key_prefix()));
     let rows = Rows::new(&query, mode, codec, selector)?;
     let limit =
@@ -61,9 +71,14 @@ pub(crate) async fn answer(
     }
     let since = match query.text("since").map(|text| text.trim_matches('"')) {
         None | Some("") => Sequence::default(),
-        Some("now") => Sequence::at(now),
+        Some("now") => Sequence::at(now.clone()),
         Some(text) => codec.decode(text)?,
     };
+    let backlog = since.backlog(&now);
+    if backlog > 0 && !since.is_first() && !selection.has_ids() {
+        // The size decides between the caller's documents and everybody's journal.
+        selection.estimate(feeds.counts.size(&db, backlog).await?);
+    }
     let page = Box::new(Page::new(rows, since, limit));
     match mode {
         Mode::Normal => selection.answer(db, page).await,

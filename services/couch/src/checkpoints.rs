@@ -7,14 +7,18 @@
 //! So a stored checkpoint names only sessions that pushed to the replica that wrote it. Any other replica first catches
 //! up with that one, or else shows no session. A pull needs neither: its source is the region.
 
+mod expiry;
+
 use core::time::Duration;
 use std::collections::BTreeMap;
+use std::sync::LazyLock;
 
 use serde_json::value::{RawValue, to_raw_value};
 use tombolo_causality::ReplicaId;
 use tombolo_datatypes::{Cell, Checkpoint, Crdt, JsonText, Presence, RevisionsState};
 use tombolo_replication::access::Scope;
 
+pub(crate) use self::expiry::Expiry;
 use crate::database::Database;
 use crate::error::CouchError;
 use crate::sequence::Codec;
@@ -26,6 +30,12 @@ const SESSION: &str = "session_id";
 const HISTORY: &str = "history";
 
 type Members<'a> = BTreeMap<String, &'a RawValue>;
+
+/// Returns the start that `key` shares with all local documents of its key prefix, or `None` for a document's key.
+pub(crate) fn local_prefix(key: &str) -> Option<&str> {
+    static SEPARATOR: LazyLock<String> = LazyLock::new(|| Checkpoint::key("", ""));
+    key.get(..key.find(SEPARATOR.as_str())? + SEPARATOR.len())
+}
 
 /// Returns the local document `id` as this region may show it.
 pub(crate) async fn read(db: &Database, id: &str) -> Result<Option<Checkpoint>, CouchError> {
@@ -42,6 +52,7 @@ pub(crate) async fn read(db: &Database, id: &str) -> Result<Option<Checkpoint>, 
         tree = db.tree(&*db.latest_view()?, id, Scope::Read)?;
     }
     let Some(checkpoint) = tree.checkpoint() else { return Ok(None) };
+    expiry::record_read(db, db.key(id, Scope::Read)?, &tree).await;
     if author(&tree) != Some(trusted)
         && let Some(push) = Push::parse(db, &checkpoint.json)
     {

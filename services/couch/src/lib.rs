@@ -46,6 +46,7 @@ use tombolo_api::mount::{Mount, MountRequest, Refusal};
 use tombolo_datatypes::DataType;
 
 use self::changes::Feeds;
+use self::checkpoints::Expiry;
 use self::database::Database;
 use self::error::CouchError;
 use self::query::Query;
@@ -61,13 +62,16 @@ pub struct Couch {
     /// Clients name their checkpoints after it, so all regions of a cluster have the same.
     uuid: String,
     feeds: Feeds,
+    _expiry: Expiry,
 }
 
 impl Couch {
-    /// Creates the server of `region`.
+    /// Creates the server of `region`. It expires checkpoints on this thread's local tasks, until it is dropped.
     pub fn new(region: &Region) -> Self {
         let hash = Md5::digest(region.settings().cluster.id.as_str());
-        Self { uuid: server::hex(hash.into()), feeds: Feeds::default() }
+        let feeds = Feeds::default();
+        let expiry = Expiry::start(region.clone(), feeds.clone());
+        Self { uuid: server::hex(hash.into()), feeds, _expiry: expiry }
     }
 
     async fn dispatch(&self, request: &mut MountRequest<'_>) -> Result<HttpResponse, CouchError> {

@@ -3,6 +3,7 @@
 //! Each slice takes the latest view, so a slow client keeps no old state alive. No slice shows a key outside the
 //! caller's prefix, or a local document. The caller checks the read scope first, with [`Database::view`].
 
+use core::iter::from_fn;
 use core::ops::Bound::{Excluded, Unbounded};
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -17,10 +18,18 @@ use tombolo_replication::feed::FeedFilter;
 use tombolo_replication::{ItemKey, Key, TableId};
 use tombolo_storage::{FeedRead, FeedReader, Fetch, KeyRange, View};
 
+use crate::checkpoints;
 use crate::database::Database;
 use crate::error::CouchError;
 use crate::reply::JSON;
 use crate::sequence::{Entry, JournalPart, STEP_ENTRIES, Source};
+
+/// The most documents of a small selection. Scanning them costs about as much as one read of the journal.
+pub(crate) const SMALL_DOCUMENTS: u64 = 8_192;
+/// The journal that costs as much to read as one document does to scan.
+const JOURNAL_BYTES_PER_DOCUMENT: u64 = 512;
+/// The local documents in a row after which a scan jumps over the rest. Passing a few is cheaper.
+const LOCAL_RUN: usize = 16;
 
 #[derive(Clone, Debug)]
 pub(crate) struct Selection {
@@ -56,6 +65,17 @@ impl Selection {
     pub(crate) fn with_ids(self, ids: &[String]) -> Self {
         let ids: BTreeSet<_> = ids.iter().filter_map(|id| Key::new(id).ok()).collect();
         Self { size: Some(ids.len() as u64), ids: Some(Arc::new(ids)), ..self }
+    }
+
+    /// Replaces the estimate of the number of documents. That of named ids is exact, and stays.
+    pub(crate) fn estimate(&mut self, size: Option<u64>) {
+        if !self.has_ids() {
+            self.size = size;
+        }
+    }
+
+    pub(crate) fn has_ids(&self) -> bool {
+        self.ids.is_some()
     }
 
     pub(crate) fn with_prefix(mut self, prefix: &str) -> Self {
@@ -137,13 +157,25 @@ impl Slice<'_> {
         &self,
         range: KeyRange,
     ) -> Result<impl Iterator<Item = Result<(Entry, Arc<ItemState>), CouchError>>, CouchError> {
-        let rows = self
-            .view
-            .scan(&self.selection.table, &range.with_prefix(&self.selection.filter.prefix))?;
-        Ok(rows.filter_map(|row| match row {
-            Ok((key, state)) => Some(Ok((entry(key, &state)?, state))),
-            Err(error) => Some(Err(error.into())),
-        }))
+        let Selection { region, table, filter, .. } = self.selection;
+        let range = range.with_prefix(&filter.prefix);
+        let mut rows = self.view.scan(table, &range)?;
+        let mut next = move || -> Result<Option<(Entry, Arc<ItemState>)>, CouchError> {
+            let mut locals = 0;
+            while let Some((key, state)) = rows.next().transpose()? {
+                region.metrics().couch_scanned.inc();
+                if let Some(prefix) = checkpoints::local_prefix(key.as_str()) {
+                    locals += 1;
+                    if locals % LOCAL_RUN == 0 {
+                        rows = self.view.scan(table, &range.clone().after_prefix(prefix))?;
+                    }
+                } else if let Some(entry) = entry(key, &state) {
+                    return Ok(Some((entry, state)));
+                }
+            }
+            Ok(None)
+        };
+        Ok(from_fn(move || next().transpose()))
     }
 }
 
@@ -168,8 +200,17 @@ impl Source for Slice<'_> {
         goal: &VersionVector,
     ) -> Result<Option<JournalPart>, CouchError> {
         let (catalog, filter) = (self.view.catalog(), &self.selection.filter);
-        let read =
-            FeedRead { since: Some(since), until: goal, catalog, filter, limit: STEP_ENTRIES };
+        let small = self.size().filter(|size| *size <= SMALL_DOCUMENTS);
+        let scan_bytes =
+            small.map(|size| size.max(STEP_ENTRIES as u64) * JOURNAL_BYTES_PER_DOCUMENT);
+        let read = FeedRead {
+            since: Some(since),
+            until: goal,
+            catalog,
+            filter,
+            limit: STEP_ENTRIES,
+            bytes_max: scan_bytes.unwrap_or(u64::MAX),
+        };
         let Ok(batch) = self.journal.read(read)? else { return Ok(None) };
         let touched = batch.changes.into_iter().flat_map(|change| {
             change
@@ -178,6 +219,10 @@ impl Source for Slice<'_> {
                 .filter_map(move |it| Some((change.written.dot, it.item?.key)))
         });
         let touched: Vec<_> = touched.filter(|(_, key)| self.selection.contains(key)).collect();
+        // Other users' changes may be few but large. They have cost as much as a scan, and more of them follow.
+        if scan_bytes.is_some() && touched.is_empty() && !batch.next.descends(goal) {
+            return Ok(None);
+        }
         let items = touched.iter().map(|(_, key)| (&self.selection.table, key));
         self.view.missing(items).map_or(Ok(()), Fetch::run)?;
         Ok(Some(JournalPart { touched, next: batch.next }))

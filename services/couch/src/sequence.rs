@@ -86,8 +86,13 @@ impl Sequence {
             && self.backlog(&later.base) < STEP_ENTRIES as u64
     }
 
+    /// Returns true if the client has completed no pass.
+    pub(crate) fn is_first(&self) -> bool {
+        self.base.is_empty()
+    }
+
     /// Counts the changes of `vector` outside the base, in all tables.
-    fn backlog(&self, vector: &VersionVector) -> u64 {
+    pub(crate) fn backlog(&self, vector: &VersionVector) -> u64 {
         let gaps = vector.iter().map(|(replica, seq)| seq.saturating_sub(self.base.get(&replica)));
         gaps.fold(0, u64::saturating_add)
     }

@@ -4,20 +4,31 @@
 use std::net::{SocketAddr, TcpListener};
 use std::sync::Arc;
 
+use futures_util::future::join_all;
 use serde_json::{Value, json};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
-use tombolo_actors::Region;
+use tombolo_actors::{NewToken, Region};
 use tombolo_api::Listeners;
 use tombolo_causality::RegionId;
 use tombolo_couch::Couch;
+use tombolo_replication::access::{Grant, RequestLimits, Secret, TokenId};
 use tombolo_scripts::QuickJs;
 use tombolo_tls::Tls;
 use tombolo_topology::Settings;
+use tombolo_topology::settings::FirstToken;
 
 struct Db {
     address: SocketAddr,
     region: Region,
+    token: String,
+}
+
+/// The work of a region's readers.
+#[derive(Debug, PartialEq, Eq)]
+struct Work {
+    scanned_items: u64,
+    journal_bytes: u64,
 }
 
 /// Runs `test` on an empty database.
@@ -25,13 +36,16 @@ async fn with_database(test: impl AsyncFnOnce(&Db)) {
     let directory = tempfile::tempdir().unwrap();
     let mut settings = Settings::for_region(RegionId::new("a").unwrap(), directory.path());
     settings.listen.replication = "127.0.0.1:0".parse().unwrap();
+    let secret = Secret::new(TokenId(1), [2; 32]);
+    settings.security.tokens = true;
+    settings.security.first_token_hash = Some(FirstToken::new(&secret, 1, settings.region.name));
     let tls = Tls::load(&settings).unwrap();
     let [api, admin] = [(); 2].map(|()| TcpListener::bind("127.0.0.1:0").unwrap());
     let address = api.local_addr().unwrap();
     let gate = tombolo_api::open(&settings, &tls, Listeners { api, admin, redis: None }).unwrap();
     let region = Region::start(settings, tls, Arc::new(QuickJs)).await.unwrap();
     let servers = gate.serve(region.clone(), vec![Box::new(Couch::new(&region))], None).unwrap();
-    let db = Db { address, region };
+    let db = Db { address, region, token: secret.reveal() };
     assert_eq!(db.send("PUT /", 0, "").await.0, 201);
     test(&db).await;
     servers.stop().await.unwrap();
@@ -39,6 +53,47 @@ async fn with_database(test: impl AsyncFnOnce(&Db)) {
 }
 
 impl Db {
+    /// Writes `count` documents with the key prefix, and returns the database as its user sees it.
+    async fn add_user(&self, prefix: &str, count: usize) -> Self {
+        let docs: Vec<_> = (0..count).map(|nth| json!({"_id": format!("{prefix}{nth}")})).collect();
+        assert_eq!(self.call("POST /_bulk_docs", json!({"docs": docs})).await.0, 201);
+        let token = NewToken {
+            name: "user".to_owned(),
+            grant: Grant { key_prefix: prefix.to_owned(), ..Grant::ALL },
+            limits: RequestLimits::default(),
+            lifetime: None,
+        };
+        let token = self.region.tokens().create(token).await.unwrap().reveal();
+        Self { address: self.address, region: self.region.clone(), token }
+    }
+
+    /// Writes each of `ids` in a change of its own.
+    async fn put_each(&self, ids: impl Iterator<Item = String>) {
+        let lines: Vec<_> = ids.map(|id| format!("PUT /{id}")).collect();
+        for lines in lines.chunks(20) {
+            let puts = lines.iter().map(|line| self.call(line, json!({"last_seq": 1})));
+            assert!(join_all(puts).await.iter().all(|(status, _)| *status == 201));
+        }
+    }
+
+    /// Returns the present sequence. That counts no documents.
+    async fn now(&self) -> String {
+        self.get("/_changes?since=now").await["last_seq"].as_str().unwrap().to_owned()
+    }
+
+    /// Polls without news, then asks for the count, and returns the work of both.
+    async fn poll(&self, since: &str, documents: usize) -> Work {
+        let scanned = &self.region.metrics().couch_scanned;
+        let scanned_before = scanned.get();
+        let read_before = self.region.feed_read_bytes();
+        assert_eq!(self.get(&format!("/_changes?since={since}")).await["results"], json!([]));
+        assert_eq!(self.get("/").await["doc_count"], documents);
+        Work {
+            scanned_items: scanned.get() - scanned_before,
+            journal_bytes: self.region.feed_read_bytes() - read_before,
+        }
+    }
+
     async fn call(&self, line: &str, body: Value) -> (u16, Value) {
         let body = body.to_string();
         self.send(line, body.len(), &body).await
@@ -51,6 +106,7 @@ impl Db {
     async fn send(&self, line: &str, length: usize, body: &str) -> (u16, Value) {
         let line = line.replacen(' ', " /couch/db", 1);
         let headers = "Host: localhost\r\nConnection: close\r\nContent-Type: application/json";
+        let headers = format!("{headers}\r\nAuthorization: Bearer {}", self.token);
         let request =
             format!("{line} HTTP/1.1\r\n{headers}\r\nContent-Length: {length}\r\n\r\n{body}");
         let (mut stream, mut answer) =
@@ -161,6 +217,63 @@ async fn a_deletion_without_its_document_s_id_spares_the_database() {
     with_database(async |db| {
         assert_eq!(db.send("DELETE /?rev=1-a", 0, "").await.0, 400);
         assert_eq!(db.get("/").await["db_name"], "db");
+    })
+    .await;
+}
+
+/// No count of these users is cached, as after other users have displaced it.
+#[actix_rt::test]
+async fn an_empty_poll_costs_the_same_with_any_number_of_users() {
+    with_database(async |db| {
+        let ann = db.add_user("ann:", 20).await;
+        let bob = db.add_user("bob:", 20).await;
+        let since_ann = ann.now().await;
+        let since_bob = bob.now().await;
+        let own_documents_twice = Work { scanned_items: 40, journal_bytes: 0 };
+
+        db.put_each((0..300).map(|user| format!("user{user}:note"))).await;
+        assert_eq!(ann.poll(&since_ann, 20).await, own_documents_twice);
+        db.put_each((300..900).map(|user| format!("user{user}:note"))).await;
+        assert_eq!(bob.poll(&since_bob, 20).await, own_documents_twice);
+
+        // A cached count does no worse.
+        let work = ann.poll(&since_ann, 20).await;
+        assert_eq!(work, own_documents_twice);
+    })
+    .await;
+}
+
+#[actix_rt::test]
+async fn an_empty_poll_reads_little_of_other_users_large_changes() {
+    with_database(async |db| {
+        let ann = db.add_user("ann:", 20).await;
+        let since = ann.now().await;
+        for user in 0..50 {
+            db.call(&format!("PUT /user{user}:note"), json!({"text": "x".repeat(50_000)})).await;
+        }
+        let work = ann.poll(&since, 20).await;
+        assert_eq!(work.scanned_items, 40);
+        assert!((128 << 10..256 << 10).contains(&work.journal_bytes), "{work:?}");
+    })
+    .await;
+}
+
+#[actix_rt::test]
+async fn lists_jump_over_the_checkpoints_of_other_devices() {
+    with_database(async |db| {
+        db.add_user("", 3).await;
+        // This id sorts before all local documents.
+        db.call("POST /", json!({"_id": "\0"})).await;
+        let scanned = &db.region.metrics().couch_scanned;
+        for devices in [0..20, 20..200] {
+            db.put_each(devices.map(|device| format!("_local/{device}"))).await;
+            let before = scanned.get();
+            assert_eq!(db.get("/_changes").await["results"].as_array().unwrap().len(), 4);
+            assert_eq!(scanned.get() - before, 4 + 16);
+        }
+        let listed = db.get("/_all_docs?descending=true").await;
+        let ids = listed["rows"].as_array().unwrap().iter().map(|row| row["id"].as_str().unwrap());
+        assert!(ids.eq(["2", "1", "0", "\0"]), "{listed}");
     })
     .await;
 }

@@ -4,6 +4,7 @@
 //! It is apart from the command line, which `--release` leaves unoptimized.
 
 pub mod backups;
+mod disk;
 pub mod logging;
 mod memory;
 pub mod open_files;

@@ -23,6 +23,7 @@ use tombolo_topology::settings::TlsMode;
 use tombolo_yjs::Yjs;
 
 use crate::backups::Schedule;
+use crate::disk;
 use crate::logging;
 use crate::memory;
 use crate::open_files;
@@ -53,6 +54,7 @@ pub fn run(options: ServeOptions<'_>) -> anyhow::Result<()> {
     let mut settings = Settings::load(options.config, std::env::vars_os())?;
     logging::start(&settings.log)?;
     memory::fit(&mut settings, options.config);
+    disk::fit(&mut settings);
     open_files::raise_limit();
     // The HTTP listeners leave only this share of descriptors for unauthenticated connections.
     let unauthenticated = &mut settings.replication.unauthenticated_connections_max;

@@ -55,7 +55,23 @@ impl FeedAllowance {
         fitting.filter(|segment| segment.age_ms < self.age_ms_max).map(|it| it.number).min()
     }
 
-    fn bytes(&self, now_ms: u64) -> u64 {
+    /// Returns true if the bytes end the feed before its age does. The last released segment has the age
+    /// `released_age_ms`, and the journal takes `kept_bytes`.
+    ///
+    /// A feed with room to grow is only young, as after its limit was raised. A segment can exceed
+    /// `segment_bytes` by its last write, so that room must hold two.
+    pub fn is_cut_short(
+        &self,
+        now_ms: u64,
+        released_age_ms: u64,
+        kept_bytes: u64,
+        segment_bytes: u64,
+    ) -> bool {
+        released_age_ms < self.age_ms_max && kept_bytes + 2 * segment_bytes > self.bytes(now_ms)
+    }
+
+    /// Returns the most journal that the feed keeps now.
+    pub fn bytes(&self, now_ms: u64) -> u64 {
         self.reduced.filter(|(_, end_ms)| now_ms < *end_ms).map_or(self.bytes_max, |it| it.0)
     }
 }
@@ -118,6 +134,16 @@ mod tests {
         allowance.give_way(500, 20);
         assert_eq!(allowance.first_kept(3_600_499, &segments(), 10), None);
         assert_eq!(allowance.first_kept(3_600_500, &segments(), 10), Some(1));
+    }
+
+    #[test]
+    fn only_a_full_feed_below_its_age_is_cut_short() {
+        let mut allowance = FeedAllowance::new(100, 80, 1_000);
+        assert!(allowance.is_cut_short(0, 99, 61, 10));
+        assert!(!allowance.is_cut_short(0, 100, 80, 10));
+        assert!(!allowance.is_cut_short(0, 99, 40, 10));
+        allowance.give_way(0, 80);
+        assert!(allowance.is_cut_short(0, 99, 40, 10));
     }
 
     #[test]

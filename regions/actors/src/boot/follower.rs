@@ -33,6 +33,7 @@ use crate::peers::forwarding::ForwardHandlers;
 use crate::peers::links::Links;
 use crate::recovery::backups::Backups;
 use crate::recovery::verification::Verifier;
+use crate::status::feed_status::FeedStatus;
 use crate::status::health::Health;
 use crate::status::membership_status::MembershipStatus;
 use crate::status::membership_view::MembershipView;
@@ -71,6 +72,7 @@ pub(crate) fn parts(
         observer_slot: &observer_slot,
         agreement: &AgreementHandle::new(&settings, voter, &links, &disk)?.0,
         health: &Arc::new(Health::new(&disk_space, None, settings.replication.silence_max)),
+        feed: Arc::new(FeedStatus::new(&settings)),
         escrow: Arc::default(),
         text_status: Arc::default(),
         home_clock: links.home_clock(settings.leader.clock_skew_max),
@@ -92,7 +94,7 @@ pub(crate) fn parts(
         backups: Backups::new(&identity.cluster, own, None, &disk),
         started_at_ms: clock::wall_ms(),
         replication_address: settings.listen.replication,
-        feed: FeedParts::new(journal.clone(), &settings),
+        feed: FeedParts::new(journal.clone(), wiring.feed, &settings),
         homes: Arc::new(Homes::new(Arc::clone(&replicas), tables.clone(), journal.clone())),
         members: MemberCalls { catalog_order },
         handlers: ForwardHandlers::default(),

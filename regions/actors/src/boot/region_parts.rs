@@ -28,6 +28,7 @@ use crate::peers::links::Links;
 use crate::recovery::backups::Backups;
 use crate::recovery::verification::Verifier;
 use crate::status::escrow_status::EscrowStatus;
+use crate::status::feed_status::FeedStatus;
 use crate::status::home_clock::HomeClock;
 use crate::status::membership_status::MembershipStatus;
 use crate::status::membership_view::MembershipView;
@@ -82,15 +83,21 @@ pub(crate) struct RegionParts {
 #[derive(Debug)]
 pub(crate) struct FeedParts {
     pub(crate) reader: Arc<FeedReader>,
+    pub(crate) status: Arc<FeedStatus>,
     pub(crate) read_permits: ReadPermits,
     /// The permits for streams and waiting requests.
     pub(crate) consumer_permits: Arc<Semaphore>,
 }
 
 impl FeedParts {
-    pub(super) fn new(journal: JournalReader, settings: &Settings) -> Self {
+    pub(super) fn new(
+        journal: JournalReader,
+        status: Arc<FeedStatus>,
+        settings: &Settings,
+    ) -> Self {
         Self {
             reader: Arc::new(FeedReader::new(journal)),
+            status,
             read_permits: ReadPermits::for_pages(settings.memory_shares()),
             consumer_permits: Arc::new(Semaphore::new(settings.changes.streams_max)),
         }

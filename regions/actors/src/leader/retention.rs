@@ -2,20 +2,21 @@
 //! limit.
 
 use core::time::Duration;
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use actix::prelude::*;
 use tombolo_causality::VersionVector;
 use tombolo_protocol::decode_position;
-use tombolo_replication::retention::{FeedAllowance, Segment, release_before};
+use tombolo_replication::retention::{Segment, release_before};
 use tombolo_storage::journal::{JournalPosition, JournalReader};
 use tombolo_storage::{DiskSpace, Exhausted};
 
-use crate::host::clock::{monotonic_ms, wall_ms};
+use crate::host::clock::monotonic_ms;
 use crate::host::watch;
 use crate::leader::{LeaderActor, ReleaseSegments};
 use crate::peers::links::Links;
+use crate::status::feed_status::FeedStatus;
+use crate::status::transfer_status::TransferStatus;
 
 const INTERVAL: Duration = Duration::from_millis(500);
 
@@ -27,19 +28,20 @@ pub(crate) struct RetentionActor {
     /// The position from which a restart would replay.
     pub(crate) replay_from: watch::Receiver<Option<JournalPosition>>,
     pub(crate) journal_bytes_max: u64,
-    pub(crate) feed: FeedAllowance,
+    pub(crate) feed: Arc<FeedStatus>,
     pub(crate) disk_space: Arc<DiskSpace>,
-    /// The last time at which each segment was seen open, in monotonic ms.
-    pub(crate) open_at_ms: BTreeMap<u64, u64>,
+    pub(crate) transfer: Arc<TransferStatus>,
 }
 
 impl RetentionActor {
-    fn release(&mut self) {
+    fn release(&self) {
         let (segments, now_ms) = (self.reader.segments(), monotonic_ms());
         let Some((open, closed)) = segments.split_last() else { return };
         let first = closed.first().map_or(open.number, |segment| segment.number);
-        self.open_at_ms.insert(open.number, now_ms);
-        self.open_at_ms.retain(|number, _| *number >= first);
+        self.feed.record_segments(now_ms, first, open.number);
+        if self.transfer.is_running() {
+            self.feed.record_transfer(now_ms);
+        }
         if self.disk_space.exhausted() == Some(Exhausted::Space) {
             self.feed.give_way(now_ms, self.reader.retained_bytes());
         }
@@ -51,11 +53,7 @@ impl RetentionActor {
                 number: segment.number,
                 bytes: segment.file_bytes,
                 end: end.streams.vector(),
-                // Stamps date only the segments of earlier runs: a change may arrive long after its stamp.
-                age_ms: match self.open_at_ms.range(..=segment.number).next_back() {
-                    Some((_, open_at_ms)) => now_ms - open_at_ms,
-                    None => wall_ms().saturating_sub(end.stamp_floor.millis()),
-                },
+                age_ms: self.feed.age_ms(now_ms, segment.number, end.stamp_floor),
             })
         });
         let closed: Vec<Segment> = match closed.collect() {
@@ -75,7 +73,9 @@ impl RetentionActor {
             &acknowledged,
             self.journal_bytes_max,
         );
-        let for_feed = self.feed.first_kept(now_ms, &closed, open.file_bytes);
+        // In a database, the open segment has no reserved size.
+        let open_bytes = open.file_bytes.max(open.end.offset);
+        let for_feed = self.feed.allowance().first_kept(now_ms, &closed, open_bytes);
         let before = for_feed.map_or(before, |kept| kept.min(before));
         self.mark_peers_needing_snapshot(&closed, before);
         if before > first && self.leader.try_send(ReleaseSegments { before }).is_err() {

@@ -17,6 +17,7 @@ use super::Region;
 use crate::error::{RequestError, RouteError, SubmitError};
 use crate::folding::Rendering;
 use crate::host;
+use crate::status::feed_status::FeedExtent;
 
 /// The least wait before changes count as lost. The peers' reports of them may be on their way.
 const LOSS_WAIT: Duration = Duration::from_secs(1);
@@ -31,6 +32,31 @@ impl Region {
     /// Returns the number of open streams and waiting requests of the feed.
     pub fn feed_consumers(&self) -> usize {
         self.settings().changes.streams_max - self.0.feed.consumer_permits.available_permits()
+    }
+
+    /// Returns how far back the feed reaches, and why.
+    pub fn feed_extent(&self) -> FeedExtent {
+        self.0.feed.status.extent(&self.0.journal)
+    }
+
+    /// Returns the bytes of the journal that the feed's readers have read.
+    pub fn feed_read_bytes(&self) -> u64 {
+        self.0.feed.reader.read_bytes()
+    }
+
+    /// Finds the first change of a journal that is still whole. No segment's head tells its time.
+    pub(super) async fn date_feed(&self) {
+        if self.0.journal.first().segment > 1 {
+            return;
+        }
+        match self.read_feed(Since::Oldest, &Arc::new(FeedFilter::ALL), 1).await {
+            Ok(batch) => {
+                if let Some(first) = batch.changes.first() {
+                    self.0.feed.status.record_first_change(first.written.stamp);
+                }
+            }
+            Err(error) => tracing::debug!(%error, "the feed's reach counts from this start"),
+        }
     }
 
     /// Takes one of the `changes.streams_max` permits.
@@ -96,6 +122,7 @@ impl Region {
                 catalog: &catalog,
                 filter: &filter,
                 limit,
+                bytes_max: u64::MAX,
             })
         });
         let batch = read.await.map_err(|_| SubmitError::Stopping)??;

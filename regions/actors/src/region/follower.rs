@@ -97,6 +97,7 @@ impl Nodes {
             signals,
         )?;
         let region = Region(Arc::new(parts)).with_text(text);
+        region.date_feed().await;
         let _served = serve(region.clone());
         loop {
             let news;

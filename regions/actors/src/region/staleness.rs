@@ -40,6 +40,14 @@ impl Staleness {
 }
 
 impl Region {
+    /// Returns a time before which this region has the writes of all members, in ms since 1970. It stands still
+    /// while a member is away, and is 0 until all have answered.
+    pub fn complete_until_ms(&self) -> u64 {
+        let now_ms = self.expiry_ms();
+        let staleness_ms = self.against_each(&self.view()).map(|staleness| staleness.ms).max();
+        now_ms.saturating_sub(staleness_ms.unwrap_or(0))
+    }
+
     /// Returns the staleness of `view`, if the request bounds it.
     pub(super) fn staleness(
         &self,

@@ -115,6 +115,10 @@ pub struct RegionMetrics {
     pub couch_written: IntCounter,
     /// Well-formed revisions of CouchDB's clients that were refused.
     pub couch_refused: IntCounter,
+    /// Items that the lists and counts of CouchDB's clients have scanned.
+    pub couch_scanned: IntCounter,
+    /// Idle checkpoints of CouchDB's clients that this region has deleted.
+    pub couch_checkpoints_expired: IntCounter,
     /// Open connections of Redis clients.
     pub redis_connections: IntGauge,
     /// Redis clients that wait in a blocking command.
@@ -197,6 +201,8 @@ impl RegionMetrics {
             couch_read: counter(),
             couch_written: counter(),
             couch_refused: counter(),
+            couch_scanned: counter(),
+            couch_checkpoints_expired: counter(),
             redis_connections: gauge(),
             redis_blocked: gauge(),
             redis_subscriptions: gauge(),

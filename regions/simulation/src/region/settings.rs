@@ -45,7 +45,7 @@ pub(crate) fn settings(env: &WorldEnv, region: RegionId) -> Settings {
     settings.journal.segment_bytes = tuning.segment_bytes;
     settings.journal.journal_bytes_max = tuning.journal_bytes_max;
     settings.changes.bytes_max =
-        if env.plan.has_application { tuning.journal_bytes_max } else { 0 };
+        Some(if env.plan.has_application { tuning.journal_bytes_max } else { 0 });
     settings.overlay.seal_bytes = tuning.seal_bytes;
     settings.overlay.sealed_layers_max = tuning.sealed_layers_max;
     settings.overlay.replay_bytes = tuning.replay_bytes;

@@ -3,6 +3,7 @@
 //! It begins at the last segment head or mark that the position has passed. The next change outside the
 //! position then lies in that segment, so every read advances after a bounded search.
 
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use tombolo_causality::VersionVector;
@@ -15,7 +16,7 @@ use super::{decode, malformed};
 use crate::StorageError;
 use crate::journal::{JournalReader, ReadError, SegmentInfo, StoredFrame};
 
-/// A read that has advanced ends after this much of the journal.
+/// A read ends once it has advanced by this much of the journal.
 const FEED_READ_BYTES_MAX: u64 = 4 << 20;
 
 /// The part of the journal that a consumer asks for.
@@ -31,6 +32,8 @@ pub struct FeedRead<'a> {
     pub filter: &'a FeedFilter,
     /// The most entries, unless the first change alone has more.
     pub limit: usize,
+    /// The read ends once it has advanced by this much of the journal. It has a limit of its own too.
+    pub bytes_max: u64,
 }
 
 /// A blocking reader of the change feed. All consumers share one.
@@ -38,6 +41,7 @@ pub struct FeedRead<'a> {
 pub struct FeedReader {
     journal: JournalReader,
     marks: Mutex<Marks>,
+    read_bytes: AtomicU64,
 }
 
 /// The reason why a walk ends.
@@ -52,7 +56,12 @@ enum Stop {
 impl FeedReader {
     /// Creates the reader of `journal`.
     pub fn new(journal: JournalReader) -> Self {
-        Self { journal, marks: Mutex::default() }
+        Self { journal, marks: Mutex::default(), read_bytes: AtomicU64::new(0) }
+    }
+
+    /// Returns the bytes of the journal that all reads have walked.
+    pub fn read_bytes(&self) -> u64 {
+        self.read_bytes.load(Ordering::Relaxed)
     }
 
     /// Reads the next changes, or finds that the journal lacks one of them.
@@ -71,20 +80,26 @@ impl FeedReader {
         let start = read.since.unwrap_or(&at.applied).clone();
         let mut cursor = FeedCursor::new(start, read.filter, read.catalog, read.limit);
         let (journal, mut bytes, mut marked_bytes) = (self.journal.clone(), 0, 0);
+        let mut advanced_bytes = 0;
         let stop = loop {
             if cursor.position().descends(read.until) {
                 break Stop::End;
             }
-            if bytes >= FEED_READ_BYTES_MAX && cursor.has_advanced() {
+            if advanced_bytes >= read.bytes_max.min(FEED_READ_BYTES_MAX) && cursor.has_advanced() {
                 break Stop::Full;
             }
             let Some(frame) = journal.read_at(at.position)? else { break Stop::End };
+            let frame_bytes = frame.payload.len() as u64;
+            self.read_bytes.fetch_add(frame_bytes, Ordering::Relaxed);
             let mut applied = at.applied.clone();
             if let Some(stop) = walk_frame(&frame, read, &mut cursor, &mut applied)? {
                 break stop;
             }
             at = Mark { position: frame.next, applied };
-            bytes += frame.payload.len() as u64;
+            bytes += frame_bytes;
+            if cursor.has_advanced() {
+                advanced_bytes += frame_bytes;
+            }
             if bytes - marked_bytes >= SPACING_BYTES {
                 self.marks().add(&at, journal.first());
                 marked_bytes = bytes;
@@ -101,6 +116,11 @@ impl FeedReader {
 
     /// Finds the latest known boundary that `since` has passed. Returns `None` if it was released.
     fn seek(&self, since: Option<&VersionVector>) -> Result<Option<Mark>, StorageError> {
+        let mark = since.and_then(|since| self.marks().find(since));
+        // Most readers are in the last segment. They need no list of segments, which grows with the feed.
+        if mark.as_ref().is_some_and(|mark| mark.position.segment == self.journal.end().segment) {
+            return Ok(mark);
+        }
         let segments = self.journal.segments();
         let Some(since) = since else { return segments.first().map(head).transpose() };
         let (mut early, mut late, mut found) = (0, segments.len(), None);
@@ -113,7 +133,6 @@ impl FeedReader {
                 late = middle;
             }
         }
-        let mark = self.marks().find(since);
         Ok(found.map(|head| mark.filter(|mark| mark.position > head.position).unwrap_or(head)))
     }
 

@@ -38,6 +38,17 @@ macro_rules! whole_number {
 }
 whole_number!(i32, i64, u32, u64, usize);
 
+/// A number that may be left out as an empty string.
+impl Field for Option<u64> {
+    fn parse(raw: &RawSetting<'_>, unit: Unit) -> Option<Self> {
+        if raw.text() == Some("") { Some(None) } else { u64::parse(raw, unit).map(Some) }
+    }
+
+    fn value(&self, unit: Unit) -> toml::Value {
+        self.map_or_else(|| "".into(), |number| number.value(unit))
+    }
+}
+
 impl Field for bool {
     fn parse(raw: &RawSetting<'_>, _: Unit) -> Option<Self> {
         raw.boolean()

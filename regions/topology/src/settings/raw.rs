@@ -20,7 +20,8 @@ impl<'a> RawSetting<'a> {
     pub(super) fn parse<T: Field>(&self, fact: &Fact, key: &str) -> Result<T, SettingsError> {
         let allowed = match fact.allowed {
             Allowed::Range { .. } | Allowed::Around { .. } => {
-                self.integer().is_some_and(|n| fact.allowed.contains(n))
+                // Only an optional number parses from an empty string.
+                self.text() == Some("") || self.integer().is_some_and(|n| fact.allowed.contains(n))
             }
             Allowed::OneOf(_) | Allowed::Form(_) => true,
         };

@@ -7,6 +7,7 @@ use tombolo_datatypes::ItemLimits;
 
 use super::reference::Allowed;
 use super::section::{range, section};
+use super::{Origin, Settings};
 
 section! {
     /// The region's clock, for tests only. In production, set the machine's clock correctly.
@@ -95,10 +96,26 @@ section! {
         "retention_s" retention: Duration [Seconds] = Duration::from_hours(24),
             range(1, 366 * 86_400);
         /// The most journal that is kept for the feed. Half of `journal.journal_bytes_max` applies if it is
-        /// smaller. A full disk lowers it for an hour.
-        "bytes_max" bytes_max: u64 [Bytes] = 256 << 20, range(0, 16 << 40);
+        /// smaller. An empty string means that half, but at most a tenth of the data directory's disk. A full
+        /// disk lowers it for an hour.
+        "bytes_max" bytes_max: Option<u64> [Bytes] = None, range(0, 16 << 40);
         /// The maximum number of open streams and of requests that wait for an entry. Further ones get 503.
         "streams_max" streams_max: usize [Count] = 5_000, range(1, 1_000_000);
+        /// How long a device's checkpoint at /couch is kept after its last use. A device that returns later
+        /// compares all its documents again. Give all regions the same value.
+        "checkpoint_retention_s" checkpoint_retention: Duration [Seconds] =
+            Duration::from_hours(30 * 24), range(1, 100 * 366 * 86_400);
+    }
+}
+
+impl Settings {
+    /// Sets `changes.bytes_max` unless it was given. `disk_bytes` is the size of the journal's disk, if known.
+    pub fn fit_disk(&mut self, disk_bytes: Option<u64>) {
+        if self.changes.bytes_max.is_none() {
+            let half = self.journal.journal_bytes_max / 2;
+            self.changes.bytes_max = Some(disk_bytes.map_or(half, |bytes| half.min(bytes / 10)));
+            self.origins.0.insert("changes.bytes_max", Origin::Derived);
+        }
     }
 }
 

@@ -1,6 +1,7 @@
 //! These tests use settings as an operator does: through a file, the environment and error messages.
 #![expect(clippy::unwrap_used, reason = "what a test sets up either works or fails the test")]
 
+mod disk;
 mod hostile;
 mod loading;
 mod memory;

@@ -1,5 +1,6 @@
 //! These handlers report the region's identity, progress and health.
 
+mod feed;
 mod nodes;
 mod resources;
 
@@ -15,6 +16,7 @@ use tombolo_storage::View;
 use tombolo_tls::CertificateExpiry;
 use tombolo_topology::settings::{AdminUrl, Listener};
 
+use self::feed::FeedBody;
 use self::nodes::NodeBody;
 use self::resources::Resources;
 use crate::admin::resolvers::{self, ResolverFailureBody};
@@ -81,6 +83,7 @@ pub(crate) struct RegionBody<'a> {
     #[cfg_attr(test, schema(required, format = DateTime))]
     last_backup_at: Option<String>,
     resources: Resources,
+    feed: FeedBody,
     /// The items that were read and have no merged value, because their function fails. The list is confined to
     /// the token's tables and keys.
     #[cfg_attr(test, schema(max_items = 100))]
@@ -232,6 +235,7 @@ pub(crate) fn get(
         console_url: admin_url.map(|url| format!("{url}/console")),
         last_backup_at: (backup_ms > 0).then(|| rfc3339::text(backup_ms)),
         resources: Resources::read(region, load),
+        feed: FeedBody::read(region),
         security: Security {
             tokens: region.settings().security.tokens,
             unprotected: tls.unprotected().into_iter().map(Listener::name).collect(),

@@ -22,7 +22,7 @@ struct Setting {
     key: &'static str,
     /// A secret reads `(hidden)`.
     value: String,
-    /// `default`, `file`, `environment`, or `derived` from the memory that the region may use.
+    /// `default`, `file`, `environment`, or `derived` from the memory or the disk that the region may use.
     source: &'static str,
     /// True if the value normally differs between regions.
     per_region: bool,

@@ -1,25 +1,31 @@
 //! A tally counts the documents of one table and key prefix. PouchDB asks for the count after each batch.
 //!
 //! It follows the feed like a client, and keeps a hash of each id. So only its first count reads the whole table.
+//! The cache cannot hold every user's tally. A dropped one is counted again from that user's documents alone.
 
+use core::time::Duration;
 use std::collections::{BTreeMap, HashSet};
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Instant;
 
-use tombolo_replication::TableId;
+use tokio::sync::OwnedMutexGuard;
+use tombolo_causality::VersionVector;
 
+use super::Subject;
 use crate::database::Database;
 use crate::error::CouchError;
-use crate::selection::Selection;
-use crate::sequence::{Codec, Sequence};
+use crate::selection::{SMALL_DOCUMENTS, Selection, Slice};
+use crate::sequence::{Codec, STEP_ENTRIES, Sequence};
 
 /// The most hashes of one tally. Beyond it the tally keeps a sample, and estimates.
 const TALLY_IDS_MAX: usize = 500_000;
-/// The most hashes of all tallies. The least recently used tally gives way.
+/// The most hashes of all tallies. The tally of the lowest [`Rank`] gives way.
 const TALLIES_IDS_MAX: usize = 1_000_000;
 /// The memory of an empty tally, in hashes.
 const TALLY_WEIGHT: usize = 250;
+/// The time for which a feed relies on a count. The database may have grown since.
+const SIZE_LIFETIME: Duration = Duration::from_mins(1);
 
 /// A database's figures for one caller.
 #[derive(Debug)]
@@ -30,18 +36,31 @@ pub(crate) struct Summary {
 }
 
 #[derive(Debug, Default)]
-pub(super) struct Counts(Mutex<BTreeMap<Subject, Slot>>);
-
-/// A table and a key prefix.
-type Subject = (TableId, String);
+pub(super) struct Counts(Mutex<Slots>);
 
 #[derive(Debug, Default)]
+struct Slots {
+    by_subject: BTreeMap<Subject, (Rank, Slot)>,
+    by_rank: BTreeMap<Rank, Subject>,
+    /// The memory of all tallies, in hashes.
+    weight: usize,
+    uses: u64,
+}
+
+/// Small tallies give way first, so that many users never force a large database to be counted again.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+struct Rank {
+    is_large: bool,
+    used: u64,
+}
+
+#[derive(Clone, Debug, Default)]
 struct Slot {
     tally: Arc<tokio::sync::Mutex<Tally>>,
     /// The last complete count, deleted documents included.
     size: Option<u64>,
+    counted_at: Option<Instant>,
     hashes: usize,
-    used_at: Option<Instant>,
 }
 
 #[derive(Debug, Default)]
@@ -56,59 +75,70 @@ struct Tally {
 }
 
 impl Counts {
-    /// Returns the number of documents at the last count.
-    pub(super) fn size(&self, db: &Database) -> Option<u64> {
-        self.slots().get(&subject(db))?.size
+    /// Returns the number of documents at the last count, if the cache has it.
+    pub(super) fn last_size(&self, db: &Database) -> Option<u64> {
+        self.slots().by_subject.get(&subject(db))?.1.size
+    }
+
+    /// Returns a recent number of documents, unless counting them costs more than reading `backlog` changes.
+    /// The next call then continues the count.
+    pub(super) async fn size(
+        &self,
+        db: &Database,
+        backlog: u64,
+    ) -> Result<Option<u64>, CouchError> {
+        let slot = self.slots().open(&subject(db));
+        let is_recent = slot.counted_at.is_some_and(|at| at.elapsed() < SIZE_LIFETIME);
+        // Another call may take long to count a large database.
+        if is_recent || slot.is_large() && slot.tally.try_lock().is_err() {
+            return Ok(slot.size);
+        }
+        let goal = Arc::clone(db.latest_view()?.vector());
+        let steps_max = backlog.max(SMALL_DOCUMENTS) / STEP_ENTRIES as u64 + 1;
+        let tally = self.count(db, &goal, steps_max).await?;
+        Ok(tally.counted.covers(&goal).then(|| tally.counts().iter().sum()))
     }
 
     pub(super) async fn summary(&self, db: &Database) -> Result<Summary, CouchError> {
         let goal = Arc::clone(db.view().await?.vector());
-        let tally = self.update(subject(db), |slot| Arc::clone(&slot.tally));
-        let mut tally = tally.lock_owned().await;
-        let selection = Selection::of(db, self.size(db));
-        while !tally.counted.covers(&goal) {
-            let goal = Arc::clone(&goal);
-            let read = selection.read(move |slice| {
-                let mut step = tally.counted.clone().step(slice, &goal, usize::MAX)?;
-                let mut has_changed = false;
-                for entry in step.by_ref() {
-                    tally.record(&entry.key, entry.is_deleted);
-                    has_changed = true;
-                }
-                tally.counted.clone_from(step.sequence());
-                if has_changed || !tally.shown.is_near(step.sequence()) {
-                    tally.shown.clone_from(step.sequence());
-                }
-                Ok(tally)
-            });
-            tally = read.await?;
-            self.update(subject(db), |slot| slot.hashes = tally.hashes());
-        }
+        let tally = self.count(db, &goal, u64::MAX).await?;
         let [live, deleted] = tally.counts();
-        self.update(subject(db), |slot| slot.size = Some(live + deleted));
         let update_seq = Codec::new(db.table_id(), db.key_prefix()).encode(&tally.shown)?;
         Ok(Summary { live, deleted, update_seq })
     }
 
-    /// Changes a slot, and makes room if it has grown.
-    fn update<T>(&self, subject: Subject, change: impl FnOnce(&mut Slot) -> T) -> T {
-        let mut slots = self.slots();
-        let slot = slots.entry(subject).or_default();
-        let (before, result) = (slot.hashes, change(slot));
-        let has_grown = slot.used_at.replace(Instant::now()).is_none() || slot.hashes > before;
-        while has_grown
-            && slots.values().map(|slot| slot.hashes + TALLY_WEIGHT).sum::<usize>()
-                > TALLIES_IDS_MAX
-            && let Some((oldest, _)) = slots.iter().min_by_key(|(_, slot)| slot.used_at)
-        {
-            let oldest = oldest.clone();
-            slots.remove(&oldest);
+    /// Brings the caller's tally to `goal`, or `steps_max` steps nearer.
+    async fn count(
+        &self,
+        db: &Database,
+        goal: &Arc<VersionVector>,
+        steps_max: u64,
+    ) -> Result<OwnedMutexGuard<Tally>, CouchError> {
+        let subject = subject(db);
+        let mut slot = self.slots().open(&subject);
+        let mut tally = Arc::clone(&slot.tally).lock_owned().await;
+        for _ in 0..steps_max {
+            if tally.counted.covers(goal) {
+                break;
+            }
+            let size = (!tally.counted.is_first()).then(|| tally.counts().iter().sum());
+            let goal = Arc::clone(goal);
+            let selection = Selection::of(db, size);
+            tally = selection.read(move |slice| tally.step(slice, &goal).map(|()| tally)).await?;
+            slot.hashes = tally.hashes();
+            self.slots().store(&subject, slot.clone());
         }
-        result
+        if tally.counted.covers(goal) {
+            slot.hashes = tally.hashes();
+            slot.size = Some(tally.counts().iter().sum());
+            slot.counted_at = Some(Instant::now());
+            self.slots().store(&subject, slot);
+        }
+        Ok(tally)
     }
 
-    /// Ignores lock poisoning: every slot is valid by itself.
-    fn slots(&self) -> MutexGuard<'_, BTreeMap<Subject, Slot>> {
+    /// Ignores lock poisoning: no change of the slots can panic halfway.
+    fn slots(&self) -> MutexGuard<'_, Slots> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
@@ -117,7 +147,59 @@ fn subject(db: &Database) -> Subject {
     (db.table_id(), db.key_prefix().to_owned())
 }
 
+impl Slots {
+    /// Returns the slot of `subject`, which is new if the cache has none.
+    fn open(&mut self, subject: &Subject) -> Slot {
+        let slot = self.by_subject.get(subject).map(|(_, slot)| slot.clone()).unwrap_or_default();
+        self.store(subject, slot.clone());
+        slot
+    }
+
+    /// Stores `slot` as the most recently used, and makes room for it.
+    fn store(&mut self, subject: &Subject, slot: Slot) {
+        self.remove(subject);
+        self.uses += 1;
+        let rank = Rank { is_large: slot.is_large(), used: self.uses };
+        self.weight += slot.hashes + TALLY_WEIGHT;
+        self.by_rank.insert(rank, subject.clone());
+        self.by_subject.insert(subject.clone(), (rank, slot));
+        while self.weight > TALLIES_IDS_MAX
+            && let Some((_, lowest)) = self.by_rank.pop_first()
+        {
+            self.remove(&lowest);
+        }
+    }
+
+    fn remove(&mut self, subject: &Subject) {
+        if let Some((rank, slot)) = self.by_subject.remove(subject) {
+            self.by_rank.remove(&rank);
+            self.weight -= slot.hashes + TALLY_WEIGHT;
+        }
+    }
+}
+
+impl Slot {
+    fn is_large(&self) -> bool {
+        self.hashes as u64 > SMALL_DOCUMENTS
+    }
+}
+
 impl Tally {
+    /// Counts the next documents on the way to `goal`.
+    fn step(&mut self, slice: &Slice<'_>, goal: &VersionVector) -> Result<(), CouchError> {
+        let mut step = self.counted.clone().step(slice, goal, usize::MAX)?;
+        let mut has_changed = false;
+        for entry in step.by_ref() {
+            self.record(&entry.key, entry.is_deleted);
+            has_changed = true;
+        }
+        self.counted.clone_from(step.sequence());
+        if has_changed || !self.shown.is_near(step.sequence()) {
+            self.shown.clone_from(step.sequence());
+        }
+        Ok(())
+    }
+
     fn record(&mut self, id: impl Hash, is_deleted: bool) {
         // The hasher has fixed keys, so that all regions take the same sample.
         let mut hasher = DefaultHasher::new();
@@ -154,6 +236,7 @@ impl Tally {
 #[cfg(test)]
 mod tests {
     use tombolo_causality::Dot;
+    use tombolo_replication::TableId;
 
     use super::*;
 
@@ -167,13 +250,30 @@ mod tests {
         assert!(tally.hashes() < TALLY_IDS_MAX && tally.counts()[0].abs_diff(600_000) < 6_000);
     }
 
+    fn store(slots: &mut Slots, prefix: &str, hashes: usize) {
+        let table = TableId(Dot::new("a:0000000000000001:0".parse().unwrap(), 1));
+        slots.store(&(table, prefix.into()), Slot { hashes, ..Slot::default() });
+    }
+
     #[test]
     fn the_least_recently_used_tally_gives_way() {
-        let (counts, table) =
-            (Counts::default(), TableId(Dot::new("a:0000000000000001:0".parse().unwrap(), 1)));
+        let mut slots = Slots::default();
         for prefix in ["b", "a", "b", "c"] {
-            counts.update((table, prefix.into()), |slot| slot.hashes = 400_000);
+            store(&mut slots, prefix, 400_000);
         }
-        assert!(counts.slots().keys().map(|(_, prefix)| prefix).eq(["b", "c"]));
+        assert!(slots.by_subject.keys().map(|(_, prefix)| prefix).eq(["b", "c"]));
+    }
+
+    #[test]
+    fn many_small_tallies_displace_no_large_one() {
+        let mut slots = Slots::default();
+        store(&mut slots, "", 499_750);
+        for user in 0..100_000 {
+            store(&mut slots, &format!("{user}:"), 250);
+        }
+        assert_eq!(slots.by_subject.keys().next().unwrap().1, "");
+        assert_eq!(slots.by_subject.len(), 1_001);
+        assert_eq!(slots.by_rank.len(), 1_001);
+        assert_eq!(slots.weight, TALLIES_IDS_MAX);
     }
 }

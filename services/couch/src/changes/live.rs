@@ -109,6 +109,8 @@ impl Live {
                 () = self.watch.woken() => {
                     page.extend(&self.watch.reset());
                     self.is_waiting = false;
+                    // The database may have grown, and the watcher has left little journal to read.
+                    self.selection.estimate(None);
                 }
                 () = sleep_until(due) => {}
             }

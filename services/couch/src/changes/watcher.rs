@@ -14,6 +14,7 @@ use tombolo_causality::VersionVector;
 use tombolo_replication::TableId;
 use tombolo_replication::feed::FeedBatch;
 
+use super::Subject;
 use crate::database::Database;
 
 const BATCH_ENTRIES: usize = 4_096;
@@ -64,6 +65,10 @@ impl Watcher {
             .waiters
             .insert(watch.id, Waiter { table: db.table_id(), prefix, wake, woken_at: None });
         watch
+    }
+
+    pub(super) fn subjects(&self) -> BTreeSet<Subject> {
+        self.state().waiters.values().map(|waiter| (waiter.table, waiter.prefix.clone())).collect()
     }
 
     async fn run(self: Arc<Self>, region: Region) {

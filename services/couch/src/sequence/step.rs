@@ -29,7 +29,8 @@ pub(crate) trait Source {
     /// Estimates the number of documents.
     fn size(&self) -> Option<u64>;
 
-    /// Reads the next changes outside `since`, up to `goal`. Returns `None` if the journal lacks one.
+    /// Reads the next changes outside `since`, up to `goal`. Returns `None` if the journal lacks one, or if a
+    /// scan is cheaper.
     fn journal(
         &self,
         since: &VersionVector,

@@ -1,13 +1,13 @@
 //! A region keeps its journal for the feed within the settings, and says when a position lies before it.
 
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
-use serde_json::json;
+use serde_json::{Value, json};
 use tombolo_topology::Settings;
 
 use super::{alone, ask, assert_refused, members};
 use crate::state_transfer::{cluster_without_c, has_caught_up, reconnect, write_many};
-use crate::support::{Consumer, Distance, Region, eventually};
+use crate::support::{Cluster, Consumer, Distance, Region, SmallDisk, eventually};
 
 const SEGMENT_BYTES: u32 = 256 << 10;
 
@@ -38,7 +38,7 @@ fn keeps_at_most(region: &Region, segments: u32) -> bool {
 fn the_feed_keeps_changes_over_a_restart_up_to_its_size() {
     let mut cluster = alone(&|settings| {
         small_segments(settings);
-        settings.changes.bytes_max = (8 * SEGMENT_BYTES).into();
+        settings.changes.bytes_max = Some((8 * SEGMENT_BYTES).into());
     });
     let a = cluster.at_mut("a");
     let (mut early, mut late) = (Consumer::from_now(a), Consumer::from_now(a));
@@ -59,6 +59,60 @@ fn the_feed_keeps_changes_over_a_restart_up_to_its_size() {
 }
 
 #[test]
+fn a_region_tells_the_reach_of_its_feed_and_whether_its_bytes_end_it() {
+    let mut cluster = alone(&|settings| {
+        small_segments(settings);
+        settings.changes.bytes_max = Some((4 * SEGMENT_BYTES).into());
+    });
+    let a = cluster.at_mut("a");
+    let feed = |region: &Region| -> Value { region.describe()["feed"].clone() };
+    let reach_s = |region: &Region| feed(region)["reach_s"].as_u64().unwrap();
+    let restart = |region: &mut Region| {
+        region.stop();
+        region.start();
+    };
+    a.put("notes", "first", 1);
+    eventually("the young feed ages", || reach_s(a) >= 3);
+    restart(a);
+    assert!(reach_s(a) >= 2 && a.metric("tombolo_feed_reach_seconds") >= 2.0);
+    assert_eq!(feed(a)["is_cut_short"], false);
+
+    let writing = Instant::now();
+    write(a, 0);
+    eventually("the oldest segments are released", || keeps_at_most(a, 4));
+    for _ in 0..2 {
+        let cut = feed(a);
+        let reach_s = cut["reach_s"].as_u64().unwrap();
+        assert!(reach_s <= writing.elapsed().as_secs() + 1, "{cut}");
+        let bytes = 4 * SEGMENT_BYTES;
+        assert_eq!(
+            cut,
+            json!({"reach_s": reach_s, "retention_s": 86_400, "bytes": bytes, "bytes_max": bytes, "is_cut_short": true})
+        );
+        restart(a);
+    }
+
+    a.change_settings(&|settings| settings.changes.bytes_max = Some((8 * SEGMENT_BYTES).into()));
+    restart(a);
+    assert_eq!(feed(a)["is_cut_short"], false);
+}
+
+#[test]
+fn by_default_the_feed_takes_at_most_a_tenth_of_the_disk() {
+    let mut cluster = Cluster::unstarted(Distance::None, &|settings| {
+        settings.cluster.regions.retain(|member| member.name == settings.region.name);
+        small_segments(settings);
+    });
+    let Some(_disk) = SmallDisk::mount(&cluster.at("a").data_dir) else { return };
+    let a = cluster.at_mut("a");
+    a.start();
+    let region = a.describe();
+    let disk_bytes = region["resources"]["disk_total_bytes"].as_u64().unwrap();
+    assert_eq!(region["feed"]["bytes_max"], disk_bytes / 10);
+    a.stop();
+}
+
+#[test]
 fn the_feed_keeps_no_changes_past_their_time() {
     let cluster = alone(&|settings| {
         small_segments(settings);
@@ -68,6 +122,7 @@ fn the_feed_keeps_no_changes_past_their_time() {
     let consumer = Consumer::from_now(a);
     write(a, 0);
     eventually("the old segments are released", || keeps_at_most(a, 2));
+    assert_eq!(a.describe()["feed"]["is_cut_short"], false);
     assert_refused(a, &format!("since={}", consumer.position), 410, "position_expired");
 }
 

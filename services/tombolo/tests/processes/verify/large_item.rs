@@ -24,7 +24,7 @@ fn small_limits(settings: &mut Settings) {
     // A state transfer accepts a single frame that holds twice this many values.
     settings.items.siblings_max = 1;
     // The journal soon releases the item's writes, so that an empty region needs the state.
-    settings.changes.bytes_max = 0;
+    settings.changes.bytes_max = Some(0);
     settings.leader.group_bytes_max = FRAME_BYTES / 8;
     settings.journal.segment_bytes = FRAME_BYTES as u64 / 4;
     settings.overlay.replay_bytes = FRAME_BYTES / 8;

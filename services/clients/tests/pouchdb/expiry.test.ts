@@ -1,0 +1,114 @@
+// These tests let checkpoints expire.
+
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
+import PouchDB from "pouchdb-core";
+import { AP, Cluster, eventually, send } from "../cluster.js";
+import { assertSame, create, type Database, device, documents, edit, LIVE, remote } from "./databases.js";
+
+const RETENTION_MS = 4_000;
+process.env.TOMBOLO__CHANGES__CHECKPOINT_RETENTION_S = String(RETENTION_MS / 1_000);
+const cluster = await Cluster.start();
+
+/** Opens a database, and records the sequences from which its feed is read. */
+function observed(url: string): { db: Database; since: (string | null)[] } {
+    const since: (string | null)[] = [];
+    const db = remote(url, {
+        fetch: (target, init) => {
+            const { pathname, searchParams } = new URL(target as string);
+            if (pathname.endsWith("/_changes")) since.push(searchParams.get("since"));
+            return PouchDB.fetch(target, init);
+        },
+    });
+    return { db, since };
+}
+
+/** Counts the local documents that regions have deleted as idle. A read of one would renew it. */
+async function expired(): Promise<number> {
+    let count = 0;
+    for (const url of cluster.urls) {
+        const admin = url.replace(/\d+$/, (port) => String(Number(port) + 1));
+        const metrics = await (await send("GET", `${admin}/metrics`)).text();
+        count += Number(/^tombolo_couch_checkpoints_expired_total\S* (\d+)/m.exec(metrics)?.[1]);
+    }
+    return count;
+}
+
+/** Syncs, and returns the number of documents that the push has offered. */
+async function offered(phone: Database, db: Database): Promise<number> {
+    let count = 0;
+    const counting = remote(db.name, {
+        fetch: (target, init) => {
+            if ((target as string).includes("/_revs_diff")) {
+                count += Object.keys(JSON.parse(init?.body as string) as object).length;
+            }
+            return PouchDB.fetch(target, init);
+        },
+    });
+    await phone.replicate.to(counting);
+    return count;
+}
+
+void test("idle checkpoints expire, those in use stay, and a device that returns misses nothing", async (context) => {
+    const [us, eu, ap] = await create(cluster, "notes");
+    const [watched] = await create(cluster, "watched");
+    const [away, polling, live] = [device(), device(), device()];
+    await us.put({ _id: "_local/own", theme: "dark" });
+    for (const db of [us, watched]) await db.bulkDocs(documents("server", 3));
+    await away.bulkDocs(documents("away", 3));
+    await away.sync(us);
+    await live.sync(watched);
+    await live.sync(watched);
+    const sync = live.sync(watched, LIVE);
+    context.after(() => sync.cancel());
+    await polling.sync(us);
+
+    // This device reads its checkpoints in another region than the one that has written them.
+    const poller = observed(eu.name);
+    await polling.sync(us);
+    await cluster.converged();
+    const until = performance.now() + 2 * RETENTION_MS;
+    while (performance.now() < until || (await expired()) < 2) {
+        await polling.replicate.from(poller.db);
+        assert.equal(await offered(polling, eu), 0);
+        await sleep(200);
+    }
+    assert.ok(!poller.since.includes("0"));
+
+    sync.cancel();
+    const viewer = observed(watched.name);
+    await live.replicate.from(viewer.db);
+    assert.ok(!viewer.since.includes("0"));
+    assert.equal(await offered(live, watched), 0);
+
+    await edit(away, "away0000", { n: 7 });
+    await edit(us, "server0000", { _deleted: true });
+    const returned = observed(us.name);
+    await away.replicate.from(returned.db);
+    assert.equal(returned.since[0], "0");
+    assert.equal(await offered(away, us), 6);
+    await eventually(() => assertSame(away, us, eu, ap));
+    assert.equal((await eu.get("_local/own")).theme, "dark");
+});
+
+void test("no checkpoint expires while a member is away", async () => {
+    const [us, , ap] = await create(cluster, "cut");
+    const phone = device();
+    await us.put({ _id: "note" });
+    await phone.replicate.from(us);
+    await cluster.converged();
+    const poller = observed(ap.name);
+    await cluster.whileCutOff(AP, async () => {
+        const until = performance.now() + 2 * RETENTION_MS;
+        while (performance.now() < until) {
+            await phone.replicate.from(poller.db);
+            await sleep(200);
+        }
+    });
+    const resumed = observed(us.name);
+    await phone.replicate.from(poller.db);
+    await cluster.converged();
+    await phone.replicate.from(resumed.db);
+    assert.ok(![...poller.since, ...resumed.since].includes("0"));
+});

@@ -1,0 +1,301 @@
+//! Checkpoints expire once their devices no longer use them. A device that returns compares all documents again.
+//!
+//! A device with nothing new reads its checkpoint and writes none. Writing it again would change its revision and its
+//! author, which decides who may show its sessions. So a read leaves a *receipt*: a local document beside the checkpoint.
+//! Each region deletes the checkpoints whose write and receipt are both old. Those are ordinary changes.
+//!
+//! Earlier releases leave no receipts. So a table's idle times count from its *first receipt*, which is written once
+//! all members run this release. An application's own local documents never expire.
+
+#[cfg(test)]
+mod tests;
+
+use core::cmp::Reverse;
+use core::time::Duration;
+use std::sync::Arc;
+
+use futures_util::future::{join, join_all};
+use tokio::task::{JoinHandle, spawn_local};
+use tokio::time::{sleep, timeout};
+use tombolo_actors::host::blocking;
+use tombolo_actors::host::reads::read_item;
+use tombolo_actors::{Impairment, Region, RequestError, SubmitError};
+use tombolo_datatypes::{Checkpoint, Crdt, DataType, JsonText, Revise, RevisionsState};
+use tombolo_replication::leader::ItemCommand;
+use tombolo_replication::{ItemKey, Key, TableId};
+use tombolo_storage::{KeyRange, View};
+
+use super::{CHECKPOINT_WAIT_MAX, Members};
+use crate::changes::Feeds;
+use crate::database::Database;
+use crate::error::CouchError;
+
+/// The first protocol whose regions leave receipts.
+const RECEIPTS_PROTOCOL_MIN: u8 = 5;
+/// The end of a receipt's key, after that of its checkpoint.
+const RECEIPT: &str = "\0read";
+/// The members in which PouchDB, CouchDB and Couchbase Lite keep their sequences.
+const SEQUENCES: [&str; 3] = ["last_seq", "source_last_seq", "lastSequence"];
+
+/// The receipts that a checkpoint gets within the retention. A checkpoint may stay for two of their intervals longer.
+const RECEIPTS_PER_RETENTION: u32 = 8;
+/// The checkpoints that the live feeds of one key prefix keep. A feed does not tell which are its own.
+const LIVE_CHECKPOINTS_MAX: usize = 16;
+/// The usual time between two looks at the live feeds, and before the first sweep.
+const LOOK_INTERVAL: Duration = Duration::from_mins(10);
+
+/// The items that one read scans. It also bounds the deletions that wait for the leader.
+const PAGE_ITEMS: usize = 128;
+/// The pause after each page of a sweep, which leaves the disk to requests.
+const PAGE_PAUSE: Duration = Duration::from_millis(5);
+
+/// The task that expires checkpoints. It ends when this is dropped.
+#[derive(Debug)]
+pub(crate) struct Expiry(JoinHandle<()>);
+
+/// A stored local document.
+struct Local {
+    item: ItemKey,
+    number: u64,
+    written_ms: u64,
+    kind: Kind,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Kind {
+    Checkpoint,
+    Receipt,
+    /// An application's own document, or a table's first receipt.
+    Permanent,
+}
+
+impl Expiry {
+    pub(crate) fn start(region: Region, feeds: Feeds) -> Self {
+        Self(spawn_local(async move {
+            join(sweep_regularly(&region), keep_live_regularly(&region, &feeds)).await;
+        }))
+    }
+}
+
+impl Drop for Expiry {
+    fn drop(&mut self) {
+        self.0.abort();
+    }
+}
+
+/// Records that a client has read the local document in `tree`. The read succeeds even if the region cannot write.
+pub(super) async fn record_read(db: &Database, key: Key, tree: &RevisionsState) {
+    let region = db.caller.region();
+    let Some(local) = Local::of(ItemKey { table: db.table_id(), key }, tree) else { return };
+    let renewal = renew(region, &local, receipts_due_ms(region));
+    let renewed = timeout(CHECKPOINT_WAIT_MAX, renewal).await;
+    if !matches!(renewed, Ok(Ok(()))) {
+        tracing::debug!(
+            ?renewed,
+            "cannot record the use of a checkpoint; its next read tries again"
+        );
+    }
+}
+
+fn receipt_interval(region: &Region) -> Duration {
+    region.settings().changes.checkpoint_retention / RECEIPTS_PER_RETENTION
+}
+
+/// Returns the time of the oldest use that needs no new receipt.
+fn receipts_due_ms(region: &Region) -> u64 {
+    earlier_ms(region.expiry_ms(), receipt_interval(region))
+}
+
+fn earlier_ms(time_ms: u64, span: Duration) -> u64 {
+    time_ms.saturating_sub(u64::try_from(span.as_millis()).unwrap_or(u64::MAX))
+}
+
+async fn sweep_regularly(region: &Region) {
+    let interval = receipt_interval(region);
+    // A use may be an interval later than its receipt.
+    let kept = region.settings().changes.checkpoint_retention + interval;
+    sleep(interval.min(LOOK_INTERVAL)).await;
+    loop {
+        let catalog = Arc::clone(region.view().catalog());
+        if region.is_ready() && catalog.gate().allows(RECEIPTS_PROTOCOL_MIN) {
+            // A member that is away may have receipts that this region lacks.
+            let before_ms = earlier_ms(region.complete_until_ms(), kept);
+            let tables =
+                catalog.iter().filter(|table| table.shape.data_type == DataType::Revisions);
+            for table in tables {
+                let swept = sweep(region, table.id, before_ms).await;
+                report(region, swept, "cannot delete idle checkpoints; the next sweep tries again");
+            }
+            sleep(interval).await;
+        } else {
+            sleep(interval.min(LOOK_INTERVAL)).await;
+        }
+    }
+}
+
+async fn keep_live_regularly(region: &Region, feeds: &Feeds) {
+    loop {
+        sleep(receipt_interval(region).min(LOOK_INTERVAL)).await;
+        let mut kept = Ok(());
+        for (table, prefix) in feeds.live_subjects() {
+            kept = kept.and(keep_live(region, table, &prefix, receipts_due_ms(region)).await);
+        }
+        report(
+            region,
+            kept,
+            "cannot renew the checkpoints of live feeds; the next round tries again",
+        );
+    }
+}
+
+fn report(region: &Region, result: Result<(), CouchError>, message: &str) {
+    // A stop closes the state before it ends the task.
+    if let Err(error) = result
+        && region.impairment() != Some(Impairment::Stopping)
+    {
+        tracing::warn!(%error, "{message}");
+    }
+}
+
+/// Deletes the checkpoints of `table` whose last use was before `before_ms`, and the receipts of that age.
+async fn sweep(region: &Region, table: TableId, before_ms: u64) -> Result<(), CouchError> {
+    let key = Key::new(&Checkpoint::key("", "")).map_err(CouchError::internal)?;
+    let first_receipt = ItemKey { table, key };
+    let found = Local::read(&region.feed_view()?, first_receipt.clone()).await?;
+    match found {
+        None => return write_receipt(region, first_receipt).await,
+        Some(first) if first.written_ms >= before_ms => return Ok(()),
+        Some(_) => {}
+    }
+    let mut rest = Some(KeyRange::all());
+    while let Some(range) = rest {
+        let locals;
+        (locals, rest) = read_page(region, table, range).await?;
+        let expiring = locals.iter().filter(|local| local.kind != Kind::Permanent);
+        let deleted =
+            join_all(expiring.map(|local| delete_if_idle(region, local, before_ms))).await;
+        deleted.into_iter().collect::<Result<(), _>>()?;
+        sleep(PAGE_PAUSE).await;
+    }
+    Ok(())
+}
+
+async fn delete_if_idle(region: &Region, local: &Local, before_ms: u64) -> Result<(), CouchError> {
+    if !local.is_idle(region, before_ms).await? {
+        return Ok(());
+    }
+    let deletion = Revise::Checkpoint { replaces: Some(local.number), json: None };
+    if submit(region, local.item.clone(), deletion).await? && local.kind == Kind::Checkpoint {
+        region.metrics().couch_checkpoints_expired.inc();
+    }
+    Ok(())
+}
+
+/// Renews the latest checkpoints of `prefix`. A live sync reads its own only when it starts.
+async fn keep_live(
+    region: &Region,
+    table: TableId,
+    prefix: &str,
+    before_ms: u64,
+) -> Result<(), CouchError> {
+    let mut latest = Vec::new();
+    let mut rest = Some(KeyRange::all().with_prefix(Checkpoint::key(prefix, "")));
+    while let Some(range) = rest {
+        let locals;
+        (locals, rest) = read_page(region, table, range).await?;
+        latest.extend(locals.into_iter().filter(|local| local.kind == Kind::Checkpoint));
+        latest.sort_by_key(|local| Reverse(local.written_ms));
+        latest.truncate(LIVE_CHECKPOINTS_MAX);
+    }
+    join_all(latest.iter().map(|local| renew(region, local, before_ms))).await.into_iter().collect()
+}
+
+/// Writes the receipt of a checkpoint whose last use was before `before_ms`.
+async fn renew(region: &Region, local: &Local, before_ms: u64) -> Result<(), CouchError> {
+    if let Some(receipt) = local.receipt()
+        && local.is_idle(region, before_ms).await?
+    {
+        write_receipt(region, receipt).await?;
+    }
+    Ok(())
+}
+
+async fn write_receipt(region: &Region, item: ItemKey) -> Result<(), CouchError> {
+    let write = Revise::Checkpoint { replaces: None, json: Some(JsonText::from_checked("{}")) };
+    submit(region, item, write).await.map(drop)
+}
+
+/// Writes a local document. Returns false if another write or the table's drop has come first.
+async fn submit(region: &Region, item: ItemKey, write: Revise) -> Result<bool, CouchError> {
+    match region.submit(ItemCommand::new(item, write.into()).into()).await {
+        Ok(_) => Ok(true),
+        Err(SubmitError::Refused(_)) => Ok(false),
+        Err(error) => Err(RequestError::from(error).into()),
+    }
+}
+
+/// Returns the local documents at the start of `range`, and the rest of the range.
+async fn read_page(
+    region: &Region,
+    table: TableId,
+    range: KeyRange,
+) -> Result<(Vec<Local>, Option<KeyRange>), CouchError> {
+    let view = region.feed_view()?;
+    let read = blocking(move || -> Result<_, CouchError> {
+        let mut locals = Vec::new();
+        for (nth, row) in (1..).zip(view.scan(&table, &range)?) {
+            let (key, state) = row?;
+            let item = ItemKey { table, key: key.clone() };
+            locals.extend(state.revisions().and_then(|tree| Local::of(item, tree)));
+            if nth == PAGE_ITEMS {
+                return Ok((locals, Some(range.after(key))));
+            }
+        }
+        Ok((locals, None))
+    });
+    read.await.map_err(CouchError::internal)?
+}
+
+impl Local {
+    /// Returns `None` for a document with revisions, and for a deleted one.
+    fn of(item: ItemKey, tree: &RevisionsState) -> Option<Self> {
+        let (root, _) = tree.cells();
+        let written_ms = root.latest()?.written().stamp.millis();
+        let Checkpoint { number, json } = tree.checkpoint()?;
+        let members = serde_json::from_str::<Members<'_>>(json.as_str());
+        let kind = if item.key.as_str().ends_with(RECEIPT) {
+            Kind::Receipt
+        } else if members
+            .is_ok_and(|members| SEQUENCES.iter().any(|name| members.contains_key(*name)))
+        {
+            Kind::Checkpoint
+        } else {
+            Kind::Permanent
+        };
+        Some(Self { item, number: *number, written_ms, kind })
+    }
+
+    async fn read(view: &Arc<View>, item: ItemKey) -> Result<Option<Self>, CouchError> {
+        let state = read_item(view, &item).await?;
+        Ok(state.and_then(|state| Self::of(item, state.revisions()?)))
+    }
+
+    /// Returns the item of a checkpoint's receipt, unless its key would be too long.
+    fn receipt(&self) -> Option<ItemKey> {
+        if self.kind != Kind::Checkpoint {
+            return None;
+        }
+        let key = Key::new(&[self.item.key.as_str(), RECEIPT].concat()).ok()?;
+        Some(ItemKey { table: self.item.table, key })
+    }
+
+    /// Returns true if no write and no receipt shows a use since `before_ms`.
+    async fn is_idle(&self, region: &Region, before_ms: u64) -> Result<bool, CouchError> {
+        if self.written_ms >= before_ms {
+            return Ok(false);
+        }
+        let Some(receipt) = self.receipt() else { return Ok(true) };
+        let receipt = Self::read(&region.feed_view()?, receipt).await?;
+        Ok(receipt.is_none_or(|receipt| receipt.written_ms < before_ms))
+    }
+}
