@@ -102,6 +102,10 @@ impl Plan {
         settings.requests.idempotency_ttl = self.period;
         settings.changes.retention = self.period;
         settings.items.conflict_retention = self.period;
+        // Live devices renew their checkpoints more often then, which would distort a user's costs.
+        if self.alone.is_none() {
+            settings.changes.checkpoint_retention = 3 * self.period;
+        }
         let collection_ms = (u64::from(self.minutes) * 60_000 / 360).max(500);
         settings.items.removals_forgotten_every = Duration::from_millis(collection_ms);
 
