@@ -1,9 +1,10 @@
 //! This module encodes table definitions for changes and catalogs. Options are written by name.
 //!
 //! Version 2 appends the strategy and reign. A multi-leader table that never had a home stays in version 1.
-//! Version 3 and version 4 each append an extension, and are written only if that is not empty.
+//! Versions 3, 4 and 5 each append an extension, and are written only if that is not empty.
 
 mod extension;
+mod retention;
 mod schema;
 mod strategy;
 
@@ -14,6 +15,7 @@ use tombolo_replication::{
 use tombolo_resolvers::ResolverKind;
 
 use self::extension::ExtensionV3;
+use self::retention::ExtensionV5;
 use self::schema::ExtensionV4;
 use crate::envelope::{append, decode_exact, strip_version, take};
 use crate::replica_table::{ReplicaLookup, ReplicaTable, WireDot};
@@ -25,6 +27,7 @@ const WHAT: &str = "definition";
 const WITH_STRATEGY: u8 = 2;
 const WITH_EXTENSION: u8 = 3;
 const WITH_SCHEMA: u8 = 4;
+const WITH_RETENTION: u8 = 5;
 
 /// Encodes a definition without its id and its last change.
 pub fn encode_definition(definition: &TableDefinition) -> Result<Vec<u8>, EncodeError> {
@@ -38,18 +41,29 @@ pub fn encode_definition(definition: &TableDefinition) -> Result<Vec<u8>, Encode
         regions: Vec::new(),
     };
     let out = append(WHAT, Vec::new(), &wire)?;
-    let (v3, v4) = (ExtensionV3::of(definition)?, ExtensionV4::of(definition));
-    let Some(version) = version_of(definition, &v3, &v4) else { return Ok(out) };
+    let v3 = ExtensionV3::of(definition)?;
+    let v4 = ExtensionV4::of(definition);
+    let v5 = ExtensionV5::of(definition);
+    let Some(version) = version_of(definition, &v3, &v4, &v5) else { return Ok(out) };
     let v2 = strategy::encode(definition)?;
     match version {
         WITH_STRATEGY => append(WHAT, out, &(version, v2)),
         WITH_EXTENSION => append(WHAT, out, &(version, v2, v3)),
-        _ => append(WHAT, out, &(version, v2, v3, v4)),
+        WITH_SCHEMA => append(WHAT, out, &(version, v2, v3, v4)),
+        _ => append(WHAT, out, &(version, v2, v3, v4, v5)),
     }
 }
 
 /// Returns the lowest version that holds `table`, or `None` for version 1, which has no version byte.
-fn version_of(table: &TableDefinition, v3: &ExtensionV3, v4: &ExtensionV4) -> Option<u8> {
+fn version_of(
+    table: &TableDefinition,
+    v3: &ExtensionV3,
+    v4: &ExtensionV4,
+    v5: &ExtensionV5,
+) -> Option<u8> {
+    if *v5 != ExtensionV5::default() {
+        return Some(WITH_RETENTION);
+    }
     if *v4 != ExtensionV4::default() {
         return Some(WITH_SCHEMA);
     }
@@ -64,8 +78,14 @@ fn version_of(table: &TableDefinition, v3: &ExtensionV3, v4: &ExtensionV4) -> Op
 pub(crate) fn decode_definition(bytes: &[u8], id: Dot) -> Result<TableDefinition, DecodeError> {
     let (wire, rest) = take::<DefinitionV1<'_>>(WHAT, bytes)?;
     let version = rest.first().copied();
+    let mut v5 = ExtensionV5::default();
     let ((strategy, reign), v3, v4) = match version {
         None => Default::default(),
+        Some(WITH_RETENTION) => {
+            let (v2, v3, v4, retention) = decode_exact(WHAT, &rest[1..])?;
+            v5 = retention;
+            (strategy::decode(v2)?, v3, v4)
+        }
         Some(WITH_SCHEMA) => {
             let (v2, v3, v4) = decode_exact(WHAT, &rest[1..])?;
             (strategy::decode(v2)?, v3, v4)
@@ -100,10 +120,11 @@ pub(crate) fn decode_definition(bytes: &[u8], id: Dot) -> Result<TableDefinition
     let mut table = TableDefinition { reign, ..TableDefinition::new(TableId(id), name, shape) };
     v3.apply(&mut table)?;
     v4.apply(&mut table)?;
+    v5.apply(&mut table);
     check(&table)?;
     // Equal tables have equal bytes, so the table must hold exactly these extensions.
     require(WHAT, ExtensionV3::of(&table)? == v3 && ExtensionV4::of(&table) == v4)?;
-    require(WHAT, version_of(&table, &v3, &v4) == version)?;
+    require(WHAT, ExtensionV5::of(&table) == v5 && version_of(&table, &v3, &v4, &v5) == version)?;
     Ok(table)
 }
 

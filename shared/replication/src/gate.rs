@@ -89,11 +89,19 @@ impl Strategy {
     }
 }
 
+impl Schema {
+    /// Returns the first protocol that reads this schema.
+    fn protocol_min(&self) -> u8 {
+        needs(4, *self != Self::default()).max(needs(5, self.conflict_retention_s.is_some()))
+    }
+}
+
 impl TableShape {
     /// Returns the first protocol that reads this shape. A quorum's preset does not count: it is optional.
     pub fn protocol_min(&self) -> u8 {
-        let has_schema = *self.schema != Schema::default() || self.resolver == ResolverKind::Custom;
-        let strategy = self.strategy.protocol_min().max(needs(4, has_schema));
+        let schema =
+            self.schema.protocol_min().max(needs(4, self.resolver == ResolverKind::Custom));
+        let strategy = self.strategy.protocol_min().max(schema);
         strategy.max(self.data_type.protocol_min()).max(self.consistency.protocol_min())
     }
 }
@@ -106,8 +114,11 @@ impl TableOperation {
             Self::Alter(Some(consistency)) => consistency.protocol_min(),
             Self::Alter(None) | Self::Drop => 1,
             Self::Reconfigure(change) => {
-                let has_schema = matches!(**change, Reconfiguration::Schema { .. });
-                change.strategy().map_or(3, Strategy::protocol_min).max(3).max(needs(4, has_schema))
+                let schema = match &**change {
+                    Reconfiguration::Schema { schema, .. } => schema.protocol_min().max(4),
+                    _ => 3,
+                };
+                change.strategy().map_or(3, Strategy::protocol_min).max(schema)
             }
         }
     }
@@ -137,6 +148,7 @@ impl TableDefinition {
         (shape.protocol_min())
             .max(needs(3, *reign != Reign::default()))
             .max(needs(4, has_preset || created_with.is_some() || created_schema.is_some()))
+            .max(created_schema.as_deref().map_or(Gate::FIRST, Schema::protocol_min))
             .max(needs(Cut::PROTOCOL_MIN, has_cuts))
     }
 }

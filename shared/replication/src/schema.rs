@@ -1,5 +1,5 @@
-//! A schema holds the optional parts of a table's definition: declared fields, a lifetime, indexes and a
-//! function.
+//! A schema holds the optional parts of a table's definition: declared fields, a lifetime, indexes, a
+//! function and the retention of conflicts.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -27,6 +27,8 @@ pub struct Schema {
     pub indexes: BTreeMap<String, IndexDefinition>,
     /// The function of a `custom` table. No other table has one.
     pub function: Option<FunctionName>,
+    /// The time for which conflicts are kept. Without it, each region's setting holds.
+    pub conflict_retention_s: Option<u64>,
 }
 
 /// An index orders a table's items by some of their fields.
@@ -42,6 +44,12 @@ pub enum SchemaError {
     /// The lifetime is out of range.
     #[error("`ttl_ms` must be null, or an integer from 1 to {}", Ttl::MS_MAX)]
     Ttl,
+    /// The retention of conflicts is out of range.
+    #[error(
+        "`conflict_retention_s` must be null, or an integer from 1 to {}",
+        Schema::CONFLICT_RETENTION_S_MAX
+    )]
+    ConflictRetention,
     /// The table keeps its items for ever.
     #[error("items of a `{kind}` table cannot expire; remove `ttl_ms`")]
     NoExpiry {
@@ -91,10 +99,17 @@ pub enum SchemaError {
 }
 
 impl Schema {
+    /// The longest retention of conflicts: ten years.
+    pub const CONFLICT_RETENTION_S_MAX: u64 = 10 * 366 * 86_400;
+
     /// Checks its limits, and that it fits the resolver of `shape`.
     pub fn check(&self, shape: &TableShape) -> Result<(), SchemaError> {
         if self.ttl_ms.is_some_and(|ms| !(1..=Ttl::MS_MAX).contains(&ms)) {
             return Err(SchemaError::Ttl);
+        }
+        let retentions_s = 1..=Self::CONFLICT_RETENTION_S_MAX;
+        if self.conflict_retention_s.is_some_and(|seconds| !retentions_s.contains(&seconds)) {
+            return Err(SchemaError::ConflictRetention);
         }
         if self.ttl_ms.is_some() && !shape.allows_expiry() {
             return Err(SchemaError::NoExpiry { kind: shape.kind() });

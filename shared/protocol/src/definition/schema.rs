@@ -82,6 +82,8 @@ impl AlterableV4 {
         });
         let indexes = indexes.collect::<Option<_>>().ok_or(MALFORMED)?;
         let function = self.function.as_deref().map(decode_function_name).transpose()?;
-        Ok(Arc::new(Schema { fields: fields.clone(), ttl_ms: self.ttl_ms, indexes, function }))
+        let fields = fields.clone();
+        let ttl_ms = self.ttl_ms;
+        Ok(Arc::new(Schema { fields, ttl_ms, indexes, function, conflict_retention_s: None }))
     }
 }

@@ -34,7 +34,7 @@ fn extended() -> TableDefinition {
 }
 
 /// A table that has joined a group, and whose schema has changed.
-fn with_schema() -> TableDefinition {
+pub(super) fn with_schema() -> TableDefinition {
     let schema = |ttl_ms, indexes: &[(&str, &[&str])]| {
         let indexes = indexes.iter().map(|(name, fields)| {
             let fields = fields.iter().map(|field| Pointer::parse(field).unwrap()).collect();

@@ -2,6 +2,8 @@
 
 use core::num::NonZeroU32;
 
+use std::sync::Arc;
+
 use tombolo_causality::VersionVector;
 use tombolo_protocol::{Frame, Hello, Purpose, Welcome};
 use tombolo_replication::idempotency::{RecordedBody, RecordedResponse};
@@ -14,7 +16,7 @@ pub(crate) fn upgrade() -> Change {
 }
 
 pub(crate) fn changes() -> Vec<(&'static str, Change)> {
-    vec![("change-named-short-lived", short_lived())]
+    vec![("change-named-short-lived", short_lived()), ("change-redefine-retention", retention())]
 }
 
 fn short_lived() -> Change {
@@ -51,4 +53,12 @@ pub(crate) fn frames() -> Vec<(&'static str, Frame)> {
         ("frame-hello-protocol-5", Frame::Hello(hello)),
         ("frame-welcome-protocol-5", Frame::Welcome(welcome)),
     ]
+}
+
+/// A table whose retention of conflicts has changed from a day to a minute.
+fn retention() -> Change {
+    let mut table = super::protocol_4::with_schema();
+    Arc::make_mut(&mut table.shape.schema).conflict_retention_s = Some(60);
+    Arc::make_mut(table.created_schema.as_mut().unwrap()).conflict_retention_s = Some(86_400);
+    change(30, Body::Redefine(Box::new(table)))
 }
