@@ -20,7 +20,8 @@ mod messages;
 mod open_run;
 mod prefetch;
 mod procedures;
-pub(crate) mod record_expiry;
+mod pruning;
+pub(crate) mod conflict_expiry;
 mod remote_changes;
 mod repair;
 mod requests;
@@ -58,6 +59,7 @@ pub(crate) use self::messages::{
 pub(crate) use self::open_run::OpenRun;
 pub(crate) use self::procedures::{Finished, ProcedureScope, RunProcedure};
 pub use self::procedures::{Items, Procedure};
+pub(crate) use self::pruning::Prune;
 pub(crate) use self::repair::{ItemRepairError, RepairCounts, RepairItems};
 pub(crate) use self::requests::Recall;
 pub(crate) use self::transfer::{RunTransferStep, TransferStep, TransferStepError};

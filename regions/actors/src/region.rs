@@ -13,6 +13,7 @@ mod members;
 mod nodes;
 mod peer_relay;
 mod procedures;
+mod pruner;
 mod staleness;
 mod sweep;
 mod texts;
@@ -108,7 +109,7 @@ impl Region {
     ) -> LocalBoxFuture<'static, Result<Self, StartError>> {
         Box::pin(async {
             let parts = boot::start(storage, settings, tls, engine).await?;
-            let region = Self(Arc::new(parts)).with_escrow();
+            let region = Self(Arc::new(parts)).with_escrow().with_pruner();
             region.date_feed().await;
             Ok(region)
         })

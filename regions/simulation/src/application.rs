@@ -16,6 +16,7 @@ mod editors;
 mod leases;
 mod lost_home;
 mod profiles;
+mod pruning;
 pub(crate) mod redis;
 pub(crate) mod stock;
 
@@ -58,6 +59,9 @@ pub(crate) struct Application<'a>(pub(crate) &'a StrategiesWorkload);
 impl Application<'_> {
     pub(crate) async fn run_and_check(self) -> Result<(), Violation> {
         let plan = &self.0.plan;
+        if plan.prunes_conflicts {
+            return self.leave_conflicts().await;
+        }
         if let Some(w) = plan.devices_w {
             let (devices, editors) = (Devices::new(self, w), Editors::new(self, w));
             let redis = RedisClients::new(self);

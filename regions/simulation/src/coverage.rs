@@ -163,6 +163,7 @@ counted! {
         VoidVersionRefused => "void version refused after a collection",
         LeaseRenewed => "lease renewed beside strong reads",
         HomeOutlived => "session and feed position outlived their home",
+        ConflictsPruned => "conflicts of idle items pruned",
         Sold => "stock sold",
         CheckedOut => "stock sold in a transaction",
         BelowFloor => "sale refused as below the floor",

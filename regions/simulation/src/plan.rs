@@ -79,6 +79,8 @@ pub struct WorldPlan {
     pub(crate) outage: Option<Outage>,
     /// True if the home of the application's bank is lost for good. Such a world has no other faults.
     pub(crate) loses_home: bool,
+    /// True if clients whose conflicts are pruned take the application's place.
+    pub(crate) prunes_conflicts: bool,
     /// True if some regions keep their storage in databases.
     pub(crate) has_databases: bool,
     /// True if a witness votes beside the regions. Such a world changes no members.
@@ -180,6 +182,7 @@ impl WorldPlan {
             devices_w: None,
             outage: None,
             loses_home: false,
+            prunes_conflicts: false,
             has_databases: false,
             has_witness: false,
             scenario: None,

@@ -208,7 +208,7 @@ fn execute(transaction: &mut Transaction<'_>, unit: &Unit) -> Result<Reply, Abor
         }
         Unit::Multi { watched, calls } => {
             for [key, version] in watched.as_chunks().0 {
-                if transaction.version(key)? != *version {
+                if !transaction.has_version(key, version)? {
                     return Ok(Reply::NullArray);
                 }
             }

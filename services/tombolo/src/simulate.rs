@@ -66,7 +66,9 @@ pub(crate) fn run(arguments: &Simulate) -> ExitCode {
         } else if arguments.swarm {
             WorldPlan::swarm(seed)
         } else if arguments.application {
-            WorldPlan::occasional_loss(seed).unwrap_or_else(|| WorldPlan::application(seed))
+            WorldPlan::occasional_loss(seed)
+                .or_else(|| WorldPlan::occasional_pruning(seed))
+                .unwrap_or_else(|| WorldPlan::application(seed))
         } else if arguments.stock {
             WorldPlan::stock(seed)
         } else if arguments.devices {

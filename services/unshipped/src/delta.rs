@@ -33,6 +33,9 @@ pub(crate) struct ItemWrite<'a> {
 impl ItemWrite<'_> {
     /// Returns its effects in order. `view` is the region's last state.
     pub(crate) fn effects(&self, view: &View) -> Result<Vec<Effect>, ExportError> {
+        if self.delta.is_pruning() {
+            return Ok(Vec::new());
+        }
         let mut effects = match &self.delta.body {
             DeltaBody::Register(_)
             | DeltaBody::Counter(_)

@@ -125,8 +125,9 @@ pub trait Crdt: Clone + Default + Eq + 'static {
     const VALUES: &'static str;
     /// The operations that a patch may name.
     const OPERATIONS: &'static [&'static str];
-    /// True if a change that leaves the root cell alone only compacts the state, and so outdates no version.
-    const IS_COMPACTED: bool = false;
+    /// True if every edit leaves a write or a decision in the state. A change that leaves neither only compacts or
+    /// prunes, and so outdates no version.
+    const RECORDS_EVERY_EDIT: bool = false;
     /// True if its paths name fields. Otherwise they are elements.
     const HAS_FIELDS: bool = false;
     /// True if its items have a floor, which the regions keep by dividing the rest into shares.

@@ -115,6 +115,25 @@ impl Delta {
         decisions.outcomes.insert(dot, outcome);
     }
 
+    /// Marks a delta that only prunes conflicts, by dismissing the write `dot`, which it replaces.
+    ///
+    /// That has no effect on a state. Without it, all releases would report the delta of a flag, a set or a
+    /// document as a deletion.
+    pub fn mark_as_pruning(&mut self, path: Option<&Path>, dot: Dot) {
+        self.settle(path, dot, Outcome::Dismissed);
+        self.supersede(path, dot);
+    }
+
+    /// True if the delta only prunes conflicts; see [`Self::mark_as_pruning`].
+    pub fn is_pruning(&self) -> bool {
+        self.decisions.as_deref().is_some_and(|ConflictDecisions { element, outcomes }| {
+            let replaced = self.superseded(element.as_ref());
+            outcomes.iter().all(|(dot, outcome)| {
+                *outcome == Outcome::Dismissed && replaced.binary_search(dot).is_ok()
+            })
+        })
+    }
+
     /// True if the delta makes a write to the item itself that can lose a conflict.
     pub fn writes_root(&self) -> bool {
         dispatch!(&self.body, DeltaBody::<T>(body) => T::delta_writes(body).0.is_some())

@@ -154,6 +154,23 @@ fn a_version_changes_with_each_write_and_at_the_deadline() {
 }
 
 #[test]
+fn a_watched_version_outlasts_a_pruning_but_no_write_and_no_expiry() {
+    let store = &mut Memory::default();
+    commit(store, "SET k v PX 5");
+    for _ in 0..2 {
+        let watched = begin(store, 0).version(b"k").unwrap();
+        store.prune("k");
+        assert!(begin(store, 0).has_version(b"k", &watched).unwrap());
+        assert!(!begin(store, 5).has_version(b"k", &watched).unwrap());
+        commit(store, "SET k v PX 5");
+        assert!(!begin(store, 0).has_version(b"k", &watched).unwrap());
+    }
+    for malformed in [&b""[..], b"\x01", b"{}\x01", b"{a: 1}\x01"] {
+        assert!(!begin(store, 0).has_version(b"k", malformed).unwrap());
+    }
+}
+
+#[test]
 fn commands_tell_their_keys_waits_and_scans() {
     let (command, words) = request("BZMPOP 0.0001 2 a b MIN");
     let keys = words[3..5].to_vec();

@@ -4,6 +4,7 @@ use core::fmt;
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
 
+use tombolo_causality::{ReplicaId, VersionVector};
 use tombolo_datatypes::Operation;
 use tombolo_datatypes::redis::{Draft, Element, Kind};
 use tombolo_replication::Key;
@@ -36,6 +37,16 @@ pub struct Transaction<'a> {
     pub(crate) drafts: BTreeMap<Key, Box<Draft>>,
     /// While a script runs: the keys that it has opened, each with its draft from before the script.
     savepoint: Option<BTreeMap<Key, Option<Box<Draft>>>>,
+}
+
+/// Reads the context in a [version](Transaction::version), such as `{us:00000000000000a1:0: 7}`.
+fn parse_context(text: &[u8]) -> Option<VersionVector> {
+    let entries = str::from_utf8(text).ok()?.strip_prefix('{')?.strip_suffix('}')?;
+    let parse = |entry: &str| {
+        let (replica, seq) = entry.split_once(": ")?;
+        Some((replica.parse::<ReplicaId>().ok()?, seq.parse::<u64>().ok()?))
+    };
+    entries.split(", ").map(parse).collect()
 }
 
 impl<'a> Transaction<'a> {
@@ -83,6 +94,21 @@ impl<'a> Transaction<'a> {
         let mut version = format!("{:?}", state.context()).into_bytes();
         version.push(Draft::new(Some(state), self.now_ms).kind().is_some().into());
         Ok(version.into())
+    }
+
+    /// Returns true unless the stored key was written or has expired since it had the [version](Self::version)
+    /// `watched`. The pruning of its conflicts is no write.
+    pub fn has_version(&mut self, key: &[u8], watched: &[u8]) -> Result<bool, Abort> {
+        let current = self.version(key)?;
+        if *current == *watched {
+            return Ok(true);
+        }
+        let Some((exists, context)) = watched.split_last() else { return Ok(false) };
+        let context = parse_context(context).filter(|_| current.last() == Some(exists));
+        let Some((context, key)) = context.zip(item_key(key)) else { return Ok(false) };
+        Ok(self.store.get(&key)?.is_some_and(|state| {
+            state.context().descends(&context) && state.has_only_writes_of(&context)
+        }))
     }
 
     /// Returns the operation for each written key, in key order.

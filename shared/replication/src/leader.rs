@@ -17,6 +17,7 @@ mod horizon;
 mod members;
 mod prepare;
 mod prune;
+mod pruning;
 mod recording;
 mod reigns;
 mod state_join;
@@ -39,6 +40,8 @@ pub use self::decision::{
 pub use self::draft::{CatalogCommand, Draft};
 pub use self::functions::{FunctionCommand, FunctionRefusal};
 pub use self::members::MemberDecision;
+pub use self::prune::ExpiredConflicts;
+pub use self::pruning::{Pruned, Pruning};
 pub use self::reigns::ReignStep;
 pub use self::state_join::{JoinScope, MergeAuthority, StateJoinError};
 pub use self::tables::{TableCommand, TableOperation};
@@ -55,8 +58,7 @@ pub struct Leader {
     deps: Arc<VersionVector>,
     horizon: Arc<VersionVector>,
     limits: ItemLimits,
-    /// The changes that have been here for the whole conflict retention period.
-    expired_conflicts: VersionVector,
+    expired_conflicts: ExpiredConflicts,
     /// The size up to which the ledger keeps the values of a response.
     room_for_values: usize,
 }
@@ -70,7 +72,7 @@ impl Leader {
             deps: Arc::default(),
             horizon: Arc::default(),
             limits: ItemLimits::default(),
-            expired_conflicts: VersionVector::new(),
+            expired_conflicts: ExpiredConflicts::default(),
             room_for_values: usize::MAX,
         };
         leader.refresh_deps();
@@ -122,9 +124,9 @@ impl Leader {
         lookup.recognize(request, self.catalog())
     }
 
-    /// Expires the conflicts in `expired.conflicts` at their items' next writes.
-    pub fn expire(&mut self, expired: ExpiredChanges) {
-        self.expired_conflicts = expired.conflicts;
+    /// Expires the conflicts in `expired` at their items' next writes.
+    pub fn expire(&mut self, expired: ExpiredConflicts) {
+        self.expired_conflicts = expired;
     }
 
     /// Joins a remote change; see [`Applier::apply`]. It also checks the dependency on the local stream,
@@ -192,13 +194,6 @@ impl Leader {
         let others = self.applied().iter().filter(|(replica, _)| *replica != self.replica);
         self.deps = Arc::new(others.collect());
     }
-}
-
-/// The changes that have outlived their retention periods here, regardless of their stamps.
-#[derive(Clone, Debug, PartialEq, Eq, Default)]
-pub struct ExpiredChanges {
-    /// The changes whose conflicts have expired.
-    pub conflicts: VersionVector,
 }
 
 #[cfg(test)]

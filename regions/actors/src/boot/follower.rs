@@ -86,6 +86,7 @@ pub(crate) fn parts(
     tokens.replace(&file);
     Ok(RegionParts {
         escrow: wiring.escrow,
+        expired_conflicts: watch::channel(Arc::default()).1,
         text_status: wiring.text_status,
         home_clock: wiring.home_clock,
         texts: Texts::new(shares.cache_bytes),

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use actix::Addr;
 use arc_swap::ArcSwap;
 use tokio::sync::Semaphore;
+use tombolo_replication::leader::ExpiredConflicts;
 use tombolo_storage::disk::Disk;
 use tombolo_storage::journal::JournalReader;
 use tombolo_storage::{DiskSpace, FeedReader, Identity, View};
@@ -73,6 +74,8 @@ pub(crate) struct RegionParts {
     pub(crate) folding: Folding,
     pub(crate) supervisor: Supervisor,
     pub(crate) escrow: Arc<EscrowStatus>,
+    /// It changes with each round of the expiry task.
+    pub(crate) expired_conflicts: watch::Receiver<Arc<ExpiredConflicts>>,
     pub(crate) text_status: Arc<TextStatus>,
     pub(crate) home_clock: Arc<HomeClock>,
     pub(crate) texts: Texts,

@@ -193,7 +193,7 @@ impl Call<'_> {
         table: Arc<TableDefinition>,
         procedure: Box<dyn Procedure>,
     ) -> Result<Finished, RequestError> {
-        let commit_point = table.shape.strategy.home().map(|_| self.commit_point(&table));
+        let commit_point = table.shape.strategy.home().map(|_| self.region.commit_point(&table));
         let scope =
             ProcedureScope { table, principal: self.client.principal.clone(), commit_point };
         let finished = self.region.run_procedure(procedure, scope).await?;

@@ -9,7 +9,7 @@ use tokio::time::{Instant, sleep};
 use tombolo_causality::{Dot, RegionId, VersionVector};
 use tombolo_replication::leader::{PerItem, WriteCommand, WriteRefusal};
 use tombolo_replication::read_router::Hop;
-use tombolo_replication::tentative::{CommitPoint, Fate};
+use tombolo_replication::tentative::Fate;
 use tombolo_replication::{ItemKey, TableDefinition, TableId};
 use tombolo_storage::View;
 
@@ -103,7 +103,7 @@ impl Call<'_> {
         deadline: Instant,
     ) -> Result<WriteAnswer, RequestError> {
         loop {
-            let commit_point = Some(self.commit_point(table));
+            let commit_point = Some(self.region.commit_point(table));
             let command = WriteCommand { commit_point, ..command.clone() };
             #[cfg(feature = "planted-bugs")]
             let command = crate::planted::alter_conditions(command, &self.region.view());
@@ -124,18 +124,6 @@ impl Call<'_> {
         }
         sleep(RETRY).await;
         Ok(())
-    }
-
-    /// Returns the point up to which this home could acknowledge its writes in the epoch of `table`.
-    pub(super) fn commit_point(&self, table: &TableDefinition) -> CommitPoint {
-        let (view, epoch) = (self.region.view(), table.reign.epoch);
-        let now = view.catalog().by_id(&table.id).filter(|now| now.reign.epoch == epoch);
-        let seq = now.and_then(|now| {
-            let acks = now.shape.strategy.leader_follower()?.acks;
-            let copies = now.reign.redundancy(acks, &self.region.members()).copies;
-            Some(self.region.0.replicas.committed_seq(&view, copies))
-        });
-        CommitPoint { epoch, seq: seq.unwrap_or(0) }
     }
 
     pub(super) async fn read_at_home(

@@ -9,7 +9,7 @@ use tokio::sync::oneshot;
 use tombolo_causality::{Dot, RegionId, VersionVector};
 use tombolo_protocol::RefusalCode;
 use tombolo_replication::intake::DeliveredChange;
-use tombolo_replication::leader::{ExpiredChanges, MemberDecision, TableCommand, WriteCommand};
+use tombolo_replication::leader::{ExpiredConflicts, MemberDecision, TableCommand, WriteCommand};
 use tombolo_replication::{Change, MemberCommand, Streams, TableName};
 use tombolo_storage::Prefetched;
 
@@ -61,7 +61,7 @@ pub(crate) struct RejectedChange {
 /// Expires old conflicts.
 #[derive(Debug, Message)]
 #[rtype(result = "()")]
-pub(crate) struct Expire(pub(crate) ExpiredChanges);
+pub(crate) struct Expire(pub(crate) ExpiredConflicts);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum TableDecision {

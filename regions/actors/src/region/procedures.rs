@@ -4,8 +4,9 @@ use std::sync::Arc;
 
 use tokio::time::Instant;
 use tombolo_causality::{Dot, RegionId, VersionVector};
-use tombolo_replication::Reign;
 use tombolo_replication::request::Guarantees;
+use tombolo_replication::tentative::CommitPoint;
+use tombolo_replication::{Reign, TableDefinition};
 use tombolo_storage::View;
 
 use super::Region;
@@ -34,6 +35,19 @@ impl Region {
         let mut holders = self.0.replicas.followers(view, reign, &changes);
         holders.retain(|region| *region != self.name() || view.has_applied(&dot));
         holders
+    }
+
+    /// Returns the point up to which this home could acknowledge its writes in the epoch of `table`.
+    pub(crate) fn commit_point(&self, table: &TableDefinition) -> CommitPoint {
+        let view = self.view();
+        let epoch = table.reign.epoch;
+        let now = view.catalog().by_id(&table.id).filter(|now| now.reign.epoch == epoch);
+        let seq = now.and_then(|now| {
+            let acks = now.shape.strategy.leader_follower()?.acks;
+            let copies = now.reign.redundancy(acks, &self.members()).copies;
+            Some(self.0.replicas.committed_seq(&view, copies))
+        });
+        CommitPoint { epoch, seq: seq.unwrap_or(0) }
     }
 
     /// Runs `procedure` in the leader. Returns once all that it has read and written is durable here.

@@ -143,6 +143,8 @@ pub struct RegionMetrics {
     pub redis_messages_waiting: IntGauge,
     /// Published messages that were dropped because they could not wait for those writes.
     pub redis_messages_dropped: IntCounter,
+    /// Conflicts of idle items that this region has pruned.
+    pub conflicts_pruned: IntCounter,
     /// Entries that the change feed has sent.
     pub feed_entries: IntCounter,
     /// Reads of the feed whose position had expired.
@@ -215,6 +217,7 @@ impl RegionMetrics {
             redis_closed_memory: counter(),
             redis_messages_waiting: gauge(),
             redis_messages_dropped: counter(),
+            conflicts_pruned: counter(),
             feed_entries: counter(),
             feed_expired: counter(),
             feed_announced: counter(),

@@ -86,6 +86,20 @@ impl WorldPlan {
         Self { loses_home: true, run_ms: 20_000, faults: Vec::new(), ..Self::application(seed) }
     }
 
+    /// Plans the pruning of conflicts that takes the place of [`Self::application`] for one seed in ten.
+    pub fn occasional_pruning(seed: u64) -> Option<Self> {
+        (seed % 10 == 7).then(|| Self::with_pruning(seed))
+    }
+
+    /// Plans a world whose clients leave conflicts in idle items. No clock jumps, because that can delay their end.
+    pub fn with_pruning(seed: u64) -> Self {
+        let mut plan = Self { prunes_conflicts: true, ..Self::application(seed) };
+        let jumps =
+            [FaultKind::ClockSkewed, FaultKind::ClockJumpedAhead, FaultKind::ClockJumpedBack];
+        plan.faults.retain(|fault| !jumps.contains(fault));
+        plan
+    }
+
     /// Plans a world whose operator adds a region that never starts. The tables must serve as before.
     pub fn with_absent_region(seed: u64) -> Self {
         Self { absent_region: Some("absent"), ..Self::three_or_five(seed) }

@@ -32,3 +32,16 @@ fn sessions_and_feed_positions_outlive_a_home_that_never_returns() {
     assert_eq!(outcome.violation, None);
     assert!(outcome.coverage.paths().any(|path| path == (PathKind::HomeOutlived, 1)));
 }
+
+#[test]
+fn conflicts_of_idle_items_end_and_take_no_value_with_them() {
+    let mut coverage = Coverage::default();
+    for seed in 1..4 {
+        let mut plan = WorldPlan::with_pruning(seed);
+        (plan.regions, plan.run_ms) = (3, 15_000);
+        let outcome = run(&plan);
+        assert_eq!(outcome.violation, None, "seed {seed}");
+        coverage.add(&outcome.coverage);
+    }
+    assert!(coverage.paths().any(|(path, count)| path == PathKind::ConflictsPruned && count > 0));
+}

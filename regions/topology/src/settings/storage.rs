@@ -54,8 +54,9 @@ section! {
         /// `Idempotency-Key` may leave at most `http.value_bytes_max` there.
         "conflict_bytes_max" conflict_bytes_max: usize [Bytes] = 4 << 20,
             range(1 << 10, 64 << 20);
-        /// How long a conflict is kept. After that, the next write to its item drops it. A restored
-        /// conflict stays until its value is overwritten.
+        /// How long a conflict is kept, unless its table sets a time of its own. After that, the next write
+        /// to its item drops it, or one region prunes the idle item. A restored conflict stays until its
+        /// value is overwritten.
         "conflict_retention_s" conflict_retention: Duration [Seconds] =
             Duration::from_hours(30 * 24), range(1, 10 * 366 * 86_400);
         /// The interval between garbage collections of the tombstones that every region has applied. A

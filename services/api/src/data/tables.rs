@@ -48,6 +48,9 @@ struct Definition<'a> {
     /// The lifetime of an item whose write names none.
     #[serde(skip_serializing_if = "Option::is_none")]
     ttl_ms: Option<u64>,
+    /// The time for which conflicts are kept, if the table has its own.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    conflict_retention_s: Option<u64>,
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     indexes: BTreeMap<String, IndexBody>,
     consistency: &'a str,
@@ -111,6 +114,7 @@ impl<'a> Definition<'a> {
                 RawValue::from_string(schema.fields.to_json().as_str().to_owned()).ok(),
             ),
             ttl_ms: schema.ttl_ms,
+            conflict_retention_s: schema.conflict_retention_s,
             indexes: indexes.collect(),
             consistency: table.shape.consistency.name(),
         }

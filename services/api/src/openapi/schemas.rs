@@ -67,6 +67,9 @@ struct TableDefinition {
     /// The lifetime of an item whose write names none.
     #[schema(required = false, minimum = 1)]
     ttl_ms: Option<u64>,
+    /// The time for which conflicts are kept. The default is the region's `items.conflict_retention_s`.
+    #[schema(required = false, minimum = 1)]
+    conflict_retention_s: Option<u64>,
     /// The indexes of a register, document or revisions table, by name.
     #[schema(required = false)]
     indexes: BTreeMap<String, tables::IndexBody>,
@@ -90,6 +93,9 @@ struct TableAlteration {
     /// The lifetime of an item whose write names none; null for none. Stored items keep their deadlines.
     #[schema(required = false, minimum = 1)]
     ttl_ms: Option<u64>,
+    /// The time for which conflicts are kept, also the stored ones; null for the region's `items.conflict_retention_s`.
+    #[schema(required = false, minimum = 1)]
+    conflict_retention_s: Option<u64>,
     /// The indexes to add or replace, by name; null drops one. The others stay.
     #[schema(required = false, value_type = Object)]
     indexes: Json,

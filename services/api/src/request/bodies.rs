@@ -80,6 +80,9 @@ pub fn write_definition(shape: &TableShape) -> serde_json::Result<String> {
     if let Some(ttl_ms) = schema.ttl_ms {
         body["ttl_ms"] = ttl_ms.into();
     }
+    if let Some(seconds) = schema.conflict_retention_s {
+        body["conflict_retention_s"] = seconds.into();
+    }
     for (name, index) in &schema.indexes {
         body["indexes"][name]["fields"] = index.fields.iter().map(ToString::to_string).collect();
     }

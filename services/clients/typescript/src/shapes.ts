@@ -108,6 +108,8 @@ export interface Alteration {
     consistency?: Consistency;
     indexes?: Record<string, { fields: string[] } | null>;
     ttl_ms?: number | null;
+    /** The time for which conflicts are kept. `null` is the region's setting. */
+    conflict_retention_s?: number | null;
 }
 
 export interface Definition extends Alteration {

@@ -90,9 +90,28 @@ pub(crate) struct SchemaArgs {
     /// The default time until a written item expires, such as 30s, 15m, 2h or 7d.
     #[arg(long, value_name = "TIME|none")]
     pub(crate) ttl: Option<TimeToLive>,
+    /// The time for which conflicts are kept, such as 60s, 2h or 7d. `default` is the region's setting.
+    #[arg(long, value_name = "TIME|default")]
+    pub(crate) conflict_retention: Option<ConflictRetention>,
     /// Add an index over these JSON pointers, separated by commas or as a JSON array. Repeat it for more.
     #[arg(long = "index", value_name = "NAME=/A,/B", value_parser = index)]
     pub(crate) indexes: Vec<(String, Vec<String>)>,
+}
+
+/// A table's own retention of conflicts in seconds, or `None` for the region's setting.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct ConflictRetention(pub(crate) Option<u64>);
+
+impl core::str::FromStr for ConflictRetention {
+    type Err = &'static str;
+
+    fn from_str(text: &str) -> Result<Self, Self::Err> {
+        match text.parse() {
+            Ok(TimeToLive::Millis(ms)) if ms.is_multiple_of(1_000) => Ok(Self(Some(ms / 1_000))),
+            _ if text == "default" => Ok(Self(None)),
+            _ => Err("expected a positive whole number with s, m, h or d, or default"),
+        }
+    }
 }
 
 fn index(text: &str) -> Result<(String, Vec<String>), String> {
@@ -109,6 +128,15 @@ fn index(text: &str) -> Result<(String, Vec<String>), String> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_retention_has_whole_seconds_or_is_the_default() {
+        assert_eq!("2m".parse(), Ok(ConflictRetention(Some(120))));
+        assert_eq!("default".parse(), Ok(ConflictRetention(None)));
+        for text in ["60", "0s", "1500ms", "none", "-1s"] {
+            assert!(text.parse::<ConflictRetention>().is_err(), "{text}");
+        }
+    }
 
     #[test]
     fn the_fields_of_an_index_are_a_list_or_a_json_array() {

@@ -31,6 +31,7 @@ pub(super) struct Definition {
     regions: Vec<String>,
     consistency: String,
     pub(super) ttl_ms: Option<u64>,
+    conflict_retention_s: Option<u64>,
     fields: Option<BTreeMap<String, schema::Field>>,
     indexes: BTreeMap<String, schema::Index>,
 }
@@ -128,7 +129,7 @@ fn alteration(alter: &Alter) -> Result<Value, CliError> {
     }
     if body.is_empty() {
         let detail = "nothing to alter; pass --consistency, --function, --ttl, --index, --drop-index, \
-            --strategy or a strategy option";
+            --conflict-retention, --strategy or a strategy option";
         return Err(CliError::Usage { detail: detail.to_owned() });
     }
     Ok(body.into())
@@ -156,14 +157,28 @@ fn show(
 }
 
 fn print_rows(cx: &mut CommandContext<'_>, tables: &[Definition]) -> Result<(), CliError> {
-    let names =
-        ["TABLE", "TYPE", "RESOLVER", "FUNCTION", "STRATEGY", "CONSISTENCY", "TTL", "REGIONS"];
-    let mut grid = Grid::new(names).optional("FUNCTION").optional("TTL");
+    let names = [
+        "TABLE",
+        "TYPE",
+        "RESOLVER",
+        "FUNCTION",
+        "STRATEGY",
+        "CONSISTENCY",
+        "TTL",
+        "CONFLICT RETENTION",
+        "REGIONS",
+    ];
+    let mut grid =
+        Grid::new(names).optional("FUNCTION").optional("TTL").optional("CONFLICT RETENTION");
     for table in tables {
         let Definition { name, r#type, resolver, function, consistency, .. } = table;
         let (strategy, regions) = (strategy::summary(&table.strategy), table.regions.join(","));
         let ttl = table.ttl_ms.map(|ms| TimeToLive::Millis(ms).to_string()).unwrap_or_default();
-        let cells = [name, r#type, resolver, function, &strategy, consistency, &ttl, &regions];
+        let retention_ms = table.conflict_retention_s.map(|seconds| seconds.saturating_mul(1_000));
+        let retention =
+            retention_ms.map(|ms| TimeToLive::Millis(ms).to_string()).unwrap_or_default();
+        let cells =
+            [name, r#type, resolver, function, &strategy, consistency, &ttl, &retention, &regions];
         grid.row(cells.map(|cell| plain(cell)));
     }
     Ok(cx.printer.grid(&mut grid)?)

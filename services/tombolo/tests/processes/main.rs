@@ -46,6 +46,7 @@ mod mixed_load;
 mod nodes;
 mod partial_cut;
 mod postgres;
+mod pruning;
 mod redis;
 mod rest;
 mod roaming;

@@ -2,7 +2,7 @@
 
 use tombolo_causality::VersionVector;
 
-use crate::{Content, Crdt, Entry, Horizon, ItemState, Outcome};
+use crate::{Content, Crdt, Entry, Horizon, ItemState, Outcome, WriteId};
 
 impl ItemState {
     /// Returns a form that converged regions share, whether or not they have collected up to `horizon`, or
@@ -42,14 +42,22 @@ impl ItemState {
         if version == context {
             return true;
         }
-        let is_compacted = dispatch!(self.data_type(), DataType::<T> => T::IS_COMPACTED);
+        let records_edits = dispatch!(self.data_type(), DataType::<T> => T::RECORDS_EVERY_EDIT);
         let (named, held) = (beyond(version, horizon), beyond(context, horizon));
-        (named == held || is_compacted && held.descends(&named))
+        (named == held || records_edits && held.descends(&named))
             && if dispatch!(self.data_type(), DataType::<T> => <T as Crdt>::Root::CAN_REMOVE) {
-                self.write_ids().iter().all(|written| version.contains(&written.dot))
+                self.has_only_writes_of(version)
             } else {
                 version.descends(context)
             }
+    }
+
+    /// True if `version` covers all live writes, and the decisions about them.
+    pub fn has_only_writes_of(&self, version: &VersionVector) -> bool {
+        let is_covered = |written: WriteId| version.contains(&written.dot);
+        // The root cell shows nearly every later write, and a large item has many leaves.
+        dispatch!(&self.value, TypeState(state) => state.cells().0.write_ids().all(is_covered))
+            && self.write_ids().into_iter().all(is_covered)
     }
 }
 

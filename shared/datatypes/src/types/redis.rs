@@ -86,6 +86,7 @@ impl Crdt for RedisState {
     const PROTOCOL_MIN: u8 = 4;
     const VALUES: &'static str = "a string";
     const OPERATIONS: &'static [&'static str] = &[];
+    const RECORDS_EVERY_EDIT: bool = true;
 
     fn cells(&self) -> (&Live<KeyWrite>, Option<&CellMap<ElementWrite>>) {
         (&self.root, Some(&self.elements.cells))

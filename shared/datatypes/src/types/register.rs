@@ -119,6 +119,7 @@ impl Crdt for RegisterState {
     const PROTOCOL_MIN: u8 = 1;
     const VALUES: &'static str = "any JSON";
     const OPERATIONS: &'static [&'static str] = &[];
+    const RECORDS_EVERY_EDIT: bool = true;
 
     fn cells(&self) -> (&Live<Write>, Option<&CellMap<()>>) {
         (&self.live, None)

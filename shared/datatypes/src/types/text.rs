@@ -136,7 +136,7 @@ impl Crdt for TextState {
     const PROTOCOL_MIN: u8 = 4;
     const VALUES: &'static str = "a string";
     const OPERATIONS: &'static [&'static str] = &["insert", "delete"];
-    const IS_COMPACTED: bool = true;
+    const RECORDS_EVERY_EDIT: bool = true;
     const IS_SYNCED: bool = true;
 
     fn cells(&self) -> (&Live<TextWrite>, Option<&CellMap<()>>) {

@@ -4,7 +4,9 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use tombolo_causality::{Dot, HybridTimestamp, Incarnation, RegionId, ReplicaId};
-use tombolo_datatypes::{Basis, DataType, Fields, ItemLimits, ItemState, Operation, Presence};
+use tombolo_datatypes::{
+    Basis, DataType, Delta, Fields, ItemLimits, ItemState, Operation, Presence,
+};
 use tombolo_replication::Key;
 use tombolo_resp::{Bytes, Reply};
 
@@ -40,6 +42,15 @@ impl Memory {
                 &delta,
             );
         }
+    }
+
+    /// Applies a change to `key` that writes nothing, as the pruning of its conflicts is.
+    pub(super) fn prune(&mut self, key: &str) {
+        let author = ReplicaId::new(RegionId::new("b").unwrap(), Incarnation(1));
+        let row = self.rows.get_mut(&Key::new(key).unwrap()).unwrap();
+        let delta = Delta::empty(DataType::Redis).unwrap();
+        self.seq += 1;
+        Arc::make_mut(row).apply(Dot::new(author, self.seq), HybridTimestamp::ZERO, &delta);
     }
 }
 

@@ -158,6 +158,6 @@ fn of_expired(refusal: WriteRefusal) -> WriteRefusal {
     }
 }
 
-fn has_wholly_expired(state: &ItemState, now_ms: u64) -> bool {
+pub(super) fn has_wholly_expired(state: &ItemState, now_ms: u64) -> bool {
     state.collectable_at().is_some_and(|at_ms| at_ms <= now_ms)
 }

@@ -8,7 +8,7 @@ use super::{Condition, ItemCommand, Leader, WriteCommand, WriteRefusal, conditio
 use crate::ItemKey;
 
 /// The size of a delta that fits a frame under any settings.
-const ALWAYS_FITTING_BYTES: usize = 1 << 20;
+pub(super) const ALWAYS_FITTING_BYTES: usize = 1 << 20;
 
 /// An operation that its item accepts.
 pub(super) struct Prepared {
@@ -84,7 +84,8 @@ impl Leader {
         if delta.bytes() > limits.change_bytes_max.max(ALWAYS_FITTING_BYTES) {
             return Err(OperationError::TooLarge { bytes_max: limits.change_bytes_max }.into());
         }
-        prune::prune_conflicts(resolver, &state, &mut delta, &self.expired_conflicts, &self.limits);
+        let expired = self.expired_conflicts.of(shape);
+        prune::prune_conflicts(resolver, &state, &mut delta, expired, &self.limits);
         if self.applier.horizon().get(&self.replica) > 0 {
             delta.restart_unknown_tally(&state, &self.replica);
         }

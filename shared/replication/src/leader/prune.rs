@@ -2,7 +2,7 @@
 //!
 //! A writer that sees too many losing writes, or expired ones, replaces them in its own delta, settled ones
 //! first. Pruning is thus part of the log: equal vectors have equal conflicts, and no losing write is dropped
-//! unseen.
+//! unseen. An item that nobody writes gets a [change of its own](super::Pruning).
 //!
 //! A covered write is pruned with the restoration that covers it, or once a later write prevents an undo from
 //! uncovering it. Until then a restored write is exempt from the age and size limits, because another region
@@ -12,13 +12,15 @@
 //! concurrent undo and prune would leave neither value. Such a delta adds no conflicts.
 
 use core::cmp::Reverse;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use tombolo_causality::{Dot, VersionVector};
 use tombolo_datatypes::{
     DecidedWrite, Delta, Element, ItemLimits, ItemState, Outcome, Restoration,
 };
 use tombolo_resolvers::{LostWrite, Resolver, VisibleValue};
+
+use crate::TableShape;
 
 /// The overhead of a losing write.
 const WRITE_BYTES: usize = 64;
@@ -28,6 +30,30 @@ const PRUNED_WRITES_MAX: usize = 1_000;
 
 /// The amount by which pruning may grow a delta beyond the value size limit.
 const MARGIN_BYTES: usize = 16 << 10;
+
+/// The changes that have been in this region for a whole retention of conflicts.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct ExpiredConflicts {
+    by_default: VersionVector,
+    by_retention_s: BTreeMap<u64, VersionVector>,
+    /// It stays empty. A retention that a table has just got has expired nothing yet.
+    nothing: VersionVector,
+}
+
+impl ExpiredConflicts {
+    /// Takes the changes that have outlived the region's retention, and those for each retention of a table.
+    pub fn new(by_default: VersionVector, by_retention_s: BTreeMap<u64, VersionVector>) -> Self {
+        Self { by_default, by_retention_s, nothing: VersionVector::new() }
+    }
+
+    /// Returns the changes that have outlived the retention of a table.
+    pub fn of(&self, table: &TableShape) -> &VersionVector {
+        match table.schema.conflict_retention_s {
+            Some(seconds) => self.by_retention_s.get(&seconds).unwrap_or(&self.nothing),
+            None => &self.by_default,
+        }
+    }
+}
 
 /// Extends `delta` to prune the conflicts of `state` that exceed `limits` or lie in `expired`.
 pub(super) fn prune_conflicts(
@@ -75,6 +101,24 @@ pub(super) fn prune_conflicts(
     prune_covered(state, (&marks, &restorations), delta, &mut budget);
 }
 
+/// Extends `delta` to prune all conflicts of `state` but the restored ones, until it has `bytes_max` bytes.
+pub(super) fn prune_all(
+    resolver: &dyn Resolver,
+    state: &ItemState,
+    delta: &mut Delta,
+    bytes_max: usize,
+) {
+    let restorations = state.restorations();
+    let bytes = bytes_max.saturating_sub(delta.bytes());
+    let mut budget = PruneBudget { bytes, writes: usize::MAX };
+    for lost in resolver.all_conflicts(state) {
+        if !may_be_undone(state, delta, &lost, &restorations) {
+            budget.prune(delta, lost.element, lost.lost.written.dot);
+        }
+    }
+    prune_covered(state, (&state.decisions(), &restorations), delta, &mut budget);
+}
+
 /// Returns true if the write that restored `lost` survives `delta`, in effect or covered by a later
 /// restoration.
 fn may_be_undone(
@@ -104,6 +148,9 @@ struct PruneBudget {
 impl PruneBudget {
     /// Makes `delta` replace a write, if the budget allows.
     fn prune(&mut self, delta: &mut Delta, element: Option<&Element>, dot: Dot) {
+        if delta.superseded(element).len() >= Delta::REPLACED_MAX {
+            return;
+        }
         let bytes = self.bytes.checked_sub(Delta::supersede_bytes(element));
         if let (Some(bytes), Some(writes)) = (bytes, self.writes.checked_sub(1)) {
             (self.bytes, self.writes) = (bytes, writes);

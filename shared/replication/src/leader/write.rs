@@ -18,7 +18,7 @@ use crate::tentative::{self, CommitPoint, Tentative, TentativeItem};
 use crate::{Body, Change, ItemDelta, TableDefinition, conflicts};
 
 /// The size that one of several items adds to a change beside its key and delta, its recorded version included.
-const ITEM_BYTES: usize = 256;
+pub(super) const ITEM_BYTES: usize = 256;
 
 /// One entry of a command that has yet to get its dot.
 #[expect(clippy::large_enum_variant, reason = "nearly every entry is a write")]

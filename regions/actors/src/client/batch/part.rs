@@ -130,7 +130,7 @@ impl Call<'_> {
         let runs = loop {
             for (table, command) in zip(&entries.tables, &mut entries.commands) {
                 command.commit_point =
-                    table.shape.strategy.home().map(|_| self.commit_point(table));
+                    table.shape.strategy.home().map(|_| self.region.commit_point(table));
             }
             let commands = entries.commands.iter_mut().map(|command| {
                 // Only a command with a commit point may have to be submitted again.

@@ -122,7 +122,7 @@ impl Search {
             let VoidWrite { item, write } = void?;
             let TentativeWrite { written, delta, increment } = &*write;
             let epoch = written.stamp.epoch().reign;
-            if !ends.iter().any(|end| end.epoch == epoch) {
+            if delta.is_pruning() || !ends.iter().any(|end| end.epoch == epoch) {
                 continue;
             }
             let write = StrandedWrite {
@@ -168,6 +168,9 @@ impl Search {
                 }
                 let Body::Items(items) = change.body else { continue };
                 for (index, item) in (0..).zip(items).filter(|(_, item)| item.table == table) {
+                    if item.delta.is_pruning() {
+                        continue;
+                    }
                     let tentative = change.tentative.as_ref().map(|it| it.item(index));
                     let write = StrandedWrite {
                         key: item.key,

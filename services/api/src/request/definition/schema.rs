@@ -1,4 +1,4 @@
-//! This module parses a table's `fields`, `ttl_ms`, `indexes` and `function`.
+//! This module parses a table's `fields`, `ttl_ms`, `indexes`, `function` and `conflict_retention_s`.
 
 use std::collections::BTreeMap;
 
@@ -22,6 +22,14 @@ pub(super) struct SchemaChange {
     /// The indexes to set. `None` drops one.
     indexes: Option<BTreeMap<String, Option<IndexDefinition>>>,
     function: Option<FunctionName>,
+    conflict_retention: Option<ConflictRetention>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq)]
+enum ConflictRetention {
+    Seconds(u64),
+    /// Each region's setting holds.
+    Default,
 }
 
 impl SchemaChange {
@@ -38,7 +46,15 @@ impl SchemaChange {
         let indexes: Option<Result<_, Problem>> = indexes;
         let function = text_of(members, "function")?.map(FunctionName::new).transpose();
         let function = function.map_err(|error| bad(format!("`function`: {error}")))?;
-        Ok(Self { ttl, indexes: indexes.transpose()?, function })
+        let conflict_retention = match members.get("conflict_retention_s") {
+            None => None,
+            Some(Value::Null) => Some(ConflictRetention::Default),
+            Some(seconds) => {
+                let seconds = seconds.as_u64().ok_or(SchemaError::ConflictRetention)?;
+                Some(ConflictRetention::Seconds(seconds))
+            }
+        };
+        Ok(Self { ttl, indexes: indexes.transpose()?, function, conflict_retention })
     }
 
     /// Returns the schema of `shape` after this change.
@@ -48,6 +64,13 @@ impl SchemaChange {
             Ttl::Unnamed => {}
             Ttl::After(ms) => schema.ttl_ms = Some(ms),
             Ttl::Never => schema.ttl_ms = None,
+        }
+        match self.conflict_retention {
+            None => {}
+            Some(ConflictRetention::Seconds(seconds)) => {
+                schema.conflict_retention_s = Some(seconds);
+            }
+            Some(ConflictRetention::Default) => schema.conflict_retention_s = None,
         }
         schema.function = self.function.clone().or(schema.function);
         for (name, index) in self.indexes.iter().flatten() {
@@ -107,7 +130,10 @@ impl From<SchemaError> for Problem {
     fn from(error: SchemaError) -> Self {
         let detail = error.to_string();
         match error {
-            SchemaError::Ttl | SchemaError::IndexName { .. } | SchemaError::Function => bad(detail),
+            SchemaError::Ttl
+            | SchemaError::ConflictRetention
+            | SchemaError::IndexName { .. }
+            | SchemaError::Function => bad(detail),
             SchemaError::NoExpiry { .. } => Problem::coded(ErrorCode::ExpiryUnsupported, detail),
             SchemaError::Wildcard { .. } => bad_pointer(detail),
             SchemaError::TooManyIndexes

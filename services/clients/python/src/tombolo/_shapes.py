@@ -103,6 +103,8 @@ class Definition(TypedDict, total=False):
     fields: Mapping[str, Mapping[str, str]]
     indexes: Mapping[str, Mapping[str, Sequence[str]] | None]
     ttl_ms: int | None
+    # The time for which conflicts are kept. None is the region's setting.
+    conflict_retention_s: int | None
 
 
 class Table(Definition):

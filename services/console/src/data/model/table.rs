@@ -31,6 +31,7 @@ pub(in crate::data) struct Table {
     /// The declared fields of a document.
     pub(crate) fields: Option<Json>,
     pub(crate) ttl_ms: Option<u64>,
+    conflict_retention_s: Option<u64>,
     #[serde(default)]
     pub(crate) indexes: BTreeMap<String, Index>,
     /// The entity tag. A list of tables has none.
@@ -121,6 +122,11 @@ impl Table {
     /// The default time to live in words.
     pub(crate) fn ttl(&self) -> Option<String> {
         self.ttl_ms.map(format::duration_ms)
+    }
+
+    /// The table's own retention of conflicts in words.
+    pub(crate) fn conflict_retention(&self) -> Option<String> {
+        self.conflict_retention_s.map(|seconds| format::duration_ms(seconds.saturating_mul(1_000)))
     }
 
     /// True if an item is changed by an amount instead of being put.

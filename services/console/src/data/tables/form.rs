@@ -18,7 +18,8 @@ const LEADER_FOLLOWER: [&str; 5] = ["home", "group", "acks", "followers", "failo
 const QUORUM: [&str; 4] = ["preset", "w", "r", "ordered"];
 
 /// `former_group` names the group that the table had, so that an empty field can leave it.
-const OTHERS: [&str; 6] = ["table", "name", "mode", "fields", "ttl_ms", "former_group"];
+const OTHERS: [&str; 7] =
+    ["table", "name", "mode", "fields", "ttl_ms", "conflict_retention_s", "former_group"];
 
 /// The filled fields. `table` names a table to change, and `name` a new one.
 pub(super) struct Form(BTreeMap<&'static str, String>);
@@ -109,6 +110,9 @@ impl Form {
         if let Some(text) = self.0.get("ttl_ms") {
             body["ttl_ms"] = ttl::parse(text)?;
         }
+        if let Some(text) = self.0.get("conflict_retention_s") {
+            body["conflict_retention_s"] = parse_retention(text)?;
+        }
         if let Some(text) = self.0.get("fields").filter(|text| !text.is_empty()) {
             let refused = |error| Error::Input(format!("The fields are not JSON: {error}."));
             body["fields"] = serde_json::from_str(text).map_err(refused)?;
@@ -131,6 +135,11 @@ impl Form {
         let options = options
             .chain(self.leaves_group().then_some(("group", "")))
             .chain(self.filled(&["fields"]));
+        let command = match self.get("conflict_retention_s") {
+            "" => command,
+            "default" => command.option("--conflict-retention", "default"),
+            seconds => command.option("--conflict-retention", format!("{seconds}s")),
+        };
         options.fold(ttl::with_option(command, self.get("ttl_ms")), |command, (name, text)| {
             command.option(&format!("--{}", name.replace('_', "-")), text)
         })
@@ -156,6 +165,17 @@ impl Form {
 
     fn filled(&self, names: &'static [&'static str]) -> impl Iterator<Item = (&'static str, &str)> {
         names.iter().map(|&name| (name, self.get(name))).filter(|(_, text)| !text.is_empty())
+    }
+}
+
+/// Reads the filled field `conflict_retention_s`: seconds, or null for `default`.
+fn parse_retention(text: &str) -> Result<Value, Error> {
+    match text.parse::<u64>() {
+        Ok(seconds @ 1..) => Ok(seconds.into()),
+        _ if text == "default" => Ok(Value::Null),
+        _ => Err(Error::Input(
+            "The retention of conflicts must be a positive whole number, or “default”.".to_owned(),
+        )),
     }
 }
 
@@ -217,6 +237,19 @@ mod tests {
         let changed = form("table=t ttl_ms=none mode=leader_follower former_group=g");
         let strategy = json!({"mode": "leader_follower", "group": null});
         assert_eq!(changed.body().unwrap(), json!({"ttl_ms": null, "strategy": strategy}));
+    }
+
+    #[test]
+    fn the_retention_of_conflicts_reaches_body_and_command() {
+        for (fields, member, option) in [
+            ("table=t conflict_retention_s=60", json!(60), "--conflict-retention 60s"),
+            ("table=t conflict_retention_s=default", Value::Null, "--conflict-retention default"),
+        ] {
+            assert_eq!(form(fields).body().unwrap().get("conflict_retention_s"), Some(&member));
+            let command = form(fields).with_options(Command::new("u", &[])).to_string();
+            assert!(command.contains(option), "{command}");
+        }
+        assert!(form("conflict_retention_s=0").body().is_err());
     }
 
     #[test]

@@ -41,7 +41,7 @@ fn dropped_tables_of_every_type_return_with_their_definitions() {
         (json!({"by_n": {"fields": ["/n"]}}), json!({"/n": {"type": "counter"}}));
     let tables = [
         (
-            json!({"type": "register", "ttl_ms": 9, "indexes": indexes}),
+            json!({"type": "register", "ttl_ms": 9, "conflict_retention_s": 60, "indexes": indexes}),
             r#"put T é/1 {"n":1.50} --ttl none"#,
         ),
         (json!({"type": "register", "resolver": "first_write_wins"}), "put T k null"),

@@ -58,6 +58,17 @@ impl RedisState {
         Ok(Delta::new(self.replaced_by(edit, kept), RedisDelta { key, touched }.into()))
     }
 
+    /// True if the key holds data of another kind than the one that it shows.
+    pub fn has_hidden_kinds(&self) -> bool {
+        self.hidden_kinds().next().is_some()
+    }
+
+    /// Returns the delta that removes the data of all hidden kinds.
+    pub fn clear_hidden_kinds(&self) -> Delta {
+        let touched = self.clear_all_but(self.kind());
+        Delta::new(Vec::new(), RedisDelta { key: None, touched }.into())
+    }
+
     /// Returns the writes of the root cell that `edit` replaces.
     fn replaced_by(&self, edit: &Edit, kept: Option<Kind>) -> Vec<Dot> {
         let base = self.base();

@@ -2,6 +2,7 @@
 
 mod laws;
 mod moves;
+mod pruning;
 
 use super::*;
 use crate::request::{Item, ItemValue, Ttl};

@@ -10,7 +10,7 @@ use tombolo_datatypes::{
     Settlement,
 };
 use tombolo_replication::leader::{
-    Applier, Condition, ExpiredChanges, ItemCommand, Leader, WriteRefusal,
+    Applier, Condition, ExpiredConflicts, ItemCommand, Leader, WriteRefusal,
 };
 use tombolo_replication::{
     Catalog, Change, ConflictRecord, Consistency, Digester, ItemKey, Key, Strategy, TableId,
@@ -86,8 +86,8 @@ impl Region {
     }
 
     pub(crate) fn expire_conflicts(&mut self) {
-        let conflicts = self.leader.applied().clone();
-        self.leader.expire(ExpiredChanges { conflicts });
+        let conflicts = ExpiredConflicts::new(self.leader.applied().clone(), BTreeMap::new());
+        self.leader.expire(conflicts);
     }
 
     pub(crate) fn digest(&self) -> (String, u64) {

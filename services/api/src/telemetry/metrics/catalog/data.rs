@@ -5,7 +5,7 @@ use prometheus::proto::MetricType::{COUNTER, GAUGE, HISTOGRAM};
 use super::super::Metric;
 use super::metric;
 
-pub(super) static METRICS: [Metric; 27] = [
+pub(super) static METRICS: [Metric; 28] = [
     metric(
         "tombolo_group_changes",
         HISTOGRAM,
@@ -109,6 +109,12 @@ pub(super) static METRICS: [Metric; 27] = [
         COUNTER,
         "Writes that lost to a concurrent write and became open conflicts here.",
         |scrape, out| out.value(&[], scrape.region.metrics().conflicts.get()),
+    ),
+    metric(
+        "tombolo_conflicts_pruned_total",
+        COUNTER,
+        "Expired conflicts of idle items that this region has pruned for all regions.",
+        |scrape, out| out.value(&[], scrape.region.metrics().conflicts_pruned.get()),
     ),
     metric(
         "tombolo_borrow_rounds_total",

@@ -10,7 +10,7 @@ use super::*;
 /// The kind of a step, the region that takes it, and two numbers that vary it.
 pub(super) type Step = (u8, usize, u8, u8);
 
-fn operation(site: &Site, shape: &TableShape, choice: u8, clock_ms: u64) -> Operation {
+pub(super) fn operation(site: &Site, shape: &TableShape, choice: u8, clock_ms: u64) -> Operation {
     let json = |text: String| JsonText::parse(text.as_bytes()).unwrap();
     let element = vec![Element::new(&json((choice % 3).to_string())).unwrap()];
     let conflicts = site.state.iter().flat_map(|it| shape.resolver.resolver().all_conflicts(it));

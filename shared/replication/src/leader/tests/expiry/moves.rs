@@ -68,7 +68,8 @@ fn open_conflicts_become_inputs_and_outlast_collection_and_retention() {
     for writes in [["1", "2", "3"], ["1", "2", "-"], ["-", "-", "3"]] {
         let mut all = contested(writes);
         let conflicts = all[1].leader.applied().clone();
-        all[1].leader.expire(ExpiredChanges { conflicts });
+        let conflicts = ExpiredConflicts::new(conflicts, [].into());
+        all[1].leader.expire(conflicts);
         assert_eq!(moved(&mut all), writes.concat());
         let item = all[1].read(999);
         assert_eq!((item.value.is_some(), item.conflicts), (true, 0));

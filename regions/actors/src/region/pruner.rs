@@ -1,0 +1,260 @@
+//! The pruner finds the idle items whose conflicts have expired, and has the leader [prune](Pruning) them.
+//!
+//! A table's home prunes it. The first member that can do so prunes all other tables. Regions that are cut apart
+//! may both prune an item, which costs a change and does no harm.
+//!
+//! A pass reads a table's index of contested items. The tables take turns, a page at a time, so a large one delays
+//! no other. Progress is not stored: after a restart, a new pass finds what is left.
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, Weak};
+use std::time::Duration;
+
+use tokio::time::{Instant, sleep};
+use tombolo_causality::{RegionId, VersionVector};
+use tombolo_replication::leader::{ExpiredConflicts, Pruning};
+use tombolo_replication::{ItemKey, TableDefinition, TableId};
+use tombolo_storage::{StorageError, View, with_causes};
+
+use super::Region;
+use crate::boot::region_parts::RegionParts;
+use crate::error::SubmitError;
+use crate::host::reads::read_view;
+use crate::host::watch;
+use crate::leader::Prune;
+use crate::status::health::Impairment;
+
+/// The contested items of one page, which is one change.
+const PAGE_ITEMS: usize = 1_000;
+
+/// A page ends once its items have this size. That bounds its time, and the change's entries in the feed.
+const PAGE_STATE_BYTES: usize = 4 << 20;
+
+/// The pause between the pages of a table. It leaves the thread and the leader to other work.
+const PAGE_PAUSE: Duration = Duration::from_millis(10);
+
+/// The most passes over a table within its retention. Each reads the conflicts that are too young again.
+const PASSES_PER_RETENTION: u32 = 4;
+
+/// The longest time that a due pass waits.
+const PASS_DELAY: Duration = Duration::from_hours(1);
+
+/// The time for which a disconnected member keeps its turn. It covers a restart of either region.
+const TAKEOVER_MS: u64 = 5_000;
+
+#[derive(Debug, Default)]
+struct Pruner {
+    passes: BTreeMap<TableId, Pass>,
+}
+
+/// The latest pass over a table.
+#[derive(Debug)]
+struct Pass {
+    began: Instant,
+    /// The expired changes at its beginning. Until there are more, another pass would find nothing.
+    expired: VersionVector,
+    /// True if it has left an item for later.
+    has_skipped: bool,
+    is_running: bool,
+    /// The first item of its next page, if that is not the table's first.
+    next: Option<ItemKey>,
+}
+
+#[derive(Debug, Default)]
+struct Page {
+    prunings: Vec<Pruning>,
+    next: Option<ItemKey>,
+}
+
+impl Pruner {
+    async fn run(
+        mut self,
+        region: Weak<RegionParts>,
+        mut rounds: watch::Receiver<Arc<ExpiredConflicts>>,
+    ) {
+        loop {
+            let expired = Arc::clone(&rounds.borrow_and_update());
+            let has_more = match region.upgrade().map(Region) {
+                Some(region) => self.step(&region, &expired).await,
+                None => return,
+            };
+            if has_more {
+                sleep(PAGE_PAUSE).await;
+            } else if rounds.changed().await.is_err() {
+                return;
+            }
+        }
+    }
+
+    /// Prunes one page of each table whose pass is due or running. Returns true if one can go on at once.
+    async fn step(&mut self, region: &Region, expired: &ExpiredConflicts) -> bool {
+        let tables = region.tables_to_prune();
+        self.passes.retain(|id, _| tables.contains_key(id));
+        let mut has_more = false;
+        for table in tables.values() {
+            let expired = expired.of(&table.shape);
+            let own = table.shape.schema.conflict_retention_s.map(Duration::from_secs);
+            let retention = own.unwrap_or(region.settings().items.conflict_retention);
+            let is_due = self.passes.get(&table.id).is_none_or(|it| it.is_due(expired, retention));
+            if is_due && !expired.is_empty() {
+                self.passes.insert(table.id, Pass::new(expired));
+            }
+            let Some(pass) = self.passes.get_mut(&table.id).filter(|pass| pass.is_running) else {
+                continue;
+            };
+            match pass.advance(region, table, expired).await {
+                Ok(()) => has_more |= pass.is_running,
+                Err(error) => {
+                    let table = table.name.as_str();
+                    tracing::debug!(%error, table, "cannot prune conflicts; retrying");
+                }
+            }
+        }
+        has_more
+    }
+}
+
+impl Pass {
+    fn new(expired: &VersionVector) -> Self {
+        let expired = expired.clone();
+        Self { began: Instant::now(), expired, has_skipped: false, is_running: true, next: None }
+    }
+
+    /// Returns true if it is time for the next pass.
+    fn is_due(&self, expired: &VersionVector, retention: Duration) -> bool {
+        !self.is_running
+            && (self.has_skipped || self.expired != *expired)
+            && self.began.elapsed() >= (retention / PASSES_PER_RETENTION).min(PASS_DELAY)
+    }
+
+    /// Prunes the next page. If the leader refuses, that page stays the next one.
+    async fn advance(
+        &mut self,
+        region: &Region,
+        table: &Arc<TableDefinition>,
+        expired: &VersionVector,
+    ) -> Result<(), SubmitError> {
+        let mut page = match region.plan_page(table, self.next.clone(), expired).await {
+            Ok(page) => page,
+            Err(error) => {
+                // A stop closes the state before it ends this task.
+                if region.impairment() != Some(Impairment::Stopping) {
+                    let error = with_causes(&error);
+                    let table = table.name.as_str();
+                    tracing::warn!(error, table, "cannot read conflicts to prune; they are kept");
+                }
+                self.has_skipped = true;
+                Page::default()
+            }
+        };
+        if table.shape.strategy.home().is_none() && !region.reaches_all_members() {
+            self.has_skipped |= page.prunings.iter().any(Pruning::needs_all_members);
+            page.prunings.retain(|pruning| !pruning.needs_all_members());
+        }
+        if !page.prunings.is_empty() {
+            let conflicts = region.prune(table, page.prunings).await?;
+            region.metrics().conflicts_pruned.inc_by(conflicts as u64);
+        }
+        self.is_running = page.next.is_some();
+        self.next = page.next;
+        Ok(())
+    }
+}
+
+/// Plans one change for the contested items of `table`, beginning at `from`.
+fn plan_page(
+    view: &View,
+    table: &Arc<TableDefinition>,
+    from: Option<&ItemKey>,
+    expired: &VersionVector,
+    now_ms: u64,
+) -> Result<Page, StorageError> {
+    let mut prunings = Vec::new();
+    let mut state_bytes = 0;
+    let mut change_bytes = 0;
+    for (nth, contested) in view.contested(Some(table), from)?.enumerate() {
+        let contested = contested?;
+        if nth == PAGE_ITEMS || state_bytes >= PAGE_STATE_BYTES {
+            return Ok(Page { prunings, next: Some(contested.item) });
+        }
+        let Some(state) = &contested.state else { continue };
+        state_bytes += state.footprint().bytes;
+        let planned = Pruning::plan(view.catalog(), &contested.item, state, expired, now_ms);
+        let Some(pruning) = planned else { continue };
+        change_bytes += pruning.bytes();
+        if change_bytes > Pruning::BYTES_MAX && !prunings.is_empty() {
+            return Ok(Page { prunings, next: Some(contested.item) });
+        }
+        prunings.push(pruning);
+    }
+    Ok(Page { prunings, next: None })
+}
+
+impl Region {
+    /// Starts the pruner.
+    pub(super) fn with_pruner(self) -> Self {
+        let region = Arc::downgrade(&self.0);
+        let rounds = self.0.expired_conflicts.clone();
+        self.0.threads.background.run(move || Pruner::default().run(region, rounds));
+        self
+    }
+
+    /// Returns the tables that this region prunes now.
+    fn tables_to_prune(&self) -> BTreeMap<TableId, Arc<TableDefinition>> {
+        if self.is_catching_up() || !self.is_member() {
+            return BTreeMap::new();
+        }
+        let outdated = self.0.tables.catalog_order.lacking(Pruning::FIRST_PROTOCOL);
+        let members = self.members();
+        let mut regions = members.members().iter().map(|member| member.region);
+        let first = regions.find(|region| !outdated.contains(region) && self.may_prune(*region));
+        let is_ours = |table: &TableDefinition| match table.shape.strategy.home() {
+            Some(_) => self.homes().serves(table),
+            None => first == Some(self.name()),
+        };
+        let view = self.view();
+        let tables = view.catalog().iter();
+        let tables = tables.filter(|table| Pruning::covers(&table.shape) && is_ours(table));
+        tables.map(|table| (table.id, Arc::clone(table))).collect()
+    }
+
+    /// Returns false if `member` is away, or cannot write.
+    fn may_prune(&self, member: RegionId) -> bool {
+        let link = self.0.links.get(&member);
+        let disconnected_ms = link.and_then(|link| link.health().disconnected_ms());
+        let is_expected = disconnected_ms.is_some_and(|away_ms| away_ms < TAKEOVER_MS);
+        (is_expected || self.0.replicas.is_usable(member)) && !self.0.replicas.is_blocked(member)
+    }
+
+    fn reaches_all_members(&self) -> bool {
+        self.members().members().iter().all(|member| self.0.replicas.is_usable(member.region))
+    }
+
+    async fn plan_page(
+        &self,
+        table: &Arc<TableDefinition>,
+        from: Option<ItemKey>,
+        expired: &VersionVector,
+    ) -> Result<Page, StorageError> {
+        let table = Arc::clone(table);
+        let expired = expired.clone();
+        let now_ms = self.expiry_ms();
+        read_view(self.view(), move |view| plan_page(view, &table, from.as_ref(), &expired, now_ms))
+            .await
+    }
+
+    /// Commits `prunings`, and returns the number of conflicts that have ended.
+    async fn prune(
+        &self,
+        table: &TableDefinition,
+        prunings: Vec<Pruning>,
+    ) -> Result<usize, SubmitError> {
+        let commit_point = table.shape.strategy.home().map(|_| self.commit_point(table));
+        let items = prunings.iter().map(Pruning::item);
+        let prefetched = self.prefetch_items(&mut items.map(|item| (&item.table, &item.key)));
+        let clock_ms = self.clock_ms();
+        let enqueued =
+            self.enqueue(|_, reply| Prune { prunings, commit_point, clock_ms, prefetched, reply });
+        enqueued?.await.unwrap_or(Err(SubmitError::Unknown))
+    }
+}

@@ -1,0 +1,161 @@
+//! One region prunes the conflicts of idle items, and erased data then leaves items, backups and directories.
+
+use std::fs;
+use std::path::Path;
+use std::time::Duration;
+
+use serde_json::{Value, json};
+
+use crate::backups::{back_up, lose, restore};
+use crate::conflict::control_links_of_c;
+use crate::support::{
+    CliRun, Cluster, Consumer, Distance, Region, RespClient, eventually, item, listen_for_redis,
+};
+
+const PRUNED: &str = "tombolo_conflicts_pruned_total";
+
+fn conflicts(region: &Region, table: &str) -> usize {
+    let page = region.call("GET", &format!("/v1/conflicts?limit=1000&table={table}"), None);
+    page.expect(200)["conflicts"].as_array().unwrap().len()
+}
+
+fn alter(region: &Region, table: &str, change: &Value) -> Value {
+    region.call("PATCH", &format!("/v1/tables/{table}"), Some(change)).expect(200)
+}
+
+/// Lets `a` and then `c` write concurrently.
+fn contend(cluster: &Cluster, write: impl Fn(&Region)) {
+    cluster.converge();
+    control_links_of_c(cluster, "pause");
+    write(cluster.at("a"));
+    write(cluster.at("c"));
+    control_links_of_c(cluster, "resume");
+    cluster.converge();
+}
+
+fn await_pruning(regions: &[&Region], table: &str) {
+    for region in regions {
+        eventually("the conflicts are pruned", || conflicts(region, table) == 0);
+    }
+}
+
+/// Returns true if a file in or below `path` contains `text`.
+fn holds(path: &Path, text: &str) -> bool {
+    if path.is_dir() {
+        return fs::read_dir(path).unwrap().any(|entry| holds(&entry.unwrap().path(), text));
+    }
+    let bytes = fs::read(path).unwrap();
+    bytes.utf8_chunks().any(|chunk| chunk.valid().contains(text))
+}
+
+#[test]
+fn one_region_prunes_each_table_by_its_own_retention() {
+    let cluster = Cluster::start_with(Distance::None, &listen_for_redis);
+    let [a, b, c] = cluster.all();
+    let tables = ["carts", "orders", "votes"];
+    for table in tables.into_iter().chain(["kept"]) {
+        a.define(table, "register");
+    }
+    assert_eq!(RespClient::to(a).ask("SET first 1"), "OK");
+    contend(&cluster, |region| {
+        for table in tables.into_iter().chain(["kept"]) {
+            region.put(table, "k?ttl_ms=3600000", region.name.as_str());
+        }
+        assert_eq!(RespClient::to(region).ask(&format!("SET k {} EX 3600", region.name)), "OK");
+    });
+    let home = json!({"mode": "leader_follower", "home": "b", "acks": "semi_sync"});
+    alter(a, "orders", &json!({"strategy": home}));
+    alter(a, "votes", &json!({"strategy": {"mode": "quorum"}}));
+    cluster.converge();
+    let read = |table| c.call("GET", &item(table, "k"), None).expect(200);
+    let tables = ["carts", "orders", "votes", "redis-0"];
+    let before = tables.map(read);
+    let mut watcher = RespClient::to(c);
+    assert_eq!(watcher.ask("WATCH k"), "OK");
+    let mut consumer = Consumer::from_now(c);
+
+    let altered = CliRun::at(c, &["tables", "alter", "carts", "--conflict-retention", "1s"]);
+    assert!(altered.expect(0).out.contains("CONFLICT RETENTION"));
+    for table in tables {
+        assert_eq!(alter(c, table, &json!({"conflict_retention_s": 1}))["conflict_retention_s"], 1);
+    }
+    for (table, before) in tables.into_iter().zip(&before) {
+        await_pruning(&cluster.all(), table);
+        for member in ["value", "expires_at", "written_at", "written_in"] {
+            assert_eq!(read(table)[member], before[member], "{table}");
+        }
+    }
+    assert_eq!(conflicts(a, "kept"), 1);
+    eventually("each conflict is counted once", || {
+        [a, b, c].map(|region| region.metric(PRUNED).to_string()) == ["3", "1", "0"]
+    });
+    assert_eq!(consumer.catch_up(c, "table=carts"), ["carts/k"]);
+    assert_eq!(consumer.items["carts/k"], before[0]["value"]);
+
+    let version = format!("\"{}\"", before[0]["version"].as_str().unwrap());
+    let written = c.client().send("PUT", &item("carts", "k"), &[("If-Match", &version)], b"1");
+    written.unwrap().expect(200);
+    watcher.ask("MULTI; SET k watched; EXEC");
+    assert_eq!(c.value("redis-0", "k"), "watched");
+    let reset = alter(a, "carts", &json!({"conflict_retention_s": null}));
+    assert_eq!(reset.get("conflict_retention_s"), None);
+}
+
+#[test]
+fn the_next_member_prunes_many_pages_while_the_first_is_away() {
+    let mut cluster = Cluster::start();
+    cluster.at("a").define("cache", "register");
+    let writes = (0..2_500).map(|nth| json!({"table": "cache", "key": nth.to_string(), "put": 1}));
+    let writes: Vec<_> = writes.collect();
+    contend(&cluster, |region| {
+        for batch in writes.chunks(500) {
+            region.call("POST", "/v1/batch", Some(&json!({"writes": batch}))).expect(200);
+        }
+    });
+    cluster.at_mut("a").stop();
+    let [_, b, c] = cluster.all();
+    let altered = b.call("PATCH", "/v1/tables/cache", Some(&json!({"conflict_retention_s": 1})));
+    assert_eq!(altered.expect(503)["code"], "definition_pending");
+    await_pruning(&[b, c], "cache");
+    eventually("b has counted them", || b.metric(PRUNED) >= 2_500.0);
+    assert!(c.metric(PRUNED) < 1.0);
+    cluster.at_mut("a").start();
+    cluster.converge();
+    assert_eq!(conflicts(cluster.at("a"), "cache"), 0);
+}
+
+/// Follows docs/operating/erase-personal-data.md.
+#[test]
+fn erased_data_leaves_conflicts_and_backups_and_then_a_restored_directory() {
+    const SECRET: &str = "Quince Lane";
+    let backups = tempfile::tempdir().unwrap();
+    let mut cluster = Cluster::start_with(Distance::None, &|settings| {
+        settings.items.removals_forgotten_every = Duration::from_millis(100);
+        settings.backup.directory = backups.path().to_str().unwrap().parse().unwrap();
+    });
+    let [a, ..] = cluster.all();
+    a.define("people", "register");
+    contend(&cluster, |region| region.put("people", "ann", format!("{SECRET} {}", region.name)));
+    a.call("DELETE", &item("people", "ann"), None).expect(204);
+    let earlier = backups.path().join("earlier");
+    back_up(a, &earlier);
+    assert!(holds(&earlier, SECRET), "the conflict holds the lost value");
+
+    alter(a, "people", &json!({"conflict_retention_s": 1}));
+    await_pruning(&cluster.all(), "people");
+    let feed = a.call("GET", "/v1/changes?table=people", None).text();
+    assert!(feed.contains("ann") && !feed.contains(SECRET), "{feed}");
+    let later = backups.path().join("later");
+    back_up(a, &later);
+    assert!(!holds(&later, SECRET));
+
+    cluster.at_mut("a").stop();
+    assert!(holds(&cluster.at("a").data_dir, SECRET), "the journal holds the writes");
+    cluster.at_mut("a").start();
+    lose(&mut cluster, "a");
+    restore(cluster.at("a"), &later).expect(0);
+    cluster.at_mut("a").start();
+    cluster.converge();
+    cluster.at_mut("a").stop();
+    assert!(!holds(&cluster.at("a").data_dir, SECRET));
+}

@@ -1,0 +1,228 @@
+//! A pruning ends the conflicts of an item that nobody has written for their whole retention.
+//!
+//! Two regions write a cart, and the application then deletes it. The losing address would stay for ever, because
+//! only a write prunes. So one region authors a delta that replaces the losing writes and writes no value. It is an
+//! ordinary delta, which every release joins. It cannot win over a concurrent write, or lose to one.
+//!
+//! Siblings and revisions are no losing writes, and stay. So do restored values; see [`super::prune`].
+
+use core::iter::zip;
+use std::sync::Arc;
+
+use tombolo_causality::{Dot, HybridTimestamp, VersionVector};
+use tombolo_datatypes::{Delta, ItemState, Path, RedisState, Restoration, WriteId};
+use tombolo_resolvers::{Resolver, VisibleItem};
+
+use super::expiry::has_wholly_expired;
+use super::prepare::{ALWAYS_FITTING_BYTES, Prepared};
+use super::write::{Entry, ITEM_BYTES};
+use super::{Decided, Leader, PerItem, WriteCommand, WriteRefusal, prune};
+use crate::{Catalog, ItemKey, TableShape};
+
+/// The planned delta for one idle item. Planning takes as long as the item is, so the leader leaves it to its caller.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Pruning {
+    item: ItemKey,
+    /// The only version of the item for which the plan holds.
+    version: VersionVector,
+    delta: Delta,
+    conflicts: usize,
+    needs_all_members: bool,
+}
+
+/// A change that prunes idle items.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Pruned {
+    /// The change, and the items after it.
+    pub decided: Decided,
+    /// The number of conflicts that it ends.
+    pub conflicts: usize,
+}
+
+impl Pruning {
+    /// The first protocol whose releases prune idle items. Earlier ones only apply such changes.
+    pub const FIRST_PROTOCOL: u8 = 5;
+
+    /// The size of the prunings in one change, and of the list of writes that one of them ends. It leaves room for
+    /// the last step of a plan in a change that fits any frame.
+    pub const BYTES_MAX: usize = 512 << 10;
+
+    /// Returns true if the items of `table` can have conflicts that end by age.
+    pub fn covers(table: &TableShape) -> bool {
+        !table.resolver.keeps_siblings()
+            && !table.data_type.is_synced()
+            && Delta::empty(table.data_type).is_some()
+    }
+
+    /// Plans the pruning of `item`, if all changes to it are `expired` and it has a conflict to end. Collection
+    /// takes an item whose deadline has passed at `now_ms`.
+    pub fn plan(
+        catalog: &Catalog,
+        item: &ItemKey,
+        state: &ItemState,
+        expired: &VersionVector,
+        now_ms: u64,
+    ) -> Option<Self> {
+        let table = &catalog.by_id(&item.table)?.shape;
+        let is_idle = expired.descends(state.context());
+        if !is_idle || !Self::covers(table) || has_wholly_expired(state, now_ms) {
+            return None;
+        }
+        let resolver = table.resolver.resolver();
+        let mut state = state.clone();
+        state.collect_tombstones(catalog.horizon_in(&item.table));
+        let (delta, after) = pruning_delta(resolver, &state)?;
+        // The increments of a Redis key can depend on a losing write. Such a key keeps its conflicts.
+        if !looks_alike(resolver, &state, &after) {
+            return None;
+        }
+        let left = resolver.all_conflicts(&after).len();
+        let conflicts = resolver.all_conflicts(&state).len().saturating_sub(left);
+        let needs_all_members = delta.deadline.is_some() && state.register().is_none()
+            || state.redis().is_some_and(RedisState::has_hidden_kinds);
+        let version = state.context().clone();
+        Some(Self { item: item.clone(), version, delta, conflicts, needs_all_members })
+    }
+
+    /// Returns the item.
+    pub fn item(&self) -> &ItemKey {
+        &self.item
+    }
+
+    /// Estimates from above what it adds to a change.
+    pub fn bytes(&self) -> usize {
+        ITEM_BYTES + self.item.key.as_str().len() + self.delta.bytes()
+    }
+
+    /// Returns true if it could change the effect of a concurrent write, and so waits while a member is away.
+    ///
+    /// The delta repeats the item's deadline, and a merged value takes the latest of concurrent ones. And the hidden
+    /// kind of a Redis key is restored without a copy.
+    pub fn needs_all_members(&self) -> bool {
+        self.needs_all_members
+    }
+}
+
+/// Returns the delta that ends the conflicts of `state`, and the state after it.
+fn pruning_delta(resolver: &dyn Resolver, state: &ItemState) -> Option<(Delta, ItemState)> {
+    let may_be_undone =
+        |restored: &Restoration<'_>| state.outcome(restored.element, &restored.by.dot).is_some();
+    let mut delta = match state.redis().filter(|key| key.has_hidden_kinds()) {
+        // An undo could show the hidden kind again.
+        Some(_) if state.restorations().iter().any(may_be_undone) => return None,
+        Some(key) => key.clear_hidden_kinds(),
+        None => Delta::empty(state.data_type())?,
+    };
+    let exists = resolver.visible(state).exists();
+    if let Some(at_ms) = if exists { resolver.deadline(state) } else { state.collectable_at() } {
+        delta.set_deadline(state, at_ms);
+    }
+    // A losing container of a document becomes a conflict once the writes beneath it are gone.
+    let bytes_max = Pruning::BYTES_MAX.saturating_add(delta.bytes());
+    let mut after = state.clone();
+    let mut joined_bytes = None;
+    while delta.bytes() < bytes_max {
+        prune::prune_all(resolver, &after, &mut delta, bytes_max);
+        if let Some(document) = after.document() {
+            document.clean_up(&mut delta);
+        }
+        if joined_bytes.replace(delta.bytes()) == Some(delta.bytes()) {
+            break;
+        }
+        after = dry_run(resolver, state, &delta)?;
+    }
+    let (path, dot) = first_pruned(resolver, state, &delta)?;
+    delta.mark_as_pruning(path, dot);
+    Some((delta, after))
+}
+
+/// Returns a losing or covered write that `delta` replaces.
+fn first_pruned<'a>(
+    resolver: &dyn Resolver,
+    state: &'a ItemState,
+    delta: &Delta,
+) -> Option<(Option<&'a Path>, Dot)> {
+    let lost = resolver.all_conflicts(state).into_iter();
+    let lost = lost.map(|lost| (lost.element, lost.lost.written.dot));
+    let settled = state.decisions().into_iter().map(|mark| (mark.element, mark.written.dot));
+    lost.chain(settled).find(|(path, dot)| delta.superseded(*path).binary_search(dot).is_ok())
+}
+
+/// Applies `delta` to a copy of `state`, as the latest possible change of one of its writers.
+fn dry_run(resolver: &dyn Resolver, state: &ItemState, delta: &Delta) -> Option<ItemState> {
+    let (writer, _) = state.context().iter().next()?;
+    let written = WriteId { stamp: HybridTimestamp::MAX, dot: Dot::new(writer, u64::MAX) };
+    let mut after = state.clone();
+    resolver.join(&mut after, written, delta);
+    Some(after)
+}
+
+/// Returns true if readers find the same value and the same deadline in both states.
+fn looks_alike(resolver: &dyn Resolver, before: &ItemState, after: &ItemState) -> bool {
+    let shown = |state: &ItemState| match resolver.visible(state) {
+        VisibleItem::Value(value, _) => Some((value.to_json(), resolver.deadline(state))),
+        VisibleItem::Absent | VisibleItem::Siblings(_) => None,
+    };
+    shown(before) == shown(after)
+}
+
+impl Leader {
+    /// Makes one change of the `prunings` of one table, without those whose items have changed since their plan.
+    /// Returns `None` if none is left.
+    ///
+    /// `states` has the current state of each item, and `command` the clock and the commit point. The caller has
+    /// ruled out [`Self::is_fenced`].
+    pub fn prune(
+        &mut self,
+        now_ms: u64,
+        command: &WriteCommand,
+        prunings: Vec<Pruning>,
+        states: &[Option<Arc<ItemState>>],
+    ) -> Result<Option<Pruned>, WriteRefusal> {
+        if !self.is_member() {
+            return Err(WriteRefusal::NotAMember);
+        }
+        let mut entries = PerItem::new();
+        let mut conflicts = 0;
+        for (pruning, state) in zip(prunings, states) {
+            let ended = pruning.conflicts;
+            let state = state.as_deref();
+            if let Some(prepared) = state.and_then(|it| self.prepare_pruning(pruning, it, command))
+            {
+                entries.push(Entry::Write(prepared, 0));
+                conflicts += ended;
+            }
+        }
+        if entries.is_empty() {
+            return Ok(None);
+        }
+        Ok(Some(Pruned { decided: self.conclude(now_ms, command, entries)?, conflicts }))
+    }
+
+    fn prepare_pruning(
+        &self,
+        Pruning { item, version, delta, .. }: Pruning,
+        state: &ItemState,
+        command: &WriteCommand,
+    ) -> Option<Prepared> {
+        let table = &self.catalog().by_id(&item.table)?.shape;
+        let mut state = state.clone();
+        state.collect_tombstones(self.catalog().horizon_in(&item.table));
+        let now_ms = self.catalog().expiry_ms(command.clock_ms);
+        let bytes_max = self.item_limits().change_bytes_max.max(ALWAYS_FITTING_BYTES);
+        // The table may have moved to a custom resolver, whose inputs the losing writes are now.
+        let is_current = Pruning::covers(table)
+            && *state.context() == version
+            && !has_wholly_expired(&state, now_ms);
+        (is_current && delta.bytes() <= bytes_max).then(|| Prepared {
+            item,
+            existed: table.resolver.resolver().exists_at(&state, now_ms),
+            state,
+            delta,
+            resolver: table.resolver,
+            is_put: false,
+            returns_value: false,
+            settlement: None,
+        })
+    }
+}
