@@ -17,6 +17,7 @@ mod pruner;
 mod staleness;
 mod sweep;
 mod texts;
+mod transfers;
 mod waits;
 
 use std::net::SocketAddr;

@@ -14,7 +14,7 @@ use crate::events::{Events, ObservedEvent};
 use crate::network::RegionIndex;
 
 /// The message prefix and the substring of the fields that identify each path.
-const PATH_PATTERNS: [(&str, &str, PathKind); 36] = [
+const PATH_PATTERNS: [(&str, &str, PathKind); 40] = [
     ("the database has all writes", "", PathKind::IncarnationInherited),
     ("the database lacks earlier writes", "", PathKind::RollbackNoticed),
     ("home region is taking over", "Unplanned", PathKind::FailoverSeen),
@@ -34,6 +34,10 @@ const PATH_PATTERNS: [(&str, &str, PathKind); 36] = [
     ("state transfer started", "", PathKind::CatchUpBegun),
     ("state transfer failed; retrying", "", PathKind::CatchUpWaited),
     ("state transfer aborted", "", PathKind::CatchUpBrokenOff),
+    ("spooling the donor's log", "", PathKind::SpoolBegun),
+    ("the peer's state transfer has outlasted the journal", "", PathKind::JournalOutlasted),
+    ("applied the spool of the state transfer", "", PathKind::SpoolReplayed),
+    ("cannot spool the donor's log", "", PathKind::SpoolClosed),
     ("state transfer finished", "", PathKind::CaughtUp),
     ("no region holds these changes", "", PathKind::GivenUp),
     ("copying a snapshot before serving", "", PathKind::TakenBackFirst),

@@ -24,6 +24,7 @@ pub struct Tuning {
     pub(crate) batch_bytes: usize,
     pub(crate) window_bytes_max: usize,
     pub(crate) held_back_bytes_max: usize,
+    pub(crate) spool_bytes_max: u64,
     pub(crate) segment_bytes: u64,
     pub(crate) journal_bytes_max: u64,
     pub(crate) seal_bytes: usize,
@@ -214,6 +215,7 @@ impl WorldPlan {
                 batch_bytes: 4_096,
                 window_bytes_max: 32_768,
                 held_back_bytes_max: 524_288,
+                spool_bytes_max: 64 << 20,
                 segment_bytes: 16_384,
                 journal_bytes_max: 64 << 20,
                 seal_bytes: 16_384,
@@ -276,6 +278,7 @@ impl WorldPlan {
         tuning.replay_bytes = tuning.seal_bytes * 4;
         tuning.sync_us = random.pick([100, 200, 2_000, 20_000]);
         tuning.materialize_us = random.pick([1_000, 20_000, 200_000]);
+        tuning.spool_bytes_max = random.pick([512, 64 << 20, 64 << 20]);
         plan
     }
 

@@ -12,6 +12,7 @@ mod links;
 mod step;
 mod stock;
 mod strategies;
+mod transfers;
 
 pub(crate) use self::step::{ItemCall, Step};
 use crate::coverage::{Coverage, FaultKind, PathKind};
@@ -36,7 +37,10 @@ impl Scenario {
     /// Returns all scenarios.
     pub fn all() -> impl Iterator<Item = &'static Self> {
         let workloads = [strategies::ALL, application::ALL, stock::ALL, databases::ALL];
-        [disks::ALL, links::ALL, cluster::ALL].into_iter().chain(workloads).flatten()
+        [disks::ALL, links::ALL, transfers::ALL, cluster::ALL]
+            .into_iter()
+            .chain(workloads)
+            .flatten()
     }
 
     /// Returns the scenario of that name.

@@ -4,6 +4,7 @@
 //! view atomically. A reader sees one consistent state for as long as it holds a view.
 
 mod contested;
+mod counting;
 mod fetch;
 mod index;
 mod listing;

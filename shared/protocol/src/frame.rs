@@ -21,7 +21,7 @@ use serde::{Deserialize, Serialize};
 use tombolo_agreement::Packet;
 use tombolo_causality::{Dot, RegionId, ReplicaId, VersionVector};
 use tombolo_replication::reconciler::{Compare, Compared, Offer, Offered};
-use tombolo_replication::state_transfer::{Pull, Pulled};
+use tombolo_replication::state_transfer::{Pull, PullAll, Pulled, TransferProgress};
 use tombolo_replication::{RunningHash, StreamPosition};
 
 pub use self::codec::{FRAME_HEADER_BYTES, FrameError, FrameHeader, decode_frame, encode_frame};
@@ -136,6 +136,21 @@ pub enum Frame {
     Pull(Pull),
     /// The response to a pull.
     Pulled(Pulled),
+    /// A request for a stream of parts, since
+    /// [`Protocols::WITH_STREAMED_TRANSFER`](crate::Protocols::WITH_STREAMED_TRANSFER), like the next three.
+    PullAll(PullAll),
+    /// A request that the donor send batches of all streams, until the connection ends.
+    Follow {
+        /// The changes that are not wanted.
+        after: VersionVector,
+    },
+    /// A streaming donor is alive.
+    Counted {
+        /// The number of items and idempotency records in its state, once it has counted them.
+        items: Option<u64>,
+    },
+    /// The progress of the sender's own state transfer, or `None` once that has ended.
+    TransferProgress(Option<TransferProgress>),
     /// The sender's log no longer holds the changes that the peer lacks, so the peer needs a state transfer.
     OutOfLog {
         /// The stream.

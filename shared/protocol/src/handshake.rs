@@ -47,6 +47,9 @@ impl Protocols {
     /// The first protocol in which an [acknowledgement](crate::Frame::Acknowledge) may omit entries.
     pub const WITH_SHORT_ACKNOWLEDGEMENTS: u8 = 5;
 
+    /// The first protocol in which a donor [streams](crate::Frame::PullAll) its state and its log.
+    pub const WITH_STREAMED_TRANSFER: u8 = 5;
+
     /// Refuses a region that cannot read what `gate` lets into the log.
     pub fn require(region: RegionId, protocol: u8, gate: Gate) -> Result<(), HandshakeRefusal> {
         let needed = gate.protocol();

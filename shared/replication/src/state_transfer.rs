@@ -12,13 +12,16 @@
 //! the first join until it has applied every change that the parts have seen. It persists this goal before it
 //! joins a part that depends on it.
 //!
-//! The recipient pulls the next part while it joins the previous one.
+//! A donor of protocol 5 streams the parts, so that the link's bandwidth is the limit. An earlier one answers one
+//! pull in each round trip. Parts that arrive during a merge share the next one.
 
 mod ahead;
 pub mod coordinator;
 mod donor;
 mod horizon_check;
 mod messages;
+mod progress;
+mod received;
 #[cfg(test)]
 mod tests;
 mod truncations;
@@ -31,8 +34,10 @@ pub use self::ahead::furthest_ahead;
 pub use self::donor::Donor;
 pub use self::horizon_check::HorizonCheck;
 pub use self::messages::{
-    CausalBound, PartContent, PartSelector, Pull, Pulled, RecordPosition, StateHead,
+    CausalBound, PartContent, PartSelector, Pull, PullAll, Pulled, RecordPosition, StateHead,
 };
+pub use self::progress::{TransferPhase, TransferProgress};
+use self::received::ReceivedParts;
 pub use self::truncations::EndOfLog;
 use crate::reconciler::{Span, UnexpectedResponse};
 use crate::{Exceptions, Streams};
@@ -57,6 +62,8 @@ pub enum Input {
 pub enum Output {
     /// Network: send this request to the donor.
     Pull(Pull),
+    /// Network: ask the donor to stream all remaining parts.
+    PullAll(PullAll),
     /// Storage: persist the goal before any later action. The region must reach it before serving.
     Persist(TransferGoal),
     /// Leader: merge these items, idempotency records or tables.
@@ -91,6 +98,17 @@ enum Stage {
     Done,
 }
 
+/// The way in which the parts are requested on the current connection.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Pace {
+    /// Each part needs a pull, because the donor is not known to stream.
+    OneByOne,
+    /// The next request can ask for all parts.
+    CanStream,
+    /// The donor sends all parts unasked.
+    Streaming,
+}
+
 /// The recipient's state machine for a transfer from one donor.
 #[derive(Debug)]
 pub struct StateTransfer {
@@ -98,9 +116,12 @@ pub struct StateTransfer {
     persisted: TransferGoal,
     head: Option<StateHead>,
     wanted: VecDeque<PartSelector>,
+    /// The number and the selector of the next part. It is set until the last part has arrived.
     pulling: Option<(u64, PartSelector)>,
-    /// A received part that waits to be merged.
-    ready: Option<(PartContent, Option<Span>)>,
+    pace: Pace,
+    ready: ReceivedParts,
+    /// The items and idempotency records that have arrived.
+    received: u64,
     is_merging: bool,
     stage: Stage,
     requests: u64,
@@ -117,7 +138,9 @@ impl StateTransfer {
             head: None,
             wanted: wanted.into_iter().collect(),
             pulling: None,
-            ready: None,
+            pace: Pace::OneByOne,
+            ready: ReceivedParts::default(),
+            received: 0,
             is_merging: false,
             stage,
             requests: 0,
@@ -151,6 +174,26 @@ impl StateTransfer {
     /// Returns true if the donor has not sent its first part yet.
     pub fn awaits_head(&self) -> bool {
         self.head.is_none()
+    }
+
+    /// Returns true until the last part has arrived.
+    pub fn awaits_parts(&self) -> bool {
+        self.pulling.is_some()
+    }
+
+    /// Returns false while enough parts wait for their merge. The caller then reads no more.
+    pub fn has_room(&self) -> bool {
+        self.ready.has_room()
+    }
+
+    /// Returns true if the donor streams on the current connection.
+    pub fn can_stream(&self) -> bool {
+        self.pace != Pace::OneByOne
+    }
+
+    /// Records that a connection has opened or closed, and whether the donor now streams.
+    pub fn set_can_stream(&mut self, can_stream: bool) {
+        self.pace = if can_stream { Pace::CanStream } else { Pace::OneByOne };
     }
 
     /// Returns the initial actions.
@@ -195,21 +238,29 @@ impl StateTransfer {
             return;
         }
         if !self.is_merging
-            && let Some((content, span)) = self.ready.take()
+            && let Some((content, span)) = self.ready.pop()
         {
             self.is_merging = true;
             self.persist(out);
             out.push(Output::Merge { content, span });
         }
         if self.pulling.is_none()
-            && self.ready.is_none()
             && let Some(part) = self.wanted.pop_front()
         {
             self.requests += 1;
             self.pulling = Some((self.requests, part.clone()));
-            out.push(Output::Pull(Pull { request: self.requests, part }));
+            let request = self.requests;
+            match self.pace {
+                Pace::OneByOne => out.push(Output::Pull(Pull { request, part })),
+                Pace::CanStream => {
+                    self.pace = Pace::Streaming;
+                    let parts = [part].into_iter().chain(self.wanted.iter().cloned()).collect();
+                    out.push(Output::PullAll(PullAll { request, parts }));
+                }
+                Pace::Streaming => {}
+            }
         }
-        let is_over = self.pulling.is_none() && self.ready.is_none() && !self.is_merging;
+        let is_over = self.pulling.is_none() && !self.is_merging;
         if is_over && let Some(head) = self.head.take() {
             self.stage = Stage::Adopting;
             out.push(Output::Adopt(head));
@@ -224,51 +275,30 @@ impl StateTransfer {
     }
 
     fn pulled(&mut self, pulled: Pulled) -> Result<(), UnexpectedResponse> {
-        let unexpected = UnexpectedResponse { what: "a snapshot part" };
         let Pulled { request, until, content, is_last } = pulled;
-        let (expected, part) = self.pulling.take().ok_or(unexpected)?;
-        if expected != request {
-            return Err(unexpected);
+        let expected = self.pulling.take().filter(|(expected, _)| *expected == request);
+        let (_, mut part) = expected.ok_or(PartSelector::MISMATCH)?;
+        if let Some(rest) = part.split_after(&content, is_last)? {
+            self.wanted.push_front(rest);
         }
-        let mut whole = None;
-        let rest = match (part, &content) {
-            (PartSelector::StateHead, PartContent::StateHead(head)) => {
+        let mut span = None;
+        match (part, &content) {
+            (_, PartContent::StateHead(head)) => {
                 let tables =
                     head.catalog.iter().map(|table| PartSelector::Items(Span::of(table.id)));
                 self.wanted.extend(tables);
                 self.wanted.push_back(PartSelector::Requests { after: None });
                 self.head = Some(head.clone());
-                None
             }
-            (PartSelector::Items(mut span), PartContent::Items { table, items, .. }) => {
-                let are_within = items.iter().all(|(key, _)| span.contains(key));
-                if *table != span.table || !are_within {
-                    return Err(unexpected);
-                }
-                let last = items.last().map(|(key, _)| key).filter(|_| !is_last);
-                let rest = last.and_then(|last| span.split_after(last)).map(PartSelector::Items);
-                whole = Some(span);
-                if is_last { None } else { Some(rest.ok_or(unexpected)?) }
+            (PartSelector::Items(covered), PartContent::Items { items, .. }) => {
+                self.received += items.len() as u64;
+                span = Some(covered);
             }
-            // The table was dropped meanwhile. The log delivers the drop.
-            (PartSelector::Items(_), PartContent::NoSuchTable) => None,
-            (PartSelector::Requests { after }, PartContent::Requests(records)) => {
-                let mut positions = records.iter().map(RecordPosition::of);
-                if !positions.clone().is_sorted() || positions.clone().any(|at| Some(at) <= after) {
-                    return Err(unexpected);
-                }
-                let rest = positions
-                    .next_back()
-                    .map(|after| PartSelector::Requests { after: Some(after) });
-                if is_last { None } else { Some(rest.ok_or(unexpected)?) }
-            }
-            _ => return Err(unexpected),
-        };
-        if let Some(rest) = rest {
-            self.wanted.push_front(rest);
+            (_, PartContent::Requests(records)) => self.received += records.len() as u64,
+            _ => {}
         }
         self.goal.seen.join(&until);
-        self.ready = Some((content, whole));
+        self.ready.push(content, span);
         Ok(())
     }
 }

@@ -43,6 +43,8 @@ impl Node {
     ) -> Result<Self, StartError> {
         let pause: fn(&Lease, _) = if is_simulated() { |_, _| {} } else { Lease::await_renewal };
         let options = LeaseOptions { duration: settings.storage.lease, now: clock::instant, pause };
+        // This node may have died as the holder, and need not become it again.
+        tombolo_storage::Spool::remove_files(&*directory);
         let candidate = Candidate::new(Arc::clone(&database), directory, options)?;
         let status =
             Status { id: new_id()?, is_used: false, has_connected: false, holder: Ok(None) };

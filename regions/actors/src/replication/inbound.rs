@@ -276,6 +276,8 @@ impl InboundConnection {
         let peer = self.link.peer;
         let (mut acknowledged, mut announcer) =
             (VersionVector::new(), QuarantineAnnouncer::default());
+        let reads_progress = self.protocol >= Protocols::WITH_STREAMED_TRANSFER;
+        let mut reported_progress = None;
         let mut pacer = FramePacer::default();
         let mut keepalive = pin!(sleep(Duration::ZERO));
         let mut bytes_read = 0;
@@ -290,6 +292,10 @@ impl InboundConnection {
                     Some(frame) => Some(frame),
                     None => return ConnectionError::Replaced,
                 },
+                progress = self.transfer.progress_after(reported_progress), if reads_progress => {
+                    reported_progress = progress;
+                    Some(Frame::TransferProgress(progress))
+                }
                 () = echo.heartbeat.notified() => None,
                 () = &mut keepalive => {
                     keepalive.set(sleep(self.silence_max / 3));

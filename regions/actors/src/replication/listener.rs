@@ -27,7 +27,7 @@ use crate::peers::forwarding::{ForwardHandlers, ForwardServer};
 use crate::peers::links::{Link, Links};
 use crate::recovery::duplicate_process::still_runs;
 use crate::recovery::forks::serve_history;
-use crate::recovery::state_transfer::DonorSession;
+use crate::recovery::state_transfer::{DonorSession, LogSource};
 use crate::recovery::verification::{self, LocalData};
 use crate::replication::inbound::InboundConnection;
 use crate::status::membership_view::MembershipView;
@@ -79,6 +79,9 @@ pub(crate) struct ListenerLimits {
     pub(crate) duplicate_wait: Duration,
     pub(crate) silence_max: Duration,
     pub(crate) frame_bytes_max: usize,
+    pub(crate) batch_bytes: usize,
+    pub(crate) window_bytes_max: usize,
+    pub(crate) compression_level: i32,
     pub(crate) forwards_in_flight_max: usize,
     pub(crate) forward_bytes_max: usize,
     pub(crate) forward_timeout_max: Duration,
@@ -286,9 +289,20 @@ impl ReplicationListener {
         mut writer: FrameWriter,
     ) -> Ended {
         let open = self.welcome_if_ready(&caller, &mut writer).await?;
-        let (local_data, silence_max) = (open.local_data, self.limits.silence_max);
+        let ListenerLimits {
+            batch_bytes, window_bytes_max, compression_level, silence_max, ..
+        } = self.limits;
+        let log = LogSource {
+            journal: self.journal.clone(),
+            views: Arc::clone(&self.views),
+            batch_bytes,
+            window_bytes_max,
+            compression_level,
+        };
         let Caller { link, protocol, .. } = caller;
-        Ok(DonorSession { link, protocol, local_data, silence_max }.run(reader, writer).await)
+        let session =
+            DonorSession { link, protocol, local_data: open.local_data, log, silence_max };
+        Ok(session.run(reader, writer).await)
     }
 
     /// Welcomes a caller whether the region is open or not.

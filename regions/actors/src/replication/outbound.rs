@@ -9,6 +9,7 @@ mod heartbeats;
 mod pending_calls;
 
 use core::cell::Cell;
+use core::mem::replace;
 use core::pin::pin;
 use core::time::Duration;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -153,6 +154,7 @@ impl OutboundConnection {
             acknowledged: from_acknowledged,
             incoming: from_reader,
             publications: has_pubsub.then(|| self.links.pubsub.connect()),
+            is_peer_behind: false,
             announced_hold: (welcome.protocol >= Protocols::WITH_HOLDS).then_some(false),
             answered_us,
         };
@@ -243,6 +245,7 @@ impl ReceiveHalf<'_> {
                 Frame::Quarantined { dots } => {
                     self.link.record_quarantined(self.peer_replica, &dots);
                 }
+                Frame::TransferProgress(progress) => self.link.progress().transfer = progress,
                 frame => {
                     // The requester repeats a dropped request.
                     if self.to_sender.try_send(frame).is_err() {
@@ -269,6 +272,8 @@ struct SendHalf<'a> {
     publications: Option<PeerQueue>,
     /// The state of the hold on collection as the peer knows it, or `None` if its protocol has no holds.
     announced_hold: Option<bool>,
+    /// True while the peer is behind the journal. It may advance for long meanwhile, by its spool.
+    is_peer_behind: bool,
     answered_us: &'a Cell<u64>,
 }
 
@@ -372,11 +377,10 @@ impl SendHalf<'_> {
         while let Some(wanted) = output {
             output = match wanted {
                 Output::NeedsSnapshot { origin, after } => {
-                    tracing::warn!(
-                        peer = %outbound.link.peer,
-                        %origin,
-                        "the peer is behind the journal and needs a snapshot"
-                    );
+                    if !replace(&mut self.is_peer_behind, true) {
+                        let peer = outbound.link.peer;
+                        tracing::warn!(%peer, %origin, "the peer is behind the journal and needs a snapshot");
+                    }
                     self.write(outbound, &Frame::OutOfLog { origin, after }).await?;
                     None
                 }
@@ -395,7 +399,8 @@ impl SendHalf<'_> {
             }
         }
         outbound.link.traffic().in_flight_bytes = self.shipper.in_flight_bytes() as u64;
-        outbound.link.progress().needs_snapshot = self.shipper.needs_snapshot();
+        self.is_peer_behind = self.shipper.needs_snapshot();
+        outbound.link.progress().needs_snapshot = self.is_peer_behind;
         Ok(())
     }
 

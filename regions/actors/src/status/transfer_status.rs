@@ -1,11 +1,13 @@
-//! The transfer status tracks whether a state transfer is running, and which changes its items may reflect.
+//! The transfer status tracks whether a state transfer is running, its progress, and which changes its items may reflect.
 
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use tokio::sync::{Notify, mpsc};
-use tombolo_replication::state_transfer::{CausalBound, EndOfLog};
+use tombolo_replication::state_transfer::{CausalBound, EndOfLog, TransferProgress};
 use tombolo_storage::PendingTransfer;
+
+use crate::host::watch;
 
 /// The limit of waiting [`EndOfLog`] messages: one for each peer, and some more.
 const GAPS_MAX: usize = 64;
@@ -16,6 +18,10 @@ pub(crate) struct TransferStatus {
     knowledge: Mutex<TransferKnowledge>,
     gaps: mpsc::Sender<EndOfLog>,
     ended: Notify,
+    progress: watch::Sender<Option<TransferProgress>>,
+    spool_bytes: AtomicU64,
+    /// The copies of a peer's state that this process has begun.
+    copies: AtomicU64,
 }
 
 /// The basis of the answer to a starting region. One lock keeps both fields consistent.
@@ -39,6 +45,9 @@ impl TransferStatus {
                 knowledge: Mutex::new(TransferKnowledge { seen, starts: 0 }),
                 gaps,
                 ended: Notify::new(),
+                progress: watch::Sender::new(None),
+                spool_bytes: AtomicU64::new(0),
+                copies: AtomicU64::new(0),
             }),
             receiver,
         )
@@ -79,6 +88,40 @@ impl TransferStatus {
     /// Waits until a transfer has ended since the last call.
     pub(crate) async fn ended(&self) {
         self.ended.notified().await;
+    }
+
+    pub(crate) fn progress(&self) -> Option<TransferProgress> {
+        *self.progress.borrow()
+    }
+
+    pub(crate) fn set_progress(&self, next: Option<TransferProgress>) {
+        self.progress.send_if_modified(|progress| core::mem::replace(progress, next) != next);
+    }
+
+    /// Waits until the progress differs from `known`, and returns it. Cancel safe.
+    pub(crate) async fn progress_after(
+        &self,
+        known: Option<TransferProgress>,
+    ) -> Option<TransferProgress> {
+        // The sender lives as long as `self`.
+        self.progress.subscribe().wait_for(|progress| *progress != known).await.ok();
+        self.progress()
+    }
+
+    pub(crate) fn spool_bytes(&self) -> u64 {
+        self.spool_bytes.load(Ordering::Relaxed)
+    }
+
+    pub(crate) fn set_spool_bytes(&self, bytes: u64) {
+        self.spool_bytes.store(bytes, Ordering::Relaxed);
+    }
+
+    pub(crate) fn copies(&self) -> u64 {
+        self.copies.load(Ordering::Relaxed)
+    }
+
+    pub(crate) fn count_copy(&self) {
+        self.copies.fetch_add(1, Ordering::Relaxed);
     }
 
     pub(crate) fn locked(&self) -> MutexGuard<'_, TransferKnowledge> {

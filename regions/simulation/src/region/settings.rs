@@ -65,6 +65,7 @@ pub(crate) fn settings(env: &WorldEnv, region: RegionId) -> Settings {
     replication.frame_bytes_max = FRAME_BYTES_MAX;
     replication.window_bytes_max = tuning.window_bytes_max;
     replication.held_back_bytes_max = tuning.held_back_bytes_max;
+    replication.spool_bytes_max = tuning.spool_bytes_max;
     replication.definition_timeout = ms(tuning.call_ms_max);
     replication.forward_timeout = ms(tuning.call_ms_max);
     settings

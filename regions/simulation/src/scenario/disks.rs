@@ -99,9 +99,9 @@ pub(super) const ALL: &[Scenario] = &[
         name: "a donor that loses its directory",
         regions: 2,
         tune: |_| {},
-        // The recipient has merged parts whose changes then exist nowhere.
+        // The recipient has merged a part whose changes then exist nowhere.
         steps: &[
-            Ready, Wait(2_000), Inject(F::DirectoryLost, 1), Until(&[P::TakenBackFirst]), Wait(600),
+            Ready, Wait(2_000), Inject(F::DirectoryLost, 1), Until(&[P::TakenBackFirst, P::SpoolBegun]),
             Quiet, Inject(F::DirectoryLost, 0),
             Until(&[P::CatchUpWaited, P::CatchUpBrokenOff, P::GivenUp]),
         ],

@@ -1,7 +1,7 @@
 //! These tests run a few worlds as `tombolo simulate` does. `ops/check full` runs many more.
 
 use tombolo_simulation::{
-    FaultKind, Mutant, Scenario, WorldPlan, direct, known_seeds, run, shrink,
+    FaultKind, Mutant, PathKind, Scenario, WorldPlan, direct, known_seeds, run, shrink,
 };
 
 #[test]
@@ -77,5 +77,16 @@ fn regions_of_earlier_releases_are_upgraded_one_by_one() {
     for protocols in mixes {
         plan.first_protocols = protocols;
         assert_eq!(run(&plan).violation, None, "{protocols:?}");
+    }
+}
+
+#[test]
+fn a_simulated_transfer_outlasts_the_journals_and_takes_one_copy() {
+    let scenario = Scenario::named("a transfer that outlasts the journals").unwrap();
+    let outcome = run(&scenario.plan(1));
+    assert_eq!(outcome.violation, None);
+    let count = |wanted| outcome.coverage.paths().find(|(path, _)| *path == wanted).unwrap().1;
+    for path in [PathKind::CatchUpBegun, PathKind::JournalOutlasted, PathKind::SpoolReplayed] {
+        assert_eq!(count(path), 1, "{path}");
     }
 }

@@ -124,7 +124,7 @@ fn row_bytes(state: &ItemState) -> Result<usize, StorageError> {
     Ok(encode_row(state)?.len())
 }
 
-fn range(span: &Span) -> KeyRange {
+pub(super) fn range(span: &Span) -> KeyRange {
     let range = span.after.clone().map_or_else(KeyRange::all, |key| KeyRange::all().after(key));
     match &span.to {
         // Appending a zero byte gives the next possible key, which makes the bound inclusive.

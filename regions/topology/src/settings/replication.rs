@@ -37,6 +37,9 @@ section! {
         /// dropped and requested again.
         "held_back_bytes_max" held_back_bytes_max: usize [Bytes] = 256 << 20,
             range(64 << 10, 16 << 30);
+        /// The disk space for the changes that the cluster makes during this region's state transfer. If they
+        /// outgrow it and the peers' journals, the region copies the state again.
+        "spool_bytes_max" spool_bytes_max: u64 [Bytes] = 64 << 30, range(64 << 10, 16 << 40);
         /// The zstd level at which batches are compressed.
         "compression_level" compression_level: i32 [None] = 1, range(1, 19);
         /// How long a starting region waits for all peers to report which of its changes they have. After

@@ -9,6 +9,7 @@ use serde::Serialize;
 use serde_json::{Map, Value};
 use tombolo_actors::{MemberAnswer, MembershipReport};
 use tombolo_causality::RegionId;
+use tombolo_replication::state_transfer::TransferProgress;
 use tombolo_replication::{MemberAddress, MemberCommand};
 use tombolo_topology::settings::PeerAddress;
 
@@ -52,9 +53,36 @@ pub(crate) struct Member {
     unconfirmed_by: Vec<String>,
     /// True until it has caught up. It counts for no acknowledgement, quorum, bound or failover meanwhile.
     joining: bool,
+    /// The state transfer that it receives, if it is reachable.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    transfer: Option<Transfer>,
     /// After an addition: no region answers at the address, or a table's quorum needs every region.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     warnings: Vec<String>,
+}
+
+/// The progress of a state transfer.
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+struct Transfer {
+    /// The region whose state is copied.
+    donor: String,
+    /// `copying` the items and idempotency records, then `replaying` the changes that were made meanwhile.
+    phase: &'static str,
+    /// The items and records, or the changes, that this phase has finished.
+    done: u64,
+    /// Their estimated total. It is null until the donor has counted, and with a donor of an earlier release.
+    #[cfg_attr(test, schema(required))]
+    total: Option<u64>,
+    /// The estimated time until this phase ends. It is null unless the remaining work shrinks.
+    #[cfg_attr(test, schema(required))]
+    left_ms: Option<u64>,
+}
+
+impl From<TransferProgress> for Transfer {
+    fn from(TransferProgress { donor, phase, done, total, left_ms }: TransferProgress) -> Self {
+        Self { donor: donor.to_string(), phase: phase.name(), done, total, left_ms }
+    }
 }
 
 /// A former member.
@@ -87,6 +115,7 @@ pub(crate) fn list(cx: &ApiContext) -> HttpResponse {
     let listed = members.listed().iter().zip(&unconfirmed).map(|(member, unconfirmed)| Member {
         region: member.region.to_string(),
         replication: member.address.as_str().to_owned(),
+        transfer: cx.region.transfer_progress(member.region).map(Transfer::from),
         unconfirmed_by: names(unconfirmed),
         joining: members.is_joining(member.region),
         warnings: Vec::new(),
@@ -128,8 +157,10 @@ pub(crate) async fn add(
     let remedy = if joining { "repeat the call with the right address" } else { "remove it" };
     let unanswered = unanswered.map(|cause| format!("{cause}; start {region} there, or {remedy}"));
     let warnings: Vec<_> = unanswered.into_iter().chain(fragile_tables(cx)).collect();
+    let transfer = cx.region.transfer_progress(region).map(Transfer::from);
     let region = region.to_string();
-    let member = Member { region, replication, unconfirmed_by: Vec::new(), joining, warnings };
+    let member =
+        Member { region, replication, unconfirmed_by: Vec::new(), joining, transfer, warnings };
     Ok(with_warnings(cx.responses.serialize(status, &member), &member.warnings))
 }
 

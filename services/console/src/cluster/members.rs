@@ -4,7 +4,7 @@ use askama::Template;
 use serde::Deserialize;
 use serde_json::json;
 
-use super::model::{Agreement, Membership};
+use super::model::{Agreement, Membership, Transfer};
 use crate::backend::AdminCall;
 use crate::command::Command;
 use crate::context::Context;
@@ -145,6 +145,22 @@ pub(super) async fn promote(cx: &Context) -> PageResult {
 async fn or_form(outcome: PageResult, form: impl Future<Output = PageResult>) -> PageResult {
     let Err(error) = outcome else { return outcome };
     Rendered::refused(form.await, error)
+}
+
+impl Transfer {
+    fn describe(&self) -> String {
+        let Self { donor, phase, done, total, left_ms } = self;
+        let (work, noun) = match phase.as_str() {
+            "replaying" => ("Applying the changes made during the copy", "change"),
+            _ => ("Copying the state", "item"),
+        };
+        let amount = match total {
+            Some(total) => format!("{} of {}", format::count(*done), format::counted(*total, noun)),
+            None => format::counted(*done, noun),
+        };
+        let left = left_ms.map(|ms| format!(", about {} left", format::duration_ms(ms)));
+        format!("{work} from {donor}: {amount}{}", left.unwrap_or_default())
+    }
 }
 
 fn role(agreement: &Agreement, region: &str) -> &'static str {

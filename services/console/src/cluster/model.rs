@@ -27,6 +27,17 @@ pub(super) struct Member {
     pub(super) unconfirmed_by: Vec<String>,
     #[serde(default)]
     pub(super) joining: bool,
+    pub(super) transfer: Option<Transfer>,
+}
+
+/// The state transfer that a member receives.
+#[derive(Debug, Deserialize)]
+pub(super) struct Transfer {
+    pub(super) donor: String,
+    pub(super) phase: String,
+    pub(super) done: u64,
+    pub(super) total: Option<u64>,
+    pub(super) left_ms: Option<u64>,
 }
 
 #[derive(Debug, Deserialize)]

@@ -78,3 +78,23 @@ fn removal_and_promotion_need_the_typed_name() {
         assert_eq!(mock.changes(), ["DELETE /v1/members/eu-west?lost=true"]);
     });
 }
+
+#[test]
+fn the_members_page_shows_the_progress_of_a_state_transfer() {
+    run(async {
+        let mock = Mock::healthy();
+        for (transfer, shown) in [
+            (
+                json!({"donor": "x", "phase": "copying", "done": 1200, "total": 5000, "left_ms": 90_000}),
+                "Copying the state from x: 1,200 of 5,000 items, about 1 min 30 s left",
+            ),
+            (
+                json!({"donor": "x", "phase": "replaying", "done": 7, "total": null, "left_ms": null}),
+                "during the copy from x: 7 changes<",
+            ),
+        ] {
+            mock.edit(OWN, "members", |body| body["members"][1]["transfer"] = transfer);
+            assert_has(&mock.page("/console/members").await, &[shown]);
+        }
+    });
+}

@@ -50,6 +50,35 @@ struct Member {
     unconfirmed_by: Vec<String>,
     #[serde(default)]
     joining: bool,
+    transfer: Option<Transfer>,
+}
+
+#[derive(Debug, Deserialize)]
+struct Transfer {
+    donor: String,
+    phase: String,
+    done: u64,
+    total: Option<u64>,
+    left_ms: Option<u64>,
+}
+
+impl Transfer {
+    fn describe(&self) -> String {
+        let Self { donor, phase, done, total, left_ms } = self;
+        let share = match total {
+            Some(total) => {
+                format!("{}%", done.saturating_mul(100).checked_div(*total).unwrap_or(100))
+            }
+            None => format!("{done} items"),
+        };
+        let left = match left_ms.map(|ms| ms.div_ceil(1_000)) {
+            Some(seconds @ ..120) => format!(", {seconds} s left"),
+            Some(seconds @ ..7_200) => format!(", {} min left", seconds / 60),
+            Some(seconds) => format!(", {} h {} min left", seconds / 3_600, seconds / 60 % 60),
+            None => String::new(),
+        };
+        plain(&format!("{phase} from {donor}: {share}{left}"))
+    }
 }
 
 #[derive(Debug, Deserialize)]
@@ -79,8 +108,12 @@ impl Member {
             (false, false) => "member",
             _ => "being added",
         };
+        let state = match &self.transfer {
+            Some(transfer) => format!("{state} ({})", transfer.describe()),
+            None => state.to_owned(),
+        };
         let unconfirmed = plain(&self.unconfirmed_by.join(","));
-        [plain(&self.region), state.to_owned(), plain(&self.replication), unconfirmed]
+        [plain(&self.region), state, plain(&self.replication), unconfirmed]
     }
 }
 
@@ -222,11 +255,28 @@ mod tests {
     use super::*;
 
     #[test]
+    fn a_state_transfer_shows_its_progress_and_the_time_left() {
+        let state = |total: Option<u64>, left_ms: Option<u64>| {
+            let transfer = json!({"donor": "a", "phase": "copying", "done": 42, "total": total, "left_ms": left_ms});
+            let member = json!({"region": "b", "replication": "", "unconfirmed_by": [], "joining": true, "transfer": transfer});
+            serde_json::from_value::<Member>(member).unwrap().row(&[], "a")[1].clone()
+        };
+        assert_eq!(state(None, None), "joining (copying from a: 42 items)");
+        assert_eq!(state(Some(100), Some(1_200)), "joining (copying from a: 42%, 2 s left)");
+        assert_eq!(state(Some(420), Some(600_000)), "joining (copying from a: 10%, 10 min left)");
+        assert_eq!(
+            state(Some(840), Some(9_000_000)),
+            "joining (copying from a: 5%, 2 h 30 min left)"
+        );
+    }
+
+    #[test]
     fn the_region_that_is_being_added_is_shown_as_such_and_no_other() {
         let member = |region: &str, unconfirmed_by: &[&str]| Member {
             region: region.to_owned(),
             replication: String::new(),
             joining: false,
+            transfer: None,
             unconfirmed_by: unconfirmed_by.iter().map(ToString::to_string).collect(),
         };
         // The new member is unreachable, or another member has not confirmed it.

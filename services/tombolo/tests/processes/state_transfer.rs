@@ -1,6 +1,8 @@
 //! A region that is behind its peers' journals uses state transfer. It keeps its own writes and exposes no
 //! partial state.
 
+mod spool;
+
 use std::fs;
 use std::num::NonZeroU64;
 use std::sync::atomic::{AtomicBool, Ordering};

@@ -4,10 +4,13 @@
 
 use std::sync::Arc;
 
-use tombolo_causality::HybridTimestamp;
+use serde::{Deserialize, Serialize};
+use tombolo_causality::{HybridTimestamp, RegionId};
+use tombolo_replication::Catalog;
 use tombolo_replication::idempotency::{IdempotencyKeyHash, LedgerRecord};
 use tombolo_replication::state_transfer::{
-    CausalBound, PartContent, PartSelector, Pull, Pulled, RecordPosition, StateHead,
+    CausalBound, PartContent, PartSelector, Pull, PullAll, Pulled, RecordPosition, StateHead,
+    TransferPhase, TransferProgress,
 };
 
 use super::reconcile::{check_keys, check_span, decode_key, decode_span, decode_table, span_wire};
@@ -25,9 +28,22 @@ use crate::{
 
 const PULL: &str = "pull";
 const PULLED: &str = "state transfer response";
+const PROGRESS: &str = "state transfer progress";
 
-pub(super) fn encode_pull(out: Vec<u8>, pull: &Pull) -> Result<Vec<u8>, EncodeError> {
-    let part = match &pull.part {
+/// A stream has a selector for each table, and one for the idempotency records.
+const SELECTORS: usize = Catalog::TABLES_MAX + 1;
+
+#[derive(Serialize, Deserialize)]
+struct ProgressV1 {
+    donor: RegionId,
+    is_replaying: bool,
+    done: u64,
+    total: Option<u64>,
+    left_ms: Option<u64>,
+}
+
+fn encode_selector(part: &PartSelector) -> Result<PartSelectorV1<'_>, EncodeError> {
+    Ok(match part {
         PartSelector::StateHead => PartSelectorV1::Head,
         PartSelector::Items(span) => {
             check_span(span)?;
@@ -36,15 +52,13 @@ pub(super) fn encode_pull(out: Vec<u8>, pull: &Pull) -> Result<Vec<u8>, EncodeEr
         PartSelector::Requests { after } => {
             PartSelectorV1::Requests(after.map(|after| (after.stamp.to_bits(), after.key.0)))
         }
-    };
-    append(PULL, out, &(pull.request, part))
+    })
 }
 
-pub(super) fn decode_pull(body: &[u8]) -> Result<Pull, DecodeError> {
-    let (request, part): (u64, PartSelectorV1<'_>) = decode_exact(PULL, body)?;
-    let part = match part {
+fn decode_selector(part: &PartSelectorV1<'_>) -> Result<PartSelector, DecodeError> {
+    Ok(match part {
         PartSelectorV1::Head => PartSelector::StateHead,
-        PartSelectorV1::Items(span) => PartSelector::Items(decode_span(&span)?),
+        PartSelectorV1::Items(span) => PartSelector::Items(decode_span(span)?),
         PartSelectorV1::Requests(after) => {
             let position = |(stamp, name)| RecordPosition {
                 stamp: HybridTimestamp::from_bits(stamp),
@@ -52,8 +66,57 @@ pub(super) fn decode_pull(body: &[u8]) -> Result<Pull, DecodeError> {
             };
             PartSelector::Requests { after: after.map(position) }
         }
-    };
-    Ok(Pull { request, part })
+    })
+}
+
+pub(super) fn encode_pull(out: Vec<u8>, pull: &Pull) -> Result<Vec<u8>, EncodeError> {
+    append(PULL, out, &(pull.request, encode_selector(&pull.part)?))
+}
+
+pub(super) fn decode_pull(body: &[u8]) -> Result<Pull, DecodeError> {
+    let (request, part): (u64, PartSelectorV1<'_>) = decode_exact(PULL, body)?;
+    Ok(Pull { request, part: decode_selector(&part)? })
+}
+
+pub(super) fn encode_pull_all(out: Vec<u8>, pulls: &PullAll) -> Result<Vec<u8>, EncodeError> {
+    at_most(PULL, pulls.parts.len(), SELECTORS)?;
+    let parts: Vec<_> = pulls.parts.iter().map(encode_selector).collect::<Result<_, _>>()?;
+    append(PULL, out, &(pulls.request, parts))
+}
+
+pub(super) fn decode_pull_all(body: &[u8]) -> Result<PullAll, DecodeError> {
+    let ((request, count), mut rest) = take::<(u64, usize)>(PULL, body)?;
+    at_most(PULL, count, SELECTORS)?;
+    let mut parts = Vec::new();
+    for _ in 0..count {
+        let (part, after) = take(PULL, rest)?;
+        parts.push(decode_selector(&part)?);
+        rest = after;
+    }
+    decode_exact::<()>(PULL, rest)?;
+    Ok(PullAll { request, parts })
+}
+
+pub(super) fn encode_progress(
+    out: Vec<u8>,
+    progress: Option<TransferProgress>,
+) -> Result<Vec<u8>, EncodeError> {
+    let wire = progress.map(|TransferProgress { donor, phase, done, total, left_ms }| ProgressV1 {
+        donor,
+        is_replaying: phase == TransferPhase::Replaying,
+        done,
+        total,
+        left_ms,
+    });
+    append(PROGRESS, out, &wire)
+}
+
+pub(super) fn decode_progress(body: &[u8]) -> Result<Option<TransferProgress>, DecodeError> {
+    let wire: Option<ProgressV1> = decode_exact(PROGRESS, body)?;
+    Ok(wire.map(|ProgressV1 { donor, is_replaying, done, total, left_ms }| {
+        let phase = if is_replaying { TransferPhase::Replaying } else { TransferPhase::Copying };
+        TransferProgress { donor, phase, done, total, left_ms }
+    }))
 }
 
 pub(super) fn encode_pulled(out: Vec<u8>, pulled: &Pulled) -> Result<Vec<u8>, EncodeError> {

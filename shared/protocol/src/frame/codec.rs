@@ -4,7 +4,10 @@ use tombolo_causality::{ReplicaId, VersionVector};
 use tombolo_replication::state_transfer::PartContent;
 use tombolo_replication::{RunningHash, StreamPosition};
 
-use super::catch_up::{decode_pull, decode_pulled, encode_pull, encode_pulled};
+use super::catch_up::{
+    decode_progress, decode_pull, decode_pull_all, decode_pulled, encode_progress, encode_pull,
+    encode_pull_all, encode_pulled,
+};
 use super::forward::{decode_forward, decode_forwarded, encode_forward, encode_forwarded};
 use super::part::{decode_part, encode_part};
 use super::reconcile::{
@@ -98,6 +101,10 @@ mod kind {
     pub(super) const COLLECTION_HOLD: u8 = 53;
     pub(super) const BASE: u8 = 60;
     pub(super) const RELATIVE_BATCH: u8 = 61;
+    pub(super) const PULL_ALL: u8 = 70;
+    pub(super) const FOLLOW: u8 = 71;
+    pub(super) const COUNTED: u8 = 72;
+    pub(super) const TRANSFER_PROGRESS: u8 = 73;
 }
 
 /// Encodes a frame with its header.
@@ -171,6 +178,10 @@ pub fn encode_frame(frame: &Frame) -> Result<Vec<u8>, EncodeError> {
             };
             encode_pulled(begin(kind), pulled)
         }
+        Frame::PullAll(pulls) => encode_pull_all(begin(kind::PULL_ALL), pulls),
+        Frame::Follow { after } => append("follow", begin(kind::FOLLOW), &encode_vector(after)?),
+        Frame::Counted { items } => append("count", begin(kind::COUNTED), items),
+        Frame::TransferProgress(at) => encode_progress(begin(kind::TRANSFER_PROGRESS), *at),
         Frame::OutOfLog { origin, after } => {
             append("end-of-log notice", begin(kind::OUT_OF_LOG), &(origin, after))
         }
@@ -285,6 +296,10 @@ fn decode_content(kind: u8, body: &[u8]) -> Result<Frame, DecodeError> {
         kind::PULLED | kind::PULLED_WITH_HORIZON => {
             Frame::Pulled(decode_pulled(body, kind == kind::PULLED_WITH_HORIZON)?)
         }
+        kind::PULL_ALL => Frame::PullAll(decode_pull_all(body)?),
+        kind::FOLLOW => Frame::Follow { after: decode_vector(decode_exact("follow", body)?)? },
+        kind::COUNTED => Frame::Counted { items: decode_exact("count", body)? },
+        kind::TRANSFER_PROGRESS => Frame::TransferProgress(decode_progress(body)?),
         kind::OUT_OF_LOG => {
             let (origin, after) = decode_exact("end-of-log notice", body)?;
             Frame::OutOfLog { origin, after }

@@ -2,7 +2,7 @@
 //! again. It picks donors, schedules retries and detects completion.
 //!
 //! ```text
-//!  OutOfLog ─▶ pull the head ─▶ wait for the log ─▶ Suspend ─▶ Merge, Adopt ─▶ goal visible ─▶ End
+//!  OutOfLog ─▶ pull the head ─▶ wait for the log ─▶ Suspend ─▶ Merge, Adopt ─▶ Replay ─▶ goal visible ─▶ End
 //!                   ▲                                            │
 //!                   └────────── Disconnected, Refused ◀──────────┘
 //! ```
@@ -13,13 +13,12 @@
 //! A donor that restarts from an old copy of its directory could reuse dots. The identity check of a starting
 //! region therefore covers all [reported](TransferCoordinator::reported) changes, and responses to pulls sent before that
 //! start are dropped.
-//!
-//! Changes that the parts have seen may be lost with the donor's disk before any log delivers them. The
-//! merged states are then their only trace. The region continues with those states, and its peers get them
-//! from it.
 
 mod attempt;
+mod connection;
 mod context;
+mod losses;
+mod spooling;
 mod steps;
 #[cfg(test)]
 mod tests;
@@ -32,7 +31,9 @@ use self::attempt::{TransferAttempt, TransferWait};
 pub use self::context::{DonorCandidate, TransferContext};
 pub use self::steps::{AbortReason, TransferAction, TransferEvent};
 use super::truncations::LogTruncations;
-use super::{CausalBound, Input, Output, PartContent, Pulled, StateTransfer, TransferGoal};
+use super::{
+    CausalBound, Input, Output, PartContent, Pulled, StateTransfer, TransferGoal, TransferProgress,
+};
 
 /// The bounds of the retry backoff, which doubles after each failure.
 const BACKOFF_MS_MIN: u64 = 250;
@@ -40,9 +41,6 @@ const BACKOFF_MS_MAX: u64 = 15_000;
 
 /// The time that the log gets to deliver the missing changes before a transfer starts.
 const LOG_WAIT_MS_MAX: u64 = 2_000;
-
-/// The time for which no peer must have a change before it counts as lost. Changes in flight arrive by then.
-const LOST_MS_MIN: u64 = 10_000;
 
 /// The interval between checks for peers that have the missing changes.
 const POLL_INTERVAL_MS: u64 = 1_000;
@@ -103,7 +101,20 @@ impl TransferCoordinator {
         if let TransferWait::ForLog { head, .. } = &attempt.waiting {
             reported.join(&head.until);
         }
+        if let Some(spool) = &attempt.spool {
+            reported.streams.join(&spool.ends);
+        }
         reported
+    }
+
+    /// Returns the progress of the transfer for which the region is suspended.
+    pub fn progress(&self) -> Option<TransferProgress> {
+        self.attempt.as_ref()?.meter.latest()
+    }
+
+    /// Returns false while the caller must not read from the donor, because enough parts wait for their merge.
+    pub fn has_room(&self) -> bool {
+        self.attempt.as_ref().is_none_or(|attempt| attempt.transfer.has_room())
     }
 
     /// Returns true if the coordinator must be polled when more changes become visible.
@@ -122,7 +133,7 @@ impl TransferCoordinator {
             // The leader's response wakes the coordinator.
             TransferWait::ToRestart { .. } if self.is_merging => None,
             TransferWait::ForLog { until_ms: at_ms, .. }
-            | TransferWait::ToRetry { at_ms }
+            | TransferWait::ToRetry { at_ms, .. }
             | TransferWait::ToRestart { at_ms } => Some(at_ms),
             TransferWait::ForGoal { .. } => Some(poll_ms),
             TransferWait::ToBegin => Some(0),
@@ -144,8 +155,23 @@ impl TransferCoordinator {
             }
             TransferEvent::Poll => {}
             TransferEvent::Welcomed(visible) => self.handle_welcome(context, &visible, &mut out),
+            TransferEvent::Streams => {
+                if let Some(attempt) = self.connected() {
+                    attempt.transfer.set_can_stream(true);
+                }
+            }
+            TransferEvent::Counted(items) => {
+                if let Some(attempt) = self.connected() {
+                    attempt.total = Some(items);
+                }
+            }
+            TransferEvent::Logged { origin, after, end } => {
+                self.handle_logged(context, origin, after, end, &mut out);
+            }
+            TransferEvent::SpoolClosed => self.handle_spool_closed(context, &mut out),
+            TransferEvent::Replayed => self.handle_replayed(&mut out),
             TransferEvent::Pulled(pulled) => self.pulled(context, pulled, &mut out),
-            TransferEvent::Disconnected => self.lost(context),
+            TransferEvent::Disconnected => self.lost(context, &mut out),
             TransferEvent::Merged => self.handle_leader_response(context, Input::Merged, &mut out),
             TransferEvent::Adopted => {
                 self.has_adopted = true;
@@ -158,6 +184,9 @@ impl TransferCoordinator {
             }
         }
         self.advance(context, &mut out);
+        if let Some(attempt) = self.attempt.as_mut().filter(|_| self.is_suspended) {
+            attempt.measure(context);
+        }
         out
     }
 
@@ -182,7 +211,8 @@ impl TransferCoordinator {
         visible: &VersionVector,
         out: &mut Vec<TransferAction>,
     ) {
-        let Some(attempt) = self.attempt.as_ref().filter(|u| u.starts_at_pull.is_some()) else {
+        let Some(attempt) = self.connected().filter(|attempt| attempt.transfer.awaits_parts())
+        else {
             return;
         };
         let (transfer, goal) = (&attempt.transfer, attempt.transfer.persisted());
@@ -192,43 +222,27 @@ impl TransferCoordinator {
         }
     }
 
-    /// Returns true if a peer that has applied `visible` can replace earlier donors.
-    ///
-    /// A peer that lags behind them may still hold tombstones that they have collected, and those would
-    /// conflict with later writes. Their horizon is known here only after adoption. If no peer is that far
-    /// any more, any peer qualifies.
-    fn can_replace_donor(
-        &mut self,
-        context: &TransferContext<'_>,
-        goal: &TransferGoal,
-        visible: &VersionVector,
-    ) -> bool {
-        if self.has_adopted || visible.descends(&goal.seen.streams.vector()) {
-            return true;
-        }
-        if !context.is_lost(&goal.seen) {
-            self.lost_since_ms = None;
-            return false;
-        }
-        context.now_ms >= *self.lost_since_ms.get_or_insert(context.now_ms) + LOST_MS_MIN
-    }
-
     fn pulled(
         &mut self,
         context: &TransferContext<'_>,
         pulled: Pulled,
         out: &mut Vec<TransferAction>,
     ) {
-        let Some(attempt) = self.attempt.as_mut().filter(|u| u.starts_at_pull.is_some()) else {
+        if !self.accepts_frame(context, out) {
+            return;
+        }
+        let Some(attempt) = self.attempt.as_mut().filter(|attempt| attempt.awaits_part()) else {
             return;
         };
-        if attempt.starts_at_pull != Some(context.starts) {
-            return self.lost(context);
+        if !attempt.transfer.can_stream() {
+            attempt.starts_at_request = None;
         }
-        attempt.starts_at_pull = None;
         self.backoff_ms = BACKOFF_MS_MIN;
-        if let PartContent::StateHead(head) = &pulled.content {
+        if let PartContent::StateHead(head) = &pulled.content
+            && attempt.transfer.awaits_head()
+        {
             attempt.donor.record_head(head);
+            attempt.begin_spool(context.visible, out);
             if !self.is_suspended {
                 let until_ms = context.now_ms + LOG_WAIT_MS_MAX;
                 attempt.waiting = TransferWait::ForLog { head: pulled, until_ms };
@@ -238,16 +252,6 @@ impl TransferCoordinator {
         self.feed(context, Input::Pulled(pulled), out);
     }
 
-    fn lost(&mut self, context: &TransferContext<'_>) {
-        let Some(attempt) = self.attempt.as_mut().filter(|u| u.starts_at_pull.is_some()) else {
-            return;
-        };
-        attempt.starts_at_pull = None;
-        let at_ms = context.now_ms + self.backoff_ms;
-        attempt.waiting = TransferWait::ToRetry { at_ms };
-        self.backoff_ms = (self.backoff_ms * 2).min(BACKOFF_MS_MAX);
-    }
-
     fn abort(
         &mut self,
         context: &TransferContext<'_>,
@@ -255,7 +259,8 @@ impl TransferCoordinator {
         out: &mut Vec<TransferAction>,
     ) {
         let Some(attempt) = &mut self.attempt else { return };
-        attempt.starts_at_pull = None;
+        attempt.starts_at_request = None;
+        attempt.discard_spool(out);
         attempt.waiting = TransferWait::ToRestart { at_ms: context.now_ms + self.backoff_ms };
         self.backoff_ms = (self.backoff_ms * 2).min(BACKOFF_MS_MAX);
         out.push(TransferAction::Disconnect(Some(reason)));
@@ -280,6 +285,7 @@ impl TransferCoordinator {
                 if context.peer(from).is_none()
                     || context.visible.descends(&head.until.streams.vector()) =>
             {
+                attempt.discard_spool(out);
                 self.truncations.discard_reports_of(from);
                 self.attempt = None;
                 out.push(TransferAction::Disconnect(None));
@@ -287,7 +293,11 @@ impl TransferCoordinator {
             TransferWait::ForLog { head, until_ms } if context.now_ms >= until_ms => {
                 self.begin_merge(context, head, out);
             }
-            TransferWait::ToRetry { at_ms } if context.now_ms >= at_ms => self.retry(context, out),
+            TransferWait::ToRetry { at_ms, was_away }
+                if context.now_ms >= at_ms || (was_away && context.is_usable(from)) =>
+            {
+                self.retry(context, out);
+            }
             TransferWait::ToRestart { at_ms } if context.now_ms >= at_ms && !self.is_merging => {
                 let goal = attempt.transfer.persisted();
                 self.begin(context, context.peer_after(from), goal, out);
@@ -304,37 +314,6 @@ impl TransferCoordinator {
         }
     }
 
-    /// Handles a goal that is not yet visible. A peer's state replaces a truncated log. Changes that no peer
-    /// has are given up only after merging every peer's state, because each may hold other parts of them.
-    fn recover_missing(
-        &mut self,
-        context: &TransferContext<'_>,
-        goal: TransferGoal,
-        out: &mut Vec<TransferAction>,
-    ) {
-        if self.is_merging {
-            return;
-        }
-        if let Some(from) = self.truncations.required_donor(context) {
-            return self.begin(context, from, goal, out);
-        }
-        let lost = context.lost(&goal.seen);
-        if lost.streams.iter().len() == 0 {
-            (self.lost_since_ms, self.merged_donors) = (None, None);
-            return;
-        }
-        if context.now_ms < *self.lost_since_ms.get_or_insert(context.now_ms) + LOST_MS_MIN {
-            return;
-        }
-        let merged_donors = self.merged_donors.get_or_insert_default();
-        if let Some(peer) = context.peers.iter().find(|peer| !merged_donors.contains(&peer.region))
-        {
-            return self.begin(context, peer.region, goal, out);
-        }
-        self.is_merging = true;
-        out.push(TransferAction::GiveUp(lost));
-    }
-
     /// Starts merging after the log failed to deliver. This step is irreversible.
     fn begin_merge(
         &mut self,
@@ -349,26 +328,6 @@ impl TransferCoordinator {
         }
     }
 
-    /// Retries a lost pull. Switches donors if nothing is merged yet, or if the donor was removed or stays
-    /// unreachable while another peer is up. Merged parts and their goal are kept.
-    fn retry(&mut self, context: &TransferContext<'_>, out: &mut Vec<TransferAction>) {
-        let Some(attempt) = &self.attempt else { return };
-        let (from, goal) = (attempt.donor.region, attempt.transfer.persisted());
-        let (other, peer) = (context.peer_after(from), context.peer(from));
-        let is_unreachable = || {
-            let is_other_usable = context.peer(other).is_some_and(|other| other.is_usable);
-            self.backoff_ms >= BACKOFF_MS_MAX && is_other_usable
-        };
-        let is_available = peer.is_some_and(|peer| peer.is_usable || !is_unreachable());
-        // A donor that was chosen at the start is the furthest ahead, and may itself be starting.
-        let is_awaited = self.is_suspended && self.backoff_ms <= 8 * BACKOFF_MS_MIN;
-        if goal == TransferGoal::default() && !is_awaited || !is_available {
-            self.begin(context, other, goal, out);
-        } else {
-            self.feed(context, Input::Disconnected, out);
-        }
-    }
-
     /// Starts from the first part, regardless of earlier progress.
     fn begin(
         &mut self,
@@ -377,7 +336,10 @@ impl TransferCoordinator {
         goal: TransferGoal,
         out: &mut Vec<TransferAction>,
     ) {
-        self.attempt = Some(TransferAttempt::new(from, StateTransfer::restart(goal)));
+        let next = TransferAttempt::new(from, StateTransfer::restart(goal));
+        if let Some(mut earlier) = self.attempt.replace(next) {
+            earlier.discard_spool(out);
+        }
         out.push(TransferAction::Disconnect(None));
         self.advance(context, out);
     }
@@ -396,9 +358,11 @@ impl TransferCoordinator {
             let from = attempt.donor.region;
             match output {
                 Output::Pull(pull) => {
-                    attempt.starts_at_pull = Some(self.starts);
+                    attempt.resume_spool(self.starts, out);
+                    attempt.starts_at_request.get_or_insert(self.starts);
                     out.push(TransferAction::Request { from, pull });
                 }
+                Output::PullAll(pulls) => out.push(TransferAction::RequestAll { from, pulls }),
                 Output::Persist(goal) => {
                     let begins = !goal.is_adopted && (self.has_adopted || !self.is_suspended);
                     out.push(TransferAction::Persist { from, goal });
@@ -419,9 +383,11 @@ impl TransferCoordinator {
                     out.push(TransferAction::Adopt(head));
                 }
                 Output::Wait(vector) => {
-                    // The log delivers all remaining changes.
-                    out.push(TransferAction::Disconnect(None));
-                    attempt.waiting = TransferWait::ForGoal { vector };
+                    if attempt.spool.is_some() {
+                        out.push(TransferAction::Replay { from });
+                    } else {
+                        attempt.await_goal(vector, out);
+                    }
                     if let Some(merged_donors) = &mut self.merged_donors {
                         merged_donors.insert(from);
                     }

@@ -6,7 +6,7 @@ use tombolo_causality::{HybridTimestamp, ReplicaId, VersionVector};
 use tombolo_datatypes::ItemState;
 
 use crate::idempotency::{IdempotencyKeyHash, LedgerRecord};
-use crate::reconciler::Span;
+use crate::reconciler::{Span, UnexpectedResponse};
 use crate::{Catalog, Exceptions, Key, StreamPosition, Streams, TableId};
 
 /// A request for one part of the donor's state.
@@ -16,6 +16,15 @@ pub struct Pull {
     pub request: u64,
     /// The requested part.
     pub part: PartSelector,
+}
+
+/// A request for a stream of parts. The donor answers as if each part had been pulled in turn.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct PullAll {
+    /// The request id of the first part. Each further part has the next one.
+    pub request: u64,
+    /// The selectors, in order. Each is answered by one or more parts.
+    pub parts: Vec<PartSelector>,
 }
 
 /// A selector for one part of a state.
@@ -30,6 +39,42 @@ pub enum PartSelector {
         /// The exclusive lower bound, or `None` to start at the first record.
         after: Option<RecordPosition>,
     },
+}
+
+impl PartSelector {
+    pub(super) const MISMATCH: UnexpectedResponse = UnexpectedResponse { what: "a snapshot part" };
+
+    /// Checks that `content` answers this selector, and returns the selector of the rest. A span then ends where
+    /// the content does.
+    pub fn split_after(
+        &mut self,
+        content: &PartContent,
+        is_last: bool,
+    ) -> Result<Option<Self>, UnexpectedResponse> {
+        let rest = match (self, content) {
+            // A missing table was dropped meanwhile. The log delivers the drop.
+            (Self::StateHead, PartContent::StateHead(_))
+            | (Self::Items(_), PartContent::NoSuchTable) => return Ok(None),
+            (Self::Items(span), PartContent::Items { table, items, .. }) => {
+                let are_within = items.iter().all(|(key, _)| span.contains(key));
+                if *table != span.table || !are_within {
+                    return Err(Self::MISMATCH);
+                }
+                let last = items.last().map(|(key, _)| key).filter(|_| !is_last);
+                last.and_then(|last| span.split_after(last)).map(Self::Items)
+            }
+            (Self::Requests { after }, PartContent::Requests(records)) => {
+                let mut positions = records.iter().map(RecordPosition::of);
+                if !positions.clone().is_sorted() || positions.clone().any(|at| Some(at) <= *after)
+                {
+                    return Err(Self::MISMATCH);
+                }
+                positions.next_back().map(|after| Self::Requests { after: Some(after) })
+            }
+            _ => return Err(Self::MISMATCH),
+        };
+        if is_last { Ok(None) } else { rest.map(Some).ok_or(Self::MISMATCH) }
+    }
 }
 
 /// The sort key of an idempotency record.

@@ -1,5 +1,7 @@
 //! These tests check the exact outputs of a state transfer.
 
+mod streaming;
+
 use std::sync::Arc;
 
 use tombolo_causality::{Dot, HybridTimestamp};
@@ -104,17 +106,15 @@ fn all_parts_are_merged_before_the_head_is_adopted() {
     let expected = [persist(&first, false), merged, pull(2, PartSelector::Items(all.clone()))];
     assert_eq!(outputs, expected);
 
-    // A part waits while the previous one is merged, and so does the next pull.
-    assert_eq!(transfer.handle(part(2, &later, items(&["a", "b"]), false)).unwrap(), []);
-    let outputs = transfer.handle(Input::Merged).unwrap();
+    // A part waits while the previous one is merged.
     let rest = Span { after: Some(key("b")), ..all.clone() };
+    let outputs = transfer.handle(part(2, &later, items(&["a", "b"]), false)).unwrap();
+    assert_eq!(outputs, [pull(3, PartSelector::Items(rest.clone()))]);
+    let outputs = transfer.handle(Input::Merged).unwrap();
     // The donor has no other items in the span.
     let span = Some(Span { to: Some(key("b")), ..all });
     let merged = Output::Merge { content: items(&["a", "b"]), span };
-    assert_eq!(
-        outputs,
-        [persist(&later, false), merged, pull(3, PartSelector::Items(rest.clone()))]
-    );
+    assert_eq!(outputs, [persist(&later, false), merged]);
 
     assert_eq!(transfer.handle(Input::Merged).unwrap(), []);
     let outputs = transfer.handle(part(3, &later, items(&["c"]), true)).unwrap();

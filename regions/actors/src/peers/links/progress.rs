@@ -4,6 +4,7 @@ use tombolo_causality::{Dot, ReplicaId, VersionVector};
 use tombolo_replication::acknowledgements::{PeerContact, PeerProgress};
 use tombolo_replication::collection::PeerWatermark;
 use tombolo_replication::lag::Lag;
+use tombolo_replication::state_transfer::TransferProgress;
 
 use super::Link;
 use crate::host::clock::monotonic_ms;
@@ -21,6 +22,8 @@ pub(crate) struct LinkProgress {
     /// The time at which the peer's current incarnation was first seen.
     pub(crate) incarnation_since_ms: u64,
     pub(crate) needs_snapshot: bool,
+    /// The progress of the peer's own state transfer, as it has reported on the current connection.
+    pub(crate) transfer: Option<TransferProgress>,
 }
 
 impl LinkProgress {
@@ -32,6 +35,7 @@ impl LinkProgress {
             staleness: Lag::new(monotonic_ms(), u64::MAX),
             incarnation_since_ms: 0,
             needs_snapshot: false,
+            transfer: None,
         }
     }
 }
@@ -45,6 +49,7 @@ impl Link {
                 progress.incarnation_since_ms = monotonic_ms();
             }
             progress.known.record_connection(replica, vector);
+            progress.transfer = None;
         }
         self.acknowledged.send_modify(|count| *count += 1);
     }

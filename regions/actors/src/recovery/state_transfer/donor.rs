@@ -1,31 +1,64 @@
 //! The donor sends its state to a peer in parts. Each part comes from the view that is current at that time.
+//!
+//! A recipient of protocol 5 asks once for all parts, and for the log. The socket alone then sets the pace. The log
+//! goes first, and the parts take the rest of the link, so the copy ends whenever the link outruns the writes.
 
+use core::cell::Cell;
+use core::convert::Infallible;
+use core::pin::pin;
 use core::time::Duration;
 use std::sync::Arc;
 
+use tokio::sync::mpsc;
+use tokio::time::sleep;
+use tombolo_causality::VersionVector;
 use tombolo_protocol::limits::LISTED_MAX;
 use tombolo_protocol::{Frame, Protocols, RefusalCode, encode_row};
-use tombolo_replication::state_transfer::{PartContent, Pull, Pulled};
+use tombolo_replication::reconciler::Span;
+use tombolo_replication::state_transfer::{PartContent, PartSelector, Pull, PullAll, Pulled};
 use tombolo_storage::{StorageError, View};
 
-use crate::peers::connection::{ConnectionError, FrameReader, FrameWriter};
+use super::log_sender::{LogSender, LogSource, QUEUED_FRAMES, QueuedFrame};
+use crate::host;
+use crate::peers::connection::{ConnectionError, FrameReader, FrameWriter, malformed};
 use crate::peers::links::Link;
 use crate::recovery::verification::{LocalData, PageSize};
 
 /// The limits of a page of items or records.
 const PART_LIMITS: PageSize = PageSize { items: LISTED_MAX, bytes: 1 << 20 };
 
-/// The longest silence allowed from the recipient, which waits for its disk.
+/// The limits of one step of a count. Steps and parts take turns, so the count is far ahead.
+const COUNT_LIMITS: PageSize = PageSize { items: 32 * LISTED_MAX, bytes: 4 << 20 };
+
+/// The longest silence allowed from a recipient that pulls each part, and waits for its disk.
 const PULL_TIMEOUT: Duration = Duration::from_mins(2);
 
-const PULL_BYTES_MAX: usize = 4 << 10;
+/// A request may name every table.
+const PULL_BYTES_MAX: usize = 1 << 20;
+
+/// The pause between two reports of the count. They also show that the donor is alive.
+const COUNT_INTERVAL: Duration = Duration::from_secs(1);
 
 #[derive(Debug)]
 pub(crate) struct DonorSession {
     pub(crate) link: Arc<Link>,
     pub(crate) protocol: u8,
     pub(crate) local_data: LocalData,
+    pub(crate) log: LogSource,
     pub(crate) silence_max: Duration,
+}
+
+/// The state that the tasks of a session share.
+struct Shared {
+    /// The parts to send, or the error that ends the connection. That waits its turn, so that a refusal interrupts
+    /// no frame.
+    parts: mpsc::Sender<Result<Pulled, ConnectionError>>,
+    /// The position from which the recipient wants the log.
+    follow: mpsc::Sender<VersionVector>,
+    /// True once the recipient has asked for a stream. It may be silent from then on.
+    is_streaming: Cell<bool>,
+    /// The number of items and records, once they are counted.
+    count: Cell<Option<u64>>,
 }
 
 impl DonorSession {
@@ -46,35 +79,133 @@ impl DonorSession {
         writer.end(ended, self.silence_max).await
     }
 
+    /// Reads the next part and the log while the previous frame is sent.
     async fn serve(&self, reader: &mut FrameReader, writer: &mut FrameWriter) -> ConnectionError {
+        let (parts, queued_parts) = mpsc::channel(1);
+        let (log, queued_log) = mpsc::channel(QUEUED_FRAMES);
+        let (follow, mut followed) = mpsc::channel(1);
+        let shared =
+            Shared { parts, follow, is_streaming: Cell::new(false), count: Cell::new(None) };
+        let reading_log = async {
+            let after = followed.recv().await.ok_or(ConnectionError::Stopped)?;
+            LogSender::new(&self.log, after, log.clone()).run(self.link.peer).await
+        };
+        let reading = async {
+            let Err(error) = tokio::select! {
+                biased;
+                ended = reading_log => ended,
+                ended = self.answer_requests(reader, &shared) => ended,
+            };
+            // The sending task returns once it has this error, or one of its own.
+            shared.parts.send(Err(error)).await.ok();
+            core::future::pending().await
+        };
+        let Err(error) = tokio::select! {
+            biased;
+            ended = self.send(writer, queued_log, queued_parts, &shared) => ended,
+            never = reading => never,
+        };
+        error
+    }
+
+    async fn answer_requests(
+        &self,
+        reader: &mut FrameReader,
+        shared: &Shared,
+    ) -> Result<Infallible, ConnectionError> {
         loop {
-            let answered = match reader.read(PULL_BYTES_MAX, PULL_TIMEOUT).await {
-                Ok(Frame::Pull(pull)) => self.answer(pull).await,
+            let read =
+                reader.read_awaited(PULL_BYTES_MAX, PULL_TIMEOUT, || shared.is_streaming.get());
+            match read.await {
+                Ok(Frame::Pull(pull)) => {
+                    let pulled = self.answer(pull).await?;
+                    shared.parts.send(Ok(pulled)).await.map_err(|_| ConnectionError::Stopped)?;
+                }
+                Ok(Frame::PullAll(pulls)) => {
+                    shared.is_streaming.set(true);
+                    tokio::try_join!(self.stream(pulls, shared), self.count(shared))?;
+                }
+                Ok(Frame::Follow { after }) => {
+                    shared.is_streaming.set(true);
+                    // A connection has one log. A further request changes nothing.
+                    shared.follow.try_send(after).ok();
+                }
                 Ok(Frame::Refused { code, detail }) => {
-                    return ConnectionError::Refused { code, detail };
+                    return Err(ConnectionError::Refused { code, detail });
                 }
-                Ok(_) => Err(ConnectionError::Refusing {
-                    code: RefusalCode::Malformed,
-                    detail: "expected a state transfer request".to_owned(),
-                }),
-                Err(ConnectionError::Frame(error)) => {
-                    Err(crate::peers::connection::malformed(&error))
+                Ok(_) => {
+                    let detail = "expected a state transfer request".to_owned();
+                    return Err(ConnectionError::Refusing { code: RefusalCode::Malformed, detail });
                 }
-                Err(error) => Err(error),
-            };
-            let written = match answered {
-                Ok(pulled) => writer.write(&Frame::Pulled(pulled)).await,
-                Err(error) => return error,
-            };
-            match written {
-                Ok(bytes) => self.link.traffic().bytes_sent += bytes,
-                Err(error) => return error,
+                Err(ConnectionError::Frame(error)) => return Err(malformed(&error)),
+                Err(error) => return Err(error),
             }
         }
     }
 
+    async fn stream(&self, pulls: PullAll, shared: &Shared) -> Result<(), ConnectionError> {
+        let mut request = pulls.request;
+        for first in pulls.parts {
+            let mut next = Some(first);
+            while let Some(mut part) = next {
+                let room = shared.parts.reserve().await.map_err(|_| ConnectionError::Stopped)?;
+                let pulled = self.answer(Pull { request, part: part.clone() }).await?;
+                let rest = part.split_after(&pulled.content, pulled.is_last);
+                next = rest.map_err(|error| ConnectionError::Unexpected { what: error.what })?;
+                room.send(Ok(pulled));
+                request = request.wrapping_add(1);
+            }
+        }
+        Ok(())
+    }
+
+    async fn count(&self, shared: &Shared) -> Result<(), ConnectionError> {
+        let catalog = Arc::clone(self.local_data.views.load().catalog());
+        let tables = catalog.iter().map(|table| PartSelector::Items(Span::of(table.id)));
+        let mut parts: Vec<_> = tables.chain([PartSelector::Requests { after: None }]).collect();
+        let limits = self.local_data.limits(COUNT_LIMITS, self.protocol);
+        let mut total = 0;
+        while let Some(part) = parts.pop() {
+            let (count, rest) =
+                self.local_data.read(move |view| view.count_part(part, limits)).await?;
+            total += count;
+            parts.extend(rest);
+        }
+        shared.count.set(Some(total));
+        Ok(())
+    }
+
+    async fn send(
+        &self,
+        writer: &mut FrameWriter,
+        mut log: mpsc::Receiver<QueuedFrame>,
+        mut parts: mpsc::Receiver<Result<Pulled, ConnectionError>>,
+        shared: &Shared,
+    ) -> Result<Infallible, ConnectionError> {
+        let mut count_pause = pin!(sleep(COUNT_INTERVAL));
+        loop {
+            let frame = tokio::select! {
+                biased;
+                () = &mut count_pause => {
+                    count_pause.set(sleep(COUNT_INTERVAL));
+                    if !shared.is_streaming.get() {
+                        continue;
+                    }
+                    Frame::Counted { items: shared.count.get() }
+                }
+                Some((frame, _share)) = log.recv() => frame,
+                part = parts.recv() => Frame::Pulled(part.ok_or(ConnectionError::Stopped)??),
+            };
+            let bytes = writer.write(&frame).await?;
+            self.link.traffic().bytes_sent += bytes;
+        }
+    }
+
     async fn answer(&self, pull: Pull) -> Result<Pulled, ConnectionError> {
-        let limits = self.local_data.limits(PART_LIMITS, self.protocol);
+        // Simulated tables are small, and must still take several parts.
+        let bytes = host::with_simulated(|host| 16 * host.part_bytes().get());
+        let page = PageSize { bytes: bytes.unwrap_or(PART_LIMITS.bytes), ..PART_LIMITS };
+        let limits = self.local_data.limits(page, self.protocol);
         let read = self.local_data.read(move |view| {
             let pulled = view.answer_pull(pull, limits)?;
             Ok((oversized(view, &pulled.content, limits.row_bytes_max)?, pulled))

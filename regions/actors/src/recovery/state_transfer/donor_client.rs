@@ -1,14 +1,15 @@
-//! The donor client connects to peers and pulls parts of their state.
+//! The donor client connects to peers and receives their state and their log.
 
+use core::convert::Infallible;
 use core::time::Duration;
 use std::sync::Arc;
 
 use arc_swap::ArcSwap;
 use tokio::sync::mpsc;
 use tombolo_causality::{RegionId, ReplicaId, VersionVector};
-use tombolo_protocol::{DecodeError, Frame, FrameError, Protocols, Purpose};
+use tombolo_protocol::{BatchFrame, DecodeError, Frame, FrameError, Protocols, Purpose};
+use tombolo_replication::StreamPosition;
 use tombolo_replication::state_transfer::coordinator::{DonorCandidate, TransferEvent};
-use tombolo_replication::state_transfer::{Pull, Pulled};
 use tombolo_storage::View;
 
 use crate::host::supervisor;
@@ -18,6 +19,19 @@ use crate::peers::links::{Link, Links};
 
 /// The longest silence allowed from a donor.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(30);
+
+/// A connection has at most three requests under way: for the log, for one part, and for all others.
+const REQUESTS: usize = 3;
+
+/// An event from the donor.
+#[derive(Debug)]
+pub(super) struct Received {
+    pub(super) event: TransferEvent,
+    /// The batch that a [`TransferEvent::Logged`] describes.
+    pub(super) batch: Option<BatchFrame>,
+}
+
+type Events = mpsc::Sender<Result<Received, ConnectionError>>;
 
 /// The recipient's access to all possible donors.
 #[derive(Debug)]
@@ -34,8 +48,8 @@ pub(crate) struct DonorClient {
 /// A connection to one donor, run by its own task. Dropping it ends the task.
 #[derive(Debug)]
 pub(super) struct DonorConnection {
-    pulls: mpsc::Sender<Pull>,
-    events: mpsc::Receiver<Result<TransferEvent, ConnectionError>>,
+    requests: mpsc::Sender<Frame>,
+    events: mpsc::Receiver<Result<Received, ConnectionError>>,
 }
 
 impl DonorClient {
@@ -54,26 +68,26 @@ impl DonorClient {
     }
 
     pub(super) fn connect(self: &Arc<Self>, donor: RegionId) -> DonorConnection {
-        // Only one pull is in flight at a time.
-        let ((pulls, requests), (to_recipient, events)) = (mpsc::channel(1), mpsc::channel(1));
+        let (requests, to_send) = mpsc::channel(REQUESTS);
+        let (to_recipient, events) = mpsc::channel(1);
         let client = Arc::clone(self);
         supervisor::spawn(async move {
             let error = tokio::select! {
                 biased;
-                error = client.run_connection(donor, requests, &to_recipient) => error,
+                error = client.run_connection(donor, to_send, &to_recipient) => error,
                 () = to_recipient.closed() => return,
             };
             // The recipient may have just left.
             to_recipient.send(Err(error)).await.ok();
         });
-        DonorConnection { pulls, events }
+        DonorConnection { requests, events }
     }
 
     async fn run_connection(
         &self,
         donor: RegionId,
-        mut requests: mpsc::Receiver<Pull>,
-        events: &mpsc::Sender<Result<TransferEvent, ConnectionError>>,
+        requests: mpsc::Receiver<Frame>,
+        events: &Events,
     ) -> ConnectionError {
         let Some(link) = self.links.get(&donor) else {
             return ConnectionError::Unexpected { what: "the snapshot's source is not a peer" };
@@ -83,16 +97,28 @@ impl DonorClient {
             let hello = hello(&self.cluster, self.own, vector, Purpose::CatchUp);
             let (mut reader, mut writer, welcome) =
                 dial(&link.endpoint, hello, donor, self.dial_timeout).await?;
-            let mut event = TransferEvent::Welcomed(welcome.vector);
-            loop {
-                events.send(Ok(event)).await.map_err(|_| ConnectionError::Stopped)?;
-                let pull = requests.recv().await.ok_or(ConnectionError::Stopped)?;
-                let pulled = self.pull(&link, &mut reader, &mut writer, pull).await;
-                let pulled = pulled.inspect_err(|error| advise(error, donor, welcome.protocol));
-                event = TransferEvent::Pulled(pulled?);
+            let protocol = welcome.protocol;
+            let streams = protocol >= Protocols::WITH_STREAMED_TRANSFER;
+            if !streams {
+                tracing::warn!(
+                    %donor,
+                    "the donor runs an earlier release: the copy is slow, and repeats if it outlasts the journal; upgrade the donor"
+                );
+            }
+            let welcomed = TransferEvent::Welcomed(welcome.vector);
+            for event in [welcomed].into_iter().chain(streams.then_some(TransferEvent::Streams)) {
+                let sent = events.send(Ok(Received { event, batch: None })).await;
+                sent.map_err(|_| ConnectionError::Stopped)?;
+            }
+            tokio::select! {
+                biased;
+                ended = self.receive(&link, &mut reader, events) => {
+                    ended.inspect_err(|error| advise(error, donor, protocol))
+                }
+                ended = send(&link, &mut writer, requests, protocol) => ended,
             }
         };
-        let result: Result<core::convert::Infallible, ConnectionError> = tokio::select! {
+        let result: Result<Infallible, ConnectionError> = tokio::select! {
             biased;
             result = result => result,
             closed = link.closed() => Err(closed),
@@ -101,24 +127,73 @@ impl DonorClient {
         error
     }
 
-    async fn pull(
+    /// Reads a frame whenever the recipient has room for it. Otherwise the socket makes the donor wait.
+    async fn receive(
         &self,
         link: &Link,
         reader: &mut FrameReader,
-        writer: &mut FrameWriter,
-        pull: Pull,
-    ) -> Result<Pulled, ConnectionError> {
-        let bytes = writer.write(&Frame::Pull(pull)).await?;
-        link.traffic().bytes_sent += bytes;
+        events: &Events,
+    ) -> Result<Infallible, ConnectionError> {
         let bytes_read = reader.bytes_read();
-        let before = bytes_read.get();
-        let frame = reader.read(self.frame_bytes_max, RESPONSE_TIMEOUT).await;
-        link.traffic().bytes_received += bytes_read.get() - before;
-        match frame? {
-            Frame::Pulled(pulled) => Ok(pulled),
-            Frame::Refused { code, detail } => Err(ConnectionError::Refused { code, detail }),
-            _ => Err(ConnectionError::Unexpected { what: "expected a snapshot part" }),
+        loop {
+            let room = events.reserve().await.map_err(|_| ConnectionError::Stopped)?;
+            let before = bytes_read.get();
+            let frame = reader.read(self.frame_bytes_max, RESPONSE_TIMEOUT).await;
+            link.traffic().bytes_received += bytes_read.get() - before;
+            let event = match frame? {
+                Frame::Pulled(pulled) => TransferEvent::Pulled(pulled),
+                Frame::Counted { items } => {
+                    items.map_or(TransferEvent::Poll, TransferEvent::Counted)
+                }
+                Frame::Batch(batch) => {
+                    room.send(Ok(Received { event: self.describe(&batch)?, batch: Some(batch) }));
+                    continue;
+                }
+                Frame::OutOfLog { origin, after } => {
+                    tracing::warn!(
+                        donor = %link.peer, %origin, after,
+                        "the donor's journal lacks changes that the spool needs; another copy may follow"
+                    );
+                    continue;
+                }
+                Frame::Refused { code, detail } => {
+                    return Err(ConnectionError::Refused { code, detail });
+                }
+                _ => return Err(ConnectionError::Unexpected { what: "expected a snapshot part" }),
+            };
+            room.send(Ok(Received { event, batch: None }));
         }
+    }
+
+    /// Returns the event for a batch of the log. The intake checks its changes at the replay.
+    fn describe(&self, batch: &BatchFrame) -> Result<TransferEvent, ConnectionError> {
+        let changes = batch.unpack(self.frame_bytes_max)?.changes;
+        let first =
+            changes.first().ok_or(ConnectionError::Unexpected { what: "a batch is empty" })?;
+        let after = first.change.dot.seq.saturating_sub(1);
+        if after.checked_add(changes.len() as u64).is_none() {
+            return Err(ConnectionError::Unexpected { what: "a batch exceeds the last sequence" });
+        }
+        let start = StreamPosition { seq: after, hash: batch.hash_before };
+        let end = changes.iter().fold(start, |at, sealed| at.after(&sealed.bytes));
+        Ok(TransferEvent::Logged { origin: batch.origin, after, end })
+    }
+}
+
+async fn send(
+    link: &Link,
+    writer: &mut FrameWriter,
+    mut requests: mpsc::Receiver<Frame>,
+    protocol: u8,
+) -> Result<Infallible, ConnectionError> {
+    loop {
+        let request = requests.recv().await.ok_or(ConnectionError::Stopped)?;
+        // The donor may have gone back to an earlier release since the last connection.
+        if matches!(request, Frame::Follow { .. }) && protocol < Protocols::WITH_STREAMED_TRANSFER {
+            continue;
+        }
+        let bytes = writer.write(&request).await?;
+        link.traffic().bytes_sent += bytes;
     }
 }
 
@@ -134,13 +209,13 @@ fn advise(error: &ConnectionError, donor: RegionId, protocol: u8) {
 }
 
 impl DonorConnection {
-    /// Requests the next part. [`Self::receive`] reports if the connection has ended.
-    pub(super) fn request(&self, pull: Pull) {
-        self.pulls.try_send(pull).ok();
+    /// Sends a request. [`Self::receive`] reports if the connection has ended.
+    pub(super) fn request(&self, request: Frame) {
+        self.requests.try_send(request).ok();
     }
 
-    /// Returns the welcome, the next part, or the connection's error. Cancel safe.
-    pub(super) async fn receive(&mut self) -> Result<TransferEvent, ConnectionError> {
+    /// Returns the next event, or the connection's error. Cancel safe.
+    pub(super) async fn receive(&mut self) -> Result<Received, ConnectionError> {
         self.events.recv().await.unwrap_or(Err(ConnectionError::Closed))
     }
 }

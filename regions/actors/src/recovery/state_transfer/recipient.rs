@@ -7,16 +7,20 @@ use std::sync::Arc;
 use actix::Addr;
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::sleep;
+use tombolo_causality::RegionId;
 use tombolo_protocol::limits::STREAMS_MAX;
-use tombolo_replication::state_transfer::EndOfLog;
+use tombolo_protocol::{BatchFrame, Frame};
 use tombolo_replication::state_transfer::coordinator::{
     TransferAction, TransferContext, TransferCoordinator, TransferEvent,
 };
+use tombolo_replication::state_transfer::{EndOfLog, PartContent};
 use tombolo_replication::{Streams, intake};
 use tombolo_storage::disk::Disk;
-use tombolo_storage::{PendingTransfer, StorageError, with_causes};
+use tombolo_storage::{Exhausted, PendingTransfer, Spool, StorageError, with_causes};
 
-use super::donor_client::{DonorClient, DonorConnection};
+use super::donor_client::{DonorClient, DonorConnection, Received};
+use super::replay::SpoolReplay;
+use super::spool::{SharedSpool, SpoolOptions};
 use crate::host;
 use crate::host::clock::monotonic_ms;
 use crate::host::watch;
@@ -26,10 +30,14 @@ use crate::status::transfer_status::TransferStatus;
 
 const WRITE_RETRY_INTERVAL: Duration = Duration::from_secs(1);
 
+/// The longest pause between two events while there is a spool. The disk may have filled, or the donor returned.
+const SPOOL_POLL_INTERVAL: Duration = Duration::from_millis(250);
+
 #[derive(Debug)]
 pub(crate) struct TransferRecipient {
     pub(crate) donors: Arc<DonorClient>,
     pub(crate) disk: Arc<dyn Disk>,
+    pub(crate) spool: SpoolOptions,
     pub(crate) transfer: Arc<TransferStatus>,
     pub(crate) leader: Addr<LeaderActor>,
     pub(crate) intake: Addr<IntakeActor>,
@@ -38,15 +46,21 @@ pub(crate) struct TransferRecipient {
 
 /// The region is stopping: a thread has ended, or the disk has failed.
 #[derive(Debug)]
-struct Stopped;
+pub(super) struct Stopped;
 
-/// A step that the leader is performing. It yields the resulting event.
+/// A step of the leader, or the replay of the spool. It yields the resulting event.
 type Step = Pin<Box<dyn Future<Output = Result<TransferEvent, Stopped>>>>;
 
 #[derive(Default)]
 struct InProgress {
     connection: Option<DonorConnection>,
     step: Option<Step>,
+    spool: Option<SharedSpool>,
+    /// The batch of the current event.
+    batch: Option<BatchFrame>,
+    replay: Option<Step>,
+    /// The event that an action has caused.
+    next_event: Option<TransferEvent>,
 }
 
 impl TransferRecipient {
@@ -68,7 +82,18 @@ impl TransferRecipient {
     ) -> Result<core::convert::Infallible, Stopped> {
         let mut in_progress = InProgress::default();
         loop {
-            let event = self.next(&machine, &mut in_progress, &mut gaps).await?;
+            if self
+                .spool
+                .disk_space
+                .as_ref()
+                .is_some_and(|space| space.exhausted() == Some(Exhausted::Space))
+            {
+                self.free_spool(&in_progress).await?;
+            }
+            let event = match in_progress.next_event.take() {
+                Some(event) => event,
+                None => self.next(&machine, &mut in_progress, &mut gaps).await?,
+            };
             for action in self.decide(&mut machine, event) {
                 self.perform(action, &mut in_progress).await?;
             }
@@ -81,15 +106,27 @@ impl TransferRecipient {
         in_progress: &mut InProgress,
         gaps: &mut mpsc::Receiver<EndOfLog>,
     ) -> Result<TransferEvent, Stopped> {
-        let InProgress { connection, step } = in_progress;
+        let InProgress { connection, step, spool, batch, replay, .. } = in_progress;
+        let reads = connection.is_some() && machine.has_room();
         let due_ms = machine.due_ms();
         let due = due_ms.map_or(0, |due_ms| due_ms.saturating_sub(monotonic_ms()));
         tokio::select! {
             biased;
             end = gaps.recv() => end.map(TransferEvent::OutOfLog).ok_or(Stopped),
-            received = async { Some(connection.as_mut()?.receive().await) }, if connection.is_some() => {
+            done = async { Some(step.as_mut()?.await) }, if step.is_some() => {
+                *step = None;
+                done.unwrap_or(Err(Stopped))
+            }
+            done = async { Some(replay.as_mut()?.await) }, if replay.is_some() => {
+                *replay = None;
+                done.unwrap_or(Err(Stopped))
+            }
+            received = async { Some(connection.as_mut()?.receive().await) }, if reads => {
                 Ok(match received {
-                    Some(Ok(event)) => event,
+                    Some(Ok(Received { event, batch: logged })) => {
+                        *batch = logged;
+                        event
+                    }
                     Some(Err(error)) => {
                         tracing::info!(%error, "state transfer failed; retrying");
                         *connection = None;
@@ -98,14 +135,11 @@ impl TransferRecipient {
                     None => TransferEvent::Disconnected,
                 })
             }
-            done = async { Some(step.as_mut()?.await) }, if step.is_some() => {
-                *step = None;
-                done.unwrap_or(Err(Stopped))
-            }
             changed = self.published.changed(), if machine.watches_visibility() => {
                 changed.map(|()| TransferEvent::Poll).map_err(|_| Stopped)
             }
             () = sleep(Duration::from_millis(due)), if due_ms.is_some() => Ok(TransferEvent::Poll),
+            () = sleep(SPOOL_POLL_INTERVAL), if spool.is_some() => Ok(TransferEvent::Poll),
         }
     }
 
@@ -128,6 +162,7 @@ impl TransferRecipient {
         };
         let actions = machine.handle(&context, event);
         knowledge.seen = machine.reported();
+        self.transfer.set_progress(machine.progress());
         actions
     }
 
@@ -138,8 +173,28 @@ impl TransferRecipient {
     ) -> Result<(), Stopped> {
         match action {
             TransferAction::Request { from, pull } => {
-                let connection = &mut in_progress.connection;
-                connection.get_or_insert_with(|| self.donors.connect(from)).request(pull);
+                self.request(from, Frame::Pull(pull), in_progress);
+            }
+            TransferAction::RequestAll { from, pulls } => {
+                self.request(from, Frame::PullAll(pulls), in_progress);
+            }
+            TransferAction::Follow { from, after } => {
+                if in_progress.spool.is_none() {
+                    tracing::info!(donor = %from, "spooling the donor's log");
+                    in_progress.spool = Some(SharedSpool::new(&self.spool, &self.transfer));
+                }
+                self.request(from, Frame::Follow { after }, in_progress);
+            }
+            TransferAction::Spool => Self::append(in_progress).await?,
+            TransferAction::Replay { from } => {
+                in_progress.replay =
+                    in_progress.spool.clone().map(|spool| self.start_replay(from, spool));
+            }
+            TransferAction::DiscardSpool => {
+                in_progress.replay = None;
+                if let Some(spool) = in_progress.spool.take() {
+                    spool.with(Spool::discard).await?;
+                }
             }
             TransferAction::Disconnect(because) => {
                 in_progress.connection = None;
@@ -149,7 +204,7 @@ impl TransferRecipient {
             }
             TransferAction::Persist { from, goal } => {
                 let pending = PendingTransfer { from, goal };
-                self.write(move |disk| pending.write(disk)).await?;
+                self.write(move |disk| pending.write(disk), in_progress).await?;
             }
             TransferAction::Suspend => {
                 tracing::warn!("state transfer started; requests for data get 503 until it ends");
@@ -162,6 +217,9 @@ impl TransferRecipient {
                 self.step(TransferStep::Begin).await?.map_err(|_| Stopped)?;
             }
             TransferAction::Merge { content, donor } => {
+                if matches!(content, PartContent::StateHead(_)) {
+                    self.transfer.count_copy();
+                }
                 let step = TransferStep::JoinPart { content, donor: Box::new(donor) };
                 in_progress.step = Some(self.start_step(step, TransferEvent::Merged));
             }
@@ -175,13 +233,54 @@ impl TransferRecipient {
                     Some(self.start_step(TransferStep::GiveUp(seen), TransferEvent::GivenUp));
             }
             TransferAction::End => {
-                self.write(PendingTransfer::remove).await?;
+                self.write(PendingTransfer::remove, in_progress).await?;
                 self.step(TransferStep::End).await?.map_err(|_| Stopped)?;
                 self.transfer.end();
                 tracing::info!("state transfer finished");
             }
         }
         Ok(())
+    }
+
+    fn request(&self, donor: RegionId, request: Frame, in_progress: &mut InProgress) {
+        in_progress.connection.get_or_insert_with(|| self.donors.connect(donor)).request(request);
+    }
+
+    /// Adds the batch of the current event to the spool.
+    async fn append(in_progress: &mut InProgress) -> Result<(), Stopped> {
+        let Some(batch) = in_progress.batch.take() else { return Ok(()) };
+        let Some(spool) = &in_progress.spool else { return Ok(()) };
+        if let Err(reason) = spool.with(|spool| spool.append(batch)).await? {
+            tracing::warn!(%reason, "cannot spool the donor's log; another copy may follow");
+            in_progress.next_event = Some(TransferEvent::SpoolClosed);
+        }
+        Ok(())
+    }
+
+    /// Gives the spool's disk space to the state, which could otherwise wait for it for ever.
+    async fn free_spool(&self, in_progress: &InProgress) -> Result<(), Stopped> {
+        let Some(spool) = &in_progress.spool else { return Ok(()) };
+        let bytes = self.transfer.spool_bytes();
+        if bytes > 0 {
+            tracing::warn!(
+                bytes,
+                "deleting the spool, because the disk is full; another copy may follow"
+            );
+            spool.with(Spool::discard).await?;
+        }
+        Ok(())
+    }
+
+    fn start_replay(&self, donor: RegionId, spool: SharedSpool) -> Step {
+        let replay = SpoolReplay {
+            donor,
+            spool,
+            window_bytes: self.spool.window_bytes,
+            donors: Arc::clone(&self.donors),
+            intake: self.intake.clone(),
+            leader: self.leader.clone(),
+        };
+        Box::pin(async { replay.run().await.map(|()| TransferEvent::Replayed) })
     }
 
     /// Sends a step to the leader. Resumes the intake if the step advances streams or needs changes from the
@@ -208,6 +307,7 @@ impl TransferRecipient {
     async fn write(
         &self,
         write: impl Fn(&dyn Disk) -> Result<(), StorageError> + Clone + Send + 'static,
+        in_progress: &InProgress,
     ) -> Result<(), Stopped> {
         loop {
             let (disk, write) = (Arc::clone(&self.disk), write.clone());
@@ -225,6 +325,9 @@ impl TransferRecipient {
                 reason,
                 "cannot save the state transfer's progress; waiting for disk space or file descriptors"
             );
+            if self.spool.disk_space.is_some() && error.exhausted() == Some(Exhausted::Space) {
+                self.free_spool(in_progress).await?;
+            }
             sleep(WRITE_RETRY_INTERVAL).await;
         }
     }

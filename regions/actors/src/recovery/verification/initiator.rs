@@ -24,8 +24,8 @@ use crate::peers::links::{Link, Links};
 use crate::peers::quarantine_announcer;
 use crate::recovery::forks::HistoryClient;
 
-/// The number of spans in flight, which hides the network's latency.
-const SPANS_MAX: usize = 4;
+/// The number of spans in flight. They hide a round trip of 200 ms up to 80,000 items a second.
+const SPANS_MAX: usize = 32;
 
 /// The limit of attempts on an item that keeps changing.
 const ROUNDS_MAX: u32 = 4;

@@ -341,3 +341,29 @@ fn each_part_carries_its_collection_horizon() {
         assert_eq!((&horizon, items.len()), (view.catalog().horizon(), 1));
     }
 }
+
+#[test]
+fn a_count_in_steps_meets_each_item_once() {
+    let mut source = TestStore::new(SEALS_EACH_GROUP);
+    let table = source.define("notes", DataType::Register);
+    let other = source.define("other", DataType::Register);
+    for key in ["a", "b", "c"] {
+        source.put(&item(table, key), 1);
+    }
+    source.put(&item(other, "z"), 1);
+    source.commit_and_install();
+    // These are in a layer, and one also in the state.
+    for key in ["c", "d", "e"] {
+        source.put(&item(table, key), 2);
+    }
+    source.commit();
+    let limits = ListingLimits { items_max: 2, bytes_max: 9_999, row_bytes_max: 9_999 };
+    let mut counts = Vec::new();
+    let mut next = Some(PartSelector::Items(Span::of(table)));
+    while let Some(part) = next {
+        let (count, rest) = source.view().count_part(part, limits).unwrap();
+        counts.push(count);
+        next = rest;
+    }
+    assert_eq!(counts, [2, 2, 1]);
+}

@@ -12,6 +12,7 @@ mod requests;
 mod resolvers;
 mod security;
 mod texts;
+mod transfer;
 
 use core::sync::atomic::Ordering;
 
@@ -50,7 +51,7 @@ pub(super) fn of_region() -> impl Iterator<Item = &'static Metric> {
     let own = own.chain(&requests::METRICS).chain(&data::METRICS);
     let own = own.chain(&feed::METRICS).chain(&editors::METRICS).chain(&redis::METRICS);
     let own = own.chain(&resolvers::METRICS).chain(&texts::METRICS);
-    own.chain(&links::METRICS).chain(&security::METRICS)
+    own.chain(&links::METRICS).chain(&transfer::METRICS).chain(&security::METRICS)
 }
 
 /// The name, type and help text of every metric, in the order of the page.

@@ -16,7 +16,8 @@ use tombolo_replication::reconciler::{
     Compare, Compared, Comparison, ItemCopy, Offer, Offered, Span,
 };
 use tombolo_replication::state_transfer::{
-    CausalBound, PartContent, PartSelector, Pull, Pulled, RecordPosition, StateHead,
+    CausalBound, PartContent, PartSelector, Pull, PullAll, Pulled, RecordPosition, StateHead,
+    TransferPhase, TransferProgress,
 };
 use tombolo_replication::{Digest, Key, RunningHash};
 
@@ -243,7 +244,26 @@ fn state_transfer() -> impl Strategy<Value = Frame> {
         (replica(), number()).prop_map(|(origin, seq)| Frame::RequestHistory { origin, seq });
     let history = (number(), option::of(any::<[u8; 16]>()))
         .prop_map(|(seq, hash)| Frame::History { seq, hash: hash.map(RunningHash) });
-    prop_oneof![pull, pulled, out_of_log, request_history, history]
+    prop_oneof![pull, pulled, out_of_log, request_history, history, streamed_transfer()]
+}
+
+fn streamed_transfer() -> impl Strategy<Value = Frame> {
+    let phase = prop_oneof![Just(TransferPhase::Copying), Just(TransferPhase::Replaying)];
+    let progress = (replica(), phase, number(), option::of(number()), option::of(number()));
+    let progress = progress.prop_map(|(donor, phase, done, total, left_ms)| TransferProgress {
+        donor: donor.region,
+        phase,
+        done,
+        total,
+        left_ms,
+    });
+    prop_oneof![
+        (number(), vec(part_selector(), 0..3))
+            .prop_map(|(request, parts)| Frame::PullAll(PullAll { request, parts })),
+        vector().prop_map(|after| Frame::Follow { after }),
+        option::of(number()).prop_map(|items| Frame::Counted { items }),
+        option::of(progress).prop_map(Frame::TransferProgress),
+    ]
 }
 
 fn member_frame() -> impl Strategy<Value = Frame> {

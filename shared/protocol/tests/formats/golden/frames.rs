@@ -13,7 +13,8 @@ use tombolo_replication::reconciler::{
     Compare, Compared, Comparison, ItemCopy, Offer, Offered, Span,
 };
 use tombolo_replication::state_transfer::{
-    CausalBound, PartContent, PartSelector, Pull, Pulled, RecordPosition, StateHead,
+    CausalBound, PartContent, PartSelector, Pull, PullAll, Pulled, RecordPosition, StateHead,
+    TransferPhase, TransferProgress,
 };
 use tombolo_replication::{Digest, Key, RunningHash, SealedChange, StreamPosition, TableId};
 
@@ -226,7 +227,19 @@ fn state_transfer() -> Vec<(&'static str, Frame)> {
     let items = vec![(Key::new("b/é").unwrap(), Arc::new(state.clone()))];
     let of_items = |horizon| PartContent::Items { table, horizon, items: items.clone() };
     let record = super::stored::ledger_record();
+    let parts = vec![PartSelector::Items(span.clone()), PartSelector::Requests { after: None }];
+    let progress = TransferProgress {
+        donor: eu().region,
+        phase: TransferPhase::Replaying,
+        done: 3,
+        total: Some(300),
+        left_ms: None,
+    };
     vec![
+        ("frame-pull-all", Frame::PullAll(PullAll { request: 300, parts })),
+        ("frame-follow", Frame::Follow { after: vector() }),
+        ("frame-counted", Frame::Counted { items: Some(300) }),
+        ("frame-transfer-progress", Frame::TransferProgress(Some(progress))),
         ("frame-pull-head", pull(PartSelector::StateHead)),
         ("frame-pull-items", pull(PartSelector::Items(span))),
         ("frame-pull-requests", pull(PartSelector::Requests { after: None })),

@@ -2,7 +2,10 @@
 
 use tombolo_causality::{RegionId, VersionVector};
 
-use crate::state_transfer::{Donor, Pulled, StateTransfer};
+use super::spooling::SpoolExtent;
+use super::{TransferAction, TransferContext};
+use crate::state_transfer::progress::ProgressMeter;
+use crate::state_transfer::{Donor, Pulled, StateTransfer, TransferPhase, TransferProgress};
 
 /// The condition that the coordinator waits for, apart from responses.
 #[derive(Debug)]
@@ -17,6 +20,8 @@ pub(super) enum TransferWait {
     /// A lost pull will be retried.
     ToRetry {
         at_ms: u64,
+        /// True if the donor was unreachable. Its return ends the wait, before its journal moves on.
+        was_away: bool,
     },
     /// The transfer will restart from the first part, with another donor if possible.
     ToRestart {
@@ -33,8 +38,15 @@ pub(super) struct TransferAttempt {
     pub(super) donor: Donor,
     pub(super) transfer: StateTransfer,
     pub(super) waiting: TransferWait,
-    /// The value of [`super::TransferContext::starts`] when the outstanding pull was sent.
-    pub(super) starts_at_pull: Option<u64>,
+    /// The value of [`super::TransferContext::starts`] at the first request that the donor is still answering.
+    pub(super) starts_at_request: Option<u64>,
+    /// The spool, if the donor streams.
+    pub(super) spool: Option<SpoolExtent>,
+    /// The donor's count of all items and records.
+    pub(super) total: Option<u64>,
+    /// The number of changes that were visible at the adoption.
+    adopted_changes: Option<u64>,
+    pub(super) meter: ProgressMeter,
 }
 
 impl TransferAttempt {
@@ -43,7 +55,51 @@ impl TransferAttempt {
             donor: Donor::new(from),
             transfer,
             waiting: TransferWait::ToBegin,
-            starts_at_pull: None,
+            starts_at_request: None,
+            spool: None,
+            total: None,
+            adopted_changes: None,
+            meter: ProgressMeter::default(),
         }
     }
+
+    /// Returns true if the next frame may be a part.
+    pub(super) fn awaits_part(&self) -> bool {
+        self.transfer.awaits_parts() && !matches!(self.waiting, TransferWait::ForLog { .. })
+    }
+
+    /// Leaves the donor. Ordinary shipping delivers the changes up to `vector`.
+    pub(super) fn await_goal(&mut self, vector: VersionVector, out: &mut Vec<TransferAction>) {
+        self.starts_at_request = None;
+        self.waiting = TransferWait::ForGoal { vector };
+        out.push(TransferAction::Disconnect(None));
+    }
+
+    /// Samples the progress.
+    pub(super) fn measure(&mut self, context: &TransferContext<'_>) {
+        let mut progress = TransferProgress {
+            donor: self.donor.region,
+            phase: TransferPhase::Copying,
+            done: self.transfer.received,
+            total: self.total,
+            left_ms: None,
+        };
+        if self.transfer.goal.is_adopted {
+            let mut target = self.transfer.reported().streams.vector();
+            target.join(context.visible);
+            if let Some(spool) = &self.spool {
+                target.join(&spool.ends.vector());
+            }
+            let visible = count_changes(context.visible);
+            let adopted = *self.adopted_changes.get_or_insert(visible);
+            progress.phase = TransferPhase::Replaying;
+            progress.done = visible.saturating_sub(adopted);
+            progress.total = Some(count_changes(&target).saturating_sub(adopted));
+        }
+        self.meter.record(context.now_ms, progress);
+    }
+}
+
+fn count_changes(vector: &VersionVector) -> u64 {
+    vector.iter().fold(0, |sum, (_, seq)| sum.saturating_add(seq))
 }

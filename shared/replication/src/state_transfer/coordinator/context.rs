@@ -49,6 +49,10 @@ impl TransferContext<'_> {
         self.peers.iter().find(|peer| peer.region == region)
     }
 
+    pub(super) fn is_usable(&self, region: RegionId) -> bool {
+        self.peer(region).is_some_and(|peer| peer.is_usable)
+    }
+
     /// Returns the streams that are short of `goal` here and that no peer can advance. The result is empty
     /// while any peer is unreachable.
     pub(super) fn lost(&self, goal: &CausalBound) -> CausalBound {

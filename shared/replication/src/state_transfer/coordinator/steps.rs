@@ -1,10 +1,12 @@
 //! The transfer coordinator consumes events and produces actions.
 
-use tombolo_causality::{RegionId, VersionVector};
+use tombolo_causality::{RegionId, ReplicaId, VersionVector};
 
 use super::super::{
-    AdoptionError, CausalBound, Donor, EndOfLog, PartContent, Pull, Pulled, StateHead, TransferGoal,
+    AdoptionError, CausalBound, Donor, EndOfLog, PartContent, Pull, PullAll, Pulled, StateHead,
+    TransferGoal,
 };
+use crate::StreamPosition;
 use crate::reconciler::UnexpectedResponse;
 
 /// An event for the coordinator.
@@ -16,8 +18,25 @@ pub enum TransferEvent {
     Poll,
     /// A connection to the donor opened, and the donor has applied this vector.
     Welcomed(VersionVector),
+    /// The donor that has just sent its welcome can stream its parts and its log.
+    Streams,
     /// The donor has responded.
     Pulled(Pulled),
+    /// The donor has counted its items and idempotency records.
+    Counted(u64),
+    /// The donor has sent a batch of its log.
+    Logged {
+        /// The stream.
+        origin: ReplicaId,
+        /// The sequence before the batch.
+        after: u64,
+        /// The stream's position after the batch.
+        end: StreamPosition,
+    },
+    /// The spool has refused a batch, and takes no more.
+    SpoolClosed,
+    /// The answer to [`TransferAction::Replay`]: the spool has run empty, or its rest cannot be applied.
+    Replayed,
     /// The connection to the donor closed or could not be opened.
     Disconnected,
     /// The answer to [`TransferAction::Merge`], once it is durable.
@@ -40,6 +59,29 @@ pub enum TransferAction {
         /// The request.
         pull: Pull,
     },
+    /// Network: ask for a stream of parts on the open connection.
+    RequestAll {
+        /// The donor.
+        from: RegionId,
+        /// The request.
+        pulls: PullAll,
+    },
+    /// Network: ask for the donor's log, connecting first if necessary. Create the spool if there is none.
+    Follow {
+        /// The donor.
+        from: RegionId,
+        /// The changes that are not wanted.
+        after: VersionVector,
+    },
+    /// Storage: append the batch of this [`TransferEvent::Logged`] to the spool.
+    Spool,
+    /// Intake: apply the spool, which may still grow.
+    Replay {
+        /// The sender of its changes.
+        from: RegionId,
+    },
+    /// Storage: end any replay, and delete the spool.
+    DiscardSpool,
     /// Network: close any open connection and ignore its further messages.
     Disconnect(Option<AbortReason>),
     /// Storage: persist the transfer before any later action.

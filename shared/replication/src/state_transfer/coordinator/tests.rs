@@ -1,5 +1,7 @@
 //! These tests check when a transfer starts, which donor it uses and how it retries.
 
+mod spooling;
+
 use super::super::{AdoptionError, CausalBound, EndOfLog, PartSelector, Pull, StateHead};
 use super::*;
 use crate::fixtures::{region, replica, vector};
