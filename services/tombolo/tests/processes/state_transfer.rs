@@ -48,7 +48,10 @@ pub(crate) fn cluster_of_short_logs(change: &dyn Fn(&mut Settings)) -> Cluster {
 
 /// A cluster in which `c` has been cut off after a first write.
 pub(crate) fn cluster_without_c(distance: Distance) -> Cluster {
-    let cluster = Cluster::start_with(distance, &short_log);
+    cut_off_c(Cluster::start_with(distance, &short_log))
+}
+
+fn cut_off_c(cluster: Cluster) -> Cluster {
     let [a, b, c] = cluster.all();
     a.define("notes", "register");
     Load::prepare(&cluster);

@@ -2,11 +2,16 @@
 
 use super::*;
 
-const WIDE: Duration = Duration::from_millis(2);
+const DELAY: Duration = Duration::from_millis(2);
 
 /// Returns a cluster in which `c` has begun a copy that takes more than a minute.
 fn copying_slowly() -> Cluster {
-    let cluster = cluster_without_c(Distance::Relay(LinkShape::with_delay(WIDE)));
+    let distance = Distance::Relay(LinkShape::with_delay(DELAY));
+    let cluster = cut_off_c(Cluster::start_with(distance, &|settings| {
+        short_log(settings);
+        // Heartbeats queue behind the copy for seconds.
+        settings.replication.silence_max = Duration::from_secs(20);
+    }));
     write_many(cluster.at("a"), 1);
     shape_links(&cluster, NonZeroU64::new(32 << 10));
     reconnect(&cluster);
@@ -15,7 +20,7 @@ fn copying_slowly() -> Cluster {
 }
 
 fn shape_links(cluster: &Cluster, bandwidth_bytes_per_s: Option<NonZeroU64>) {
-    let shape = LinkShape { bandwidth_bytes_per_s, ..LinkShape::with_delay(WIDE) };
+    let shape = LinkShape { bandwidth_bytes_per_s, ..LinkShape::with_delay(DELAY) };
     for peer in ["a", "b"] {
         cluster.wan().slow(peer, "c", shape).unwrap();
     }
