@@ -105,7 +105,9 @@ impl ExpiryTask {
             timeline.applied_before(now, ms(kept)).cloned().unwrap_or_default()
         };
         let of_tables: BTreeSet<_> = retentions_s(&self.catalogs.borrow()).collect();
-        let of_tables = of_tables.into_iter().map(|seconds| (seconds, applied_before(Duration::from_secs(seconds))));
+        let of_tables = of_tables
+            .into_iter()
+            .map(|seconds| (seconds, applied_before(Duration::from_secs(seconds))));
         ExpiredConflicts::new(applied_before(self.conflict_retention), of_tables.collect())
     }
 }

@@ -137,7 +137,7 @@ mod tests {
     #[test]
     fn names_end_in_their_unit() {
         const UNITS: [&str; 5] = ["_seconds", "_bytes", "_changes", "_ratio", "_level"];
-        const COUNTS: [&str; 19] = [
+        const COUNTS: [&str; 20] = [
             "_entries",
             "_nodes",
             "_rooms",
@@ -157,6 +157,7 @@ mod tests {
             "_indexes",
             "_items",
             "_messages",
+            "_keys",
         ];
         for Metric { name, kind, help, .. } in catalog::all() {
             let measured = name.trim_end_matches("_total");
