@@ -160,7 +160,9 @@ fn a_rewritten_item_matches_both_of_its_versions() {
         );
     }
     let nothing = vector(&[]);
-    assert!(!all.has_version(less.context(), &nothing) && all.has_version(all.context(), &nothing));
+    // Beyond the horizon, a version may lack only the changes that have left no write.
+    assert!(all.has_version(less.context(), &nothing) && all.has_version(all.context(), &nothing));
+    assert!(!less.has_version(all.context(), &nothing));
 }
 
 #[test]
