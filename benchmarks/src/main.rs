@@ -15,6 +15,7 @@ mod growth;
 mod heal;
 mod http;
 mod idle;
+mod join;
 mod keys;
 mod latency;
 mod load;
@@ -90,6 +91,8 @@ enum Measure {
     Versus(BenchCommand<versus::Options>),
     /// The cost of a partition and the recovery from it, under load.
     Heal(BenchCommand<heal::Options>),
+    /// The speed at which an empty region copies the state over a long link, while writes go on.
+    Join(BenchCommand<join::Options>),
     /// Replication bytes per write, and how much connected peers slow down writes.
     Wire(BenchCommand<wire::Options>),
     /// Durable PUTs with TLS and tokens, compared with the same without.
@@ -172,6 +175,7 @@ impl Measure {
             Self::Application(command) => command.run().await,
             Self::Versus(command) => command.run().await,
             Self::Heal(command) => command.run().await,
+            Self::Join(command) => command.run().await,
             Self::Wire(command) => command.run().await,
             Self::Security(command) => command.run().await,
             Self::Latency(command) => command.run().await,

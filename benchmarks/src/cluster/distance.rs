@@ -76,6 +76,16 @@ impl EmulatedWan {
         Ok(there + self.wan.counters(other, one)?.carried_bytes)
     }
 
+    /// Replaces the measured round trip between two regions, and its jitter.
+    pub(crate) fn set_round_trip(
+        &self,
+        one: &str,
+        other: &str,
+        time: Duration,
+    ) -> anyhow::Result<()> {
+        Ok(self.wan.slow(one, other, LinkShape::with_delay(time / 2))?)
+    }
+
     /// Cuts the link between two regions silently, or heals it.
     pub(crate) fn set_connected(
         &self,

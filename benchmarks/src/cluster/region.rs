@@ -124,10 +124,16 @@ impl BenchRegion {
     /// Restarts a killed region on the same data. Returns the time until it is ready.
     pub(crate) async fn restart(&mut self) -> anyhow::Result<Duration> {
         let started = Instant::now();
-        let mut command = serve(&self.binary, &self.settings_file, self.session)?;
-        self.process = ServerProcess::start(&self.name, &mut command, &self.log)?;
+        self.start_again()?;
         self.wait_ready().await?;
         Ok(started.elapsed())
+    }
+
+    /// Starts a killed region, and does not wait for it.
+    pub(crate) fn start_again(&mut self) -> anyhow::Result<()> {
+        let mut command = serve(&self.binary, &self.settings_file, self.session)?;
+        self.process = ServerProcess::start(&self.name, &mut command, &self.log)?;
+        Ok(())
     }
 
     pub(crate) fn name(&self) -> &str {
