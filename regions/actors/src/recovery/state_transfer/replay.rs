@@ -2,6 +2,9 @@
 //!
 //! It works in rounds. Each offers the next batches of every stream, and the intake finds their causal order. A
 //! batch stays in memory until it is visible, because the intake may drop one that waits for another stream.
+//!
+//! An empty spool does not prove that the region has caught up: a journal's worth of batches may still be on the
+//! way. So the replay goes on in laps, each up to the position that the donor had reported at its start.
 
 use core::time::Duration;
 use std::collections::BTreeMap;
@@ -9,7 +12,7 @@ use std::sync::Arc;
 
 use actix::Addr;
 use tokio::sync::oneshot;
-use tokio::time::sleep;
+use tokio::time::{Instant, sleep};
 use tombolo_causality::{RegionId, ReplicaId, VersionVector};
 use tombolo_protocol::DecodeError;
 use tombolo_replication::intake::{Batch, BatchRefusal, Input};
@@ -23,10 +26,13 @@ use crate::leader::{AwaitDurable, LeaderActor};
 
 /// The rounds without progress after which the rest of the spool is given up. Meanwhile the intake asks the peers
 /// for the changes that it lacks.
-const STALLED_ROUNDS_MAX: u32 = 5;
+const STALLED_ROUNDS_MAX: u32 = 100;
 
 /// The pause after a round without progress.
-const STALL_PAUSE: Duration = Duration::from_secs(1);
+const STALL_PAUSE: Duration = Duration::from_millis(50);
+
+/// The replay ends once a lap has taken less than this. The region is then about as far behind its donor.
+const SHORT_LAP: Duration = Duration::from_secs(1);
 
 #[derive(Debug, thiserror::Error)]
 enum ReplayError {
@@ -62,7 +68,7 @@ pub(super) struct SpoolReplay {
 }
 
 impl SpoolReplay {
-    /// Returns once the spool has run empty, or its rest cannot be applied.
+    /// Returns once the region has caught up with the donor, or the rest of the spool cannot be applied.
     pub(super) async fn run(self) -> Result<(), Stopped> {
         match self.replay().await {
             Ok(0) => {}
@@ -78,23 +84,31 @@ impl SpoolReplay {
     /// Returns the number of batches that were applied.
     async fn replay(&self) -> Result<usize, ReplayError> {
         let mut window = Window::default();
-        // The spool goes on growing. The replay ends with what it held when it was first empty.
-        let mut end: Option<VersionVector> = None;
+        // The goal and the start of the current lap. Laps begin once the spool has run empty.
+        let mut lap: Option<(VersionVector, Instant)> = None;
+        let mut last_lap_time = Duration::MAX;
         let mut applied = 0;
         let mut stalled_rounds = 0;
         loop {
             let mut awaited;
             (window, awaited) = self.fill(window).await?;
-            if awaited.is_empty() && end.is_none() {
-                end = Some(window.end());
+            if awaited.is_empty() && lap.is_none() {
+                lap = Some((self.lap_goal(&window), Instant::now()));
             }
             let before = self.visible();
-            if let Some(end) = &end {
-                let open = end.iter().filter(|(origin, seq)| *seq > before.get(origin));
+            if let Some((goal, began)) = &lap {
+                let open = goal.iter().filter(|(origin, seq)| *seq > before.get(origin));
                 awaited = open.map(|(origin, _)| origin).collect();
-            }
-            if awaited.is_empty() {
-                return Ok(applied);
+                if awaited.is_empty() {
+                    let time = began.elapsed();
+                    // Further laps gain nothing once they stop getting shorter.
+                    if time < SHORT_LAP || time >= last_lap_time {
+                        return Ok(applied);
+                    }
+                    last_lap_time = time;
+                    lap = None;
+                    continue;
+                }
             }
             self.deliver(&window, &before).await?;
             let after = self.visible();
@@ -113,6 +127,15 @@ impl SpoolReplay {
             }
             sleep(STALL_PAUSE).await;
         }
+    }
+
+    /// Returns the changes in `window`, and those that the donor has reported on its replication link.
+    fn lap_goal(&self, window: &Window) -> VersionVector {
+        let mut goal = window.end();
+        if let Some(link) = self.donors.links.get(&self.donor) {
+            goal.join(link.progress().known.direct());
+        }
+        goal
     }
 
     /// Fills `window` from the spool. Also returns the streams of which the spool has more.

@@ -2,7 +2,7 @@
 //!
 //! A copy of ten hours ends ten hours behind, and the peers' journals may reach back only one. So the donor sends
 //! all streams from the first part on, whoever wrote them, and the recipient keeps them on its disk. It goes on
-//! spooling while it applies them. Once the spool is empty, the region is as far as the donor, and ordinary
+//! spooling while it applies them. Once the region has caught up with the donor in this way, ordinary
 //! shipping takes over. Until then, reports of truncated logs start no transfer.
 //!
 //! The spool only saves copies. If it closes early or is lost, the transfer ends as it would without one.

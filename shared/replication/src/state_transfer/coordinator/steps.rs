@@ -35,7 +35,7 @@ pub enum TransferEvent {
     },
     /// The spool has refused a batch, and takes no more.
     SpoolClosed,
-    /// The answer to [`TransferAction::Replay`]: the spool has run empty, or its rest cannot be applied.
+    /// The answer to [`TransferAction::Replay`]: the region has caught up, or the spool's rest cannot be applied.
     Replayed,
     /// The connection to the donor closed or could not be opened.
     Disconnected,
