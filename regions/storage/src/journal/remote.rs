@@ -176,7 +176,6 @@ impl FollowedJournal {
     /// Opens the journal up to `durable`, or up to its start.
     pub(crate) fn open(
         database: Arc<dyn DatabaseReader>,
-
         durable: Option<JournalPosition>,
     ) -> Result<(Self, JournalReader), StorageError> {
         let view = Arc::new(ArcSwap::from_pointee(rows::view(

@@ -35,6 +35,8 @@ impl RecentRequests {
     pub(super) fn add(&mut self, recent: RecentRecord) {
         let position = RecordPosition::of(&recent.record);
         self.used = self.used + LedgerUse::of(&recent.record);
+        // A region that missed a forgotten failover undoes a committed write too, and a peer brings it back.
+        self.undone.remove(&(recent.record.stamp, recent.record.dot));
         self.by_key.insert((position.key, position.stamp));
         if let Some(replaced) = self.by_position.insert(position, recent) {
             self.used = self.used - LedgerUse::of(&replaced.record);

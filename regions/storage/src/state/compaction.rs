@@ -17,7 +17,9 @@ use super::builds::BUILDS;
 use super::requests::REQUESTS;
 use super::runs::{RUN_PREFIX, RUNS};
 use super::tentative::VOID;
-use super::{FILE, ITEMS, META, OpenMode, StateDatabase, StateSnapshot, catch_damage};
+use super::{
+    FILE, ITEMS, META, OpenMode, StateDatabase, StateSnapshot, StateSource as _, catch_damage,
+};
 use crate::disk::Disk;
 use crate::disk_space::WaitingDisk;
 use crate::{StorageError, small_file};
@@ -27,6 +29,8 @@ const COPY_FILE: &str = "state.redb.next";
 const ROWS_PEAK: &str = "rows_peak";
 /// The most data that a compaction copies, as a multiple of the cache. Layers wait meanwhile.
 const COPIED_CACHES_MAX: usize = 8;
+/// The least data that an idempotency key adds to a copy.
+const KEY_BYTES_MIN: usize = 128;
 
 /// Keeps a state file open for its snapshots once it is replaced. Until then it is empty.
 pub(super) type ReplacedFile = Arc<OnceLock<Arc<StateDatabase>>>;
@@ -65,7 +69,12 @@ impl Compactor {
         snapshot: &StateSnapshot,
     ) -> Result<(), StorageError> {
         let rows = snapshot.sparse_rows.unwrap_or_default();
-        let copied = catch_damage(|| self.copy(&snapshot.transaction, state.cache_bytes));
+        let key_bytes = snapshot.ledger().summary().used.records.saturating_mul(KEY_BYTES_MIN);
+        let copied = if key_bytes > COPIED_CACHES_MAX.saturating_mul(state.cache_bytes) {
+            Ok(false)
+        } else {
+            catch_damage(|| self.copy(&snapshot.transaction, state.cache_bytes))
+        };
         let cause = match copied.inspect_err(|error| state.abandon_if_damaged(error)) {
             Ok(true) => return self.replace(state),
             Ok(false) => "too much data is left".to_owned(),

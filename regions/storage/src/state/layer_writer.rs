@@ -1,7 +1,7 @@
 //! This module writes a layer to the state, together with one slice of the background work.
 //!
-//! The slice builds indexes, and removes expired items, tombstones and idempotency records. One commit makes both durable. A part of the runs is
-//! merged afterwards.
+//! The slice builds indexes, and removes expired items, tombstones and idempotency records. One commit makes
+//! both durable. A part of the runs is merged afterwards.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

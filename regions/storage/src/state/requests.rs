@@ -20,7 +20,7 @@ pub(crate) type RecordKey = [u8; 24];
 pub(super) const REQUESTS: TableDefinition<'static, &RecordKey, &[u8]> =
     TableDefinition::new("requests");
 
-/// It is named like a run, because a compaction of 0.3.0 can copy no other table with values.
+/// The table has the name of a run, because a compaction of 0.3.0 copies no other unknown table with values.
 pub(super) const LEDGER: TableDefinition<'static, &[u8], &[u8]> =
     TableDefinition::new("run-ledger");
 

@@ -2,7 +2,7 @@
 
 use tombolo_replication::index::Direction;
 use tombolo_replication::reconciler::Span;
-use tombolo_replication::state_transfer::{PartSelector, RecordPosition};
+use tombolo_replication::state_transfer::PartSelector;
 
 use super::listing::range;
 use super::{ListingLimits, View};
@@ -11,7 +11,7 @@ use crate::item_bytes::{key_of, table_bytes};
 use crate::merge::{Source, merge};
 
 impl View {
-    /// Counts the first items or idempotency records of `part`, within `limits`. Returns the selector of the rest.
+    /// Counts the first items of `part` within `limits`, or all idempotency records. Returns the selector of the rest.
     pub fn count_part(
         &self,
         part: PartSelector,
@@ -20,11 +20,7 @@ impl View {
         match part {
             PartSelector::StateHead => Ok((0, None)),
             PartSelector::Items(span) => self.count_items(span, limits.items_max),
-            PartSelector::Requests { after } => {
-                let (records, is_last) = self.requests(after, limits)?;
-                let after = records.last().map(RecordPosition::of);
-                Ok((records.len() as u64, (!is_last).then_some(PartSelector::Requests { after })))
-            }
+            PartSelector::Requests { .. } => Ok((self.ledger_use().records as u64, None)),
         }
     }
 

@@ -15,7 +15,7 @@ use crate::leader::WriteRefusal;
 /// The first protocol whose regions keep the ledger on disk. Earlier ones hold every record in memory.
 const ON_DISK_PROTOCOL_MIN: u8 = 5;
 
-/// The memory of a record beside its response.
+/// The memory of a record beside its response, in a layer and in a member with an earlier release.
 const RECORD_BYTES: usize = 320;
 
 /// The values of a response are always kept up to this size, which is below a record's overhead.

@@ -48,12 +48,21 @@ fn storage(region: &Region) -> Vec<Resource> {
         .at(metrics.largest_item_bytes.get(), unshared_bytes.min(TRANSFERRED_ITEM_BYTES)),
         Resource::bytes(
             "idempotency_keys",
-            "the memory of idempotency keys in a member with 0.3.0 or earlier",
-            "Upgrade all members, or raise requests.idempotency_bytes_max in each.",
+            "idempotency keys, until the cluster has recorded protocol 5",
+            "Upgrade or start each member and witness that `tombolo members` names, or raise \
+             requests.idempotency_bytes_max in every region.",
         )
         .set_by("requests.idempotency_bytes_max")
         .fills(Fills::WithTime)
         .at(key_bytes, settings.requests.idempotency_bytes_max),
+        Resource::bytes(
+            "transfer_spool",
+            "the spool of its state transfer",
+            "Raise replication.spool_bytes_max and restart the region, or send fewer writes until the copy has ended.",
+        )
+        .set_by("replication.spool_bytes_max")
+        .fills(Fills::WithTime)
+        .at(region.spool_bytes(), settings.replication.spool_bytes_max),
         Resource::count(
             "version_vector",
             "the entries of the version vector",
