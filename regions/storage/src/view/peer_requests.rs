@@ -5,13 +5,18 @@ use std::sync::Arc;
 use tombolo_causality::VersionVector;
 use tombolo_datatypes::ItemState;
 use tombolo_protocol::RegionPosition;
-use tombolo_replication::reconciler::{Compare, Compared, Comparison, Offer, Offered, to_join};
+use tombolo_replication::idempotency::IdempotencyKeyHash;
+use tombolo_replication::index::Direction;
+use tombolo_replication::reconciler::{
+    Compare, Compared, Comparison, Offer, Offered, Span, to_join,
+};
 use tombolo_replication::state_transfer::{
-    CausalBound, PartContent, PartSelector, Pull, Pulled, StateHead,
+    CausalBound, PartContent, PartSelector, Pull, Pulled, RecordPosition, StateHead,
 };
 use tombolo_replication::{Digest, Key};
 
 use super::View;
+use super::listing::range;
 use crate::{ListingLimits, StorageError};
 
 /// The reply to an offer, and the offered states to join locally.
@@ -48,6 +53,24 @@ impl View {
         let RegionPosition { streams, stamp_floor } = RegionPosition::clone(self.position());
         let until = CausalBound { streams, stamp_floor };
         Ok(Pulled { request, until, content, is_last })
+    }
+
+    /// Returns the selector of all that lies beyond this view's last item or record of `part`.
+    pub fn beyond(&self, part: &PartSelector) -> Result<PartSelector, StorageError> {
+        Ok(match part {
+            PartSelector::StateHead => PartSelector::StateHead,
+            PartSelector::Items(span) => {
+                let descending = range(span).in_order(Direction::Descending);
+                let last = self.scan(&span.table, &descending)?.next().transpose()?;
+                let after = last.map(|(key, _)| key).or_else(|| span.after.clone());
+                PartSelector::Items(Span { after, ..span.clone() })
+            }
+            PartSelector::Requests { after } => {
+                let key = IdempotencyKeyHash([u8::MAX; 16]);
+                let last = RecordPosition { stamp: self.stamp_floor(), key };
+                PartSelector::Requests { after: Some(last).max(*after) }
+            }
+        })
     }
 
     /// Compares a span with a peer's digest, and lists the local items if they differ.

@@ -44,6 +44,15 @@ pub enum PartSelector {
 impl PartSelector {
     pub(super) const MISMATCH: UnexpectedResponse = UnexpectedResponse { what: "a snapshot part" };
 
+    /// Returns true if this selector begins where `other` does, or later.
+    pub fn has_reached(&self, other: &Self) -> bool {
+        match (self, other) {
+            (Self::Items(own), Self::Items(other)) => own.after >= other.after,
+            (Self::Requests { after: own }, Self::Requests { after: other }) => own >= other,
+            _ => false,
+        }
+    }
+
     /// Checks that `content` answers this selector, and returns the selector of the rest. A span then ends where
     /// the content does.
     pub fn split_after(

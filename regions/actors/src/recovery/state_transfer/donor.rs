@@ -146,10 +146,14 @@ impl DonorSession {
     async fn stream(&self, pulls: PullAll, shared: &Shared) -> Result<(), ConnectionError> {
         let mut request = pulls.request;
         for first in pulls.parts {
+            let (end, mut closing) = self.end_of(first.clone()).await?;
             let mut next = Some(first);
             while let Some(mut part) = next {
                 let room = shared.parts.reserve().await.map_err(|_| ConnectionError::Stopped)?;
-                let pulled = self.answer(Pull { request, part: part.clone() }).await?;
+                let pulled = match closing.take_if(|_| part.has_reached(&end)) {
+                    Some(closing) => Pulled { request, ..closing },
+                    None => self.answer(Pull { request, part: part.clone() }).await?,
+                };
                 let rest = part.split_after(&pulled.content, pulled.is_last);
                 next = rest.map_err(|error| ConnectionError::Unexpected { what: error.what })?;
                 room.send(Ok(pulled));
@@ -157,6 +161,25 @@ impl DonorSession {
             }
         }
         Ok(())
+    }
+
+    /// Returns the selector beyond the present end of `part`, and the empty part that answers it now.
+    ///
+    /// A stream closes with that part. The log brings all later keys, and ascending ones would never let it end.
+    async fn end_of(
+        &self,
+        part: PartSelector,
+    ) -> Result<(PartSelector, Option<Pulled>), ConnectionError> {
+        let limits = self.local_data.limits(PART_LIMITS, self.protocol);
+        let read = self.local_data.read(move |view| {
+            let end = view.beyond(&part)?;
+            let closing = view.answer_pull(Pull { request: 0, part: end.clone() }, limits)?;
+            // A donor that catches up itself may have records beyond its latest stamp.
+            let has_records =
+                matches!(&closing.content, PartContent::Requests(it) if !it.is_empty());
+            Ok((end, Some(closing).filter(|_| !has_records)))
+        });
+        read.await
     }
 
     async fn count(&self, shared: &Shared) -> Result<(), ConnectionError> {

@@ -367,3 +367,32 @@ fn a_count_in_steps_meets_each_item_once() {
     }
     assert_eq!(counts, [2, 2, 1]);
 }
+
+#[test]
+fn only_later_writes_lie_beyond_the_end_of_a_part() {
+    let mut source = TestStore::new(NEVER_SEALS);
+    let table = source.define("t", DataType::Register);
+    let limits = ListingLimits { items_max: 1, bytes_max: 9_999, row_bytes_max: 9_999 };
+    let mut write = |nth: u8| {
+        source.put_idempotent(&item(table, &nth.to_string()), 1, idempotent_request(nth));
+        source.commit();
+        source.view()
+    };
+    let views = [1, 2, 3, 4].map(&mut write);
+    for first in [PartSelector::Items(Span::of(table)), PartSelector::Requests { after: None }] {
+        let end = views[1].beyond(&first).unwrap();
+        let mut closing = end.clone();
+        let pulled = views[1].answer_pull(Pull { request: 1, part: end.clone() }, limits).unwrap();
+        assert_eq!(closing.split_after(&pulled.content, pulled.is_last), Ok(None));
+
+        let mut part = first;
+        let mut pages = 0;
+        while !part.has_reached(&end) {
+            let pulled =
+                views[3].answer_pull(Pull { request: 1, part: part.clone() }, limits).unwrap();
+            part = part.split_after(&pulled.content, pulled.is_last).unwrap().unwrap();
+            pages += 1;
+        }
+        assert!((2..=3).contains(&pages), "{pages}");
+    }
+}

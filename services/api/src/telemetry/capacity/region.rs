@@ -32,7 +32,8 @@ fn storage(region: &Region) -> Vec<Resource> {
             "journal",
             "the journal",
             "Bring back or remove the member that is behind, or raise journal.journal_bytes_max. \
-             At the limit, that member will need a state transfer.",
+             At the limit, that member will need a state transfer. If `tombolo members` shows one in \
+             progress, wait for its end.",
         )
         .set_by("journal.journal_bytes_max")
         .fills(Fills::WithTime)

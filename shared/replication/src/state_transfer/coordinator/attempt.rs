@@ -1,11 +1,16 @@
 //! An attempt transfers the state of one donor.
 
+use core::ops::RangeInclusive;
+
 use tombolo_causality::{RegionId, VersionVector};
 
 use super::spooling::SpoolExtent;
 use super::{TransferAction, TransferContext};
 use crate::state_transfer::progress::ProgressMeter;
 use crate::state_transfer::{Donor, Pulled, StateTransfer, TransferPhase, TransferProgress};
+
+/// An absent donor is awaited for the time of the copy so far, divided by this. Another would begin it again.
+const PATIENCE_DIVISOR: u64 = 4;
 
 /// The condition that the coordinator waits for, apart from responses.
 #[derive(Debug)]
@@ -40,6 +45,8 @@ pub(super) struct TransferAttempt {
     pub(super) waiting: TransferWait,
     /// The value of [`super::TransferContext::starts`] at the first request that the donor is still answering.
     pub(super) starts_at_request: Option<u64>,
+    /// The times of the donor's first and latest frame.
+    heard_ms: Option<RangeInclusive<u64>>,
     /// The spool, if the donor streams.
     pub(super) spool: Option<SpoolExtent>,
     /// The donor's count of all items and records.
@@ -56,11 +63,25 @@ impl TransferAttempt {
             transfer,
             waiting: TransferWait::ToBegin,
             starts_at_request: None,
+            heard_ms: None,
             spool: None,
             total: None,
             adopted_changes: None,
             meter: ProgressMeter::default(),
         }
+    }
+
+    /// Notes a frame from the donor.
+    pub(super) fn hear(&mut self, now_ms: u64) {
+        let first_ms = self.heard_ms.as_ref().map_or(now_ms, |heard| *heard.start());
+        self.heard_ms = Some(first_ms..=now_ms);
+    }
+
+    /// Returns true if the copy has gone on for so long that its silent donor is still worth the wait.
+    pub(super) fn is_worth_waiting(&self, now_ms: u64) -> bool {
+        self.heard_ms.as_ref().is_some_and(|heard| {
+            now_ms < heard.end() + (heard.end() - heard.start()) / PATIENCE_DIVISOR
+        })
     }
 
     /// Returns true if the next frame may be a part.

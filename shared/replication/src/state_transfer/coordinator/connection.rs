@@ -20,7 +20,9 @@ impl TransferCoordinator {
     ) -> bool {
         let Some(attempt) = self.connected() else { return false };
         let is_current = attempt.starts_at_request == Some(context.starts);
-        if !is_current {
+        if is_current {
+            attempt.hear(context.now_ms);
+        } else {
             self.lost(context, out);
         }
         is_current
@@ -51,7 +53,9 @@ impl TransferCoordinator {
         }
         let (from, goal) = (attempt.donor.region, attempt.transfer.persisted());
         let (other, peer) = (context.peer_after(from), context.peer(from));
-        let is_unreachable = || self.backoff_ms >= BACKOFF_MS_MAX && context.is_usable(other);
+        let is_given_up =
+            self.backoff_ms >= BACKOFF_MS_MAX && !attempt.is_worth_waiting(context.now_ms);
+        let is_unreachable = || is_given_up && context.is_usable(other);
         let is_available = peer.is_some_and(|peer| peer.is_usable || !is_unreachable());
         // A donor that was chosen at the start is the furthest ahead, and may itself be starting.
         let is_awaited = self.is_suspended && self.backoff_ms <= 8 * BACKOFF_MS_MIN;

@@ -268,6 +268,21 @@ fn reconnection_backs_off_and_keeps_merged_parts() {
 }
 
 #[test]
+fn a_long_copy_waits_a_quarter_of_its_time_for_an_absent_donor() {
+    let mut world = World::new(None);
+    start_transfer(&mut world, "a");
+    world.handle(TransferEvent::Merged);
+    world.now_ms += 4_000 * SECOND;
+    world.coordinator.attempt.as_mut().unwrap().hear(world.now_ms);
+    world.peers[0].is_usable = false;
+    let retries = (0..100).position(|_| {
+        world.handle(TransferEvent::Disconnected);
+        world.later(15 * SECOND) == [pull_from("b", 1, PartSelector::StateHead)]
+    });
+    assert_eq!(retries, Some(1_000 / 15));
+}
+
+#[test]
 fn the_donor_of_a_starting_region_gets_time_to_start_too() {
     let mut world = World::new(Some((region("a"), TransferGoal::default())));
     world.handle(TransferEvent::Poll);
