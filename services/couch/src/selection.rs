@@ -67,7 +67,7 @@ impl Selection {
         Self { size: Some(ids.len() as u64), ids: Some(Arc::new(ids)), ..self }
     }
 
-    /// Replaces the estimate of the number of documents. That of named ids is exact, and stays.
+    /// Replaces the estimate of the number of documents. The count of named ids is exact, and stays.
     pub(crate) fn estimate(&mut self, size: Option<u64>) {
         if !self.has_ids() {
             self.size = size;

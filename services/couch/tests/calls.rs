@@ -76,7 +76,7 @@ impl Db {
         }
     }
 
-    /// Returns the present sequence. That counts no documents.
+    /// Returns the present sequence, without counting documents.
     async fn now(&self) -> String {
         self.get("/_changes?since=now").await["last_seq"].as_str().unwrap().to_owned()
     }

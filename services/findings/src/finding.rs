@@ -16,7 +16,7 @@ pub struct Finding {
     pub check: &'static str,
     /// The facts, in words that stand alone. It has no capital and no full stop.
     pub problem: String,
-    /// What to do, in sentences. The last one is the step that `remedies` take.
+    /// The advice, in sentences. The last one is the step that `remedies` take.
     pub advice: String,
     /// The commands that follow the advice.
     pub remedies: Vec<Remedy>,

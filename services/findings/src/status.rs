@@ -17,7 +17,7 @@ const TRANSIT: Duration = Duration::from_millis(500);
 pub struct ClusterStatus {
     /// The region that was asked.
     pub own: String,
-    /// That region first, then its peers.
+    /// The reports of that region and then of its peers.
     pub reports: Vec<Report>,
 }
 
@@ -193,7 +193,7 @@ impl Report {
         self.region.as_ref().filter(|_| self.missing.is_none())
     }
 
-    /// The region's capacity, if the report is current. That of an earlier release has only disk and memory.
+    /// The region's capacity, if the report is current. An earlier release reports only disk and memory.
     pub fn current_capacity(&self) -> Option<Cow<'_, Capacity>> {
         let region = self.current()?;
         match &self.capacity {

@@ -117,7 +117,7 @@ impl Delta {
 
     /// Marks a delta that only prunes conflicts, by dismissing the write `dot`, which it replaces.
     ///
-    /// That has no effect on a state. Without it, all releases would report the delta of a flag, a set or a
+    /// The dismissal has no effect on a state. Without it, all releases would report the delta of a flag, a set or a
     /// document as a deletion.
     pub fn mark_as_pruning(&mut self, path: Option<&Path>, dot: Dot) {
         self.settle(path, dot, Outcome::Dismissed);

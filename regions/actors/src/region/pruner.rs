@@ -27,7 +27,7 @@ use crate::status::health::Impairment;
 /// The contested items of one page, which is one change.
 const PAGE_ITEMS: usize = 1_000;
 
-/// A page ends once its items have this size. That bounds its time, and the change's entries in the feed.
+/// A page ends once its items have this size. The size bounds its time, and the change's entries in the feed.
 const PAGE_STATE_BYTES: usize = 4 << 20;
 
 /// The pause between the pages of a table. It leaves the thread and the leader to other work.

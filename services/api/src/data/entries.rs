@@ -144,7 +144,8 @@ fn admit_writes<'b>(
     access: &Access,
     body: &'b [u8],
 ) -> Result<(Vec<WriteEntry<'b>>, WriteOptions), Problem> {
-    let (guarantees, identity) = (request.write_guarantees(cx)?, request.identity(cx, body)?);
+    let guarantees = request.write_guarantees(cx)?;
+    let identity = request.identity(cx, body)?;
     let options =
         WriteOptions { guarantees, identity, returns: Returns::Version, span: request.span };
     let entries = entries::writes(body, ttl::read(request.query())?)?;

@@ -59,7 +59,8 @@ pub(crate) async fn write(
     let ttl = if method == Method::DELETE { Ttl::Unnamed } else { ttl::read(request.query())? };
     let sent = read_body(cx, request).await?;
     let body = sent.as_ref().map_or(&[][..], |sent| sent.as_str().as_bytes());
-    let (identity, returns) = (request.identity(cx, body)?, preferences::returns(headers));
+    let identity = request.identity(cx, body)?;
+    let returns = preferences::returns(headers);
 
     let mut client = request.client(cx, body);
     let operation = match (method, &sent) {

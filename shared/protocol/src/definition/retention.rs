@@ -10,7 +10,7 @@ use tombolo_replication::TableDefinition;
 #[derive(Default, PartialEq, Serialize, Deserialize)]
 pub(super) struct ExtensionV5 {
     conflict_retention_s: Option<u64>,
-    /// That of the schema that the table was created with, once that has changed.
+    /// The retention in the schema that the table was created with, once that has changed.
     created_with_s: Option<u64>,
 }
 

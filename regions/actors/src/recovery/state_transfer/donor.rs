@@ -50,7 +50,7 @@ pub(crate) struct DonorSession {
 
 /// The state that the tasks of a session share.
 struct Shared {
-    /// The parts to send, or the error that ends the connection. That waits its turn, so that a refusal interrupts
+    /// The parts to send, or the error that ends the connection. The error waits its turn, so that a refusal interrupts
     /// no frame.
     parts: mpsc::Sender<Result<Pulled, ConnectionError>>,
     /// The position from which the recipient wants the log.

@@ -66,7 +66,7 @@ impl Table {
         sweep(&self.region, self.id, before_ms).await.unwrap();
     }
 
-    /// Returns the ids of the local documents. That of the table's first receipt is empty.
+    /// Returns the ids of the local documents. The table's first receipt has an empty one.
     fn ids(&self) -> Vec<String> {
         let view = self.region.view();
         let rows = view.scan(&self.id, &KeyRange::all()).unwrap().map(Result::unwrap);

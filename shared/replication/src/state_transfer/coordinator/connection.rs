@@ -51,8 +51,10 @@ impl TransferCoordinator {
             // Only the log is still wanted from this donor.
             return attempt.resume_spool(self.starts, out);
         }
-        let (from, goal) = (attempt.donor.region, attempt.transfer.persisted());
-        let (other, peer) = (context.peer_after(from), context.peer(from));
+        let from = attempt.donor.region;
+        let goal = attempt.transfer.persisted();
+        let other = context.peer_after(from);
+        let peer = context.peer(from);
         let is_given_up =
             self.backoff_ms >= BACKOFF_MS_MAX && !attempt.is_worth_waiting(context.now_ms);
         let is_unreachable = || is_given_up && context.is_usable(other);
