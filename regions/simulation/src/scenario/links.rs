@@ -97,7 +97,7 @@ pub(super) const ALL: &[Scenario] = &[
             plan.answer_lost_one_in = 2;
             plan.tuning.seal_bytes = 1;
         },
-        steps: &[Ready, LoseAnswers, Wait(10_000), Expect(&[F::AnswerLost], &[P::Repeated])],
+        steps: &[Ready, LoseAnswers, Wait(10_000), Expect(&[F::AnswerLost], &[P::RepeatedFromState])],
     },
     Scenario {
         name: "a region behind the logs",

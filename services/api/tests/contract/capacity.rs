@@ -7,7 +7,7 @@ use tombolo_actors::NewToken;
 use tombolo_replication::access::{Grant, RequestLimits};
 
 use crate::reports::report;
-use crate::support::{Running, call, refused};
+use crate::support::{Running, call, peer_that_confirms_once, refused};
 
 async fn capacity(running: &Running) -> Value {
     report(running, "/v1/capacity", |_| true).await
@@ -21,14 +21,19 @@ async fn resource(running: &Running, name: &str) -> Value {
 
 #[actix_rt::test]
 async fn idempotency_keys_warn_before_they_are_refused() {
-    let running =
-        Running::start_partitioned(|settings| settings.requests.idempotency_bytes_max = 8_000)
-            .await;
+    let running = Running::start_with(|settings| {
+        // This peer speaks protocol 1, so it holds all keys in memory.
+        settings.cluster.regions.push(peer_that_confirms_once("eu-west"));
+        settings.replication.definition_timeout = Duration::from_millis(750);
+        settings.requests.idempotency_bytes_max = 8_000;
+    })
+    .await;
+    running.define_pending("reg", r#"{"type":"register"}"#).await;
     let mut levels = Vec::new();
     let mut accepted = 0;
     loop {
         let headers = format!("Content-Type: application/json\r\nIdempotency-Key: {accepted}\r\n");
-        let reply = running.call("PUT", "/v1/tables/before/items/k", &headers, "1").await;
+        let reply = running.call("PUT", "/v1/tables/reg/items/k", &headers, "1").await;
         if reply.status >= 400 {
             assert_eq!(reply.refusal(), refused(429, "too_many_idempotency_keys"));
             break;
@@ -42,7 +47,7 @@ async fn idempotency_keys_warn_before_they_are_refused() {
     let codes = json!({"too_many_idempotency_keys": 1});
     assert_eq!(
         capacity(&running).await["refusals"],
-        json!({"window_s": 300, "requests": accepted + 1, "refused": 1, "codes": codes})
+        json!({"window_s": 300, "requests": accepted + 2, "refused": 1, "codes": codes})
     );
     let metrics = call(running.admin, "GET", "/metrics", "", "").await;
     for line in [

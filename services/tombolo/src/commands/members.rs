@@ -18,8 +18,6 @@ struct List {
     removed: Vec<Removed>,
     /// Earlier releases have none.
     agreement: Option<Agreement>,
-    /// The recorded protocol. Earlier releases do not tell it.
-    protocol: Option<u8>,
 }
 
 #[derive(Debug, Deserialize)]
@@ -192,7 +190,7 @@ pub(super) fn run(cx: &mut CommandContext<'_>, arguments: &MembersArgs) -> Resul
             if cx.printer.format == Format::Json {
                 return Ok(cx.printer.line(&reply.body)?);
             }
-            let List { orderer, members, removed, agreement, protocol } = reply.read()?;
+            let List { orderer, members, removed, agreement } = reply.read()?;
             let (orderer, witnesses) = match agreement {
                 Some(it) if it.begun => (it.leader.unwrap_or_default(), it.witnesses),
                 _ => (orderer, Vec::new()),
@@ -204,14 +202,7 @@ pub(super) fn run(cx: &mut CommandContext<'_>, arguments: &MembersArgs) -> Resul
             for row in rows.chain(witnesses).chain(removed.iter().map(Removed::row)) {
                 grid.row(row);
             }
-            cx.printer.grid(&mut grid)?;
-            cx.printer.flush()?;
-            // Standard output has only the table, which scripts may read.
-            if let Some(protocol) = protocol {
-                writeln!(io::stderr(), "tombolo: the cluster has recorded protocol {protocol}")
-                    .ok();
-            }
-            Ok(())
+            Ok(cx.printer.grid(&mut grid)?)
         }
         MembersSubcommand::Promote => promote(cx, &admin),
         MembersSubcommand::Add { region, replication } => {

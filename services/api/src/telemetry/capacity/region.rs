@@ -50,7 +50,7 @@ fn storage(region: &Region) -> Vec<Resource> {
         Resource::bytes(
             "idempotency_keys",
             "idempotency keys, until the cluster has recorded protocol 5",
-            "Upgrade or start each member and witness that `tombolo members` names, or raise \
+            "Upgrade or start each member and witness that `tombolo doctor` names, or raise \
              requests.idempotency_bytes_max in every region.",
         )
         .set_by("requests.idempotency_bytes_max")

@@ -11,8 +11,6 @@ fn the_command_shows_the_recorded_protocol() {
     let a = cluster.at("a");
     let recorded = || CliRun::at(a, &["members", "-o", "json"]).expect(0).json()["protocol"] == 5;
     eventually("protocol 5 is recorded", recorded);
-    let errors = CliRun::at(a, &["members"]).expect(0).errors;
-    assert_eq!(errors, "tombolo: the cluster has recorded protocol 5\n");
 }
 
 #[test]
