@@ -109,6 +109,10 @@ fn keys_are_found_on_every_level_of_the_index_after_a_restart() {
         assert!(!rows(&region, b"b\x18").is_empty(), "the last level is reached");
         let region = restart(region);
         assert_eq!(known(&region, 0..3_500), (0..3_000).collect::<Vec<_>>());
+        let absent = (3_500..).map(|nth| request(nth).key).take(REMEMBERED_KEYS_MAX + 1);
+        region.view().prefetch_requests(absent);
+        assert_eq!(region.view().snapshot.ledger().remembered().len(), REMEMBERED_KEYS_MAX);
+        assert_eq!(known(&region, 2_999..3_001), [2_999]);
         let listed = listed(&region);
         assert!(listed.is_sorted_by_key(RecordPosition::of));
         assert_eq!(listed.len(), 3_000);
