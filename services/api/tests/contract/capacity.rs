@@ -7,7 +7,7 @@ use tombolo_actors::NewToken;
 use tombolo_replication::access::{Grant, RequestLimits};
 
 use crate::reports::report;
-use crate::support::{Running, call, peer_that_confirms_once, refused};
+use crate::support::{Running, absent, call, refused};
 
 async fn capacity(running: &Running) -> Value {
     report(running, "/v1/capacity", |_| true).await
@@ -22,13 +22,12 @@ async fn resource(running: &Running, name: &str) -> Value {
 #[actix_rt::test]
 async fn idempotency_keys_warn_before_they_are_refused() {
     let running = Running::start_with(|settings| {
-        // This peer speaks protocol 1, so it holds all keys in memory.
-        settings.cluster.regions.push(peer_that_confirms_once("eu-west"));
-        settings.replication.definition_timeout = Duration::from_millis(750);
+        // Without an answer from this witness, the cluster records no protocol.
+        settings.cluster.witnesses.push(absent("witness"));
         settings.requests.idempotency_bytes_max = 8_000;
     })
     .await;
-    running.define_pending("reg", r#"{"type":"register"}"#).await;
+    running.define("reg", r#"{"type":"register"}"#).await;
     let mut levels = Vec::new();
     let mut accepted = 0;
     loop {

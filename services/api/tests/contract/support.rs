@@ -207,7 +207,7 @@ pub(crate) fn absent(name: &str) -> MemberSettings {
 }
 
 /// Returns a member that answers one hello with an empty vector, and then refuses connections.
-pub(crate) fn peer_that_confirms_once(name: &str) -> MemberSettings {
+fn peer_that_confirms_once(name: &str) -> MemberSettings {
     let name = RegionId::new(name).unwrap();
     let listener = TcpListener::bind(reserved_address()).unwrap();
     let replication = listener.local_addr().unwrap().into();
