@@ -1,5 +1,5 @@
 //! The state file has a table of idempotency records in time order, and one for the other rows of the
-//! [ledger](super::ledger).
+//! [ledger].
 
 use core::ops::Bound;
 
