@@ -242,13 +242,21 @@ tests:
       - { series: 'tombolo_capacity_refusals_total{instance="a",code="storage_full"}', values: 0+10x90 }
       - { series: 'tombolo_application_requests_total{instance="quiet"}', values: 0+1000x90 }
       - { series: 'tombolo_capacity_refusals_total{instance="quiet",code="overloaded"}', values: 0 900+9x89 }
+      - { series: 'tombolo_application_requests_total{instance="b"}', values: 0+1000x90 }
+      - { series: 'tombolo_capacity_refusals_total{instance="b",code="overloaded"}', values: 0+200x90 }
+      - { series: 'tombolo_application_requests_total{instance="idle"}', values: 0+2x90 }
+      - { series: 'tombolo_capacity_refusals_total{instance="idle",code="rate_limited"}', values: 0+1x90 }
     alert_rule_test:
       - { alertname: TomboloRefusingRequests, eval_time: 5m, exp_alerts: [] }
       - alertname: TomboloRefusingRequests
         eval_time: 6m
         exp_alerts:
-          - exp_labels: { severity: critical, instance: a }
+          - exp_labels: { severity: warning, instance: a }
             exp_annotations: { summary: "a refuses 2% of its requests for lack of room", runbook: docs/alerts/refusing-requests.md }
+          - exp_labels: { severity: warning, instance: b }
+            exp_annotations: { summary: "b refuses 20% of its requests for lack of room", runbook: docs/alerts/refusing-requests.md }
+          - exp_labels: { severity: critical, instance: b }
+            exp_annotations: { summary: "b refuses 20% of its requests for lack of room", runbook: docs/alerts/refusing-requests.md }
 
   - name: TomboloCollectionHeld
     interval: 1m

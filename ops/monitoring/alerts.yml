@@ -141,10 +141,23 @@ groups:
           summary: "{{ $labels.instance }} uses {{ $value | humanizePercentage }} of its limit of {{ $labels.resource }}"
           runbook: docs/alerts/near-limit.md
 
+      # The shares and the least number are those of the console and `tombolo doctor`.
       - alert: TomboloRefusingRequests
         expr: |
           sum without (code) (rate(tombolo_capacity_refusals_total[2m]))
-          / rate(tombolo_application_requests_total[2m]) > 0.01
+          / rate(tombolo_application_requests_total[2m]) >= 0.01
+          and sum without (code) (increase(tombolo_capacity_refusals_total[5m])) >= 10
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} refuses {{ $value | humanizePercentage }} of its requests for lack of room"
+          runbook: docs/alerts/refusing-requests.md
+
+      - alert: TomboloRefusingRequests
+        expr: |
+          sum without (code) (rate(tombolo_capacity_refusals_total[2m]))
+          / rate(tombolo_application_requests_total[2m]) >= 0.1
+          and sum without (code) (increase(tombolo_capacity_refusals_total[5m])) >= 10
         for: 5m
         labels: { severity: critical }
         annotations:
