@@ -39,7 +39,7 @@ impl Fault {
         let is_remote = from != status.own;
         let from = from.to_owned();
         let peer = link.peer.clone();
-        match link.state {
+        match link.effective_state() {
             State::Down if is_remote || !status.is_lost(&peer) => Self::Cut([from, peer]),
             State::Down => Self::Lost(peer),
             State::Paused if link.is_paused_here() => Self::Paused { is_remote, at: from, peer },

@@ -14,6 +14,9 @@ pub use self::capacity::{Capacity, Level, Resource};
 pub(crate) use self::capacity::{DISK, Held, MEMORY, Refusals};
 use crate::format;
 
+/// A peer that needs a snapshot is down after this silence.
+const SILENCE_MS: u64 = 10_000;
+
 /// `GET /v1/region`.
 #[derive(Debug, Deserialize)]
 pub struct Region {
@@ -306,6 +309,17 @@ impl Link {
     /// Returns true if changes flow over the link.
     pub fn is_connected(&self) -> bool {
         self.state <= State::Lagging
+    }
+
+    /// Returns the state that the findings judge. A dead peer's link reports `needs_snapshot` once the journal
+    /// has dropped its changes, but it is still down.
+    pub(crate) fn effective_state(&self) -> State {
+        let is_silent = !self.can_dial() && self.last_heard_ms.is_none_or(|ms| ms >= SILENCE_MS);
+        if self.state == State::NeedsSnapshot && is_silent { State::Down } else { self.state }
+    }
+
+    pub(crate) fn is_down(&self) -> bool {
+        self.effective_state() == State::Down
     }
 
     /// Returns true if this end paused the link. Only that end can resume it.

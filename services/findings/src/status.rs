@@ -7,7 +7,7 @@ use serde::Deserialize;
 use tombolo_topology::places::{PLACES, Place};
 
 use crate::command::Command;
-use crate::report::{Agreement, Capacity, Link, Links, Members, Region, Setting, Settings, State};
+use crate::report::{Agreement, Capacity, Link, Links, Members, Region, Setting, Settings};
 
 /// An allowance for the time that a heartbeat and a report on it spend on the way.
 const TRANSIT: Duration = Duration::from_millis(500);
@@ -146,7 +146,7 @@ impl ClusterStatus {
     /// silent here is no sign of life, and is left out.
     pub(crate) fn other_links_to(&self, peer: &str) -> Vec<(&str, &Link)> {
         let own = self.link(&self.own, peer);
-        let own = own.filter(|link| link.state == State::Down && !self.has_answered(peer));
+        let own = own.filter(|link| link.is_down() && !self.has_answered(peer));
         let silence =
             own.and_then(|link| link.last_heard_ms).map_or(Duration::MAX, Duration::from_millis);
         let links = self.reports.iter().skip(1).filter_map(|report| {
@@ -165,7 +165,7 @@ impl ClusterStatus {
 
     /// Returns true if no region is known to reach `peer`.
     pub(crate) fn is_lost(&self, peer: &str) -> bool {
-        let is_down = self.link(&self.own, peer).is_some_and(|link| link.state == State::Down);
+        let is_down = self.link(&self.own, peer).is_some_and(Link::is_down);
         is_down && !self.is_relayed(peer) && !self.has_answered(peer)
     }
 

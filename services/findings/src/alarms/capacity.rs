@@ -147,10 +147,9 @@ fn of_absence(status: &ClusterStatus, name: &str, capacity: &Capacity, held: &He
         period(held.since_s),
         format::counted(held.uncollected_items, "write"),
     );
-    // If a majority seems absent, the fault is likely here. And a member that some region reaches is not gone.
+    // If a majority seems absent, the fault is likely here. A paused or copying member is not lost.
     let is_minority = held.members.len() * 2 <= status.reports.len();
-    let is_gone = |member: &&String| !status.reaches(member) && !status.is_relayed(member);
-    let removable = held.members.iter().filter(|member| is_minority && is_gone(member));
+    let removable = held.members.iter().filter(|member| is_minority && status.is_lost(member));
     let remove = |member: &String| Remedy {
         action: Action::Remove { member: member.clone() },
         command: status.command(&["members", "remove"]).arg(member),

@@ -38,7 +38,7 @@ pub(super) fn alarms(status: &ClusterStatus, tables: &[Table]) -> Vec<Finding> {
 fn of_isolation(status: &ClusterStatus) -> Option<Finding> {
     let own = &status.own;
     let links = status.own_links();
-    if links.len() < 2 || links.iter().any(|link| link.state != State::Down) {
+    if links.len() < 2 || links.iter().any(|link| !link.is_down()) {
         return None;
     }
     let reasons: Vec<_> =
@@ -59,7 +59,7 @@ fn of_isolation(status: &ClusterStatus) -> Option<Finding> {
 
 /// Returns true if a peer's report on `link` adds to this region's own, more recent knowledge.
 fn is_news(status: &ClusterStatus, link: &Link) -> bool {
-    match link.state {
+    match link.effective_state() {
         State::Down | State::Paused if link.peer == status.own => false,
         State::Down => status.reaches(&link.peer),
         _ => true,
@@ -103,7 +103,7 @@ fn of_other_link(status: &ClusterStatus, from: &str, link: &Link) -> Finding {
 /// The parts of an alarm that are the same for every region's links.
 fn describe(status: &ClusterStatus, from: &str, link: &Link) -> Finding {
     let peer = link.peer.as_str();
-    let alarm = match link.state {
+    let alarm = match link.effective_state() {
         State::Paused => of_pause(status, from, link),
         State::Down if status.is_lost(peer) && !link.can_dial() => of_loss(status, link),
         State::Down => of_cut(status, from, link),
@@ -179,7 +179,7 @@ fn of_loss(status: &ClusterStatus, link: &Link) -> Finding {
 /// The alarm for a link that is down in one direction or in both. Only the dialling end knows the cause.
 fn of_cut(status: &ClusterStatus, from: &str, link: &Link) -> Finding {
     let peer = link.peer.as_str();
-    let back = status.link(peer, from).filter(|back| back.state == State::Down);
+    let back = status.link(peer, from).filter(|back| back.is_down());
     let there = cause(status, from, link);
     let back_cause = back.filter(|back| !back.can_dial()).map(|back| cause(status, peer, back));
     let mut problem = match (link.can_dial(), back_cause) {
@@ -217,7 +217,10 @@ fn of_cut(status: &ClusterStatus, from: &str, link: &Link) -> Finding {
 
 /// Returns the address that `from` dials and the reason of the failure, to end a sentence.
 fn cause(status: &ClusterStatus, from: &str, link: &Link) -> String {
-    let reason = link.reason.as_deref().unwrap_or("no answer");
+    let reason = match link.state {
+        State::NeedsSnapshot => "no answer, and it will need a snapshot",
+        _ => link.reason.as_deref().unwrap_or("no answer"),
+    };
     let members = status.report(from).and_then(|report| report.members.as_ref());
     let member = members.and_then(|all| all.members.iter().find(|it| it.region == link.peer));
     let Some(address) = member.map(|it| &it.replication) else { return format!(": {reason}") };

@@ -115,6 +115,13 @@ fn no_command_removes_a_member_that_another_region_reaches() {
 }
 
 #[test]
+fn no_command_removes_a_member_that_copies_a_snapshot() {
+    let copying = json!({"state": "needs_snapshot"});
+    let cluster = changed(&[("/0/links/links/1", &copying), ("/1/links/links/1", &copying)]);
+    assert!(waiting_for_c(cluster).remedies.is_empty());
+}
+
+#[test]
 fn a_feed_is_named_if_its_bytes_end_it_before_half_of_its_retention() {
     let after = |reach_s: u64, is_cut_short: bool| {
         with_region(&json!({"feed": {

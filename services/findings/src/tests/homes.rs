@@ -43,6 +43,21 @@ fn a_dead_home_is_an_error_whose_only_remedy_is_a_failover() {
 }
 
 #[test]
+fn a_dead_home_stays_lost_after_the_journal_has_dropped_its_changes() {
+    let mut cluster = without(&NAMES, &["c"]);
+    for report in cluster["regions"].as_array_mut().unwrap() {
+        let link = &mut report["links"]["links"][1];
+        link["state"] = json!("needs_snapshot");
+        link["last_heard_ms"] = json!(14_400_000);
+    }
+    let grouped = by_cause(findings(cluster, &[table("t", "c", "async")]));
+    assert_eq!(grouped.len(), 1, "{grouped:#?}");
+    assert_eq!(grouped[0].title, "c is unreachable");
+    assert!(grouped[0].problem.contains("no answer, and it will need a snapshot"));
+    assert!(grouped[0].remedy().contains("`tombolo failover t --to a --unplanned"));
+}
+
+#[test]
 fn many_tables_move_with_one_command() {
     let tables = ["t", "u", "v", "w"].map(|name| table(name, "c", "async"));
     assert_eq!(
