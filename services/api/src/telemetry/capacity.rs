@@ -26,7 +26,7 @@ use tombolo_actors::host::blocking;
 use tombolo_causality::RegionId;
 
 use self::absences::{Absences, Held};
-use self::assessment::Assessment;
+use self::assessment::{Assessment, without_early_forecast};
 use self::history::{History, KEPT, Sample};
 pub(crate) use self::machine::FileSystem;
 use self::refusals::{RefusalHistory, Refusals};
@@ -123,7 +123,11 @@ impl Capacity {
         let absences = samples.absences.update(region, now);
         // The time before a member left would dilute the growth since then.
         let absent_for = absences.values().max().copied().unwrap_or(KEPT);
-        let assess = |resource: Resource| {
+        let assess = |mut resource: Resource| {
+            // With every member present, the journal stops at the feed's share.
+            if resource.name == region::JOURNAL && absences.is_empty() {
+                resource = without_early_forecast(resource);
+            }
             let is_held = region::GROW_WHILE_HELD.contains(&resource.name);
             let history = samples.histories.entry(resource.name).or_default();
             Assessment::new(resource, history, now, if is_held { absent_for } else { KEPT })

@@ -157,7 +157,9 @@ fn of_absence(status: &ClusterStatus, name: &str, capacity: &Capacity, held: &He
     Finding {
         id: format!("held-{}", held.members.join("_")),
         title: format!("Deleted and expired items pile up for {absent}"),
-        effect: "A region that is full refuses writes.".into(),
+        effect: "With a full disk, a region refuses writes. With a full journal, the absent \
+                 member will need a state transfer."
+            .into(),
         remedies: removable.map(remove).collect(),
         ..Finding::warning(
             "capacity",

@@ -12,10 +12,12 @@ use tombolo_actors::{Impairment, LinkState, Region};
 use tombolo_causality::RegionId;
 
 use super::assessment::Assessment;
-use super::region::GROW_WHILE_HELD;
+use super::region::{GROW_WHILE_HELD, JOURNAL};
 
 /// A shorter absence is a restart, unless collections are more frequent.
 const GRACE: Duration = Duration::from_mins(1);
+/// A full journal drops whole segments, so its use rises and falls just below its limit.
+const FULL_JOURNAL_RATIO: f64 = 0.95;
 
 /// Each absent member, with the time at which it was noticed and its absence until then.
 #[derive(Debug, Default)]
@@ -79,7 +81,12 @@ impl Held {
             .filter(|resource| GROW_WHILE_HELD.contains(&resource.name))
             .collect();
         // A full journal drops its oldest segments, and must not hide a disk that is still filling.
-        let time_left = |resource: &Assessment| resource.full_in_s.filter(|left_s| *left_s > 0);
+        let time_left = |resource: &Assessment| {
+            if resource.name == JOURNAL && resource.used_ratio() >= FULL_JOURNAL_RATIO {
+                return None;
+            }
+            resource.full_in_s.filter(|left_s| *left_s > 0)
+        };
         let first =
             growing.iter().min_by_key(|resource| time_left(resource).unwrap_or(u64::MAX))?;
         Some(Self {
@@ -101,9 +108,9 @@ mod tests {
     use super::super::history::{History, KEPT};
     use super::*;
 
-    fn held(forecasts: [(&'static str, Option<u64>); 3]) -> Value {
+    fn held(percent: u64, forecasts: [(&'static str, Option<u64>); 3]) -> Value {
         let assessments = forecasts.map(|(name, full_in_s)| {
-            let resource = Resource::bytes(name, "x", "X.").at(1, 2);
+            let resource = Resource::bytes(name, "x", "X.").at(percent, 100);
             let mut assessment =
                 Assessment::new(resource, &History::default(), Instant::now(), KEPT);
             assessment.full_in_s = full_in_s;
@@ -117,15 +124,21 @@ mod tests {
     #[test]
     fn held_collection_names_the_resource_that_fills_first() {
         assert_eq!(
-            held([("disk", Some(900)), ("journal", Some(300)), ("tables", Some(1))]),
+            held(50, [("disk", Some(900)), ("journal", Some(300)), ("tables", Some(1))]),
             json!({
                 "members": ["b", "c"], "since_s": 90, "uncollected_items": 7,
                 "resources": ["disk", "journal"], "resource": "journal", "full_in_s": 300,
             })
         );
         for (disk, journal) in [(Some(900), Some(0)), (Some(900), None), (None, None)] {
-            let held = held([("disk", disk), ("journal", journal), ("tables", None)]);
+            let held = held(50, [("disk", disk), ("journal", journal), ("tables", None)]);
             assert_eq!(json!([held["resource"], held["full_in_s"]]), json!(["disk", disk]));
         }
+    }
+
+    #[test]
+    fn a_journal_within_a_segment_of_its_limit_does_not_hide_the_disk() {
+        let held = held(99, [("disk", Some(900)), ("journal", Some(20)), ("tables", None)]);
+        assert_eq!(json!([held["resource"], held["full_in_s"]]), json!(["disk", 900]));
     }
 }

@@ -103,6 +103,11 @@ impl Assessment {
     }
 }
 
+/// Takes the forecast from a resource that stops growing by itself, until its use has passed that point.
+pub(super) fn without_early_forecast(resource: Resource) -> Resource {
+    if has_reached(resource, FORECAST_PERCENT) { resource } else { resource.fills(Fills::WithLoad) }
+}
+
 fn has_reached(resource: Resource, percent: u64) -> bool {
     u128::from(resource.used) * 100 >= u128::from(resource.limit) * u128::from(percent)
 }
@@ -185,6 +190,13 @@ mod tests {
             assert_eq!(assessment.full_in_s, Some((LIMIT - used) / 100));
             assert_eq!(assessment.level, Ok);
         }
+    }
+
+    #[test]
+    fn a_journal_that_only_the_feed_fills_has_no_forecast() {
+        let journal = Resource::bytes("journal", "x", "X.").fills(Fills::WithTime);
+        let fills = |used: u64| without_early_forecast(journal.at(used, LIMIT)).fills;
+        assert_eq!([599_999, 600_000].map(fills), [Fills::WithLoad, Fills::WithTime]);
     }
 
     #[test]

@@ -7,8 +7,9 @@ use tombolo_replication::{Catalog, Exceptions, INDEXES_MAX, Membership, Streams}
 
 use super::resource::{Fills, Resource};
 
+pub(super) const JOURNAL: &str = "journal";
 /// The resources that grow while a member is away.
-pub(super) const GROW_WHILE_HELD: [&str; 3] = ["disk", "journal", "largest_item"];
+pub(super) const GROW_WHILE_HELD: [&str; 3] = ["disk", JOURNAL, "largest_item"];
 
 /// A state transfer carries no larger item.
 const TRANSFERRED_ITEM_BYTES: u64 = 512 << 20;
@@ -29,7 +30,7 @@ fn storage(region: &Region) -> Vec<Resource> {
     let key_bytes = if keys_are_on_disk(view.catalog()) { 0 } else { view.ledger_use().bytes };
     vec![
         Resource::bytes(
-            "journal",
+            JOURNAL,
             "the journal",
             "Bring back or remove the member that is behind, or raise journal.journal_bytes_max. \
              At the limit, that member will need a state transfer. If `tombolo members` shows one in \
