@@ -126,7 +126,8 @@ fn backup_space(region: &Region) -> Option<Resource> {
     let resource = Resource::bytes(
         "backup_space",
         "the disk of the backups, with those that are still to come",
-        "Lower backup.keep, move old backups away, or enlarge the file system of backup.directory.",
+        "Enlarge the file system of backup.directory, or move manual backups away. With a schedule, a lower \
+         backup.keep helps too.",
     );
     Some(
         resource
