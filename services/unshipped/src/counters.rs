@@ -81,14 +81,23 @@ impl<'a> Amounts<'a> {
 }
 
 /// Returns the amount by which the unshipped authors of a counter are ahead of the cluster's `totals`.
-pub(crate) fn missing_amount(state: &ItemState, coverage: &Coverage, totals: &Totals) -> i128 {
+/// Returns `None` if the cluster may have deleted the shipped part of a total.
+pub(crate) fn missing_amount(
+    state: &ItemState,
+    coverage: &Coverage,
+    totals: &Totals,
+) -> Option<i128> {
     let mut missing: i128 = 0;
     for (replica, share) in state.shares().unwrap_or_default() {
         let last_write = Dot::new(replica, state.context().get(&replica));
         if !coverage.is_shipped(&last_write) {
             let shipped = totals.get(&replica).copied().unwrap_or(0);
+            let start = delta::start_of_total(state, replica);
+            if shipped == 0 && start.is_some_and(|start| coverage.is_shipped(&start)) {
+                return None;
+            }
             missing = missing.saturating_add(share.saturating_sub(shipped));
         }
     }
-    missing
+    Some(missing)
 }

@@ -107,6 +107,13 @@ pub(crate) fn deleted_part(state: &ItemState, replica: &ReplicaId) -> Option<Tal
     counter.bases.get(replica).copied()
 }
 
+/// Returns the change that began a replica's total, if the counter records it.
+pub(crate) fn start_of_total(state: &ItemState, replica: ReplicaId) -> Option<Dot> {
+    let TypeState::Counter(counter) = state.value() else { return None };
+    let seq = counter.totals.get(&replica)?.restarted_at;
+    (seq > 0).then(|| Dot::new(replica, seq))
+}
+
 fn bounded_counter(delta: &BoundedCounterDelta) -> Result<Option<Effect>, ExportError> {
     Ok(match delta {
         BoundedCounterDelta::Created { floor, value } => {

@@ -70,6 +70,13 @@ impl Effect {
         Self { expires_at: at_ms.map(rfc3339), ..self }
     }
 
+    /// Adds the part of a counter's value that the cluster lacks, or else says that it is unknown.
+    #[must_use]
+    pub(crate) fn missing(self, amount: Option<i128>) -> Self {
+        let incomplete = amount.is_none().then(|| "the missing amount is unknown".to_owned());
+        Self { missing_amount: amount, incomplete, ..self }
+    }
+
     /// Describes the REST request that performs `operation`, if there is one.
     pub(crate) fn of_request(operation: Operation) -> Result<Option<Self>, ExportError> {
         Ok(match bodies::request_for(operation) {

@@ -135,19 +135,18 @@ impl Scan<'_, '_> {
         }
         if let Some(bounds) = &shown.bounds {
             let creation = format!(r#"{{"floor":{},"value":{}}}"#, bounds.floor, json.as_str());
-            return Effect::with_json("put", &creation);
+            // The cluster shows no author's total of a bounded counter.
+            return Ok(Effect::with_json("put", &creation)?.missing(None));
         }
-        let mut effect = Effect::with_json("put", json.as_str())?;
-        if state.shares().is_some() {
-            match self.cluster.totals(self.table.name.as_str(), shown.id.key.as_str()) {
-                Some(totals) => {
-                    let missing = counters::missing_amount(state, self.coverage, &totals);
-                    effect.missing_amount = Some(missing);
-                }
-                None => effect.incomplete = Some("the missing amount is unknown".to_owned()),
-            }
+        let effect = Effect::with_json("put", json.as_str())?;
+        if state.shares().is_none() {
+            return Ok(effect);
         }
-        Ok(effect)
+        let Some(totals) = self.cluster.totals(self.table.name.as_str(), shown.id.key.as_str())
+        else {
+            return Ok(effect.missing(None));
+        };
+        Ok(effect.missing(counters::missing_amount(state, self.coverage, &totals)))
     }
 
     fn write_tentative(

@@ -178,6 +178,37 @@ fn items_of_released_changes_come_from_the_state() {
 }
 
 #[test]
+fn a_deleted_or_bounded_counter_from_the_state_is_incomplete() {
+    let mut cluster = cluster_of_short_logs(&|_| {});
+    let [a, _, c] = cluster.all();
+    c.define("notes", "register");
+    c.define("hits", "counter");
+    c.define("stock", "bounded_counter");
+    write(c, "PUT", "stock", "k", &json!({"value": 9_000}));
+    // Before the first collection, only a total that follows a deletion records its start.
+    c.increment("hits", "k", 1);
+    write(c, "DELETE", "hits", "k", &Value::Null);
+    c.increment("hits", "k", 100);
+    cluster.converge();
+    isolate(&cluster, "c");
+    write(a, "DELETE", "hits", "k", &Value::Null);
+    c.increment("hits", "k", 5);
+    c.increment("stock", "k", -4);
+    write_many(c, 1);
+    kill_and_remove_c(&mut cluster);
+
+    let export = Export::of(cluster.at("c"), cluster.at("a"));
+    let members = ["value", "missing_amount", "incomplete"];
+    let unknown = "the missing amount is unknown";
+    assert_eq!(export.rows("hits", &members), json!([[105, null, unknown]]));
+    assert_eq!(
+        export.rows("stock", &members),
+        json!([[{"floor": 0, "value": 8_996}, null, unknown]])
+    );
+    assert_eq!(export.summary["incomplete"], 2);
+}
+
+#[test]
 fn a_region_in_a_database_is_read_up_to_its_last_write_and_stays_unchanged() {
     let server = Server::new().unwrap();
     let put_c_in_database = |settings: &mut Settings| {
