@@ -161,10 +161,13 @@ async fn an_idle_region_forgets_a_key_after_its_life() {
     let running = Running::start_with(|it| it.requests.idempotency_ttl = ttl).await;
     running.define("cnt", r#"{"type":"counter"}"#).await;
     let began = std::time::Instant::now();
-    while add(&running, ITEM).await.json()["value"] == 1 {
-        assert!(began.elapsed() < 60 * ttl, "the key is never forgotten");
-        actix_rt::time::sleep(ttl / 10).await;
-    }
+    let repeating = async {
+        while add(&running, ITEM).await.json()["value"] == 1 {
+            tokio::time::sleep(ttl / 10).await;
+        }
+    };
+    let waited = tokio::time::timeout(core::time::Duration::from_mins(1), repeating).await;
+    assert!(waited.is_ok(), "the key is never forgotten");
     assert!(began.elapsed() >= ttl);
     running.stop().await;
 }

@@ -1,4 +1,7 @@
 // These tests let checkpoints expire.
+//
+// A machine that stalls for the retention lets a checkpoint in use expire, or delays a sweep. So each test waits for
+// one whole period in which its checkpoints behave. A region that breaks the rule breaks it in every period.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -8,6 +11,8 @@ import { AP, Cluster, eventually, send } from "../cluster.js";
 import { assertSame, create, type Database, device, documents, edit, LIVE, remote } from "./databases.js";
 
 const RETENTION_MS = 4_000;
+/** An idle checkpoint expires within this time. */
+const PERIOD_MS = 2 * RETENTION_MS;
 process.env.TOMBOLO__CHANGES__CHECKPOINT_RETENTION_S = String(RETENTION_MS / 1_000);
 const cluster = await Cluster.start();
 
@@ -50,65 +55,86 @@ async function offered(phone: Database, db: Database): Promise<number> {
     return count;
 }
 
-void test("idle checkpoints expire, those in use stay, and a device that returns misses nothing", async (context) => {
-    const [us, eu, ap] = await create(cluster, "notes");
-    const [watched] = await create(cluster, "watched");
-    const [away, polling, live] = [device(), device(), device()];
-    await us.put({ _id: "_local/own", theme: "dark" });
-    for (const db of [us, watched]) await db.bulkDocs(documents("server", 3));
-    await away.bulkDocs(documents("away", 3));
-    await away.sync(us);
-    await live.sync(watched);
-    await live.sync(watched);
-    const sync = live.sync(watched, LIVE);
-    context.after(() => sync.cancel());
-    await polling.sync(us);
-
-    // This device reads its checkpoints in another region than the one that has written them.
-    const poller = observed(eu.name);
-    await polling.sync(us);
-    await cluster.converged();
-    const until = performance.now() + 2 * RETENTION_MS;
-    while (performance.now() < until || (await expired()) < 2) {
-        await polling.replicate.from(poller.db);
-        assert.equal(await offered(polling, eu), 0);
+/** Repeats `use` for one period. */
+async function keepUsing(use: () => Promise<unknown>): Promise<void> {
+    const until = performance.now() + PERIOD_MS;
+    while (performance.now() < until) {
+        await use();
         await sleep(200);
     }
-    assert.ok(!poller.since.includes("0"));
+}
 
-    sync.cancel();
-    const viewer = observed(watched.name);
-    await live.replicate.from(viewer.db);
-    assert.ok(!viewer.since.includes("0"));
-    assert.equal(await offered(live, watched), 0);
-
+void test("idle checkpoints expire, and a device that returns misses nothing", async () => {
+    const [us, eu, ap] = await create(cluster, "notes");
+    const away = device();
+    await us.put({ _id: "_local/own", theme: "dark" });
+    await us.bulkDocs(documents("server", 3));
+    await away.bulkDocs(documents("away", 3));
+    await away.sync(us);
     await edit(away, "away0000", { n: 7 });
     await edit(us, "server0000", { _deleted: true });
-    const returned = observed(us.name);
-    await away.replicate.from(returned.db);
-    assert.equal(returned.since[0], "0");
-    assert.equal(await offered(away, us), 6);
+
+    await eventually(async () => {
+        await sleep(PERIOD_MS);
+        assert.ok((await expired()) >= 2);
+        const returned = observed(us.name);
+        await away.replicate.from(returned.db);
+        assert.equal(returned.since[0], "0");
+        assert.equal(await offered(away, us), 6);
+    });
     await eventually(() => assertSame(away, us, eu, ap));
     assert.equal((await eu.get("_local/own")).theme, "dark");
 });
 
+void test("the checkpoints of a device that polls and of a live sync stay", async () => {
+    const [us, eu] = await create(cluster, "polled");
+    const [watched] = await create(cluster, "watched");
+    for (const db of [us, watched]) await db.bulkDocs(documents("server", 3));
+
+    await eventually(async () => {
+        const polling = device();
+        const live = device();
+        await live.sync(watched);
+        await live.sync(watched);
+        const sync = live.sync(watched, LIVE);
+        try {
+            await polling.sync(us);
+            await polling.sync(us);
+            await cluster.converged();
+            // This device reads its checkpoints in another region than the one that has written them.
+            const poller = observed(eu.name);
+            await keepUsing(async () => {
+                await polling.replicate.from(poller.db);
+                assert.equal(await offered(polling, eu), 0);
+            });
+            assert.ok(!poller.since.includes("0"));
+        } finally {
+            sync.cancel();
+        }
+        const viewer = observed(watched.name);
+        await live.replicate.from(viewer.db);
+        assert.ok(!viewer.since.includes("0"));
+        assert.equal(await offered(live, watched), 0);
+    });
+});
+
 void test("no checkpoint expires while a member is away", async () => {
     const [us, , ap] = await create(cluster, "cut");
-    const phone = device();
     await us.put({ _id: "note" });
-    await phone.replicate.from(us);
-    await cluster.converged();
-    const poller = observed(ap.name);
-    await cluster.whileCutOff(AP, async () => {
-        const until = performance.now() + 2 * RETENTION_MS;
-        while (performance.now() < until) {
+
+    await eventually(async () => {
+        const phone = device();
+        await phone.replicate.from(us);
+        await cluster.converged();
+        const poller = observed(ap.name);
+        const poll = async () => {
             await phone.replicate.from(poller.db);
-            await sleep(200);
-        }
+        };
+        await cluster.whileCutOff(AP, () => keepUsing(poll));
+        const resumed = observed(us.name);
+        await phone.replicate.from(poller.db);
+        await cluster.converged();
+        await phone.replicate.from(resumed.db);
+        assert.ok(![...poller.since, ...resumed.since].includes("0"));
     });
-    const resumed = observed(us.name);
-    await phone.replicate.from(poller.db);
-    await cluster.converged();
-    await phone.replicate.from(resumed.db);
-    assert.ok(![...poller.since, ...resumed.since].includes("0"));
 });

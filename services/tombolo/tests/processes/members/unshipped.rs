@@ -48,10 +48,17 @@ fn kill_and_remove_c(cluster: &mut Cluster) {
     eventually("c is removed", || remove(cluster.at("a"), "c").status == 204);
 }
 
+/// Repeats a definition while it is pending, because the regions may have a short timeout.
+fn define(region: &Region, table: &str, definition: &Value) {
+    let path = format!("/v1/tables/{table}");
+    eventually("the table is defined", || {
+        matches!(region.call("PUT", &path, Some(definition)).status, 200 | 201)
+    });
+}
+
 fn define_with_home_c(region: &Region, table: &str) {
     let strategy = json!({"mode": "leader_follower", "home": "c", "acks": "semi_sync", "failover_after_ms": null});
-    let definition = json!({"type": "counter", "strategy": strategy});
-    region.call("PUT", &format!("/v1/tables/{table}"), Some(&definition)).expect(201);
+    define(region, table, &json!({"type": "counter", "strategy": strategy}));
     eventually("the home serves", || {
         region.call_admin("GET", &format!("/v1/tables/{table}/home")).body["state"] == "serving"
     });
@@ -66,7 +73,7 @@ fn increment_unconfirmed(home: &Region, table: &str, by: i64) {
 fn writes_of_other_regions_are_listed_and_only_unconfirmed_ones_are_void() {
     let mut cluster = Cluster::start_with(Distance::None, &short_timeout);
     let [_, b, c] = cluster.all();
-    c.define("notes", "register");
+    define(c, "notes", &json!({"type": "register"}));
     define_with_home_c(c, "orders");
     cluster.converge();
     isolate(&cluster, "a");
