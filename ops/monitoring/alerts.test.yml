@@ -125,6 +125,29 @@ tests:
           - exp_labels: { severity: critical, instance: a, peer: b, state: down }
             exp_annotations: { summary: "The link from a to b is down", runbook: docs/alerts/link-down.md }
 
+  - name: TomboloLinkDown lasts until a peer that needs a snapshot returns
+    interval: 1m
+    input_series:
+      - { series: 'tombolo_link_state{instance="a",peer="b",state="down"}', values: 1x9 0x80 }
+      - { series: 'tombolo_link_state{instance="a",peer="b",state="needs_snapshot"}', values: 0x9 1x80 }
+      - { series: 'tombolo_link_breaker_state{instance="a",peer="b",state="closed"}', values: 0x19 1x70 }
+      # A pause opens the breaker too.
+      - { series: 'tombolo_link_state{instance="a",peer="paused",state="down"}', values: 0x90 }
+      - { series: 'tombolo_link_state{instance="a",peer="paused",state="needs_snapshot"}', values: 0x90 }
+      - { series: 'tombolo_link_breaker_state{instance="a",peer="paused",state="closed"}', values: 0x90 }
+    alert_rule_test:
+      - alertname: TomboloLinkDown
+        eval_time: 10m
+        exp_alerts:
+          - exp_labels: { severity: critical, instance: a, peer: b, state: down }
+            exp_annotations: { summary: "The link from a to b is down", runbook: docs/alerts/link-down.md }
+      - alertname: TomboloLinkDown
+        eval_time: 19m
+        exp_alerts:
+          - exp_labels: { severity: critical, instance: a, peer: b, state: down }
+            exp_annotations: { summary: "The link from a to b is down", runbook: docs/alerts/link-down.md }
+      - { alertname: TomboloLinkDown, eval_time: 20m, exp_alerts: [] }
+
   - name: TomboloLinkPaused
     interval: 1m
     input_series:

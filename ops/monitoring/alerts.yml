@@ -67,7 +67,15 @@ groups:
   - name: tombolo-replication
     rules:
       - alert: TomboloLinkDown
-        expr: tombolo_link_state{state="down"} == 1
+        # A dead peer's link turns to needs_snapshot once the journal drops its changes. Its breaker still shows
+        # the outage. Both halves give the series of the state "down", so the alert keeps its labels.
+        expr: |
+          tombolo_link_state{state="down"} == 1
+          or (
+            tombolo_link_state{state="down"}
+            and ignoring (state) tombolo_link_state{state="needs_snapshot"} == 1
+            and ignoring (state) tombolo_link_breaker_state{state="closed"} == 0
+          )
         for: 2m
         labels: { severity: critical }
         annotations:
