@@ -10,11 +10,15 @@ use std::collections::BTreeMap;
 use crate::finding::Finding;
 use crate::format;
 use crate::report::Table;
-use crate::status::ClusterStatus;
+use crate::status::{ClusterStatus, Report};
+
+/// These releases have no `GET /v1/capacity`.
+const RELEASES_WITHOUT_CAPACITY: [&str; 3] = ["0.1.0", "0.2.0", "0.3.0"];
 
 /// Returns every risk that `status` shows. All of them are warnings.
 pub fn risks(status: &ClusterStatus, tables: &[Table]) -> Vec<Finding> {
     let mut risks = missing_reports(status);
+    risks.extend(status.reports.iter().filter_map(missing_capacity));
     risks.extend(status.current().flat_map(|(report, region)| nodes::check(&report.name, region)));
     risks.extend(backups::check(status));
     risks.extend(settings(status));
@@ -39,6 +43,21 @@ fn missing_reports(status: &ClusterStatus) -> Vec<Finding> {
         }
     }
     risks
+}
+
+/// Without its capacity, a region may fill up unseen.
+fn missing_capacity(report: &Report) -> Option<Finding> {
+    let region = report.current()?;
+    let is_earlier_release = RELEASES_WITHOUT_CAPACITY.contains(&region.version.as_str());
+    if report.capacity.is_some() || report.is_awaited || is_earlier_release {
+        return None;
+    }
+    let name = &report.name;
+    Some(Finding::warning(
+        "capacity",
+        format!("the capacity of {name} is unknown, except for its disk and its memory"),
+        format!("Run `tombolo doctor` with the --url of {name}."),
+    ))
 }
 
 fn settings(status: &ClusterStatus) -> Vec<Finding> {

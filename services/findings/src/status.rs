@@ -34,13 +34,13 @@ pub struct Report {
     pub members: Option<Members>,
     /// Its effective settings.
     pub settings: Vec<Setting>,
-    /// Its use of bounded things. A region before 0.4.0 reports none.
+    /// Its use of bounded things. It is absent if the call failed, and for a region before 0.4.0.
     pub capacity: Option<Capacity>,
     /// The URL of its admin listener, for commands.
     pub admin_url: Option<String>,
     /// The reason why the report is not current.
     pub missing: Option<String>,
-    /// True if the report is missing only because its call is still under way.
+    /// True if the report or its capacity is missing only because its call is still under way.
     pub is_awaited: bool,
     /// The time since it arrived.
     pub age: Duration,
@@ -193,12 +193,12 @@ impl Report {
         self.region.as_ref().filter(|_| self.missing.is_none())
     }
 
-    /// The region's capacity, if the report is current. An earlier release reports only disk and memory.
+    /// The region's capacity, if the report is current. Without that answer, only disk and memory are known.
     pub fn current_capacity(&self) -> Option<Cow<'_, Capacity>> {
         let region = self.current()?;
         match &self.capacity {
             Some(capacity) => Some(Cow::Borrowed(capacity)),
-            None => region.resources.as_ref().map(Capacity::of_earlier_release).map(Cow::Owned),
+            None => region.resources.as_ref().map(Capacity::of_disk_and_memory).map(Cow::Owned),
         }
     }
 

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use tombolo_findings::report::Settings;
+use tombolo_findings::report::{Capacity, Settings};
 use tombolo_findings::{ClusterStatus, Report};
 
 use super::model::{Link, Links, Region};
@@ -37,7 +37,12 @@ pub(super) async fn add_health(cx: &Context, status: &mut ClusterStatus) -> Resu
     };
     for peer in peers {
         peer.members = fresh(cx.cached(&peer.name, "/v1/members"));
-        peer.capacity = fresh(cx.cached(&peer.name, "/v1/capacity"));
+        let capacity = cx.cached::<Capacity>(&peer.name, "/v1/capacity");
+        let has_failed = capacity.fault.is_some();
+        peer.capacity = fresh(capacity);
+        if peer.missing.is_none() && peer.capacity.is_none() && !has_failed {
+            peer.is_awaited = true;
+        }
     }
     Ok(())
 }

@@ -51,6 +51,16 @@ fn a_region_of_an_earlier_release_shows_its_disk() {
 }
 
 #[test]
+fn a_failed_call_for_the_capacity_is_a_risk() {
+    run(async {
+        let mock = Mock::healthy();
+        mock.edit("eu-west", "region", |it| it["version"] = json!("0.4.0"));
+        mock.edit("eu-west", "capacity", |it| *it = json!({"status": 503}));
+        assert_has(&mock.page("/console").await, &["the capacity of eu-west is unknown"]);
+    });
+}
+
+#[test]
 fn a_member_that_stays_away_has_an_alarm_beside_that_of_its_link() {
     run(async {
         let mock = Mock::healthy();

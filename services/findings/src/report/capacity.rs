@@ -63,8 +63,8 @@ pub(crate) struct Held {
 }
 
 impl Capacity {
-    /// Returns the disk and the memory of a region before 0.4.0, which reports no others.
-    pub(crate) fn of_earlier_release(resources: &Resources) -> Self {
+    /// Returns the disk and the memory of a region that has not reported its capacity.
+    pub(crate) fn of_disk_and_memory(resources: &Resources) -> Self {
         let disk = resources.disk_free_bytes.zip(resources.disk_total_bytes);
         let disk = disk.map(|(free, total)| Resource::disk(free, total));
         let memory = resources.memory_bytes.zip(resources.memory_bytes_max);

@@ -49,6 +49,19 @@ fn a_resource_has_the_level_that_its_region_gives_it() {
 }
 
 #[test]
+fn a_missing_capacity_is_a_warning_unless_the_release_has_none() {
+    let of_release = |version: &str| {
+        let mut found = with_region(&json!({"version": version}));
+        found.retain(|finding| finding.check == "capacity");
+        found
+    };
+    assert!(of_release("0.3.0").is_empty());
+    let missing = only(of_release("0.4.0"));
+    assert_eq!(missing.severity, Severity::Warning);
+    assert_eq!(missing.problem, "the capacity of b is unknown, except for its disk and its memory");
+}
+
+#[test]
 fn the_disk_keeps_its_check_and_is_named_once() {
     let mut disk = journal("critical", 7_900, None);
     disk["name"] = json!("disk");
