@@ -9,7 +9,7 @@ use std::time::Duration;
 use crate::cause::Fault;
 use crate::finding::{Action, Finding, Remedy, Severity};
 use crate::format;
-use crate::report::{Capacity, DISK, Feed, Held, Level, MEMORY, Refusals, Resource};
+use crate::report::{Agreement, Capacity, DISK, Feed, Held, Level, MEMORY, Refusals, Resource};
 use crate::status::ClusterStatus;
 
 /// Fewer refusals raise no alarm, whatever their share.
@@ -149,7 +149,11 @@ fn of_absence(status: &ClusterStatus, name: &str, capacity: &Capacity, held: &He
     );
     // If a majority seems absent, the fault is likely here. A paused or copying member is not lost.
     let is_minority = held.members.len() * 2 <= status.reports.len();
-    let removable = held.members.iter().filter(|member| is_minority && status.is_lost(member));
+    // A removal needs a leader. `--lost` would form one, and split a cluster that is only cut.
+    let lacks_leader = status.agreement().is_some_and(Agreement::lacks_leader);
+    let can_remove = is_minority && !lacks_leader;
+    let removable = held.members.iter().filter(|member| can_remove && status.is_lost(member));
+    let condition = if lacks_leader { " The agreement must have a leader first." } else { "" };
     let remove = |member: &String| Remedy {
         action: Action::Remove { member: member.clone() },
         command: status.command(&["members", "remove"]).arg(member),
@@ -167,7 +171,7 @@ fn of_absence(status: &ClusterStatus, name: &str, capacity: &Capacity, held: &He
             format!(
                 "The growth ends with the return of {absent}. If a member stays away, `tombolo \
                  members remove` ends it, and afterwards `tombolo export-unshipped` on its \
-                 directory saves its unshipped writes."
+                 directory saves its unshipped writes.{condition}"
             ),
         )
     }

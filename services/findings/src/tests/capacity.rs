@@ -121,6 +121,16 @@ fn an_absent_member_is_one_finding_about_the_region_that_is_full_first() {
 }
 
 #[test]
+fn no_command_removes_a_member_while_the_agreement_has_no_leader() {
+    let mut cluster = healthy(&NAMES);
+    lose(&mut cluster, "c");
+    cluster["regions"][0]["members"]["agreement"]["leader"] = Value::Null;
+    let held = waiting_for_c(cluster);
+    assert!(held.remedies.is_empty());
+    assert!(held.advice.ends_with("The agreement must have a leader first."));
+}
+
+#[test]
 fn no_command_removes_a_member_that_another_region_reaches() {
     let paused = json!({"state": "paused", "reason": "paused here"});
     let held = waiting_for_c(changed(&[("/0/links/links/1", &paused)]));
