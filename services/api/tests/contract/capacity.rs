@@ -44,8 +44,12 @@ async fn idempotency_keys_warn_before_they_are_refused() {
     levels.dedup();
     assert_eq!(json!(levels), json!(["ok", "warning", "critical"]));
     let codes = json!({"too_many_idempotency_keys": 1});
+    let mut refusals = capacity(&running).await["refusals"].take();
+    // A sample may have followed the refusal.
+    let refusing_s = refusals.as_object_mut().unwrap().remove("refusing_s").unwrap();
+    assert!(matches!(refusing_s.as_u64(), Some(0 | 5)), "{refusing_s}");
     assert_eq!(
-        capacity(&running).await["refusals"],
+        refusals,
         json!({"window_s": 300, "requests": accepted + 2, "refused": 1, "codes": codes})
     );
     let metrics = call(running.admin, "GET", "/metrics", "", "").await;

@@ -14,6 +14,8 @@ use crate::status::ClusterStatus;
 
 /// Fewer refusals raise no alarm, whatever their share.
 const REFUSALS_REPORTED: u64 = 10;
+/// Refusals that last a shorter time are a burst, and raise no alarm.
+const REFUSALS_LASTING_S: u64 = 30;
 /// The share of refused requests from which they are a warning.
 const REFUSALS_WARNING_PERCENT: u64 = 1;
 /// The share from which they are an error.
@@ -79,7 +81,10 @@ fn of_resource(name: &str, resource: &Resource) -> Option<Finding> {
 }
 
 fn of_refusals(name: &str, refusals: &Refusals) -> Option<Finding> {
-    let Refusals { window_s, requests, refused, codes } = refusals;
+    let Refusals { window_s, requests, refused, refusing_s, codes } = refusals;
+    if *refusing_s < REFUSALS_LASTING_S {
+        return None;
+    }
     let percent = format::percent(*refused, *requests);
     if *refused < REFUSALS_REPORTED || percent < REFUSALS_WARNING_PERCENT {
         return None;

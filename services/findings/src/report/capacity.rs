@@ -48,6 +48,8 @@ pub(crate) struct Refusals {
     pub(crate) window_s: u64,
     pub(crate) requests: u64,
     pub(crate) refused: u64,
+    /// The part of the window that had refusals.
+    pub(crate) refusing_s: u64,
     pub(crate) codes: BTreeMap<String, u64>,
 }
 

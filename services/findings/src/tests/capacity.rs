@@ -78,8 +78,9 @@ fn the_disk_keeps_its_check_and_is_named_once() {
 fn refusals_are_judged_by_their_number_and_their_share() {
     let after = |requests: u64, refused: u64| {
         let codes = json!({"overloaded": 1, "rate_limited": 0, "storage_full": refused - 1});
-        let refusals =
-            json!({"window_s": 300, "requests": requests, "refused": refused, "codes": codes});
+        let refusals = json!({
+            "window_s": 300, "requests": requests, "refused": refused, "refusing_s": 30, "codes": codes,
+        });
         with_capacity(&json!({"resources": [], "refusals": refusals}))
     };
     assert!(after(9, 9).is_empty());
@@ -91,6 +92,14 @@ fn refusals_are_judged_by_their_number_and_their_share() {
         error.problem,
         "b refused 20 of 200 requests (10%) for lack of room in the last 5 minutes: 19 storage_full and 1 overloaded"
     );
+}
+
+#[test]
+fn a_burst_of_refusals_is_no_alarm() {
+    let refusals = json!({
+        "window_s": 300, "requests": 900, "refused": 900, "refusing_s": 25, "codes": {"overloaded": 900},
+    });
+    assert!(with_capacity(&json!({"resources": [], "refusals": refusals})).is_empty());
 }
 
 /// Returns the finding of a cluster whose regions `a` and `b` both wait for `c`.

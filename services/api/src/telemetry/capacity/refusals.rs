@@ -6,6 +6,7 @@ use std::collections::{BTreeMap, VecDeque};
 use serde::Serialize;
 use tokio::time::Instant;
 
+use super::INTERVAL;
 use crate::problem::Shortage;
 use crate::telemetry::metrics::ApplicationCounts;
 
@@ -29,6 +30,8 @@ pub(super) struct Refusals {
     requests: u64,
     /// A batch counts once if any of its entries was refused.
     refused: u64,
+    /// The part of the period that had refusals, in steps of 5 s.
+    refusing_s: u64,
     /// The refused requests by their code.
     codes: BTreeMap<&'static str, u64>,
 }
@@ -57,8 +60,22 @@ impl RefusalHistory {
             window_s: WINDOW.as_secs(),
             requests: latest.requests.saturating_sub(self.before.requests),
             refused: codes.values().sum(),
+            refusing_s: self.refusing_time().as_secs(),
             codes,
         }
+    }
+
+    /// Adds up the intervals between samples in which something was refused.
+    fn refusing_time(&self) -> Duration {
+        let mut time = Duration::ZERO;
+        let mut previous = self.before.refused;
+        for (_, counts) in &self.samples {
+            if counts.refused != previous {
+                time += INTERVAL;
+            }
+            previous = counts.refused;
+        }
+        time
     }
 }
 
@@ -76,13 +93,13 @@ mod tests {
             history.push(start + Duration::from_secs(s), counts);
             history.until(counts)
         };
-        let expected = |requests, refused| {
+        let expected = |requests, refused, refusing_s| {
             let codes = [("overloaded", refused)].into_iter().filter(|_| refused > 0).collect();
-            Refusals { window_s: 300, requests, refused, codes }
+            Refusals { window_s: 300, requests, refused, refusing_s, codes }
         };
-        assert_eq!(report_at(60), expected(600, 60));
-        assert_eq!(report_at(100), expected(1_000, 100));
-        assert_eq!(report_at(360), expected(3_000, 40));
-        assert_eq!(report_at(400), expected(3_000, 0));
+        assert_eq!(report_at(60), expected(600, 60, 5));
+        assert_eq!(report_at(100), expected(1_000, 100, 10));
+        assert_eq!(report_at(360), expected(3_000, 40, 5));
+        assert_eq!(report_at(400), expected(3_000, 0, 0));
     }
 }
