@@ -81,7 +81,7 @@ impl LeaderActor {
     fn publish(&mut self, closed: PendingGroup, end: JournalPosition, ctx: &mut Context<Self>) {
         let now = instant();
         let sealed = self.overlay.publish(&closed.group, end);
-        self.record_largest_item();
+        self.record_sizes();
         if let writes @ 1.. = closed.group.void_writes {
             self.metrics.void_writes.inc_by(writes);
             tracing::warn!(
@@ -106,9 +106,10 @@ impl LeaderActor {
         }
     }
 
-    /// Publishes the size that only the leader knows.
-    pub(super) fn record_largest_item(&self) {
+    /// Publishes the sizes that only the leader knows.
+    pub(super) fn record_sizes(&self) {
         self.metrics.largest_item_bytes.set(self.overlay.largest_item_bytes() as u64);
+        self.metrics.tentative_bytes.set(self.overlay.tentative_bytes() as u64);
     }
 
     /// Prepares the next segment on another thread, so that a rollover need not wait.

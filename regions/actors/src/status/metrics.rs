@@ -85,6 +85,8 @@ pub struct RegionMetrics {
     pub held_back_bytes: GenericGauge<AtomicU64>,
     /// Memory of the largest item that was written since the last collection.
     pub largest_item_bytes: GenericGauge<AtomicU64>,
+    /// Size of the items with tentative writes, in the table that has the most.
+    pub tentative_bytes: GenericGauge<AtomicU64>,
     /// Spans compared in verifications that this region began.
     pub spans_compared: IntCounter,
     /// Items changed by joining a peer's state.
@@ -188,6 +190,7 @@ impl RegionMetrics {
             conflicts: counter(),
             held_back_bytes: gauge(),
             largest_item_bytes: gauge(),
+            tentative_bytes: gauge(),
             spans_compared: counter(),
             states_joined: counter(),
             states_refused: counter(),

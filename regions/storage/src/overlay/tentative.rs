@@ -14,9 +14,6 @@ use super::Overlay;
 use crate::layer::weight;
 use crate::{Fetch, StorageError};
 
-/// A table takes no write while its items with tentative writes have this size.
-const TABLE_BYTES_MAX: usize = 256 << 20;
-
 /// The index of the items that have tentative writes.
 #[derive(Debug, Default)]
 pub(super) struct TentativeItems(BTreeMap<TableId, TableIndex>);
@@ -59,6 +56,9 @@ impl TentativeItems {
 }
 
 impl Overlay {
+    /// A table takes no write while its items with tentative writes have this size.
+    pub const TENTATIVE_BYTES_MAX: usize = 256 << 20;
+
     /// Indexes the tentative writes of the state file. Call it before anything is staged.
     pub(crate) fn load_tentative(&mut self) -> Result<(), StorageError> {
         for table in self.catalog.iter().map(|table| table.id) {
@@ -76,7 +76,12 @@ impl Overlay {
 
     /// Returns true if `table` has as many tentative writes as it may have.
     pub fn is_full_of_tentative(&self, table: &TableId) -> bool {
-        self.tentative.0.get(table).is_some_and(|index| index.bytes >= TABLE_BYTES_MAX)
+        self.tentative.0.get(table).is_some_and(|index| index.bytes >= Self::TENTATIVE_BYTES_MAX)
+    }
+
+    /// Returns the size of the items with tentative writes, in the table that has the most.
+    pub fn tentative_bytes(&self) -> usize {
+        self.tentative.0.values().map(|index| index.bytes).max().unwrap_or(0)
     }
 
     /// Commits the tentative writes to `table` up to `point`.

@@ -185,6 +185,17 @@ fn operations(data_type: DataType) -> [Operation; 5] {
 }
 
 #[test]
+fn tentative_writes_count_until_they_are_committed() {
+    let mut home = Home::counter();
+    assert_eq!(home.region.overlay.tentative_bytes(), 0);
+    home.add(1, 0);
+    assert!(home.region.overlay.tentative_bytes() > 0);
+    let point = CommitPoint { epoch: home.reign().epoch, seq: home.seq() };
+    home.region.overlay.commit_tentative(&home.item.table, point).unwrap();
+    assert_eq!(home.region.overlay.tentative_bytes(), 0);
+}
+
+#[test]
 fn a_cut_restores_the_state_before_it_under_every_type_and_resolver() {
     for data_type in DataType::ALL.into_iter().filter(|it| !it.has_floor() && !it.is_synced()) {
         for (resolver, kept) in ResolverKind::for_type(data_type)

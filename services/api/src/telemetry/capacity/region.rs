@@ -3,7 +3,8 @@
 use tombolo_actors::{AUDIT_QUEUE_MAX, Region};
 use tombolo_replication::access::TokenSet;
 use tombolo_replication::idempotency::keys_are_on_disk;
-use tombolo_replication::{Catalog, Exceptions, INDEXES_MAX, Membership, Streams};
+use tombolo_replication::{Catalog, Exceptions, INDEXES_MAX, Membership, Reign, Streams};
+use tombolo_storage::Overlay;
 
 use super::resource::{Fills, Resource};
 
@@ -88,6 +89,7 @@ fn catalog(region: &Region) -> Vec<Resource> {
     let view = region.view();
     let catalog = view.catalog();
     let indexes = catalog.iter().map(|table| table.shape.schema.indexes.len()).max();
+    let failovers = catalog.iter().map(|table| cuts(&table.reign)).max();
     vec![
         Resource::count(
             "tables",
@@ -106,6 +108,13 @@ fn catalog(region: &Region) -> Vec<Resource> {
             .fills(Fills::ByOperators)
             .at(region.members().listed().len(), Membership::MEMBERS_MAX),
         Resource::count(
+            "unplanned_failovers",
+            "the unplanned failovers that one table remembers",
+            "Bring back or remove a member that is away, and find out why the home keeps failing.",
+        )
+        .fills(Fills::WithTime)
+        .at(failovers.unwrap_or(0), Reign::CUTS_MAX),
+        Resource::count(
             "tokens",
             "the valid tokens",
             "Revoke unused tokens, and give users and devices JWTs instead.",
@@ -120,6 +129,11 @@ fn catalog(region: &Region) -> Vec<Resource> {
         .fills(Fills::WithTime)
         .at(region.tokens().count_records(), TokenSet::RECORDS_MAX),
     ]
+}
+
+/// Counts the failovers whose void writes a table remembers.
+fn cuts(reign: &Reign) -> usize {
+    reign.ends.iter().filter(|end| end.cut.is_some()).count()
 }
 
 fn queues(region: &Region) -> Vec<Resource> {
@@ -148,6 +162,13 @@ fn queues(region: &Region) -> Vec<Resource> {
         .set_by("replication.held_back_bytes_max")
         .fills(Fills::InBursts)
         .at(region.metrics().held_back_bytes.get(), settings.replication.held_back_bytes_max),
+        Resource::bytes(
+            "unconfirmed_writes",
+            "the items of one table with unconfirmed writes",
+            "Repair the link to the follower that `tombolo links` shows as down or lagging.",
+        )
+        .fills(Fills::InBursts)
+        .at(region.metrics().tentative_bytes.get(), Overlay::TENTATIVE_BYTES_MAX),
         Resource::count(
             "audit_queue",
             "the audit entries that wait for the disk",
@@ -156,4 +177,20 @@ fn queues(region: &Region) -> Vec<Resource> {
         .fills(Fills::InBursts)
         .at(region.audit().waiting(), AUDIT_QUEUE_MAX),
     ]
+}
+
+#[cfg(test)]
+mod tests {
+    use tombolo_causality::{Incarnation, RegionId, ReplicaId};
+    use tombolo_replication::{Cut, ReignEnd};
+
+    use super::*;
+
+    #[test]
+    fn only_a_failover_that_voids_writes_counts() {
+        let replica = ReplicaId::new(RegionId::new("a").unwrap(), Incarnation(1));
+        let end = |cut| ReignEnd { epoch: 1, replica, accepted: 0, fenced_by: None, cut };
+        let reign = Reign { ends: vec![end(None), end(Some(Cut::Open))], ..Reign::default() };
+        assert_eq!(cuts(&reign), 1);
+    }
 }
