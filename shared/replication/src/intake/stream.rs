@@ -90,7 +90,7 @@ impl Stream {
 
     pub(super) fn pop(&mut self) -> Option<DeliveredChange> {
         let HeldChange { sender, sealed, position, bytes, .. } = self.held.pop_front()?;
-        self.held_bytes -= bytes;
+        self.deduct(bytes);
         self.delivered = position;
         Some(DeliveredChange { sender, sealed })
     }
@@ -105,12 +105,36 @@ impl Stream {
         // Later changes belong to the adopted history only if the held-back prefix ends at the same hash.
         let follows = known > 0 && self.held[known - 1].position == at;
         let dropped = if follows { known } else { self.held.len() };
-        self.held_bytes -= self.held.drain(..dropped).map(|held| held.bytes).sum::<usize>();
+        let bytes = self.held.drain(..dropped).map(|held| held.bytes).sum();
+        self.deduct(bytes);
     }
 
     pub(super) fn drop_furthest(&mut self) -> Option<(RegionId, SealedChange)> {
         let HeldChange { sender, sealed, bytes, .. } = self.held.pop_back()?;
-        self.held_bytes -= bytes;
+        self.deduct(bytes);
         Some((sender, sealed))
+    }
+
+    /// Accounts for removed changes. Streams are never forgotten, so an empty one must not keep a backlog's memory.
+    fn deduct(&mut self, bytes: usize) {
+        self.held_bytes -= bytes;
+        if self.held.is_empty() {
+            self.held.shrink_to_fit();
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::tests::change;
+    use super::*;
+    use crate::fixtures::region;
+
+    #[test]
+    fn a_delivered_backlog_leaves_no_memory() {
+        let mut stream = Stream::default();
+        (1..=100).for_each(|seq| stream.push(region("b"), change("b", seq, &[])));
+        assert_eq!(core::iter::from_fn(|| stream.pop()).count(), 100);
+        assert_eq!([stream.held_bytes(), stream.held.capacity()], [0, 0]);
     }
 }

@@ -17,7 +17,7 @@ const LIMITS: Limits = Limits {
     streams_max: 3,
 };
 
-fn change(name: &str, seq: u64, deps: &[(&str, u64)]) -> SealedChange {
+pub(super) fn change(name: &str, seq: u64, deps: &[(&str, u64)]) -> SealedChange {
     let change = Change {
         dot: Dot::new(replica(name), seq),
         stamp: HybridTimestamp::new(1_000 + seq, 0),
