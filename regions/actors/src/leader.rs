@@ -317,7 +317,7 @@ impl LeaderActor {
     }
 
     fn wake_capacity_waiters(&mut self, ctx: &mut Context<Self>) {
-        if self.capacity_waiters.is_empty() || self.overlay.is_full() {
+        if self.capacity_waiters.is_empty() || self.overlay.is_full_for_peers() {
             // A full overlay is checked again when the next layer is installed.
         } else if self.disk_space.is_short() {
             ctx.run_later(SPACE_RETRY_INTERVAL, Self::wake_capacity_waiters);

@@ -292,9 +292,20 @@ impl Overlay {
 
     /// Returns true if the materializer is so far behind that writes should wait.
     pub fn is_full(&self) -> bool {
-        self.pending.len() >= self.options.sealed_layers_max
-            && (self.active.bytes() >= 2 * self.options.seal_bytes
-                || self.active_journaled_bytes >= 2 * self.options.replay_bytes)
+        self.is_overdue_by(|bytes| bytes)
+    }
+
+    /// Returns true if the peers' changes should wait. A backlog thus leaves room for the clients' writes.
+    pub fn is_full_for_peers(&self) -> bool {
+        self.is_overdue_by(|bytes| bytes / 2)
+    }
+
+    /// Returns true if the active layer cannot be sealed, and exceeds a sealing size by its `excess`.
+    fn is_overdue_by(&self, excess: fn(usize) -> usize) -> bool {
+        let limit = |bytes: usize| bytes.saturating_add(excess(bytes));
+        !self.has_room()
+            && (self.active.bytes() >= limit(self.options.seal_bytes)
+                || self.active_journaled_bytes >= limit(self.options.replay_bytes))
     }
 
     /// Returns true while a layer or a slice is being written.

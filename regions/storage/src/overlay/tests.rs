@@ -107,6 +107,19 @@ fn a_change_without_items_advances_the_state() {
 }
 
 #[test]
+fn peers_wait_while_clients_still_have_room() {
+    let (mut region, k) = with_item(OverlayOptions { seal_bytes: 10_000, ..NEVER_SEALS });
+    let mut stages = Vec::new();
+    for number in 0..1_000 {
+        region.put(&item(k.table, &number.to_string()), 1);
+        region.commit();
+        stages.push([region.overlay.is_full_for_peers(), region.overlay.is_full()]);
+    }
+    stages.dedup();
+    assert_eq!(stages, [[false, false], [true, false], [true, true]]);
+}
+
+#[test]
 fn the_overlay_stays_full_until_a_layer_is_installed() {
     let (mut region, k) = with_item(OverlayOptions { seal_bytes: 400, ..NEVER_SEALS });
     region.put(&k, 1);
