@@ -115,6 +115,8 @@ impl Plan {
         settings.overlay.recent_bytes_max = 2 << 20;
         settings.overlay.seal_bytes = 4 << 20;
         settings.overlay.replay_bytes = 4 << 20;
+        // A backlog arrives in windows, which are scaled like the layers.
+        settings.replication.window_bytes_max = 512 << 10;
 
         // Small segments need small groups, and those need small values.
         settings.http.value_bytes_max = 256 << 10;
