@@ -11,7 +11,8 @@ import { countError, eventually, type Plan, type User, watch, writesOf } from ".
 
 PouchDB.plugin(http).plugin(memory).plugin(replication);
 
-const NOTES = 10;
+/** A note keeps five replaced revisions. With more notes, each would still be growing in the first steady span. */
+const NOTES = 2;
 /** The time between two edits of a person. */
 const EDIT_EVERY_S = 20;
 /** One edit in so many is made on both devices at once. */
