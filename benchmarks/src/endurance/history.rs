@@ -19,11 +19,12 @@ const ACKNOWLEDGED_SHARE_MIN: f64 = 0.9;
 type Column = (&'static str, fn(&Figures) -> f64);
 
 /// The figures that must stay level.
-const LEVEL: [Column; 4] = [
+const LEVEL: [Column; 5] = [
     ("memory MiB", |figures| figures.memory_mib),
     ("disk MiB", |figures| figures.disk_mib),
     ("journal bytes a write", |figures| figures.bytes_per_write),
     ("CPU µs a write", |figures| figures.cpu_us_per_write),
+    ("CPU, % of the users'", |figures| 100.0 * figures.cpu_to_users),
 ];
 
 #[derive(Debug)]
@@ -263,7 +264,8 @@ mod tests {
             ..Counts::default()
         };
         let at = began + Duration::from_secs(step.into());
-        Sample { at, counts, users_cpu: Duration::ZERO, regions: vec![Some(used); 3] }
+        let users_cpu = Duration::from_micros(100 * writes);
+        Sample { at, counts, users_cpu, regions: vec![Some(used); 3] }
     }
 
     /// Returns the history of a run that gets to `last_step` of 100.
@@ -305,6 +307,22 @@ mod tests {
     }
 
     #[test]
+    fn the_share_of_the_users_cpu_tells_a_slower_region_from_a_slower_machine() {
+        let history = history(100, |step, sample| {
+            if step > 50 {
+                sample.users_cpu *= 2;
+                for (used, factor) in sample.regions.iter_mut().zip([2, 2, 4]) {
+                    used.as_mut().unwrap().cpu *= factor;
+                }
+            }
+        });
+        let mut unmet = unmet_goals(&history);
+        unmet.retain(|(name, _)| name.contains("users"));
+        let goal = "ap-southeast: CPU, % of the users', last ÷ first".to_owned();
+        assert_eq!(unmet, [(goal, Some(2.0))]);
+    }
+
+    #[test]
     fn only_the_refusals_of_healthy_regions_miss_the_goal() {
         let history = history(100, |step, sample| {
             sample.counts.refusals[1] = match step {
@@ -335,7 +353,7 @@ mod tests {
     #[test]
     fn a_run_that_breaks_off_leaves_its_growth_unmeasured() {
         let unmet = unmet_goals(&history(99, |_, _| ()));
-        assert_eq!(unmet.len(), 12);
+        assert_eq!(unmet.len(), 15);
         assert!(unmet.iter().all(|(_, figure)| figure.is_none()));
     }
 }

@@ -51,6 +51,8 @@ pub(super) struct Figures {
     pub(super) journal_mib: f64,
     pub(super) bytes_per_write: f64,
     pub(super) cpu_us_per_write: f64,
+    /// The region's CPU time divided by that of the users. A change of the machine's speed affects both.
+    pub(super) cpu_to_users: f64,
 }
 
 impl Sample {
@@ -105,6 +107,7 @@ impl Figures {
     pub(super) fn of(samples: &[Sample], region: usize, steps: usize) -> Option<Self> {
         let mut bytes = Vec::new();
         let mut cpu_us = Vec::new();
+        let mut cpu_to_users = Vec::new();
         for window in samples.windows(steps + 1).step_by(steps) {
             // A restart resets the counters. It leaves a gap in the window.
             let uses: Option<Vec<_>> = window.iter().map(|sample| sample.regions[region]).collect();
@@ -114,7 +117,10 @@ impl Figures {
             {
                 bytes
                     .push(quotient(last.written_bytes.saturating_sub(first.written_bytes), writes));
-                cpu_us.push(microseconds_each(last.cpu.saturating_sub(first.cpu), writes));
+                let cpu = last.cpu.saturating_sub(first.cpu);
+                let users_cpu = window[steps].users_cpu.saturating_sub(window[0].users_cpu);
+                cpu_us.push(microseconds_each(cpu, writes));
+                cpu_to_users.push(cpu.div_duration_f64(users_cpu));
             }
         }
         let median_mib = |bytes_of: fn(RegionUse) -> u64| {
@@ -128,6 +134,7 @@ impl Figures {
             journal_mib: median_mib(|used| used.journal_bytes),
             bytes_per_write: median(bytes),
             cpu_us_per_write: median(cpu_us),
+            cpu_to_users: median(cpu_to_users),
         })
     }
 }
