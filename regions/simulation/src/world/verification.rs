@@ -32,8 +32,8 @@ pub(super) enum VerificationPhase {
     Waiting { is_damaged: bool },
     /// This region is comparing.
     Comparing { initiator: RegionIndex, is_damaged: bool },
-    /// The repair is complete.
-    Done,
+    /// The repair is complete. The last checks wait for equal regions, because a compaction may be under way.
+    Repaired,
 }
 
 impl World {
@@ -84,10 +84,7 @@ impl World {
             self.check_comparison(name, verified, awaited);
         }
         match awaited {
-            Some(true) => {
-                self.check_all();
-                self.verification = Some(VerificationPhase::Done);
-            }
+            Some(true) => self.verification = Some(VerificationPhase::Repaired),
             Some(false) => {
                 self.damage_rows();
                 self.verification = Some(VerificationPhase::Waiting { is_damaged: true });
@@ -165,7 +162,8 @@ impl World {
 
     /// Advances the verification. Returns true when it is over.
     pub(super) fn poll_verification(&mut self) -> bool {
-        if matches!(self.verification, Some(VerificationPhase::Done)) {
+        if matches!(self.verification, Some(VerificationPhase::Repaired)) && self.are_equal() {
+            self.check_all();
             return true;
         }
         if self.env.now_ms() > self.verify_by_ms {
