@@ -18,8 +18,8 @@ use std::time::Duration;
 use anyhow::{Context as _, bail};
 use tokio::time::{Instant, sleep};
 use tombolo_causality::RegionId;
-use tombolo_topology::Settings;
-use tombolo_topology::settings::{Listen, MemberSettings};
+use tombolo_settings::Settings;
+use tombolo_settings::{Listen, MemberSettings};
 
 use crate::binary::Binary;
 use crate::tether::ProcessSession;

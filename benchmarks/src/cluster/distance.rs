@@ -9,8 +9,8 @@ use std::time::Duration;
 
 use anyhow::Context as _;
 use tombolo_causality::RegionId;
-use tombolo_topology::places::{self, Place};
-use tombolo_topology::{LatencyMatrix, Settings};
+use tombolo_settings::places::{self, Place};
+use tombolo_settings::{LatencyMatrix, Settings};
 use tombolo_wan::{LinkShape, Wan, WanPlan};
 
 /// The fixed seed of the jitter.

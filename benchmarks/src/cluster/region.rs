@@ -10,8 +10,8 @@ use std::time::Duration;
 use anyhow::{Context as _, bail};
 use serde::Deserialize;
 use tokio::time::{Instant, sleep};
-use tombolo_topology::Settings;
-use tombolo_topology::settings::LogLevel;
+use tombolo_settings::LogLevel;
+use tombolo_settings::Settings;
 
 use super::{POLL_INTERVAL, ReportedVector, ServerProcess, hold_addresses, settings_of};
 use crate::binary::Binary;

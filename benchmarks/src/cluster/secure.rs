@@ -6,8 +6,8 @@ use std::process::Command;
 
 use anyhow::{Context as _, ensure};
 use serde_json::json;
-use tombolo_topology::Settings;
-use tombolo_topology::settings::{TlsMode, TlsSettings};
+use tombolo_settings::Settings;
+use tombolo_settings::{TlsMode, TlsSettings};
 
 use super::{BenchCluster, BenchRegion, hold_addresses, settings_of};
 use crate::binary::Binary;

@@ -5,7 +5,7 @@ use std::net::SocketAddr;
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
-use tombolo_topology::Settings;
+use tombolo_settings::Settings;
 
 use super::{Options, User};
 

@@ -8,7 +8,7 @@ const DOCUMENTS: [&str; 17] = [
     include_str!("../../../ARCHITECTURE.md"),
     include_str!("../../../services/console/templates/cluster/overview.html"),
     include_str!("../../../regions/simulation/FINDINGS.md"),
-    include_str!("../../../regions/topology/tombolo.example.toml"),
+    include_str!("../../../regions/settings/tombolo.example.toml"),
     include_str!("../../../shared/protocol/FORMAT.md"),
     include_str!("../../../docs/reference/limits/requests.md"),
     include_str!("../../../docs/design/conflicts.md"),

@@ -5,7 +5,7 @@
 use std::ffi::OsString;
 use std::path::Path;
 
-use tombolo_topology::Settings;
+use tombolo_settings::Settings;
 
 use crate::property::check_error;
 

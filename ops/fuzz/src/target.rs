@@ -80,7 +80,7 @@ impl Target {
             name: "settings",
             run: settings,
             golden: &[],
-            files: &["regions/topology/tombolo.example.toml"],
+            files: &["regions/settings/tombolo.example.toml"],
             // Layers are merged at each level of a dotted key, which has at most 80 levels.
             memory_base_bytes_max: 4 << 20,
             memory_bytes_per_byte_max: 1 << 10,

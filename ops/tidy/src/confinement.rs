@@ -19,12 +19,12 @@ struct Confined {
 const CONFINED: [Confined; 10] = [
     Confined {
         family: "rquickjs",
-        allowed: &["regions/scripts"],
+        allowed: &["regions/functions"],
         allowed_in_tests: &[],
         reason: "the engine is behind a seam",
     },
     Confined {
-        family: "tombolo-scripts",
+        family: "tombolo-functions",
         allowed: &["services/server", "services/tombolo"],
         allowed_in_tests: &["services/", "regions/"],
         reason: "a region is handed its engine",

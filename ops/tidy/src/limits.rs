@@ -18,7 +18,7 @@ use self::source::{FOLDER, Limit, Piece, Source};
 use crate::code::words;
 use crate::{Finding, Tree};
 
-const SETTINGS: &str = "regions/topology/tombolo.example.toml";
+const SETTINGS: &str = "regions/settings/tombolo.example.toml";
 
 /// The rows of one page of limits.
 #[derive(Debug, PartialEq, Eq)]

@@ -33,12 +33,12 @@ use tombolo_replication::idempotency::RequestIdentity;
 use tombolo_replication::leader::{TableCommand, WriteCommand};
 use tombolo_replication::{Key, TableId};
 use tombolo_resolvers::Engine;
+use tombolo_settings::Settings;
 use tombolo_storage::backup::LastBackups;
 use tombolo_storage::disk::{Disk, RealDisk};
 use tombolo_storage::journal::JournalReader;
 use tombolo_storage::{Candidate, Exhausted, Lease, Prefetched, View};
 use tombolo_tls::Tls;
-use tombolo_topology::Settings;
 
 use crate::boot;
 use crate::boot::region_parts::RegionParts;

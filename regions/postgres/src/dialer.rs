@@ -14,10 +14,10 @@ use rustls::pki_types::ServerName;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio_postgres::Config;
 use tokio_rustls::TlsConnector;
+use tombolo_settings::Settings;
+use tombolo_settings::{DatabaseUrl, PeerAddress, SslMode, Storage};
 use tombolo_storage::database::DatabaseError::{self, Refused, Unavailable};
 use tombolo_storage::with_causes;
-use tombolo_topology::Settings;
-use tombolo_topology::settings::{DatabaseUrl, PeerAddress, SslMode, Storage};
 
 use crate::connection::{Connection, Stream};
 use crate::engine::Engine;

@@ -1,7 +1,7 @@
 //! The engines differ in their session settings and in what makes a commit durable.
 
+use tombolo_settings::Storage;
 use tombolo_storage::database::DatabaseError::{self, Refused, Unavailable};
-use tombolo_topology::settings::Storage;
 
 use crate::connection::{Connection, column};
 

@@ -21,11 +21,11 @@ mod writes;
 use std::sync::Arc;
 use std::time::Duration;
 
+use tombolo_settings::Settings;
 use tombolo_storage::database::{
     Batch, Database, DatabaseError, DatabaseReader, Entry, Fence, LeaseRecord, Page, Selection,
     Space,
 };
-use tombolo_topology::Settings;
 
 use crate::dialer::Dialer;
 use crate::pool::{Lane, Pool};

@@ -9,8 +9,8 @@
 
 use std::fmt;
 
+use tombolo_settings::Settings;
 use tombolo_storage::database::{DatabaseError, Space};
-use tombolo_topology::Settings;
 
 use crate::connection::{Connection, column};
 use crate::engine::Engine;

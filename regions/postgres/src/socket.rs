@@ -15,7 +15,7 @@ use rustix::io::Errno;
 use socket2::{SockRef, TcpKeepalive};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::task::coop::unconstrained;
-use tombolo_topology::settings::PeerAddress;
+use tombolo_settings::PeerAddress;
 
 const KEEPALIVE: Duration = Duration::from_secs(5);
 /// Each read first zeroes this much of the buffer, even if nothing has arrived.

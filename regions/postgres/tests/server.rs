@@ -6,12 +6,12 @@ use std::{fs, thread};
 
 use tombolo_postgres::Postgres;
 use tombolo_postgres_fixture::Server;
+use tombolo_settings::Settings;
 use tombolo_storage::database::{
     Batch, Database as _, DatabaseError, DatabaseReader as _, Fence, LeaseRecord, Selection, Space,
     contract,
 };
 use tombolo_tls::{Authority, Validity};
-use tombolo_topology::Settings;
 
 const FENCE: Fence<'_> = Fence { holder: 1, journal_key: &[] };
 

@@ -22,8 +22,8 @@ use tombolo_replication::read_router::Hop;
 use tombolo_replication::request::{ItemWrite, Ttl, WriteOptions};
 use tombolo_replication::{Consistency, Key, Strategy, TableName, TableShape};
 use tombolo_resolvers::ResolverKind;
-use tombolo_topology::settings::MemberSettings;
-use tombolo_topology::{LatencyMatrix, Settings};
+use tombolo_settings::MemberSettings;
+use tombolo_settings::{LatencyMatrix, Settings};
 
 pub(crate) use self::traffic::Traffic;
 use crate::disk::SimulatedDisk;

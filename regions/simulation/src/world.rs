@@ -33,8 +33,8 @@ use tokio::task::LocalSet;
 use tokio::time::sleep_until;
 use tombolo_causality::RegionId;
 use tombolo_replication::{MemberAddress, MemberCommand, Membership};
-use tombolo_topology::places::PLACES;
-use tombolo_topology::{LatencyMatrix, Place};
+use tombolo_settings::places::PLACES;
+use tombolo_settings::{LatencyMatrix, Place};
 
 use crate::Random;
 use crate::clients::{SessionClient, TABLES};

@@ -16,7 +16,7 @@ use rcgen::{
 use rustls::pki_types::ServerName;
 use tempfile::NamedTempFile;
 use tombolo_causality::RegionId;
-use tombolo_topology::settings::ClusterId;
+use tombolo_settings::ClusterId;
 
 use crate::TlsError;
 use crate::certificate::{self, PemFile};

@@ -11,8 +11,8 @@ use rustls::server::danger::ClientCertVerifier;
 use rustls::sign::{CertifiedKey, SingleCertAndKey};
 use rustls::version::TLS13;
 use rustls::{ClientConfig, RootCertStore, ServerConfig};
-use tombolo_topology::Settings;
-use tombolo_topology::settings::{TlsMode, TlsSettings};
+use tombolo_settings::Settings;
+use tombolo_settings::{TlsMode, TlsSettings};
 
 use crate::certificate::{self, Certificate, PemFile};
 use crate::verifier::{ListenerVerifier, Trust, fingerprint};

@@ -8,7 +8,7 @@ use rustls::client::verify_server_name;
 use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
 use rustls::server::ParsedCertificate;
 use rustls::{ClientConfig, DigitallySignedStruct, Error, RootCertStore, SignatureScheme};
-use tombolo_topology::settings::SslMode;
+use tombolo_settings::SslMode;
 
 use crate::TlsError;
 use crate::client::authorities;

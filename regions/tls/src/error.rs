@@ -4,7 +4,7 @@ use std::io;
 use std::path::PathBuf;
 
 use rustls::{AlertDescription, CertificateError};
-use tombolo_topology::settings::SettingsError;
+use tombolo_settings::SettingsError;
 
 use crate::Refusal;
 

@@ -16,7 +16,7 @@ use tokio::sync::watch;
 use tokio::time::{Instant, sleep, timeout, timeout_at};
 use tokio_rustls::{TlsAcceptor, TlsConnector};
 use tombolo_causality::RegionId;
-use tombolo_topology::settings::{Listener, TlsMode};
+use tombolo_settings::{Listener, TlsMode};
 
 use crate::certificate::{self, Certificate};
 use crate::credentials::Credentials;

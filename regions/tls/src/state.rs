@@ -7,8 +7,8 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use arc_swap::ArcSwap;
 use tokio::sync::watch;
-use tombolo_topology::Settings;
-use tombolo_topology::settings::{Listener, TlsMode};
+use tombolo_settings::Settings;
+use tombolo_settings::{Listener, TlsMode};
 
 use crate::credentials::{Credentials, Files};
 use crate::{CertificateExpiry, HandshakeError, Refusal, Throttle, TlsError};

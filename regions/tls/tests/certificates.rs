@@ -14,9 +14,9 @@ use tokio::io::AsyncReadExt as _;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::time::Instant;
 use tombolo_causality::RegionId;
+use tombolo_settings::Settings;
+use tombolo_settings::{Listener, TlsMode};
 use tombolo_tls::{Accepted, Authority, HandshakeError, Refusal, Tls, Validity};
-use tombolo_topology::Settings;
-use tombolo_topology::settings::{Listener, TlsMode};
 
 fn id(name: &str) -> RegionId {
     RegionId::new(name).unwrap()

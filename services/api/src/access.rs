@@ -27,7 +27,7 @@ use actix_web::http::header::HeaderMap;
 use tombolo_actors::{Region, Unverified};
 use tombolo_protocol::{PRINCIPAL_HEADER, decode_principal};
 use tombolo_replication::access::{Principal, Secret, TokenRefusal};
-use tombolo_topology::Settings;
+use tombolo_settings::Settings;
 
 use self::credential::{Credential, bearer};
 use self::jwt::JwtVerifier;

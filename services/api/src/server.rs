@@ -23,8 +23,8 @@ use actix_server::{Server, ServerHandle};
 use tokio::task::JoinHandle;
 use tokio::time::timeout;
 use tombolo_actors::{ForwardHandler, Region, Supervisor, Witness};
+use tombolo_settings::Settings;
 use tombolo_tls::Tls;
-use tombolo_topology::Settings;
 
 use self::api::Api;
 use self::file_budget::FileBudget;

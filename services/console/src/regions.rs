@@ -5,7 +5,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use serde::de::DeserializeOwned;
-use tombolo_topology::settings::AdminUrl;
+use tombolo_settings::AdminUrl;
 
 use crate::backend::AdminCall;
 use crate::command::Command;

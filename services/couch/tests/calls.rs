@@ -12,11 +12,11 @@ use tombolo_actors::{NewToken, Region};
 use tombolo_api::Listeners;
 use tombolo_causality::RegionId;
 use tombolo_couch::Couch;
+use tombolo_functions::QuickJs;
 use tombolo_replication::access::{Grant, RequestLimits, Secret, TokenId};
-use tombolo_scripts::QuickJs;
+use tombolo_settings::FirstToken;
+use tombolo_settings::Settings;
 use tombolo_tls::Tls;
-use tombolo_topology::Settings;
-use tombolo_topology::settings::FirstToken;
 
 struct Db {
     address: SocketAddr,

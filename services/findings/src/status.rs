@@ -4,7 +4,7 @@ use std::borrow::Cow;
 use std::time::Duration;
 
 use serde::Deserialize;
-use tombolo_topology::places::{PLACES, Place};
+use tombolo_settings::places::{PLACES, Place};
 
 use crate::command::Command;
 use crate::report::{Agreement, Capacity, Link, Links, Members, Region, Setting, Settings};

@@ -2,7 +2,7 @@
 
 use std::path::{self, Path};
 
-use tombolo_topology::Settings;
+use tombolo_settings::Settings;
 
 /// Derives the default of `changes.bytes_max`. A database does not tell the size of its disk.
 pub(crate) fn fit(settings: &mut Settings) {

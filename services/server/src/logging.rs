@@ -13,8 +13,8 @@ use std::sync::OnceLock;
 
 use anyhow::Context as _;
 use tombolo_api::DROPPED_LOG_LINES;
+use tombolo_settings::{Log, LogFormat, LogLevel};
 use tombolo_storage::with_causes;
-use tombolo_topology::settings::{Log, LogFormat, LogLevel};
 use tracing_subscriber::filter::Targets;
 use tracing_subscriber::layer::SubscriberExt as _;
 use tracing_subscriber::util::SubscriberInitExt as _;

@@ -7,7 +7,7 @@ use std::path::Path;
 use std::process::Command;
 use std::{env, io};
 
-use tombolo_topology::Settings;
+use tombolo_settings::Settings;
 
 /// By default mimalloc keeps freed memory for a second, and asks for huge pages. That is faster, but can
 /// double the size of a small region.

@@ -12,8 +12,8 @@ use futures_util::future::LocalBoxFuture;
 use serde::Serialize;
 use serde_json::json;
 use tombolo_api::mount::{Mount, MountRequest};
-use tombolo_topology::settings::TlsMode;
-use tombolo_topology::{Settings, places};
+use tombolo_settings::TlsMode;
+use tombolo_settings::{Settings, places};
 
 const HTML: &str = "text/html; charset=utf-8";
 const SCRIPT: &str = "text/javascript; charset=utf-8";

@@ -8,9 +8,9 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use tokio::signal::unix::{SignalKind, signal};
+use tombolo_settings::Settings;
 use tombolo_storage::with_causes;
 use tombolo_tls::{CertificateExpiry, Tls};
-use tombolo_topology::Settings;
 
 /// The time between two readings of the certificates.
 const INTERVAL: Duration = Duration::from_secs(1);

@@ -14,12 +14,12 @@ use tombolo_actors::{Impairment, Region, StartError, Witness};
 use tombolo_api::mount::{Mount, SocketService};
 use tombolo_api::{Listeners, UNAUTHENTICATED_DIVISOR};
 use tombolo_couch::Couch;
+use tombolo_functions::QuickJs;
 use tombolo_redis::Redis;
-use tombolo_scripts::QuickJs;
+use tombolo_settings::Settings;
+use tombolo_settings::TlsMode;
 use tombolo_storage::{StorageError, with_causes};
 use tombolo_tls::Tls;
-use tombolo_topology::Settings;
-use tombolo_topology::settings::TlsMode;
 use tombolo_yjs::Yjs;
 
 use crate::backups::Schedule;

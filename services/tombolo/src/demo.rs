@@ -16,9 +16,9 @@ use std::io::Write as _;
 use anyhow::{Context as _, bail};
 use tombolo_postgres::Postgres;
 use tombolo_server::{Signals, logging, open_files};
+use tombolo_settings::places::PLACES;
 use tombolo_storage::database::Database as _;
 use tombolo_storage::disk::RealDisk;
-use tombolo_topology::places::PLACES;
 
 use self::plan::DemoPlan;
 use self::regions::DemoProcesses;

@@ -6,9 +6,9 @@ use std::process::ExitCode;
 
 use tombolo_actors::{ForkRecoveryError, RegionRestoreError};
 use tombolo_files::{SourceError, TextPosition};
+use tombolo_settings::SettingsError;
 use tombolo_storage::backup::RestoreError;
 use tombolo_tls::TlsError;
-use tombolo_topology::settings::SettingsError;
 use tombolo_unshipped::ExportError;
 
 use crate::client::ProblemReply;

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use anyhow::{Context as _, bail};
 use tombolo_server::{READY, url};
-use tombolo_topology::Settings;
+use tombolo_settings::Settings;
 use ureq::Agent;
 
 use crate::cli::Health;

@@ -4,8 +4,8 @@ use std::io::Write as _;
 
 use anyhow::Context as _;
 use tombolo_postgres::Postgres;
+use tombolo_settings::Settings;
 use tombolo_storage::database::{Database as _, contract};
-use tombolo_topology::Settings;
 
 use crate::cli::{StorageCheck, exit_with_usage_error};
 use crate::output::{Report, print_note};

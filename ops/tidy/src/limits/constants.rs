@@ -8,9 +8,9 @@ use crate::code::{code, is_word, line_of, without_tests};
 /// The product's folders. Limits of tools, tests and the simulation are not listed.
 const PRODUCT: [&str; 9] = [
     "shared/",
-    "regions/topology/",
+    "regions/settings/",
     "regions/tls/",
-    "regions/scripts/",
+    "regions/functions/",
     "regions/text/",
     "regions/storage/",
     "regions/postgres/",

@@ -19,7 +19,7 @@ use tombolo_replication::access::{
     Grant, Issued, PeerTokens, Principal, RequestLimits, Secret, Token, TokenId, TokenRefusal,
     TokenSet,
 };
-use tombolo_topology::Settings;
+use tombolo_settings::Settings;
 
 use crate::error::SubmitError;
 use crate::host::clock::{ms, random, wall_ms};

@@ -11,9 +11,9 @@ use tokio::sync::Semaphore;
 use tokio::time::Instant;
 use tombolo_agreement::VoterRecord;
 use tombolo_resolvers::Engine;
+use tombolo_settings::Settings;
 use tombolo_storage::{Follower, Identity, StorageError, token_file};
 use tombolo_tls::Tls;
-use tombolo_topology::Settings;
 
 use super::region_parts::{FeedParts, RegionParts};
 use super::threads::Threads;

@@ -7,10 +7,10 @@ use actix::Addr;
 use arc_swap::ArcSwap;
 use tokio::sync::Semaphore;
 use tombolo_replication::leader::ExpiredConflicts;
+use tombolo_settings::Settings;
 use tombolo_storage::disk::Disk;
 use tombolo_storage::journal::JournalReader;
 use tombolo_storage::{DiskSpace, FeedReader, Identity, View};
-use tombolo_topology::Settings;
 
 use super::threads::Threads;
 use crate::access::audit::Audit;

@@ -14,9 +14,9 @@ use tombolo_protocol::{
     AdmissionPolicy, Caller, Frame, HandshakeRefusal, Hello, Protocols, Purpose,
 };
 use tombolo_replication::Gate;
+use tombolo_settings::Settings;
+use tombolo_settings::{Listener, TlsMode};
 use tombolo_tls::HandshakeError;
-use tombolo_topology::Settings;
-use tombolo_topology::settings::{Listener, TlsMode};
 
 use crate::cluster::agreement::AgreementHandle;
 use crate::host::supervisor::spawn_isolated;

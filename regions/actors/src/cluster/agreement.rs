@@ -17,9 +17,9 @@ use tokio::sync::{Mutex, mpsc};
 use tombolo_agreement::{Node, Options, Packet, Proposal, Status, VoterRecord};
 use tombolo_causality::{Partition, RegionId, ReplicaId};
 use tombolo_replication::Gate;
+use tombolo_settings::Settings;
 use tombolo_storage::disk::Disk;
 use tombolo_storage::{StorageError, voter_record, with_causes};
-use tombolo_topology::Settings;
 
 pub(crate) use self::driver::Driver;
 pub(crate) use self::member::LocalMember;

@@ -7,10 +7,10 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 
 use tombolo_causality::ReplicaId;
+use tombolo_settings::Settings;
 use tombolo_storage::Identity;
 use tombolo_storage::disk::{Disk, RealDisk};
 use tombolo_tls::Tls;
-use tombolo_topology::Settings;
 
 use crate::cluster::admission::{Admission, AdmittedPeer, PeerService};
 use crate::cluster::agreement::{AgreementHandle, AgreementReport, Voter, read_record};

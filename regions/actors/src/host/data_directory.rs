@@ -2,9 +2,9 @@
 
 use tombolo_causality::Incarnation;
 use tombolo_replication::idempotency::LedgerLimits;
+use tombolo_settings::Settings;
 use tombolo_storage::journal::JournalOptions;
 use tombolo_storage::{Identity, OverlayOptions, StorageError, StoreOptions};
-use tombolo_topology::Settings;
 
 use crate::error::StartError;
 use crate::host;

@@ -3,10 +3,10 @@
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use tokio::time::{Instant, sleep, sleep_until};
+use tombolo_settings::Settings;
 use tombolo_storage::database::{Database, DatabaseError};
 use tombolo_storage::disk::Disk;
 use tombolo_storage::{Candidate, Lease, LeaseOptions, StorageError, with_causes};
-use tombolo_topology::Settings;
 
 use super::reads::in_background;
 use super::supervisor::Supervisor;

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::timeout;
-use tombolo_topology::settings::MemoryShares;
+use tombolo_settings::MemoryShares;
 
 use crate::error::SubmitError;
 

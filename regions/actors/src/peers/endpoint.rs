@@ -15,9 +15,9 @@ use std::thread;
 
 use tokio::time::{Instant, timeout, timeout_at};
 use tombolo_causality::RegionId;
+use tombolo_settings::{Listener, TlsMode};
 use tombolo_storage::Lease;
 use tombolo_tls::{HandshakeError, Side, Tls};
-use tombolo_topology::settings::{Listener, TlsMode};
 
 use self::race::race;
 use crate::host::watch;

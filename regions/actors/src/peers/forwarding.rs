@@ -13,7 +13,7 @@ use std::sync::{Arc, OnceLock, Weak};
 
 use tombolo_causality::RegionId;
 use tombolo_protocol::{BorrowRequest, ForwardedRequest, Probe, TokenRequest};
-use tombolo_topology::Settings;
+use tombolo_settings::Settings;
 
 pub(crate) use self::client::ForwardClient;
 pub(crate) use self::server::{ForwardServer, is_safe};

@@ -5,7 +5,7 @@ use core::time::Duration;
 use tokio::time::timeout_at;
 use tombolo_causality::{RegionId, ReplicaId, VersionVector};
 use tombolo_protocol::{Frame, Hello, Protocols, Purpose, Welcome};
-use tombolo_topology::settings::TlsMode;
+use tombolo_settings::TlsMode;
 
 use crate::host::Connection;
 use crate::peers::connection::{ConnectionError, FrameReader, FrameWriter, HELLO_BYTES_MAX};

@@ -127,7 +127,7 @@ impl Links {
     /// Returns the links of a region without TLS.
     #[cfg(test)]
     pub(crate) fn plain(own: RegionId) -> Self {
-        let settings = tombolo_topology::Settings::for_region(own, "/unused");
+        let settings = tombolo_settings::Settings::for_region(own, "/unused");
         Self::new(own, Tls::load(&settings).unwrap())
     }
 

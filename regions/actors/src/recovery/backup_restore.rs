@@ -4,11 +4,11 @@ use std::path::Path;
 use std::sync::Arc;
 
 use tokio::time::timeout;
+use tombolo_settings::Settings;
 use tombolo_storage::backup::{self, BackupManifest, RestoreError, RestoreOptions};
 use tombolo_storage::database::Database;
 use tombolo_storage::disk::{Disk, RealDisk};
 use tombolo_storage::{Identity, OpenMode, StorageError, Store};
-use tombolo_topology::Settings;
 
 use crate::error::StartError;
 use crate::host;

@@ -257,9 +257,9 @@ fn failed(error: &(dyn std::error::Error + 'static)) -> RegionBackupError {
 #[cfg(test)]
 mod tests {
     use tombolo_causality::{Incarnation, RegionId};
+    use tombolo_settings::Settings;
     use tombolo_storage::disk::{DiskOpenError, RealDisk};
     use tombolo_storage::{OpenMode, Store};
-    use tombolo_topology::Settings;
 
     use super::*;
     use crate::host::data_directory::store_options;

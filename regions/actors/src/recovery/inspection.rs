@@ -4,9 +4,9 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use tombolo_causality::RegionId;
+use tombolo_settings::Settings;
 use tombolo_storage::disk::{CopyOnWriteDisk, Disk};
 use tombolo_storage::{Identity, PausedLinks, ReauthoredReader, Removal, Store, token_file};
-use tombolo_topology::Settings;
 
 use crate::error::StartError;
 use crate::host::data_directory::{check_owner, store_options};

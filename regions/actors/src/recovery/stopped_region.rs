@@ -3,13 +3,13 @@
 use std::fmt::Debug;
 use std::sync::Arc;
 
+use tombolo_settings::Settings;
 use tombolo_storage::database::Database;
 use tombolo_storage::disk::{CopyOnWriteDisk, Disk};
 use tombolo_storage::journal::JournalReader;
 use tombolo_storage::{
     Follower, Identity, OpenMode, Store, StoreOptions, View, allow_database_reads,
 };
-use tombolo_topology::Settings;
 
 use crate::error::StartError;
 use crate::host::data_directory::{check_owner, store_options};

@@ -9,7 +9,7 @@ use tombolo_protocol::{Purpose, RefusalCode};
 use tombolo_replication::{
     MemberCommand, Membership, Preset, RemovalConvergence, Strategy, majority,
 };
-use tombolo_topology::settings::PeerAddress;
+use tombolo_settings::PeerAddress;
 
 use super::Region;
 use crate::cluster::catalog_order::ConfirmationScope;

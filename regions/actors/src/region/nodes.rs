@@ -7,10 +7,10 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use prometheus::IntCounter;
 use tokio::sync::Notify;
 use tokio::time::{Instant, sleep, timeout};
+use tombolo_settings::Settings;
 use tombolo_storage::database::DatabaseError;
 use tombolo_storage::{NodeRecord, Registry};
 use tombolo_tls::Tls;
-use tombolo_topology::Settings;
 
 use crate::error::StartError;
 use crate::host::node::Node;

@@ -6,9 +6,9 @@ use arc_swap::ArcSwap;
 use tombolo_causality::ReplicaId;
 use tombolo_replication::circuit_breaker::{self, CircuitBreaker};
 use tombolo_replication::shipper;
+use tombolo_settings::Replication;
 use tombolo_storage::View;
 use tombolo_storage::journal::JournalReader;
-use tombolo_topology::settings::Replication;
 
 use crate::host::Thread;
 use crate::host::clock::ms;

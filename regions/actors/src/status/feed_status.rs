@@ -10,8 +10,8 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use tombolo_causality::HybridTimestamp;
 use tombolo_protocol::decode_position;
 use tombolo_replication::retention::FeedAllowance;
+use tombolo_settings::Settings;
 use tombolo_storage::journal::JournalReader;
-use tombolo_topology::Settings;
 
 use crate::host::clock::{monotonic_ms, ms, wall_ms};
 

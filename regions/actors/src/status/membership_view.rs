@@ -9,9 +9,9 @@ use std::sync::Arc;
 use arc_swap::ArcSwap;
 use tombolo_causality::RegionId;
 use tombolo_replication::{Catalog, Gate, Member, MemberAddress, Membership};
+use tombolo_settings::PeerAddress;
+use tombolo_settings::Settings;
 use tombolo_storage::View;
-use tombolo_topology::Settings;
-use tombolo_topology::settings::PeerAddress;
 
 use crate::host::watch;
 

@@ -16,8 +16,8 @@ use tombolo_datatypes::{DataType, JsonText, Operation};
 use tombolo_replication::leader::{ItemCommand, TableCommand, TableOperation};
 use tombolo_replication::{Consistency, ItemKey, Key, Strategy, TableId, TableName, TableShape};
 use tombolo_resolvers::ResolverKind;
+use tombolo_settings::Settings;
 use tombolo_storage::disk::{Disk, RealDisk};
-use tombolo_topology::Settings;
 
 use crate::disk::{Call, WatchedDisk};
 

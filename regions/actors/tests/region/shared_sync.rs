@@ -8,8 +8,8 @@ use tokio::net::TcpSocket;
 use tokio::task::yield_now;
 use tokio::time::timeout;
 use tombolo_causality::RegionId;
-use tombolo_topology::Settings;
-use tombolo_topology::settings::MemberSettings;
+use tombolo_settings::MemberSettings;
+use tombolo_settings::Settings;
 
 use crate::disk::Call;
 use crate::{FIRST_SEGMENT, TestRegion, start};

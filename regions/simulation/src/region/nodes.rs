@@ -8,10 +8,10 @@ use std::sync::Arc;
 
 use tombolo_actors::host::enter;
 use tombolo_actors::{Node, Region, StartError};
+use tombolo_settings::Settings;
 use tombolo_storage::Follower;
 use tombolo_storage::database::MemoryDatabase;
 use tombolo_tls::Tls;
-use tombolo_topology::Settings;
 
 use self::standby::Standby;
 use crate::database::SimulatedDatabase;

@@ -4,10 +4,10 @@ use core::time::Duration;
 
 use tombolo_causality::RegionId;
 use tombolo_replication::idempotency::LedgerLimits;
+use tombolo_settings::MemberSettings;
+use tombolo_settings::Settings;
 use tombolo_storage::journal::JournalOptions;
 use tombolo_storage::{OverlayOptions, StoreOptions};
-use tombolo_topology::Settings;
-use tombolo_topology::settings::MemberSettings;
 
 use crate::env::WorldEnv;
 use crate::versions::FRAME_BYTES_MAX;

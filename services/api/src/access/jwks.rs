@@ -18,7 +18,7 @@ use serde::Deserialize;
 use tokio::sync::watch;
 use tokio::time::timeout;
 use tombolo_replication::access::Principal;
-use tombolo_topology::settings::{Jwt, KeySource};
+use tombolo_settings::{Jwt, KeySource};
 use ureq::Agent;
 
 /// The largest key set.

@@ -11,7 +11,7 @@ use jsonwebtoken::{Validation, decode, decode_header, get_current_timestamp};
 use serde_json::{Map, Value};
 use tombolo_replication::Key;
 use tombolo_replication::access::{Grant, Principal, RequestLimits, TablePattern, TokenRefusal};
-use tombolo_topology::settings::{Jwt, KeySource, PrefixTemplate};
+use tombolo_settings::{Jwt, KeySource, PrefixTemplate};
 
 use super::jwks::{Jwks, KeySet};
 use super::signatures;

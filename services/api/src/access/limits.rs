@@ -11,7 +11,7 @@ use governor::{DefaultDirectRateLimiter, Quota, RateLimiter};
 use lru::LruCache;
 use tombolo_replication::access::{Principal, RequestLimits};
 use tombolo_replication::request::ENTRIES_MAX;
-use tombolo_topology::settings::Security;
+use tombolo_settings::Security;
 
 use crate::http::connections::{ClientConnection, Connections, OpenConnection};
 use crate::problem::{Limit, Problem};

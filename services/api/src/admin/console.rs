@@ -18,7 +18,7 @@ use tombolo_actors::SubmitError;
 use tombolo_console::{
     Access as Permission, Backend, Console, ENDED_EVENT, Request, Response, ResponseBody,
 };
-use tombolo_topology::Settings;
+use tombolo_settings::Settings;
 
 use crate::access::Access;
 use crate::http::route::Rule;

@@ -11,7 +11,7 @@ use tombolo_actors::{MemberAnswer, MembershipReport};
 use tombolo_causality::RegionId;
 use tombolo_replication::state_transfer::TransferProgress;
 use tombolo_replication::{MemberAddress, MemberCommand};
-use tombolo_topology::settings::PeerAddress;
+use tombolo_settings::PeerAddress;
 
 use crate::admin::agreement::{Agreement, names};
 use crate::problem::{Problem, excerpt};

@@ -12,9 +12,9 @@ use serde::Serialize;
 use tombolo_actors::{Deficit, Deficits, Impairment};
 use tombolo_causality::VersionVector;
 use tombolo_replication::access::Grant;
+use tombolo_settings::{AdminUrl, Listener};
 use tombolo_storage::View;
 use tombolo_tls::CertificateExpiry;
-use tombolo_topology::settings::{AdminUrl, Listener};
 
 use self::feed::FeedBody;
 use self::nodes::NodeBody;

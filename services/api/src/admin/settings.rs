@@ -3,7 +3,7 @@
 use actix_web::HttpResponse;
 use actix_web::http::StatusCode;
 use serde::Serialize;
-use tombolo_topology::settings::{EffectiveSetting, Origin};
+use tombolo_settings::{EffectiveSetting, Origin};
 
 use crate::request::context::ApiContext;
 

@@ -15,7 +15,7 @@ use tokio::sync::{Semaphore, watch};
 use tombolo_actors::{Client, SubmitError};
 use tombolo_protocol::{DecodeError, decode_version, encode_version};
 use tombolo_replication::feed::{FeedPage, FeedQuery, Since};
-use tombolo_topology::Settings;
+use tombolo_settings::Settings;
 
 use self::stream::EventStream;
 use self::tail::Tail;

@@ -7,7 +7,7 @@ mod rule;
 mod slashes;
 
 use actix_web::http::Method;
-use tombolo_topology::settings::Listener;
+use tombolo_settings::Listener;
 
 pub(crate) use self::class::RouteClass;
 pub(crate) use self::rule::Rule;

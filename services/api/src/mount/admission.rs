@@ -12,7 +12,7 @@ use tokio::sync::watch;
 use tokio::time::timeout;
 use tombolo_actors::Region;
 use tombolo_replication::access::Principal;
-use tombolo_topology::settings::{Listener, TlsMode};
+use tombolo_settings::{Listener, TlsMode};
 
 use super::Refusal;
 use super::caller::stopping;

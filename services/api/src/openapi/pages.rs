@@ -6,7 +6,7 @@ use std::net::SocketAddr;
 use actix_web::HttpResponse;
 use actix_web::http::StatusCode;
 use actix_web::http::header::{self, HeaderName, HeaderValue};
-use tombolo_topology::settings::{Listener, TlsMode};
+use tombolo_settings::{Listener, TlsMode};
 
 use crate::http::route::ListenerKind;
 use crate::request::context::ApiContext;

@@ -10,7 +10,7 @@ use actix_web::http::header::{HeaderMap, HeaderName, HeaderValue};
 use tombolo_actors::{ClientContext, Region};
 use tombolo_causality::{Session, VersionVector};
 use tombolo_protocol::{SessionKey, SessionToken, decode_session, encode_session};
-use tombolo_topology::settings::ClusterSettings;
+use tombolo_settings::ClusterSettings;
 
 use crate::problem::Problem;
 use crate::request::query::Query;

@@ -25,7 +25,7 @@ use actix_web::http::{Method, StatusCode, Uri};
 use tombolo_actors::{ClientContext, Nodes, Region, RequestError, SubmitError};
 use tombolo_causality::Session;
 use tombolo_replication::read_router::Hop;
-use tombolo_topology::settings::{AdminUrl, Listener};
+use tombolo_settings::{AdminUrl, Listener};
 
 use self::console_backend::ConsoleBackend;
 use crate::access::Access;

@@ -7,7 +7,7 @@
 use actix_web::HttpResponse;
 use actix_web::http::Method;
 use actix_web::http::header::{self, HeaderMap, HeaderName, HeaderValue};
-use tombolo_topology::settings::WebOrigin;
+use tombolo_settings::WebOrigin;
 
 use crate::http::reply::ResponseHeaders;
 use crate::problem::{Problem, excerpt};

@@ -9,8 +9,8 @@ use std::thread::available_parallelism;
 
 use rustix::process::{Resource, getrlimit};
 use thiserror::Error;
-use tombolo_topology::Settings;
-use tombolo_topology::settings::Http;
+use tombolo_settings::Http;
+use tombolo_settings::Settings;
 
 const ADMIN_CONNECTIONS_MAX: u64 = 256;
 

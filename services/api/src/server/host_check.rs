@@ -7,7 +7,7 @@
 use core::net::{IpAddr, Ipv6Addr};
 
 use actix_web::http::header::{self, HeaderMap};
-use tombolo_topology::settings::HostName;
+use tombolo_settings::HostName;
 
 use crate::http::connections::ClientConnection;
 use crate::problem::{Problem, excerpt};

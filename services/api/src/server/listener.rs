@@ -23,8 +23,8 @@ use actix_web::{App, HttpRequest, HttpResponse, web};
 use rustix::net::listen;
 use rustix::net::sockopt::set_tcp_user_timeout;
 use tokio_util::either::Either;
+use tombolo_settings::{Http, TlsMode};
 use tombolo_tls::{Accepted, HandshakeError};
-use tombolo_topology::settings::{Http, TlsMode};
 
 use super::api::RequestHead;
 use super::client::{ClientStream, Timeouts, Upgraded};

@@ -5,7 +5,7 @@
 //! request with an `Origin` is served only if that origin is on loopback, is the IP address that it calls, or is listed.
 
 use actix_web::http::header::{self, HeaderMap};
-use tombolo_topology::settings::HostName;
+use tombolo_settings::HostName;
 
 use super::cors::Cors;
 use super::host_check::Authority;

@@ -9,8 +9,8 @@ use rustix::net::sockopt::{set_socket_keepalive, set_tcp_keepidle};
 use tokio::io::{AsyncWriteExt as _, copy, sink};
 use tokio::net::TcpStream;
 use tokio::time::timeout;
+use tombolo_settings::{Listener, TlsMode};
 use tombolo_tls::{Accepted, HandshakeError, Tls};
-use tombolo_topology::settings::{Listener, TlsMode};
 
 use super::api::Api;
 use super::listener::HEAD_TIMEOUT;

@@ -9,9 +9,9 @@ use actix_web::HttpResponse;
 use actix_web::dev::Payload;
 use tombolo_actors::{SubmitError, Witness};
 use tombolo_causality::RegionId;
+use tombolo_settings::Settings;
+use tombolo_settings::TlsMode;
 use tombolo_tls::Tls;
-use tombolo_topology::Settings;
-use tombolo_topology::settings::TlsMode;
 
 use crate::admin::{agreement, region};
 use crate::http::reply::ResponseHeaders;

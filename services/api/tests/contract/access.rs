@@ -12,7 +12,7 @@ use std::net::SocketAddr;
 use serde_json::{Value, json};
 use tombolo_actors::NewToken;
 use tombolo_replication::access::{Grant, RequestLimits};
-use tombolo_topology::Settings;
+use tombolo_settings::Settings;
 
 use crate::support::{Reply, Running, call, refused};
 

@@ -10,8 +10,8 @@ use tokio::time::timeout;
 use tombolo_actors::Region;
 use tombolo_api::{Listeners, open};
 use tombolo_causality::RegionId;
-use tombolo_scripts::QuickJs;
-use tombolo_topology::Settings;
+use tombolo_functions::QuickJs;
+use tombolo_settings::Settings;
 
 use crate::support::{Running, call, exchange, refused};
 

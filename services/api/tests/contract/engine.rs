@@ -6,11 +6,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tombolo_actors::{Node, Region};
+use tombolo_functions::QuickJs;
 use tombolo_postgres::Postgres;
-use tombolo_scripts::QuickJs;
+use tombolo_settings::Settings;
 use tombolo_storage::disk::RealDisk;
 use tombolo_tls::Tls;
-use tombolo_topology::Settings;
 
 /// Selects the engine. With a database, every write seals a layer, so that rows come from there.
 pub(crate) fn select(settings: &mut Settings) {

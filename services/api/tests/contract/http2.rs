@@ -17,9 +17,9 @@ use tokio::net::TcpStream;
 use tokio::task::JoinHandle;
 use tokio_rustls::TlsConnector;
 use tokio_rustls::client::TlsStream;
+use tombolo_settings::Settings;
+use tombolo_settings::TlsMode;
 use tombolo_tls::{Authority, Validity};
-use tombolo_topology::Settings;
-use tombolo_topology::settings::TlsMode;
 
 use crate::support::Running;
 

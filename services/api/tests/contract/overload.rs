@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
+use tombolo_settings::Leader;
 use tombolo_simulation::disk::SimulatedDisk;
-use tombolo_topology::settings::Leader;
 
 use crate::support::{Running, call, refused};
 

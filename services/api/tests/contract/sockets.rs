@@ -10,10 +10,10 @@ use tombolo_actors::Region;
 use tombolo_api::mount::{Admission, Socket, SocketService};
 use tombolo_api::{Listeners, open};
 use tombolo_datatypes::DataType;
+use tombolo_functions::QuickJs;
 use tombolo_replication::access::{Secret, TokenId};
-use tombolo_scripts::QuickJs;
-use tombolo_topology::Settings;
-use tombolo_topology::settings::FirstToken;
+use tombolo_settings::FirstToken;
+use tombolo_settings::Settings;
 
 #[derive(Debug)]
 struct Calls;

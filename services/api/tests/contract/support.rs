@@ -17,9 +17,9 @@ use tombolo_api::{Listeners, RunningServers, serve};
 use tombolo_causality::{Incarnation, RegionId, ReplicaId, VersionVector};
 use tombolo_protocol::{Frame, Welcome, encode_frame};
 use tombolo_replication::StreamPosition;
+use tombolo_settings::MemberSettings;
+use tombolo_settings::Settings;
 use tombolo_storage::disk::Disk;
-use tombolo_topology::Settings;
-use tombolo_topology::settings::MemberSettings;
 
 use crate::engine;
 

@@ -11,7 +11,7 @@ use opentelemetry_proto::tonic::collector::trace::v1::{
 use opentelemetry_proto::tonic::common::v1::any_value::Value;
 use opentelemetry_proto::tonic::trace::v1::Span;
 use prost::Message as _;
-use tombolo_topology::settings::{MemberSettings, OtlpEndpoint};
+use tombolo_settings::{MemberSettings, OtlpEndpoint};
 
 use crate::support::{Running, absent, call};
 

@@ -14,8 +14,8 @@ use object_store::aws::{AmazonS3, AmazonS3Builder, AmazonS3ConfigKey};
 use object_store::multipart::MultipartStore as _;
 use object_store::path::Path as Key;
 use object_store::{ObjectStore as _, ObjectStoreExt as _, RetryConfig, StaticCredentialProvider};
+use tombolo_settings::{Backup, S3Endpoint, S3Url};
 use tombolo_storage::backup::{BackupManifest, MANIFEST_FILE, STATE_FILE, TOKEN_FILE};
-use tombolo_topology::settings::{Backup, S3Endpoint, S3Url};
 
 use super::connector::Connector;
 use super::credentials;

@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, bail, ensure};
 use object_store::aws::AwsCredential;
-use tombolo_topology::settings::Backup;
+use tombolo_settings::Backup;
 
 const CREDENTIALS_BYTES_MAX: u64 = 1 << 20;
 

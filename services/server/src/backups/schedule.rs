@@ -12,10 +12,10 @@ use anyhow::Context as _;
 use tokio::sync::oneshot;
 use tokio::time::sleep;
 use tombolo_actors::{RecordedBy, Region, RegionBackupError};
+use tombolo_settings::Backup;
+use tombolo_settings::Settings;
 use tombolo_storage::backup::LastBackups;
 use tombolo_storage::{lower_thread_priority, with_causes};
-use tombolo_topology::Settings;
-use tombolo_topology::settings::Backup;
 
 use super::series::{ScheduledBackup, Series};
 use super::{Bucket, Directory};

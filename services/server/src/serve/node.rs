@@ -19,13 +19,13 @@ use tokio::sync::Notify;
 use tokio::time::{Instant, sleep, timeout};
 use tombolo_actors::{Node, Nodes, Region, StartError};
 use tombolo_api::{Listeners, NodeServers};
+use tombolo_functions::QuickJs;
 use tombolo_postgres::Postgres;
-use tombolo_scripts::QuickJs;
+use tombolo_settings::Settings;
 use tombolo_storage::disk::RealDisk;
 use tombolo_storage::{Lease, with_causes};
 use tombolo_text::Yrs;
 use tombolo_tls::Tls;
-use tombolo_topology::Settings;
 
 use super::{FAILED_STOP_TIMEOUT, READY, announce, mounts, redis_field, url};
 use crate::backups::Schedule;

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 
 use clap::{Args, Subcommand, value_parser};
 use tombolo_causality::RegionId;
-use tombolo_topology::settings::ClusterId;
+use tombolo_settings::ClusterId;
 
 /// The arguments of `tombolo tokens`.
 #[derive(Debug, Args)]

@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 
 use clap::Args;
-use tombolo_topology::settings::ClusterId;
+use tombolo_settings::ClusterId;
 
 use crate::commands::Placement;
 

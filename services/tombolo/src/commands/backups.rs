@@ -12,9 +12,9 @@ use std::path::{Path, PathBuf};
 use serde::Deserialize;
 use serde_json::{Map, json};
 use tempfile::TempDir;
+use tombolo_settings::Settings;
 use tombolo_storage::Identity;
 use tombolo_storage::backup::BackupManifest;
-use tombolo_topology::Settings;
 
 use self::table::Target;
 use super::CommandContext;

@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 use tombolo_actors::{LeftOver, recover_fork};
-use tombolo_topology::Settings;
+use tombolo_settings::Settings;
 
 use super::CommandContext;
 use crate::cli::{Format, RecoverFork};

@@ -12,9 +12,9 @@ use std::path::{self, Path};
 use std::slice;
 
 use serde_json::json;
+use tombolo_settings::Listener;
+use tombolo_settings::Settings;
 use tombolo_tls::{Authority, IssuedFiles, Validity};
-use tombolo_topology::Settings;
-use tombolo_topology::settings::Listener;
 
 pub(crate) use self::placement::Placement;
 use self::plan::Plan;

@@ -13,8 +13,8 @@ use serde_json::json;
 use tombolo_actors::NewToken;
 use tombolo_replication::access::{Grant, Principal, RequestLimits, TokenId};
 use tombolo_server::logging::print_note;
+use tombolo_settings::Settings;
 use tombolo_storage::{token_file, with_causes};
-use tombolo_topology::Settings;
 
 use super::{CommandContext, reports};
 use crate::cli::{CreateToken, Format, TokensArgs, TokensSubcommand};

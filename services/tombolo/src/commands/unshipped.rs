@@ -12,10 +12,10 @@ use std::time::Instant;
 use serde_json::json;
 use tombolo_actors::{StartError, StoppedRegion};
 use tombolo_postgres::Postgres;
+use tombolo_settings::Settings;
 use tombolo_storage::StorageError;
 use tombolo_storage::database::{Database as _, DatabaseError};
 use tombolo_storage::disk::{CopyOnWriteDisk, DiskOpenError};
-use tombolo_topology::Settings;
 use tombolo_unshipped::{ExportError, Summary, export};
 
 use self::cluster::Members;

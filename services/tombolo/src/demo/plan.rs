@@ -5,9 +5,9 @@ use std::path::{Path, PathBuf};
 
 use anyhow::Context as _;
 use tombolo_causality::RegionId;
-use tombolo_topology::places::{self, Place};
-use tombolo_topology::settings::{DatabaseUrl, LogLevel, MemberSettings, TlsMode};
-use tombolo_topology::{LatencyMatrix, Settings};
+use tombolo_settings::places::{self, Place};
+use tombolo_settings::{DatabaseUrl, LogLevel, MemberSettings, TlsMode};
+use tombolo_settings::{LatencyMatrix, Settings};
 use tombolo_wan::{LinkShape, Wan, WanPlan};
 
 use super::balancer;

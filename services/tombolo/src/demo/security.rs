@@ -4,10 +4,10 @@ use std::path::{Path, PathBuf};
 
 use tombolo_actors::NewToken;
 use tombolo_replication::access::{Grant, RequestLimits};
+use tombolo_settings::Settings;
+use tombolo_settings::{TlsMode, TlsSettings};
 use tombolo_storage::token_file;
 use tombolo_tls::{Authority, Validity};
-use tombolo_topology::Settings;
-use tombolo_topology::settings::{TlsMode, TlsSettings};
 
 /// The directory of the certificates, beside the regions' data directories.
 const CERTS: &str = "certs";

@@ -8,7 +8,7 @@ use std::path::Path;
 
 use anyhow::Context as _;
 use tempfile::NamedTempFile;
-use tombolo_topology::Settings;
+use tombolo_settings::Settings;
 
 use super::security;
 

@@ -4,7 +4,7 @@ use std::fs;
 use std::time::Duration;
 
 use serde_json::{Value, json};
-use tombolo_topology::Settings;
+use tombolo_settings::Settings;
 
 use crate::support::{
     CliRun, Client, Cluster, Distance, Region, WAIT_TIMEOUT, converge, eventually, until,

@@ -50,7 +50,7 @@ fn an_alteration_is_confirmed_by_all_regions_and_outlives_kill_and_stop() {
 
 #[test]
 fn while_a_region_is_away_an_alteration_is_pending_and_confirmed_when_it_is_back() {
-    let change = &|settings: &mut tombolo_topology::Settings| {
+    let change = &|settings: &mut tombolo_settings::Settings| {
         settings.replication.definition_timeout = std::time::Duration::from_secs(1);
     };
     let mut cluster = Cluster::start_with(crate::support::Distance::None, change);

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use serde_json::json;
-use tombolo_topology::Settings;
+use tombolo_settings::Settings;
 
 use crate::state_transfer;
 use crate::support::{Cluster, Distance, Region, eventually, item};

@@ -4,8 +4,8 @@ use std::fs;
 use std::time::Duration;
 
 use serde_json::{Value, json};
+use tombolo_settings::Settings;
 use tombolo_simulation::Random;
-use tombolo_topology::Settings;
 
 use crate::identity::copy_directory;
 use crate::state_transfer::{cluster_of_short_logs, has_caught_up, write_many};

@@ -8,7 +8,7 @@ use std::thread;
 use serde_json::{Value, json};
 use tombolo_causality::{Incarnation, RegionId, ReplicaId, VersionVector};
 use tombolo_protocol::{decode_version, encode_version};
-use tombolo_topology::Settings;
+use tombolo_settings::Settings;
 
 use crate::strategies::{isolate, reconnect};
 use crate::support::{Cluster, Consumer, Distance, Region, Reply, eventually, item};

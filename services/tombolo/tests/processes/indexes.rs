@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use serde_json::{Value, json};
-use tombolo_topology::Settings;
+use tombolo_settings::Settings;
 
 use crate::state_transfer::{cluster_without_c, has_caught_up, reconnect, write_many};
 use crate::support::{Cluster, Distance, Region, eventually, item};

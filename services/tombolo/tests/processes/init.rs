@@ -5,7 +5,7 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::process::Command;
 
 use serde_json::json;
-use tombolo_topology::Settings;
+use tombolo_settings::Settings;
 
 use crate::support::{CliRun, Client, Credentials, Initialized, eventually, tombolo};
 

@@ -5,8 +5,8 @@ mod clients;
 use std::time::Duration;
 
 use serde_json::{Value, json};
-use tombolo_topology::LatencyMatrix;
-use tombolo_topology::places::PLACES;
+use tombolo_settings::LatencyMatrix;
+use tombolo_settings::places::PLACES;
 use tombolo_wan::LinkShape;
 
 use self::clients::Clients;

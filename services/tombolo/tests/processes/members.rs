@@ -11,8 +11,8 @@ use std::time::Duration;
 
 use serde_json::{Value, json};
 use tombolo_causality::RegionId;
-use tombolo_topology::Settings;
-use tombolo_topology::settings::MemberSettings;
+use tombolo_settings::MemberSettings;
+use tombolo_settings::Settings;
 use tombolo_wan::LinkShape;
 
 use crate::kill::{advance, written_by_all};

@@ -3,7 +3,7 @@
 use std::path::Path;
 use std::{fs, thread};
 
-use tombolo_topology::settings::MEMORY_BYTES_MIN;
+use tombolo_settings::MEMORY_BYTES_MIN;
 
 use crate::support::{
     Client, Cluster, Distance, Region, Reply, WAIT_TIMEOUT, item, tombolo, until,

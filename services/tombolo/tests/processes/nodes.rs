@@ -8,7 +8,7 @@ mod roles;
 use std::time::Duration;
 
 use tombolo_postgres_fixture::Server;
-use tombolo_topology::Settings;
+use tombolo_settings::Settings;
 
 use crate::support::{Cluster, Distance, Region, eventually};
 

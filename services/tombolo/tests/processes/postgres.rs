@@ -4,7 +4,7 @@ mod faults;
 mod setup;
 
 use tombolo_postgres_fixture::Server;
-use tombolo_topology::Settings;
+use tombolo_settings::Settings;
 
 use crate::support::{Cluster, Distance};
 

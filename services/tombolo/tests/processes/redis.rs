@@ -15,7 +15,7 @@ use std::path::Path;
 use std::process::Command;
 
 use serde_json::json;
-use tombolo_topology::Settings;
+use tombolo_settings::Settings;
 
 use crate::support::{
     Cluster, Distance, Process, Region, RespClient, WAIT_TIMEOUT, eventually, free_ports,

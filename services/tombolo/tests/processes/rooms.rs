@@ -1,7 +1,7 @@
 //! Tests what real editors cannot bring about at will: the limits of y-websocket's rooms, and exact orders.
 
+use tombolo_settings::Settings;
 use tombolo_text::{AwarenessState, merge};
-use tombolo_topology::Settings;
 
 use crate::support::{Cluster, Distance, Editor, Region, eventually, item};
 

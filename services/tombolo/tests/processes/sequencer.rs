@@ -3,7 +3,7 @@
 use std::fs;
 
 use serde_json::json;
-use tombolo_topology::Settings;
+use tombolo_settings::Settings;
 
 use crate::support::{Cluster, Distance, Region, Reply, eventually};
 

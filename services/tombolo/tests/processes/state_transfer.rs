@@ -10,8 +10,8 @@ use std::thread;
 use std::time::Duration;
 
 use serde_json::{Value, json};
+use tombolo_settings::Settings;
 use tombolo_simulation::Random;
-use tombolo_topology::Settings;
 use tombolo_wan::LinkShape;
 
 use crate::support::{

@@ -14,9 +14,9 @@ use std::time::{Duration, SystemTime};
 
 use tempfile::TempDir;
 use tombolo_causality::RegionId;
+use tombolo_settings::Settings;
+use tombolo_settings::TlsMode;
 use tombolo_tls::{Authority, IssuedFiles, Validity};
-use tombolo_topology::Settings;
-use tombolo_topology::settings::TlsMode;
 
 use crate::support::{Cluster, Distance, NAMES, Region, eventually};
 

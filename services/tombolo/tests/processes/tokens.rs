@@ -23,7 +23,7 @@ use std::net::SocketAddr;
 use std::path::Path;
 
 use serde_json::{Value, json};
-use tombolo_topology::Settings;
+use tombolo_settings::Settings;
 
 use crate::support::{
     CliRun, Client, Cluster, Credentials, Distance, NAMES, Region, Reply, eventually,

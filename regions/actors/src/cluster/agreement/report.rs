@@ -2,7 +2,7 @@
 
 use tombolo_agreement::{Role, Status};
 use tombolo_causality::RegionId;
-use tombolo_topology::Settings;
+use tombolo_settings::Settings;
 
 /// The agreement at one moment, as far as one region knows.
 #[derive(Clone, Debug, PartialEq, Eq)]

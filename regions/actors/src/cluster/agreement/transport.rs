@@ -14,7 +14,7 @@ use tombolo_agreement::{PACKET_BYTES_MAX, Packet, REGIONS_MAX, Status};
 use tombolo_causality::{RegionId, ReplicaId, VersionVector};
 use tombolo_protocol::{Frame, HandshakeRefusal, Protocols, Purpose, Welcome};
 use tombolo_replication::{Gate, StreamPosition};
-use tombolo_topology::Settings;
+use tombolo_settings::Settings;
 
 use super::Input;
 use crate::host::supervisor::spawn;

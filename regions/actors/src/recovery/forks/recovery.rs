@@ -6,8 +6,8 @@ use std::sync::Arc;
 
 use rustix::fs::{AtFlags, CWD, RenameFlags, StatxAttributes, StatxFlags, renameat_with, statx};
 use tombolo_causality::{RegionId, ReplicaId};
+use tombolo_settings::Settings;
 use tombolo_storage::disk::{Disk, RealDisk, sync_parent};
-use tombolo_topology::Settings;
 
 use super::rewrite::{ForkedDisk, Rewritten};
 use super::{ForkRecovery, ForkRecoveryError};

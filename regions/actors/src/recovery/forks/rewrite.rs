@@ -7,12 +7,12 @@ use tombolo_causality::{Dot, RegionId, ReplicaId};
 use tombolo_protocol::{TokenFile, seal};
 use tombolo_replication::Streams;
 use tombolo_replication::fork::{AttachmentEmbedder, ForkedReplica, LeftOver, Reauthorer};
+use tombolo_settings::Settings;
 use tombolo_storage::disk::Disk;
 use tombolo_storage::{
     Identity, OpenMode, PausedLinks, ReauthoredWriter, RetainedChange, StorageError, Store, View,
     token_file,
 };
-use tombolo_topology::Settings;
 
 use super::ForkRecoveryError;
 use super::search::{Fork, find};

@@ -8,9 +8,9 @@ use tombolo_causality::{Dot, RegionId, ReplicaId, VersionVector};
 use tombolo_protocol::Purpose;
 use tombolo_replication::fork::{CommonPoint, SearchStep};
 use tombolo_replication::{Member, RunningHash, StreamPosition};
+use tombolo_settings::Settings;
 use tombolo_storage::{LogReader, Store, View};
 use tombolo_tls::Tls;
-use tombolo_topology::Settings;
 
 use super::ForkRecoveryError;
 use super::history_client::{HistoryClient, incarnations, local_hash};

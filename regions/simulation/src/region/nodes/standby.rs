@@ -6,7 +6,7 @@ use std::sync::atomic::Ordering;
 
 use tombolo_actors::Node;
 use tombolo_actors::host::enter;
-use tombolo_topology::Settings;
+use tombolo_settings::Settings;
 
 use crate::database::SimulatedDatabase;
 use crate::disk::SimulatedDisk;

@@ -13,7 +13,7 @@ use prometheus::IntCounter;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::timeout;
 use tombolo_actors::SubmitError;
-use tombolo_topology::settings::MemoryShares;
+use tombolo_settings::MemoryShares;
 
 use super::{BodyLimits, declared_length};
 use crate::problem::Problem;

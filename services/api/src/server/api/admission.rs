@@ -4,7 +4,7 @@ use core::fmt::Display;
 
 use actix_web::HttpResponse;
 use actix_web::http::header;
-use tombolo_topology::settings::HostName;
+use tombolo_settings::HostName;
 
 use super::Api;
 use super::peer_calls::CONSOLE_HEADER;

@@ -12,7 +12,7 @@ use opentelemetry_sdk::Resource;
 use opentelemetry_sdk::resource::TelemetryResourceDetector;
 use opentelemetry_sdk::trace::{Sampler, SpanLimits};
 use tombolo_causality::RegionId;
-use tombolo_topology::settings::{OtlpEndpoint, Telemetry};
+use tombolo_settings::{OtlpEndpoint, Telemetry};
 use ureq::http::{HeaderName, HeaderValue, Uri};
 
 use super::environment::Environment;

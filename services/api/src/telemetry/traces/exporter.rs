@@ -193,7 +193,7 @@ mod tests {
     use std::net::TcpListener;
 
     use tombolo_causality::RegionId;
-    use tombolo_topology::settings::Telemetry;
+    use tombolo_settings::Telemetry;
 
     use super::super::environment::Environment;
     use super::*;

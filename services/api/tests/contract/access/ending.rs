@@ -17,7 +17,7 @@ const TIMEOUT: Duration = Duration::from_secs(20);
 
 impl Secured {
     /// Starts a region whose own timeouts end no request of a test.
-    async fn start_patient(set: impl FnOnce(&mut tombolo_topology::Settings)) -> Self {
+    async fn start_patient(set: impl FnOnce(&mut tombolo_settings::Settings)) -> Self {
         Self::start_with(|settings| {
             settings.http.body_timeout = 3 * TIMEOUT;
             set(settings);

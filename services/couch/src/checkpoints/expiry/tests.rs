@@ -1,12 +1,12 @@
 //! The tests hand in the time before which a checkpoint is idle, so none depends on a speed.
 
 use tombolo_actors::ConfirmationScope;
+use tombolo_functions::QuickJs;
 use tombolo_replication::leader::{TableCommand, TableOperation};
 use tombolo_replication::{Consistency, Strategy, TableName, TableShape};
 use tombolo_resolvers::ResolverKind;
-use tombolo_scripts::QuickJs;
+use tombolo_settings::Settings;
 use tombolo_tls::Tls;
-use tombolo_topology::Settings;
 
 use super::*;
 

@@ -7,9 +7,9 @@ use std::sync::Arc;
 use tempfile::TempDir;
 use tombolo_actors::{RegionRestoreError, StartError, restore_to_database};
 use tombolo_postgres::Postgres;
+use tombolo_settings::Settings;
 use tombolo_storage::backup::{BackupManifest, RestoreError};
 use tombolo_storage::{Identity, StorageError};
-use tombolo_topology::Settings;
 
 pub(super) fn restore(
     from: &Path,

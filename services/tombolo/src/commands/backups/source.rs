@@ -7,9 +7,9 @@ use std::path::{Path, PathBuf};
 use anyhow::Context as _;
 use tempfile::TempDir;
 use tombolo_server::backups::{Bucket, Directory, Repository};
+use tombolo_settings::S3Url;
+use tombolo_settings::Settings;
 use tombolo_storage::backup::BackupManifest;
-use tombolo_topology::Settings;
-use tombolo_topology::settings::S3Url;
 
 use crate::commands::export::temporary;
 use crate::failure::CliError;

@@ -11,12 +11,12 @@ use tombolo_actors::{DirectoryReport, StartError, inspect_directory};
 use tombolo_findings::report::Certificate;
 use tombolo_findings::{Finding, RENEW, expiring, low_space, quarantined, removed, unprotected};
 use tombolo_postgres::Postgres;
+use tombolo_settings::Settings;
+use tombolo_settings::{MemberSettings, PeerAddress};
 use tombolo_storage::database::Database as _;
 use tombolo_storage::disk::{CopyOnWriteDisk, DiskOpenError};
 use tombolo_storage::{StorageError, with_causes};
 use tombolo_tls::{CertificateExpiry, Tls};
-use tombolo_topology::Settings;
-use tombolo_topology::settings::{MemberSettings, PeerAddress};
 
 use super::Examination;
 use crate::failure::CliError;

@@ -5,7 +5,7 @@ use std::net::{SocketAddr, TcpStream, ToSocketAddrs as _};
 
 use rustls::{ClientConfig, ClientConnection, StreamOwned};
 use tombolo_resp::{Bytes, Reply, encode_request};
-use tombolo_topology::settings::SslMode;
+use tombolo_settings::SslMode;
 
 use super::endpoint::Endpoint;
 use crate::client::{ANSWER_BYTES_MAX, ANSWER_TIMEOUT, CONNECT_TIMEOUT};

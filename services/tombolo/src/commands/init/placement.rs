@@ -4,7 +4,7 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::str::FromStr;
 
 use tombolo_causality::RegionId;
-use tombolo_topology::settings::{HostName, Listen, Listener};
+use tombolo_settings::{HostName, Listen, Listener};
 
 /// The distance between the ports of regions that share a host.
 const PORT_STRIDE: u16 = 10;

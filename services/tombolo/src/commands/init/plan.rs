@@ -5,7 +5,7 @@ use std::time::UNIX_EPOCH;
 
 use serde_json::json;
 use tombolo_replication::access::{Secret, TokenId};
-use tombolo_topology::settings::{CONFIG_DIR, FirstToken, Listener};
+use tombolo_settings::{CONFIG_DIR, FirstToken, Listener};
 
 use super::Placement;
 use crate::cli::Init;

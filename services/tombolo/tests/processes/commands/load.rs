@@ -13,7 +13,7 @@ use crate::support::{CliRun, Cluster, eventually, free_ports, tombolo};
 
 /// The measured round trips of the fifteen places.
 const ROUND_TRIPS: &str =
-    concat!(env!("CARGO_MANIFEST_DIR"), "/../../regions/topology/data/round_trips.ndjson");
+    concat!(env!("CARGO_MANIFEST_DIR"), "/../../regions/settings/data/round_trips.ndjson");
 
 /// Returns each line's key and value, sorted by key.
 fn items(lines: &str) -> Vec<(String, Value)> {

@@ -5,7 +5,7 @@ mod refusals;
 
 use serde_json::{Value, json};
 use tombolo_postgres_fixture::Server;
-use tombolo_topology::Settings;
+use tombolo_settings::Settings;
 
 use super::{remove, short_timeout};
 use crate::postgres::use_database;

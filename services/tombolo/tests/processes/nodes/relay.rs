@@ -4,8 +4,8 @@ use std::io::{Read as _, Write as _};
 use std::net::TcpStream;
 
 use serde_json::json;
+use tombolo_settings::TlsMode;
 use tombolo_tls::{Authority, Validity};
-use tombolo_topology::settings::TlsMode;
 
 use super::{Pair, await_following};
 use crate::support::{

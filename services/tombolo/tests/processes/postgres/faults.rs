@@ -3,7 +3,7 @@
 use rustix::process::Signal;
 use serde_json::json;
 use tombolo_postgres_fixture::Server;
-use tombolo_topology::Settings;
+use tombolo_settings::Settings;
 
 use super::{lone_regions, use_database};
 use crate::support::{

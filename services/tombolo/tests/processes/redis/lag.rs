@@ -4,7 +4,7 @@ use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use tombolo_topology::Settings;
+use tombolo_settings::Settings;
 use tombolo_wan::LinkShape;
 
 use super::{await_reply, define_with_home, fail_over};

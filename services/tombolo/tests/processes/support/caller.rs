@@ -11,10 +11,10 @@ use serde_json::{Value, json};
 use tombolo_causality::{Dot, RegionId, Session, VersionVector};
 use tombolo_protocol::{SessionKey, decode_session, decode_version, encode_version};
 use tombolo_replication::Consistency;
+use tombolo_settings::Settings;
 use tombolo_simulation::history::{
     Answer, Operation, RecordedCondition, RecordedOutcome, RecordedRequest,
 };
-use tombolo_topology::Settings;
 
 use super::{CallError, Client, Cluster, Recorder, Reply, escaped};
 

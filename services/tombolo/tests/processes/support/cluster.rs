@@ -4,8 +4,8 @@ use std::net::{Ipv4Addr, SocketAddr};
 
 use tempfile::TempDir;
 use tombolo_causality::RegionId;
-use tombolo_topology::Settings;
-use tombolo_topology::settings::MemberSettings;
+use tombolo_settings::MemberSettings;
+use tombolo_settings::Settings;
 use tombolo_wan::{LinkShape, Wan, WanPlan};
 
 use super::region::Change;

@@ -4,7 +4,7 @@ use std::fs;
 use std::path::PathBuf;
 
 use tempfile::TempDir;
-use tombolo_topology::Settings;
+use tombolo_settings::Settings;
 
 use super::{CliRun, Credentials, NAMES, Region, base_port};
 

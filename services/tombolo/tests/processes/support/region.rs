@@ -10,8 +10,8 @@ use std::path::PathBuf;
 
 use rustix::process::Signal;
 use serde_json::{Value, json};
-use tombolo_topology::Settings;
-use tombolo_topology::settings::TlsMode;
+use tombolo_settings::Settings;
+use tombolo_settings::TlsMode;
 
 use super::{Client, Credentials, Process, Reply, eventually, tombolo};
 

@@ -4,7 +4,7 @@ use std::io::{self, Read as _, Write as _};
 use std::net::{SocketAddr, TcpStream};
 
 use tombolo_resp::{DecodeError, Reply, encode_request};
-use tombolo_topology::Settings;
+use tombolo_settings::Settings;
 
 use super::{Region, WAIT_TIMEOUT, free_ports};
 

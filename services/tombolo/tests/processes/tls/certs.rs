@@ -4,8 +4,8 @@ use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
 
+use tombolo_settings::Settings;
 use tombolo_tls::Tls;
-use tombolo_topology::Settings;
 
 use crate::support::CliRun;
 

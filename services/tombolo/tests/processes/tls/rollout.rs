@@ -4,9 +4,9 @@ use std::time::{Duration, Instant};
 
 use rustix::process::Signal;
 use rustls::version::TLS13;
+use tombolo_settings::Settings;
+use tombolo_settings::TlsMode;
 use tombolo_tls::Validity;
-use tombolo_topology::Settings;
-use tombolo_topology::settings::TlsMode;
 
 use super::stranger::{connect, dial, greet_as_b};
 use super::traffic::Traffic;

@@ -4,8 +4,8 @@ use std::fs;
 use std::net::Ipv4Addr;
 
 use rustix::process::Signal;
+use tombolo_settings::TlsMode;
 use tombolo_tls::Validity;
-use tombolo_topology::settings::TlsMode;
 
 use super::{
     CLUSTER, Issuer, RELOADED, days_left, logs, refusals, set_modes, settle, show, start, unstarted,

@@ -1,7 +1,7 @@
 //! A request without a valid credential is refused, counted and logged, while other clients are served.
 
 use serde_json::json;
-use tombolo_topology::settings::LogLevel;
+use tombolo_settings::LogLevel;
 
 use super::provider::{Provider, unsigned};
 use super::{

@@ -8,9 +8,9 @@ use rustls::SignatureScheme;
 use rustls::pki_types::PrivateKeyDer;
 use rustls::sign::SigningKey;
 use serde_json::{Value, json};
+use tombolo_settings::Settings;
+use tombolo_settings::{JwtAlgorithm, KeySource};
 use tombolo_simulation::Random;
-use tombolo_topology::Settings;
-use tombolo_topology::settings::{JwtAlgorithm, KeySource};
 
 use crate::support::provider;
 

@@ -3,8 +3,8 @@
 use std::fs;
 
 use serde_json::json;
+use tombolo_settings::Settings;
 use tombolo_simulation::Random;
-use tombolo_topology::Settings;
 
 use super::damage::{damage, erased};
 use super::{alter_b, summary, verify};

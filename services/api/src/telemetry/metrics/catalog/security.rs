@@ -1,8 +1,8 @@
 //! These metrics describe TLS, tokens and the audit log.
 
 use prometheus::proto::MetricType::{COUNTER, GAUGE};
+use tombolo_settings::Listener;
 use tombolo_tls::Refusal;
-use tombolo_topology::settings::Listener;
 
 use super::super::{Metric, ProcessMetric};
 use super::metric;

@@ -58,8 +58,8 @@ mod tests {
     fn the_file_holds_every_round_trip_as_it_was_measured() {
         assert!(
             FILE == LatencyMatrix::measured().to_items(),
-            "run: cargo run -p tombolo-topology --example write_round_trips \
-             > regions/topology/data/round_trips.ndjson"
+            "run: cargo run -p tombolo-settings --example write_round_trips \
+             > regions/settings/data/round_trips.ndjson"
         );
         assert_eq!(FILE.lines().count(), ROUND_TRIPS);
     }

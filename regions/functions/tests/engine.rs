@@ -2,8 +2,8 @@
 
 use tombolo_causality::{Dot, HybridTimestamp};
 use tombolo_datatypes::{JsonText, WriteId};
+use tombolo_functions::QuickJs;
 use tombolo_resolvers::{Engine, Input};
-use tombolo_scripts::QuickJs;
 
 const STEPS: &str = "the function needs more than 5000000 steps";
 const MEMORY: &str = "the function needs more than 32 MiB of memory";

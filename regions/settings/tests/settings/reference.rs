@@ -2,8 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use tombolo_topology::Settings;
-use tombolo_topology::settings::{SettingDoc, reference};
+use tombolo_settings::Settings;
+use tombolo_settings::{SettingDoc, reference};
 
 use crate::us_east;
 

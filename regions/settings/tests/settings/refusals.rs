@@ -1,6 +1,6 @@
 //! These tests pin the exact messages for invalid settings.
 
-use tombolo_topology::{Settings, SettingsError};
+use tombolo_settings::{Settings, SettingsError};
 
 use crate::{load, load_bytes, us_east};
 

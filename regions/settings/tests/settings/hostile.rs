@@ -5,7 +5,7 @@ use std::fs;
 use std::os::unix::ffi::OsStringExt;
 use std::path::PathBuf;
 
-use tombolo_topology::{Settings, SettingsError};
+use tombolo_settings::{Settings, SettingsError};
 
 use crate::{REQUIRED, load, load_bytes, us_east};
 

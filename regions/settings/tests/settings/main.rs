@@ -11,7 +11,7 @@ mod refusals;
 use std::fs;
 
 use tombolo_causality::RegionId;
-use tombolo_topology::{Settings, SettingsError};
+use tombolo_settings::{Settings, SettingsError};
 
 const REQUIRED: &str = "[region]\nname = \"us-east\"\ndata_dir = \"/data\"\n";
 

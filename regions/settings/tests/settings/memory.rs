@@ -1,7 +1,7 @@
 //! The memory bound lowers defaults, as the manual's table says, and keeps what was given.
 
-use tombolo_topology::Settings;
-use tombolo_topology::settings::{MEMORY_BYTES_MIN, Origin};
+use tombolo_settings::Settings;
+use tombolo_settings::{MEMORY_BYTES_MIN, Origin};
 
 use crate::load;
 

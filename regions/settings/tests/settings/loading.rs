@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use tombolo_topology::Settings;
-use tombolo_topology::settings::{HostName, LogFormat, LogLevel, MemberSettings};
+use tombolo_settings::Settings;
+use tombolo_settings::{HostName, LogFormat, LogLevel, MemberSettings};
 
 use crate::{REQUIRED, load, load_bytes, us_east};
 

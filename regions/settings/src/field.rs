@@ -134,15 +134,15 @@ impl<T: FromStr + Display> Field for Vec<T> {
 
 macro_rules! written_as_text {
     ($($type:ty),+) => {$(
-        impl $crate::settings::field::Field for $type {
+        impl $crate::field::Field for $type {
             fn parse(
-                raw: &$crate::settings::raw::RawSetting<'_>,
-                _: $crate::settings::reference::Unit,
+                raw: &$crate::raw::RawSetting<'_>,
+                _: $crate::reference::Unit,
             ) -> Option<Self> {
                 raw.text()?.parse().ok()
             }
 
-            fn value(&self, _: $crate::settings::reference::Unit) -> toml::Value {
+            fn value(&self, _: $crate::reference::Unit) -> toml::Value {
                 toml::Value::String(self.to_string())
             }
         }
@@ -164,12 +164,12 @@ macro_rules! words {
         }
 
         impl ::core::str::FromStr for $name {
-            type Err = $crate::settings::UnknownWord;
+            type Err = $crate::UnknownWord;
 
             fn from_str(word: &str) -> Result<Self, Self::Err> {
                 match word.trim() {
                     $(word if word.eq_ignore_ascii_case($word) => Ok(Self::$variant),)+
-                    _ => Err($crate::settings::UnknownWord),
+                    _ => Err($crate::UnknownWord),
                 }
             }
         }

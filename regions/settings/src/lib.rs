@@ -1,4 +1,4 @@
-//! This module loads and validates the settings of one region.
+//! This crate loads and validates the settings of one region.
 //!
 //! Environment variables override the TOML file, which overrides the defaults. One invalid value refuses all
 //! settings. The error gives the setting, its value, its source and the allowed values. Unknown names are
@@ -6,6 +6,11 @@
 //!
 //! The section tables declare each setting once, as data ([`reference()`]). Settings are read at start. Only
 //! `[tls]` can change while a region runs.
+//!
+//! A region can be named after one of fifteen [`places`], and [`latency`] has the measured round trips between them.
+//!
+//! The only I/O is reading the settings file. The crate neither watches it nor opens the addresses or
+//! directories in it.
 
 mod address;
 mod admin_url;
@@ -19,6 +24,7 @@ mod error;
 mod field;
 mod first_token;
 mod jwt;
+pub mod latency;
 mod layers;
 mod listeners;
 mod logging;
@@ -28,6 +34,7 @@ mod names;
 mod nearest;
 #[cfg(test)]
 mod page_tests;
+pub mod places;
 mod raw;
 mod reference;
 mod region;
@@ -59,9 +66,11 @@ pub use error::{Origin, SettingsError};
 pub use field::CONFIG_DIR;
 pub use first_token::FirstToken;
 pub use jwt::{Jwt, JwtAlgorithm, KeySource, PrefixTemplate};
+pub use latency::{LatencyMatrix, Rtt};
 pub use listeners::{Http, Listen};
 pub use logging::{Log, LogFormat, LogLevel, UnknownWord};
 pub use memory::{MEMORY_BYTES_MIN, MemoryShares};
+pub use places::Place;
 pub use reference::{Allowed, SettingDoc, Unit, reference};
 pub use region::RegionSettings;
 pub use replication::Replication;

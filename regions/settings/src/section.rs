@@ -69,9 +69,9 @@ macro_rules! section {
             /// Applies the values from the file and the environment.
             pub(super) fn overlay(
                 &mut self,
-                layers: &$crate::settings::layers::Layers,
-            ) -> Result<(), $crate::settings::SettingsError> {
-                let mut facts = <Self as $crate::settings::section::Section>::FACTS.iter();
+                layers: &$crate::layers::Layers,
+            ) -> Result<(), $crate::SettingsError> {
+                let mut facts = <Self as $crate::section::Section>::FACTS.iter();
                 $(if let Some(fact) = facts.next() {
                     layers.set(fact, &mut self.$field)?;
                 })+
@@ -79,29 +79,29 @@ macro_rules! section {
             }
         }
 
-        impl $crate::settings::section::Section for $name {
+        impl $crate::section::Section for $name {
             const NAME: &'static str = $section;
             const ABOUT: &'static str = concat!($($about),+).trim_ascii();
-            const FACTS: &'static [$crate::settings::reference::Fact] = &[
-                $($crate::settings::reference::Fact {
+            const FACTS: &'static [$crate::reference::Fact] = &[
+                $($crate::reference::Fact {
                     key: concat!($section, ".", $key),
-                    unit: $crate::settings::reference::Unit::$unit,
+                    unit: $crate::reference::Unit::$unit,
                     allowed: $allowed,
                     meaning: concat!($($meaning),+).trim_ascii(),
                 },)+
             ];
 
-            fn values(&self) -> $crate::settings::section::SectionValues {
+            fn values(&self) -> $crate::section::SectionValues {
                 let values = [$(
-                    $crate::settings::field::Field::value(
+                    $crate::field::Field::value(
                         &self.$field,
-                        $crate::settings::reference::Unit::$unit,
+                        $crate::reference::Unit::$unit,
                     ),
                 )+];
                 let entries = Self::FACTS.iter().zip(values).map(|(fact, value)| {
-                    $crate::settings::section::SectionEntry { fact, value: Some(value) }
+                    $crate::section::SectionEntry { fact, value: Some(value) }
                 });
-                $crate::settings::section::SectionValues {
+                $crate::section::SectionValues {
                     name: Self::NAME,
                     about: Self::ABOUT,
                     entries: entries.collect(),

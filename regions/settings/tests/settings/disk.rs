@@ -1,6 +1,6 @@
 //! The journal and the disk decide the size of the feed, unless it is given.
 
-use tombolo_topology::Settings;
+use tombolo_settings::Settings;
 
 use crate::load;
 

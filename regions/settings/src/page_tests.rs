@@ -72,7 +72,7 @@ fn the_settings_page_is_generated() {
         }
     }
     let text = lines.join("\n");
-    assert_current("docs/reference/settings.md", "regions/topology/src/settings", &text);
+    assert_current("docs/reference/settings.md", "regions/settings/src", &text);
 }
 
 /// The example requires security, and has the defaults otherwise.
@@ -80,5 +80,5 @@ fn the_settings_page_is_generated() {
 fn the_example_file_is_generated() {
     let mut settings = Settings::for_region("us-east".parse().unwrap(), "/var/lib/tombolo");
     settings.security.required = true;
-    assert_file_current("regions/topology/tombolo.example.toml", &settings.to_explained_toml());
+    assert_file_current("regions/settings/tombolo.example.toml", &settings.to_explained_toml());
 }
