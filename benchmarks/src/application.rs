@@ -66,7 +66,8 @@ impl Benchmark for Options {
 
 /// Defines a table. A new cluster first has to record its protocol.
 async fn define(server: SocketAddr, table: &str, definition: &Value) -> anyhow::Result<()> {
-    let (path, deadline) = (format!("/v1/tables/{table}"), Instant::now() + TIMEOUT);
+    let path = format!("/v1/tables/{table}");
+    let deadline = Instant::now() + TIMEOUT;
     loop {
         match http::call(server, "PUT", &path, Some(&definition.to_string())).await {
             Err(_) if Instant::now() < deadline => sleep(Duration::from_millis(100)).await,

@@ -45,7 +45,8 @@ impl Arrivals {
         let first = Instant::now() + interval + offset;
         let due = Arc::new(Semaphore::new(0));
         let (keep_alive, ended) = mpsc::channel();
-        let (taken, all) = (Cell::new(0), Arc::clone(&due));
+        let taken = Cell::new(0);
+        let all = Arc::clone(&due);
         let known = Cell::new(count);
         let arrivals =
             Self { first, interval, count: known, taken, due: all, _keep_alive: keep_alive };

@@ -152,7 +152,8 @@ impl BenchCluster {
 
     /// Fails unless all regions hold the same items. The regions must have converged.
     pub(crate) async fn check_digests(&self) -> anyhow::Result<()> {
-        let (mut digests, mut shown) = (Vec::new(), Vec::new());
+        let mut digests = Vec::new();
+        let mut shown = Vec::new();
         for region in &self.regions {
             let digest =
                 http::call_as(&region.credentials, region.admin, "GET", "/v1/digests", None)

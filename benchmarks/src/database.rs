@@ -86,7 +86,8 @@ impl Options {
         name: &str,
         memory_mib: u32,
     ) -> anyhow::Result<GrowingRegion> {
-        let (url, names) = (Some(primary.url().parse()?), [name]);
+        let url = Some(primary.url().parse()?);
+        let names = [name];
         let cluster = BenchCluster::start(&run.binary, run.folder(), &names, |settings| {
             settings.storage.url.clone_from(&url);
             settings.storage.single_copy = self.standbys == 0;
@@ -110,7 +111,8 @@ impl Options {
             ("tables MiB", 0),
             ("peak MiB", 0),
         ];
-        let (mut table, mut ratios) = (ReportTable::new("", columns), Vec::new());
+        let mut table = ReportTable::new("", columns);
+        let mut ratios = Vec::new();
         for round in 1..=self.rounds + self.hold_minutes {
             let seconds = if round > self.rounds { 60 } else { self.seconds };
             let turn = async |side| {
@@ -129,9 +131,10 @@ impl Options {
                 Ok(trial.per_second * per_second(seconds, started.elapsed()))
             };
             let rates = run.report.surroundings.round(round, 2, turn).await?;
-            let (name, ratio) = (format!("round {round}, {seconds} s"), rates[0] / rates[1]);
-            let (vacuums, peak) =
-                (number(VACUUMS)?, quotient(ours.region.process.peak_bytes()?, 1 << 20));
+            let name = format!("round {round}, {seconds} s");
+            let ratio = rates[0] / rates[1];
+            let vacuums = number(VACUUMS)?;
+            let peak = quotient(ours.region.process.peak_bytes()?, 1 << 20);
             report::progress(&format!(
                 "{name}: {rates:.0?} writes/s, ratio {ratio:.2}, {vacuums} vacuums"
             ));
@@ -168,7 +171,8 @@ impl Options {
         let peak = || anyhow::Ok(quotient(holder.region.process.peak_bytes()?, 1 << 20));
         table.push("load in batches", [loaded, peak()?]);
         holder.progress("reading");
-        let (admin, started) = (holder.region.admin, Instant::now());
+        let admin = holder.region.admin;
+        let started = Instant::now();
         let mut connection = KeepAliveConnection::open(admin).await?;
         let answer = connection
             .exchange(http::request(admin, "GET", "/v1/digests", None).as_bytes())
@@ -207,7 +211,9 @@ impl Options {
             let written =
                 holder.run(Work::Put, LoadLength::seconds(0, self.seconds)).await?.written;
             holder.region.process.signal(signal)?;
-            let (started, api, path) = (Instant::now(), node.api, format!("{ITEMS_PATH}probe"));
+            let started = Instant::now();
+            let api = node.api;
+            let path = format!("{ITEMS_PATH}probe");
             let write = async || {
                 let about = http::call(api, "GET", "/v1/region", None).await?;
                 ensure!(about["holds_lease"] == true, "the node has not taken over");

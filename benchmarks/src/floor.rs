@@ -82,10 +82,12 @@ fn server(options: &Options) -> anyhow::Result<Server> {
     let answers = options.answers;
     let constant = Bytes::from(padded("{\"value\":\"", answers.get_bytes));
     let server = HttpServer::new(move || {
-        let (journal, constant) = (journal.clone(), constant.clone());
+        let journal = journal.clone();
+        let constant = constant.clone();
         // A default service is the cheapest: it needs no router, middleware or state lookup.
         App::new().default_service(web::to(move |request: HttpRequest, body: Bytes| {
-            let (journal, constant) = (journal.clone(), constant.clone());
+            let journal = journal.clone();
+            let constant = constant.clone();
             async move {
                 if request.method() == Method::GET {
                     return HttpResponse::Ok().content_type(ContentType::json()).body(constant);

@@ -33,7 +33,8 @@ impl Benchmark for Options {
         let (demo, _) = start_demo(run, run.folder(), &PLACES, self.base_port).await?;
         let mut percents = Vec::new();
         for _ in 0..=self.rounds {
-            let (before, began) = (demo.cpu()?, Instant::now());
+            let before = demo.cpu()?;
+            let began = Instant::now();
             sleep(Duration::from_secs(self.seconds)).await;
             let cpu = demo.cpu()?.saturating_sub(before);
             percents.push(100.0 * cpu.div_duration_f64(began.elapsed()));

@@ -69,7 +69,8 @@ impl Benchmark for Options {
             let defined = pools[0].send("PUT", &subject.table(), Some(&subject.definition())).await;
             defined?.success().with_context(|| subject.name())?;
         }
-        let (mut findings, ticks) = (LatencyResults::new(places.len())?, Ticks::now()?);
+        let mut findings = LatencyResults::new(places.len())?;
+        let ticks = Ticks::now()?;
         let mut writers = PacedWriters {
             pools,
             per_second: self.rate,

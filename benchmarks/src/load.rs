@@ -125,7 +125,9 @@ impl Load {
         for (index, client) in (0..).zip(clients) {
             workers.spawn_local(Worker::new(self, index, client, window, &latency_ns).run());
         }
-        let (mut answered, mut written, mut clients) = (0, Vec::new(), Vec::new());
+        let mut answered = 0;
+        let mut written = Vec::new();
+        let mut clients = Vec::new();
         while let Some(done) = workers.join_next().await {
             let done = done.context("a client failed")??;
             answered += done.answered;

@@ -45,7 +45,8 @@ impl ClusterPair {
         for side in &self.sides {
             side.load(0, keys, Work::Fill, LoadLength::Requests(keys.into())).await?;
         }
-        let (mut trial, mut rounds) = (0, Vec::new());
+        let mut trial = 0;
+        let mut rounds = Vec::new();
         for round in 1..=self.rounds {
             let taken = report.surroundings.round(round, self.sides.len(), async |index| {
                 let side = &self.sides[index];

@@ -132,7 +132,8 @@ impl Bench<'_> {
                 let noise = &mut run.report.surroundings;
                 noise.sample().await?;
                 let taken = noise.round(round, stores.len(), async |place| {
-                    let (store, running) = (columns[place].store, &stores[place]);
+                    let store = columns[place].store;
+                    let running = &stores[place];
                     let title = format!("{}, {}", store.title(), kind.title());
                     report::progress(&format!("round {round}: {title}"));
                     *last_trial += 1;
@@ -187,7 +188,8 @@ impl Bench<'_> {
 
     fn add_to_report(self, columns: &[StoreResults]) {
         let Options { seconds, warm_up_seconds, rounds, .. } = self.options;
-        let (bytes, report) = (load::VALUE_BYTES, &mut self.run.report);
+        let bytes = load::VALUE_BYTES;
+        let report = &mut self.run.report;
         let text = format!(
             "{bytes}-byte JSON values, {KEYS} keys, {seconds} s measured after \
              {warm_up_seconds} s; rounds: {rounds}, of which medians"

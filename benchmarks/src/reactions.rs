@@ -75,7 +75,8 @@ pub(crate) async fn start_demo(
     let mut command = ChildOptions::kill(ProcessSession::Shared).command(&run.binary.path)?;
     command.args(["demo", "--regions", &regions.join(","), "--base-port", &base_port.to_string()]);
     command.arg("--data-dir").arg(folder.join("demo"));
-    let (log, began) = (folder.join("demo.log"), Instant::now());
+    let log = folder.join("demo.log");
+    let began = Instant::now();
     fs::write(&log, "")?;
     let demo = ServerProcess::start("the demo", &mut command, &log)?;
     let mut demo = demo.with_stop_signal(Signal::TERM);

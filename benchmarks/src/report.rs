@@ -81,7 +81,8 @@ impl BenchReport {
     }
 
     pub(crate) fn push(&mut self, title: &str, text: &str, table: impl Into<Option<ReportTable>>) {
-        let (title, text) = (title.to_owned(), text.to_owned());
+        let title = title.to_owned();
+        let text = text.to_owned();
         self.sections.push(ReportSection { title, text, table: table.into() });
     }
 

@@ -158,7 +158,8 @@ mod tests {
     #[test]
     fn a_failed_run_reports_its_results_and_error() {
         let folder = tempfile::tempdir().unwrap();
-        let (json, binary) = (folder.path().join("a.json"), std::env::current_exe().ok());
+        let json = folder.path().join("a.json");
+        let binary = std::env::current_exe().ok();
         let command =
             BenchCommand { benchmark: BreaksOff {}, json: Some(json.clone()), binary, smoke: true };
         let runtime = tokio::runtime::Builder::new_current_thread().enable_time().build().unwrap();

@@ -48,7 +48,8 @@ impl LoadTrial {
             }
             processes.iter().map(ServerProcess::cpu).sum()
         };
-        let (cpu_before, own_before) = (cpu_at_rest().await?, own_cpu()?);
+        let cpu_before = cpu_at_rest().await?;
+        let own_before = own_cpu()?;
         let outcome = load.run_in(protocol).await?;
         let own = own_cpu()?.saturating_sub(own_before);
         let mut trial = Self::new(&outcome, cpu_at_rest().await?.saturating_sub(cpu_before));

@@ -118,7 +118,8 @@ impl<'a> Wire<'a> {
     ) -> anyhow::Result<Self> {
         let mut wire = Self { cluster, wan, writes: Cell::new(0), idle_bytes_per_s: 0.0 };
         cluster.wait_idle().await?;
-        let (began, before) = (Instant::now(), wire.carried_bytes()?);
+        let began = Instant::now();
+        let before = wire.carried_bytes()?;
         sleep(time).await;
         wire.idle_bytes_per_s = per_second(wire.carried_bytes()? - before, began.elapsed());
         Ok(wire)
@@ -131,9 +132,12 @@ impl<'a> Wire<'a> {
         clients: u32,
         time: Duration,
     ) -> anyhow::Result<[f64; 3]> {
-        let (began, before) = (Instant::now(), self.carried_bytes()?);
-        let (server, generator) = (self.cluster.regions[0].api, RequestGenerator::new());
-        let (first, payload_bytes) = (self.writes.get(), Cell::new(0));
+        let began = Instant::now();
+        let before = self.carried_bytes()?;
+        let server = self.cluster.regions[0].api;
+        let generator = RequestGenerator::new();
+        let first = self.writes.get();
+        let payload_bytes = Cell::new(0);
         let client = |_| async {
             let mut connection = KeepAliveConnection::open(server).await?;
             while began.elapsed() < time {

@@ -79,7 +79,8 @@ impl Benchmark for Options {
                 run.report.surroundings.sample().await?;
                 report::progress(&format!("round {round}, {}", workload.title()));
                 let trial = driver.work(*workload, warm_up_seconds, seconds).await;
-                let (mut trial, finished) = (trial.context(workload.title())?, Instant::now());
+                let mut trial = trial.context(workload.title())?;
+                let finished = Instant::now();
                 cluster.wait_converged(CONVERGENCE_TIMEOUT).await?;
                 trial.convergence = finished.elapsed();
                 trials.push(trial);

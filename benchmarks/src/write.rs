@@ -60,7 +60,8 @@ impl Benchmark for Options {
             works.map(|(work, count)| FloorComparison::new(work, count)).collect();
         let measured = self.compare(run, &mut all).await;
         let Self { seconds, warm_up_seconds, rounds, .. } = self;
-        let (bytes, keys) = (load::VALUE_BYTES, load::KEYS);
+        let bytes = load::VALUE_BYTES;
+        let keys = load::KEYS;
         let text = format!(
             "{bytes}-byte JSON values, {keys} keys, {seconds} s measured after \
              {warm_up_seconds} s; rounds: {rounds}, of which medians"
@@ -77,13 +78,15 @@ impl Options {
     async fn compare(&self, run: &mut BenchRun, all: &mut [FloorComparison]) -> anyhow::Result<()> {
         let mut cluster =
             BenchCluster::start(&run.binary, run.folder(), &["us-east"], |_| {}).await?;
-        let (region, protocol) = (&mut cluster.regions[0], StoreProtocol::Tombolo);
+        let region = &mut cluster.regions[0];
+        let protocol = StoreProtocol::Tombolo;
         report::progress("filling the table");
         let mut load = Load::fill(region.api, load::KEYS);
         load.run().await?;
         let floor = Floor::start(run.folder(), response_sizes(region.api).await?).await?;
         let mut disk = SyncProbe::create(&run.folder().join("sync.probe"))?;
-        let (mut loopback, mut written) = (EchoProbe::start()?, Vec::new());
+        let mut loopback = EchoProbe::start()?;
+        let mut written = Vec::new();
         region.process.wait_idle().await?;
         load.length = LoadLength::seconds(self.warm_up_seconds, self.seconds);
         for round in 1..=self.rounds {

@@ -22,7 +22,8 @@ const COLLECTION_TIMEOUT: Duration = Duration::from_mins(30);
 
 pub(super) async fn measure(run: &mut BenchRun, items: u32) -> anyhow::Result<()> {
     report::progress(&format!("expiry: writing {items} items"));
-    let (folder, items) = (tempfile::tempdir_in(run.folder())?, items - items % BATCH_ITEMS);
+    let folder = tempfile::tempdir_in(run.folder())?;
+    let items = items - items % BATCH_ITEMS;
     let cluster = BenchCluster::start(&run.binary, folder.path(), &REGIONS[..1], |settings| {
         settings.items.removals_forgotten_every = Duration::from_hours(24);
         settings.changes.bytes_max = Some(0);
@@ -46,7 +47,8 @@ pub(super) async fn measure(run: &mut BenchRun, items: u32) -> anyhow::Result<()
         );
         sleep(Duration::from_millis(200)).await;
     }
-    let (took, left) = (began.elapsed(), settled_bytes(region).await?);
+    let took = began.elapsed();
+    let left = settled_bytes(region).await?;
 
     let mut table = ReportTable::new(
         "expired items",

@@ -20,7 +20,8 @@ const LOCAL_ROWS: u32 = 500_000;
 const DISTANT_ROWS: u32 = 100_000;
 
 pub(super) async fn measure(run: &mut BenchRun, rounds: u32) -> anyhow::Result<()> {
-    let (mut local, mut distant) = (Vec::new(), Vec::new());
+    let mut local = Vec::new();
+    let mut distant = Vec::new();
     for round in 1..=rounds {
         report::progress(&format!("loading, round {round} of {rounds}"));
         let folder = tempfile::tempdir_in(run.folder())?;
@@ -30,7 +31,8 @@ pub(super) async fn measure(run: &mut BenchRun, rounds: u32) -> anyhow::Result<(
         local.push(load(run, &cluster, cluster.regions[0].api, LOCAL_ROWS).await?);
         drop(cluster);
 
-        let (folder, network) = (tempfile::tempdir_in(run.folder())?, NetworkOptions::default());
+        let folder = tempfile::tempdir_in(run.folder())?;
+        let network = NetworkOptions::default();
         let (cluster, _wan) =
             BenchCluster::start_apart(&run.binary, folder.path(), &REGIONS, network).await?;
         let strategy =

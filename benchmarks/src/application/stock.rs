@@ -27,7 +27,8 @@ const STOCK: u64 = 1_000_000_000;
 const MEASURED: Duration = Duration::from_secs(3);
 
 pub(super) async fn measure(run: &mut BenchRun, rounds: u32) -> anyhow::Result<()> {
-    let (folder, network) = (tempfile::tempdir_in(run.folder())?, NetworkOptions::default());
+    let folder = tempfile::tempdir_in(run.folder())?;
+    let network = NetworkOptions::default();
     let (cluster, _wan) =
         BenchCluster::start_apart(&run.binary, folder.path(), &REGIONS, network).await?;
     prepare(&cluster).await?;

@@ -60,7 +60,8 @@ async fn trial(server: SocketAddr) -> anyhow::Result<Percentiles> {
     for _ in 0..STREAMS {
         readers.push(tokio::task::spawn_local(arrivals(open(server).await?)));
     }
-    let (mut connection, mut sent) = (KeepAliveConnection::open(server).await?, Vec::new());
+    let mut connection = KeepAliveConnection::open(server).await?;
+    let mut sent = Vec::new();
     let mut due = interval(WRITE_EVERY);
     for nth in 0..WRITES {
         let request = http::request(
@@ -97,7 +98,8 @@ async fn open(server: SocketAddr) -> anyhow::Result<TcpStream> {
 
 /// Returns the time at which each entry arrived.
 async fn arrivals(mut stream: TcpStream) -> anyhow::Result<Vec<Instant>> {
-    let (mut arrived, mut buffer) = (Vec::with_capacity(WRITES), vec![0; 4_096]);
+    let mut arrived = Vec::with_capacity(WRITES);
+    let mut buffer = vec![0; 4_096];
     while arrived.len() < WRITES {
         let bytes = stream.read(&mut buffer).await?;
         ensure!(bytes > 0, "the region has ended a stream");

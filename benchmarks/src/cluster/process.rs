@@ -133,7 +133,8 @@ impl ServerProcess {
     /// Waits until background work ends, so that its cost counts for this measurement and not the next.
     pub(crate) async fn wait_idle(&self) -> anyhow::Result<()> {
         let started = Instant::now();
-        let (mut quiet_windows, mut ticks) = (0, self.cpu_ticks()?);
+        let mut quiet_windows = 0;
+        let mut ticks = self.cpu_ticks()?;
         while quiet_windows < IDLE_WINDOWS {
             if started.elapsed() > IDLE_TIMEOUT {
                 bail!("{} did not become idle within {IDLE_TIMEOUT:?}", self.name);

@@ -26,8 +26,8 @@ impl BenchCluster {
         tombolo(&["certs", "init"])?;
         let file = |name: &str| folder.join("certs").join(name);
         let anonymous = ClientCredentials::trusting(&file("ca.pem"))?;
-        let (all, mut regions) =
-            (settings_of(names, folder, &hold_addresses(3 * names.len())?)?, Vec::new());
+        let all = settings_of(names, folder, &hold_addresses(3 * names.len())?)?;
+        let mut regions = Vec::new();
         for (name, mut settings) in names.iter().zip(all) {
             tombolo(&["certs", "issue", name])?;
             settings.security.tokens = true;

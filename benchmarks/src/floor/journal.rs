@@ -52,7 +52,8 @@ impl FloorJournal {
 }
 
 fn write(file: &File, waiting: &Receiver<Record>) -> io::Result<()> {
-    let (mut group, mut clients) = (Vec::new(), Vec::new());
+    let mut group = Vec::new();
+    let mut clients = Vec::new();
     let mut at = 0;
     while let Ok(first) = waiting.recv() {
         for record in std::iter::once(first).chain(waiting.try_iter()) {

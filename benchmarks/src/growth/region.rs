@@ -28,7 +28,8 @@ pub(crate) struct GrowingRegion {
 impl GrowingRegion {
     pub(super) async fn start(run: &BenchRun, name: &str) -> anyhow::Result<Self> {
         // The goal for disk use leaves out the journal that is kept for the change feed.
-        let (has_feed, names) = (run.binary.has_feed()?, [name]);
+        let has_feed = run.binary.has_feed()?;
+        let names = [name];
         let cluster = BenchCluster::start(&run.binary, run.folder(), &names, |settings| {
             if has_feed {
                 settings.changes.bytes_max = Some(0);
@@ -46,7 +47,8 @@ impl GrowingRegion {
     /// Adds items in key order until there are `items`. Returns their rate, up to the region's rest.
     pub(crate) async fn fill(&mut self, items: u32) -> anyhow::Result<f64> {
         let before = std::mem::replace(&mut self.items, items);
-        let (next, started) = (Cell::new(before), Instant::now());
+        let next = Cell::new(before);
+        let started = Instant::now();
         let rate = |written: u32| per_second((written - before).into(), started.elapsed());
         let connections = (0..FILL_CONNECTIONS).map(|_| async {
             let mut client = self.client().await?;
@@ -84,7 +86,8 @@ impl GrowingRegion {
 
     /// Kills the region under load, and returns the seconds of its restart. Fails if a write is lost.
     pub(super) async fn crash(&mut self) -> anyhow::Result<f64> {
-        let (after, started) = (Duration::from_secs(SHORT_SECONDS), Instant::now());
+        let after = Duration::from_secs(SHORT_SECONDS);
+        let started = Instant::now();
         let load = self.load(Work::Put, LoadLength::UntilKilled { after });
         let writes = async {
             let outcome = load.run().await?;
@@ -132,7 +135,8 @@ impl GrowingRegion {
 
     fn load(&self, work: Work, length: LoadLength) -> Load {
         self.trials.set(self.trials.get() + 1);
-        let (server, trial) = (self.region.api, self.trials.get());
+        let server = self.region.api;
+        let trial = self.trials.get();
         Load { server, connections: CONNECTIONS, keys: self.items, trial, work, length }
     }
 }

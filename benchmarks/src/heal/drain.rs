@@ -48,7 +48,8 @@ impl Backlog {
             wan.set_connected(AWAY, other, true)?;
         }
         let healed = Instant::now();
-        let (mut silent_until, mut rest) = (healed, changes);
+        let mut silent_until = healed;
+        let mut rest = changes;
         loop {
             let polled_at = Instant::now();
             let left = lacking(&target, &away.vector().await?);
@@ -76,7 +77,8 @@ impl Backlog {
             }
             sleep(POLL_INTERVAL).await;
         }
-        let (waited, took) = (silent_until - healed, silent_until.elapsed());
+        let waited = silent_until - healed;
+        let took = silent_until.elapsed();
         let columns = [("changes lacked", 0), ("begins after s", 1), ("takes s", 1)];
         let mut table = ReportTable::new("", columns);
         table.push(AWAY, [quotient(changes, 1), waited.as_secs_f64(), took.as_secs_f64()]);

@@ -58,7 +58,8 @@ impl Foreground {
         &mut self,
         meanwhile: impl Future<Output = anyhow::Result<T>>,
     ) -> anyhow::Result<(PhaseLatencies, T)> {
-        let (mut clients, mut groups) = (JoinSet::new(), Vec::new());
+        let mut clients = JoinSet::new();
+        let mut groups = Vec::new();
         for (server, region) in self.regions.iter().zip(0..) {
             for (kind, slot) in KINDS.into_iter().zip(0..) {
                 // Reads and writes alternate.

@@ -58,7 +58,8 @@ impl ConnectionPool {
             Some(connection) => connection,
             None => KeepAliveConnection::open(self.api).await?,
         };
-        let (request, sent) = (request(self.api, method, path, body), Instant::now());
+        let request = request(self.api, method, path, body);
+        let sent = Instant::now();
         let answer = timeout(CALL_TIMEOUT, connection.exchange(request.as_bytes())).await;
         let answer = answer.with_context(|| format!("no answer to {method} {path}"))??;
         let response = TimedResponse {

@@ -36,11 +36,14 @@ pub(super) struct LinkLatencies {
 
 impl LatencyResults {
     pub(super) fn new(regions: usize) -> anyhow::Result<Self> {
-        let (empty, mut links) = (load::histogram()?, Vec::new());
+        let empty = load::histogram()?;
+        let mut links = Vec::new();
         for (from, place) in PLACES[..regions].iter().enumerate() {
             for to in (0..regions).filter(|to| *to != from) {
-                let (ends, one_way) = ([from, to], cluster::one_way(place, PLACES[to])?);
-                let (times, probes) = (empty.clone(), empty.clone());
+                let ends = [from, to];
+                let one_way = cluster::one_way(place, PLACES[to])?;
+                let times = empty.clone();
+                let probes = empty.clone();
                 links.push(LinkLatencies { ends, one_way, times, probes });
             }
         }
@@ -99,8 +102,8 @@ mod tests {
 
     #[test]
     fn visibility_is_judged_beyond_the_one_way_delay() {
-        let (mut findings, mut report) =
-            (LatencyResults::new(3).unwrap(), BenchReport::for_tests(""));
+        let mut findings = LatencyResults::new(3).unwrap();
+        let mut report = BenchReport::for_tests("");
         findings.add_to_report(&mut report);
         findings.record_read([0, 1], Duration::from_micros(35_254 + 2_000));
         findings.add_to_report(&mut report);

@@ -49,8 +49,8 @@ impl PacedWriters {
         let region = async |from: usize| {
             // Stagger the regions' schedules.
             let offset = interval * u32::try_from(from)? / regions;
-            let (arrivals, clients) =
-                (Arrivals::start(interval, offset, count)?, Semaphore::new(CLIENTS));
+            let arrivals = Arrivals::start(interval, offset, count)?;
+            let clients = Semaphore::new(CLIENTS);
             let write = async |DueRequest { nth, intended }| {
                 let subject = usize::try_from(nth)? % SUBJECTS.len();
                 let write = SUBJECTS[subject].write(PLACES[from], self.written + nth + 1);
@@ -86,7 +86,8 @@ impl PacedWriters {
         answer: &TimedResponse,
         findings: &RefCell<LatencyResults>,
     ) -> anyhow::Result<()> {
-        let (item, place) = (&write.path, PLACES[to]);
+        let item = &write.path;
+        let place = PLACES[to];
         sleep_until(answer.received + one_way_min(PLACES[from], place)?.saturating_sub(EARLY))
             .await;
         let path = format!("{item}?consistency=session&wait_ms=10000&session={}", answer.session);

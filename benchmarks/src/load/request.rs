@@ -145,10 +145,12 @@ mod tests {
     fn a_patched_request_is_the_one_written_out() {
         let written_out = |key, stamp| format!("PUT {key} HTTP\r\n\r\n{}", value(stamp));
         let mut put = Template::new(written_out(KeyNumber(0), WriteNumber(0)));
-        let (key, stamp) = (KeyNumber(90_417), WriteNumber(12_000_300_000_045));
+        let key = KeyNumber(90_417);
+        let stamp = WriteNumber(12_000_300_000_045);
         put.patch(KeyNumber(KEYS_MAX - 1), WriteNumber(u64::MAX));
         assert_eq!(put.patch(key, stamp), written_out(key, stamp).as_bytes());
-        let (mut get, last) = (Template::new("k0000000 k0000000"), KeyNumber(KEYS_MAX - 1));
+        let mut get = Template::new("k0000000 k0000000");
+        let last = KeyNumber(KEYS_MAX - 1);
         assert_eq!(get.patch_all(&[(key, stamp), (last, stamp)]), b"k0090417 z9999999");
         assert_eq!(last.to_string(), "z9999999");
     }

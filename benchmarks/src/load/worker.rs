@@ -96,7 +96,8 @@ impl Worker {
 
     /// Sends requests until the load ends, and waits for the last response.
     pub(super) async fn run(mut self) -> anyhow::Result<WorkerResults> {
-        let (mut answered, mut items) = (0, Vec::new());
+        let mut answered = 0;
+        let mut items = Vec::new();
         let at_once = if let Work::Batch(items) = self.work { items } else { 1 };
         let mut sent_at = Instant::now();
         while answered < self.requests_max && !self.window.is_over(sent_at) {
@@ -209,7 +210,8 @@ mod tests {
 
     #[test]
     fn only_responses_in_the_window_are_measured() {
-        let (now, second) = (Instant::now(), Duration::from_secs(1));
+        let now = Instant::now();
+        let second = Duration::from_secs(1);
         let window =
             MeasuredWindow::starting(now, LoadLength::Time { warm_up: second, measured: second });
         let measured = [0, 999, 1_000, 1_999, 2_000]

@@ -36,11 +36,13 @@ impl Benchmark for Options {
             redis::alone(&StorePrograms::fetch()?, run.folder(), FsyncPolicy::Always).await?;
         run.report.surroundings.sample().await?;
         let mut table = ReportTable::new("items/s", [("Tombolo", 0), ("Redis", 0)]);
-        let (length, mut trial) = (LoadLength::seconds(0, self.seconds), 0);
+        let length = LoadLength::seconds(0, self.seconds);
+        let mut trial = 0;
         for &entries in &self.entries {
             let mut turn = async |side: usize| {
                 let (store, items) = [(&ours, entries), (&redis, PIPELINED)][side];
-                let (server, work) = (store.server, Work::Batch(items));
+                let server = store.server;
+                let work = Work::Batch(items);
                 trial += 1;
                 let load = Load { server, connections: 64, keys: KEYS, trial, work, length };
                 let writes = async {
@@ -54,7 +56,8 @@ impl Benchmark for Options {
             // The warm-up creates the items, and background work for the first round.
             turn(0).await?;
             turn(1).await?;
-            let (name, mut rounds) = (format!("batches of {entries}"), Vec::new());
+            let name = format!("batches of {entries}");
+            let mut rounds = Vec::new();
             for round in 1..=self.rounds {
                 let rates = run.report.surroundings.round(round, 2, &mut turn).await?;
                 report::progress(&format!("{name}, round {round}: {rates:.0?} items/s"));

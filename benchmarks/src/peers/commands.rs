@@ -110,10 +110,13 @@ impl Options {
         sides: [(&RunningStore, u64); 2],
     ) -> anyhow::Result<PairedRates> {
         let program = programs.program("redis-benchmark")?;
-        let (mut requests, mut sent) = ([WARM_UP_REQUESTS; 2], [0; 2]);
+        let mut requests = [WARM_UP_REQUESTS; 2];
+        let mut sent = [0; 2];
         let mut turn = async |side: usize| {
-            let ((store, range), count) = (sides[side], requests[side]);
-            let (host, port) = (store.server.ip(), store.server.port());
+            let (store, range) = sides[side];
+            let count = requests[side];
+            let host = store.server.ip();
+            let port = store.server.port();
             let line = format!("-h {host} -p {port} --csv -c 64 -r {range} -n {count} {arguments}");
             let mut command = ChildOptions::kill(ProcessSession::Shared).command(&program)?;
             command.args(line.split(' '));
@@ -163,7 +166,8 @@ fn fill(server: SocketAddr, head: &str, each: &str, count: u64) -> anyhow::Resul
 }
 
 fn check_counters(server: SocketAddr, sent: u64) -> anyhow::Result<()> {
-    let (mut connection, mut sum) = (connect(server)?, 0);
+    let mut connection = connect(server)?;
+    let mut sum = 0;
     for command in chunks("MGET", "counter:#", KEYS) {
         let counters: Vec<Option<u64>> = command.query(&mut connection)?;
         sum += counters.iter().flatten().sum::<u64>();

@@ -95,7 +95,8 @@ async fn leader(members: &[Member]) -> anyhow::Result<SocketAddr> {
         for member in members {
             let path = "/v3/maintenance/status";
             let status = http::call(member.client, "POST", path, Some("{}")).await?;
-            let (leader, own) = (&status["leader"], &status["header"]["member_id"]);
+            let leader = &status["leader"];
+            let own = &status["header"]["member_id"];
             if leader.is_string() && leader == own {
                 return Ok(member.client);
             }

@@ -91,7 +91,8 @@ async fn bytes_per_write(
     running.wait_idle().await?;
     let before = replica.carried_bytes()?;
     let length = LoadLength::Time { warm_up: Duration::ZERO, measured: time };
-    let (server, connections) = (running.server, CONNECTIONS);
+    let server = running.server;
+    let connections = CONNECTIONS;
     let load = Load { server, connections, keys, trial, work: Work::Put, length };
     let outcome = load.run_in(&running.protocol).await?;
     let mut reader = StoreClient::open(replica.server, &running.protocol).await?;

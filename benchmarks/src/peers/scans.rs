@@ -48,7 +48,8 @@ impl Benchmark for Options {
             stores.push(store);
             names.push(format!("PostgreSQL, {column}"));
         }
-        let (mut drivers, mut rounds) = (Vec::new(), Vec::new());
+        let mut drivers = Vec::new();
+        let mut rounds = Vec::new();
         for (store, name) in stores.iter().zip(&names) {
             report::progress(&format!("loading {name}"));
             let mut driver =

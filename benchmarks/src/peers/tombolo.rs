@@ -13,7 +13,8 @@ const REGIONS: [&str; 2] = ["us-east", "eu-west"];
 
 pub(super) async fn alone(binary: &Binary, folder: &Path) -> anyhow::Result<RunningStore> {
     let region = BenchCluster::start_alone(binary, folder, REGIONS[0]).await?;
-    let (server, processes) = (region.api, vec![region.process]);
+    let server = region.api;
+    let processes = vec![region.process];
     Ok(RunningStore { server, protocol: StoreProtocol::Tombolo, processes, replica: None })
 }
 

@@ -137,7 +137,8 @@ mod tests {
     #[test]
     fn figures_are_matched_by_row_and_column_wherever_they_stand() {
         let columns = [("/s", 0), ("p50 ms", 2), ("p50 ms", 2)];
-        let (mut a, mut b) = (ReportTable::new("", columns), ReportTable::new("", columns));
+        let mut a = ReportTable::new("", columns);
+        let mut b = ReportTable::new("", columns);
         a.push("PUT", [1_000.0, 0.5, 4.0]);
         a.push("GET", [ReportCell::from("none")]);
         a.push("gone", [1.0]);

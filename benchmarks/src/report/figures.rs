@@ -6,7 +6,8 @@ use std::time::Duration;
 pub(crate) fn median(figures: impl IntoIterator<Item = f64>) -> f64 {
     let mut figures: Vec<f64> = figures.into_iter().collect();
     figures.sort_by(f64::total_cmp);
-    let (lower, upper) = (figures.len().saturating_sub(1) / 2, figures.len() / 2);
+    let lower = figures.len().saturating_sub(1) / 2;
+    let upper = figures.len() / 2;
     match (figures.get(lower), figures.get(upper)) {
         (Some(lower), Some(upper)) => f64::midpoint(*lower, *upper),
         _ => 0.0,

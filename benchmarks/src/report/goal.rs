@@ -99,8 +99,8 @@ pub(crate) fn table<'a>(goals: impl IntoIterator<Item = &'a PerformanceGoal>) ->
     for goal in goals {
         let wanted = ReportCell::Text(goal.wanted.to_string());
         let rounds = goal.rounds().map(|(all, met)| ReportCell::Text(format!("{met} of {all}")));
-        let (rounds, verdict) =
-            (rounds.unwrap_or(ReportCell::Nothing), ReportCell::Text(goal.verdict()));
+        let rounds = rounds.unwrap_or(ReportCell::Nothing);
+        let verdict = ReportCell::Text(goal.verdict());
         table.push(&*goal.name, [wanted, goal.figure.into(), rounds, verdict]);
     }
     table

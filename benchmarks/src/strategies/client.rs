@@ -43,7 +43,8 @@ impl TableClient {
 
     /// Lists all keys that are visible in the region itself.
     pub(super) async fn keys(self) -> anyhow::Result<BTreeSet<String>> {
-        let (mut keys, mut cursor) = (BTreeSet::new(), String::new());
+        let mut keys = BTreeSet::new();
+        let mut cursor = String::new();
         loop {
             let query = format!("?consistency=eventual&limit=1000{cursor}");
             let page = self.call("GET", &query, None).await?.success()?.body;

@@ -91,7 +91,8 @@ impl FailureScenario {
         cluster: &mut BenchCluster,
         wan: &EmulatedWan,
     ) -> anyhow::Result<Vec<FailureImpact>> {
-        let (api, admin) = (cluster.regions[OBSERVER].api, cluster.regions[OBSERVER].admin);
+        let api = cluster.regions[OBSERVER].api;
+        let admin = cluster.regions[OBSERVER].admin;
         let due = Instant::now() + WARM_UP;
         let writers = CONFIGURATIONS.map(|configuration| {
             let writer = |region: usize| {
@@ -188,7 +189,8 @@ async fn observe(
     let acknowledged: BTreeSet<_> = acknowledged.map(|(key, _)| key.clone()).collect();
     let (key, last) = logs[OBSERVER].iter().rfind(is_acknowledged).context("no write succeeded")?;
     let reads = client.configuration.levels().map(|level| {
-        let (key, session) = (key.clone(), last.session.clone());
+        let key = key.clone();
+        let session = last.session.clone();
         async move {
             anyhow::Ok((!client.read(&key, level, &session).await?.is_success()).then_some(level))
         }
@@ -230,11 +232,15 @@ mod tests {
 
     #[test]
     fn writes_have_gone_on_once_none_is_refused_any_more() {
-        let (start, second) = (Instant::now(), Duration::from_secs(1));
+        let start = Instant::now();
+        let second = Duration::from_secs(1);
         let resumed = |statuses: &[u16]| {
             let write = |(&status, nth): (&u16, u32)| {
-                let (sent, body) = (start + second * nth, json!({"code": "refused"}));
-                let (session, served_by, received) = (String::new(), String::new(), sent + second);
+                let sent = start + second * nth;
+                let body = json!({"code": "refused"});
+                let session = String::new();
+                let served_by = String::new();
+                let received = sent + second;
                 (String::new(), TimedResponse { status, body, session, served_by, sent, received })
             };
             resumed_after(&statuses.iter().zip(0..).map(write).collect(), start + second)

@@ -51,8 +51,9 @@ impl Measured {
     /// The read levels that were staler than they may be.
     pub(super) fn broken(&self) -> impl Iterator<Item = String> {
         self.reads.iter().filter_map(|reads| {
-            let (configuration, level, ms) =
-                (self.configuration, reads.level, reads.staleness_ms()?);
+            let configuration = self.configuration;
+            let level = reads.level;
+            let ms = reads.staleness_ms()?;
             let is_past_bound = level == "bounded" && ms > f64::from(STALENESS_BOUND_MS);
             (is_past_bound || configuration.guarantees_freshness(level))
                 .then(|| format!("{configuration}: a read at {level} was stale by {ms:.0} ms"))
@@ -129,7 +130,8 @@ async fn read_until_fresh(
     acknowledged: Instant,
 ) -> anyhow::Result<(f64, Option<f64>)> {
     let mut reply = client.read(&key, level, &session).await?;
-    let (latency_ms, mut stale_ms) = (reply.latency_ms(), None);
+    let latency_ms = reply.latency_ms();
+    let mut stale_ms = None;
     while reply.status == 404 {
         let age = reply.sent - acknowledged;
         ensure!(age < VISIBLE_WITHIN, "a write is not visible after {VISIBLE_WITHIN:?}");

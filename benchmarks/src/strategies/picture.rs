@@ -55,7 +55,8 @@ pub(super) fn draw(
         }
         y += ROW_HEIGHT;
     }
-    let (height, elements) = (y + MARGIN, canvas.0.join("\n"));
+    let height = y + MARGIN;
+    let elements = canvas.0.join("\n");
     format!(
         r#"<svg xmlns="http://www.w3.org/2000/svg" width="{WIDTH}" height="{height}" viewBox="0 0 {WIDTH} {height}" font-family="sans-serif" role="img">
 <title>Latency and failures by replication strategy</title>

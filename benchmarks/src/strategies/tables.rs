@@ -89,7 +89,9 @@ pub(super) fn failure(failure: FailureScenario, outcomes: &[FailureImpact]) -> C
 }
 
 fn explanation(failure: FailureScenario) -> String {
-    let (home, observer, follower) = (REGIONS[0], REGIONS[OBSERVER], REGIONS[2]);
+    let home = REGIONS[0];
+    let observer = REGIONS[OBSERVER];
+    let follower = REGIONS[2];
     match failure {
         FailureScenario::Follower => format!(
             "{follower} is cut off, killed {ISOLATION:?} later, and finally restarted on its disk. One client per\n\

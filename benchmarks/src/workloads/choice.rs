@@ -173,7 +173,8 @@ mod tests {
     fn an_insert_changes_nobodys_popularity() {
         let mut before = KeyChooser::new(Popularity::Zipfian, 1_000, 3).unwrap();
         let mut after = KeyChooser::new(Popularity::Zipfian, 1_000, 3).unwrap();
-        let (mut same, mut new) = (0, 0);
+        let mut same = 0;
+        let mut new = 0;
         for _ in 0..1_000 {
             let (old, now) = (before.record(1_000).unwrap(), after.record(1_001).unwrap());
             if now == 1_000 {

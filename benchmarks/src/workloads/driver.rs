@@ -46,8 +46,9 @@ impl YcsbDriver {
 
     /// Writes every record once, each through one of the servers. Returns their rate.
     pub(crate) async fn load(&mut self) -> anyhow::Result<f64> {
-        let (items, step, started) =
-            (self.items, usize::try_from(self.connections)?, Instant::now());
+        let items = self.items;
+        let step = usize::try_from(self.connections)?;
+        let started = Instant::now();
         let clients = self.connect(Popularity::Uniform).await?.into_iter().zip(0..);
         let loading = clients.map(|(mut client, first)| async move {
             for number in (first..items).step_by(step) {
@@ -66,7 +67,8 @@ impl YcsbDriver {
         seconds: u64,
     ) -> anyhow::Result<WorkloadTrial> {
         let clients = self.connect(self.popularity.unwrap_or(workload.popularity())).await?;
-        let (times_ns, measured) = (RefCell::new(client::times()?), Duration::from_secs(seconds));
+        let times_ns = RefCell::new(client::times()?);
+        let measured = Duration::from_secs(seconds);
         let from = Instant::now() + Duration::from_secs(warm_up_seconds);
         let end = from + measured;
         let working = clients.into_iter().map(|client| client.run(workload, from, end, &times_ns));

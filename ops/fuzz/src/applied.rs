@@ -81,7 +81,8 @@ fn tables(change: &Change, resolver: usize) -> Catalog {
         let fitting = ResolverKind::for_type(data_type);
         let Some(resolver) = fitting.get(resolver % fitting.len()).copied() else { continue };
         let Ok(name) = TableName::new(&format!("t{nth}")) else { continue };
-        let (strategy, consistency) = (Strategy::MultiLeader, Consistency::Eventual);
+        let strategy = Strategy::MultiLeader;
+        let consistency = Consistency::Eventual;
         let function = FunctionName::new("f").ok().filter(|_| resolver == ResolverKind::Custom);
         let shape = TableShape {
             data_type,

@@ -13,8 +13,8 @@ use crate::property::{check_error, check_round_trip};
 /// Creates a counter from `text`. If that is accepted, exactly the amount above its floor can be taken.
 pub(crate) fn check_creation(text: &JsonText) {
     let Ok(region) = RegionId::new("a") else { unreachable!("a name") };
-    let (author, mut state) =
-        (ReplicaId::new(region, Incarnation(1)), ItemState::new(DataType::BoundedCounter));
+    let author = ReplicaId::new(region, Incarnation(1));
+    let mut state = ItemState::new(DataType::BoundedCounter);
     if let Err(error) = write(&mut state, author, Operation::Put(text.clone())) {
         return check_error(&error);
     }

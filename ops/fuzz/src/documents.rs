@@ -23,7 +23,8 @@ pub(crate) fn check_document(text: &JsonText) {
     if let Some(path) = Path::parse_field(text.as_str()) {
         assert!(Pointer::parse(&path.pointer()).is_ok(), "a path that no pointer names");
     }
-    let (plain, start) = (Fields::default(), Operation::Put(JsonText::from_checked(START)));
+    let plain = Fields::default();
+    let start = Operation::Put(JsonText::from_checked(START));
     let put = [start.clone(), Operation::Put(text.clone())];
     let loaded = value_after(&plain, &put);
     assert_eq!(loaded.is_some(), text.as_str().starts_with('{'), "an object is refused");
@@ -45,11 +46,11 @@ pub(crate) fn check_document(text: &JsonText) {
 
 /// Applies `operations` to a new document. Returns its value, or `None` if one is refused.
 fn value_after(fields: &Fields, operations: &[Operation]) -> Option<JsonText> {
-    let (resolver, mut state) =
-        (ResolverKind::Merge.resolver(), ItemState::new(DataType::Document));
+    let resolver = ResolverKind::Merge.resolver();
+    let mut state = ItemState::new(DataType::Document);
     let author = ReplicaId::new(RegionId::new("a").ok()?, Incarnation(1));
-    let (terms, limits) =
-        (Terms { fields: Some(fields), ..Terms::default() }, ItemLimits::default());
+    let terms = Terms { fields: Some(fields), ..Terms::default() };
+    let limits = ItemLimits::default();
     for (operation, seq) in operations.iter().zip(1..) {
         let delta = resolver.operate_on(&state, author, operation.clone(), terms, &limits);
         let delta = delta.inspect_err(check_error).ok()?;

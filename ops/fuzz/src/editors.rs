@@ -13,7 +13,9 @@ use crate::property::check_error;
 ///
 /// Panics if a property is violated.
 pub fn editors(bytes: &[u8]) {
-    let (mut reader, mut outline, doc) = (Reader(bytes), Outline::default(), document());
+    let mut reader = Reader(bytes);
+    let mut outline = Outline::default();
+    let doc = document();
     while let Ok(payload) = reader.bytes() {
         if let Ok(states) = AwarenessState::decode(payload) {
             assert_eq!(AwarenessState::decode(&AwarenessState::encode(&states)), Ok(states));

@@ -79,7 +79,8 @@ impl<'a> Mutator<'a> {
 
     /// Flips one bit.
     fn flip(&mut self, bytes: &mut [u8]) {
-        let (at, bit) = (self.below(bytes.len()), self.random.below(8));
+        let at = self.below(bytes.len());
+        let bit = self.random.below(8);
         if let Some(byte) = bytes.get_mut(at) {
             *byte ^= 1 << bit;
         }
@@ -127,19 +128,22 @@ impl<'a> Mutator<'a> {
 
     /// Increments or decrements one byte.
     fn step_byte(&mut self, bytes: &mut [u8]) {
-        let (at, up) = (self.below(bytes.len()), self.random.one_in(2));
+        let at = self.below(bytes.len());
+        let up = self.random.one_in(2);
         if let Some(byte) = bytes.get_mut(at) {
             *byte = if up { byte.wrapping_add(1) } else { byte.wrapping_sub(1) };
         }
     }
 
     fn insert_piece(&mut self, bytes: &mut Vec<u8>) {
-        let (at, piece) = (self.below(bytes.len() + 1), self.below(PIECES.len()));
+        let at = self.below(bytes.len() + 1);
+        let piece = self.below(PIECES.len());
         insert(bytes, at, PIECES.get(piece).copied().unwrap_or_default());
     }
 
     fn range(&mut self, length: usize) -> (usize, usize) {
-        let (a, b) = (self.below(length + 1), self.below(length + 1));
+        let a = self.below(length + 1);
+        let b = self.below(length + 1);
         (a.min(b), a.max(b))
     }
 

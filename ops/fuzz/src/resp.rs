@@ -39,7 +39,10 @@ fn requests(
     step: usize,
     limits: RequestLimits,
 ) -> Vec<Result<Vec<Bytes>, RequestError>> {
-    let (mut parser, mut results, mut start, mut end) = (Parser::default(), Vec::new(), 0, 0);
+    let mut parser = Parser::default();
+    let mut results = Vec::new();
+    let mut start = 0;
+    let mut end = 0;
     for piece in bytes.chunks(step) {
         end += piece.len();
         let mut input = &bytes[start..end];

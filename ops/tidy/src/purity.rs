@@ -69,7 +69,8 @@ fn std_modules(code: &str) -> Vec<(usize, &str)> {
 
 /// Returns the first word of each element of a braced list. `list` starts after the opening brace.
 fn heads(list: &str) -> Vec<(usize, &str)> {
-    let (mut depth, mut is_expected) = (0_usize, true);
+    let mut depth = 0_usize;
+    let mut is_expected = true;
     let mut heads = Vec::new();
     for (at, c) in list.char_indices() {
         match c {

@@ -46,7 +46,8 @@ mod tests {
 
     #[test]
     fn one_line_too_many_is_found() {
-        let (fits, long) = ("//\n".repeat(LINES_MAX), "//\n".repeat(LINES_MAX + 1));
+        let fits = "//\n".repeat(LINES_MAX);
+        let long = "//\n".repeat(LINES_MAX + 1);
         let found = files_stay_short(&Tree::sample([("fits.rs", &fits), ("long.rs", &long)]));
         assert_eq!(found.iter().map(|f| f.path.as_str()).collect::<Vec<_>>(), ["long.rs"]);
     }

@@ -166,8 +166,8 @@ impl<'a> Client<'a> {
         };
         self.check_caught_up()?;
         let table = find_table(&view, table)?;
-        let (id, applied) =
-            (ItemKey { table: table.id, key: key.clone() }, Arc::clone(view.vector()));
+        let id = ItemKey { table: table.id, key: key.clone() };
+        let applied = Arc::clone(view.vector());
         let Some(state) = read_item(&view, &id).await? else {
             return Ok(Found { item: Item::absent(id), applied });
         };

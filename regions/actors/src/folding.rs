@@ -75,8 +75,10 @@ impl Folding {
         }
         let source = Digest::of_row(fold.function.source.as_bytes());
         let lane = Lane { table: Some(fold.item.table), source };
-        let (cache, failures) = (Arc::clone(&self.cache), Arc::clone(&self.failures));
-        let (fold, metrics) = (fold.clone(), self.metrics.clone());
+        let cache = Arc::clone(&self.cache);
+        let failures = Arc::clone(&self.failures);
+        let fold = fold.clone();
+        let metrics = self.metrics.clone();
         let run = self.pool.run(lane, move |engine, watchdog| {
             let began = clock::instant();
             let folded = engine.fold(&fold.function.source, &fold.writes, bytes_max, watchdog);

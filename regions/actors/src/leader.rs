@@ -292,7 +292,8 @@ impl LeaderActor {
     fn observe_authored(&mut self, change: &Change) {
         let Some(written_in) = change.span else { return };
         let Some(observer) = self.observer_slot.get() else { return };
-        let (change, members) = (change.dot, self.membership.members());
+        let change = change.dot;
+        let members = self.membership.members();
         let regions = members.listed().iter().map(|member| member.region);
         let peers: Vec<_> = regions.filter(|region| *region != change.replica.region).collect();
         self.group_waiters.push(Waiter::Other(Box::new(move |result| {

@@ -164,7 +164,8 @@ impl Region {
     /// The clock that stamps changes, in ms since 1970. It follows other regions up to
     /// `leader.clock_skew_ms_max` ahead of the wall clock.
     pub fn hybrid_clock_ms(&self) -> u64 {
-        let (now_ms, latest_ms) = (self.now_ms(), self.view().stamp_floor().millis());
+        let now_ms = self.now_ms();
+        let latest_ms = self.view().stamp_floor().millis();
         let ahead_ms_max = clock::ms(self.settings().leader.clock_skew_max);
         latest_ms.clamp(now_ms, now_ms.saturating_add(ahead_ms_max))
     }

@@ -55,8 +55,8 @@ impl<'js> Sandbox<'js> {
     ) -> Result<T, Fault> {
         // This allocator reports the sizes that were asked for. Those of `malloc` depend on its heap.
         let runtime = Runtime::new_with_alloc(RustAllocator)?;
-        let (context, meter) =
-            (Context::custom::<Intrinsics>(&runtime)?, Rc::new(Meter::default()));
+        let context = Context::custom::<Intrinsics>(&runtime)?;
+        let meter = Rc::new(Meter::default());
         let polled = Rc::clone(&meter);
         runtime.set_interrupt_handler(Some(Box::new(move || {
             if watchdog() {
@@ -71,7 +71,8 @@ impl<'js> Sandbox<'js> {
     }
 
     fn new(ctx: Ctx<'js>, meter: &Rc<Meter>) -> Result<Self, Error> {
-        let (charged, watched) = (Rc::clone(meter), Rc::clone(meter));
+        let charged = Rc::clone(meter);
+        let watched = Rc::clone(meter);
         let count = Function::new(ctx.clone(), move |steps: u32| charged.charge(steps))?;
         ctx.store_userdata(count.clone()).map_err(|_| Error::Unknown)?;
         let watch = Function::new(ctx.clone(), move |error: Value<'js>, calls: Value<'js>| {

@@ -123,7 +123,8 @@ impl Server {
                 .stderr(writer)
                 .spawn()?,
         );
-        let (mut log, mut text) = (BufReader::new(log), String::new());
+        let mut log = BufReader::new(log);
+        let mut text = String::new();
         while !text.contains("database system is ready to accept") {
             if log.read_line(&mut text)? == 0 {
                 self.crash()?;

@@ -55,7 +55,8 @@ impl Dialer {
     pub(crate) fn new(settings: &Settings) -> Result<Self, DatabaseError> {
         let url =
             settings.storage.url.clone().ok_or_else(|| Refused("storage.url is not set".into()))?;
-        let (schema, settings) = (Schema::of(settings), settings.storage.clone());
+        let schema = Schema::of(settings);
+        let settings = settings.storage.clone();
         let dialer = Self { url, settings, schema, host: 0.into() };
         dialer.config()?;
         dialer.tls()?;
@@ -64,8 +65,10 @@ impl Dialer {
 
     /// Tries each host once. A failure names the cause for each of them.
     pub(crate) fn dial(&self) -> Result<Session, DatabaseError> {
-        let (hosts, first) = (self.url.hosts(), self.host.load(Ordering::Relaxed));
-        let (mut causes, mut is_refused) = (Vec::new(), false);
+        let hosts = self.url.hosts();
+        let first = self.host.load(Ordering::Relaxed);
+        let mut causes = Vec::new();
+        let mut is_refused = false;
         for host in (first..hosts.len()).chain(0..first) {
             let error = match self.open(host) {
                 Ok(session) => {
@@ -103,8 +106,10 @@ impl Dialer {
     }
 
     fn open(&self, host: usize) -> Result<Session, DatabaseError> {
-        let (config, tls) = (self.config()?, self.tls()?);
-        let (address, deadline) = (&self.url.hosts()[host], Instant::now() + LOGIN_TIME_MAX);
+        let config = self.config()?;
+        let tls = self.tls()?;
+        let address = &self.url.hosts()[host];
+        let deadline = Instant::now() + LOGIN_TIME_MAX;
         let failed = |error: io::Error| match error.kind() {
             io::ErrorKind::TimedOut => {
                 Unavailable(format!("no answer in {} s", LOGIN_TIME_MAX.as_secs()))

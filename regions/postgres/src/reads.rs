@@ -24,7 +24,8 @@ impl Connection {
         selection: Selection<'_>,
         bytes_max: usize,
     ) -> Result<Page, DatabaseError> {
-        let (schema, table) = (&self.schema, table(space));
+        let schema = &self.schema;
+        let table = table(space);
         let is_descending = matches!(selection, Selection::Range { is_descending: true, .. });
         let order = if is_descending { "ORDER BY key DESC" } else { "ORDER BY key" };
         let sql = |condition: &str| {
@@ -47,7 +48,8 @@ impl Connection {
                 self.query(&sql, &[&bytes_max, &start, &end, &signed(limit)])?
             }
         };
-        let (mut entries, mut revision) = (Vec::with_capacity(rows.len()), None);
+        let mut entries = Vec::with_capacity(rows.len());
+        let mut revision = None;
         for row in rows {
             match column::<Option<Vec<u8>>>(Some(&row), 0)? {
                 Some(key) => entries.push((key, column(Some(&row), 1)?)),

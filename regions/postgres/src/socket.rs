@@ -50,7 +50,8 @@ impl Socket {
     /// Connects to the first address of `host` that accepts.
     pub(crate) fn connect(host: &PeerAddress, deadline: Instant) -> io::Result<Self> {
         // The lookup of a name has no timeout, so it gets a thread.
-        let (name, (found, addresses)) = ((host.host().to_owned(), host.port()), mpsc::channel());
+        let name = (host.host().to_owned(), host.port());
+        let (found, addresses) = mpsc::channel();
         thread::Builder::new()
             .name("dns".to_owned())
             .spawn(move || found.send(name.to_socket_addrs()))?;
@@ -74,7 +75,8 @@ impl Socket {
         future: Pin<&mut dyn Future<Output = T>>,
         deadline: Instant,
     ) -> io::Result<T> {
-        let (mut future, woken) = (unconstrained(future), Arc::<Woken>::default());
+        let mut future = unconstrained(future);
+        let woken = Arc::<Woken>::default();
         let waker = Waker::from(Arc::clone(&woken));
         loop {
             self.0.is_write_blocked.store(false, Ordering::Relaxed);

@@ -21,7 +21,9 @@ const REPLACE: &str = "ON CONFLICT (key) DO UPDATE SET value = excluded.value";
 
 /// Returns the keys and the values of the first entries, as many as fit one statement.
 fn chunk(entries: &[Entry]) -> (Vec<&[u8]>, Vec<&[u8]>) {
-    let (mut keys, mut values, mut bytes) = (Vec::new(), Vec::new(), 0);
+    let mut keys = Vec::new();
+    let mut values = Vec::new();
+    let mut bytes = 0;
     for (key, value) in entries.iter().take(CHUNK_ROWS) {
         bytes += key.len() + value.len();
         if bytes > CHUNK_BYTES && !keys.is_empty() {
@@ -70,7 +72,8 @@ impl Connection {
     }
 
     fn clear(&self, space: Space, range: &Range<Vec<u8>>) -> Result<(), DatabaseError> {
-        let (schema, table) = (&self.schema, table(space));
+        let schema = &self.schema;
+        let table = table(space);
         let find = format!(
             "SELECT key FROM {schema}.{table} WHERE key >= $1 AND key < $2 ORDER BY key LIMIT 1 OFFSET {CHUNK_ROWS}"
         );
@@ -137,8 +140,9 @@ impl Transaction<'_> {
         edit: &dyn Fn() -> Result<(), DatabaseError>,
     ) -> Result<(), DatabaseError> {
         let Self { connection, fence, .. } = self;
-        let (schema, table, holder) =
-            (&connection.schema, table(self.space), fence.holder.cast_signed());
+        let schema = &connection.schema;
+        let table = table(self.space);
+        let holder = fence.holder.cast_signed();
         // The lock keeps a late attempt from interleaving with a later commit.
         connection.run(&format!(
             "BEGIN; SET LOCAL idle_in_transaction_session_timeout = '{}ms'; \
@@ -159,7 +163,8 @@ impl Transaction<'_> {
 
     /// Returns a query that has a row if the fence in these parameters holds.
     fn check(&self, holder: &str, key: &str) -> String {
-        let (schema, table) = (&self.connection.schema, table(self.space));
+        let schema = &self.connection.schema;
+        let table = table(self.space);
         format!(
             "SELECT 1 FROM {schema}.spaces WHERE space = '{table}' AND holder = {holder} \
              AND (octet_length({key}::bytea) = 0 OR EXISTS (SELECT 1 FROM {schema}.journal WHERE key >= {key}::bytea))"

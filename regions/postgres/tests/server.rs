@@ -153,7 +153,8 @@ fn a_stalled_commit_delays_no_transfer_and_is_fenced_by_it() {
 fn sessions_that_ended_while_idle_are_replaced_but_a_pin_is_not() {
     let mut server = Server::new().unwrap();
     let database = holder(&settings(&server.url()));
-    let (lease, pin) = (database.lease(), database.pin().unwrap());
+    let lease = database.lease();
+    let pin = database.pin().unwrap();
     server.crash().unwrap();
     server.start().unwrap();
     assert_eq!(database.lease(), lease);
@@ -197,7 +198,8 @@ fn a_silent_host_is_given_up() {
 
 #[test]
 fn certificates_and_passwords_are_checked() {
-    let (mut server, folder) = (Server::new().unwrap(), tempfile::tempdir().unwrap());
+    let mut server = Server::new().unwrap();
+    let folder = tempfile::tempdir().unwrap();
     let [own, other, password] = ["own", "other", "password"].map(|name| folder.path().join(name));
     let port = server.port();
     let with = |host: &str, query: &str, authority: Option<&std::path::Path>| {

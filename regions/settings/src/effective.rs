@@ -123,7 +123,8 @@ mod tests {
         let file = "[region]\nname = 'a'\ndata_dir = '/a'\n[http]\nworkers = 3\n\
             [cluster]\nsession_secret = 'sesame'\n\
             [telemetry]\notlp_endpoint = 'http://collector/traces?token=sesame'";
-        let (path, variable) = (Path::new("a.toml"), "TOMBOLO__HTTP__WORKERS");
+        let path = Path::new("a.toml");
+        let variable = "TOMBOLO__HTTP__WORKERS";
         let all = Settings::parse(file, path, [(variable.into(), "4".into())]).unwrap().effective();
         let of = |key| {
             let setting = all.iter().find(|setting| setting.key == key).unwrap();

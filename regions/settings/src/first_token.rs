@@ -40,7 +40,8 @@ impl FirstToken {
     /// Returns the token.
     pub fn token(&self) -> Token {
         let Self { id, hash, at_ms, region } = *self;
-        let (name, limits) = (Self::NAME.to_owned(), RequestLimits::default());
+        let name = Self::NAME.to_owned();
+        let limits = RequestLimits::default();
         let principal = Arc::new(Principal { id: id.to_string(), name, grant: Grant::ALL, limits });
         let issued = Some(Issued { hash: hash.into(), at_ms, region, principal });
         Token { id, expires_at_ms: None, issued }

@@ -115,7 +115,8 @@ mod tests {
             matrix.rtts.iter().flatten().map(|rtt| rtt.mdev.as_micros()).collect();
         deviations.sort_unstable();
         let tenths_of_ms = |micros: u128| (micros + 50) / 100;
-        let (median, p95) = (deviations[112], deviations[213]);
+        let median = deviations[112];
+        let p95 = deviations[213];
         assert_eq!([median, p95, deviations[224]].map(tenths_of_ms), [4, 24, 56]);
     }
 

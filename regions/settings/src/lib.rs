@@ -141,7 +141,7 @@ impl Settings {
     /// Returns the configured latitude and longitude, or else those of the place that the region is named
     /// after.
     pub fn coordinates(&self) -> Option<(f64, f64)> {
-        let place = crate::places::find(self.region.name);
+        let place = places::find(self.region.name);
         self.admin.coordinates.degrees().or(place.map(|place| (place.latitude, place.longitude)))
     }
 

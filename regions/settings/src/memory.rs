@@ -77,7 +77,8 @@ impl Settings {
             self.region.memory_bytes_max = (available / 4 * 3).max(MEMORY_BYTES_MIN);
             origins.0.insert(MEMORY.key, Origin::Derived);
         }
-        let (mut total_bytes, mut excessive) = (0, Vec::new());
+        let mut total_bytes = 0;
+        let mut excessive = Vec::new();
         for Consumer { key, value, share, weight } in self.consumers() {
             if *value > share && origins.0.contains_key(key) {
                 excessive.push(key);

@@ -157,7 +157,8 @@ impl FromStr for OtlpEndpoint {
             return Err(WebTextError);
         }
         let path = if path.len() > 1 { path } else { OTLP_PATH };
-        let (host, path) = (host.to_owned(), path.to_owned());
+        let host = host.to_owned();
+        let path = path.to_owned();
         Ok(Self::Collector { scheme, host, port: port.unwrap_or(default_port), path })
     }
 }

@@ -102,7 +102,8 @@ impl SimulatedApi {
     }
 
     pub(crate) async fn handle(self: Arc<Self>, request: Request) {
-        let (client, number) = (request.client, request.number);
+        let client = request.client;
+        let number = request.number;
         let mut asked = ReplyGuard { events: self.events.clone(), client, number, reply: None };
         let mut context = ClientContext::new(Hop::First, request.session.clone());
         if self.mutant == Some(Mutant::SessionIgnored) {
@@ -128,7 +129,8 @@ impl SimulatedApi {
 
     /// Lets the oracle check a read at once, before it learns of anything later.
     fn observe_read(&self, Found { item, applied }: &Found) {
-        let (shown, vector) = (value_texts(item.value.as_ref()), (**applied).clone());
+        let shown = value_texts(item.value.as_ref());
+        let vector = (**applied).clone();
         self.events.push(ObservedEvent::Read { item: item.id.clone(), shown, vector });
     }
 
@@ -169,8 +171,8 @@ impl SimulatedApi {
                 })
             }
             ClientOperation::Write { writes, returns, named, is_global } => {
-                let (guarantees, identity) =
-                    (Guarantees { is_global, ..guarantees }, named.map(Into::into));
+                let guarantees = Guarantees { is_global, ..guarantees };
+                let identity = named.map(Into::into);
                 self.write(
                     context,
                     by,
@@ -241,7 +243,8 @@ impl SimulatedApi {
                 let is_open = record.outcome == Outcome::Open;
                 is_open == (action != SettleAction::Undo)
             })?;
-        let (element, dot) = (lost.element.cloned(), lost.lost.written.dot);
+        let element = lost.element.cloned();
+        let dot = lost.lost.written.dot;
         Some(Settlement { element, dot, action })
     }
 

@@ -63,14 +63,16 @@ impl Application<'_> {
             return self.leave_conflicts().await;
         }
         if let Some(w) = plan.devices_w {
-            let (devices, editors) = (Devices::new(self, w), Editors::new(self, w));
+            let devices = Devices::new(self, w);
+            let editors = Editors::new(self, w);
             let redis = RedisClients::new(self);
             let all =
                 try_join3(devices.run_and_check(), editors.run_and_check(), redis.run_and_check());
             return all.await.map(drop);
         }
         if let Some(w) = plan.stock_w {
-            let (shop, carts) = (Shop::new(self, w), Carts::new(self, w));
+            let shop = Shop::new(self, w);
+            let carts = Carts::new(self, w);
             return try_join(shop.run_and_check(), carts.run_and_check()).await.map(drop);
         }
         let mut random = Random::new(plan.seed ^ 0xa991_1ca7);
@@ -97,7 +99,8 @@ impl Application<'_> {
 
     /// Makes calls until the world heals.
     async fn client(self, mut region: RegionIndex, seed: u64) -> Result<(), Violation> {
-        let (plan, mut random) = (&self.0.plan, Random::new(seed));
+        let plan = &self.0.plan;
+        let mut random = Random::new(seed);
         while !self.0.is_healed() {
             if random.one_in(plan.moves_one_in) {
                 region = random.index(plan.regions);
@@ -185,9 +188,11 @@ impl Application<'_> {
         region: RegionIndex,
         call: impl AsyncFn(&Region) -> Result<T, RequestError> + Send + Sync + 'static,
     ) -> Answer<T> {
-        let ((sender, answer), call) = (mpsc::channel(), Arc::new(call));
+        let (sender, answer) = mpsc::channel();
+        let call = Arc::new(call);
         let task = RegionTask(Arc::new(move |region| {
-            let (sender, call) = (sender.clone(), Arc::clone(&call));
+            let sender = sender.clone();
+            let call = Arc::clone(&call);
             Box::pin(async move {
                 let result = call(&region).await;
                 // The caller may have given up.
@@ -211,7 +216,8 @@ impl Application<'_> {
         random: &mut Random,
     ) -> Result<(), Violation> {
         let Ok(name) = TableName::new(table) else { unreachable!("a plain name") };
-        let (consistency, schema) = (Consistency::Eventual, Arc::new(schema));
+        let consistency = Consistency::Eventual;
+        let schema = Arc::new(schema);
         let operation = TableOperation::Define(TableShape {
             data_type,
             resolver,

@@ -100,7 +100,8 @@ const SCENARIO_WORLDS_MAX: u64 = 30;
 /// Runs the worlds of `scenario` from the seed `first` on, until one reaches its goal or breaks an invariant.
 /// Also returns what the last world missed.
 pub fn direct(scenario: &'static Scenario, first: u64) -> (CampaignSummary, Option<String>) {
-    let (mut summary, mut missed) = (CampaignSummary::default(), None);
+    let mut summary = CampaignSummary::default();
+    let mut missed = None;
     for seed in (0..SCENARIO_WORLDS_MAX).map(|nth| first.wrapping_add(nth)) {
         let outcome = run(&scenario.plan(seed));
         missed.clone_from(&outcome.missed);

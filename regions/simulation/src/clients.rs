@@ -44,7 +44,8 @@ pub(crate) fn multi_leader_table(
     data_type: DataType,
     resolver: ResolverKind,
 ) -> Option<ClusterCommand> {
-    let (strategy, consistency) = (Strategy::MultiLeader, Consistency::Eventual);
+    let strategy = Strategy::MultiLeader;
+    let consistency = Consistency::Eventual;
     let operation = TableOperation::Define(TableShape {
         data_type,
         resolver,
@@ -252,7 +253,8 @@ impl SessionClient {
         };
         match data_type {
             DataType::Set => {
-                let (added, removed) = (some(), some());
+                let added = some();
+                let removed = some();
                 if random.one_in(5) {
                     let texts: Vec<_> =
                         added.iter().map(|e| e.text().as_str().to_owned()).collect();

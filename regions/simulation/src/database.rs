@@ -92,7 +92,8 @@ impl SimulatedDatabase {
 
     /// Returns the same database for a node that may not take the lease yet.
     pub(crate) fn for_standby(&self) -> Self {
-        let (memory, faults) = (Arc::clone(&self.memory), Arc::clone(&self.faults));
+        let memory = Arc::clone(&self.memory);
+        let faults = Arc::clone(&self.faults);
         Self { memory, faults, refuses_transfers: true.into(), ..*self }
     }
 
@@ -184,7 +185,8 @@ impl Database for SimulatedDatabase {
     }
 
     fn append(&self, fence: Fence<'_>, entries: &[Entry]) -> Result<(), DatabaseError> {
-        let ((holder, key), entries) = (self.own(fence)?, entries.to_vec());
+        let (holder, key) = self.own(fence)?;
+        let entries = entries.to_vec();
         self.write(Box::new(move |memory| {
             memory.append(Fence { holder, journal_key: &key }, &entries)
         }))
@@ -197,7 +199,8 @@ impl Database for SimulatedDatabase {
         revision: u64,
         batch: &Batch,
     ) -> Result<(), DatabaseError> {
-        let ((holder, key), batch) = (self.own(fence)?, batch.clone());
+        let (holder, key) = self.own(fence)?;
+        let batch = batch.clone();
         self.write(Box::new(move |memory| {
             memory.commit(Fence { holder, journal_key: &key }, space, revision, &batch)
         }))
@@ -208,7 +211,8 @@ impl Database for SimulatedDatabase {
     }
 
     fn pin(&self) -> Result<Box<dyn DatabaseReader>, DatabaseError> {
-        let (pinned, faults) = (self.call(|| self.memory.pin())?, Arc::clone(&self.faults));
+        let pinned = self.call(|| self.memory.pin())?;
+        let faults = Arc::clone(&self.faults);
         Ok(Box::new(Pin { pinned, faults, restarts: lock(&self.faults).restarts }))
     }
 }

@@ -59,7 +59,8 @@ impl WorldEnv {
     /// Appends a line to the event log, if that is enabled.
     pub(crate) fn log(&mut self, line: impl FnOnce() -> String) {
         if self.plan.logs_events {
-            let (s, ms) = (self.now_us / 1_000_000, self.now_us / 1_000 % 1_000);
+            let s = self.now_us / 1_000_000;
+            let ms = self.now_us / 1_000 % 1_000;
             self.event_log.push(format!("{s:>6}.{ms:03} {}", line()));
         }
     }

@@ -230,7 +230,8 @@ impl Oracle {
             return Err(Invariant::I6.violated(format!("{dot} is durable before its predecessors")));
         }
         let holders = BTreeSet::from([region]);
-        let (change, has_spread) = (Arc::new(change), is_elsewhere);
+        let change = Arc::new(change);
+        let has_spread = is_elsewhere;
         let bytes = bytes.to_vec();
         stream.push(DurableChange { bytes, change: Arc::clone(&change), holders, has_spread });
         self.memberships.learn(&change)?;

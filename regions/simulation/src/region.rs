@@ -154,11 +154,14 @@ impl SimulatedRegion {
             self.disk.inject(DiskFault::Lie(Lie::SyncData));
         }
         handles.wire.on_process_start(self.index, self.protocols);
-        let (process, seed) = (self.process(), env.random.next_u64());
+        let process = self.process();
+        let seed = env.random.next_u64();
         let on = (&self.hardware, &handles.wire);
         let machine = Machine::new(process, on, &handles.tasks, &env.plan, seed);
-        let (disk, settings) = (self.disk(), settings(env, self.name));
-        let (events, engine) = (handles.events.clone(), Arc::new(SimulatedEngine));
+        let disk = self.disk();
+        let settings = settings(env, self.name);
+        let events = handles.events.clone();
+        let engine = Arc::new(SimulatedEngine);
         let has_texts = env.plan.devices_w.is_some();
         let start: Task<_> = if env.plan.has_database(self.index) {
             let spare = (!seed.is_multiple_of(4) || env.plan.scenario.is_some()).then(|| {
@@ -205,7 +208,9 @@ impl SimulatedRegion {
             self.state = running;
             return false;
         };
-        let (process, events, region) = (self.process(), events.clone(), opened.region.clone());
+        let process = self.process();
+        let events = events.clone();
+        let region = opened.region.clone();
         let stopping = Rc::clone(&machine);
         // Only these worlds have homes to hand over.
         let hands_over = plan.has_strategies;

@@ -31,7 +31,8 @@ fn measure(count: usize) -> Vec<Figure> {
     let mut started = None;
     let heap =
         allocation_counter::measure(|| started.insert(Cluster::start(count, seed())).wait(1_800));
-    let (mut cluster, regions) = (started.unwrap(), count as u64);
+    let mut cluster = started.unwrap();
+    let regions = count as u64;
     let idle = cluster.traffic(|it| it.wait(WINDOW_MS));
 
     let mut spread_ms = 0;

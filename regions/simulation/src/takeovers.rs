@@ -48,7 +48,8 @@ impl Pair {
     fn take_over(&mut self, end: End) {
         let old = self.cluster.regions[0].clone();
         let process = self.cluster.replace_process(0, &WorldPlan::single(1, 1));
-        let (database, settings) = (Arc::clone(&self.database), old.settings().clone());
+        let database = Arc::clone(&self.database);
+        let settings = old.settings().clone();
         let mut started = self.cluster.run_all([(0, async move {
             let node = Node::new(database, Arc::new(SimulatedDisk::new(1)), &settings).unwrap();
             let stop = async {
@@ -59,7 +60,8 @@ impl Pair {
                 process.end();
             };
             let (lease, ()) = join(node.acquire(), stop).await;
-            let (tls, engine) = (Tls::load(&settings).unwrap(), Arc::new(SimulatedEngine));
+            let tls = Tls::load(&settings).unwrap();
+            let engine = Arc::new(SimulatedEngine);
             Region::start_leased(lease.unwrap(), settings, tls, engine).await.unwrap()
         })]);
         self.cluster.regions[0] = started.remove(0);
@@ -91,7 +93,8 @@ fn takeovers_add_no_entry_to_the_vectors() {
 #[test]
 fn a_takeover_after_a_restore_reuses_no_dot_of_a_silent_peer() {
     let mut pair = Pair::start();
-    let (database, earlier) = (Arc::clone(&pair.database), pair.database.copy());
+    let database = Arc::clone(&pair.database);
+    let earlier = pair.database.copy();
     let old = pair.cluster.regions[0].replica();
     pair.cluster.put([0], 2);
     pair.cluster.set_cuts(|from, to| from != to);

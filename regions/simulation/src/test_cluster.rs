@@ -48,7 +48,8 @@ pub(crate) struct Cluster {
 
 /// Returns a network with measured delays. Regions share places once all are taken.
 fn network(count: usize) -> Network {
-    let (matrix, places) = (LatencyMatrix::measured(), choose_places(count));
+    let matrix = LatencyMatrix::measured();
+    let places = choose_places(count);
     let sites = || places.iter().cycle().take(count);
     let delay_us = |from, to| u64::try_from(matrix.one_way(from, to).as_micros()).unwrap().max(100);
     let delays = sites().map(|from| sites().map(|to| delay_us(from, to)).collect());
@@ -86,15 +87,16 @@ impl Cluster {
     ) -> Self {
         let runtime =
             Builder::new_current_thread().enable_time().start_paused(true).build().unwrap();
-        let (entered, tasks) = (runtime.enter(), Rc::new(LocalSet::new()));
+        let entered = runtime.enter();
+        let tasks = Rc::new(LocalSet::new());
         let mut random = Random::new(plan.seed);
         let names: Vec<_> =
             (0..count).map(|nth| RegionId::new(&format!("region-{nth:02}")).unwrap()).collect();
         let wire = Rc::new(Wire::new(network(count), names.clone(), random.next_u64(), None));
         tasks.spawn_local(Rc::clone(&wire).run());
         let machines = (0..count).map(|region| {
-            let (process, hardware) =
-                (ProcessId { region, generation: 0 }, Rc::new(Hardware::new(plan)));
+            let process = ProcessId { region, generation: 0 };
+            let hardware = Rc::new(Hardware::new(plan));
             Machine::new(process, (&hardware, &wire), &tasks, plan, random.next_u64())
         });
         let machines = machines.collect();
@@ -126,8 +128,10 @@ impl Cluster {
 
     /// Gives a region a new process for its next tasks. Returns the old one, which still runs.
     pub(crate) fn replace_process(&mut self, at: RegionIndex, plan: &WorldPlan) -> Rc<Machine> {
-        let (_entered, hardware) = (self.runtime.enter(), Rc::new(Hardware::new(plan)));
-        let (process, seed) = (self.machines[at].process, self.random.next_u64());
+        let _entered = self.runtime.enter();
+        let hardware = Rc::new(Hardware::new(plan));
+        let process = self.machines[at].process;
+        let seed = self.random.next_u64();
         let new = Machine::new(process, (&hardware, &self.wire), &self.tasks, plan, seed);
         core::mem::replace(&mut self.machines[at], new)
     }
@@ -155,7 +159,8 @@ impl Cluster {
             consistency: Consistency::Eventual,
             schema: Arc::default(),
         };
-        let (name, operation) = (TableName::new(name).unwrap(), TableOperation::Define(shape));
+        let name = TableName::new(name).unwrap();
+        let operation = TableOperation::Define(shape);
         let command = TableCommand { name, operation, condition: None, request: None };
         let region = self.regions[0].clone();
         self.run_all([(0, async move {
@@ -204,7 +209,8 @@ impl Cluster {
 
     /// Cuts the links for which `is_cut` holds in either direction, and repairs all others.
     pub(crate) fn set_cuts(&self, is_cut: impl Fn(RegionIndex, RegionIndex) -> bool) {
-        let (_entered, count) = (self.runtime.enter(), self.regions.len());
+        let _entered = self.runtime.enter();
+        let count = self.regions.len();
         for (from, to) in (0..count).flat_map(|from| (0..count).map(move |to| (from, to))) {
             if is_cut(from, to) || is_cut(to, from) {
                 self.wire.with(|state| state.network.cut(from, to));

@@ -121,7 +121,8 @@ pub(crate) fn translate_incoming(
     if protocols == OLDER || frame.len() <= KIND || !has_valid_checksum(&frame) {
         return (frame, None);
     }
-    let (is_newer, has_newer) = (frame[VERSION] == NEWER, has_newer_content(&frame));
+    let is_newer = frame[VERSION] == NEWER;
+    let has_newer = has_newer_content(&frame);
     if !is_earlier(protocols) && (is_newer || has_newer) {
         frame[VERSION] = 1;
         frame[KIND] -= if has_newer { NEWER_KIND_OFFSET } else { 0 };

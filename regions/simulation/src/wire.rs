@@ -86,7 +86,8 @@ impl Wire {
             listening: BTreeMap::new(),
             powered_off: BTreeSet::new(),
         };
-        let (began, state) = (Instant::now(), RefCell::new(state));
+        let began = Instant::now();
+        let state = RefCell::new(state);
         Self { began, state, scheduled: Notify::new(), mutant }
     }
 

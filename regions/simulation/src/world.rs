@@ -377,7 +377,8 @@ impl World {
             self.end_process(region, false);
         }
         self.end_witness(false);
-        let (scenario, step) = (self.env.plan.scenario, self.next_step());
+        let scenario = self.env.plan.scenario;
+        let step = self.next_step();
         let WorldEnv { now_us, violations, mut trace, mut coverage, oracle, event_log, .. } =
             self.env;
         self.handles.wire.with(|state| {

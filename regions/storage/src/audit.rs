@@ -112,8 +112,8 @@ mod tests {
     #[test]
     fn the_format_is_stable_and_a_torn_line_spoils_no_other() {
         let directory = tempfile::tempdir().unwrap();
-        let (disk, path) =
-            (RealDisk::open(directory.path()).unwrap(), directory.path().join("audit/actions"));
+        let disk = RealDisk::open(directory.path()).unwrap();
+        let path = directory.path().join("audit/actions");
         assert_eq!(times(&disk, u64::MAX, 9), [0; 0]);
         append(&disk, AuditKind::Action, &[entry(7, "t")]).unwrap();
         let line = r#"{"at_us":7,"who":"a\n\"b","action":"login","target":"t","outcome":"ok"}"#;

@@ -148,9 +148,11 @@ fn copy_items(
 ) -> Result<(), BackupWriteError> {
     let mut tables: Vec<_> = view.catalog().iter().collect();
     tables.sort_unstable_by_key(|definition| definition.id);
-    let (mut rows, mut bytes) = (Vec::<BulkRow>::new(), 0);
+    let mut rows = Vec::<BulkRow>::new();
+    let mut bytes = 0;
     for definition in tables {
-        let (table, collects) = (definition.id, definition.collects_tombstones());
+        let table = definition.id;
+        let collects = definition.collects_tombstones();
         for entry in view.uncollected(&table)? {
             let (key, item) = entry?;
             digester.add(&key, &item);
@@ -190,7 +192,8 @@ fn copy_void_writes(
     state: &StateDatabase,
     check_cancelled: &dyn Fn() -> Result<(), BackupWriteError>,
 ) -> Result<(), BackupWriteError> {
-    let (mut chunk, mut bytes) = (Vec::new(), 0);
+    let mut chunk = Vec::new();
+    let mut bytes = 0;
     for table in view.catalog().iter() {
         for void in view.void_writes(&table.id)? {
             let void = void?;

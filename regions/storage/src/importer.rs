@@ -81,7 +81,8 @@ impl StateImporter<'_> {
         items: Vec<(Key, Arc<ItemState>)>,
         authority: &MergeAuthority,
     ) -> Result<Repaired, StateImportError> {
-        let (mut repaired, mut states) = (Repaired::default(), Vec::new());
+        let mut repaired = Repaired::default();
+        let mut states = Vec::new();
         for (key, theirs) in items {
             let item = ItemKey { table, key };
             let ours = self.overlay.latest(&item)?;
@@ -269,7 +270,8 @@ mod tests {
         let mut region = TestStore::new(NEVER_SEALS);
         let named = |name: &str| RegionId::new(name).unwrap();
         let address = || MemberAddress::new("x:1").unwrap();
-        let (mut list, mut heads) = (Membership::founding([(named("a"), address())]), Vec::new());
+        let mut list = Membership::founding([(named("a"), address())]);
+        let mut heads = Vec::new();
         for (seq, name) in (1..).zip(["here", "b"]) {
             let by = region.leader.replica();
             let command = MemberCommand::Add { region: named(name), address: address() };

@@ -80,7 +80,9 @@ mod tests {
 
     /// Follows the journal to its last frame. Returns the numbers of frames read and missed.
     fn follow(reader: &JournalReader, synced: &mpsc::Receiver<()>) -> (u64, u64) {
-        let (mut position, mut next, mut read) = (reader.first(), 0, 0);
+        let mut position = reader.first();
+        let mut next = 0;
+        let mut read = 0;
         while next < FRAMES {
             match reader.read_at(position) {
                 Ok(Some(frame)) => {

@@ -91,7 +91,8 @@ mod tests {
     use super::*;
 
     fn selected(range: &KeyRange) -> Vec<&'static str> {
-        let (all, range) = (["a", "b", "b\0", "ba", "bc", "b\u{10ffff}", "c"], range.bytes());
+        let all = ["a", "b", "b\0", "ba", "bc", "b\u{10ffff}", "c"];
+        let range = range.bytes();
         range.order(all.into_iter()).filter(|key| range.contains(key.as_bytes())).collect()
     }
 

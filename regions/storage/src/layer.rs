@@ -286,7 +286,8 @@ mod tests {
     #[test]
     fn a_reader_sees_the_newest_state_not_after_its_commit() {
         let layer = Layer::default();
-        let (old, new) = (state(), state());
+        let old = state();
+        let new = state();
         layer.insert(b"k", 3, old.clone(), 0);
         layer.insert(b"k", 5, new.clone(), 0);
         assert!(layer.get(b"k", 2).is_none());

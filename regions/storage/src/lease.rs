@@ -132,7 +132,8 @@ impl Lease {
             failure: None,
             ended_by: None,
         };
-        let (status, renewed) = (Mutex::new(status), Condvar::new());
+        let status = Mutex::new(status);
+        let renewed = Condvar::new();
         Self { database, directory, holder: record.holder, options, status, renewed }
     }
 
@@ -158,7 +159,8 @@ impl Lease {
 
     /// Succeeds if no other node can have taken over yet. Call it after reading what an answer rests on.
     pub fn check(&self) -> Result<(), DatabaseError> {
-        let (mut status, now) = (self.status(), (self.options.now)());
+        let mut status = self.status();
+        let now = (self.options.now)();
         if let Some(cause) = &status.ended_by {
             return Err(cause.clone());
         }
@@ -180,7 +182,8 @@ impl Lease {
 
     /// Makes one attempt to renew the lease. Only one thread may do so.
     pub fn renew(&self) -> Result<(), DatabaseError> {
-        let (incarnation, journal_key) = (self.incarnation(), self.journal_key()?);
+        let incarnation = self.incarnation();
+        let journal_key = self.journal_key()?;
         let (revision, since) = {
             let mut status = self.status();
             (status.revision + 1, *status.renewing_since.get_or_insert_with(self.options.now))
@@ -277,7 +280,8 @@ impl Lease {
     }
 
     fn retry<T>(&self, call: impl Fn(u32) -> Result<T, DatabaseError>) -> Result<T, DatabaseError> {
-        let (mut attempt, mut pause) = (1, FIRST_PAUSE);
+        let mut attempt = 1;
+        let mut pause = FIRST_PAUSE;
         loop {
             match call(attempt) {
                 Err(DatabaseError::Unavailable(cause))

@@ -141,7 +141,8 @@ impl LogReader {
         }
         // Sequences only grow, so binary-search for the last segment that starts early enough.
         let segments = self.journal.segments();
-        let (mut early, mut late) = (0, segments.len());
+        let mut early = 0;
+        let mut late = segments.len();
         let mut found = None;
         while early < late {
             let middle = early.midpoint(late);

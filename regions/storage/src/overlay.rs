@@ -350,9 +350,11 @@ impl Overlay {
         let commit = self.commit;
         self.commit += 1;
         let payload = frame.finish()?;
-        let (layer, replaced) = (Arc::clone(&self.active), core::mem::take(&mut self.replaced));
+        let layer = Arc::clone(&self.active);
+        let replaced = core::mem::take(&mut self.replaced);
         self.seal_if_due();
-        let (catalog, exceptions) = (Arc::clone(catalog), Arc::clone(&self.exceptions));
+        let catalog = Arc::clone(catalog);
+        let exceptions = Arc::clone(&self.exceptions);
         Ok(Some(CommitGroup {
             commit,
             payload,

@@ -95,12 +95,13 @@ mod tests {
     use super::*;
 
     fn set_of(members: u16) -> Arc<ItemState> {
-        let (mut draft, mut state) = (Draft::default(), ItemState::new(DataType::Redis));
+        let mut draft = Draft::default();
+        let mut state = ItemState::new(DataType::Redis);
         for member in 0..members {
             draft.insert(Kind::Set, member.to_be_bytes().into(), Arc::default());
         }
-        let (author, operation) =
-            (crate::test_store::replica("a"), draft.into_operation().unwrap());
+        let author = crate::test_store::replica("a");
+        let operation = draft.into_operation().unwrap();
         let delta = ResolverKind::Merge.resolver().operate(
             &state,
             author,

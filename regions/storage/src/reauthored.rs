@@ -150,7 +150,8 @@ mod tests {
         let directory = tempfile::tempdir().unwrap();
         let disk = RealDisk::open(directory.path()).unwrap();
         assert!(ReauthoredReader::open(&disk).unwrap().is_none());
-        let (mut writer, mut all) = (ReauthoredWriter::create(&disk).unwrap(), Vec::new());
+        let mut writer = ReauthoredWriter::create(&disk).unwrap();
+        let mut all = Vec::new();
         let first = region.reader.each_change(|retained| {
             let origin = retained.sealed.change.dot.replica;
             writer.add(origin, retained.before, Arc::clone(&retained.sealed.bytes))?;
@@ -159,7 +160,8 @@ mod tests {
         });
         assert_eq!((first.unwrap().iter().count(), all.len()), (0, 8));
         writer.end(&disk).unwrap();
-        let (mut file, mut read) = (ReauthoredReader::open(&disk).unwrap().unwrap(), Vec::new());
+        let mut file = ReauthoredReader::open(&disk).unwrap().unwrap();
+        let mut read = Vec::new();
         let mut batches = 0;
         while let Some(batch) = file.read_batch().unwrap() {
             batches += 1;

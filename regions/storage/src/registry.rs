@@ -96,7 +96,8 @@ impl Registry {
     /// Returns the live nodes by name, and removes the other entries.
     pub fn read(&mut self, now: Instant) -> Result<Vec<NodeRecord>, DatabaseError> {
         // After a failure every wait begins again, because the others could not write either.
-        let (before, mut live) = (core::mem::take(&mut self.seen), Vec::new());
+        let before = core::mem::take(&mut self.seen);
+        let mut live = Vec::new();
         let all = Selection::Range {
             start: &[FORMAT],
             end: &[FORMAT + 1],
@@ -138,7 +139,8 @@ mod tests {
 
     #[test]
     fn an_entry_has_the_documented_format() {
-        let ([mut registry], now) = (registries(), Instant::now());
+        let [mut registry] = registries();
+        let now = Instant::now();
         registry.announce(node("a"), now).unwrap();
         assert_eq!(registry.read(now).unwrap(), [node("a")]);
         let value = br#"{"count":0,"ttl_ms":4000,"node":{"name":"a","id":0,"relay_key":0,"pid":0,"version":"","api":"h:1","admin":"","replication":"","certificate":null,"serves_reads":false}}"#;
@@ -147,7 +149,8 @@ mod tests {
 
     #[test]
     fn a_silent_node_is_removed_and_may_return() {
-        let ([mut a, mut b], began) = (registries(), Instant::now());
+        let [mut a, mut b] = registries();
+        let began = Instant::now();
         b.announce(node("b"), began).unwrap();
         let counts = [0, 1, 2].map(|nth| {
             a.announce(node("a"), began + nth * LEASE).unwrap();
@@ -161,7 +164,8 @@ mod tests {
 
     #[test]
     fn only_the_first_nodes_are_read() {
-        let ([mut registry], now) = (registries(), Instant::now());
+        let [mut registry] = registries();
+        let now = Instant::now();
         for nth in 0..=NODES_MAX {
             registry.announce(node(&nth.to_string()), now).unwrap();
         }

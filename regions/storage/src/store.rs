@@ -174,7 +174,8 @@ impl Store {
         }
         let marker = RunMarker::create(&disk).map_err(StorageError::Disk)?;
         let is_marked = marker.is_marked();
-        let (state, compactor) = (Arc::new(state.with_run_marker(marker)), Compactor::new(waiting));
+        let state = Arc::new(state.with_run_marker(marker));
+        let compactor = Compactor::new(waiting);
         compactor.remove_copy()?;
         let file = Box::new(StateFile::new(&state, compactor, options.runs_max));
         let replayed = catch_damage(|| Replay::from_checkpoint(file, &reader, options, overflow));

@@ -163,7 +163,8 @@ impl TestStore {
 
     pub(crate) fn define(&mut self, name: &str, data_type: DataType) -> TableId {
         let resolver = ResolverKind::for_type(data_type)[0];
-        let (strategy, consistency) = (Strategy::MultiLeader, Consistency::Eventual);
+        let strategy = Strategy::MultiLeader;
+        let consistency = Consistency::Eventual;
         let shape =
             TableShape { data_type, resolver, strategy, consistency, schema: Arc::default() };
         let change = self.leader.define(1, &TableName::new(name).unwrap(), &shape);
@@ -226,7 +227,8 @@ impl TestStore {
         let command = command.into();
         let state = self.overlay.latest(&command.items[0].item).unwrap();
         let decided = self.leader.decide(self.now_ms, command, &[state.as_deref()]).unwrap();
-        let (states, change) = (decided.states(), decided.change);
+        let states = decided.states();
+        let change = decided.change;
         self.stage(change, states.into_iter().next())
     }
 

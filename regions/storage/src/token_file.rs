@@ -56,7 +56,8 @@ pub fn write(disk: &dyn Disk, file: &TokenFile) -> Result<(), StorageError> {
 /// which the region removes once it has stored the token.
 pub fn add_pending(directory: &Path, token: Token) -> Result<PathBuf, StorageError> {
     let name = format!("{PENDING_PREFIX}{}", token.id);
-    let (path, partial) = (directory.join(&name), directory.join(format!(".{name}")));
+    let path = directory.join(&name);
+    let partial = directory.join(format!(".{name}"));
     let bytes = TokenFile { is_outdated: false, tokens: vec![token] }.encode()?;
     let write = || {
         let mut file = File::create_new(&partial)?;

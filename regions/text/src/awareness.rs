@@ -20,9 +20,12 @@ pub struct AwarenessState<'a> {
 impl<'a> AwarenessState<'a> {
     /// Decodes and validates a message's payload.
     pub fn decode(bytes: &'a [u8]) -> Result<Vec<Self>, InvalidUpdate> {
-        let (mut reader, mut states) = (Reader(bytes), Vec::new());
+        let mut reader = Reader(bytes);
+        let mut states = Vec::new();
         for _ in 0..reader.integer()? {
-            let (client, clock, json) = (reader.integer()?, reader.integer()?, reader.string()?);
+            let client = reader.integer()?;
+            let clock = reader.integer()?;
+            let json = reader.string()?;
             if !is_json(json) {
                 return Err(InvalidUpdate::Json);
             }

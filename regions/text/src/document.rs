@@ -39,7 +39,8 @@ impl Document {
             cleanup_formatting: false,
             ..Options::with_guid_and_client_id(ROOT.into(), client)
         });
-        let (text, outline) = (doc.get_or_insert_text(ROOT), Outline::default());
+        let text = doc.get_or_insert_text(ROOT);
+        let outline = Outline::default();
         let mut document = Self { doc, text, outline, pending: Vec::new(), editor: None };
         document.apply(updates).map(|()| document)
     }
@@ -62,8 +63,10 @@ impl Document {
 
     /// Adds the waiting insertions and deletions to the encoding of all others.
     fn with_pending(&self, applied: Vec<u8>) -> Result<Vec<u8>, TextError> {
-        let (known, mut parts) = (self.outline.state_vector(), vec![applied]);
-        let (mut inserted, mut deleted) = (IdSet::new(), IdSet::new());
+        let known = self.outline.state_vector();
+        let mut parts = vec![applied];
+        let mut inserted = IdSet::new();
+        let mut deleted = IdSet::new();
         for bytes in &self.pending {
             let update = decode(bytes)?;
             inserted.merge_with(update.insertions(true));

@@ -31,7 +31,9 @@ struct Splice {
 
 impl Editor {
     pub(crate) fn new(text: &TextRef, transaction: &TransactionMut<'_>) -> Self {
-        let (mut length, mut pairs, mut embeds) = (0, Vec::new(), Vec::new());
+        let mut length = 0;
+        let mut pairs = Vec::new();
+        let mut embeds = Vec::new();
         for chunk in text.diff(transaction, YChange::identity) {
             if let Out::Any(Any::String(string)) = chunk.insert {
                 pairs.extend(pairs_in(&string, length));
@@ -96,7 +98,8 @@ impl Editor {
     }
 
     fn splice(&mut self, transaction: &mut TransactionMut<'_>, at: u32, count: u32, string: &str) {
-        let (end, added) = (at + count, units(string));
+        let end = at + count;
+        let added = units(string);
         if count == 0 && added == 0 {
             return;
         }

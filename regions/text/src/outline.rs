@@ -57,7 +57,8 @@ pub fn merge(updates: &[&[u8]]) -> Vec<u8> {
 impl Outline {
     /// Decodes an editor's state vector, to find what that editor lacks. It names no deletions and no parents.
     pub fn from_state_vector(bytes: &[u8]) -> Result<Self, InvalidUpdate> {
-        let (mut reader, mut outline) = (Reader(bytes), Self::default());
+        let mut reader = Reader(bytes);
+        let mut outline = Self::default();
         for _ in 0..reader.integer()? {
             let Id { client, clock } = Id::read(&mut reader)?;
             if let Some(clock) = clock.checked_sub(1) {

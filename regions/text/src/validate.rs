@@ -74,10 +74,12 @@ pub(crate) fn read_update<'a>(
     mut on_block: impl FnMut(&Block<'a>),
     mut on_deleted: impl FnMut(u64, Range<u64>),
 ) -> Result<(), InvalidUpdate> {
-    let (mut reader, mut clients) = (Reader(update), BTreeSet::new());
+    let mut reader = Reader(update);
+    let mut clients = BTreeSet::new();
     for _ in 0..reader.integer()? {
         let count = reader.integer()?;
-        let (mut id, mut has_block) = (Id::read(&mut reader)?, false);
+        let mut id = Id::read(&mut reader)?;
+        let mut has_block = false;
         require(clients.insert(id.client), InvalidUpdate::Unordered)?;
         for at in 0..count {
             let block = Block::read(&mut reader, id)?;
@@ -92,7 +94,8 @@ pub(crate) fn read_update<'a>(
     }
     clients.clear();
     for _ in 0..reader.integer()? {
-        let (client, mut end) = (reader.integer()?, 0);
+        let client = reader.integer()?;
+        let mut end = 0;
         require(clients.insert(client), InvalidUpdate::Unordered)?;
         for _ in 0..reader.integer()? {
             let start = reader.integer()?;

@@ -61,7 +61,8 @@ fn edited(text: &str, edit: &TextEdit) -> Option<String> {
 /// Returns a document with "ab", an embedded object and "cd", and with a map.
 fn rich() -> Vec<u8> {
     let doc = Doc::with_client_id(9);
-    let (text, map) = (doc.get_or_insert_text("text"), doc.get_or_insert_map("meta"));
+    let text = doc.get_or_insert_text("text");
+    let map = doc.get_or_insert_map("meta");
     let mut transaction = doc.transact_mut();
     text.insert(&mut transaction, 0, "abcd");
     text.insert_embed(&mut transaction, 2, true);
@@ -73,7 +74,8 @@ proptest! {
     #[test]
     fn edits_act_as_on_a_plain_string(batches in vec(vec(edit(), 1..12), 1..5), is_rich: bool) {
         let mut updates = vec![if is_rich { rich() } else { put(&[], 9, "abcd") }];
-        let (mut document, mut expected) = (load(&[&updates[0]], 1), "abcd".to_owned());
+        let mut document = load(&[&updates[0]], 1);
+        let mut expected = "abcd".to_owned();
         for edits in batches {
             let made = document.edit(&edits.iter().collect::<Vec<_>>()).unwrap();
             for (edit, result) in edits.iter().zip(made.results) {
@@ -93,7 +95,9 @@ proptest! {
         steps in vec((0..3_usize, edit(), any::<bool>(), any::<bool>()), 1..20),
     ) {
         let mut documents = [1, 2, 3].map(|client| load(&[], client));
-        let (mut all, mut merged, mut late) = (Vec::new(), vec![0, 0], Vec::new());
+        let mut all = Vec::new();
+        let mut merged = vec![0, 0];
+        let mut late = Vec::new();
         for (author, edit, pulls, is_late) in steps {
             if pulls {
                 documents[author].apply(&all.iter().map(Vec::as_slice).collect::<Vec<_>>()).unwrap();
@@ -122,7 +126,8 @@ fn compaction_keeps_other_types_and_drops_deleted_content() {
     let merged = Yrs.compact(&state(&[&rich(), &long, &short])).unwrap();
     assert!(merged.len() < 100, "{}", merged.len());
     let doc = Doc::new();
-    let (text, map) = (doc.get_or_insert_text("text"), doc.get_or_insert_map("meta"));
+    let text = doc.get_or_insert_text("text");
+    let map = doc.get_or_insert_map("meta");
     let mut transaction = doc.transact_mut();
     transaction.apply_update(Update::decode_v1(&merged).unwrap()).unwrap();
     assert_eq!((text.len(&transaction), map.get(&transaction, "title")), (4, Some("Plan".into())));

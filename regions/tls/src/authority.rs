@@ -107,7 +107,8 @@ impl Authority {
     /// Opens the authority that [`Self::create`] made in `directory`.
     pub fn open(directory: &Path) -> Result<Self, TlsError> {
         let files = Self::files(directory);
-        let (own, key_file) = (PemFile::read(&files.certificate)?, PemFile::read(&files.key)?);
+        let own = PemFile::read(&files.certificate)?;
+        let key_file = PemFile::read(&files.key)?;
         let key = KeyPair::try_from(&key_file.key()?);
         let key = key.map_err(|_| key_file.malformed("private key"))?;
         let public = key.der_bytes();

@@ -129,19 +129,23 @@ impl PeerCredentials {
         own_file: &PemFile,
         key: &PemFile,
     ) -> Result<Self, TlsError> {
-        let (own, own_path) = (certified_key(own_file, key)?, own_file.path.clone());
-        let (cluster, region) = (settings.cluster.id.as_str(), settings.region.name);
+        let own = certified_key(own_file, key)?;
+        let own_path = own_file.path.clone();
+        let cluster = settings.cluster.id.as_str();
+        let region = settings.region.name;
         if let Err(HandshakeError::WrongName { expected, found }) =
             certificate::region(own.end_entity_cert()?, cluster, Some(region))
         {
             return Err(TlsError::WrongName { path: own_path, expected, found });
         }
-        let (mut roots, provider) = (RootCertStore::empty(), provider());
+        let mut roots = RootCertStore::empty();
+        let provider = provider();
         let malformed = || authorities.malformed("certificate");
         for authority in authorities.certificates()? {
             roots.add(authority).map_err(|_| malformed())?;
         }
-        let (roots, algorithms) = (Arc::new(roots), provider.signature_verification_algorithms);
+        let roots = Arc::new(roots);
+        let algorithms = provider.signature_verification_algorithms;
         let listeners = Arc::new(ListenerVerifier {
             trust: Trust::Authorities(Arc::clone(&roots)),
             algorithms,
@@ -162,7 +166,8 @@ impl PeerCredentials {
             .with_cert_resolver(resolver());
         // A resumed session would skip the check of certificates.
         (dialler.resumption, listener.send_tls13_tickets) = (Resumption::disabled(), 0);
-        let (dialler, listener) = (Arc::new(dialler), Arc::new(listener));
+        let dialler = Arc::new(dialler);
+        let listener = Arc::new(listener);
         Ok(Self { dialler, listener, listeners, diallers, own, own_path })
     }
 

@@ -79,7 +79,8 @@ impl Tls {
         stream: TcpStream,
         wait: Duration,
     ) -> Result<Accepted<Box<TlsStream>>, HandshakeError> {
-        let (credentials, address) = (self.0.credentials.load_full(), stream.peer_addr().ok());
+        let credentials = self.0.credentials.load_full();
+        let address = stream.peer_addr().ok();
         let is_on = credentials.settings.tls.mode(listener) != TlsMode::Off;
         let config = credentials.https.clone().filter(|_| is_on);
         let accepted = timeout(wait, accept(config.map(TlsAcceptor::from), stream)).await;
@@ -93,7 +94,8 @@ impl Tls {
         stream: TcpStream,
         deadline: Instant,
     ) -> Result<Accepted<PeerStream>, HandshakeError> {
-        let (credentials, address) = (self.0.credentials.load_full(), stream.peer_addr().ok());
+        let credentials = self.0.credentials.load_full();
+        let address = stream.peer_addr().ok();
         let acceptor = credentials.peers.as_ref().map(|peers| Arc::clone(&peers.listener).into());
         let accepted = timeout_at(deadline, async {
             Ok(match accept(acceptor, stream).await? {
@@ -113,7 +115,8 @@ impl Tls {
         stream: TcpStream,
         peer: RegionId,
     ) -> Result<PeerStream, HandshakeError> {
-        let (credentials, address) = (self.0.credentials.load_full(), stream.peer_addr()?);
+        let credentials = self.0.credentials.load_full();
+        let address = stream.peer_addr()?;
         let peers = credentials.peers.as_ref().ok_or(HandshakeError::Closed)?;
         let connector = TlsConnector::from(Arc::clone(&peers.dialler));
         let connected = connector.connect(ServerName::from(address.ip()), stream).await;
@@ -186,7 +189,8 @@ impl Tls {
         peer: Option<(Side, &TlsStream)>,
         mut reloads: watch::Receiver<()>,
     ) -> impl Future<Output = HandshakeError> + use<> {
-        let (tls, peer) = (self.clone(), peer.map(|(side, stream)| (side, chain(stream).to_vec())));
+        let tls = self.clone();
+        let peer = peer.map(|(side, stream)| (side, chain(stream).to_vec()));
         let check = move |credentials: &Credentials| match (&credentials.peers, &peer) {
             (Some(peers), Some((side, chain))) => peers.verify(*side, chain),
             _ if credentials.settings.tls.replication == TlsMode::Required => {

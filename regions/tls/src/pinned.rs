@@ -25,7 +25,8 @@ impl Tls {
 
 /// Performs a handshake with an HTTPS listener, whose certificate must have `fingerprint`.
 pub async fn connect_pinned(stream: TcpStream, fingerprint: String) -> io::Result<Box<TlsStream>> {
-    let (provider, name) = (provider(), ServerName::from(stream.peer_addr()?.ip()));
+    let provider = provider();
+    let name = ServerName::from(stream.peer_addr()?.ip());
     let verifier = ListenerVerifier {
         trust: Trust::Fingerprint(fingerprint),
         algorithms: provider.signature_verification_algorithms,

@@ -71,7 +71,8 @@ impl Tls {
     }
 
     fn replace(&self, settings: Settings) -> Result<bool, TlsError> {
-        let (files, current) = (Files::read(&settings.tls)?, self.0.credentials.load_full());
+        let files = Files::read(&settings.tls)?;
+        let current = self.0.credentials.load_full();
         if files == current.files && settings.tls == current.settings.tls {
             return Ok(false);
         }
@@ -130,7 +131,8 @@ impl Tls {
     pub fn record(&self, listener: Listener, address: Option<SocketAddr>, error: &HandshakeError) {
         let Some(refusal) = error.refusal() else { return };
         if let Some(total) = self.0.refusals[listener as usize][refusal as usize].count() {
-            let (listener, reason) = (listener.name(), refusal.name());
+            let listener = listener.name();
+            let reason = refusal.name();
             let address = address.map(tracing::field::display);
             tracing::warn!(listener, address, reason, %error, total, "refused a connection");
         }

@@ -42,7 +42,8 @@ impl ListenerVerifier {
                 return Err(Error::General("the certificate is not the announced one".to_owned()));
             }
         };
-        let (own, algorithms) = (ParsedCertificate::try_from(own)?, self.algorithms.all);
+        let own = ParsedCertificate::try_from(own)?;
+        let algorithms = self.algorithms.all;
         verify_server_cert_signed_by_trust_anchor(&own, roots, intermediates, now, algorithms)
     }
 }

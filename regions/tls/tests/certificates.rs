@@ -54,7 +54,8 @@ async fn sockets() -> (TcpStream, TcpStream) {
 
 /// Returns the regions that the dialler and the listener each find at the other end.
 async fn meet(dialler: &Tls, expected: &str, listener: &Tls) -> Result<[RegionId; 2], String> {
-    let ((near, far), deadline) = (sockets().await, Instant::now() + Duration::from_secs(30));
+    let (near, far) = sockets().await;
+    let deadline = Instant::now() + Duration::from_secs(30);
     match tokio::join!(dialler.connect(near, id(expected)), listener.accept_peer(far, deadline)) {
         (Ok(near), Ok(Accepted::Tls(far))) => Ok([near.region, far.region]),
         (Err(error), _) | (_, Err(error)) => Err(error.to_string()),
@@ -71,7 +72,8 @@ fn outside(usages: &[ExtendedKeyUsagePurpose]) -> TempDir {
         params
     };
     let authority = |name| named(name, IsCa::Ca(BasicConstraints::Unconstrained));
-    let (directory, key) = (tempdir().unwrap(), || KeyPair::generate().unwrap());
+    let directory = tempdir().unwrap();
+    let key = || KeyPair::generate().unwrap();
     let root = CertifiedIssuer::self_signed(authority("root"), key()).unwrap();
     let mut params = authority("intermediate");
     params.not_after = Validity::days(5).until.into();
@@ -79,7 +81,8 @@ fn outside(usages: &[ExtendedKeyUsagePurpose]) -> TempDir {
     let write = |file: String, text| fs::write(directory.path().join(file), text).unwrap();
     write("ca.pem".to_owned(), root.pem());
     for region in ["a", "b"] {
-        let (mut params, key) = (named(region, IsCa::NoCa), key());
+        let mut params = named(region, IsCa::NoCa);
+        let key = key();
         let uri = format!("tombolo://tombolo/{region}");
         params.subject_alt_names = vec![SanType::URI(uri.try_into().unwrap())];
         params.extended_key_usages = usages.to_vec();
@@ -94,7 +97,8 @@ fn outside(usages: &[ExtendedKeyUsagePurpose]) -> TempDir {
 async fn an_outside_authority_may_sign_through_an_intermediate_one() {
     let directory =
         outside(&[ExtendedKeyUsagePurpose::ServerAuth, ExtendedKeyUsagePurpose::ClientAuth]);
-    let (a, b) = (load(&directory, "a"), load(&directory, "b"));
+    let a = load(&directory, "a");
+    let b = load(&directory, "b");
     assert_eq!(meet(&a, "b", &b).await, Ok([id("b"), id("a")]));
     // The intermediate certificate ends first.
     assert_eq!(format!("{:.0}", a.expiries()[0].days_left()), "5");
@@ -113,14 +117,16 @@ fn a_certificate_of_the_own_authority_is_due_60_days_ahead_unless_it_is_issued_d
 #[tokio::test]
 async fn a_certificate_for_servers_only_cannot_dial() {
     let directory = outside(&[ExtendedKeyUsagePurpose::ServerAuth]);
-    let (a, b) = (load(&directory, "a"), load(&directory, "b"));
+    let a = load(&directory, "a");
+    let b = load(&directory, "b");
     assert!(meet(&a, "b", &b).await.is_err());
     assert_eq!(b.refusals(Listener::Replication, Refusal::Untrusted), 1);
 }
 
 #[tokio::test]
 async fn a_dialler_refuses_another_region_and_another_authority() {
-    let (own, other) = (issued(), issued());
+    let own = issued();
+    let other = issued();
     let a = load(&own, "a");
     assert_eq!(
         meet(&a, "c", &load(&own, "b")).await.unwrap_err(),
@@ -136,7 +142,8 @@ async fn a_dialler_refuses_another_region_and_another_authority() {
 
 #[tokio::test]
 async fn a_listener_without_tls_reads_the_first_record_as_an_impossible_frame() {
-    let (a, (near, mut far)) = (load(&issued(), "a"), sockets().await);
+    let a = load(&issued(), "a");
+    let (near, mut far) = sockets().await;
     let length = async move { far.read_u32_le().await.unwrap() };
     let (dialled, length) = tokio::join!(a.connect(near, id("b")), length);
     assert!(length >= 1 << 24, "{length}");
@@ -145,8 +152,10 @@ async fn a_listener_without_tls_reads_the_first_record_as_an_impossible_frame() 
 
 #[tokio::test]
 async fn a_refused_reload_keeps_the_former_files() {
-    let (own, other) = (issued(), issued());
-    let (a, b) = (load(&own, "a"), load(&own, "b"));
+    let own = issued();
+    let other = issued();
+    let a = load(&own, "a");
+    let b = load(&own, "b");
     let copy = |from: PathBuf, to: &str| fs::copy(from, own.path().join(to)).unwrap();
     let refused = async |reason: &str| {
         let error = a.reload(None).unwrap_err().to_string();
@@ -161,8 +170,10 @@ async fn a_refused_reload_keeps_the_former_files() {
     copy(own.path().join("b.key"), "a.key");
     copy(own.path().join("b.pem"), "a.pem");
     refused("must have the URI name tombolo://tombolo/a").await;
-    let (authority, now) = (Authority::open(own.path()).unwrap(), SystemTime::now());
-    let (valid, hour) = (Validity::days(9), Duration::from_hours(1));
+    let authority = Authority::open(own.path()).unwrap();
+    let now = SystemTime::now();
+    let valid = Validity::days(9);
+    let hour = Duration::from_hours(1);
     authority.issue(id("a"), &[], Validity { until: now - hour, ..valid }).unwrap();
     refused("the certificate has expired").await;
     authority.issue(id("a"), &[], Validity { from: now + hour, ..valid }).unwrap();
@@ -183,7 +194,8 @@ fn the_error_for_a_bad_file_names_it_and_quotes_nothing() {
         ("a.pem", "certificate", read("a.key")),
         ("a.key", "unencrypted private key", read("a.pem")),
     ] {
-        let (path, good) = (directory.path().join(file), read(file));
+        let path = directory.path().join(file);
+        let good = read(file);
         for bad in ["", "text", not_der, &good[..good.len() / 2], &other_kind] {
             fs::write(&path, bad).unwrap();
             assert_eq!(

@@ -89,6 +89,7 @@ fn report(
 ) -> std::io::Result<()> {
     let beyond = |time: Duration| (time.as_secs_f64() - 2.0 * delay.as_secs_f64()) * 1e3;
     let mean = times.iter().map(|time| beyond(*time)).sum::<f64>() / f64::from(ROUNDS);
-    let (p50, p99) = (beyond(times[times.len() / 2]), beyond(times[times.len() * 99 / 100]));
+    let p50 = beyond(times[times.len() / 2]);
+    let p99 = beyond(times[times.len() * 99 / 100]);
     writeln!(out, "{name:<52} {mean:>8.3} {p50:>6.3} {p99:>6.3}")
 }

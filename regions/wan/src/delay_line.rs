@@ -163,7 +163,9 @@ mod tests {
             shape.bandwidth_bytes_per_s = bandwidth.and_then(NonZeroU64::new);
             let start = Instant::now();
             let mut line = DelayLine::new(shape, seed);
-            let (mut now, mut last, mut total) = (start, start, 0);
+            let mut now = start;
+            let mut last = start;
+            let mut total = 0;
             for (gap_us, bytes) in pieces {
                 now += Duration::from_micros(gap_us);
                 total += bytes;

@@ -102,7 +102,8 @@ impl WanLink {
             tracing::debug!(%error, "the client has already disconnected");
             return;
         }
-        let (link, timers) = (Arc::clone(self), Arc::clone(timers));
+        let link = Arc::clone(self);
+        let timers = Arc::clone(timers);
         let severed = link.severed.subscribe();
         tokio::spawn(async move {
             connection::relay(client, &link, severed, &timers).await;

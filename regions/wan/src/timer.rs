@@ -72,7 +72,8 @@ impl TimerQueue {
         while let Ok(mut ready) = self.alarm.readable().await {
             // Each expiry is a new event, so the alarm needs no read.
             ready.clear_ready();
-            let (mut entries, now) = (self.lock(), Instant::now());
+            let mut entries = self.lock();
+            let now = Instant::now();
             while let Some(entry) = entries.wakers.first_entry() {
                 if entry.key().0 > now {
                     self.set_alarm(entry.key().0);
@@ -164,7 +165,8 @@ mod tests {
     #[tokio::test]
     async fn timers_fire_in_deadline_order() {
         let timers = TimerQueue::start().unwrap();
-        let (start, (sender, fired)) = (Instant::now(), mpsc::channel());
+        let start = Instant::now();
+        let (sender, fired) = mpsc::channel();
         // All are set under one lock, so a stall cannot change their order.
         let entries = [60, 5, 30, 0].into_iter().zip(0..).map(|(millis, number)| {
             ((start + MS * millis, number), Waker::from(Arc::new(Numbered(millis, sender.clone()))))

@@ -106,7 +106,8 @@ impl Access {
         if let Some(audit) = &mut request.audit {
             audit.identify(&principal);
         }
-        let (connection, table) = (request.connection(), request.route.filter(|it| it.has_table()));
+        let connection = request.connection();
+        let table = request.route.filter(|it| it.has_table());
         // A name that cannot be decoded is no table's, and the handler says so.
         let table = table.and_then(|_| request.name().ok());
         let principal = request.context.principal.insert(principal);

@@ -132,7 +132,8 @@ impl<'a> ApiRequest<'a> {
     pub(crate) fn refuse(&self, problem: &Problem, cx: &ApiContext) -> HttpResponse {
         let condition = conditions::for_write(self.headers);
         let expected = condition.map_or(Expected::Version, |it| Expected::by(it.as_ref()));
-        let (name, key) = (self.name().ok(), self.key().ok());
+        let name = self.name().ok();
+        let key = self.key().ok();
         let subject = match (self.route, name.as_deref(), &key) {
             (Some(Route::Item { .. } | Route::History { .. }), Some(table), Some(key)) => {
                 Subject::Item { table, key: key.as_str(), expected }

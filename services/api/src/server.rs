@@ -83,7 +83,8 @@ pub struct StartingServers {
 pub fn open(settings: &Settings, tls: &Tls, listeners: Listeners) -> io::Result<StartingServers> {
     let FileBudget { workers, api, admin } = FileBudget::for_process(settings)?;
     let connections = [api, admin].map(Connections::new);
-    let (gate, access) = (StartupGate::new(settings, tls), Arc::new(Access::new(settings)?));
+    let gate = StartupGate::new(settings, tls);
+    let access = Arc::new(Access::new(settings)?);
     let [api_connections, admin_connections] = connections.each_ref();
     let admin_address = listeners.admin.local_addr()?;
     let servers = [

@@ -45,7 +45,8 @@ pub struct AdminReply {
 
 impl AdminCall {
     pub(crate) fn new(method: &'static str, target: impl Into<String>) -> Self {
-        let (headers, body) = (Vec::new(), Vec::new());
+        let headers = Vec::new();
+        let body = Vec::new();
         Self { peer: None, method, target: target.into(), headers, body, timeout: DEFAULT_TIMEOUT }
     }
 

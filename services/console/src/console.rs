@@ -86,7 +86,8 @@ impl Console {
 
     /// The login page, with `message` as an error. It shows nothing of the request.
     pub fn login(&self, request: &Request, status: u16, message: Option<&str>) -> Response {
-        let (region, base) = (&*self.region, &url::base(&request.path));
+        let region = &*self.region;
+        let base = &url::base(&request.path);
         Response::document(status, &Login { region, base, message, version: assets::version() })
     }
 

@@ -103,9 +103,12 @@ mod tests {
     #[test]
     fn one_subject_with_another_grant_gets_no_cached_answer() {
         run(async {
-            let (cache, backend): (_, Arc<dyn Backend>) = (PeerCache::default(), Mock::healthy());
+            let cache = PeerCache::default();
+            let backend: Arc<dyn Backend> = Mock::healthy();
             let has_answer = |grant| {
-                let (id, name, limits) = ("jwt:a".into(), "a".into(), RequestLimits::default());
+                let id = "jwt:a".into();
+                let name = "a".into();
+                let limits = RequestLimits::default();
                 let viewer = Principal { id, name, grant, limits };
                 cache.get::<Value>(&backend, Some(&viewer), "eu-west", "/v1/links").value.is_some()
             };
@@ -120,7 +123,8 @@ mod tests {
     #[test]
     fn the_cache_of_peer_answers_is_bounded() {
         run(async {
-            let (cache, backend): (_, Arc<dyn Backend>) = (PeerCache::default(), Mock::healthy());
+            let cache = PeerCache::default();
+            let backend: Arc<dyn Backend> = Mock::healthy();
             for number in 0..=PEER_ANSWERS_MAX {
                 cache.get::<()>(&backend, None, "eu-west", &number.to_string());
             }

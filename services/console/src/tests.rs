@@ -104,7 +104,8 @@ impl Mock {
 
     /// Makes the next requests as the principal `id`.
     fn sign_in(&self, id: &str, grant: Grant) {
-        let (name, limits) = (format!("<{id}>"), RequestLimits::default());
+        let name = format!("<{id}>");
+        let limits = RequestLimits::default();
         *self.principal.lock().unwrap() =
             Some(Arc::new(Principal { id: id.into(), name, grant, limits }));
     }
@@ -135,7 +136,9 @@ impl Mock {
 
 fn request(target: &str, form: Option<&str>) -> Request {
     let (path, query) = target.split_once('?').unwrap_or((target, ""));
-    let (path, query, form) = (path.into(), query.into(), form.map(Into::into));
+    let path = path.into();
+    let query = query.into();
+    let form = form.map(Into::into);
     Request { path, query, host: "localhost:7402".into(), form, is_tls: false, principal: None }
 }
 
@@ -170,8 +173,8 @@ fn resources(region: &str) -> Value {
             "consistency": "eventual", "regions": REGIONS,
         })
     };
-    let (accounts, users) =
-        (table("accounts", homed), table("users", json!({"mode": "multi_leader"})));
+    let accounts = table("accounts", homed);
+    let users = table("users", json!({"mode": "multi_leader"}));
     json!({
         "links": {"links": links.collect::<Vec<_>>()},
         "region": {

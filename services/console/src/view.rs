@@ -55,7 +55,8 @@ impl Rendered {
         title: impl Into<String>,
         content: &impl Template,
     ) -> PageResult {
-        let (title, html) = (title.into(), content.render()?);
+        let title = title.into();
+        let html = content.render()?;
         Ok(Self::Page(Page { section: Some(section), title, html, ..Page::default() }))
     }
 

@@ -56,8 +56,8 @@ pub(crate) async fn answer(
         query.extend(posted.into_iter().map(|(name, json)| (name, json.get().to_owned())));
     }
     let wanted = Wanted::of(&query)?;
-    let (skip, limit) =
-        (query.number("skip")?.unwrap_or(0), query.number("limit")?.unwrap_or(u64::MAX));
+    let skip = query.number("skip")?.unwrap_or(0);
+    let limit = query.number("limit")?.unwrap_or(u64::MAX);
     let document = query.flag("include_docs")?.then_some(render::Options::of(&query)?);
     let Summary { live, update_seq, .. } = feeds.summary(&db).await?;
     let sequence = if query.flag("update_seq")? {

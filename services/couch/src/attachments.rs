@@ -33,7 +33,8 @@ pub(crate) async fn get(
     request: &MountRequest<'_>,
 ) -> Result<HttpResponse, CouchError> {
     db.fetch(&mut once(id)).await?;
-    let (tree, rev) = (db.tree(&*db.view().await?, id, Scope::Read)?, query.revision("rev")?);
+    let tree = db.tree(&*db.view().await?, id, Scope::Read)?;
+    let rev = query.revision("rev")?;
     let document = Document::find(id, &tree, rev.as_ref())?;
     serve(document.body.attachments.get(name).ok_or_else(missing)?, request.headers())
 }

@@ -67,7 +67,8 @@ async fn write(
 ) -> Result<Vec<Outcome>, CouchError> {
     let ids: Vec<_> = submissions.iter().map(|it| it.id.clone().unwrap_or_default()).collect();
     db.fetch(&mut ids.iter().map(String::as_str)).await?;
-    let (mut rest, mut outcomes) = (submissions.into_iter(), Vec::new());
+    let mut rest = submissions.into_iter();
+    let mut outcomes = Vec::new();
     while outcomes.len() < ids.len() {
         let db = db.clone();
         let planned = blocking(move || (Plan::new(db, &mut rest, mode), rest));

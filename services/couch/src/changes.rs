@@ -62,7 +62,8 @@ pub(crate) async fn answer(
     let now = VersionVector::clone(db.view().await?.vector());
     let all = Selection::of(&db, feeds.counts.last_size(&db));
     let (mut selection, selector) = filter::apply(all, &db, &query, request).await?;
-    let (mode, codec) = (Mode::of(&query)?, Codec::new(db.table_id(), db.key_prefix()));
+    let mode = Mode::of(&query)?;
+    let codec = Codec::new(db.table_id(), db.key_prefix());
     let rows = Rows::new(&query, mode, codec, selector)?;
     let limit =
         query.number("limit")?.and_then(|it| usize::try_from(it).ok()).unwrap_or(usize::MAX);

@@ -34,7 +34,9 @@ pub(crate) async fn run(
 
 /// Returns the keys to compact at the start of `range`, and the rest of the range.
 fn page(db: &Database, range: KeyRange) -> Result<(Vec<Key>, Option<KeyRange>), CouchError> {
-    let (view, mut keys, mut last) = (db.latest_view()?, Vec::new(), None);
+    let view = db.latest_view()?;
+    let mut keys = Vec::new();
+    let mut last = None;
     for entry in view.scan(&db.table_id(), &range)?.take(ENTRIES_MAX) {
         let (key, state) = entry?;
         if state.revisions().is_some_and(RevisionsState::has_replaced_bodies) {

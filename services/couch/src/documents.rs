@@ -34,7 +34,8 @@ pub(crate) async fn get(
         return Ok(HttpResponse::Ok().content_type(JSON).body(render::local(&id, &checkpoint)));
     }
     let tree = db.tree(&*db.view().await?, &id, Scope::Read)?;
-    let (options, metrics) = (Options::of(query)?, db.caller.region().metrics());
+    let options = Options::of(query)?;
+    let metrics = db.caller.region().metrics();
     if let Some(revs) = open_revisions(&tree, query)? {
         metrics.couch_read.inc_by(revs.iter().filter_map(|it| tree.body(it)).count() as u64);
         let answer = if accepts(request, "multipart/mixed") { as_parts } else { as_array };
@@ -66,7 +67,8 @@ fn open_revisions(
         tree.winner().ok_or_else(CouchError::missing)?;
         return Ok(Some(tree.leaves().map(|it| it.id.clone()).collect()));
     }
-    let (is_latest, mut seen) = (query.flag("latest")?, BTreeSet::new());
+    let is_latest = query.flag("latest")?;
+    let mut seen = BTreeSet::new();
     Ok(query.revisions("open_revs")?.map(|revs| {
         let revs = revs
             .into_iter()
@@ -81,7 +83,8 @@ fn as_array(
     revs: Vec<RevisionId>,
     options: Options,
 ) -> Result<HttpResponse, CouchError> {
-    let (mut revs, mut list) = (revs.into_iter(), List::new("[", "]\n"));
+    let mut revs = revs.into_iter();
+    let mut list = List::new("[", "]\n");
     reply::chunked(JSON, move |out| {
         let Some(rev) = revs.next() else {
             list.close(out);
@@ -107,7 +110,8 @@ fn as_parts(
 ) -> Result<HttpResponse, CouchError> {
     // CouchDB's replicator expects the attachments without asking.
     options.attachments_since.get_or_insert_default();
-    let (mut revs, writer) = (revs.into_iter(), Writer::new());
+    let mut revs = revs.into_iter();
+    let writer = Writer::new();
     reply::chunked(&format!("multipart/mixed; boundary=\"{}\"", writer.boundary()), move |out| {
         let Some(rev) = revs.next() else {
             writer.finish(out);

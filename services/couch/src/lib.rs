@@ -75,7 +75,8 @@ impl Couch {
     }
 
     async fn dispatch(&self, request: &mut MountRequest<'_>) -> Result<HttpResponse, CouchError> {
-        let (method, route) = (request.method(), Route::parse(request.path()));
+        let method = request.method();
+        let route = Route::parse(request.path());
         if route == Ok(Route::Server(ServerCall::Session)) && method == Method::POST {
             // On this status, CouchDB's replicator falls back to basic authentication.
             return Err(CouchError::not_found(
@@ -83,7 +84,8 @@ impl Couch {
             ));
         }
         let caller = request.admit().await?;
-        let (route, query) = (route?, Query::parse(request.query()));
+        let route = route?;
+        let query = Query::parse(request.query());
         if !route.methods().split(',').any(|it| it == method) {
             return Ok(method_not_allowed(route.methods()));
         }

@@ -50,7 +50,8 @@ pub(crate) fn parse(body: &Bytes, boundary: &str) -> Result<Vec<Part>, CouchErro
         rest = rest[padding..]
             .strip_prefix(b"\r\n")
             .ok_or_else(|| malformed("a boundary must end its line"))?;
-        let (end, mut headers) = (find(rest)?, [httparse::EMPTY_HEADER; PART_HEADERS_MAX]);
+        let end = find(rest)?;
+        let mut headers = [httparse::EMPTY_HEADER; PART_HEADERS_MAX];
         // The delimiter's line break may also end the headers of an empty part.
         let Ok(httparse::Status::Complete((start, headers))) =
             httparse::parse_headers(&rest[..end + 2], &mut headers)
@@ -107,7 +108,8 @@ impl Writer {
 /// Reads `bytes` as a body with the boundary `b`. Panics unless its parts round-trip.
 pub(crate) fn fuzz(bytes: &[u8]) {
     let Ok(mut parts) = parse(&Bytes::copy_from_slice(bytes), "b") else { return };
-    let (writer, mut out) = (Writer::new(), Vec::new());
+    let writer = Writer::new();
+    let mut out = Vec::new();
     for part in &mut parts {
         writer.part(&mut out, &[("Name", &part.filename.take().unwrap_or_default())], &part.body);
     }
@@ -143,7 +145,8 @@ mod tests {
 
     #[test]
     fn a_header_s_value_cannot_end_its_line() {
-        let (writer, mut out) = (Writer { boundary: "b".into() }, Vec::new());
+        let writer = Writer { boundary: "b".into() };
+        let mut out = Vec::new();
         writer.part(&mut out, &[("A", "x\r\nB: y")], b"body");
         writer.finish(&mut out);
         assert_eq!(out, b"--b\r\nA: xB: y\r\n\r\nbody\r\n--b--");

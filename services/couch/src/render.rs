@@ -94,7 +94,8 @@ impl<'a> Document<'a> {
         if due.peek().is_none() {
             return Ok((JSON.to_owned(), json));
         }
-        let (writer, mut out) = (Writer::new(), Vec::new());
+        let writer = Writer::new();
+        let mut out = Vec::new();
         writer.part(&mut out, &[("Content-Type", JSON)], &json);
         for (name, attachment) in due {
             let disposition =

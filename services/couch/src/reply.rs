@@ -107,7 +107,9 @@ pub(crate) fn chunked(
 fn fill(
     produce: &mut dyn FnMut(&mut Vec<u8>) -> Result<bool, CouchError>,
 ) -> Result<(Bytes, bool), CouchError> {
-    let (mut out, mut has_more, mut pieces) = (Vec::new(), true, 0);
+    let mut out = Vec::new();
+    let mut has_more = true;
+    let mut pieces = 0;
     while has_more && out.len() < CHUNK_BYTES && pieces < CHUNK_PIECES {
         has_more = produce(&mut out)?;
         pieces += 1;

@@ -42,7 +42,8 @@ pub(crate) async fn answer(
     let offered: BTreeMap<String, Offered> = body::json(request).await?;
     request.admit_entries(offered.len())?;
     db.fetch(&mut offered.keys().map(String::as_str)).await?;
-    let (mut offered, mut list) = (offered.into_iter(), List::new("{", "}\n"));
+    let mut offered = offered.into_iter();
+    let mut list = List::new("{", "}\n");
     reply::chunked(JSON, move |out| {
         let Some((id, Offered(revs))) = offered.next() else {
             list.close(out);

@@ -57,7 +57,8 @@ pub(crate) trait Listing: Send + 'static {
 impl Selection {
     /// Selects all documents that the caller may read. `size` estimates their number.
     pub(crate) fn of(db: &Database, size: Option<u64>) -> Self {
-        let (table, prefix) = (Some(db.name().to_owned()), db.key_prefix().to_owned());
+        let table = Some(db.name().to_owned());
+        let prefix = db.key_prefix().to_owned();
         let filter = Arc::new(FeedFilter { table, prefix, grant: db.caller.grant().clone() });
         Self { region: db.caller.region().clone(), table: db.table_id(), filter, ids: None, size }
     }
@@ -199,7 +200,8 @@ impl Source for Slice<'_> {
         since: &VersionVector,
         goal: &VersionVector,
     ) -> Result<Option<JournalPart>, CouchError> {
-        let (catalog, filter) = (self.view.catalog(), &self.selection.filter);
+        let catalog = self.view.catalog();
+        let filter = &self.selection.filter;
         let small = self.size().filter(|size| *size <= SMALL_DOCUMENTS);
         let scan_bytes =
             small.map(|size| size.max(STEP_ENTRIES as u64) * JOURNAL_BYTES_PER_DOCUMENT);

@@ -61,7 +61,8 @@ impl Sequence {
 
     /// Returns the sequence after `place` in the update order of all documents.
     pub(crate) fn after_update(place: Place, target: VersionVector, seen: VersionVector) -> Self {
-        let (order, cursor) = (Order::Update { seen }, Some(place));
+        let order = Order::Update { seen };
+        let cursor = Some(place);
         let pass = Pass { target, is_from_journal: false, order, cursor, passed: 0 };
         Self { pass: Some(pass), ..Self::default() }
     }

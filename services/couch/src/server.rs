@@ -24,7 +24,8 @@ pub(crate) fn answer(
     caller: &Caller,
     query: &Query,
 ) -> Result<HttpResponse, CouchError> {
-    let (region, grant) = (caller.region(), caller.grant());
+    let region = caller.region();
+    let grant = caller.grant();
     let value = match call {
         ServerCall::Welcome => json!({
             "couchdb": "Welcome",

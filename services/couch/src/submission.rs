@@ -121,8 +121,12 @@ impl Parser {
     }
 
     fn document(&mut self, document: &RawValue) -> Result<Submission, CouchError> {
-        let (mut id, mut rev, mut revisions, mut attachments) = (None::<String>, None, None, None);
-        let (mut json, mut is_deleted) = (vec![b'{'], None);
+        let mut id = None::<String>;
+        let mut rev = None;
+        let mut revisions = None;
+        let mut attachments = None;
+        let mut json = vec![b'{'];
+        let mut is_deleted = None;
         raw::members(document, "Document", |name, value| {
             match name.as_str() {
                 "_id" => id = typed(value, "illegal_docid", "Document id must be a string")?,
@@ -182,7 +186,8 @@ impl Parser {
         }
         let Revisions { start, ids } =
             typed(revisions, "doc_validation", "_revisions needs an integer `start` and `ids`")?;
-        let (mut path, mut generations) = (Vec::new(), (1..=start).rev());
+        let mut path = Vec::new();
+        let mut generations = (1..=start).rev();
         raw::elements(ids, "_revisions.ids", |hash| {
             let hash: String = typed(hash, "doc_validation", "_revisions.ids must hold strings")?;
             let generation = generations.next().ok_or_else(|| {

@@ -109,8 +109,8 @@ impl Db {
         let headers = format!("{headers}\r\nAuthorization: Bearer {}", self.token);
         let request =
             format!("{line} HTTP/1.1\r\n{headers}\r\nContent-Length: {length}\r\n\r\n{body}");
-        let (mut stream, mut answer) =
-            (TcpStream::connect(self.address).await.unwrap(), String::new());
+        let mut stream = TcpStream::connect(self.address).await.unwrap();
+        let mut answer = String::new();
         stream.write_all(request.as_bytes()).await.unwrap();
         stream.read_to_string(&mut answer).await.unwrap();
         let (head, body) = answer.split_once("\r\n\r\n").unwrap();

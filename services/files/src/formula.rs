@@ -19,7 +19,9 @@ pub(crate) fn has_formula(cell: &str) -> bool {
 /// The cell for `json`, in which no string can begin a formula.
 pub(crate) fn escaped(json: &JsonText) -> String {
     let mut signs = signs(json.as_str()).peekable();
-    let (mut cell, mut is_in_string, mut is_escaped) = (String::new(), false, false);
+    let mut cell = String::new();
+    let mut is_in_string = false;
+    let mut is_escaped = false;
     for (at, character) in json.as_str().char_indices() {
         // Outside a string, a sign belongs to a number.
         if signs.next_if_eq(&at).is_some() && is_in_string {
@@ -36,7 +38,8 @@ pub(crate) fn escaped(json: &JsonText) -> String {
 /// Undoes [`escaped`], because a region keeps the spelling of a value.
 pub(crate) fn unescaped(json: JsonText) -> JsonText {
     let text = json.as_str();
-    let (mut plain, mut copied) = (String::new(), 0);
+    let mut plain = String::new();
+    let mut copied = 0;
     for (at, _) in beginnings(text).filter(|(at, _)| text[*at..].starts_with("\\u")) {
         if let Some(sign) = SIGNS.into_iter().find(|sign| text[at..].starts_with(&escape(*sign))) {
             plain.push_str(&text[copied..at]);

@@ -55,7 +55,8 @@ impl Header {
             let Some(rival) = splits.iter().find_map(|split| split.as_wide_above(offset)) else {
                 return Ok(header);
             };
-            let (name, other) = (key.to_owned(), line_at(text, rival.offset));
+            let name = key.to_owned();
+            let other = line_at(text, rival.offset);
             return Err(FileFault::TwoHeaders { name, other }.at(TextPosition::line(header.line)));
         }
         let first_line = text.split(|byte| *byte == b'\n').next().unwrap_or_default();

@@ -95,7 +95,8 @@ impl ItemFile {
         let (bytes, file, stream) =
             bytes.map_err(|source| SourceError::Unopened { name: name.clone(), source })?;
         let extension = path.extension().unwrap_or_default().to_string_lossy().to_lowercase();
-        let (bar, cells) = (progress(Some(bytes)), OnceCell::new());
+        let bar = progress(Some(bytes));
+        let cells = OnceCell::new();
         Ok(Self { name, file, options, bar, extension, cells, stream })
     }
 

@@ -67,7 +67,8 @@ impl<R: Read> CsvTable<R> {
         let at = rows.advance()?.unwrap_or(TextPosition::START);
         let names: Vec<_> = rows.cells().iter().map(|name| name.trim().to_owned()).collect();
         let columns = columns(&names, key, cells).map_err(|fault| fault.at(at))?;
-        let (keys, form) = (SeenKeys::default(), RowForm::default());
+        let keys = SeenKeys::default();
+        let form = RowForm::default();
         Ok(Self { header, rows, columns, keys, form, cells })
     }
 
@@ -123,7 +124,8 @@ impl<R: Read> CsvTable<R> {
         if cells.len() != self.columns.len() {
             return Err(FileFault::Ragged { cells: cells.len(), columns: self.columns.len() });
         }
-        let (mut key, mut expiry) = (String::new(), ItemExpiry::Unnamed);
+        let mut key = String::new();
+        let mut expiry = ItemExpiry::Unnamed;
         let mut members = Vec::with_capacity(cells.len());
         for ((nth, column), cell) in (1..).zip(&mut self.columns).zip(cells) {
             let is_empty = cell.trim().is_empty();
@@ -172,7 +174,8 @@ fn columns(names: &[String], key: &str, cells: Cells) -> Result<Vec<Column>, Fil
         // Keys are texts either way, so an exported table keeps them under `--all-strings` too.
         let may_be_json = cells != Cells::Texts || Some(nth) == key_place;
         let json = name.strip_suffix(JSON_SUFFIX).filter(|_| may_be_json);
-        let (name, is_json) = (json.unwrap_or(name).to_owned(), json.is_some());
+        let name = json.unwrap_or(name).to_owned();
+        let is_json = json.is_some();
         if !name.is_empty() && columns.iter().any(|column| column.name == name) {
             return Err(FileFault::ColumnTwice { name });
         }

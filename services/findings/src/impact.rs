@@ -150,7 +150,8 @@ impl Reachability<'_> {
 
     /// `read_first` is the number of regions that a write reads before it writes.
     fn quorum(&self, w: usize, r: usize, read_first: usize) -> (ImpactLevel, String) {
-        let (direct, members) = (self.direct.len(), self.members);
+        let direct = self.direct.len();
+        let members = self.members;
         let failing = match (r > direct, w > self.holders() || read_first > direct) {
             (true, true) => "Quorum reads and writes fail",
             (true, false) => "Quorum reads fail",
@@ -173,7 +174,8 @@ mod tests {
     use super::*;
 
     fn home(home: &str, acks: &str, followers: Option<usize>) -> Strategy {
-        let (home, acks) = (home.to_owned(), acks.to_owned());
+        let home = home.to_owned();
+        let acks = acks.to_owned();
         Strategy::LeaderFollower { home, acks, followers, failover_after_ms: None }
     }
 

@@ -138,7 +138,9 @@ fn a_scheduled_backup_is_overdue_after_two_intervals() {
 fn a_failing_direction_a_cut_link_and_a_dead_region_are_told_apart() {
     let refused =
         |ms| json!({"state": "down", "breaker": "open", "reason": "refused", "last_heard_ms": ms});
-    let (a_to_c, b_to_c, c_to_b) = ("/0/links/links/1", "/1/links/links/1", "/2/links/links/1");
+    let a_to_c = "/0/links/links/1";
+    let b_to_c = "/1/links/links/1";
+    let c_to_b = "/2/links/links/1";
     let (heard, silent) = (&refused(9), &refused(5_000));
     assert_eq!(
         after(&[(b_to_c, heard), (c_to_b, &json!({"state": "down"}))]),
@@ -167,7 +169,8 @@ fn a_failing_direction_a_cut_link_and_a_dead_region_are_told_apart() {
 #[test]
 fn a_wrong_clock_is_named_once_with_its_direction() {
     let skew = |ms, wrong: &[&str]| json!({"clock_skew_ms": ms, "wrong_clock": wrong});
-    let (at_a, at_b) = ("/0/links/links/0", "/1/links/links/0");
+    let at_a = "/0/links/links/0";
+    let at_b = "/1/links/links/0";
     let undecided = (at_b, &skew(900, &["b", "a"]));
     assert_eq!(after(&[undecided]), "the clocks of a and b differ by 900 ms");
     assert_eq!(after(&[undecided, (at_a, &skew(-900, &["b"]))]), "the clock of b is 900 ms behind");

@@ -41,7 +41,8 @@ impl<'a> Converter<'a> {
             Reply::Boolean(it) if resp3 => Ok(Value::Boolean(*it)),
             Reply::Boolean(it) => Ok(Value::Integer((*it).into())),
             Reply::Verbatim(text) if resp3 => {
-                let (format, text) = (self.string(b"txt")?, self.string(text.as_bytes())?);
+                let format = self.string(b"txt")?;
+                let text = self.string(text.as_bytes())?;
                 let fields = self.record(&[("format", format), ("string", text)])?;
                 self.record(&[("verbatim_string", fields)])
             }

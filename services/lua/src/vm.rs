@@ -69,7 +69,8 @@ impl Vm {
             Ok(())
         })?;
         let (compile, run) = lua.load(LIBRARY).set_name("=library").call((sha1, log))?;
-        let (cache, meter) = (HashMap::new(), Rc::default());
+        let cache = HashMap::new();
+        let meter = Rc::default();
         Ok(Box::new(Self { compile, run, cache, cache_bytes: 0, meter, lua }))
     }
 
@@ -130,7 +131,8 @@ impl Vm {
             let protocol = if version == 3 { Protocol::Resp3 } else { Protocol::Resp2 };
             Converter::new(&self.lua, &self.meter, protocol)
         };
-        let (keys, arguments) = (converter(2).strings(keys)?, converter(2).strings(arguments)?);
+        let keys = converter(2).strings(keys)?;
+        let arguments = converter(2).strings(arguments)?;
         let seed = RandomState::new().hash_one(()) >> 32;
         let execute = |_: &Lua, (words, count, version): (Table, usize, u32)| {
             let mut converter = converter(version);
@@ -147,7 +149,8 @@ impl Vm {
         })?;
         Ok(match (converter(version).reply(&result, 0)?, place) {
             (Reply::Error(line), Value::String(place)) => {
-                let (sha1, place) = (sha1_hex(source), place.to_string_lossy());
+                let sha1 = sha1_hex(source);
+                let place = place.to_string_lossy();
                 Reply::error(format!("{line} script: {sha1}{place}."))
             }
             (reply, _) => reply,

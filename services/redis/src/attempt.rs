@@ -144,8 +144,8 @@ impl Job {
         units: &[&Unit],
         allowance: Allowance,
     ) -> Result<Effects, Abort> {
-        let (region, Allowance { steps, bytes, store_work, scripts }) =
-            (&self.server.region, allowance);
+        let region = &self.server.region;
+        let Allowance { steps, bytes, store_work, scripts } = allowance;
         // All scripts of the attempt share their time.
         let began = OnceCell::new();
         let eval = |source: &Bytes,
@@ -171,7 +171,8 @@ impl Job {
             work_left: Some(store_work),
         };
         let mut transaction = Transaction::new(&mut database, &eval, limits, now_ms, random());
-        let (mut replies, mut reply_bytes) = (Vec::with_capacity(units.len()), 0);
+        let mut replies = Vec::with_capacity(units.len());
+        let mut reply_bytes = 0;
         for unit in units {
             let reply = execute(&mut transaction, unit)?;
             reply_bytes += reply.bytes();
@@ -226,7 +227,8 @@ pub(crate) fn abort(error: impl Into<RequestError>) -> Abort {
 
 impl Store for Database<'_> {
     fn get(&mut self, key: &Key) -> Result<Option<Arc<ItemState>>, Abort> {
-        let (job, name) = (self.job, self.job.batch.table);
+        let job = self.job;
+        let name = self.job.batch.table;
         let get = |view: &View| {
             job.grant().check(Scope::Read, name, key.as_str()).map_err(abort)?;
             let Some(table) = view.catalog().by_name(name) else { return Ok(None) };
@@ -261,7 +263,8 @@ impl Store for Database<'_> {
             }
             _ => return Err(Abort::Exhausted),
         };
-        let (grant, name) = (self.job.grant(), self.job.batch.table);
+        let grant = self.job.grant();
+        let name = self.job.batch.table;
         grant.check(Scope::Read, name, &grant.key_prefix).map_err(abort)?;
         let prefix = if grant.key_prefix.starts_with(prefix) { &grant.key_prefix } else { prefix };
         let Some(table) = view.catalog().by_name(name).filter(|_| grant.may_read(name, prefix))

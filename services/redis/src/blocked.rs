@@ -47,7 +47,8 @@ impl Blocked {
     /// Returns `None` at the limit.
     pub(crate) fn enter(&self, places: Vec<Place>, kind: Kind) -> Option<Waiter<'_>> {
         let places: Vec<_> = places.into_iter().collect::<HashSet<_>>().into_iter().collect();
-        let (mut queues, ready) = (lock(&self.queues), Arc::new(Notify::new()));
+        let mut queues = lock(&self.queues);
+        let ready = Arc::new(Notify::new());
         queues.entries =
             Some(queues.entries + places.len()).filter(|it| *it <= BLOCKED_KEYS_MAX)?;
         for place in &places {
@@ -105,8 +106,10 @@ impl Server {
     pub(crate) async fn wake_blocked(self: Arc<Self>) {
         loop {
             let places: Vec<_> = lock(&self.blocked.queues).by_key.keys().cloned().collect();
-            let (view, server, count, began) =
-                (self.region.view(), Arc::clone(&self), places.len(), Instant::now());
+            let view = self.region.view();
+            let server = Arc::clone(&self);
+            let count = places.len();
+            let began = Instant::now();
             let position = Arc::clone(view.vector());
             let woken = read_view(view, move |view| {
                 server.blocked.wake(view, &places, server.region.expiry_ms())
@@ -133,7 +136,8 @@ mod tests {
 
     #[test]
     fn blocked_keys_are_limited_until_a_client_leaves() {
-        let (blocked, place) = (Blocked::default(), ("redis-0", Key::new("a").unwrap()));
+        let blocked = Blocked::default();
+        let place = ("redis-0", Key::new("a").unwrap());
         let twice = (0..2 * BLOCKED_KEYS_MAX)
             .map(|nth| (place.0, Key::new(&(nth / 2).to_string()).unwrap()));
         let first = blocked.enter(twice.collect(), Kind::List).unwrap();

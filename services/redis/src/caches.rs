@@ -96,7 +96,8 @@ mod tests {
 
     #[test]
     fn a_cursor_outlasts_other_scans_but_not_too_many_open_ones() {
-        let (cursors, key) = (Cursors::default(), Key::new("a").unwrap());
+        let cursors = Cursors::default();
+        let key = Key::new("a").unwrap();
         let slow = cursors.save(key.clone());
         assert!(
             (0..2 * REDIS_CURSORS_MAX).all(|_| cursors.load(cursors.save(key.clone())).is_some())

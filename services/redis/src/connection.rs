@@ -81,8 +81,8 @@ struct Closed;
 
 pub(crate) async fn serve(server: Arc<Server>, socket: Socket, admission: Admission) {
     static IDS: AtomicUsize = AtomicUsize::new(1);
-    let (_open, ended) =
-        (Held::new(&server.region.metrics().redis_connections, 1), pin!(admission.ended()));
+    let _open = Held::new(&server.region.metrics().redis_connections, 1);
+    let ended = pin!(admission.ended());
     let mut connection = Connection {
         admission: &admission,
         ended,

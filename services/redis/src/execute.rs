@@ -163,7 +163,8 @@ impl Job {
         &self,
         timed_view: Option<(Arc<View>, u64)>,
     ) -> Result<(Reads, Effects), RequestError> {
-        let (job, server) = (self.clone(), &self.server);
+        let job = self.clone();
+        let server = &self.server;
         let permits = if self.batch.units()[0].has_script() {
             &server.script_permits
         } else {

@@ -84,7 +84,8 @@ pub(crate) fn together_or_singly(
     let Some(began) = began.filter(|_| together.is_err()) else { return outcome(together) };
     // The rest is attempted together again, so this must get at least as much time.
     let time = 2 * began.elapsed() + Allowance::SHORT.scripts.time;
-    let (mut all, mut bytes) = (Effects::default(), 0);
+    let mut all = Effects::default();
+    let mut bytes = 0;
     for unit in units.chunks(1) {
         let Effects { mut replies, seen, publications, .. } = outcome(attempt(unit));
         let Some(reply) = replies.pop() else { break };

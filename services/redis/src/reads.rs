@@ -111,7 +111,8 @@ mod tests {
 
     #[test]
     fn a_draft_is_outdated_if_a_key_has_expired_since() {
-        let (mut state, stamp) = (ItemState::new(DataType::Redis), HybridTimestamp::default());
+        let mut state = ItemState::new(DataType::Redis);
+        let stamp = HybridTimestamp::default();
         let write = KeyWrite {
             action: Action::Set(Arc::default()),
             kind: Some(Kind::String),
@@ -127,7 +128,8 @@ mod tests {
             stamp,
             &delta,
         );
-        let (state, mut reads) = (Arc::new(state), Reads::default());
+        let state = Arc::new(state);
+        let mut reads = Reads::default();
         reads.add_item(Key::new("lock").unwrap(), Some(state.clone()));
         for (drafted_ms, now_ms, expected) in [(8, 9, false), (9, 10, true), (10, 11, false)] {
             let items = &mut Fixed(state.clone(), now_ms);

@@ -20,7 +20,8 @@ const REMINDER_INTERVAL: Duration = Duration::from_hours(24);
 /// Starts reloading, and warns of unprotected listeners and expiring certificates. It needs a tokio runtime.
 pub(crate) fn start(tls: Tls, config: PathBuf) -> std::io::Result<()> {
     warn_of_unprotected(&tls);
-    let (mut hangups, (hung_up, received)) = (signal(SignalKind::hangup())?, sync_channel(1));
+    let mut hangups = signal(SignalKind::hangup())?;
+    let (hung_up, received) = sync_channel(1);
     tokio::spawn(async move {
         while hangups.recv().await.is_some() {
             // A full channel means that a reload is due anyway.

@@ -93,7 +93,8 @@ fn with_advice(error: StartError, directory: &Path) -> anyhow::Error {
     let advice = advice.map(|advice| format!("; {advice}")).unwrap_or_default();
     let file = if let StartError::Storage(error) = &error { error.file_name() } else { None };
     let file = file.map(|name| format!(": {}", directory.join(name).display())).unwrap_or_default();
-    let (directory, cause) = (directory.display(), with_causes(&error));
+    let directory = directory.display();
+    let cause = with_causes(&error);
     anyhow!("cannot start from the data directory {directory}{file}: {cause}{advice}")
 }
 
@@ -118,10 +119,8 @@ async fn serve(settings: Settings, config: &Path, pages: Option<Pages>) -> anyho
     if settings.storage.url.is_some() {
         return Box::pin(node::run((settings, tls), listeners, (backups, pages), signals)).await;
     }
-    let (api, admin) = (
-        url(settings.tls.api, listeners.api.local_addr()?),
-        url(settings.tls.admin, listeners.admin.local_addr()?),
-    );
+    let api = url(settings.tls.api, listeners.api.local_addr()?);
+    let admin = url(settings.tls.admin, listeners.admin.local_addr()?);
     let redis = redis_field(listeners.redis.as_ref().map(TcpListener::local_addr).transpose()?);
     let directory = settings.region.data_dir.clone();
     let gate = tombolo_api::open(&settings, &tls, listeners)?;
@@ -229,7 +228,8 @@ async fn witness(
     (settings, tls): (Settings, Tls),
     mut signals: Signals,
 ) -> anyhow::Result<()> {
-    let (name, directory) = (settings.region.name, settings.region.data_dir.clone());
+    let name = settings.region.name;
+    let directory = settings.region.data_dir.clone();
     let witness = Witness::start(settings.clone(), tls)
         .await
         .map_err(|error| with_advice(error, &directory))?;

@@ -61,7 +61,8 @@ pub(crate) struct RestCall<'a> {
 
 impl<'a> RestCall<'a> {
     pub(crate) fn new(method: &'static str, address: &'a Address, resource: Resource) -> Self {
-        let (timeout, is_read) = (Some(ANSWER_TIMEOUT), method == "GET");
+        let timeout = Some(ANSWER_TIMEOUT);
+        let is_read = method == "GET";
         Self { method, address, resource, headers: Vec::new(), body: None, timeout, is_read }
     }
 
@@ -186,8 +187,8 @@ impl CliClient {
     /// Sends a request. Any status but 2xx is a failure.
     pub(crate) fn send(&self, call: RestCall<'_>) -> Result<RestReply, CliError> {
         let address = call.address.or_https_if(self.ca.is_some());
-        let (url, agent) =
-            (format!("{address}{}", call.resource.target()), self.agent(address.is_https())?);
+        let url = format!("{address}{}", call.resource.target());
+        let agent = self.agent(address.is_https())?;
         let is_read = call.is_read;
         let mut request = Request::builder().method(call.method).uri(&url);
         if let Some(authorization) = &self.authorization {

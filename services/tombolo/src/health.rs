@@ -33,7 +33,8 @@ fn probe(url: &str, timeout: Duration) -> anyhow::Result<()> {
         .timeout_global(Some(timeout))
         .tls_config(tombolo_tls::probe_config());
     let mut response = Agent::from(config.build()).get(url).call()?;
-    let (status, body) = (response.status(), response.body_mut().read_to_vec()?);
+    let status = response.status();
+    let body = response.body_mut().read_to_vec()?;
     if !status.is_success() {
         bail!("{}", CliError::Refused(ProblemReply::read(status.as_u16(), body)));
     }

@@ -47,7 +47,8 @@ impl Budget {
 impl Reservation {
     /// Changes the amount. Only growth can fail, and then nothing changes.
     pub(crate) fn resize(&mut self, amount: usize) -> Result<(), Close> {
-        let (Budget { what, used, limit }, amount) = (&self.budget, amount as u64);
+        let Budget { what, used, limit } = &self.budget;
+        let amount = amount as u64;
         if amount <= self.amount {
             used.sub(self.amount - amount);
         } else {
@@ -75,7 +76,8 @@ mod tests {
     #[test]
     fn a_full_budget_refuses_until_a_reservation_ends() {
         let budget = Budget::of(10);
-        let (first, mut second) = (budget.reserve(6).unwrap(), budget.reserve(4).unwrap());
+        let first = budget.reserve(6).unwrap();
+        let mut second = budget.reserve(4).unwrap();
         assert_eq!(second.resize(5), Err(Close::Full("memory")));
         drop(first);
         assert_eq!(second.resize(10), Ok(()));

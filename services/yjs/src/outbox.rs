@@ -54,7 +54,8 @@ impl AsRef<[u8]> for Frame {
 
 /// Encodes a frame that counts against `memory` until every editor has read it.
 pub(crate) fn frame(memory: &Budget, code: OpCode, payload: &[u8]) -> Result<Bytes, Close> {
-    let (reservation, mut bytes) = (memory.reserve(payload.len() + FRAME_BYTES)?, BytesMut::new());
+    let reservation = memory.reserve(payload.len() + FRAME_BYTES)?;
+    let mut bytes = BytesMut::new();
     Parser::write_message(&mut bytes, payload, code, true, false);
     Ok(Bytes::from_owner(Frame { bytes, _memory: reservation }))
 }

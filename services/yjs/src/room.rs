@@ -96,7 +96,9 @@ impl Room {
     }
 
     async fn handle_round(&mut self, events: Vec<Event>) -> Result<(), Close> {
-        let (mut round, mut left, mut memory) = (sync::Round::default(), Vec::new(), Vec::new());
+        let mut round = sync::Round::default();
+        let mut left = Vec::new();
+        let mut memory = Vec::new();
         for event in events {
             match event {
                 Event::Joined(id, editor) => {

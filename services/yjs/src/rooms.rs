@@ -49,7 +49,8 @@ pub(crate) struct Seat {
 
 impl Rooms {
     pub(crate) fn start(region: &Region) -> Arc<Self> {
-        let (settings, metrics) = (region.settings(), region.metrics());
+        let settings = region.settings();
+        let metrics = region.metrics();
         let bytes = (2 * settings.memory_shares().decoded_bytes).min(ROOMS_BYTES_MAX);
         // Sockets last, so they must leave connections for requests.
         let sockets = settings.http.connections_max - settings.http.connections_max / 4;
@@ -105,7 +106,8 @@ impl Rooms {
     ) -> Result<Seat, Refusal> {
         let socket = self.sockets.reserve(1).map_err(Close::overloaded)?;
         let editor = EditorId(self.next_editor.fetch_add(1, Ordering::Relaxed));
-        let (item, mut inboxes) = (ItemKey { table: table.id, key }, self.inboxes());
+        let item = ItemKey { table: table.id, key };
+        let mut inboxes = self.inboxes();
         if inboxes.get(&item).is_none_or(Inbox::is_closed) {
             inboxes
                 .insert(item.clone(), self.open(table, item.clone()).map_err(Close::overloaded)?);
@@ -114,7 +116,8 @@ impl Rooms {
     }
 
     fn open(self: &Arc<Self>, table: &TableDefinition, item: ItemKey) -> Result<Inbox, Close> {
-        let (rooms, counted) = (Arc::clone(self), self.count.reserve(1)?);
+        let rooms = Arc::clone(self);
+        let counted = self.count.reserve(1)?;
         let (inbox, events) = Inbox::new(self.memory.clone());
         let room = Room::new(self, table.name.as_str(), item.clone())?;
         spawn_local(async move {
@@ -154,7 +157,8 @@ impl Rooms {
         let (table, key) =
             str::from_utf8(&channel).ok()?.strip_prefix(CHANNEL_PREFIX)?.split_once('/')?;
         let table = self.region.view().catalog().by_name(table)?.id;
-        let (bytes, message) = (payload.len(), Message::take(&mut payload.into()).ok()?);
+        let bytes = payload.len();
+        let message = Message::take(&mut payload.into()).ok()?;
         self.inboxes().get(&ItemKey { table, key: Key::new(key).ok()? })?.offer(message, bytes)
     }
 

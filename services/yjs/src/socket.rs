@@ -115,7 +115,8 @@ impl Socket {
 
     async fn pass_on(&self, mut bytes: Bytes) -> Result<(), Close> {
         loop {
-            let (before, message) = (bytes.len(), Message::take(&mut bytes)?);
+            let before = bytes.len();
+            let message = Message::take(&mut bytes)?;
             let space = self.seat.inbox.reserve(before - bytes.len()).await?;
             self.seat.inbox.send(Event::Received(self.seat.editor, message, space)).await?;
             if bytes.is_empty() {

@@ -146,7 +146,9 @@ impl RaftGroup {
     /// Campaigns as if the leader had handed over, so that the voters need not wait for its lease.
     pub(crate) fn take_lead(&mut self) -> Result<(), AgreementError> {
         let Some(leader) = self.leader().filter(|it| *it != self.id) else { return Ok(()) };
-        let (msg_type, from, term) = (MessageType::MsgTimeoutNow, leader.0.get(), self.term());
+        let msg_type = MessageType::MsgTimeoutNow;
+        let from = leader.0.get();
+        let term = self.term();
         self.step_raft(pb::Message { msg_type, from, term, ..pb::Message::default() })
     }
 
@@ -160,7 +162,8 @@ impl RaftGroup {
             return Ok(());
         }
         let entries = vec![mapping::raft_entry(0, &RaftEntry { term: 0, command })?].into();
-        let (msg_type, from) = (MessageType::MsgPropose, self.id.0.get());
+        let msg_type = MessageType::MsgPropose;
+        let from = self.id.0.get();
         self.step_raft(pb::Message { msg_type, from, entries, ..pb::Message::default() })
     }
 

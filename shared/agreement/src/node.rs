@@ -294,7 +294,8 @@ impl Node {
 
     /// Returns the next applicable agreed change. A joining region needs a state transfer first.
     fn next_to_apply(&self) -> Option<&Proposal> {
-        let (snapshot, applied) = (self.snapshot()?, &self.facts.applied);
+        let snapshot = self.snapshot()?;
+        let applied = &self.facts.applied;
         let seat = snapshot.seats.get(&self.own.id)?;
         let next = snapshot.recent.iter().find(|proposal| !applied.contains(&proposal.dot))?;
         let has_joined = seat.since.is_none_or(|since| applied.contains(&since));

@@ -153,7 +153,8 @@ impl RaftSnapshot {
 
     /// Returns a copy without the recent changes.
     pub(crate) fn summary(&self) -> Self {
-        let (seats, frontier) = (self.seats.clone(), self.frontier.clone());
+        let seats = self.seats.clone();
+        let frontier = self.frontier.clone();
         Self { seats, frontier, recent: Vec::new(), ..*self }
     }
 

@@ -42,7 +42,8 @@ fn digits(into: &mut [u8], mut number: u64) {
 /// begin in March, so that the leap day is the last.
 fn civil(days: u64) -> (u64, u64, u64) {
     let days = days + 719_468;
-    let (era, day_of_era) = (days / 146_097, days % 146_097);
+    let era = days / 146_097;
+    let day_of_era = days % 146_097;
     let year_of_era =
         (day_of_era - day_of_era / 1_460 + day_of_era / 36_524 - day_of_era / 146_096) / 365;
     let day_of_year = day_of_era - (365 * year_of_era + year_of_era / 4 - year_of_era / 100);
@@ -76,7 +77,9 @@ mod tests {
     /// The calendar counted day by day is the oracle.
     #[test]
     fn every_day_until_2400_follows_the_one_before() {
-        let (mut year, mut month, mut day) = (1970, 1, 1);
+        let mut year = 1970;
+        let mut month = 1;
+        let mut day = 1;
         for days in 0..157_054 {
             assert_eq!(civil(days), (year, month, day), "day {days}");
             let is_leap = year % 4 == 0 && (year % 100 != 0 || year % 400 == 0);

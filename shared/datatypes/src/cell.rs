@@ -113,7 +113,8 @@ pub struct CellWrite<'a> {
 
 impl<T: Content> Entry<T> {
     pub(crate) fn at<'a>(&'a self, path: Option<&'a Path>) -> CellWrite<'a> {
-        let (effect, side) = (self.value.effect(path), self.value.side());
+        let effect = self.value.effect(path);
+        let side = self.value.side();
         CellWrite { path, written: self.written(), effect, side }
     }
 }
@@ -182,7 +183,8 @@ impl<T: Content> Cell for Live<T> {
 
     fn decisions<'a>(&self, element: Option<&'a Path>) -> Vec<DecidedWrite<'a>> {
         let decided = self.all().filter_map(|entry| {
-            let (written, settled) = (entry.written(), **entry.settled.as_ref()?);
+            let written = entry.written();
+            let settled = **entry.settled.as_ref()?;
             Some(DecidedWrite { element, written, value_bytes: entry.value.json_bytes(), settled })
         });
         decided.collect()

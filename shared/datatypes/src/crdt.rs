@@ -235,7 +235,8 @@ pub trait Crdt: Clone + Default + Eq + 'static {
 
     /// Joins another region's state. `seen` and `other_seen` are the two contexts.
     fn join(&mut self, seen: &VersionVector, other: &Self, other_seen: &VersionVector) {
-        let ((root, leaves), (their_root, their_leaves)) = (self.cells_mut(), other.cells());
+        let (root, leaves) = self.cells_mut();
+        let (their_root, their_leaves) = other.cells();
         root.join(seen, their_root, other_seen);
         if let Some((leaves, theirs)) = leaves.zip(their_leaves) {
             leaves.join(seen, theirs, other_seen);

@@ -130,7 +130,8 @@ impl Declaration {
 
 /// Parses a field's type. The error continues a sentence that begins with the field.
 fn parse_type(value: &str) -> Result<FieldType, String> {
-    let (mut data_type, mut resolver) = (None, None);
+    let mut data_type = None;
+    let mut resolver = None;
     for (name, value) in members(value).ok_or("needs an object with a `type`")? {
         let slot = match &*name {
             "type" => &mut data_type,

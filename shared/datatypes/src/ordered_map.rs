@@ -62,7 +62,8 @@ impl<K: Ord + Clone, V: Clone> OrderedMap<K, V> {
 
     /// Counts the leading keys, for which `is_before` holds.
     pub(crate) fn rank(&self, is_before: &dyn Fn(&K) -> bool) -> usize {
-        let (mut next, mut rank) = (self.0.as_ref(), 0);
+        let mut next = self.0.as_ref();
+        let mut rank = 0;
         while let Some(node) = next {
             match &**node {
                 Node::Leaf(entries) => {
@@ -139,7 +140,8 @@ impl<K: Ord + Clone, V: Clone> Node<K, V> {
 
     /// Spreads `parts` evenly over as few nodes as hold them.
     fn level<T>(mut parts: Vec<T>, node: fn(Vec<T>) -> Self) -> Vec<Arc<Self>> {
-        let (total, mut nodes) = (parts.len(), Vec::new());
+        let total = parts.len();
+        let mut nodes = Vec::new();
         let count = total.div_ceil(FANOUT);
         for nth in (0..count).rev() {
             nodes.push(Arc::new(node(parts.split_off(nth * total / count))));

@@ -31,7 +31,8 @@ fn run(tx: &mut Transaction, line: &str) -> Result<Reply, Abort> {
 
 fn commit(store: &mut Memory, line: &str) -> Reply {
     let mut tx = begin(store, 0);
-    let (reply, writes) = (run(&mut tx, line).unwrap(), tx.finish());
+    let reply = run(&mut tx, line).unwrap();
+    let writes = tx.finish();
     store.commit(writes);
     reply
 }
@@ -50,7 +51,9 @@ fn texts(reply: &Reply) -> Vec<String> {
 
 /// Returns the number of pages, and their sorted contents.
 fn scan(tx: &mut Transaction, command: &str) -> (usize, Vec<String>) {
-    let (mut cursor, mut pages, mut found) = ("0".to_owned(), 0, Vec::new());
+    let mut cursor = "0".to_owned();
+    let mut pages = 0;
+    let mut found = Vec::new();
     while pages == 0 || cursor != "0" {
         let mut page = texts(&run(tx, &format!("{command} {cursor}")).unwrap());
         (cursor, pages) = (page.remove(0), pages + 1);
@@ -137,7 +140,8 @@ fn scans_and_pops_return_each_member_once() {
 
 #[test]
 fn a_version_changes_with_each_write_and_at_the_deadline() {
-    let (store, mut versions) = (&mut Memory::default(), Vec::new());
+    let store = &mut Memory::default();
+    let mut versions = Vec::new();
     for (line, now_ms, changes) in [
         ("GET k", 0, true),
         ("SET k v", 0, true),

@@ -174,7 +174,8 @@ mod tests {
     }
 
     fn policy(members: Option<&Membership>) -> AdmissionPolicy<'_> {
-        let (region, protocols) = (region("a"), supporting(1, 1));
+        let region = region("a");
+        let protocols = supporting(1, 1);
         AdmissionPolicy {
             cluster: "here",
             region,
@@ -271,7 +272,8 @@ mod tests {
     #[test]
     fn a_hello_must_name_the_peer_of_its_connection() {
         let members = members();
-        let (member, witness) = (policy(Some(&members)), policy(None));
+        let member = policy(Some(&members));
+        let witness = policy(None);
         for (policy, hello) in [(member, hello("b")), (member, voting("b")), (witness, voting("b"))]
         {
             let from = |peer| Caller { peer: Some(region(peer)), standing: Standing::Linked };

@@ -74,7 +74,8 @@ impl TableRequest {
                 if !ResolverKind::for_type(data_type).contains(&resolver) {
                     return None;
                 }
-                let (strategy, consistency) = (Strategy::MultiLeader, consistency.parse().ok()?);
+                let strategy = Strategy::MultiLeader;
+                let consistency = consistency.parse().ok()?;
                 TableOperation::Define(TableShape {
                     data_type,
                     resolver,

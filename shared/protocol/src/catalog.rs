@@ -53,10 +53,12 @@ pub fn encode_catalog(catalog: &Catalog) -> Result<Vec<u8>, EncodeError> {
     let functions =
         catalog.functions().map(|it| Ok((replicas.dot(it.installed_by)?, encode_function(it)?)));
     let functions = functions.collect::<Result<Vec<_>, EncodeError>>()?;
-    let (horizon, tables) = (horizon.transpose()?, (replicas.into_replicas(), tables));
+    let horizon = horizon.transpose()?;
+    let tables = (replicas.into_replicas(), tables);
     if let Some(version) = written_version(catalog) {
         let ExpiryTimes { announced_ms, expired_ms } = catalog.expiry_times();
-        let (out, v4) = (vec![version], (tables, members, horizon, catalog.protocol()));
+        let out = vec![version];
+        let v4 = (tables, members, horizon, catalog.protocol());
         return match version {
             WITH_PROTOCOL => append(WHAT, out, &v4),
             WITH_TIMES => append(WHAT, out, &(v4, announced_ms, expired_ms)),
@@ -142,7 +144,8 @@ pub fn decode_catalog(bytes: &[u8]) -> Result<Catalog, DecodeError> {
         catalog.update_members(decode_members_v2(members, replicas)?);
     }
     if let Some((horizon, by)) = horizon {
-        let (horizon, by) = (replicas.vector(&horizon)?, replicas.dot(by)?);
+        let horizon = replicas.vector(&horizon)?;
+        let by = replicas.dot(by)?;
         require(WHAT, !horizon.is_empty())?;
         catalog.collect(AgreedHorizon { horizon, by, times });
     }

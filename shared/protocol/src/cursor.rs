@@ -83,7 +83,8 @@ impl ScanCursor {
 
     /// Creates a cursor in `table` between the `last` scanned key and the `next` one, which is greater.
     pub fn between(table: &TableId, last: &Key, next: &Key) -> Self {
-        let (tag, last) = (ScanOrder::by_key(*table).tag(), last.as_str().as_bytes());
+        let tag = ScanOrder::by_key(*table).tag();
+        let last = last.as_str().as_bytes();
         let [begin, end] = TAG_DELIMITERS;
         let position = [last, begin, &tag, end].concat();
         if position.len() <= Key::BYTES_MAX && *position < *next.as_str().as_bytes() {
@@ -228,7 +229,8 @@ mod tests {
 
     #[test]
     fn a_cursor_matches_only_its_table_index_and_direction() {
-        let (entry, mut orders) = ([0xfe; Index::ENTRY_BYTES], Vec::new());
+        let entry = [0xfe; Index::ENTRY_BYTES];
+        let mut orders = Vec::new();
         for index in [None, Some(IndexId([1; 16])), Some(IndexId([2; 16]))] {
             for direction in [Direction::Ascending, Direction::Descending] {
                 orders.extend([1, 2].map(|seq| ScanOrder { table: table(seq), index, direction }));

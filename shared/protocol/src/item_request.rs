@@ -238,7 +238,8 @@ impl ForwardedRequest {
         let guarantees = decode_guarantees(guarantees)?;
         let request = match request {
             RequestV1::Get(table, key, condition) => {
-                let (key, condition) = (decode_key(key)?, decode_condition(condition)?);
+                let key = decode_key(key)?;
+                let condition = decode_condition(condition)?;
                 ItemRequest::Get { table: table.into(), key, condition, guarantees }
             }
             RequestV1::Scan {
@@ -253,9 +254,11 @@ impl ForwardedRequest {
                 index,
             } => {
                 let cursor = cursor.as_deref().map(decode_cursor).transpose()?;
-                let (prefix, from, to) = (prefix.into(), from.into(), to.map(String::from));
-                let (returns, index) =
-                    (decode_returns(returns_value), index.map(decode_index).transpose()?);
+                let prefix = prefix.into();
+                let from = from.into();
+                let to = to.map(String::from);
+                let returns = decode_returns(returns_value);
+                let index = index.map(decode_index).transpose()?;
                 let range =
                     ScanRange { prefix, from, to, cursor, limit, is_reverse, returns, index };
                 ItemRequest::Scan { table: table.into(), range, guarantees }

@@ -23,7 +23,8 @@ pub struct JoinedItem {
 /// Encodes an item's state after a join.
 pub fn encode_joined_item(item: &ItemKey, state: &ItemState) -> Result<Vec<u8>, EncodeError> {
     let row = encode_row(state)?;
-    let (table, key) = (item.table.0, item.key.as_str());
+    let table = item.table.0;
+    let key = item.key.as_str();
     require(WHAT, table.seq > 0)?;
     append(WHAT, vec![VERSION], &JoinedV1 { table, key, row: &row })
 }

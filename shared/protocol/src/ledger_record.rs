@@ -32,7 +32,8 @@ pub fn encode_ledger_record(stored: &LedgerRecord) -> Result<Vec<u8>, EncodeErro
     let record = idempotency::encode(&stored.record, &mut replicas)?;
     let tentative =
         stored.tentative.map(|(table, epoch)| replicas.dot(table.0).map(|it| (it, epoch)));
-    let (replicas, stamp) = (replicas.into_replicas(), stored.stamp.to_bits());
+    let replicas = replicas.into_replicas();
+    let stamp = stored.stamp.to_bits();
     let wire = LedgerRecordV1 { replicas, dot, stamp, record };
     match tentative.transpose()? {
         None => append(WHAT, vec![VERSION], &wire),

@@ -144,7 +144,8 @@ fn token(key: &SessionKey, entries: &[EntryV1]) -> Result<String, EncodeError> {
 
 /// Merges both vectors into one entry per replica.
 fn entries(session: &Session) -> Vec<EntryV1> {
-    let (written, read) = (session.written(), session.read());
+    let written = session.written();
+    let read = session.read();
     let of_read = read.iter().map(|(replica, seq)| (replica, written.get(&replica), seq));
     let only_written = written.iter().filter(|(replica, _)| read.get(replica) == 0);
     let only_written = only_written.map(|(replica, seq)| (replica, seq, 0));

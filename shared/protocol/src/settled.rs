@@ -46,7 +46,8 @@ pub(crate) fn decode_decisions(
 pub(crate) fn check_decisions(delta: &Delta) -> Result<(), FormatViolation> {
     let Some(decisions) = &delta.decisions else { return Ok(()) };
     at_most(DELTA_DECISIONS, decisions.outcomes.len(), REPLACED_MAX)?;
-    let (data_type, path) = (delta.body.data_type(), decisions.element.as_ref());
+    let data_type = delta.body.data_type();
+    let path = decisions.element.as_ref();
     require("element", path.is_none_or(|path| path.is_field() == data_type.has_fields()))?;
     require("element", path.is_none_or(|path| path.is_redis() == data_type.is_redis()))?;
     let fits = data_type.can_lose(path);
@@ -74,7 +75,8 @@ pub(crate) fn decode_row_decisions(
     replicas: ReplicaLookup<'_>,
 ) -> Result<Vec<StoredDecision>, DecodeError> {
     let decoded = decisions.iter().map(|decision| {
-        let (by, outcome) = (decode_write_id(decision.by, replicas)?, outcome(decision.outcome)?);
+        let by = decode_write_id(decision.by, replicas)?;
+        let outcome = outcome(decision.outcome)?;
         // The text needs no validation, because it must match an existing element.
         let element = decision.element.map(Element::from_checked);
         Ok((element, replicas.dot(decision.write)?, ConflictDecision { by, outcome }))

@@ -28,7 +28,8 @@ pub fn encode_timeline(timeline: &Timeline) -> Result<Vec<u8>, EncodeError> {
     let regions: BTreeSet<_> = clocks.map(|(region, _)| *region).collect();
     at_most(WHAT, regions.len(), CLOCKS_MAX)?;
     let regions: Vec<_> = regions.into_iter().collect();
-    let (mut replicas, mut before) = (ReplicaTable::default(), &VersionVector::new());
+    let mut replicas = ReplicaTable::default();
+    let mut before = &VersionVector::new();
     let mut written: Vec<MarkV1> = Vec::with_capacity(marks.len());
     for TimelineMark { clocks, applied } in marks {
         require(WHAT, applied.descends(before))?;
@@ -51,7 +52,8 @@ pub fn decode_timeline(bytes: &[u8]) -> Result<Timeline, DecodeError> {
     at_most(WHAT, regions.len(), CLOCKS_MAX)?;
     ascending(WHAT, &regions)?;
     let replicas = ReplicaLookup::new(&replicas)?;
-    let (mut applied, mut marks) = (VersionVector::new(), Vec::with_capacity(written.len()));
+    let mut applied = VersionVector::new();
+    let mut marks = Vec::with_capacity(written.len());
     for (readings, is_alone, raised) in written {
         ascending(WHAT, readings.iter().map(|(index, _)| index))?;
         let region = |index: u32| usize::try_from(index).ok().and_then(|at| regions.get(at));

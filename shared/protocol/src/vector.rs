@@ -76,7 +76,9 @@ mod tests {
         let full: VersionVector = entries(1024).into_iter().collect();
         assert_eq!(decode_vector(encode_vector(&full).unwrap()), Ok(full));
         let over: VersionVector = entries(1025).into_iter().collect();
-        let (what, actual, max) = ("entries of a version vector", 1025, 1024);
+        let what = "entries of a version vector";
+        let actual = 1025;
+        let max = 1024;
         assert_eq!(encode_vector(&over), Err(EncodeError::TooLarge { what, actual, max }));
         let refused = Err(DecodeError::TooLarge { what, actual, max });
         assert_eq!(decode_vector(entries(1025)), refused);

@@ -72,7 +72,9 @@ mod tests {
         let key = IdempotencyKeyHash([1; 16]);
         let request = IdempotentRequest { key, hash: RequestHash([2; 16]) };
         let own = |id: &str, name: &str| {
-            let (id, name, limits) = (id.into(), name.into(), RequestLimits::default());
+            let id = id.into();
+            let name = name.into();
+            let limits = RequestLimits::default();
             let principal = Principal { id, name, grant: Grant::ALL, limits };
             principal.own(RequestIdentity { legacy_key: Some(key), ..request.into() })
         };

@@ -155,7 +155,8 @@ impl Catalog {
     /// Advances the collection horizon.
     pub fn collect(&mut self, mut collected: AgreedHorizon) {
         collected.horizon.join(self.horizon());
-        let (times, before) = (&mut collected.times, self.expiry_times());
+        let times = &mut collected.times;
+        let before = self.expiry_times();
         times.announced_ms = times.announced_ms.max(before.announced_ms);
         times.expired_ms = times.expired_ms.max(before.expired_ms);
         self.collected = Some(Arc::new(collected));
@@ -176,7 +177,8 @@ impl Catalog {
     /// Definitions are totally ordered, so a name is normally free. If two incarnations of the sequencer
     /// defined it concurrently, both tables stay, and the same one gets the name in either order of arrival.
     pub fn define(&mut self, definition: TableDefinition) {
-        let (id, name) = (definition.id, definition.name.clone());
+        let id = definition.id;
+        let name = definition.name.clone();
         self.remove(&id);
         self.by_name.entry(name).or_default().insert(id);
         self.by_id.insert(id, Arc::new(definition));
@@ -254,7 +256,8 @@ mod tests {
             consistency: Consistency::Eventual,
             schema: Arc::default(),
         };
-        let (id, name) = (TableId(Dot::new(replica, seq)), TableName::new(name).unwrap());
+        let id = TableId(Dot::new(replica, seq));
+        let name = TableName::new(name).unwrap();
         TableDefinition::new(id, name, shape)
     }
 
@@ -295,7 +298,8 @@ mod tests {
         let mut catalog = Catalog::default();
         catalog.define(definition(1, "a"));
         let before = catalog.clone();
-        let (id, by) = (definition(1, "a").id, definition(5, "a").id.0);
+        let id = definition(1, "a").id;
+        let by = definition(5, "a").id.0;
         catalog.alter(&id, Consistency::Session, by);
         let mut altered = definition(1, "a");
         altered.shape.consistency = Consistency::Session;
@@ -336,7 +340,8 @@ mod tests {
         let mut other = definition(1, "c");
         other.id.0.replica.incarnation = Incarnation(2);
         let right = [(other.id.0.replica, StreamPosition { seq: 1, ..StreamPosition::default() })];
-        let (ours, mut theirs) = (of(&[(1, "a")]), Catalog::default());
+        let ours = of(&[(1, "a")]);
+        let mut theirs = Catalog::default();
         theirs.define(other);
         let right = right.into_iter().collect();
         let joined = ours.joined(&at(1), &theirs, &right);
@@ -346,7 +351,8 @@ mod tests {
 
     #[test]
     fn a_merge_keeps_the_recorded_protocol() {
-        let (before, mut after) = (of(&[]), of(&[]));
+        let before = of(&[]);
+        let mut after = of(&[]);
         after.upgrade(4);
         assert_eq!((before.protocol(), after.protocol()), (0, 4));
         assert_eq!(before.joined(&at(0), &after, &at(1)), after);
@@ -371,7 +377,8 @@ mod tests {
 
     #[test]
     fn the_later_definition_wins() {
-        let (before, id) = (of(&[(1, "a")]), definition(1, "a").id);
+        let before = of(&[(1, "a")]);
+        let id = definition(1, "a").id;
         let mut after = before.clone();
         after.alter(&id, Consistency::Session, Dot { seq: 3, ..id.0 });
         assert_eq!(before.joined(&at(2), &after, &at(3)), after);

@@ -210,7 +210,8 @@ mod tests {
     fn estimated(trips: &[(u64, u64, i64)]) -> Option<i64> {
         let mut skew = ClockSkew::default();
         for (there_ms, back_ms, skew_ms) in trips {
-            let (rtt_us, back_us) = ((there_ms + back_ms) * 1_000, back_ms * 1_000);
+            let rtt_us = (there_ms + back_ms) * 1_000;
+            let back_us = back_ms * 1_000;
             let peer_wall_us = (NOW_US - back_us).saturating_add_signed(skew_ms * 1_000);
             skew.record(RoundTrip { rtt_us, peer_wall_us, wall_us: NOW_US, now_us: 0 });
         }

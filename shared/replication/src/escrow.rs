@@ -97,7 +97,8 @@ impl Holders {
     fn target(&self, stock: &Stock, region: RegionId) -> i128 {
         let limited = |amount: i128| amount.clamp(0, i128::from(i64::MAX >> 8));
         let members = || self.peers.keys().copied().chain([self.own.region]);
-        let (total, count) = (limited(stock.available()), members().map(|_| 1).sum::<i128>());
+        let total = limited(stock.available());
+        let count = members().map(|_| 1).sum::<i128>();
         let weight = |it| total + count * DEMAND_WEIGHT * limited(stock.demand(it).into());
         (total * weight(region)).checked_div(members().map(weight).sum()).unwrap_or(0)
     }

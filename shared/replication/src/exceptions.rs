@@ -138,7 +138,9 @@ mod tests {
         let exceptions = |dots: &[Dot]| -> Exceptions {
             dots.iter().map(|dot| (*dot, QuarantineReason::Unseen)).collect()
         };
-        let (one, two, three) = (Dot::new(a, 1), Dot::new(a, 2), Dot::new(b, 7));
+        let one = Dot::new(a, 1);
+        let two = Dot::new(a, 2);
+        let three = Dot::new(b, 7);
         let within: VersionVector = [(a, 2), (b, 6)].into_iter().collect();
         for (ours, theirs, differing) in [
             (&[][..], &[][..], 0),

@@ -40,7 +40,8 @@ impl HeartbeatSchedule {
     /// Keeps those of the receiver's `others` whose vectors the next heartbeat passes on, in their order. A link
     /// that beats at an `idle_interval_ms` passes on only one.
     pub fn take_turn<T>(&mut self, others: &mut Vec<T>, idle_interval_ms: Option<u64>) {
-        let (count, taken) = (others.len(), idle_interval_ms.map_or(FEW_PEERS - 1, |_| 1));
+        let count = others.len();
+        let taken = idle_interval_ms.map_or(FEW_PEERS - 1, |_| 1);
         if count > taken {
             let first = self.turn % count;
             let mut distances = (count - first..).map(|distance| distance % count);

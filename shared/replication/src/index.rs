@@ -74,7 +74,8 @@ impl Index {
     }
 
     fn new(table: &TableDefinition, IndexDefinition { fields }: &IndexDefinition) -> Self {
-        let (mut hasher, mut id) = (blake3::Hasher::new(), [0; 16]);
+        let mut hasher = blake3::Hasher::new();
+        let mut id = [0; 16];
         for part in [&*table.id.to_string()].into_iter().chain(fields.iter().map(Pointer::as_str)) {
             hasher.update(&(part.len() as u64).to_be_bytes()).update(part.as_bytes());
         }

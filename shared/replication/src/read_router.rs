@@ -96,7 +96,9 @@ pub struct ReadRouter {
 impl ReadRouter {
     /// Creates a router that waits locally for `required` until `until_ms`.
     pub fn new(required: VersionVector, until_ms: u64, hop: Hop) -> Self {
-        let (staleness_ms_max, last_seqs, tried) = (None, BTreeMap::new(), Vec::new());
+        let staleness_ms_max = None;
+        let last_seqs = BTreeMap::new();
+        let tried = Vec::new();
         Self { required, staleness_ms_max, table: None, last_seqs, until_ms, hop, tried }
     }
 

@@ -123,7 +123,8 @@ impl Reconciler {
                 self.spans.push_back(Span::of(table));
             }
             Input::Loaded { vector, horizon, items } => {
-                let (request, authority) = (self.next_request(), self.authority.clone());
+                let request = self.next_request();
+                let authority = self.authority.clone();
                 let round = self.round.as_mut().ok_or(unexpected)?;
                 outputs.push(round.loaded(request, authority, vector, horizon, items)?);
             }

@@ -47,7 +47,8 @@ impl FeedAllowance {
 
     /// Returns the number of the first of the closed `segments` that the feed keeps, if any.
     pub fn first_kept(&self, now_ms: u64, segments: &[Segment], open_bytes: u64) -> Option<u64> {
-        let (mut kept_bytes, bytes_max) = (open_bytes, self.bytes(now_ms));
+        let mut kept_bytes = open_bytes;
+        let bytes_max = self.bytes(now_ms);
         let fitting = segments.iter().rev().take_while(|segment| {
             kept_bytes += segment.bytes;
             kept_bytes <= bytes_max

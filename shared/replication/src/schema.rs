@@ -144,8 +144,8 @@ impl Schema {
 
 impl IndexDefinition {
     fn check(&self, name: String) -> Result<(), SchemaError> {
-        let (count, different) =
-            (self.fields.len(), self.fields.iter().collect::<BTreeSet<_>>().len());
+        let count = self.fields.len();
+        let different = self.fields.iter().collect::<BTreeSet<_>>().len();
         let is_wildcard = |field: &Pointer| field.segments().any(|segment| segment == "*");
         if TableName::new(&name).is_err() {
             Err(SchemaError::IndexName { name })

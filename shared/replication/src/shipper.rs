@@ -347,7 +347,8 @@ mod tests {
     fn a_truncated_local_stream_is_reported_once() {
         let mut shipper = shipper(&[("a", 9)]);
         assert_eq!(shipper.handle(acknowledged(&[])), load("a", 0, 9));
-        let (origin, after) = (replica("a"), 0);
+        let origin = replica("a");
+        let after = 0;
         let needs = Some(Output::NeedsSnapshot { origin, after });
         assert_eq!(shipper.handle(Input::Released { origin, after }), needs);
         let more = Input::Appended { vector: vector(&[("a", 10)]) };
@@ -359,7 +360,8 @@ mod tests {
         shipper.handle(Input::Appended { vector: vector(&[("b", 9)]) });
         for _ in 0..2 {
             assert_eq!(shipper.handle(request()), load("b", 3, 9));
-            let (origin, after) = (replica("b"), 3);
+            let origin = replica("b");
+            let after = 3;
             let not_held = Some(Output::NotHeld { origin, after });
             assert_eq!(shipper.handle(Input::Released { origin, after }), not_held);
         }

@@ -135,7 +135,8 @@ impl TableDefinition {
             schema: Arc::clone(&of.schema),
             ..first.clone()
         };
-        let (before, now) = (&first, &self.shape);
+        let before = &first;
+        let now = &self.shape;
         let unmoved =
             Schema { function: before.schema.function.clone(), ..Schema::clone(&now.schema) };
         let unmoved = TableShape { schema: Arc::new(unmoved), ..first.clone() };

@@ -180,7 +180,8 @@ pub fn resolve(
     horizon: &VersionVector,
 ) -> (ItemState, Vec<Arc<TentativeWrite>>) {
     let mut base = state.committed().clone();
-    let (mut tentative, mut void) = (Vec::new(), Vec::new());
+    let mut tentative = Vec::new();
+    let mut void = Vec::new();
     for write in state.undo_log().into_iter().flat_map(|undo| &undo.writes) {
         match fate(write.written) {
             Fate::Committed => drop(rejoin(resolver, &mut base, write, horizon)),

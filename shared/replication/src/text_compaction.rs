@@ -34,7 +34,8 @@ pub fn delay(text: &TextState, own: RegionId, item_bytes_max: usize) -> Option<D
     }
     let factor = if is_first { 1 } else { DEFERENCE };
     let base = largest.value.bytes.len();
-    let (edits, room) = (updates.bytes() - base, item_bytes_max.saturating_sub(base));
+    let edits = updates.bytes() - base;
+    let room = item_bytes_max.saturating_sub(base);
     let busy_bytes = base.max(BUSY_BYTES).min((room / 4).max(base / 64));
     if updates.count() >= BUSY_UPDATES * usize::from(factor)
         || edits >= busy_bytes * usize::from(factor)

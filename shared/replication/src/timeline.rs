@@ -170,7 +170,8 @@ mod tests {
     /// A mark every minute for two months.
     #[test]
     fn few_marks_give_ages_within_a_third() {
-        let (mut timeline, age_ms_max) = (Timeline::default(), 30 * DAY_MS);
+        let mut timeline = Timeline::default();
+        let age_ms_max = 30 * DAY_MS;
         let step_ms = 60_000;
         let steps = 60 * DAY_MS / step_ms;
         let at = |step| clocks(&[step * step_ms, step * step_ms]);

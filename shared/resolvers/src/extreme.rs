@@ -90,7 +90,8 @@ impl Resolver for Extreme {
             Self::Max => LossReason::LowerThanWinner,
             Self::Min => LossReason::HigherThanWinner,
         };
-        let (kept, current) = (WriteView::new(winner), winner.generation());
+        let kept = WriteView::new(winner);
+        let current = winner.generation();
         let differs = |write: &Entry<Write>| !are_equivalent(&write.value, &winner.value);
         let all = register.live.outcomes();
         let losers = all.filter(|(write, outcome)| has_lost(*outcome, differs(write)));

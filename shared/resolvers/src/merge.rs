@@ -43,8 +43,9 @@ impl Resolver for Merge {
             let Some(winner) = cell.winning_write(element, self.wins) else { continue };
             for (write, outcome) in cell.writes(element) {
                 if has_lost(outcome, write.side != winner.side) {
-                    let (lost, kept, reason) =
-                        (write.into(), winner.into(), LossReason::Concurrent);
+                    let lost = write.into();
+                    let kept = winner.into();
+                    let reason = LossReason::Concurrent;
                     conflicts.push(LostWrite { element, lost, kept, reason, outcome });
                 }
             }
@@ -59,7 +60,9 @@ impl Resolver for Merge {
 
 fn losing_leaves(tree: &RevisionsState) -> Vec<LostWrite<'_>> {
     let Some(winner) = tree.winner() else { return Vec::new() };
-    let (kept, reason, outcome) = (winner.as_write().into(), LossReason::Concurrent, Outcome::Open);
+    let kept = winner.as_write().into();
+    let reason = LossReason::Concurrent;
+    let outcome = Outcome::Open;
     let losers = tree.conflicts().map(|leaf| {
         let lost = leaf.as_write();
         LostWrite { element: lost.path, lost: lost.into(), kept, reason, outcome }

@@ -65,7 +65,8 @@ fn restore(
     let operation = cell.and_then(|cell| cell.operation(lost.element, &lost.lost.written.dot));
     // A document finds the write by its dot.
     let operation = operation.unwrap_or_else(|| {
-        let (element, dot) = (lost.element.cloned(), lost.lost.written.dot);
+        let element = lost.element.cloned();
+        let dot = lost.lost.written.dot;
         Operation::Settle(Settlement { element, dot, action: SettleAction::Restore })
     });
     let mut delta = match resolver.write(state, author, operation, Terms::default(), limits) {

@@ -73,7 +73,8 @@ impl Resolver for KeepSiblings {
         // Deletions count too: one that replaces nothing stays beside the values that it meant to delete.
         let live = register.live.iter();
         let remaining = live.filter(|write| basis.ctx.binary_search(&write.dot).is_err());
-        let (max, bytes_max) = (limits.siblings_max, limits.conflict_bytes_max);
+        let max = limits.siblings_max;
+        let bytes_max = limits.conflict_bytes_max;
         if remaining.clone().count() >= max {
             return Err(OperationError::TooManySiblings { max });
         }

@@ -40,7 +40,8 @@ use self::history::{Change, all_changes, run, steps};
 
 /// Joins each change twice, in a causal order that `picks` chooses.
 fn deliver(kind: ResolverKind, start: &ItemState, changes: &[Change], picks: &[u16]) -> ItemState {
-    let (mut state, mut applied) = (start.clone(), VersionVector::new());
+    let mut state = start.clone();
+    let mut applied = VersionVector::new();
     let mut horizon = VersionVector::new();
     let mut waiting = changes.to_vec();
     let mut picks = picks.iter().cycle();

@@ -181,7 +181,8 @@ mod tests {
             (Reply::Pairs(pair()), "*2|$1|a|$3|1.5|", "*1|*2|$1|a|,1.5|"),
         ] {
             for (protocol, expected) in [(Protocol::Resp2, resp2), (Protocol::Resp3, resp3)] {
-                let (mut out, mut again) = (Vec::new(), Vec::new());
+                let mut out = Vec::new();
+                let mut again = Vec::new();
                 reply.encode(protocol, &mut out);
                 assert_eq!(String::from_utf8_lossy(&out).replace("\r\n", "|"), expected);
                 Reply::decode(&mut &out[..]).unwrap().encode(protocol, &mut again);

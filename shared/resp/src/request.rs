@@ -162,7 +162,9 @@ mod tests {
     /// Parses `text`, where `|` is a line break, in pieces of `step` bytes.
     fn parse(text: &str, step: usize) -> Vec<String> {
         let limits = RequestLimits { argument_bytes_max: 8, request_bytes_max: 100 };
-        let (mut parser, mut buffer, mut results) = (Parser::default(), Vec::new(), Vec::new());
+        let mut parser = Parser::default();
+        let mut buffer = Vec::new();
+        let mut results = Vec::new();
         for piece in text.replace('|', "\r\n").as_bytes().chunks(step) {
             buffer.extend(piece);
             let mut input = &buffer[..];

@@ -28,7 +28,8 @@ impl Stub {
     async fn serve(self: Rc<Self>, mut client: TcpStream) {
         let mut request = [0; 4_096];
         while client.read(&mut request).await.is_ok_and(|bytes| bytes > 0) {
-            let (now, end) = (Instant::now(), self.stalls_at + STALL);
+            let now = Instant::now();
+            let end = self.stalls_at + STALL;
             if (self.stalls_at..end).contains(&now) {
                 self.held.set(self.held.get() + 1);
                 sleep_until(end).await;
@@ -50,7 +51,8 @@ fn a_stall_delays_all_due_writes() {
         spawn_local(Rc::clone(&stub).accept(listener));
 
         let findings = RefCell::new(LatencyResults::new(1).unwrap());
-        let (warm_up, measured) = (Duration::ZERO, 3 * STALL);
+        let warm_up = Duration::ZERO;
+        let measured = 3 * STALL;
         let mut writers = PacedWriters { pools, per_second: 1_000, warm_up, measured, written: 0 };
         writers.run(&findings).await.unwrap();
 

@@ -39,7 +39,8 @@ impl Etcd {
     pub(super) fn new(server: SocketAddr) -> Self {
         /// Field 7, `serializable`, is true.
         const SERIALIZABLE: [u8; 2] = [7 << 3, 1];
-        let (key, value) = (KeyNumber(0).to_string(), value(WriteNumber(0)));
+        let key = KeyNumber(0).to_string();
+        let value = value(WriteNumber(0));
         let put = [text_field(1, &key), text_field(2, &value)].concat();
         let range = [&text_field(1, &key)[..], &SERIALIZABLE].concat();
         let call = |method: &str, message: &[u8]| Call {
@@ -85,7 +86,9 @@ impl Dialect for Etcd {
 
     fn answer(&mut self, received: &[u8]) -> anyhow::Result<Option<StoreReply>> {
         let mut frames = Http2Frames(received);
-        let (mut confirmations, mut message, mut is_done) = (Vec::new(), None, true);
+        let mut confirmations = Vec::new();
+        let mut message = None;
+        let mut is_done = true;
         while let Some(frame) = frames.next() {
             let is_end = match frame.kind {
                 Http2FrameKind::Settings if !frame.is_ack_or_end() => {

@@ -40,7 +40,8 @@ pub(crate) async fn execute(server: SocketAddr, sql: &str) -> anyhow::Result<()>
 
 impl Postgres {
     pub(super) fn new() -> anyhow::Result<Self> {
-        let (key, value) = (KeyNumber(0).to_string(), value(WriteNumber(0)));
+        let key = KeyNumber(0).to_string();
+        let value = value(WriteNumber(0));
         let mut statements = BytesMut::new();
         frontend::parse("put", PUT, [], &mut statements)?;
         frontend::parse("get", GET, [], &mut statements)?;

@@ -21,7 +21,8 @@ pub(super) struct Redis {
 
 impl Redis {
     pub(super) fn new() -> Self {
-        let (key, value) = (KeyNumber(0).to_string(), value(WriteNumber(0)));
+        let key = KeyNumber(0).to_string();
+        let value = value(WriteNumber(0));
         Self {
             set: Template::new(Cmd::set(&key, &value).get_packed_command()),
             get: Template::new(Cmd::get(&key).get_packed_command()),

@@ -56,7 +56,8 @@ impl Dialect for Tombolo {
 
     fn put_many(&mut self, writes: &[(KeyNumber, WriteNumber)]) -> Option<&[u8]> {
         if self.batch.items() != writes.len() {
-            let (key, value) = (KeyNumber(0), value(WriteNumber(0)));
+            let key = KeyNumber(0);
+            let value = value(WriteNumber(0));
             let entry = format!(r#"{{"table":"bench","key":"{key}","put":{value}}}"#);
             let body = format!(r#"{{"writes":[{}]}}"#, vec![entry; writes.len()].join(","));
             let request = http::request(self.server, "POST", "/v1/batch", Some(&body));
@@ -112,7 +113,8 @@ mod tests {
     #[test]
     fn a_request_is_the_one_written_out() {
         let server = "127.0.0.1:7401".parse().unwrap();
-        let (key, stamp) = (KeyNumber(90_417), WriteNumber(12_000_300_000_045));
+        let key = KeyNumber(90_417);
+        let stamp = WriteNumber(12_000_300_000_045);
         let mut tombolo = Tombolo::new(server, ClientCredentials::default());
         let path = "/v1/tables/bench/items/k0090417";
         let put = http::request(server, "PUT", path, Some(&value(stamp)));

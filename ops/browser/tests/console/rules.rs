@@ -51,7 +51,8 @@ fn a_function_is_corrected_rehearsed_installed_and_raises_an_alarm() {
     let cluster = Cluster::start();
     let us = &cluster.regions[0];
     us.define_registers("orders");
-    let (key, paid) = ("<b data-planted>1</b>", json!({"state": "paid"}));
+    let key = "<b data-planted>1</b>";
+    let paid = json!({"state": "paid"});
     let shipped = json!({"state": "shipped"});
     cluster.make_conflicts("orders", &[key], &paid, &shipped);
     let tab = Tab::new(us);

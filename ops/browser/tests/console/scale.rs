@@ -50,7 +50,9 @@ fn report(name: &str, mut times: Vec<Duration>) {
 
 /// Follows a list to its end. It must show `count` keys, each once and in order.
 fn walk(region: &Region, first: &str, count: usize) {
-    let (mut next, mut seen, mut times) = (Some(first.to_owned()), 0, Vec::new());
+    let mut next = Some(first.to_owned());
+    let mut seen = 0;
+    let mut times = Vec::new();
     while let Some(page) = next {
         let (html, time) = fetch(region, &page);
         times.push(time);

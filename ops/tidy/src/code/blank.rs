@@ -73,7 +73,8 @@ impl<'a> Blanker<'a> {
 
 fn block_comment_end(text: &str) -> usize {
     let bytes = text.as_bytes();
-    let (mut depth, mut at) = (0_usize, 0);
+    let mut depth = 0_usize;
+    let mut at = 0;
     while at + 1 < bytes.len() {
         match &bytes[at..at + 2] {
             b"/*" => (depth, at) = (depth + 1, at + 2),

@@ -52,7 +52,8 @@ impl Audit {
         let lost = Arc::new(AtomicU64::new(0));
         let queues = [AuditKind::Action, AuditKind::Refusal].map(|kind| {
             let (queue, queued) = mpsc::channel(AUDIT_QUEUE_MAX);
-            let (disk, lost) = (Arc::clone(disk), Arc::clone(&lost));
+            let disk = Arc::clone(disk);
+            let lost = Arc::clone(&lost);
             thread.run(move || write(disk, kind, queued, lost));
             queue
         });
@@ -98,10 +99,12 @@ async fn write(
     mut queued: mpsc::Receiver<Queued>,
     lost: Arc<AtomicU64>,
 ) {
-    let (mut batch, mut has_failed) = (Vec::new(), false);
+    let mut batch = Vec::new();
+    let mut has_failed = false;
     while queued.recv_many(&mut batch, AUDIT_QUEUE_MAX).await > 0 {
         let (entries, _waiting): (Vec<_>, Vec<_>) = batch.drain(..).unzip();
-        let (disk, count) = (Arc::clone(&disk), entries.len() as u64);
+        let disk = Arc::clone(&disk);
+        let count = entries.len() as u64;
         let written = host::blocking(move || audit::append(&*disk, kind, &entries)).await;
         let error = written.map_err(io::Error::other).flatten().err();
         if let Some(error) = &error {

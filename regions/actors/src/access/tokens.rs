@@ -118,7 +118,8 @@ impl NewToken {
         for part in bits.as_chunks_mut().0 {
             *part = random()?.to_le_bytes();
         }
-        let (secret, at_ms) = (Secret::new(TokenId(random()?), bits), wall_ms());
+        let secret = Secret::new(TokenId(random()?), bits);
+        let at_ms = wall_ms();
         let principal = Arc::new(Principal { id: secret.id().to_string(), name, grant, limits });
         let issued = Some(Issued { hash: secret.hash().into(), at_ms, region, principal });
         let expires_at_ms = lifetime.map(|it| at_ms.saturating_add(ms(it)));

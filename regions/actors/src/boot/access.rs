@@ -34,7 +34,8 @@ pub(super) fn start(
 ) -> Arc<Tokens> {
     let tokens = Arc::new(tokens);
     handlers.set_token_handler(Arc::<Tokens>::downgrade(&tokens));
-    let (stored, store_disk) = (Arc::clone(&tokens), Arc::clone(disk));
+    let stored = Arc::clone(&tokens);
+    let store_disk = Arc::clone(disk);
     thread.run_essential("token store", move || stored.store(store_disk));
     let exchanged = Arc::clone(&tokens);
     thread.run_essential("token exchange", move || exchanged.exchange());
@@ -48,7 +49,9 @@ pub(super) async fn catch_up(region: &RegionParts, disk: &Arc<dyn Disk>, thread:
         if let Err(error) = tokens.take_pending(disk, audit).await {
             tracing::warn!(error = with_causes(&error), "cannot read the pending tokens; retrying");
         }
-        let (tokens, disk, audit) = (Arc::clone(tokens), Arc::clone(disk), Arc::clone(audit));
+        let tokens = Arc::clone(tokens);
+        let disk = Arc::clone(disk);
+        let audit = Arc::clone(audit);
         thread.run_essential("pending token watcher", move || tokens.watch_pending(disk, audit));
         region.tokens.await_first_pulls(settings.replication.identity_check).await;
         if let Some(first) = &settings.security.first_token_hash {

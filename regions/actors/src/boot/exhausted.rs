@@ -58,7 +58,8 @@ impl PendingIdentity {
             Ok(()) => return Ok(()),
             Err(error) => error.exhausted().ok_or(error)?,
         };
-        let (disk, shortage) = (Arc::clone(disk), disk_space.shortage(exhausted));
+        let disk = Arc::clone(disk);
+        let shortage = disk_space.shortage(exhausted);
         let writing = async move {
             while let Err(error) = self.identity.write(&*disk).and_then(|()| self.mark(&*disk)) {
                 if error.exhausted().is_none() {

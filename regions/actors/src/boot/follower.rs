@@ -50,15 +50,21 @@ pub(crate) fn parts(
     (published, current_until): (watch::Receiver<u64>, watch::Receiver<Instant>),
 ) -> Result<RegionParts, StartError> {
     clock::shift(settings.clock.offset_ms);
-    let (disk, journal, threads) = (follower.records(), follower.reader(), Threads::absent());
+    let disk = follower.records();
+    let journal = follower.reader();
+    let threads = Threads::absent();
     let identity = Identity::read(&*disk)?.ok_or(StorageError::Lost { what: "identity" })?;
-    let (own, views) = (identity.replica, Arc::new(ArcSwap::new(follower.views().load_full())));
+    let own = identity.replica;
+    let views = Arc::new(ArcSwap::new(follower.views().load_full()));
     let membership = Arc::new(MembershipView::new(&settings, Arc::clone(&views)));
     let membership_status =
         Arc::new(MembershipStatus::new(own.region, disk.clone(), membership.clone(), None));
-    let (links, metrics) = (Arc::new(Links::new(own.region, tls)), Arc::new(RegionMetrics::new()));
-    let (transfer, disk_space) = (TransferStatus::new(None).0, Arc::default());
-    let (observer_slot, leader) = (ObserverSlot::default(), Addr::new(channel(1).0));
+    let links = Arc::new(Links::new(own.region, tls));
+    let metrics = Arc::new(RegionMetrics::new());
+    let transfer = TransferStatus::new(None).0;
+    let disk_space = Arc::default();
+    let observer_slot = ObserverSlot::default();
+    let leader = Addr::new(channel(1).0);
     let voter = Voter { own, record: VoterRecord::default(), is_confirmed: false };
     let wiring = Wiring {
         settings: &settings,
@@ -78,10 +84,11 @@ pub(crate) fn parts(
         home_clock: links.home_clock(settings.leader.clock_skew_max),
         awaits_states: false,
     };
-    let (catalog_order, replicas) =
-        (wiring.catalog_order(&leader, &published), wiring.replicas(&published, true));
+    let catalog_order = wiring.catalog_order(&leader, &published);
+    let replicas = wiring.replicas(&published, true);
     let tables = TableCalls { catalog_order: catalog_order.clone(), metrics: Arc::clone(&metrics) };
-    let (file, shares) = (token_file::read(&*disk)?, settings.memory_shares());
+    let file = token_file::read(&*disk)?;
+    let shares = settings.memory_shares();
     let tokens = Arc::new(Tokens::new(&settings, &links, &file, false));
     tokens.replace(&file);
     Ok(RegionParts {

@@ -70,7 +70,8 @@ impl Client<'_> {
         table: &str,
         range: &ScanRange,
     ) -> Result<ScanRange, RequestError> {
-        let (grant, mut range) = (self.grant()?, range.clone());
+        let grant = self.grant()?;
+        let mut range = range.clone();
         grant.check(Scope::Read, table, &grant.key_prefix)?;
         if grant.key_prefix.starts_with(&range.prefix) {
             range.prefix.clone_from(&grant.key_prefix);

@@ -82,8 +82,8 @@ impl Client<'_> {
         self.grant()?;
         self.check_caught_up()?;
         let deadline = Instant::now() + options.guarantees.timeout;
-        let (mut results, mut pending) =
-            (Vec::with_capacity(writes.len()), Vec::with_capacity(writes.len()));
+        let mut results = Vec::with_capacity(writes.len());
+        let mut pending = Vec::with_capacity(writes.len());
         for (index, write) in writes.iter().enumerate() {
             match self.authorize_entry(write) {
                 Ok(()) => pending.push(index),
@@ -126,7 +126,8 @@ impl Client<'_> {
 
     /// Splits entries by route. An unknown table counts as `multi_leader`: the session may still bring it.
     fn split<'a>(&self, writes: &'a [ItemWrite], indices: &[usize]) -> Vec<Part<'a>> {
-        let (view, members) = (self.region.view(), self.region.members().members().len());
+        let view = self.region.view();
+        let members = self.region.members().members().len();
         let mut routes: Vec<(Route, Vec<usize>)> = Vec::new();
         for of_table in indices.chunk_by(|one, other| writes[*one].table == writes[*other].table) {
             let route = match view.catalog().by_name(&writes[of_table[0]].table) {

@@ -122,7 +122,8 @@ impl<'a> Call<'a> {
     }
 
     fn borrower(&self, command: &WriteCommand) -> Borrower<'a> {
-        let (region, view) = (self.region, self.region.view());
+        let region = self.region;
+        let view = self.region.view();
         let entries = command.items.iter().enumerate().filter_map(|(index, entry)| {
             let Operation::Increment(by) = entry.operation else { return None };
             view.catalog().by_id(&entry.item.table).filter(|it| it.shape.data_type.has_floor())?;

@@ -54,10 +54,13 @@ impl Client<'_> {
         query: &FeedQuery,
         guarantees: Guarantees,
     ) -> Result<FeedPage, RequestError> {
-        let (region, deadline) = (self.region, Instant::now() + query.wait);
+        let region = self.region;
+        let deadline = Instant::now() + query.wait;
         let known = Arc::clone(region.view().vector());
         let (filter, mut batch) = self.begin_feed(query, guarantees).await?;
-        let (mut reads, mut waiting, mut pacer) = (1, None, FramePacer::default());
+        let mut reads = 1;
+        let mut waiting = None;
+        let mut pacer = FramePacer::default();
         while batch.changes.is_empty() {
             let is_late = Instant::now() >= deadline;
             if batch.next.descends(region.view().vector()) {
@@ -84,7 +87,8 @@ impl Client<'_> {
             (Vec::new(), batch.next)
         } else {
             let permit = region.0.feed.read_permits.acquire().await?;
-            let (view, handle) = (region.feed_view()?, region.clone());
+            let view = region.feed_view()?;
+            let handle = region.clone();
             self.context.session.record_read(view.vector());
             let expiry_ms = self.context.view_expiry_ms;
             let (mut entries, next, folds) = run_blocking(permit, move || {
@@ -116,7 +120,8 @@ impl Client<'_> {
         query: &FeedQuery,
         guarantees: Guarantees,
     ) -> Result<(Arc<FeedFilter>, FeedBatch), RequestError> {
-        let (grant, name) = (self.grant()?.clone(), query.table.as_deref());
+        let grant = self.grant()?.clone();
+        let name = query.table.as_deref();
         grant.check_scope(Scope::Read)?;
         name.map(|name| grant.check_table(name)).transpose()?;
         self.check_caught_up()?;
@@ -184,7 +189,8 @@ async fn catch_up_with_home(
     table: &TableDefinition,
     guarantees: Guarantees,
 ) -> Result<(), RequestError> {
-    let (replicas, deadline) = (&region.0.replicas, Instant::now() + guarantees.timeout);
+    let replicas = &region.0.replicas;
+    let deadline = Instant::now() + guarantees.timeout;
     let _permit = region.wait_permit().ok_or(RouteError::Overloaded)?;
     let is_confirmed = region.0.tables.catalog_order.read_index(guarantees.timeout).await.is_ok();
     let Some(table) = region.view().catalog().by_id(&table.id).cloned() else { return Ok(()) };
@@ -210,11 +216,13 @@ fn entries(
     batch: FeedBatch,
     folds: &mut Folds,
 ) -> Result<(Vec<FeedEntry>, VersionVector), RequestError> {
-    let (mut entries, mut bytes) = (Vec::new(), 0);
+    let mut entries = Vec::new();
+    let mut bytes = 0;
     let wanted = batch.changes.iter().flat_map(|it| &it.changed).filter_map(|it| it.item.as_ref());
     view.missing(wanted.map(|item| (&item.table, &item.key))).map_or(Ok(()), Fetch::run)?;
     for change in batch.changes {
-        let (first, after) = (entries.len(), change.after());
+        let first = entries.len();
+        let after = change.after();
         for Changed { table, item } in change.changed {
             let item = match item.map(|id| region.feed_item(view, &id, expiry_ms)).transpose()? {
                 // The entry of the table's drop follows.
@@ -237,7 +245,8 @@ fn entries(
             if bytes > FEED_CHANGE_BYTES_MAX {
                 return Err(RequestError::ChangeTooLarge { bytes_max: FEED_CHANGE_BYTES_MAX });
             }
-            let (position, written) = (change.before.clone(), change.written);
+            let position = change.before.clone();
+            let written = change.written;
             entries.push(FeedEntry { position, table, written, item });
         }
         if let Some(last) = entries[first..].last_mut() {

@@ -114,7 +114,8 @@ impl Client<'_> {
         create: &dyn Fn() -> Box<dyn Procedure>,
     ) -> Result<Executed<Box<dyn Procedure>>, RequestError> {
         self.grant()?.check_scope(Scope::Write)?;
-        let (id, typed) = (self.table(commands.table)?.id, || commands.to_request(true));
+        let id = self.table(commands.table)?.id;
+        let typed = || commands.to_request(true);
         let mut call = self.call(Guarantees::default(), Some(&typed))?;
         let served = loop {
             let table = call.table(id)?;
@@ -208,8 +209,8 @@ impl Call<'_> {
         table: &TableDefinition,
         create: &dyn Fn() -> Box<dyn Procedure>,
     ) -> Result<Served<Box<dyn Procedure>>, RequestError> {
-        let (deadline, moved) =
-            (Instant::now() + self.guarantees.timeout, || SubmitError::NotHome(Box::default()));
+        let deadline = Instant::now() + self.guarantees.timeout;
+        let moved = || SubmitError::NotHome(Box::default());
         let tables =
             match self.reach_home(&[table.id], self.demand_of_write(None, None), deadline).await? {
                 Served::Here(tables) => tables.ok_or_else(moved)?,

@@ -44,7 +44,8 @@ impl Folds {
         if self.0.is_empty() {
             return Ok(None);
         }
-        let (until, mut bytes) = (Instant::now() + FOLDING_TIME_MAX, 0);
+        let until = Instant::now() + FOLDING_TIME_MAX;
+        let mut bytes = 0;
         for (index, item) in items {
             let is_required = index < required;
             if let Some(fold) = self.0.get(&index) {
@@ -90,7 +91,8 @@ pub(super) async fn resolve_written(
 }
 
 fn needed(region: &Region, written: &WrittenItem) -> Option<Rendering> {
-    let (item, value) = (&written.item, written.item.value.as_ref()?);
+    let item = &written.item;
+    let value = written.item.value.as_ref()?;
     let view = region.0.views.load();
     let table = view.catalog().by_id(&item.id.table)?;
     Fold::of_writes(view.catalog(), table, item, || match (view.get(&item.id), value) {

@@ -111,7 +111,8 @@ impl Call<'_> {
         let Some(typed) = self.typed.filter(|_| is_allowed || self.http_form().is_none()) else {
             return Ok(None);
         };
-        let (session, principal) = (self.client.session.clone(), self.client.principal.clone());
+        let session = self.client.session.clone();
+        let principal = self.client.principal.clone();
         let mut request = ForwardedRequest { session, principal, request: typed() };
         if let Some(identity) = request.request.identity_mut() {
             // An older member keeps every key for the whole time.

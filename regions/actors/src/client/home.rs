@@ -74,7 +74,8 @@ impl Call<'_> {
                  then retry with a new idempotency key";
             let causes = [(answer.dot.replica.region, cause.to_owned())].into();
             let shortfall = Shortfall { needed: self.copies(table), received: Vec::new(), causes };
-            let (is_leaderless, is_idempotent) = (true, false);
+            let is_leaderless = true;
+            let is_idempotent = false;
             return Err(RequestError::ConcernUnmet { shortfall, is_leaderless, is_idempotent });
         }
         self.commit(tables, answer, deadline).await.map_err(|shortfall| {
@@ -223,7 +224,8 @@ impl Call<'_> {
         item: Option<&ItemKey>,
         deadline: Instant,
     ) -> Result<Option<(Arc<View>, u64)>, RequestError> {
-        let (own, replicas) = (self.region.name(), &self.region.0.replicas);
+        let own = self.region.name();
+        let replicas = &self.region.0.replicas;
         let confirmed =
             self.region.0.tables.catalog_order.read_index(deadline - Instant::now()).await;
         confirmed.map_err(|_| {
@@ -259,7 +261,9 @@ impl Call<'_> {
         answer: &WriteAnswer,
         deadline: Instant,
     ) -> Result<Vec<RegionId>, Shortfall> {
-        let (replicas, dot, table) = (&self.region.0.replicas, answer.dot, &tables[0]);
+        let replicas = &self.region.0.replicas;
+        let dot = answer.dot;
+        let table = &tables[0];
         let changes = VersionVector::from_iter([(dot.replica, dot.seq)]);
         let is_committed = |view: &View| {
             // A dropped table no longer shows the fate of the reign.
@@ -296,7 +300,8 @@ impl Call<'_> {
         (table, epoch): (TableId, u32),
         dot: Dot,
     ) -> Result<bool, RequestError> {
-        let (replicas, _permit) = (&self.region.0.replicas, self.wait_permit()?);
+        let replicas = &self.region.0.replicas;
+        let _permit = self.wait_permit()?;
         let changes = VersionVector::from_iter([(dot.replica, dot.seq)]);
         let asked = self.table(table)?;
         let is_void = |view: &View| {

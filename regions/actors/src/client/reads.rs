@@ -83,7 +83,9 @@ impl Call<'_> {
         drop(view);
         let deadline = Instant::now() + self.guarantees.timeout;
         loop {
-            let (mut strong, mut r, mut levels) = (Vec::new(), None, Vec::new());
+            let mut strong = Vec::new();
+            let mut r = None;
+            let mut levels = Vec::new();
             for (index, table) in tables(&self.region.view(), reads)? {
                 let (level, source) = self.source(Some(&table));
                 if source != ReadSource::Any {
@@ -140,7 +142,8 @@ fn tables(
     view: &View,
     reads: &[(String, Key)],
 ) -> Result<Vec<(usize, Arc<TableDefinition>)>, RequestError> {
-    let (mut seen, mut tables) = (BTreeSet::new(), Vec::new());
+    let mut seen = BTreeSet::new();
+    let mut tables = Vec::new();
     for (index, (name, _)) in reads.iter().enumerate().filter(|(_, (name, _))| seen.insert(name)) {
         let table = find_table(view, name).map_err(|error| error.at_entry(index))?;
         tables.push((index, Arc::clone(table)));
@@ -155,8 +158,10 @@ fn items(
     reads: Vec<(String, Key)>,
     now_ms: u64,
 ) -> Result<(Vec<Item>, Folds, VersionVector), RequestError> {
-    let (mut items, mut read) = (Vec::with_capacity(reads.len()), VersionVector::new());
-    let (mut bytes, mut folds) = (0, Folds::default());
+    let mut items = Vec::with_capacity(reads.len());
+    let mut read = VersionVector::new();
+    let mut bytes = 0;
+    let mut folds = Folds::default();
     let wanted =
         reads.iter().filter_map(|(name, key)| Some((&view.catalog().by_name(name)?.id, key)));
     view.missing(wanted).map_or(Ok(()), Fetch::run)?;

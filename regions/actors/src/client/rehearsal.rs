@@ -58,8 +58,10 @@ impl Client<'_> {
         limit: usize,
     ) -> Result<Rehearsal, RequestError> {
         self.grant()?.check(Scope::Administer, table, "")?;
-        let (region, permit) = (self.region, self.region.0.scan_permits.acquire().await?);
-        let (view, now_ms) = (region.view(), region.expiry_ms());
+        let region = self.region;
+        let permit = self.region.0.scan_permits.acquire().await?;
+        let view = region.view();
+        let now_ms = region.expiry_ms();
         self.check_caught_up()?;
         let table = Arc::clone(find_table(&view, table)?);
         if !table.shape.resolver.takes_function() {
@@ -69,7 +71,8 @@ impl Client<'_> {
         let (contested, next) =
             run_blocking(permit, move || find(&view, &table, after.as_ref(), limit, now_ms))
                 .await??;
-        let (until, mut bytes) = (Instant::now() + FOLDING_TIME_MAX, 0);
+        let until = Instant::now() + FOLDING_TIME_MAX;
+        let mut bytes = 0;
         let mut items: Vec<Rehearsed> = Vec::new();
         for item in contested {
             if let Some(last) = items.last()
@@ -94,8 +97,10 @@ fn find(
     limit: usize,
     now_ms: u64,
 ) -> Result<(Vec<Contested>, Option<Key>), RequestError> {
-    let (until, mut bytes) = (Instant::now() + FOLDING_TIME_MAX, 0);
-    let (mut found, mut last) = (Vec::new(), None);
+    let until = Instant::now() + FOLDING_TIME_MAX;
+    let mut bytes = 0;
+    let mut found = Vec::new();
+    let mut last = None;
     for row in view.contested(Some(table), after)? {
         let ContestedItem { item: id, state, .. } = row?;
         if Some(&id) == after {
@@ -127,8 +132,8 @@ impl Contested {
             region.resolve(&mut now, &fold).await?;
         }
         let lane = Lane { table: None, source: Digest::of_row(source.as_bytes()) };
-        let (latest, bytes_max) =
-            (writes.last().map(|it| it.written), region.settings().http.value_bytes_max);
+        let latest = writes.last().map(|it| it.written);
+        let bytes_max = region.settings().http.value_bytes_max;
         let run =
             region.0.folding.pool.run(lane, move |engine, watchdog| {
                 engine.fold(&source, &writes, bytes_max, watchdog)

@@ -41,7 +41,8 @@ fn add_current_values(
     written: &mut WrittenItem,
     returns: Returns,
 ) -> Result<(), RequestError> {
-    let (view, id) = (region.view(), &written.item.id);
+    let view = region.view();
+    let id = &written.item.id;
     if let (Some(table), Some(state)) = (view.catalog().by_id(&id.table), view.get(id)?) {
         client.session.record_read(state.context());
         let resolver = table.shape.resolver;

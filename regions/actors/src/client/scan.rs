@@ -78,8 +78,8 @@ impl Client<'_> {
         self.context.session.record_read(view.vector());
         let mut required = VersionVector::new();
         if view.catalog().gate().allows(ScanCursor::REQUIRING_PROTOCOL_MIN) {
-            let (first, everywhere) =
-                (first.as_ref().unwrap_or(view.vector()), self.region.applied_everywhere());
+            let first = first.as_ref().unwrap_or(view.vector());
+            let everywhere = self.region.applied_everywhere();
             required =
                 first.iter().filter(|(replica, seq)| *seq > everywhere.get(replica)).collect();
         }
@@ -209,7 +209,8 @@ impl Scan<'_> {
         search: &IndexSearch,
         keys: &KeyRange,
     ) -> Result<Option<ScanCursor>, RequestError> {
-        let (table, index) = (self.table.id, Some(search.index().id()));
+        let table = self.table.id;
+        let index = Some(search.index().id());
         let order = ScanOrder { table, index, direction: search.direction() };
         let rows = self.view.search(table, search, self.granted, position(self.range, &order)?)?;
         let add = |key, state: &ItemState| !keys.contains(&key) || self.try_add(key, state);

@@ -72,7 +72,8 @@ impl Call<'_> {
         mut command: WriteCommand,
         strings: &mut Strings,
     ) -> Result<WriteAnswer, RequestError> {
-        let (region, returns) = (self.region, command.returns);
+        let region = self.region;
+        let returns = command.returns;
         let mut edited: Vec<_> = command.items.iter_mut().enumerate().collect();
         edited.retain(|(_, it)| is_drafted(&it.operation) && is_in_text_table(region, &it.item));
         // All writers take their turns in one order, so none waits for another in a circle.

@@ -42,14 +42,16 @@ impl Call<'_> {
         if count > 1 && options.identity.is_some() {
             Box::pin(self.require_records()).await?;
         }
-        let (mut command, mut borrower) = (self.command(writes, options)?, None);
+        let mut command = self.command(writes, options)?;
+        let mut borrower = None;
         if is_creation(self.region, writes) {
             Box::pin(fetch_items(&self.region.view(), command.items.iter().map(|it| &it.item)))
                 .await?;
             self.claim_counter(&mut command)?;
         }
         loop {
-            let (w, timeout) = (self.guarantees.w.unwrap_or(1), self.guarantees.timeout);
+            let w = self.guarantees.w.unwrap_or(1);
+            let timeout = self.guarantees.timeout;
             let written = match self.strategy(&command)? {
                 Strategy::LeaderFollower(_) => Box::pin(self.write_at_home(command)).await,
                 _ if self.guarantees.is_global => Box::pin(self.claim(command)).await,
@@ -202,7 +204,8 @@ impl Call<'_> {
             return Ok(written);
         }
         // The write is made, so a refusal for lack of a permit would be untrue.
-        let (dot, timeout) = (written.answer.dot, deadline - Instant::now());
+        let dot = written.answer.dot;
+        let timeout = deadline - Instant::now();
         match Box::pin(self.region.wait_for_holders(dot, needed, timeout)).await {
             Ok(holders) => Ok(ConfirmedWrite { holders: Some(holders), ..written }),
             Err(shortfall) => {

@@ -90,7 +90,8 @@ impl Admission {
                 tracing::warn!(%from, "too many pending handshakes; closed a new connection");
                 continue;
             };
-            let (admission, service) = (Arc::clone(&admission), service.clone());
+            let admission = Arc::clone(&admission);
+            let service = service.clone();
             spawn_isolated(async move {
                 let reason = admission.handle((incoming, from), permit, service).await;
                 tracing::debug!(%from, %reason, "peer connection closed");
@@ -121,21 +122,24 @@ impl Admission {
         from: SocketAddr,
         agreement: impl FnOnce() -> Option<Arc<AgreementHandle>>,
     ) -> Result<AdmittedPeer, ConnectionError> {
-        let (tls, deadline) = (&self.links.tls, Instant::now() + self.hello_timeout);
+        let tls = &self.links.tls;
+        let deadline = Instant::now() + self.hello_timeout;
         let opened = incoming.open(tls, deadline).await;
         let Connection { reader, writer, peer } = opened.map_err(DialError::Tls)?;
         let record = |error| tls.record(Listener::Replication, Some(from), &error);
         if peer.is_none() && self.needs_certificate() {
             record(HandshakeError::PlainText);
         }
-        let (mut reader, mut writer) = (FrameReader::new(reader), FrameWriter::new(writer));
+        let mut reader = FrameReader::new(reader);
+        let mut writer = FrameWriter::new(writer);
         writer.lease.clone_from(&self.links.lease);
         let first = timeout_at(deadline, reader.read(HELLO_BYTES_MAX, self.hello_timeout));
         let Frame::Hello(hello) = first.await.map_err(|_| ConnectionError::Silent)?? else {
             return Err(ConnectionError::Unexpected { what: "expected a handshake" });
         };
         if let Some(peer) = peer.filter(|peer| *peer != hello.region) {
-            let (expected, found) = (hello.region.to_string(), peer.to_string());
+            let expected = hello.region.to_string();
+            let found = peer.to_string();
             record(HandshakeError::WrongName { expected, found });
         }
         match self.decide(&hello, peer, agreement().as_deref()) {
@@ -155,7 +159,8 @@ impl Admission {
         peer: Option<RegionId>,
         agreement: Option<&AgreementHandle>,
     ) -> Result<u8, HandshakeRefusal> {
-        let (region, transport) = (hello.region, agreement.map(|it| &*it.transport));
+        let region = hello.region;
+        let transport = agreement.map(|it| &*it.transport);
         let members = self.membership.as_ref().map(|membership| membership.members());
         let policy = AdmissionPolicy {
             cluster: &self.cluster,
@@ -210,7 +215,8 @@ mod tests {
             writer: Box::new(writer),
             peer: peer.map(region),
         };
-        let (incoming, from) = (Incoming::Simulated(connection), ([127, 0, 0, 1], 1).into());
+        let incoming = Incoming::Simulated(connection);
+        let from = ([127, 0, 0, 1], 1).into();
         assert!(admission.admit(incoming, from, || None).await.is_err());
         match FrameReader::new(Box::new(answers)).read(HELLO_BYTES_MAX, Duration::MAX).await {
             Ok(Frame::Refused { code, .. }) => code,

@@ -294,7 +294,8 @@ impl CatalogOrder {
 
     /// Returns the required regions that are not known to hold the change `dot`.
     pub(crate) fn missing(&self, dot: &Dot, scope: ConfirmationScope) -> Vec<RegionId> {
-        let (own, members) = (self.links.own(), self.membership.members());
+        let own = self.links.own();
+        let members = self.membership.members();
         let is_exempt = |region| {
             let mut absent = members.joining().iter().filter(|it| !self.follows_log(it));
             scope == ConfirmationScope::Here || absent.any(|it| it.region == region)

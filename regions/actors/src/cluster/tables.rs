@@ -47,7 +47,8 @@ impl TableCalls {
         scope: ConfirmationScope,
     ) -> Result<TableAnswer, TableError> {
         let TableCommand { request, name, operation, .. } = &command;
-        let (request, name) = (*request, name.clone());
+        let request = *request;
+        let name = name.clone();
         let creates = matches!(operation, TableOperation::Define(_));
         let drops = matches!(operation, TableOperation::Drop);
         if let Some(entry) = self.recall(request).await? {

@@ -81,7 +81,8 @@ mod tests {
     fn the_least_recently_used_results_give_way() {
         let replica = "a:0000000000000001:0".parse().unwrap();
         let id = |seq| FoldId { function: Dot::new(replica, seq), writes: Vec::new() };
-        let (cache, result) = (Cache::new(usize::MAX), Err(FoldError("x".repeat(12 << 20))));
+        let cache = Cache::new(usize::MAX);
+        let result = Err(FoldError("x".repeat(12 << 20)));
         let slots = [1, 2, 3].map(|seq| cache.slot(&id(seq)));
         for seq in [2, 1, 3] {
             cache.weigh(&id(seq), &result);

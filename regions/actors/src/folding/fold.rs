@@ -45,7 +45,8 @@ impl Fold {
         writes: impl FnOnce() -> Option<Vec<Input>>,
     ) -> Option<Self> {
         let function = catalog.function_of(table).filter(|_| item.value.is_some())?;
-        let (writes, function) = (writes()?, Arc::clone(function));
+        let writes = writes()?;
+        let function = Arc::clone(function);
         Some(Self { table: table.name.clone(), item: item.id.clone(), function, writes })
     }
 

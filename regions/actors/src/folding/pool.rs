@@ -64,7 +64,8 @@ impl Pool {
         }
         let turn = self.enter(lane)?.acquire_owned().await;
         let thread = Arc::clone(&self.threads).acquire_owned().await;
-        let (engine, (done, result)) = (Arc::clone(&self.engine), oneshot::channel());
+        let engine = Arc::clone(&self.engine);
+        let (done, result) = oneshot::channel();
         let watchdog = self.watchdog;
         let builder = thread::Builder::new().name("resolver".to_owned());
         let spawned = builder.stack_size(THREAD_STACK_BYTES).spawn(move || {
@@ -111,7 +112,8 @@ mod tests {
 
     #[tokio::test]
     async fn a_full_lane_refuses_its_own_calls_and_delays_no_other() {
-        let (pool, gate) = (Pool::new(Arc::new(NoEngine)), Arc::new(tokio::sync::RwLock::new(())));
+        let pool = Pool::new(Arc::new(NoEngine));
+        let gate = Arc::new(tokio::sync::RwLock::new(()));
         let closed = gate.write().await;
         let mut calls = Vec::new();
         for _ in 0..LANE_CALLS_MAX {

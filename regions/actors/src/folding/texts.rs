@@ -73,7 +73,8 @@ impl Texts {
         input_bytes: usize,
         work: impl FnOnce(&mut dyn TextDocument) -> Result<T, TextError> + Send + 'static,
     ) -> Result<(Loaded, T), SubmitError> {
-        let (state, loads) = (Arc::clone(state), self.metrics.loads.clone());
+        let state = Arc::clone(state);
+        let loads = self.metrics.loads.clone();
         let random =
             clock::random().map_err(|it| SubmitError::Unreadable { detail: it.to_string() })?;
         let text = state.text().filter(|text| text.exists()).cloned().unwrap_or_default();

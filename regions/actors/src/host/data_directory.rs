@@ -12,7 +12,8 @@ use crate::host::clock;
 
 /// Checks that the directory belongs to the region and cluster in `settings`.
 pub(crate) fn check_owner(identity: &Identity, settings: &Settings) -> Result<(), StorageError> {
-    let (cluster, region) = (settings.cluster.id.as_str(), settings.region.name);
+    let cluster = settings.cluster.id.as_str();
+    let region = settings.region.name;
     if identity.cluster != cluster || identity.replica.region != region {
         return Err(StorageError::Foreign {
             found: format!("{} of cluster {}", identity.replica.region, identity.cluster),

@@ -96,12 +96,14 @@ impl Node {
     }
 
     async fn try_acquire(&self) -> Result<Option<Arc<Lease>>, StorageError> {
-        let (candidate, id) = (Arc::clone(&self.candidate), self.id());
+        let candidate = Arc::clone(&self.candidate);
+        let id = self.id();
         let polled = in_background(move || {
             let mut candidate = lock(&candidate);
             Ok((candidate.poll(id)?, candidate.holder()))
         });
-        let (polled, mut status) = (polled.await, lock(&self.status));
+        let polled = polled.await;
+        let mut status = lock(&self.status);
         match polled {
             Ok((Some(lease), _)) => {
                 tracing::info!("this node has taken the lease");
@@ -126,10 +128,12 @@ impl Node {
 
     /// Renews `lease` on a thread of its own, which no other work can delay.
     fn keep(&self, lease: &Arc<Lease>) {
-        let (thread, renewed, watched) =
-            (Thread::start("lease", &Supervisor::default()), Arc::clone(lease), Arc::clone(lease));
+        let thread = Thread::start("lease", &Supervisor::default());
+        let renewed = Arc::clone(lease);
+        let watched = Arc::clone(lease);
         thread.run(move || renew(renewed));
-        let (node, own) = (self.clone(), thread.clone());
+        let node = self.clone();
+        let own = thread.clone();
         thread.run(move || async move {
             while !watched.has_ended() {
                 node.save().await;
@@ -151,7 +155,8 @@ impl Node {
 async fn renew(lease: Arc<Lease>) {
     let mut has_failed = false;
     while !lease.has_ended() {
-        let (next, result) = (Instant::now() + lease.options().interval(), lease.renew());
+        let next = Instant::now() + lease.options().interval();
+        let result = lease.renew();
         match (&result, core::mem::replace(&mut has_failed, result.is_err())) {
             (Err(cause), false) => tracing::error!(%cause, "cannot renew the lease"),
             (Ok(()), true) => {

@@ -39,7 +39,8 @@ mod tests {
 
     #[test]
     fn the_first_frame_is_immediate_and_the_next_is_delayed() {
-        let (mut pacer, began) = (FramePacer::default(), Instant::now());
+        let mut pacer = FramePacer::default();
+        let began = Instant::now();
         assert_eq!(pacer.next(began), None);
         pacer.record_send(began);
         assert_eq!(pacer.next(began), Some(began + INTERVAL_MIN));

@@ -17,7 +17,8 @@ pub async fn read_item(
     if view.missing([(&item.table, &item.key)]).is_none() {
         return view.get(item);
     }
-    let (view, item) = (Arc::clone(view), item.clone());
+    let view = Arc::clone(view);
+    let item = item.clone();
     in_background(move || view.get(&item)).await
 }
 

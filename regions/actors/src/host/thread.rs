@@ -81,7 +81,8 @@ impl Thread {
 
     /// Spawns the future from `make`. It may end, but the region fails if it panics.
     pub(crate) fn run<F: Future + 'static>(&self, make: impl FnOnce() -> F + Send + 'static) {
-        let (supervisor, name) = (self.supervisor.clone(), self.name);
+        let supervisor = self.supervisor.clone();
+        let name = self.name;
         self.call(move || drop(spawn_isolated(supervisor.finite(name, async { make().await }))));
     }
 

@@ -225,7 +225,8 @@ mod tests {
         let woken = Rc::new(RefCell::new(Vec::new()));
         let tasks = LocalSet::new();
         for nth in 0..20 {
-            let (mut receiver, woken) = (receiver.clone(), Rc::clone(&woken));
+            let mut receiver = receiver.clone();
+            let woken = Rc::clone(&woken);
             tasks.spawn_local(async move {
                 receiver.changed().await.unwrap();
                 woken.borrow_mut().push(nth);

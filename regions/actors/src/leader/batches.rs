@@ -97,7 +97,8 @@ impl LeaderActor {
         if self.is_failed {
             return send_reply(reply, Err(SubmitError::Unknown));
         }
-        let (staged, metrics) = (instant(), Arc::clone(&self.metrics));
+        let staged = instant();
+        let metrics = Arc::clone(&self.metrics);
         self.when_durable(move |result| {
             let last = tables.iter_mut().flatten().rev().find_map(|run| match run {
                 AnsweredRun::Written(answer) if answer.repetition().is_none() => Some(answer),

@@ -96,7 +96,8 @@ impl LeaderActor {
         match self.machine.decide(wall_ms(), command, &states) {
             Err(refusal) => self.refuse(refusal, reply),
             Ok(decided) => {
-                let (states, now) = (decided.states(), instant());
+                let states = decided.states();
+                let now = instant();
                 let answer = WriteAnswer {
                     dot: decided.change.dot,
                     items: AnsweredItems::Decided(decided.items),

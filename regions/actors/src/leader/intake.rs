@@ -155,7 +155,8 @@ impl IntakeActor {
             if next.is_abandoned() {
                 continue;
             }
-            let (needs_own_run, bytes) = (self.needs_own_run(&next), next.bytes());
+            let needs_own_run = self.needs_own_run(&next);
+            let bytes = next.bytes();
             if self.added_bytes.saturating_add(bytes) > bytes_max
                 || needs_own_run && !run.is_empty()
             {

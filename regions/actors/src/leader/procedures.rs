@@ -123,7 +123,9 @@ impl LeaderActor {
             return self.decline(error, reply);
         }
         procedure.run(&mut step);
-        let (last, staged, metrics) = (step.last, instant(), Arc::clone(&self.metrics));
+        let last = step.last;
+        let staged = instant();
+        let metrics = Arc::clone(&self.metrics);
         if self.is_failed {
             return send_reply(reply, Err(SubmitError::Unknown));
         }
@@ -153,8 +155,9 @@ impl Step<'_> {
     }
 
     fn command(&self, writes: Vec<(Key, Operation)>) -> WriteCommand {
-        let (table, commit_point, clock_ms) =
-            (self.scope.table.id, self.scope.commit_point, self.clock_ms);
+        let table = self.scope.table.id;
+        let commit_point = self.scope.commit_point;
+        let clock_ms = self.clock_ms;
         let items = writes
             .into_iter()
             .map(|(key, operation)| ItemCommand::new(ItemKey { table, key }, operation));

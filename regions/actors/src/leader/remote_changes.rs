@@ -181,7 +181,8 @@ impl LeaderActor {
     fn observe_applied(&mut self, change: &Change) {
         let Some(written_in) = change.span else { return };
         let Some(observer) = self.observer_slot.get() else { return };
-        let (change, taken) = (change.dot, instant());
+        let change = change.dot;
+        let taken = instant();
         self.group_waiters.push(Waiter::Other(Box::new(move |result| {
             if result.is_ok() {
                 observer.applied(Applied { change, written_in, taken, durable: instant() });

@@ -35,7 +35,8 @@ pub(crate) struct RetentionActor {
 
 impl RetentionActor {
     fn release(&self) {
-        let (segments, now_ms) = (self.reader.segments(), monotonic_ms());
+        let segments = self.reader.segments();
+        let now_ms = monotonic_ms();
         let Some((open, closed)) = segments.split_last() else { return };
         let first = closed.first().map_or(open.number, |segment| segment.number);
         self.feed.record_segments(now_ms, first, open.number);

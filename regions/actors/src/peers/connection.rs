@@ -294,10 +294,11 @@ mod tests {
         let dialled = TcpStream::connect(listener.local_addr().unwrap()).await.unwrap();
         let (accepted, _) = listener.accept().await.unwrap();
         let ((read, _kept_open), (_, write)) = (dialled.into_split(), accepted.into_split());
-        let (mut reader, mut writer) =
-            (FrameReader::new(Box::new(read)), FrameWriter::new(Box::new(write)));
+        let mut reader = FrameReader::new(Box::new(read));
+        let mut writer = FrameWriter::new(Box::new(write));
         let silence_max = Duration::from_millis(1);
-        let (frame, was_silent) = (Frame::Quarantined { dots: Vec::new() }, Notify::new());
+        let frame = Frame::Quarantined { dots: Vec::new() };
+        let was_silent = Notify::new();
         let late = async {
             was_silent.notified().await;
             writer.write(&frame).await

@@ -137,7 +137,8 @@ impl Endpoint {
                 race(&[&*self.host], deadline, |name| host.connect(name, self.port)).await;
             return Ok((connected?.1, attempt));
         }
-        let (addresses, tls) = (self.state.borrow().addresses.clone(), &self.tls);
+        let addresses = self.state.borrow().addresses.clone();
+        let tls = &self.tls;
         let reloads = tls.reloads();
         let connected = race(&addresses, deadline, transport::connect).await;
         let (address, stream) = connected.map_err(|error| self.explain(error))?;
@@ -188,7 +189,8 @@ impl Endpoint {
         if !is_due {
             return;
         }
-        let (endpoint, resolver) = (self.clone(), Arc::clone(resolver));
+        let endpoint = self.clone();
+        let resolver = Arc::clone(resolver);
         // A runtime that stops waits for its blocking pool, but not for this thread.
         let lookup = move || endpoint.record(resolver(&endpoint.host, endpoint.port));
         if let Err(error) = thread::Builder::new().name("dns".to_owned()).spawn(lookup) {
@@ -205,7 +207,8 @@ impl Endpoint {
                 Err(error) => error.to_string(),
             };
             if state.failure.is_none() {
-                let (host, kept) = (&*self.host, &state.addresses);
+                let host = &*self.host;
+                let kept = &state.addresses;
                 tracing::warn!(host, reason, ?kept, "cannot resolve a peer's host name");
             }
             state.failure = Some(reason);

@@ -63,7 +63,8 @@ async fn dial_with(
     if let Some(peer) = peer {
         Protocols::check_region(peer, expected)?;
     }
-    let (mut reader, mut writer) = (FrameReader::new(reader), FrameWriter::new(writer));
+    let mut reader = FrameReader::new(reader);
+    let mut writer = FrameWriter::new(writer);
     writer.lease.clone_from(&endpoint.lease);
     let purpose = hello.purpose;
     let answer = timeout_at(attempt.deadline, async {

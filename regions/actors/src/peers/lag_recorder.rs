@@ -24,7 +24,8 @@ pub(crate) struct LagRecorder {
 impl LagRecorder {
     /// Runs until its thread ends, and may block that thread.
     pub(crate) async fn run(self) {
-        let (mut due, mut stored) = (interval(INTERVAL), LastCaughtUp::default());
+        let mut due = interval(INTERVAL);
+        let mut stored = LastCaughtUp::default();
         due.set_missed_tick_behavior(MissedTickBehavior::Delay);
         loop {
             due.tick().await;
@@ -42,7 +43,8 @@ impl LagRecorder {
     }
 
     fn now(&self) -> LastCaughtUp {
-        let (now_ms, wall_ms) = (monotonic_ms(), wall_ms());
+        let now_ms = monotonic_ms();
+        let wall_ms = wall_ms();
         let links = self.links.all();
         let at = |lag_ms: u64| wall_ms.saturating_sub(lag_ms);
         let at_ms = links.iter().map(|link| (link.peer, at(link.progress().lag.at(now_ms))));

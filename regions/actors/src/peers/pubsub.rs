@@ -167,7 +167,8 @@ mod tests {
     #[tokio::test]
     async fn a_slow_peer_gets_no_publications_until_it_answers() {
         let pubsub = PubSub::new(RegionId::new("a").unwrap());
-        let (mut queue, largest) = (pubsub.connect(), message(0, Publication::BYTES_MAX));
+        let mut queue = pubsub.connect();
+        let largest = message(0, Publication::BYTES_MAX);
         pubsub.publish(&message(0, Publication::BYTES_MAX + 1));
         (0..=PUBLICATIONS_BYTES_MAX / largest.bytes()).for_each(|_| pubsub.publish(&largest));
         assert_eq!(pubsub.dropped(), 2);

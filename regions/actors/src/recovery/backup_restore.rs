@@ -64,7 +64,8 @@ pub async fn restore_to_database(
         |name| Ok::<Arc<dyn Disk>, RestoreError>(Arc::new(RealDisk::open(scratch.join(name))?));
     let (manifest, identity) =
         restore(from, &scratch.join("region"), Some(settings), allows_foreign)?;
-    let (restored, options) = (open("region")?, store_options(settings)?);
+    let restored = open("region")?;
+    let options = store_options(settings)?;
     let node = Node::new(database, open("node")?, settings)?;
     let lease = timeout(3 * settings.storage.lease, node.acquire()).await;
     let lease = lease.map_err(|_| RestoreError::DatabaseInUse)??;

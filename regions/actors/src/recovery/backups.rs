@@ -162,7 +162,8 @@ impl Backups {
         match written {
             Ok(CompletedBackup { path, manifest, duration }) => {
                 self.record(|last| last.succeeded_at_ms = wall_ms());
-                let (bytes, items) = (manifest.state_bytes, manifest.items);
+                let bytes = manifest.state_bytes;
+                let items = manifest.items;
                 tracing::info!(path = %path.display(), bytes, items, ?duration, "backup finished");
             }
             // The backup never began, so it does not count as failed.
@@ -223,7 +224,8 @@ impl Shared {
         tokens: &TokenFile,
     ) -> Result<CompletedBackup, RegionBackupError> {
         let Some(root) = &self.root else { return Err(RegionBackupError::NotConfigured) };
-        let (taken_at_ms, began) = (wall_ms(), instant());
+        let taken_at_ms = wall_ms();
+        let began = instant();
         let full = || RegionBackupError::Full { path: path.clone() };
         let target = BackupTarget::create(root, &path).map_err(|error| match error {
             error if error.is_full_disk() => full(),

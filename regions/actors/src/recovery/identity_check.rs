@@ -102,7 +102,8 @@ struct PeerAnswer {
 
 impl PeerAnswer {
     fn without_data(finding: PeerEvidence, text: String) -> Self {
-        let (horizon, vector) = (VersionVector::new(), VersionVector::new());
+        let horizon = VersionVector::new();
+        let vector = VersionVector::new();
         Self { finding, text, horizon, vector, refusal: None }
     }
 }

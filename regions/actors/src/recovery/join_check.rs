@@ -35,7 +35,8 @@ pub(crate) async fn initial_transfer(
 ) -> Result<Option<PendingTransfer>, StartError> {
     let hello = hello(cluster, own, VersionVector::new(), Purpose::Identify);
     let answers = join_all(peers.iter().map(|link| query_peer(link, &hello, wait))).await;
-    let (mut refusals, mut vectors) = (Vec::new(), Vec::new());
+    let mut refusals = Vec::new();
+    let mut vectors = Vec::new();
     for (link, answer) in peers.iter().zip(answers) {
         match answer {
             Some(Ok(welcome)) => vectors.push((link.peer, welcome.vector)),

@@ -182,7 +182,8 @@ async fn verify_one(peer: &PeerComparison, authority: &[RegionId]) -> PeerVerifi
         }
         Err(error) => {
             tracing::info!(%region, reason = %error, "cannot compare data with a peer");
-            let (vector, findings) = (VersionVector::new(), Findings::default());
+            let vector = VersionVector::new();
+            let findings = Findings::default();
             let reason = Some(error.to_string());
             PeerVerification { region, vector, findings, differing_exceptions: 0, reason }
         }

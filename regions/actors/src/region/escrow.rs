@@ -49,7 +49,8 @@ pub struct Deficit {
 impl Region {
     /// Returns the bounded counters that are below their floors.
     pub fn deficits(&self) -> Deficits {
-        let (view, mut deficits) = (self.view(), self.0.escrow.deficits());
+        let view = self.view();
+        let mut deficits = self.0.escrow.deficits();
         deficits.retain(|item, _| view.catalog().by_id(&item.table).is_some());
         let listed = deficits.iter().take(DEFICITS_LISTED_MAX).filter_map(|(item, amount)| {
             let table = view.catalog().by_id(&item.table)?.name.clone();
@@ -73,7 +74,8 @@ impl Region {
     }
 
     pub(crate) fn holders_of_shares(&self) -> Holders {
-        let (own, members) = (self.replica(), self.members());
+        let own = self.replica();
+        let members = self.members();
         let reachable = |region| {
             let link = self.0.links.get(&region)?;
             let is_usable = link.is_usable(self.0.replicas.silence_ms_max);

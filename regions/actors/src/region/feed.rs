@@ -115,7 +115,8 @@ impl Region {
         };
         let reader = Arc::clone(&self.0.feed.reader);
         let read = host::blocking(move || {
-            let (since, _permit) = (since.as_ref(), permit);
+            let since = since.as_ref();
+            let _permit = permit;
             reader.read(FeedRead {
                 since,
                 until: &until,
@@ -187,7 +188,8 @@ impl Region {
     /// Returns true if `position` has a change that this replica never wrote, or one of a region that no member
     /// knows.
     fn is_foreign(&self, position: &VersionVector) -> bool {
-        let (view, members) = (self.view(), self.members());
+        let view = self.view();
+        let members = self.members();
         let peers: Vec<_> = self.peers().collect();
         let mut missing =
             position.iter().filter(|(replica, seq)| view.vector().get(replica) < *seq);

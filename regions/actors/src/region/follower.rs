@@ -77,8 +77,8 @@ impl Nodes {
         (engine, text): (Arc<dyn Engine>, Arc<dyn TextEngine>),
         serve: impl FnOnce(Region) -> T,
     ) -> Result<(), StartError> {
-        let (database, options) =
-            (Arc::clone(self.node.database()), store_options(&self.settings)?);
+        let database = Arc::clone(self.node.database());
+        let options = store_options(&self.settings)?;
         let opened = in_background(move || Follower::open(database, &options));
         let Some(mut follower) = opened.await? else { return Ok(()) };
         let poll = |mut follower: Follower| in_background(move || Ok((follower.poll()?, follower)));
@@ -86,8 +86,8 @@ impl Nodes {
             sleep(POLL_INTERVAL).await;
             (_, follower) = poll(follower).await?;
         }
-        let (published, current_until) =
-            (watch::Sender::new(0), watch::Sender::new(Instant::now()));
+        let published = watch::Sender::new(0);
+        let current_until = watch::Sender::new(Instant::now());
         let signals = (published.subscribe(), current_until.subscribe());
         let parts = boot::follower::parts(
             &follower,

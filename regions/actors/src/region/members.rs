@@ -101,7 +101,8 @@ impl Region {
 
     /// Dials `address`. Returns the reason why `region` does not seem to answer there, if there is one.
     pub async fn check_address(&self, region: RegionId, address: &PeerAddress) -> Option<String> {
-        let (members, text) = (self.members(), address.to_string());
+        let members = self.members();
+        let text = address.to_string();
         let mut others = members.listed().iter().filter(|member| member.region != region);
         if let Some(other) = others.find(|member| member.address.as_str() == text) {
             return Some(format!("{text} is the address of {}", other.region));

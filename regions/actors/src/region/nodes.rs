@@ -86,7 +86,9 @@ impl Nodes {
             relayed: counter(),
             failed: counter(),
         };
-        let (own, own_changed, known) = (Mutex::new(own), Notify::new(), watch::Sender::default());
+        let own = Mutex::new(own);
+        let own_changed = Notify::new();
+        let known = watch::Sender::default();
         Ok(Self { metrics, node, settings, tls, own, own_changed, known })
     }
 
@@ -144,9 +146,11 @@ impl Nodes {
     pub async fn run(&self, leaving: &Notify) -> Result<(), StartError> {
         let lease = self.settings.storage.lease;
         let mut registry = Registry::new(Arc::clone(self.node.database()), lease);
-        let (mut read_at, mut has_failed) = (Instant::now(), false);
+        let mut read_at = Instant::now();
+        let mut has_failed = false;
         loop {
-            let (own, database) = (self.own(), Arc::clone(self.node.database()));
+            let own = self.own();
+            let database = Arc::clone(self.node.database());
             let polled = host::blocking(move || {
                 // A full database refuses the entry, and still tells who the holder is.
                 let announced = registry.announce(own, clock::instant());

@@ -95,7 +95,8 @@ impl ReplicationActor {
         self.publish_breaker();
         let (calls, receiver) = mpsc::channel(QUEUED_CALLS_MAX);
         let outbound = self.outbound.clone();
-        let (address, round) = (ctx.address(), self.round);
+        let address = ctx.address();
+        let round = self.round;
         let connected = move || {
             // Shipping does not depend on the delivery of this notice.
             address.try_send(Connected { round }).ok();

@@ -83,8 +83,8 @@ impl LinkConnector {
             backoff_ms_min: ms(settings.backoff_min),
             backoff_ms_max: ms(settings.backoff_max),
         });
-        let (membership_status, reader) =
-            (Arc::clone(&self.membership_status), self.reader.clone());
+        let membership_status = Arc::clone(&self.membership_status);
+        let reader = self.reader.clone();
         ReplicationActor::new(
             membership_status,
             Arc::clone(&self.health),

@@ -120,7 +120,8 @@ impl InboundConnection {
     }
 
     async fn receive(self, mut reader: FrameReader, echo: &ReadProgress) -> ConnectionError {
-        let (mut counted, mut window) = (0, IntakeWindow::default());
+        let mut counted = 0;
+        let mut window = IntakeWindow::default();
         let mut base = BaseVector::default();
         loop {
             let frame = match reader.read(self.frame_bytes_max, self.silence_max).await {
@@ -196,7 +197,8 @@ impl InboundConnection {
                 Ok(())
             }
             Frame::TableRequest { request, what } => {
-                let (tables, code) = (self.tables.clone(), UNAVAILABLE.to_owned());
+                let tables = self.tables.clone();
+                let code = UNAVAILABLE.to_owned();
                 let answer = move |reply| Frame::TableReply { request, reply };
                 calls::answer(&self.link, answer(TableReply::Refused { code }), async move {
                     answer(tables.decide_for_peer(what).await)
@@ -204,7 +206,8 @@ impl InboundConnection {
                 Ok(())
             }
             Frame::MemberRequest { request, what } => {
-                let (members, code) = (self.members.clone(), UNAVAILABLE.to_owned());
+                let members = self.members.clone();
+                let code = UNAVAILABLE.to_owned();
                 let answer = move |reply| Frame::MemberReply { request, reply };
                 calls::answer(&self.link, answer(MemberReply::Refused { code }), async move {
                     answer(members.decide_for_peer(what).await)
@@ -274,8 +277,8 @@ impl InboundConnection {
         mut outbox: mpsc::Receiver<Frame>,
     ) -> ConnectionError {
         let peer = self.link.peer;
-        let (mut acknowledged, mut announcer) =
-            (VersionVector::new(), QuarantineAnnouncer::default());
+        let mut acknowledged = VersionVector::new();
+        let mut announcer = QuarantineAnnouncer::default();
         let reads_progress = self.protocol >= Protocols::WITH_STREAMED_TRANSFER;
         let mut reported_progress = None;
         let mut pacer = FramePacer::default();

@@ -57,7 +57,8 @@ impl MembershipWatcher {
 
     /// Replaces the link to a member whose address was corrected.
     async fn redial_if_moved(&self, member: &Member) {
-        let (peer, address) = (member.region, self.membership.address(member));
+        let peer = member.region;
+        let address = self.membership.address(member);
         let Some((link, address)) = self.links.get(&peer).zip(address) else { return };
         if link.endpoint.is_at(&address) || link.since != member.since {
             return;

@@ -204,7 +204,8 @@ struct ReceiveHalf<'a> {
 
 impl ReceiveHalf<'_> {
     async fn run(mut self, silence_max: Duration) -> ConnectionError {
-        let (bytes_read, mut counted) = (self.reader.bytes_read(), 0);
+        let bytes_read = self.reader.bytes_read();
+        let mut counted = 0;
         loop {
             let frame = match self.reader.read(HELLO_BYTES_MAX, silence_max).await {
                 Ok(Frame::Refused { code, detail }) => {
@@ -222,7 +223,8 @@ impl ReceiveHalf<'_> {
                         self.answered_us.set(echo.sent_us);
                         let now_us = monotonic_us();
                         let rtt_us = now_us.saturating_sub(echo.sent_us);
-                        let (peer_wall_us, wall_us) = (echo.wall_us, wall_us());
+                        let peer_wall_us = echo.wall_us;
+                        let wall_us = wall_us();
                         let trip = RoundTrip { rtt_us, peer_wall_us, wall_us, now_us };
                         let mut health = self.link.health();
                         health.rtt_us = Some(rtt_us);
@@ -292,7 +294,8 @@ impl SendHalf<'_> {
         outbound: &mut OutboundConnection,
         first: Option<Output>,
     ) -> Result<core::convert::Infallible, ConnectionError> {
-        let (mut announcer, mut pacer) = (QuarantineAnnouncer::default(), FramePacer::default());
+        let mut announcer = QuarantineAnnouncer::default();
+        let mut pacer = FramePacer::default();
         let mut heartbeat = HeartbeatTimer::new(outbound);
         self.perform(outbound, first).await?;
         loop {
@@ -411,7 +414,8 @@ impl SendHalf<'_> {
         after: u64,
         up_to: u64,
     ) -> Result<Input, ConnectionError> {
-        let (log, bytes_max) = (Arc::clone(&self.log), outbound.batch_bytes);
+        let log = Arc::clone(&self.log);
+        let bytes_max = outbound.batch_bytes;
         let read = read_view(outbound.views.load_full(), move |_| {
             log.lock().unwrap_or_else(PoisonError::into_inner).read(origin, after, up_to, bytes_max)
         });

@@ -71,7 +71,8 @@ impl Health {
         lease: Option<Arc<Lease>>,
         stall: Duration,
     ) -> Self {
-        let (disk_space, stall_ms) = (Arc::clone(disk_space), ms(stall));
+        let disk_space = Arc::clone(disk_space);
+        let stall_ms = ms(stall);
         Self {
             disk_space,
             stall_ms,

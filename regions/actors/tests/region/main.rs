@@ -47,7 +47,8 @@ impl TestRegion {
     async fn start(set: impl FnOnce(&mut Settings)) -> Self {
         let (region, disk, directory) = start("us-east", set).await;
         let resolver = ResolverKind::for_type(DataType::Register)[0];
-        let (strategy, consistency) = (Strategy::MultiLeader, Consistency::Eventual);
+        let strategy = Strategy::MultiLeader;
+        let consistency = Consistency::Eventual;
         let shape = TableShape {
             data_type: DataType::Register,
             resolver,

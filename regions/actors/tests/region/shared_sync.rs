@@ -56,7 +56,8 @@ async fn batches_arriving_during_a_sync_share_the_next_one() {
     until("a write arrives", || is_there("0")).await;
 
     let (release, permits) = mpsc::channel::<()>();
-    let (permits, syncs) = (Mutex::new(permits), Arc::new(AtomicU64::new(0)));
+    let permits = Mutex::new(permits);
+    let syncs = Arc::new(AtomicU64::new(0));
     let counted = Arc::clone(&syncs);
     disk.set_hook(move |name, call| {
         if (name, call) == (FIRST_SEGMENT, Call::Sync) {

@@ -30,10 +30,12 @@ const SUM: i64 = 300;
 
 impl Application<'_> {
     pub(super) async fn open_bank(self, random: &mut Random) -> Result<(), Violation> {
-        let (plan, names) = (&self.0.plan, &self.0.names);
+        let plan = &self.0.plan;
+        let names = &self.0.names;
         let acks =
             random.pick([Acks::Sync, Acks::SemiSync(SemiSync { followers: plan.regions / 2 })]);
-        let (home, group) = (random.pick(names), GroupName::new("bank"));
+        let home = random.pick(names);
+        let group = GroupName::new("bank");
         let led = Strategy::LeaderFollower(LeaderFollower {
             home,
             acks,
@@ -77,8 +79,9 @@ impl Application<'_> {
     ) -> Result<(), Violation> {
         let level = random.pick([Consistency::Strong, Consistency::Eventual]);
         let Some(items) = self.check_sum(region, level).await? else { return Ok(()) };
-        let (from, to, amount) =
-            (random.below(KEYS), random.below(KEYS), random.pick([-7, -2, 3, 5]));
+        let from = random.below(KEYS);
+        let to = random.below(KEYS);
+        let amount = random.pick([-7, -2, 3, 5]);
         let Some(account) = items.iter().find(|item| item.id.key == short_key(&from.to_string()))
         else {
             return Ok(());

@@ -101,11 +101,13 @@ impl<'a> Carts<'a> {
     }
 
     async fn shop(&self, region: RegionIndex, seed: u64) {
-        let (workload, mut random) = (self.application.0, Random::new(seed));
+        let workload = self.application.0;
+        let mut random = Random::new(seed);
         while !workload.is_healed() {
             let key = random.below(KEYS);
             let found = self.observe(region, async move |client| {
-                let (key, guarantees) = (short_key(&key.to_string()), Guarantees::default());
+                let key = short_key(&key.to_string());
+                let guarantees = Guarantees::default();
                 Ok(vec![client.get(CARTS, &key, None, guarantees).await?.item])
             });
             // A write on a version with conflicts would replace values that the shopper has not seen.

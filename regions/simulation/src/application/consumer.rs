@@ -112,14 +112,16 @@ impl<'a> Consumer<'a> {
     /// Scans all tables, and returns them with the position of the first page.
     async fn scan(&self, region: RegionIndex) -> Option<(Items, VersionVector)> {
         let scanned = self.application.call(region, async move |client| {
-            let (range, mut pages) = (ScanRange { limit: 100, ..ScanRange::default() }, Vec::new());
+            let range = ScanRange { limit: 100, ..ScanRange::default() };
+            let mut pages = Vec::new();
             for table in TABLES {
                 pages.push(client.scan(table, &range, Guarantees::default()).await?);
             }
             Ok(pages)
         });
         let pages = scanned.await?.ok()?;
-        let (mut items, position) = (Items::new(), pages.first()?.position.clone());
+        let mut items = Items::new();
+        let position = pages.first()?.position.clone();
         pages.into_iter().flat_map(|page| page.items).for_each(|item| keep(&mut items, &item));
         Some((items, position))
     }

@@ -79,7 +79,8 @@ impl<'a> Devices<'a> {
     }
 
     async fn work(&self, region: RegionIndex, seed: u64) -> Result<(), RevisionError> {
-        let (workload, mut random) = (self.application.0, Random::new(seed));
+        let workload = self.application.0;
+        let mut random = Random::new(seed);
         while !workload.is_healed() {
             let key = random.below(KEYS);
             let pulled = self.pull(region, key).await;
@@ -116,7 +117,8 @@ impl<'a> Devices<'a> {
 
     /// Returns true if the write is acknowledged.
     async fn push(&self, region: RegionIndex, key: u64, revise: Revise) -> bool {
-        let (writes, timeout) = ([write(NOTES, key, revise.into())], Duration::from_secs(1));
+        let writes = [write(NOTES, key, revise.into())];
+        let timeout = Duration::from_secs(1);
         let guarantees = Guarantees { w: Some(self.w), timeout, ..Guarantees::default() };
         let answer = self.application.call(region, async move |client| {
             let options = WriteOptions { guarantees, ..WriteOptions::default() };
@@ -228,7 +230,8 @@ impl Note {
             let photo = Attachment { content_type, digest, revpos: 0, data: Blob::new(&**bytes) };
             (PHOTO.to_owned(), DraftAttachment::Inline(photo))
         });
-        let (is_deleted, attachments) = (self.is_deleted, photos.collect());
+        let is_deleted = self.is_deleted;
+        let attachments = photos.collect();
         RevisionDraft { is_deleted, json: json(&self.json), attachments }
     }
 }

@@ -75,7 +75,8 @@ impl<'a> Editors<'a> {
     }
 
     async fn work(&self, region: RegionIndex, seed: u64) -> Result<(), Violation> {
-        let (workload, mut random) = (self.application.0, Random::new(seed));
+        let workload = self.application.0;
+        let mut random = Random::new(seed);
         while !workload.is_healed() {
             sleep(Duration::from_millis(1 + random.below(4 * workload.plan.think_ms))).await;
             let key = random.below(KEYS);

@@ -69,7 +69,8 @@ impl Application<'_> {
         region: RegionIndex,
         random: &mut Random,
     ) -> Result<(), Violation> {
-        let (table, tag) = (random.pick([PROFILES, LOGINS]), random.below(3));
+        let table = random.pick([PROFILES, LOGINS]);
+        let tag = random.below(3);
         let all = ScanRange { limit: 100, is_reverse: random.one_in(2), ..ScanRange::default() };
         let index = IndexQuery {
             name: INDEX.into(),
@@ -108,7 +109,8 @@ impl Application<'_> {
 }
 
 fn any_edit(number: u64, random: &mut Random) -> ItemWrite {
-    let (table, tag) = (random.pick([PROFILES, PROFILES, LOGINS]), random.below(3));
+    let table = random.pick([PROFILES, PROFILES, LOGINS]);
+    let tag = random.below(3);
     let patch = |text: String| Operation::Patch(json(&text));
     let operation = match (table, random.below(12)) {
         (_, 0) => Operation::Delete,

@@ -60,7 +60,8 @@ impl<'a> RedisClients<'a> {
     }
 
     pub(super) async fn run_and_check(&self) -> Result<(), Violation> {
-        let (workload, plan) = (self.application.0, &self.application.0.plan);
+        let workload = self.application.0;
+        let plan = &self.application.0.plan;
         let mut random = Random::new(plan.seed ^ 0x4ed1_5c11);
         let led = Strategy::LeaderFollower(LeaderFollower {
             home: random.pick(&workload.names),
@@ -70,8 +71,8 @@ impl<'a> RedisClients<'a> {
         });
         let places = if plan.loses_data() { &PLACES[..2] } else { &PLACES };
         for ((table, _), strategy) in places[1..].iter().zip([Strategy::MultiLeader, led]) {
-            let (redis, settings) =
-                ((DataType::Redis, ResolverKind::Merge), (strategy, Schema::default()));
+            let redis = (DataType::Redis, ResolverKind::Merge);
+            let settings = (strategy, Schema::default());
             self.application.define(table, redis, settings, &mut random).await?;
         }
         let mut clients = Vec::new();
@@ -92,7 +93,9 @@ impl<'a> RedisClients<'a> {
     }
 
     async fn work(&self, place: Place, region: RegionIndex, seed: u64) -> Result<(), Violation> {
-        let (workload, mut random, (table, kind)) = (self.application.0, Random::new(seed), place);
+        let workload = self.application.0;
+        let mut random = Random::new(seed);
+        let (table, kind) = place;
         while !workload.is_healed() {
             sleep(Duration::from_millis(1 + random.below(4 * workload.plan.think_ms))).await;
             if table == AT_HOME && random.one_in(COMMANDS_PER_MOVE) {

@@ -108,7 +108,8 @@ impl<'a> Shop<'a> {
 
     /// Races the other clients for a creation, and then makes calls until the world heals.
     async fn client(&self, nth: usize, restock_max: u64, seed: u64) {
-        let (plan, mut random) = (&self.application.0.plan, Random::new(seed));
+        let plan = &self.application.0.plan;
+        let mut random = Random::new(seed);
         let mut region = nth % plan.regions;
         self.create(region, random.below(KEYS), &mut random).await;
         while !self.application.0.is_healed() {
@@ -117,7 +118,8 @@ impl<'a> Shop<'a> {
             }
             let key = random.below(KEYS);
             let mut sale = || Action::Adjust(-random.pick([1, 1, 1, 2, 3, 12]));
-            let (first, second) = ((key, sale()), ((key + 1) % KEYS, sale()));
+            let first = (key, sale());
+            let second = ((key + 1) % KEYS, sale());
             let restock = (key, Action::Adjust(1 + random.below(restock_max).cast_signed()));
             let (form, actions) = match random.below(32) {
                 0 => (Form::Single, vec![(SEASONAL, Action::Delete)]),

@@ -114,7 +114,8 @@ impl Oracle {
             let last = self.streams.get(&replica).and_then(|stream| stream.get(index));
             // The dependencies of a stream's last change cover those of the earlier ones.
             if let Some(last) = last.filter(|last| !applied.descends(&last.change.deps)) {
-                let (dot, deps) = (last.change.dot, &last.change.deps);
+                let dot = last.change.dot;
+                let deps = &last.change.deps;
                 let detail = format!("{dot} is visible without its dependencies {deps:?}");
                 return Err(Invariant::I12.violated(detail));
             }

@@ -136,7 +136,8 @@ pub(crate) fn seen_by(change: &Change) -> VersionVector {
 pub(super) fn rewritten_claim(change: &Change) -> Option<Submission<SubmittedWrite>> {
     let (Body::Items(items), 1..) = (&change.body, change.stamp.epoch().claim) else { return None };
     let ItemDelta { table, key, delta } = items.first()?;
-    let (item, operation) = (ItemKey { table: *table, key: key.clone() }, delta.operation(None)?);
+    let item = ItemKey { table: *table, key: key.clone() };
+    let operation = delta.operation(None)?;
     let writes = vec![SubmittedWrite { item, operation, if_match: None }];
     Some(Submission { writes, request: None, by: (usize::MAX, 0) })
 }

@@ -89,8 +89,8 @@ impl Oracle {
         if let Some(ForkedReplica { common, successor, .. }) = forked {
             let seen = renamed(&seen_by(change), incarnations);
             let now = Dot::new(*successor, change.dot.seq - common);
-            let (incarnations, left_over) =
-                (incarnations.clone(), left_over_places(change, left_over));
+            let incarnations = incarnations.clone();
+            let left_over = left_over_places(change, left_over);
             self.renamed
                 .insert(now, Renamed { seen, incarnations, left_over, owed_by: Some(region) });
         }

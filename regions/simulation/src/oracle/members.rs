@@ -49,7 +49,8 @@ impl MembershipLog {
         if is_of_items && self.by_version.is_empty() {
             return Ok(());
         }
-        let (dot, author) = (change.dot, change.dot.replica.region);
+        let dot = change.dot;
+        let author = change.dot.replica.region;
         let broken = |detail: String| Err(Invariant::I8.violated(detail));
         let before = Arc::clone(self.known_to(&seen_by(change)));
         if !dot.replica.is_agreed() && !before.contains(author) {

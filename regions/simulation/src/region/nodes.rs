@@ -55,14 +55,16 @@ impl Nodes {
         settings: Settings,
         spare: Option<Rc<Machine>>,
     ) -> impl Future<Output = Result<Region, StartError>> + use<> {
-        let (database, current) = (Arc::clone(&self.database), Rc::clone(&self.current));
+        let database = Arc::clone(&self.database);
+        let current = Rc::clone(&self.current);
         current.replace(current.take().or(self.standby.take().map(Standby::promote)));
         self.standby = spare.and_then(|machine| Standby::start(&database, &settings, machine));
         async move {
             let new = || Node::new(database, Arc::new(SimulatedDisk::new(0)), &settings);
             let node = current.take().map_or_else(new, Ok)?;
             current.replace(Some(node.clone()));
-            let (lease, tls) = (node.acquire().await?, Tls::load(&settings)?);
+            let lease = node.acquire().await?;
+            let tls = Tls::load(&settings)?;
             Region::start_leased(lease, settings, tls, Arc::new(SimulatedEngine)).await
         }
     }

@@ -34,8 +34,8 @@ fn serves_bounded_read(cluster: &Cluster, bound_ms: u64) -> bool {
         ..Guarantees::default()
     };
     let read = async move {
-        let (mut context, key) =
-            (ClientContext::new(Hop::First, Session::new()), Key::new("k").unwrap());
+        let mut context = ClientContext::new(Hop::First, Session::new());
+        let key = Key::new("k").unwrap();
         let found = Client::new(&region, &mut context).get(TABLE, &key, None, guarantees).await;
         found.is_ok() && context.served_by.is_none()
     };
@@ -80,7 +80,8 @@ fn a_bounded_read_wakes_idle_links_and_waits_for_their_answers() {
 #[test]
 fn a_table_with_a_quick_failover_keeps_the_full_rate() {
     let mut cluster = idle_cluster();
-    let (home, failover_after_ms) = (cluster.regions[0].name(), Some(250));
+    let home = cluster.regions[0].name();
+    let failover_after_ms = Some(250);
     let settings = LeaderFollower { home, acks: Acks::Async, failover_after_ms, group: None };
     cluster.define("quick", Strategy::LeaderFollower(settings));
     cluster.wait(3_000);

@@ -97,7 +97,8 @@ impl<'a> TimelineClient<'a> {
                 self.write(item, KeyAction::Swap(found, value), Some(condition)).await
             }
             5 if is_register => {
-                let (other, next) = ((item.0, item.1 + 1), Some(self.workload.next_number()));
+                let other = (item.0, item.1 + 1);
+                let next = Some(self.workload.next_number());
                 let calls = [(item, KeyAction::Write(value)), (other, KeyAction::Write(next))];
                 self.write_all(&calls, None).await
             }
@@ -122,8 +123,8 @@ impl<'a> TimelineClient<'a> {
         if item.0 == WorkloadTable::FailoverCounter && self.random.one_in(4) {
             self.read_bounded(item).await;
         }
-        let (began_us, level) =
-            (self.workload.wire.now_us(), item.0.read_level(&self.workload.plan));
+        let began_us = self.workload.wire.now_us();
+        let level = item.0.read_level(&self.workload.plan);
         let kind = ClientOperation::Read { table: item.0.name(), key: key_of(item) };
         let SimulatedReply::Read { shown, context, .. } = self.send(level, kind).await else {
             return None;
@@ -178,7 +179,8 @@ impl<'a> TimelineClient<'a> {
                 }
                 _ => Operation::Delete,
             };
-            let (table, condition) = (item.0.name().to_owned(), condition.clone());
+            let table = item.0.name().to_owned();
+            let condition = condition.clone();
             ItemWrite {
                 table,
                 key: key_of(item),
@@ -194,7 +196,8 @@ impl<'a> TimelineClient<'a> {
         let is_global =
             item.0 == WorkloadTable::Claims && plan.weakening != Some(Weakening::LocalClaims);
         let kind = ClientOperation::Write { writes, returns: Returns::Value, named, is_global };
-        let (began_us, mut is_unanswered) = (wire.now_us(), false);
+        let began_us = wire.now_us();
+        let mut is_unanswered = false;
         for _ in 0..named.map_or(1, |_| ATTEMPTS_MAX) {
             match (self.send(Consistency::Session, kind.clone()).await, action) {
                 (SimulatedReply::Wrote { .. }, _) => {

@@ -29,7 +29,8 @@ impl StrategiesWorkload {
         let serves = async |region: usize| {
             let mut client = TimelineClient::new(self, region, self.plan.seed + region as u64);
             timeout(SERVES_WITHIN, client.finish(region, tables)).await.unwrap_or_else(|_| {
-                let (region, home) = (self.names[region], self.names[home]);
+                let region = self.names[region];
+                let home = self.names[home];
                 let detail =
                     format!("{region} is unavailable during this fault of {home}: {fault}");
                 Err(Invariant::Available.violated(detail))

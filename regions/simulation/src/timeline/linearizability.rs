@@ -54,7 +54,8 @@ pub(super) fn check(calls: &[Call], states_max: usize) -> Result<(), Anomaly> {
     let (answered, unanswered) = prepare(calls);
     let mut visited = BTreeMap::<State, Vec<BTreeSet<usize>>>::new();
     let mut queue = VecDeque::from([(State::default(), BTreeSet::new())]);
-    let (mut furthest, mut states) = (None::<Call>, 0);
+    let mut furthest = None::<Call>;
+    let mut states = 0;
     while let Some((mut state, used)) = queue.pop_front() {
         let Some(due) = state.advance(&answered) else { return Ok(()) };
         let ways = visited.entry(state.clone()).or_default();

@@ -112,8 +112,8 @@ fn the_search_agrees_with_trying_every_order() {
     for _ in 0..3_000 {
         let calls = [(); 6].map(|()| {
             let [one, other] = [(); 2].map(|()| random.below(4).checked_sub(1));
-            let (action, began) =
-                (random.pick([Read(one), Write(one), Swap(one, other)]), random.below(9));
+            let action = random.pick([Read(one), Write(one), Swap(one, other)]);
+            let began = random.below(9);
             (action, began, if random.one_in(3) { NEVER } else { began + random.below(5) })
         });
         assert_eq!(is_linearizable(&calls), has_order(None, &timeline(&calls).0), "{calls:?}");

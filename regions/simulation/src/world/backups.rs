@@ -17,7 +17,8 @@ impl World {
         let Some(open) = backed_up.open().filter(|open| !open.is_catching_up()) else {
             return false;
         };
-        let (view, disk) = (open.view(), SimulatedDisk::new(0));
+        let view = open.view();
+        let disk = SimulatedDisk::new(0);
         let wall_ms = backed_up.hardware.wall_us(self.env.now_us) / 1_000;
         let of = (CLUSTER, open.replica(), wall_ms);
         // An unreadable disk yields no backup. The region detects that failure itself.

@@ -99,7 +99,8 @@ impl World {
                 if !self.are_equal() {
                     self.equal_since_us = None;
                 } else if *self.equal_since_us.get_or_insert(now_us) + IDLE_DELAY_US <= now_us {
-                    let (since_us, frames) = (now_us, self.frames());
+                    let since_us = now_us;
+                    let frames = self.frames();
                     self.idle_baseline =
                         Some(IdleBaseline { since_us, applied: self.applied(), frames });
                 }
@@ -235,7 +236,8 @@ impl World {
             // The agreement beats at most half as often, with a report and a heartbeat or its reply.
             let sent = (sent[0] - before[0]).max(sent[1] - before[1]);
             if sent > allowed {
-                let (from, to) = (self.regions[*from].name, self.regions[*to].name);
+                let from = self.regions[*from].name;
+                let to = self.regions[*to].name;
                 let detail = format!(
                     "{from} sent {sent} frames to {to} in {beats} heartbeats without any write"
                 );

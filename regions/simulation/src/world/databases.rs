@@ -30,9 +30,11 @@ const FROZEN_LIFE_US: u64 = 10_000_000;
 impl World {
     /// Injects a fault of an open region's database. Returns false if that is not possible.
     pub(super) fn inject_database_fault(&mut self, fault: FaultKind, region: RegionIndex) -> bool {
-        let (now_us, is_alone, victim) =
-            (self.env.now_us, self.regions.len() == 1, &mut self.regions[region]);
-        let (is_open, process) = (victim.open().is_some(), victim.process());
+        let now_us = self.env.now_us;
+        let is_alone = self.regions.len() == 1;
+        let victim = &mut self.regions[region];
+        let is_open = victim.open().is_some();
+        let process = victim.process();
         let Some(nodes) = victim.nodes.as_mut().filter(|_| is_open) else { return false };
         let for_us = self.env.random.below(8_000_000);
         let until = self.handles.wire.at((now_us + for_us).min(self.env.plan.run_ms * 1_000));
@@ -65,7 +67,8 @@ impl World {
 
     /// Starts another node in the place of a frozen holder, which lives on.
     pub(super) fn take_over(&mut self, process: ProcessId) {
-        let (is_current, region) = (self.is_current(process), &mut self.regions[process.region]);
+        let is_current = self.is_current(process);
+        let region = &mut self.regions[process.region];
         let is_open = is_current && region.open().is_some();
         let Some(nodes) = region.nodes.as_mut().filter(|_| is_open) else { return };
         if let ProcessState::Open(machine, opened) = replace(&mut region.state, ProcessState::Down)
@@ -129,7 +132,8 @@ impl World {
             }
         };
         let Some(nodes) = ended.nodes.as_ref().filter(|_| is_explained) else { return false };
-        let (current, node) = (Rc::clone(&nodes.current), nodes.current.take());
+        let current = Rc::clone(&nodes.current);
+        let node = nodes.current.take();
         self.env.record_path(PathKind::LeaseEnded);
         self.end_process(region, false);
         current.replace(node);
@@ -156,10 +160,8 @@ pub(super) fn stored_vector(
     options: &StoreOptions,
 ) -> Result<VersionVector, StorageError> {
     let now = || tokio::time::Instant::now().into_std();
-    let (copy, timing) = (
-        Arc::new(database.copy()),
-        LeaseOptions { duration: Duration::from_secs(1), now, pause: |_, _| {} },
-    );
+    let copy = Arc::new(database.copy());
+    let timing = LeaseOptions { duration: Duration::from_secs(1), now, pause: |_, _| {} };
     copy.transfer(copy.lease()?, 0)?;
     let lease = Candidate::new(copy, Arc::new(RecordDisk::default()), timing)?.poll(1)?;
     let lease = lease.ok_or(DatabaseError::Fenced)?;

@@ -163,7 +163,8 @@ impl World {
             return true;
         }
         (director.sent, director.values) = (director.sent + 1, director.values + 1);
-        let (kind, consistency) = (kind(director.values), Consistency::Session);
+        let kind = kind(director.values);
+        let consistency = Consistency::Session;
         self.clients[client].region = region;
         let request = self.clients[client].request(PendingRequest {
             number: 0,
@@ -184,7 +185,8 @@ impl World {
 }
 
 fn operation(call: ItemCall, value: u64) -> ClientOperation {
-    let (table, name) = ("latest", "k0");
+    let table = "latest";
+    let name = "k0";
     let put = || Operation::Put(JsonText::from_checked(&format!("\"directed{value}\"")));
     let writes = match call {
         ItemCall::Read => return ClientOperation::Read { table, key: short_key(name) },

@@ -55,15 +55,20 @@ impl World {
         if first.open().is_none() || !is_known || self.has_duplicate(region) {
             return false;
         }
-        let (started_us, hearers) = (self.env.now_us, self.hearers(region));
-        let (disk, hardware) = (first.disk.image(), Rc::new(Hardware::new(&self.env.plan)));
-        let (original, name) = (first.process(), first.name);
+        let started_us = self.env.now_us;
+        let hearers = self.hearers(region);
+        let disk = first.disk.image();
+        let hardware = Rc::new(Hardware::new(&self.env.plan));
+        let original = first.process();
+        let name = first.name;
         self.duplicates.started += 1;
-        let (number, seed) = (self.duplicates.started, self.env.random.next_u64());
+        let number = self.duplicates.started;
+        let seed = self.env.random.next_u64();
         let process = ProcessId { region: secondary_of(region), generation: number };
         let on = (&hardware, &self.handles.wire);
         let machine = Machine::new(process, on, &self.handles.tasks, &self.env.plan, seed);
-        let (events, settings) = (self.handles.events.clone(), settings(&self.env, name));
+        let events = self.handles.events.clone();
+        let settings = settings(&self.env, name);
         let on_disk = std::sync::Arc::new(disk.for_this_process());
         machine.run(async move {
             let result = Region::start_on(on_disk, settings).await;
@@ -86,7 +91,8 @@ impl World {
 
     /// Returns the peers that hear `region` undisturbed, and are near enough to refuse a duplicate in time.
     fn hearers(&self, region: RegionIndex) -> Vec<RegionIndex> {
-        let (first, tuning) = (&self.regions[region], &self.env.plan.tuning);
+        let first = &self.regions[region];
+        let tuning = &self.env.plan.tuning;
         let calm_us = self.env.now_us.saturating_sub(AFTERMATH_US);
         let is_healthy = |region: &SimulatedRegion| {
             let hardware = &region.hardware;
@@ -120,8 +126,8 @@ impl World {
     fn was_heard(&self, duplicate: &Duplicate) -> bool {
         // A damaged frame can stall its connection until that is found silent.
         let stall_us = self.env.plan.tuning.silence_ms_max * 1_000 + AFTERMATH_US;
-        let (region, since_us) =
-            (duplicate.original.region, duplicate.started_us.saturating_sub(stall_us));
+        let region = duplicate.original.region;
+        let since_us = duplicate.started_us.saturating_sub(stall_us);
         let is_intact = |peer: &RegionIndex| {
             self.handles.wire.with(|state| {
                 // A frame of a newer kind drops the link of an older process.

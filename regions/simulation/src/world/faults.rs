@@ -302,7 +302,8 @@ impl World {
             }
             return;
         };
-        let (open, peer) = (opened.region.clone(), self.regions[peer].name);
+        let open = opened.region.clone();
+        let peer = self.regions[peer].name;
         machine.run(async move {
             // Ignore errors: a former peer has no link, and a failing disk stops the region.
             if paused {
@@ -315,7 +316,8 @@ impl World {
 
     /// Ends the faults of all links and clocks, and restores the space and the speed of all disks.
     pub(super) fn mend(&mut self) {
-        let (regions, sites) = (self.regions.len(), self.sites());
+        let regions = self.regions.len();
+        let sites = self.sites();
         for region in 0..regions {
             self.follow_up(FaultFollowUp::Disk { region });
             self.follow_up(FaultFollowUp::Clock { region });

@@ -86,12 +86,15 @@ impl World {
         let Self { regions, env, handles, .. } = self;
         let recovering = &mut regions[region];
         recovering.disk_is_excused = true;
-        let (process, seed) = (recovering.process(), env.random.next_u64());
+        let process = recovering.process();
+        let seed = env.random.next_u64();
         handles.wire.on_process_start(region, recovering.protocols);
         let on = (&recovering.hardware, &handles.wire);
         let machine = Machine::new(process, on, &handles.tasks, &env.plan, seed);
-        let (old, settings) = (recovering.disk(), settings(env, recovering.name));
-        let (events, new) = (handles.events.clone(), SimulatedDisk::new(0));
+        let old = recovering.disk();
+        let settings = settings(env, recovering.name);
+        let events = handles.events.clone();
+        let new = SimulatedDisk::new(0);
         machine.run(async move {
             let result = match ForkedDisk::find(&old, &settings, &without).await {
                 Ok(forked) => forked.rewrite(&new),
@@ -156,7 +159,8 @@ impl World {
         rewritten: &Rewritten,
         new: &SimulatedDisk,
     ) -> Result<u64, StorageError> {
-        let (old, options) = (self.regions[region].disk(), store_options(&mut self.env));
+        let old = self.regions[region].disk();
+        let options = store_options(&mut self.env);
         let store = Store::open(&old, OpenMode::Existing, &options)?;
         let oracle = &mut self.env.oracle;
         let mut count = 0;

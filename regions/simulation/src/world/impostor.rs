@@ -123,7 +123,8 @@ impl Impostor {
         };
         send(&mut connection, &Frame::Hello(hello)).await?;
         let Frame::Welcome(welcome) = receive(&mut connection).await? else { return Ok(()) };
-        let (replica, deps) = (self.replica, Arc::new(welcome.vector));
+        let replica = self.replica;
+        let deps = Arc::new(welcome.vector);
         let change = |seq, body| Change {
             dot: Dot::new(replica, seq),
             stamp: self.stamp,

@@ -22,7 +22,8 @@ impl World {
     /// Starts adding a new region. Returns false if none is left.
     pub(super) fn add_new_region(&mut self) -> bool {
         let Some(name) = self.spare_regions.pop() else { return false };
-        let (index, seed) = (self.regions.len(), self.env.random.next_u64());
+        let index = self.regions.len();
+        let seed = self.env.random.next_u64();
         let mut region = SimulatedRegion::new(index, name, Hardware::new(&self.env.plan), seed);
         if self.regions.iter().any(|other| is_newer(other.protocols)) {
             region.protocols = BOTH;

@@ -157,8 +157,8 @@ impl World {
                 handles.wire.with(|state| state.of_newer_kind.insert(dot));
             }
         }
-        let (held, held_max) =
-            (open.metrics().held_back_bytes.get(), env.plan.tuning.held_back_bytes_max as u64);
+        let held = open.metrics().held_back_bytes.get();
+        let held_max = env.plan.tuning.held_back_bytes_max as u64;
         if held > 0 {
             env.record_path(PathKind::HeldBack);
         }

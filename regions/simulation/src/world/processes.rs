@@ -165,7 +165,8 @@ impl World {
         }
         let Self { regions, env, handles, .. } = self;
         let starting = &mut regions[region];
-        let (name, vector) = (starting.name, env.oracle.promised(region).clone());
+        let name = starting.name;
+        let vector = env.oracle.promised(region).clone();
         env.log(|| format!("{name} starts with {vector:?}"));
         starting.start(env, handles);
     }
@@ -214,7 +215,8 @@ impl World {
         // The region will hit any read error itself.
         starting.knows_removal =
             Removal::read(&*starting.disk()).is_ok_and(|removal| removal.is_some());
-        let (journal, view) = (opened.region.journal().clone(), opened.region.view());
+        let journal = opened.region.journal().clone();
+        let view = opened.region.view();
         starting.state = ProcessState::Open(machine, opened);
         if self.has_forked(region) {
             // Too few peers were reachable to detect the fork. The operator notices it before any write.

@@ -66,7 +66,8 @@ impl World {
         self.mend();
         let sites = if fails_too { self.sites() } else { self.regions.len() };
         let others = (0..sites).rev().filter(|site| *site != survivor).collect();
-        let (phase, since_us) = (Phase::Mending, self.env.now_us);
+        let phase = Phase::Mending;
+        let since_us = self.env.now_us;
         self.promotion = Some(Promotion { survivor, others, phase, since_us });
         self.env.queue.schedule(since_us, ScheduledEvent::Promotion);
         true
@@ -142,7 +143,8 @@ impl World {
         if 2 * voters.iter().filter(|voter| !absent.contains(voter)).count() > voters.len() {
             absent.clear();
         }
-        let (survivor, events) = (opened.region.clone(), self.handles.events.clone());
+        let survivor = opened.region.clone();
+        let events = self.handles.events.clone();
         let pause = core::time::Duration::from_millis(self.env.plan.tuning.silence_ms_max);
         machine.run(async move {
             // The operator first makes sure that the others are down.

@@ -111,12 +111,14 @@ impl HistoryRecorder {
         operation.outcome = match reply {
             SimulatedReply::Read { context, shown, by, .. } => {
                 operation.served_by = *by;
-                let (version, shown) = (Some(context.clone()), Some(shown.clone()));
+                let version = Some(context.clone());
+                let shown = Some(shown.clone());
                 RecordedOutcome::Done(Answer { dot: None, version, shown })
             }
             SimulatedReply::Wrote { dot, context, shown, .. } => {
                 operation.served_by = dot.replica.region;
-                let (version, shown) = (Some(context.clone()), shown.first().cloned().flatten());
+                let version = Some(context.clone());
+                let shown = shown.first().cloned().flatten();
                 RecordedOutcome::Done(Answer { dot: Some(*dot), version, shown })
             }
             SimulatedReply::Unknown => RecordedOutcome::Unknown,
@@ -133,7 +135,8 @@ impl HistoryRecorder {
         asked: RecordedRequest,
         answer: Answer,
     ) {
-        let (began, ended) = (self.moment(0), self.moment(0));
+        let began = self.moment(0);
+        let ended = self.moment(0);
         self.history.events.push(HistoryEvent::Operation(Operation {
             client: usize::MAX,
             session: None,

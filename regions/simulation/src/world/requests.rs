@@ -28,8 +28,8 @@ impl World {
         let request = if index == 0 && !self.tables_left.is_empty() {
             let table = self.tables_left.last().copied().unwrap_or(0);
             let Some(command) = definition(table) else { return };
-            let (kind, consistency) =
-                (ClientOperation::ClusterCommand(command), Consistency::Eventual);
+            let kind = ClientOperation::ClusterCommand(command);
+            let consistency = Consistency::Eventual;
             self.clients[0].request(PendingRequest { number: 0, kind, consistency, retries: 0 })
         } else if self.director.is_quiet {
             return;
@@ -40,7 +40,8 @@ impl World {
     }
 
     pub(super) fn send(&mut self, client: usize, request: Request) {
-        let (region, kind) = (self.clients[client].region, &request.kind);
+        let region = self.clients[client].region;
+        let kind = &request.kind;
         let name = self.regions[region].name;
         self.env.log(|| format!("client {client} asks {name}: {kind:?}"));
         self.recorder.record_request(self.env.now_us, name, &request);
@@ -52,8 +53,9 @@ impl World {
 
     pub(super) fn dispatch(&mut self, region: RegionIndex, request: Request) {
         let ProcessState::Open(machine, opened) = &self.regions[region].state else {
-            let (client, number, reply) =
-                (request.client, request.number, SimulatedReply::Unreachable);
+            let client = request.client;
+            let number = request.number;
+            let reply = SimulatedReply::Unreachable;
             return self.handles.events.push(ObservedEvent::Replied { client, number, reply });
         };
         machine.run(Arc::clone(&opened.api).handle(request));

@@ -39,7 +39,8 @@ impl World {
 
     /// Returns true if streams were given up, or a copy has forked or brought lost changes back.
     fn may_have_deficits(&self) -> bool {
-        let (coverage, oracle) = (&self.env.coverage, &self.env.oracle);
+        let coverage = &self.env.coverage;
+        let oracle = &self.env.oracle;
         let is_restored = RESTORES.into_iter().any(|fault| coverage.has_fault(fault));
         oracle.has_partial_streams
             || coverage.has_fault(FaultKind::HistoryForked)

@@ -46,7 +46,8 @@ impl World {
         let ProcessState::Open(machine, opened) = &self.regions[region].state else {
             return false;
         };
-        let (initiator, events) = (opened.region.clone(), self.handles.events.clone());
+        let initiator = opened.region.clone();
+        let events = self.handles.events.clone();
         let process = self.regions[region].process();
         machine.run(async move {
             events.push(ObservedEvent::Compared(process, initiator.verify().await));
@@ -221,7 +222,8 @@ impl World {
         if rows.is_empty() {
             return;
         }
-        let (name, count) = (self.regions[region].name, rows.len());
+        let name = self.regions[region].name;
+        let count = rows.len();
         self.env.log(|| format!("{count} rows of {name} are lost or rolled back"));
         self.env.coverage.fault(FaultKind::RowSetBack);
         self.after_stop.insert(region, AfterStop::RollBackRows(rows));
@@ -230,7 +232,8 @@ impl World {
 
     /// Overwrites rows in a stopped region's state, as if their later writes had never happened.
     pub(super) fn roll_back_rows(&mut self, region: RegionIndex, rows: &[SavedRow]) {
-        let (disk, options) = (self.regions[region].disk(), store_options(&mut self.env));
+        let disk = self.regions[region].disk();
+        let options = store_options(&mut self.env);
         if let Err(error) = write_rows(&disk, &options, rows) {
             let detail = format!("cannot open the store of {}: {error}", self.regions[region].name);
             self.env.violations.push(Invariant::Alive.violated(detail));

@@ -65,9 +65,11 @@ impl World {
         }
         env.log(|| "the witness starts".to_owned());
         handles.wire.on_process_start(process.region, Protocols::SUPPORTED);
-        let (on, seed) = ((&witness.hardware, &handles.wire), env.random.next_u64());
+        let on = (&witness.hardware, &handles.wire);
+        let seed = env.random.next_u64();
         let machine = Machine::new(process, on, &handles.tasks, &env.plan, seed);
-        let (disk, settings) = (witness.disk.for_this_process(), settings(env, witness.name));
+        let disk = witness.disk.for_this_process();
+        let settings = settings(env, witness.name);
         let events = handles.events.clone();
         machine.run(async move {
             let started = Witness::start_on(Arc::new(disk), settings).await;

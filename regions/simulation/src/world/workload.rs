@@ -18,7 +18,8 @@ pub(super) type WorkloadReplies = BTreeMap<u64, Sender<SimulatedReply>>;
 
 impl World {
     pub(super) fn begin_workload(&mut self) {
-        let (plan, names) = (self.env.plan.clone(), self.env.names.clone());
+        let plan = self.env.plan.clone();
+        let names = self.env.names.clone();
         let workload = StrategiesWorkload::new(
             plan,
             names,
@@ -37,7 +38,8 @@ impl World {
         request: Request,
         client: Sender<SimulatedReply>,
     ) {
-        let (name, number) = (self.regions[region].name, request.number);
+        let name = self.regions[region].name;
+        let number = request.number;
         self.env.log(|| format!("request {number} goes to {name}: {:?}", request.kind));
         self.workload.get_or_insert_default().insert(number, client);
         if self.is_promotion_near() && matches!(request.kind, ClientOperation::ClusterCommand(_)) {

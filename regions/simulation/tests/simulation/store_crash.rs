@@ -60,7 +60,8 @@ impl History {
         let options = options(&mut random);
         let region = RegionId::new("eu-west").unwrap();
         let peer = Peer::new(ReplicaId::new(region, Incarnation(random.next_u64())));
-        let (identity, model) = (identity::Expected::default(), Model::default());
+        let identity = identity::Expected::default();
+        let model = Model::default();
         Self { disk, random, lie, options, identity, model, peer, was_stopped: false }
     }
 

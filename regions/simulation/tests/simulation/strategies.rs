@@ -19,7 +19,8 @@ fn assert_noticed(weakening: Weakening, scenario: &str, invariant: Invariant) {
 fn one_seed_gives_one_world_of_strategies() {
     let mut plan = WorldPlan::strategies(1);
     (plan.regions, plan.run_ms) = (3, 20_000);
-    let (first, second) = (run(&plan), run(&plan));
+    let first = run(&plan);
+    let second = run(&plan);
     assert_eq!(first.violation, None);
     assert_eq!(first.trace, second.trace);
     assert!(first.answered > 50, "{} requests", first.answered);

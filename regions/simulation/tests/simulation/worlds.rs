@@ -9,7 +9,8 @@ fn one_seed_gives_one_world() {
     for seed in [1, 2, 3] {
         let mut plan = WorldPlan::swarm(seed);
         plan.run_ms = 10_000;
-        let (first, second) = (run(&plan), run(&plan));
+        let first = run(&plan);
+        let second = run(&plan);
         assert_eq!(first.trace, second.trace);
         assert_eq!((first.events, first.changes), (second.events, second.changes));
         assert_ne!(first.trace, run(&WorldPlan::swarm(seed + 100)).trace);

@@ -146,8 +146,10 @@ pub(super) fn hash(
     file: &dyn DiskFile,
     check_cancelled: &dyn Fn() -> Result<(), BackupWriteError>,
 ) -> Result<(u64, [u8; 32]), BackupWriteError> {
-    let (mut hasher, length) = (blake3::Hasher::new(), file.len_bytes()?);
-    let (mut chunk, mut at) = (vec![0; CHUNK_BYTES], 0);
+    let mut hasher = blake3::Hasher::new();
+    let length = file.len_bytes()?;
+    let mut chunk = vec![0; CHUNK_BYTES];
+    let mut at = 0;
     while at < length {
         check_cancelled()?;
         let part = usize::try_from(length - at).unwrap_or(CHUNK_BYTES).min(CHUNK_BYTES);

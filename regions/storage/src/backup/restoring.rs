@@ -235,7 +235,9 @@ fn copy(
     if length != manifest.state_bytes {
         return Err(RestoreError::Damaged);
     }
-    let (mut hasher, mut chunk, mut at) = (blake3::Hasher::new(), vec![0; CHUNK_BYTES], 0);
+    let mut hasher = blake3::Hasher::new();
+    let mut chunk = vec![0; CHUNK_BYTES];
+    let mut at = 0;
     while at < length {
         let part = usize::try_from(length - at).unwrap_or(CHUNK_BYTES).min(CHUNK_BYTES);
         state.read_exact_at(&mut chunk[..part], at).map_err(RestoreError::Unreadable)?;

@@ -193,7 +193,8 @@ mod tests {
 
     #[test]
     fn paths_outside_the_backup_root_are_refused() {
-        let (root, other) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+        let root = tempfile::tempdir().unwrap();
+        let other = tempfile::tempdir().unwrap();
         symlink(other.path(), root.path().join("link")).unwrap();
         fs::write(root.path().join("file"), "").unwrap();
         let within = |name: &str| root.path().join(name);

@@ -70,7 +70,8 @@ fn back_up_into(view: &View, directory: &Path) -> BackupManifest {
 }
 
 fn backup() -> (TempDir, BackupManifest, Arc<View>) {
-    let (region, directory) = (region_with_everything(), tempfile::tempdir().unwrap());
+    let region = region_with_everything();
+    let directory = tempfile::tempdir().unwrap();
     let view = region.view();
     let manifest = back_up_into(&view, directory.path());
     (directory, manifest, view)
@@ -108,7 +109,8 @@ fn a_restore_into_another_cluster_clears_the_members() {
 
 #[test]
 fn a_restore_matches_the_view_that_was_backed_up() {
-    let (mut region, directories) = (region_with_everything(), tempfile::tempdir().unwrap());
+    let mut region = region_with_everything();
+    let directories = tempfile::tempdir().unwrap();
     let (from, to) = (directories.path().join("from"), directories.path().join("to"));
     let before = region.view();
     // Later writes are not part of the backup.
@@ -162,7 +164,8 @@ fn a_restore_matches_the_view_that_was_backed_up() {
 
 #[test]
 fn an_empty_region_can_be_backed_up() {
-    let (region, directories) = (TestStore::new(NEVER_SEALS), tempfile::tempdir().unwrap());
+    let region = TestStore::new(NEVER_SEALS);
+    let directories = tempfile::tempdir().unwrap();
     let (from, to) = (directories.path().join("from"), directories.path().join("to"));
     assert_eq!(back_up_into(&region.view(), &from).items, 0);
     restore(&from, &to, &same_region()).unwrap();
@@ -215,7 +218,8 @@ impl restoring::StateSource for UnreadableSource {
 
 #[test]
 fn a_read_error_is_not_reported_as_damage() {
-    let ((_backup, manifest, _), to) = (backup(), tempfile::tempdir().unwrap());
+    let (_backup, manifest, _) = backup();
+    let to = tempfile::tempdir().unwrap();
     let disk: Arc<dyn Disk> = Arc::new(RealDisk::open(to.path()).unwrap());
     let identity = Identity { cluster: CLUSTER.into(), replica: author() };
     let state = UnreadableSource { len_bytes: manifest.state_bytes };
@@ -242,7 +246,8 @@ fn a_non_empty_directory_is_left_untouched() {
 #[test]
 fn a_foreign_backup_needs_explicit_permission() {
     let (backup, _, _) = backup();
-    let (here, there) = (author().region, RegionId::new("there").unwrap());
+    let here = author().region;
+    let there = RegionId::new("there").unwrap();
     for (cluster, region) in [("other", here), (CLUSTER, there)] {
         let to = tempfile::tempdir().unwrap();
         let owner = Some((cluster.to_owned(), region));
@@ -261,7 +266,8 @@ fn a_half_restored_directory_does_not_open() {
     let (backup, manifest, _) = backup();
     let state = fs::File::open(backup.path().join(FILE)).unwrap();
     let identity = Identity { cluster: CLUSTER.into(), replica: author() };
-    let (mut half, mut calls) = (0, 0);
+    let mut half = 0;
+    let mut calls = 0;
     loop {
         let to = tempfile::tempdir().unwrap();
         let disk: Arc<dyn Disk> = Arc::new(RealDisk::open(to.path()).unwrap());
@@ -286,8 +292,11 @@ fn a_half_restored_directory_does_not_open() {
 /// Fills the disk after each mutating call in turn.
 #[test]
 fn a_full_disk_leaves_no_partial_backup() {
-    let (region, root) = (region_with_everything(), tempfile::tempdir().unwrap());
-    let (view, path, mut calls) = (region.view(), root.path().join("a/b"), 0);
+    let region = region_with_everything();
+    let root = tempfile::tempdir().unwrap();
+    let view = region.view();
+    let path = root.path().join("a/b");
+    let mut calls = 0;
     let owner = (CLUSTER, author(), TAKEN_AT_MS);
     loop {
         let target = BackupTarget::create(root.path(), &path).unwrap();
@@ -308,7 +317,8 @@ fn a_full_disk_leaves_no_partial_backup() {
 
 #[test]
 fn a_cancelled_backup_has_no_manifest() {
-    let (region, directory) = (region_with_everything(), tempfile::tempdir().unwrap());
+    let region = region_with_everything();
+    let directory = tempfile::tempdir().unwrap();
     let disk = RealDisk::open(directory.path()).unwrap();
     let checks = core::cell::Cell::new(0);
     let should_continue = || {

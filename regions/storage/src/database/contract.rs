@@ -170,7 +170,8 @@ fn edits(database: &dyn Database) -> Outcome {
 }
 
 fn fences(database: &dyn Database) -> Outcome {
-    let (space, old) = (Space::Journal, entries(&[b"m"], b"old"));
+    let space = Space::Journal;
+    let old = entries(&[b"m"], b"old");
     let revision = fill(database, space, &old)?;
     let batch = Batch { written: entries(&[b"m", b"z"], b"new"), ..Batch::default() };
     for fence in [Fence { holder: 7, ..HOLDER }, Fence { journal_key: b"n", ..HOLDER }] {
@@ -215,7 +216,8 @@ fn announcements(database: &dyn Database) -> Outcome {
 
 fn pins(database: &dyn Database) -> Outcome {
     for space in Space::ALL {
-        let (before, pin) = (all(database, space)?, database.pin()?);
+        let before = all(database, space)?;
+        let pin = database.pin()?;
         let revision = fill(database, space, &entries(&[b"later"], b""))?;
         ensure(all(&*pin, space)? == before, "a pin misses later commits")?;
         drop(pin);
@@ -251,7 +253,9 @@ fn large_writes(database: &dyn Database) -> Outcome {
 
 fn racing_transfers(database: &dyn Database) -> Outcome {
     for _ in 0..10 {
-        let (lease, mut first, mut second) = (database.lease()?, false, false);
+        let lease = database.lease()?;
+        let mut first = false;
+        let mut second = false;
         let contend = |holder, has_won: &mut bool| {
             *has_won = lands(&|| database.transfer(lease, holder))?;
             Ok(())
@@ -266,9 +270,11 @@ fn racing_transfers(database: &dyn Database) -> Outcome {
 fn racing_writes(database: &dyn Database) -> Outcome {
     for round in 0..TAKEOVERS {
         let space = if round % 4 == 0 { Space::State } else { Space::Journal };
-        let (lease, before) = (database.lease()?, all(database, space)?);
+        let lease = database.lease()?;
+        let before = all(database, space)?;
         let fence = Fence { holder: lease.holder, ..HOLDER };
-        let (mut acknowledged, mut seen) = (before.entries, Page::default());
+        let mut acknowledged = before.entries;
+        let mut seen = Page::default();
         let (starting, started) = mpsc::channel::<()>();
         let mut starting = Some(starting);
         let mut write = || {

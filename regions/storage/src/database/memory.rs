@@ -104,7 +104,8 @@ impl DatabaseReader for MemoryDatabase {
                 }
             }
         };
-        let (mut page, mut bytes) = (Page { revision: *revision, entries: Vec::new() }, 0);
+        let mut page = Page { revision: *revision, entries: Vec::new() };
+        let mut bytes = 0;
         for (key, value) in found {
             page.entries.push((key.to_vec(), value.to_vec()));
             bytes += value.len();

@@ -60,8 +60,9 @@ pub(crate) fn scan(
     space: Space,
     range: ByteRange,
 ) -> impl Iterator<Item = Result<Entry, DatabaseError>> {
-    let (mut rest, mut limit, mut entries) =
-        (Some(range), FIRST_PAGE_ENTRIES, Vec::new().into_iter());
+    let mut rest = Some(range);
+    let mut limit = FIRST_PAGE_ENTRIES;
+    let mut entries = Vec::new().into_iter();
     core::iter::from_fn(move || {
         if entries.len() == 0 {
             let mut range = rest.take()?;

@@ -87,7 +87,8 @@ impl Disk for CopyOnWriteDisk {
     }
 
     fn list(&self, folder: &str) -> io::Result<Vec<String>> {
-        let (path, mut names) = (self.directory.join(folder), BTreeSet::new());
+        let path = self.directory.join(folder);
+        let mut names = BTreeSet::new();
         if path.try_exists().at(&path)? {
             for entry in fs::read_dir(&path).at(&path)? {
                 let entry = entry.at(&path)?;
@@ -154,7 +155,8 @@ impl Pages {
 
 impl DiskFile for PagedFile {
     fn read_exact_at(&self, mut bytes: &mut [u8], offset: u64) -> io::Result<()> {
-        let (pages, end) = (lock(&self.0), offset.saturating_add(bytes.len() as u64));
+        let pages = lock(&self.0);
+        let end = offset.saturating_add(bytes.len() as u64);
         if end > pages.len_bytes {
             return Err(io::ErrorKind::UnexpectedEof.into());
         }
@@ -164,9 +166,11 @@ impl DiskFile for PagedFile {
     }
 
     fn write_all_at(&self, mut bytes: &[u8], offset: u64) -> io::Result<()> {
-        let (mut pages, end) = (lock(&self.0), offset.saturating_add(bytes.len() as u64));
+        let mut pages = lock(&self.0);
+        let end = offset.saturating_add(bytes.len() as u64);
         for (start, part) in parts(offset..end) {
-            let (mut page, (written, rest)) = (pages.read(start)?, bytes.split_at(part.len()));
+            let mut page = pages.read(start)?;
+            let (written, rest) = bytes.split_at(part.len());
             if page[part.clone()] != *written {
                 page[part].copy_from_slice(written);
                 pages.changed.insert(start, page);
@@ -237,7 +241,8 @@ mod tests {
 
     #[test]
     fn it_behaves_like_a_real_disk_and_leaves_the_files_alone() {
-        let (folder, original) = (tempfile::tempdir().unwrap(), vec![7; 15_000]);
+        let folder = tempfile::tempdir().unwrap();
+        let original = vec![7; 15_000];
         fs::write(folder.path().join("a"), &original).unwrap();
         let copied = exercise(&CopyOnWriteDisk::open(folder.path()).unwrap());
         assert_eq!(fs::read(folder.path().join("a")).unwrap(), original);

@@ -148,7 +148,8 @@ impl DirectWriter {
     /// Drops the full blocks after a successful write.
     fn keep_partial_block(&mut self) {
         let buffer = &mut self.memory[self.first..];
-        let (written, full) = (self.length, self.length - self.length % BLOCK_BYTES);
+        let written = self.length;
+        let full = self.length - self.length % BLOCK_BYTES;
         buffer.copy_within(full..written, 0);
         self.length -= full;
         buffer[self.length..written].fill(0);

@@ -171,7 +171,8 @@ impl Disk for RealDisk {
     }
 
     fn list(&self, folder: &str) -> io::Result<Vec<String>> {
-        let (path, mut names) = (self.folder_path(folder)?, Vec::new());
+        let path = self.folder_path(folder)?;
+        let mut names = Vec::new();
         for entry in fs::read_dir(&path).at(&path)? {
             let entry = entry.at(&path)?;
             if let Ok(name) = entry.file_name().into_string()
@@ -286,7 +287,8 @@ mod tests {
             ("b", disk.sync_dir("b").err()),
             ("b/c", disk.rename("a", "b/c").err()),
         ] {
-            let (text, path) = (error.unwrap().to_string(), directory.path().join(name));
+            let text = error.unwrap().to_string();
+            let path = directory.path().join(name);
             assert!(text.starts_with(&format!("{}: ", path.display())), "{text}");
         }
     }

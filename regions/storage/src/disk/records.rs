@@ -66,8 +66,8 @@ impl RecordDisk {
         reader: &dyn DatabaseReader,
         ranges: &[ByteRange],
     ) -> Result<bool, DatabaseError> {
-        let (mut stored, revision) =
-            (lock(&self.0.stored), pages::revision(reader, Space::Records)?);
+        let mut stored = lock(&self.0.stored);
+        let revision = pages::revision(reader, Space::Records)?;
         if revision == stored.revision {
             return Ok(false);
         }
@@ -85,7 +85,8 @@ impl RecordDisk {
 
     fn sync(&self) -> io::Result<()> {
         let lease = self.0.lease.as_ref().ok_or(io::ErrorKind::ReadOnlyFilesystem)?;
-        let (mut stored, mut batch) = (lock(&self.0.stored), Batch::default());
+        let mut stored = lock(&self.0.stored);
+        let mut batch = Batch::default();
         let files: BTreeMap<_, _> = lock(&self.0.files)
             .iter()
             .map(|(name, it)| (name.clone(), Arc::clone(&lock(it))))
@@ -170,17 +171,18 @@ impl Disk for RecordDisk {
 
 impl DiskFile for RecordFile {
     fn read_exact_at(&self, bytes: &mut [u8], offset: u64) -> io::Result<()> {
-        let (content, start) =
-            (lock(&self.content), usize::try_from(offset).map_err(io::Error::other)?);
+        let content = lock(&self.content);
+        let start = usize::try_from(offset).map_err(io::Error::other)?;
         let found = content.get(start..start + bytes.len()).ok_or(io::ErrorKind::UnexpectedEof)?;
         bytes.copy_from_slice(found);
         Ok(())
     }
 
     fn write_all_at(&self, bytes: &[u8], offset: u64) -> io::Result<()> {
-        let (mut content, start) =
-            (lock(&self.content), usize::try_from(offset).map_err(io::Error::other)?);
-        let (content, end) = (Arc::make_mut(&mut content), start + bytes.len());
+        let mut content = lock(&self.content);
+        let start = usize::try_from(offset).map_err(io::Error::other)?;
+        let content = Arc::make_mut(&mut content);
+        let end = start + bytes.len();
         content.resize(end.max(content.len()), 0);
         content[start..end].copy_from_slice(bytes);
         Ok(())

@@ -242,7 +242,8 @@ impl SegmentPool {
     }
 
     fn reuse(&self, spare: u64, number: u64) -> Result<PreparedSegment, AppendError> {
-        let (spare, name) = (FileKind::Spare(spare).name(), FileKind::Log(number).name());
+        let spare = FileKind::Spare(spare).name();
+        let name = FileKind::Log(number).name();
         let file = self.classify(&spare, self.disk.open_log(&spare))?;
         self.classify(&spare, self.disk.rename(&spare, &name))?;
         self.sync_folder()?;

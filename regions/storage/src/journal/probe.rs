@@ -56,7 +56,8 @@ pub(super) fn payload(
 pub(super) fn is_intact(file: &dyn DiskFile, offset: u64, header: &Header) -> io::Result<bool> {
     let mut chunk = vec![0; CHUNK_BYTES.min(header.payload_bytes as usize)];
     let mut crc = header.header_crc();
-    let (mut at, mut left) = (offset + HEADER_BYTES as u64, header.payload_bytes as usize);
+    let mut at = offset + HEADER_BYTES as u64;
+    let mut left = header.payload_bytes as usize;
     while left > 0 {
         let part = left.min(CHUNK_BYTES);
         file.read_exact_at(&mut chunk[..part], at)?;

@@ -87,7 +87,8 @@ mod tests {
         let disk = RealDisk::open(directory.path()).unwrap();
         let file = disk.create("segment").unwrap();
         file.write_all_at(&[1; 100], 0).unwrap();
-        let (mut buffer, mut bytes) = (ReadAheadBuffer::default(), [0; 10]);
+        let mut buffer = ReadAheadBuffer::default();
+        let mut bytes = [0; 10];
         let mut read = |limit, offset| {
             let mut ahead = ReadAhead { file: &*file, limit, buffer: &mut buffer };
             (&mut ahead).read_exact_at(&mut bytes, offset).unwrap();

@@ -87,7 +87,8 @@ fn scan_folder(
     disk: &dyn Disk,
     options: &JournalOptions,
 ) -> Result<(Vec<u64>, Vec<u64>), OpenError> {
-    let (mut logs, mut spares) = (Vec::new(), Vec::new());
+    let mut logs = Vec::new();
+    let mut spares = Vec::new();
     for name in disk.list(FOLDER).map_err(io_error(FOLDER))? {
         let Some(kind) = FileKind::parse(&name) else { continue };
         match kind {
@@ -122,7 +123,8 @@ fn create_first(disk: &dyn Disk, options: &JournalOptions, head: &[u8]) -> Resul
     let mut buffer = Vec::new();
     frame::encode(&mut buffer, tag, payload_bytes, &pieces);
 
-    let (new, name) = (FileKind::New(1).name(), FileKind::Log(1).name());
+    let new = FileKind::New(1).name();
+    let name = FileKind::Log(1).name();
     let file = disk.create(&new).map_err(io_error(&new))?;
     let written = fill_zeros(&*file, 0, options.segment_bytes)
         .and_then(|()| file.write_all_at(&buffer, 0))

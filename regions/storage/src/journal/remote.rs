@@ -64,10 +64,10 @@ impl RemoteJournal {
         let view = rows::view(&**lease, last.as_ref().map_or(start_of(1), |frame| frame.next))?;
         // The takeover was a later commit than this frame, so the frame is durable too.
         lease.set_journal_key(last.map(|frame| frame_key(frame.position)).unwrap_or_default());
-        let (first_stored, view) =
-            (view.first().segment.into(), Arc::new(ArcSwap::from_pointee(view)));
-        let (lease, cache) =
-            (Arc::clone(lease), Arc::new(FrameCache::new(options.newest_bytes_max)));
+        let first_stored = view.first().segment.into();
+        let view = Arc::new(ArcSwap::from_pointee(view));
+        let lease = Arc::clone(lease);
+        let cache = Arc::new(FrameCache::new(options.newest_bytes_max));
         let reader = reader(lease.clone(), &view, Arc::clone(&cache));
         let deletion = Deletion {
             lease: Arc::clone(&lease),

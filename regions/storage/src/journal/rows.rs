@@ -92,8 +92,8 @@ pub(super) fn view(
     end: JournalPosition,
 ) -> Result<JournalView, StorageError> {
     let heads = ByteRange::new(head_key(0)..head_key(end.segment + 1), Direction::Ascending);
-    let (mut segments, lost) =
-        (Vec::<SegmentInfo>::new(), || StorageError::Lost { what: "journal" });
+    let mut segments = Vec::<SegmentInfo>::new();
+    let lost = || StorageError::Lost { what: "journal" };
     for entry in pages::scan(reader, Space::Journal, heads) {
         let (key, value) = entry?;
         let (segment, previous_end) = number(&key, 1).zip(number(&value, 0)).ok_or_else(lost)?;

@@ -39,7 +39,8 @@ impl Items {
     /// Returns the range from the first key up to the last.
     pub(super) fn span(&self) -> Option<ByteRange> {
         let items = self.read();
-        let ((first, _), (last, _)) = (items.first_key_value()?, items.last_key_value()?);
+        let (first, _) = items.first_key_value()?;
+        let (last, _) = items.last_key_value()?;
         Some(ByteRange::new(first.to_vec()..last.to_vec(), Direction::Ascending))
     }
 

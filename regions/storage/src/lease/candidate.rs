@@ -84,7 +84,8 @@ impl Candidate {
     pub fn poll(&mut self, id: u64) -> Result<Option<Arc<Lease>>, StorageError> {
         // A failed poll begins the wait again, because the holder could not renew either.
         let (before, watch) = (self.seen.take(), self.watch.take());
-        let (record, now) = (self.database.lease()?, (self.options.now)());
+        let record = self.database.lease()?;
+        let now = (self.options.now)();
         let since = before.filter(|(it, _)| *it == record).map_or(now, |(_, since)| since);
         self.seen = Some((record, since));
         self.watch = Watch::advance(watch, &*self.database, record.revision, self.options)

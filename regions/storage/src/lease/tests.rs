@@ -130,9 +130,11 @@ fn a_candidate_waits_for_the_holders_longer_duration_unless_it_is_released() {
 
 #[test]
 fn a_holder_notices_that_one_frame_was_rolled_back() {
-    let (database, directory) = (Arc::<MemoryDatabase>::default(), TempDir::new().unwrap());
+    let database = Arc::<MemoryDatabase>::default();
+    let directory = TempDir::new().unwrap();
     let mut node = candidate(&database, &directory);
-    let (lease, earlier) = (node.poll(1).unwrap().unwrap(), database.copy());
+    let lease = node.poll(1).unwrap().unwrap();
+    let earlier = database.copy();
     lease.append(&[(vec![1], vec![1])]).unwrap();
     lease.set_journal_key(vec![1]);
     database.restore(&earlier);
@@ -143,8 +145,10 @@ fn a_holder_notices_that_one_frame_was_rolled_back() {
 #[test]
 fn a_restarted_node_notices_a_restored_database() {
     for is_restored in [false, true] {
-        let (database, directory) = (Arc::<MemoryDatabase>::default(), TempDir::new().unwrap());
-        let (mut node, earlier) = (candidate(&database, &directory), database.copy());
+        let database = Arc::<MemoryDatabase>::default();
+        let directory = TempDir::new().unwrap();
+        let mut node = candidate(&database, &directory);
+        let earlier = database.copy();
         node.poll(1).unwrap().unwrap().release().unwrap();
         node.save().unwrap();
         drop(node);
@@ -160,7 +164,8 @@ fn a_restarted_node_notices_a_restored_database() {
 #[test]
 fn a_restore_is_remembered_if_the_next_holder_dies_before_its_first_renewal() {
     let (database, lease, directory) = held();
-    let (mut node, earlier) = (candidate(&database, &directory), database.memory.copy());
+    let mut node = candidate(&database, &directory);
+    let earlier = database.memory.copy();
     for _ in 0..2 {
         lease.renew().unwrap();
         assert!(node.poll(9).unwrap().is_none());
@@ -177,8 +182,8 @@ fn a_restore_is_remembered_if_the_next_holder_dies_before_its_first_renewal() {
 fn the_next_holder_finds_the_small_files_as_they_were_last_synced() {
     let (database, mut lease, _) = held();
     for length in [0, 40_000, 16_384, 3, 0] {
-        let (old, bytes) =
-            (RecordDisk::open(&lease).unwrap(), (0..=250).cycle().take(length).collect::<Vec<_>>());
+        let old = RecordDisk::open(&lease).unwrap();
+        let bytes = (0..=250).cycle().take(length).collect::<Vec<_>>();
         small_file::replace(&old, "file", &bytes).unwrap();
         lease = take_over(&database);
         assert!(small_file::replace(&old, "file", b"late").is_err());

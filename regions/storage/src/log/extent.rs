@@ -19,7 +19,8 @@ impl JournalReader {
         now: &Streams,
     ) -> Result<u64, StorageError> {
         let changes = |streams: &Streams| streams.iter().map(|(_, at)| at.seq).sum::<u64>();
-        let (mut end, mut bytes) = (now.clone(), 0);
+        let mut end = now.clone();
+        let mut bytes = 0;
         for segment in self.segments().iter().rev() {
             let begin = decode_position(&segment.head).map_err(malformed)?.streams;
             let first = begin.get(origin).seq;

@@ -79,7 +79,9 @@ impl FeedReader {
         let Some(mut at) = self.seek(read.since)? else { return Ok(Err(Gap)) };
         let start = read.since.unwrap_or(&at.applied).clone();
         let mut cursor = FeedCursor::new(start, read.filter, read.catalog, read.limit);
-        let (journal, mut bytes, mut marked_bytes) = (self.journal.clone(), 0, 0);
+        let journal = self.journal.clone();
+        let mut bytes = 0;
+        let mut marked_bytes = 0;
         let mut advanced_bytes = 0;
         let stop = loop {
             if cursor.position().descends(read.until) {
@@ -123,7 +125,9 @@ impl FeedReader {
         }
         let segments = self.journal.segments();
         let Some(since) = since else { return segments.first().map(head).transpose() };
-        let (mut early, mut late, mut found) = (0, segments.len(), None);
+        let mut early = 0;
+        let mut late = segments.len();
+        let mut found = None;
         while early < late {
             let middle = early.midpoint(late);
             let head = head(&segments[middle])?;
@@ -159,7 +163,8 @@ fn walk_frame(
         match record.map_err(malformed)? {
             JournalRecord::Dropped(name) => dropped = Some(table_name(name)?),
             JournalRecord::Change(bytes) => {
-                let (dot, dropped) = (change_dot(bytes).map_err(malformed)?, dropped.take());
+                let dot = change_dot(bytes).map_err(malformed)?;
+                let dropped = dropped.take();
                 applied.learn(dot);
                 if cursor.position().contains(&dot) {
                     continue;

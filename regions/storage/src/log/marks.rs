@@ -68,7 +68,8 @@ mod tests {
     #[test]
     fn marks_are_spaced_and_bounded_in_number() {
         let at = |seq| JournalPosition { segment: 1, offset: seq * SPACING_BYTES / 2 };
-        let (mut marks, last) = (Marks::default(), 2 * FEED_MARKS_MAX as u64 + 1);
+        let mut marks = Marks::default();
+        let last = 2 * FEED_MARKS_MAX as u64 + 1;
         for seq in 0..=last {
             marks.add(&Mark { position: at(seq), applied: upto(seq) }, at(0));
         }

@@ -95,7 +95,8 @@ fn segment_heads_estimate_the_remaining_size_of_a_stream() {
         group(&mut region, &k, 3, &mut own);
     }
     assert!(region.reader.segments().len() > 2);
-    let (view, origin) = (region.view(), region.leader.replica());
+    let view = region.view();
+    let origin = region.leader.replica();
     for after in [0, 1, 100, 200, own.len() - 1, own.len()] {
         let exact: usize = own[after..].iter().map(|sealed| sealed.bytes.len()).sum();
         let about =
@@ -116,7 +117,8 @@ fn streams_that_share_frames_are_read_apart() {
         group(&mut region, &k, 1, &mut own);
     }
     let mut log = region.reader.log();
-    let (own_replica, [(b, of_b), (c, of_c)]) = (region.leader.replica(), &others);
+    let own_replica = region.leader.replica();
+    let [(b, of_b), (c, of_c)] = &others;
     for after in [0, 7, 29] {
         for (origin, changes) in [(own_replica, &own), (b.replica(), of_b), (c.replica(), of_c)] {
             let found = log.read(origin, after as u64, u64::MAX, usize::MAX).unwrap();

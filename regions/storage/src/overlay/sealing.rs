@@ -108,7 +108,9 @@ impl Overlay {
 
     /// Seals the active layer after the last closed group, which need not be published yet.
     pub(super) fn seal_between_groups(&mut self) {
-        let (view, commit, joined) = (self.view.load_full(), self.commit - 1, self.joined_ahead());
+        let view = self.view.load_full();
+        let commit = self.commit - 1;
+        let joined = self.joined_ahead();
         let after = (view.commit == commit).then(|| Checkpoint {
             position: (*view.position).clone(),
             catalog: (*view.catalog).clone(),

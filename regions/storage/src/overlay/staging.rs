@@ -110,8 +110,10 @@ impl Overlay {
         let key = item_bytes(item);
         self.count_shared(&key, &state);
         self.stage_hints(&key, &state);
-        let (active, number) = (&self.active, self.active_number);
-        let (commit, oldest_read) = (self.commit, self.oldest_read);
+        let active = &self.active;
+        let number = self.active_number;
+        let commit = self.commit;
+        let oldest_read = self.oldest_read;
         let Some(cached) = self.cache.get_mut(&key) else {
             // Among millions of items most are not written again soon, and would only displace the others.
             let is_rare = self.snapshot.exceeds_cache()

@@ -38,7 +38,8 @@ impl TentativeItems {
             index.bytes -= bytes;
         }
         if let Some(earliest) = state.undo_log().and_then(|undo| undo.writes.first()) {
-            let (index, bytes) = (self.0.entry(item.table).or_default(), weight(state));
+            let index = self.0.entry(item.table).or_default();
+            let bytes = weight(state);
             index.by_key.insert(item.key.clone(), (earliest.written, bytes));
             index.by_write.insert(place(earliest.written));
             index.bytes += bytes;

@@ -52,7 +52,8 @@ fn a_range_has_changed_whether_its_write_is_staged_sealed_or_materialized() {
     assert_eq!(changed(&region, before), [false, false]);
     region.put(&k, 1);
     assert_eq!(changed(&region, before), [true, false]);
-    let (sealed, after) = (region.commit().unwrap(), &region.view());
+    let sealed = region.commit().unwrap();
+    let after = &region.view();
     assert_eq!([changed(&region, before), changed(&region, after)], [[true, false], [false; 2]]);
     region.install(&sealed);
     assert_eq!([changed(&region, before), changed(&region, after)], [[true; 2], [false; 2]]);

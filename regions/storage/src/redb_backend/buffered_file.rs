@@ -221,7 +221,8 @@ impl Drop for PoisonOnDrop<'_> {
 }
 
 fn write_coalesced(file: &dyn DiskFile, batch: &FlushBatch) -> io::Result<()> {
-    let (mut at, mut run) = (batch.first().map_or(0, |(offset, _)| *offset), Vec::new());
+    let mut at = batch.first().map_or(0, |(offset, _)| *offset);
+    let mut run = Vec::new();
     for (offset, extent) in batch.iter() {
         if at + run.len() as u64 != *offset {
             file.write_all_at(&run, at)?;

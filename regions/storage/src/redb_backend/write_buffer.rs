@@ -78,7 +78,8 @@ impl WriteBuffer {
         if self.extents.range(self.cursor..).next().is_none() {
             self.cursor = 0;
         }
-        let (mut batch, mut cost) = (Vec::new(), 0);
+        let mut batch = Vec::new();
+        let mut cost = 0;
         while let Some((&at, extent)) = self.extents.range(self.cursor..).next() {
             cost += extent.len() + if at == self.cursor { 0 } else { SEEK_COST_BYTES };
             if cost > bytes && !batch.is_empty() {
@@ -151,8 +152,10 @@ mod tests {
             writes in prop::collection::vec((0..FILE_BYTES, 1..12_usize, 0..3_u8), 1..60),
             read_at in 0..FILE_BYTES - 8,
         ) {
-            let (mut buffer, mut in_flight) = (WriteBuffer::default(), None);
-            let (mut file, mut expected) = ([0; FILE_BYTES], [0; FILE_BYTES]);
+            let mut buffer = WriteBuffer::default();
+            let mut in_flight = None;
+            let mut file = [0; FILE_BYTES];
+            let mut expected = [0; FILE_BYTES];
             for (number, (at, length, step)) in (1..).zip(writes) {
                 let bytes = vec![number; length.min(FILE_BYTES - at)];
                 buffer.put(at as u64, &bytes);

@@ -178,7 +178,8 @@ impl Build {
         while *budget_bytes > 0
             && let Some(row) = rows.next()
         {
-            let ((key, state), waiting) = (row?, edits.bytes());
+            let (key, state) = row?;
+            let waiting = edits.bytes();
             for entry in index.entries(&key[TABLE_BYTES..], &state) {
                 edits.add(List::Index(index.id()), entry, Edit::Insert);
             }

@@ -156,7 +156,8 @@ impl TableCopy<'_> {
         definition: TableDefinition<'_, K, V>,
     ) -> Result<(), StorageError> {
         let source = self.from.open_table(definition)?;
-        let (mut entries, mut has_more) = (source.iter()?, true);
+        let mut entries = source.iter()?;
+        let mut has_more = true;
         while has_more && self.budget_bytes > 0 {
             let transaction = self.to.database.begin_write()?;
             let mut target = transaction.open_table(definition)?;
@@ -189,8 +190,8 @@ pub(super) fn peak(
 impl StateDatabase {
     /// Raises the recorded peak to the present number of rows. A file that fits the cache records none.
     pub(super) fn record_peak(&self, transaction: &WriteTransaction) -> Result<(), StorageError> {
-        let (rows, mut meta) =
-            (transaction.open_table(ITEMS)?.len()?, transaction.open_table(META)?);
+        let rows = transaction.open_table(ITEMS)?.len()?;
+        let mut meta = transaction.open_table(META)?;
         if rows > peak(&meta)? && self.pages.file_bytes()? > self.cache_bytes as u64 {
             meta.insert(ROWS_PEAK, &rows.to_le_bytes()[..])?;
         }

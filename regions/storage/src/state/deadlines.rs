@@ -85,7 +85,8 @@ impl ExpirySweep {
         catalog: &Catalog,
         mut budget_bytes: usize,
     ) -> Result<u64, StorageError> {
-        let (vector, expired_ms) = (catalog.horizon(), catalog.expiry_times().expired_ms);
+        let vector = catalog.horizon();
+        let expired_ms = catalog.expiry_times().expired_ms;
         let mut deleted = 0;
         if self.batch.is_empty() {
             self.read_batch(writer.state, catalog)?;

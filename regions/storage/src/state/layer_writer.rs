@@ -137,7 +137,8 @@ fn write_items(
     };
     let tables: BTreeMap<_, _> = catalog.iter().map(collection_of).collect();
     let mut items = layer.iter(&ByteRange::all(), u64::MAX).peekable();
-    let (mut written, mut collected) = (0, 0);
+    let mut written = 0;
+    let mut collected = 0;
     while items.peek().is_some() {
         writer.write_rows(|rows| {
             let Some((ref key, state)) = items.next() else { return Ok(false) };

@@ -110,7 +110,8 @@ impl RemoteState {
         let has_lists = self.latest.earliest_deadline().is_some()
             || self.latest.first_key(&Section::Contested.all())?.is_some()
             || self.latest.first_key(&Section::Tentative.all())?.is_some();
-        let (mut listed, mut collected) = (BTreeMap::new(), 0);
+        let mut listed = BTreeMap::new();
+        let mut collected = 0;
         for (key, state) in layer.iter(&ByteRange::all(), u64::MAX) {
             // The table may have been dropped within this layer.
             let Some(table) = key.first_chunk().and_then(|table| tables.get(table)) else {
@@ -170,7 +171,8 @@ impl StateStore for RemoteState {
         before: &Catalog,
         after: &Checkpoint,
     ) -> Result<u64, StorageError> {
-        let (catalog, indexes) = (&after.catalog, Indexes::of(&after.catalog));
+        let catalog = &after.catalog;
+        let indexes = Indexes::of(&after.catalog);
         let mut draft = Draft::new(&indexes);
         let collected = self.add_items(&mut draft, layer, catalog)?;
         draft.set_builds(self.latest.builds(), &Builds::of(&indexes, &*self.latest, layer)?)?;

@@ -118,7 +118,8 @@ impl<T: ReadableTable<Bytes, Bytes>> RowTables<T> {
         &self,
         range: &ByteRange,
     ) -> Result<Source<'_, AccessGuard<'_, Bytes>>, StorageError> {
-        let (bounds, direction) = (range.bounds(), range.direction());
+        let bounds = range.bounds();
+        let direction = range.direction();
         if self.runs.is_empty() {
             return scan(&self.main, bounds, direction);
         }
@@ -134,7 +135,8 @@ impl RowTables<Table<'_, Bytes, Bytes>> {
         key: &[u8],
         row: Option<&[u8]>,
     ) -> Result<Option<AccessGuard<'_, Bytes>>, StorageError> {
-        let (hash, mut newest) = (KeyHash::of(key), None);
+        let hash = KeyHash::of(key);
+        let mut newest = None;
         for (_, rows) in self.runs.iter_mut().filter(|(run, _)| run.filter.may_contain(hash)) {
             newest = newest.or(rows.remove(key)?);
         }

@@ -77,7 +77,10 @@ impl StateSnapshot {
         state: &StateDatabase,
         transaction: ReadTransaction,
     ) -> Result<Self, StorageError> {
-        let (mut tables, mut main_rows, mut rows, mut peak) = (None, 0, 0, 0);
+        let mut tables = None;
+        let mut main_rows = 0;
+        let mut rows = 0;
+        let mut peak = 0;
         if open_if_present(&transaction, ITEMS)?.is_some() {
             let items = RowTables::open(state, |table| transaction.open_table(table))?;
             let meta = transaction.open_table(META)?;

@@ -21,8 +21,8 @@ fn rows(region: &TestStore) -> usize {
 #[test]
 fn dropping_a_table_empties_its_rows_and_no_others() {
     let mut region = TestStore::new(NEVER_SEALS);
-    let (kept, dropped) =
-        (region.define("kept", DataType::Register), region.define("dropped", DataType::Register));
+    let kept = region.define("kept", DataType::Register);
+    let dropped = region.define("dropped", DataType::Register);
     for key in ["a", "b", "c"] {
         region.put(&item(dropped, key), 1);
     }
@@ -67,7 +67,8 @@ fn the_checkpoint_survives_reopening() {
     let table = region.define("notes", DataType::Register);
     region.put(&item(table, "a"), 1);
     materialize(&mut region);
-    let (view, end) = (region.view(), region.journal.end());
+    let view = region.view();
+    let end = region.journal.end();
     let region = region.reopen(NEVER_SEALS);
     let again = region.view();
     assert_eq!((view.position(), view.catalog()), (again.position(), again.catalog()));

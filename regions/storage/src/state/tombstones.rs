@@ -44,7 +44,8 @@ impl Sweep {
             self.horizon = horizon.clone();
             self.is_due = true;
         }
-        let (mut budget, mut deleted) = (written + ROWS_PER_LAYER_MIN, 0);
+        let mut budget = written + ROWS_PER_LAYER_MIN;
+        let mut deleted = 0;
         while budget > 0 {
             if self.after.is_none() {
                 if !core::mem::take(&mut self.is_due) {

@@ -54,7 +54,9 @@ impl Follower {
         database: Arc<dyn Database>,
         options: &StoreOptions,
     ) -> Result<Option<Self>, StorageError> {
-        let (lease, pin, records) = (database.lease()?, database.pin()?, RecordDisk::default());
+        let lease = database.lease()?;
+        let pin = database.pin()?;
+        let records = RecordDisk::default();
         records.follow(&*pin)?;
         if Identity::read(&records)?.is_none()
             || is_half_restored(&records).map_err(StorageError::Disk)?
@@ -70,7 +72,8 @@ impl Follower {
         let replay =
             Replay::new(snapshot.clone(), checkpoint, reader.end(), (overlay, options.requests))?;
         let incomplete_until = Some(database.lease()?.revision + CONFIRMING_RENEWALS);
-        let (options, awaited) = (options.clone(), None);
+        let options = options.clone();
+        let awaited = None;
         let mut follower = Self {
             database,
             options,
@@ -127,12 +130,13 @@ impl Follower {
 
     fn catch_up(&mut self, overlay_bytes_max: usize) -> Result<Followed, StorageError> {
         let was_pending = PendingTransfer::read(&self.records)?.is_some();
-        let ((renewal, revision), mut followed) =
-            (Renewal::read(&*self.database)?, Followed::default());
+        let (renewal, revision) = Renewal::read(&*self.database)?;
+        let mut followed = Followed::default();
         if revision != self.lease.revision {
             followed.has_new_records = self.pin()?;
         }
-        let (from, views) = (self.reader.end(), self.views());
+        let from = self.reader.end();
+        let views = self.views();
         self.journal.advance(&renewal.journal_key)?;
         for window in read_ahead::windows(&self.reader.clone(), from, &views) {
             let window = window?;
@@ -173,8 +177,8 @@ impl Follower {
     fn pin(&mut self) -> Result<bool, StorageError> {
         let pin = self.database.pin()?;
         self.lease = self.check_holder()?;
-        let (has_new_records, revision) =
-            (self.records.follow(&*pin)?, pages::revision(&*pin, Space::State)?);
+        let has_new_records = self.records.follow(&*pin)?;
+        let revision = pages::revision(&*pin, Space::State)?;
         match revision.cmp(&self.snapshot.revision()) {
             core::cmp::Ordering::Less => return Err(DatabaseError::Fenced.into()),
             core::cmp::Ordering::Equal => self.snapshot.set_pin(pin),

@@ -35,7 +35,9 @@ fn read_window(
     journal: &mut impl Iterator<Item = Result<StoredFrame, ReadError>>,
     views: &ArcSwap<View>,
 ) -> Result<Option<Window>, StorageError> {
-    let (mut frames, mut changes, mut window_bytes) = (Vec::new(), Vec::new(), 0);
+    let mut frames = Vec::new();
+    let mut changes = Vec::new();
+    let mut window_bytes = 0;
     while window_bytes < WINDOW_BYTES
         && let Some(frame) = journal.next().transpose()?
     {

@@ -25,7 +25,8 @@ fn replay_from(
     materialized: &Checkpoint,
     reader: &JournalReader,
 ) -> Result<JournalPosition, StorageError> {
-    let (first, end) = (reader.first(), reader.end());
+    let first = reader.first();
+    let end = reader.end();
     match materialized.replay_from {
         // Without a checkpoint, the journal must still have its first segment.
         None if first.segment > 1 => Err(StorageError::Lost { what: "state" }),

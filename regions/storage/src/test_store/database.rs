@@ -37,8 +37,8 @@ pub(crate) fn candidate(database: &Arc<impl Database + 'static>, directory: &Tem
 
 /// Waits until the holder's lease has expired, and takes it as a new node.
 pub(crate) fn take_over(database: &Arc<impl Database + 'static>) -> Arc<Lease> {
-    let (mut candidate, id) =
-        (candidate(database, &TempDir::new().unwrap()), database.lease().unwrap().revision + 1);
+    let mut candidate = candidate(database, &TempDir::new().unwrap());
+    let id = database.lease().unwrap().revision + 1;
     candidate.poll(id).unwrap().unwrap_or_else(|| {
         pass(LEASE.duration);
         candidate.poll(id).unwrap().unwrap()

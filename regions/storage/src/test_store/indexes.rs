@@ -48,8 +48,8 @@ impl TestStore {
     pub(crate) fn set_index(&mut self, name: &str, fields: &[&str]) {
         let change =
             Reconfiguration::Schema { schema: schema(fields), strategy: None, consistency: None };
-        let (name, operation) =
-            (TableName::new(name).unwrap(), TableOperation::Reconfigure(Box::new(change)));
+        let name = TableName::new(name).unwrap();
+        let operation = TableOperation::Reconfigure(Box::new(change));
         let command = TableCommand { name, operation, condition: None, request: None };
         if let Some(change) = self.leader.decide_table(1, command).unwrap() {
             self.stage(change, None);

@@ -75,7 +75,8 @@ impl View {
         after: Option<&[u8]>,
     ) -> Result<impl Iterator<Item = Result<Option<IndexRow>, StorageError>> + use<'a>, StorageError>
     {
-        let (index, mut sections) = (search.index().id(), Vec::new());
+        let index = search.index().id();
+        let mut sections = Vec::new();
         for range in search.ranges() {
             let mut range = ByteRange::new(range, search.direction());
             if let Some(after) = after {

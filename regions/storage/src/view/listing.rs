@@ -37,7 +37,9 @@ impl View {
             return Ok(None);
         }
         let mut items: Vec<(Key, Digest)> = Vec::new();
-        let (mut bytes, mut last, mut rest) = (0, None, None);
+        let mut bytes = 0;
+        let mut last = None;
+        let mut rest = None;
         let horizon = self.catalog.horizon_in(&span.table);
         for entry in self.scan(&span.table, &range(&span))? {
             let (key, state) = entry?;
@@ -65,7 +67,8 @@ impl View {
         keys: impl IntoIterator<Item = Key>,
         limits: ListingLimits,
     ) -> Result<Vec<ItemCopy>, StorageError> {
-        let (mut held, mut bytes) = (Vec::new(), 0);
+        let mut held = Vec::new();
+        let mut bytes = 0;
         for key in keys {
             let item = ItemKey { table, key };
             let state =
@@ -82,7 +85,8 @@ impl View {
                 Some(state) if fits => ItemCopy::State(state),
                 Some(_) => {
                     let table = self.catalog.by_id(&table).map(|table| table.name.as_str());
-                    let (key, bytes_max) = (item.key.as_str(), limits.row_bytes_max);
+                    let key = item.key.as_str();
+                    let bytes_max = limits.row_bytes_max;
                     tracing::warn!(table, key, row_bytes, bytes_max, "item too large to repair");
                     ItemCopy::TooLarge
                 }
@@ -106,7 +110,8 @@ impl View {
         if self.catalog.by_id(&span.table).is_none() {
             return Ok(None);
         }
-        let (mut items, mut bytes) = (Vec::new(), 0);
+        let mut items = Vec::new();
+        let mut bytes = 0;
         for entry in self.scan(&span.table, &range(span))? {
             let (key, state) = entry?;
             bytes += row_bytes(&state)?;

@@ -57,7 +57,8 @@ impl Difference {
     }
 
     pub(super) fn new(known: &Outline, updates: &[&[u8]]) -> Self {
-        let (mut this, mut deleted) = (Self::default(), Vec::new());
+        let mut this = Self::default();
+        let mut deleted = Vec::new();
         let mut runs = BTreeMap::<u64, Run<'_>>::new();
         for (update, bytes) in updates.iter().enumerate() {
             let read = read_update(
@@ -203,6 +204,7 @@ fn list_of(
     if depth > YJS_NESTING_MAX {
         return Err(InvalidUpdate::TooDeep);
     }
-    let (root, key) = (block.root.map(Box::from), block.key.map(Box::from));
+    let root = block.root.map(Box::from);
+    let key = block.key.map(Box::from);
     Ok(Some(Arc::new(List { root, parent: block.parent, key, depth })))
 }

@@ -79,10 +79,12 @@ fn shared_types_nest_a_hundred_levels_across_updates() {
 
 #[test]
 fn differences_carry_concurrent_edits_and_a_compaction_adds_nothing() {
-    let (mut outline, watcher) = (Outline::default(), Doc::new());
+    let mut outline = Outline::default();
+    let watcher = Doc::new();
     let editors = [1, 2, 3].map(Doc::with_client_id);
     let whole = |doc: &Doc| doc.transact().encode_state_as_update_v1(&StateVector::default());
-    let (reference, mut random) = (Doc::new(), 1_u32);
+    let reference = Doc::new();
+    let mut random = 1_u32;
     let mut below = |end: u32| {
         random = random.wrapping_mul(1_664_525).wrapping_add(1_013_904_223);
         (random >> 8) % end

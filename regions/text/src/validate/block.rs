@@ -69,7 +69,8 @@ impl Id {
 
 impl<'a> Block<'a> {
     pub(crate) fn read(reader: &mut Reader<'a>, id: Id) -> Result<Self, InvalidUpdate> {
-        let (start, info) = (*reader, reader.byte()?);
+        let start = *reader;
+        let info = reader.byte()?;
         let kind = info & !(HAS_LEFT | HAS_RIGHT | HAS_KEY);
         let is_item = !matches!(kind, COLLECTED | SKIP);
         require(is_item || info == kind, unsupported("content", info))?;
@@ -80,7 +81,9 @@ impl<'a> Block<'a> {
         };
         let left = if info & HAS_LEFT == 0 { None } else { dependency(reader)? };
         let right = if info & HAS_RIGHT == 0 { None } else { dependency(reader)? };
-        let (mut root, mut parent, mut key) = (None, None, None);
+        let mut root = None;
+        let mut parent = None;
+        let mut key = None;
         if is_item && left.is_none() && right.is_none() {
             match reader.byte()? {
                 0 => parent = dependency(reader)?,
@@ -97,7 +100,8 @@ impl<'a> Block<'a> {
 
     /// Encodes the part from `clock` on, which must lie strictly inside the block.
     pub(crate) fn tail(&self, clock: u64) -> Result<Vec<u8>, InvalidUpdate> {
-        let (mut out, mut content) = (vec![self.bytes[0]], self.content);
+        let mut out = vec![self.bytes[0]];
+        let mut content = self.content;
         if self.kind != COLLECTED {
             out[0] |= HAS_LEFT;
             write_integers(&mut out, &[self.id.client, clock - 1]);

@@ -110,8 +110,8 @@ mod tests {
 
     #[test]
     fn only_mounts_take_a_password_or_a_subprotocol() {
-        let (missing, malformed) =
-            (Err(BadCredential::Missing), Err(TokenRefusal::Malformed.into()));
+        let missing = Err(BadCredential::Missing);
+        let malformed = Err(TokenRefusal::Malformed.into());
         let basic = |pair: &[u8]| format!("Basic {}", BASE64_STANDARD.encode(pair));
         for (name, value, for_mounts, for_rest) in [
             (AUTHORIZATION, "bearer t".to_owned(), Ok("t"), Ok("t")),

@@ -74,8 +74,8 @@ impl Jwks {
             })?),
             _ => None,
         };
-        let ((publish, current), (refresh, asked)) =
-            (watch::channel(first.map(Arc::new)), sync_channel(1));
+        let (publish, current) = watch::channel(first.map(Arc::new));
+        let (refresh, asked) = sync_channel(1);
         let (running, stopped) = sync_channel(0);
         thread::Builder::new()
             .name("jwks".to_owned())

@@ -72,7 +72,8 @@ impl Logins {
         if let Some((&idlest, _)) = own.nth(PRINCIPAL_LOGINS_MAX - 1) {
             sessions.pop(&idlest);
         }
-        let (principal_id, credential) = (principal_id.to_owned(), credential.into());
+        let principal_id = principal_id.to_owned();
+        let credential = credential.into();
         sessions.put(id, Session { principal_id, credential, began: Instant::now() });
         Ok(self.cookie(&id.to_hex(), LOGIN_AGE_MAX, is_https))
     }
@@ -107,8 +108,9 @@ impl Logins {
     }
 
     fn cookie(&self, value: &str, age: Duration, is_https: bool) -> String {
-        let (name, age_s, secure) =
-            (&self.name, age.as_secs(), if is_https { "; Secure" } else { "" });
+        let name = &self.name;
+        let age_s = age.as_secs();
+        let secure = if is_https { "; Secure" } else { "" };
         format!("{name}={value}; Max-Age={age_s}; Path=/; HttpOnly; SameSite=Strict{secure}")
     }
 
@@ -137,8 +139,8 @@ mod tests {
             );
             HeaderMap::from_iter([(header::COOKIE, cookie.try_into().unwrap())])
         };
-        let (first, own) =
-            (begin(0), (0..=PRINCIPAL_LOGINS_MAX).map(|_| begin(1)).collect::<Vec<_>>());
+        let first = begin(0);
+        let own = (0..=PRINCIPAL_LOGINS_MAX).map(|_| begin(1)).collect::<Vec<_>>();
         assert_eq!(
             [&first, &own[0], &own[1]].map(|it| logins.credential(it).is_some()),
             [true, false, true]

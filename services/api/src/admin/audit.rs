@@ -63,8 +63,10 @@ pub(crate) async fn list(
     cx: &ApiContext,
     request: &ApiRequest<'_>,
 ) -> Result<HttpResponse, Problem> {
-    let (query, own) = (request.query(), cx.region.name());
-    let (limit, cursor) = (scan::limit(query)?, query.non_empty("cursor")?);
+    let query = request.query();
+    let own = cx.region.name();
+    let limit = scan::limit(query)?;
+    let cursor = query.non_empty("cursor")?;
     let cursor = cursor.as_deref().map(parse_cursor).transpose()?;
     let mut regions: Vec<_> = cx.region.links().iter().map(|link| link.peer).chain([own]).collect();
     if let Some(name) = query.non_empty("region")? {
@@ -79,7 +81,9 @@ pub(crate) async fn list(
         }
     };
     let pages = join_all(regions.iter().copied().map(ask)).await;
-    let (mut entries, mut unreachable, mut has_more) = (Vec::new(), Vec::new(), false);
+    let mut entries = Vec::new();
+    let mut unreachable = Vec::new();
+    let mut has_more = false;
     for (region, page) in regions.iter().zip(pages) {
         match page? {
             Some(page) => {
@@ -125,13 +129,15 @@ pub(super) fn parse_cursor(text: &str) -> Result<Cursor, Problem> {
 }
 
 async fn read(cx: &ApiContext, cursor: Option<Cursor>, limit: usize) -> Result<AuditBody, Problem> {
-    let (audit, region) = (Arc::clone(cx.region.audit()), cx.region.name());
+    let audit = Arc::clone(cx.region.audit());
+    let region = cx.region.name();
     let before_us =
         cursor.map_or(u64::MAX, |(at_us, last)| at_us.saturating_add((region < last).into()));
     let permit = cx.audit_permits.acquire().await?;
     let entries = run_blocking(permit, move || audit.read(before_us, limit + 1)).await?;
     let entry = |AuditEntry { at_us, who, action, target, outcome }| {
-        let (id, at) = (encode_cursor((at_us, region)), rfc3339::text(at_us / 1_000));
+        let id = encode_cursor((at_us, region));
+        let at = rfc3339::text(at_us / 1_000);
         Entry { id, at, region: region.to_string(), who, action, target, outcome }
     };
     let entries = entries.map_err(StorageError::Disk)?.into_iter().map(entry).collect();

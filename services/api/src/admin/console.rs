@@ -67,7 +67,8 @@ impl ConsoleMount {
         request: &mut ApiRequest<'_>,
         backend: Arc<dyn Backend>,
     ) -> Result<HttpResponse, Problem> {
-        let (method, mut page) = (request.method, describe(request));
+        let method = request.method;
+        let mut page = describe(request);
         match (method, request.uri.path()) {
             (&Method::POST, "/console/login") if access.is_on => {
                 return login::log_in(cx, access, request).await;
@@ -182,7 +183,8 @@ async fn read_form(
     request: &mut ApiRequest<'_>,
     bytes_max: usize,
 ) -> Result<Vec<u8>, Problem> {
-    let (headers, limits) = (request.headers, cx.body_limits);
+    let headers = request.headers;
+    let limits = cx.body_limits;
     let media = text(headers, &header::CONTENT_TYPE).and_then(|media| media.split(';').next());
     if media.is_some_and(|media| !media.trim().eq_ignore_ascii_case(FORM)) {
         return Err(Problem::MediaType { expected: FORM });

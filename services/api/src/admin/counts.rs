@@ -75,7 +75,8 @@ impl Counts {
 
     /// Answers `GET /v1/counts`.
     pub(crate) async fn get(&self, cx: &ApiContext, grant: &Grant) -> HttpResponse {
-        let (view, expiry_ms) = (cx.region.view(), cx.region.expiry_ms());
+        let view = cx.region.view();
+        let expiry_ms = cx.region.expiry_ms();
         let is_consistent = !cx.region.is_catching_up();
         let refresh = async {
             tokio::join!(

@@ -45,7 +45,8 @@ pub(crate) async fn get(
         None => None,
     };
     request.context.session.record_read(view.vector());
-    let (version_vector, exceptions) = (vector_object(view.vector()), exceptions(&view));
+    let version_vector = vector_object(view.vector());
+    let exceptions = exceptions(&view);
     let (digest, items) = run_blocking(permit, move || view.digest(table.as_ref())).await??;
     let digest = digest.to_string();
     let body = DigestBody { version_vector, exceptions, digest, items };

@@ -46,7 +46,8 @@ pub(crate) async fn list(
     log: &EventLog,
     backend: impl Backend,
 ) -> Result<HttpResponse, Problem> {
-    let (own, limit) = (cx.region.name(), scan::limit(query)?);
+    let own = cx.region.name();
+    let limit = scan::limit(query)?;
     let cursor = query.non_empty("cursor")?;
     cursor.as_deref().map(parse_cursor).transpose()?;
     let kind = query.non_empty("kind")?.as_deref().map(Kind::parse).transpose()?;
@@ -62,7 +63,8 @@ pub(crate) async fn list(
                 ..EventsBody::default()
             });
         }
-        let (kind, cursor) = (kind.map_or("", Kind::name), cursor.as_deref().unwrap_or_default());
+        let kind = kind.map_or("", Kind::name);
+        let cursor = cursor.as_deref().unwrap_or_default();
         let target =
             format!("/v1/events?region={region}&kind={kind}&limit={limit}&cursor={cursor}");
         let reply =
@@ -70,7 +72,8 @@ pub(crate) async fn list(
         serde_json::from_slice(&reply.body)
             .map_err(|_| format!("the region answered with status {}", reply.status))
     };
-    let (mut body, mut has_more) = (EventsBody::default(), false);
+    let mut body = EventsBody::default();
+    let mut has_more = false;
     for (region, page) in regions.iter().zip(join_all(regions.iter().copied().map(ask)).await) {
         match page {
             Ok(page) => {

@@ -215,8 +215,8 @@ pub(crate) async fn fail_over_all(
         Some(home) => home,
         None => strategy::member(&from, &cx.regions())?,
     };
-    let (to, takeover) =
-        (strategy::member(&to, &cx.regions())?, kind.takeover(force).map_err(bad)?);
+    let to = strategy::member(&to, &cx.regions())?;
+    let takeover = kind.takeover(force).map_err(bad)?;
     request.note("from", from.as_str());
     note_move(request, to, takeover, dry_run);
     let homes = cx.region.homes();

@@ -179,7 +179,8 @@ pub(crate) async fn remove(
 
 /// Warns of the tables whose fixed numbers need every member, once the joining ones count.
 fn fragile_tables(cx: &ApiContext) -> Option<String> {
-    let (view, members) = (cx.region.view(), cx.region.members().listed().len());
+    let view = cx.region.view();
+    let members = cx.region.members().listed().len();
     let tables = view.catalog().iter();
     let fragile = tables.filter(|table| table.shape.strategy.has_fixed_need_of_all(members));
     describe_fragile(&fragile.map(|table| table.name.as_str()).collect::<Vec<_>>(), members)

@@ -204,11 +204,15 @@ pub(crate) fn get(
     admin_url: Option<AdminUrl>,
     load: Option<Load>,
 ) -> HttpResponse {
-    let (region, grant) = (&cx.region, request.context.grant());
-    let (nodes, relayed) = (nodes::list(cx), request.relayed());
+    let region = &cx.region;
+    let grant = request.context.grant();
+    let nodes = nodes::list(cx);
+    let relayed = request.relayed();
     let backup_ms = region.last_backups().succeeded_at_ms;
-    let (name, view) = (region.name(), region.view());
-    let (members, tls) = (region.members(), region.tls());
+    let name = region.name();
+    let view = region.view();
+    let members = region.members();
+    let tls = region.tls();
     let (latitude, longitude) = region.settings().coordinates().unzip();
     let body = RegionBody {
         region: name.as_str(),

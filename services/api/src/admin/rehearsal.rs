@@ -57,7 +57,8 @@ pub(crate) async fn post(
     cx: &ApiContext,
     request: &mut ApiRequest<'_>,
 ) -> Result<HttpResponse, Problem> {
-    let (name, limit) = (request.name()?, scan::limit(request.query())?);
+    let name = request.name()?;
+    let limit = scan::limit(request.query())?;
     let after = request.query().non_empty("after")?.map(|key| Key::new(&key)).transpose()?;
     let source = request.javascript(cx).await?;
     let page = request.client(cx, &[]).rehearse(&name, &source, after, limit).await?;

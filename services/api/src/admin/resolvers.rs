@@ -86,7 +86,8 @@ pub(crate) fn list(cx: &ApiContext) -> HttpResponse {
 
 /// Answers `GET /v1/resolvers/{name}`.
 pub(crate) fn get(cx: &ApiContext, request: &ApiRequest<'_>) -> Result<HttpResponse, Problem> {
-    let (view, name) = (cx.region.view(), request.name()?);
+    let view = cx.region.view();
+    let name = request.name()?;
     let function = view.catalog().function(&name).ok_or_else(|| unknown(&name))?;
     Ok(cx.responses.serialize(StatusCode::OK, &ResolverBody::new(view.catalog(), function)))
 }

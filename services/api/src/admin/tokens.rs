@@ -93,7 +93,8 @@ struct TokenBody<'a> {
 
 /// Answers `GET /v1/tokens`.
 pub(crate) fn list(cx: &ApiContext) -> HttpResponse {
-    let (all, now_ms) = (cx.region.tokens().all(), cx.region.now_ms());
+    let all = cx.region.tokens().all();
+    let now_ms = cx.region.now_ms();
     let mut tokens: Vec<_> = all.iter().filter_map(|token| TokenBody::new(token, now_ms)).collect();
     tokens.sort_by(|one, other| one.created_at.cmp(&other.created_at));
     cx.responses.serialize(StatusCode::OK, &TokensBody { tokens })

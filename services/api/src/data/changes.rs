@@ -128,8 +128,8 @@ fn page_json(cx: &ApiContext, page: &FeedPage) -> Result<Vec<u8>, Problem> {
             entry.item.as_ref(),
         )?;
     }
-    let (next, more) =
-        (encode_version(&page.next)?, if page.has_more { ",\"more\":true" } else { "" });
+    let next = encode_version(&page.next)?;
+    let more = if page.has_more { ",\"more\":true" } else { "" };
     body.extend_from_slice(format!("],\"next\":\"{next}\"{more}}}").as_bytes());
     Ok(body)
 }

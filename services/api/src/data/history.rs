@@ -124,7 +124,8 @@ pub(crate) async fn get(
     let writes = history(&state, resolver, WRITES_MAX);
     let mut records = conflicts(&table.id, &item.key, &state, resolver);
     records.truncate(WRITES_MAX);
-    let (form, key) = (Form::of(table), item.key.as_str());
+    let form = Form::of(table);
+    let key = item.key.as_str();
     let version = encode_version(state.context())?;
     let replaced = replaced(&state, &records);
     let replaced = replaced.iter().map(|(id, write)| Replaced {

@@ -45,7 +45,9 @@ enum IndexState {
 
 /// Answers `GET /v1/tables/{table}/indexes`.
 pub(crate) fn list(cx: &ApiContext, request: &ApiRequest<'_>) -> Result<HttpResponse, Problem> {
-    let (view, name, grant) = (cx.region.view(), request.name()?, request.context.grant());
+    let view = cx.region.view();
+    let name = request.name()?;
+    let grant = request.context.grant();
     let table = find_table(&view, &name)?;
     let may_count = grant.scopes.allows(Scope::Monitor) || grant.may_read(&name, "");
     let indexes = table.shape.schema.indexes.iter().map(|(name, index)| {

@@ -22,7 +22,8 @@ pub(crate) async fn get(
     cx: &ApiContext,
     request: &mut ApiRequest<'_>,
 ) -> Result<HttpResponse, Problem> {
-    let (key, name) = (request.key()?, request.name()?);
+    let key = request.key()?;
+    let name = request.name()?;
     let guarantees = request.read_guarantees(cx)?;
     let condition = conditions::for_read(request.headers)?;
     let item = request.client(cx, &[]).get(&name, &key, condition.as_ref(), guarantees).await?.item;
@@ -53,7 +54,8 @@ pub(crate) async fn write(
     request: &mut ApiRequest<'_>,
 ) -> Result<HttpResponse, Problem> {
     let ApiRequest { method, headers, span, .. } = *request;
-    let (key, table) = (request.key()?, request.name()?.into_owned());
+    let key = request.key()?;
+    let table = request.name()?.into_owned();
     let guarantees = request.write_guarantees(cx)?;
     let condition = conditions::for_write(headers)?;
     let ttl = if method == Method::DELETE { Ttl::Unnamed } else { ttl::read(request.query())? };

@@ -213,7 +213,8 @@ enum CallKind {
 
 /// Returns true if `text` created the table `name`, and the table or the members have changed since.
 fn repeats_original(cx: &ApiContext, name: &TableName, text: &JsonText) -> bool {
-    let (view, members) = (cx.region.view(), cx.region.members());
+    let view = cx.region.view();
+    let members = cx.region.members();
     view.catalog().by_name(name.as_str()).is_some_and(|table| {
         table.reign.takeover != Some(Takeover::First)
             && (table.altered.is_some() || members.epoch() > 0)
@@ -265,7 +266,8 @@ async fn drop_table(
     guarantees: Guarantees,
     session: &mut Session,
 ) -> Result<HttpResponse, Problem> {
-    let (region, w) = (&cx.region, guarantees.w.unwrap_or(1));
+    let region = &cx.region;
+    let w = guarantees.w.unwrap_or(1);
     let is_idempotent = command.request.is_some();
     let holders = if w == 1 {
         let done = region.call_table(command, ConfirmationScope::AtLeastHere).await?;

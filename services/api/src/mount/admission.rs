@@ -79,7 +79,8 @@ impl Admission {
 
     /// Counts and logs a command that the service has refused, because the credential is missing or does not grant it.
     pub fn record_denial(&self, cause: &str) {
-        let (principal, route) = (self.principal(), Some(Listener::Redis.name()));
+        let principal = self.principal();
+        let route = Some(Listener::Redis.name());
         let kind =
             if principal.is_some() { AccessRefusal::Forbidden } else { AccessRefusal::Missing };
         self.requests.record_refusal(self.remote, principal.as_deref(), route, kind, &cause);

@@ -56,7 +56,8 @@ impl<'a> MountRequest<'a> {
     }
 
     async fn authenticate(&mut self) -> Result<Caller, Problem> {
-        let (region, access) = (&self.cx.region, self.access);
+        let region = &self.cx.region;
+        let access = self.access;
         if self.inner.uri.path().len() > PATH_BYTES_MAX {
             return Err(Problem::PathTooLong { bytes_max: PATH_BYTES_MAX });
         }

@@ -34,7 +34,8 @@ impl MountRequest<'_> {
 
     /// Returns true if the table existed.
     async fn call_table(&mut self, name: &str, operation: TableOperation) -> Result<bool, Refusal> {
-        let (region, context) = (&self.cx.region, &self.inner.context);
+        let region = &self.cx.region;
+        let context = &self.inner.context;
         let action = format!("{} {}/{{table}}", self.method(), self.prefix);
         let mut audit = AuditTrail::begin(region.audit(), action, self.inner.uri.path());
         let call = async {

@@ -23,7 +23,8 @@ const POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'unsafe-i
 pub(crate) fn root(cx: &ApiContext, listener: ListenerKind, admin: SocketAddr) -> HttpResponse {
     let scheme =
         if cx.region.tls().mode(Listener::Admin) == TlsMode::Off { "http" } else { "https" };
-    let (region, console) = (cx.region.name(), console_link(listener, admin, scheme));
+    let region = cx.region.name();
+    let console = console_link(listener, admin, scheme);
     let page = format!(
         r#"<!doctype html>
 <html lang="en">

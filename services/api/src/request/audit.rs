@@ -28,7 +28,8 @@ pub(crate) struct AuditTrail {
 
 impl AuditTrail {
     pub(crate) fn begin(audit: &Arc<Audit>, action: String, target: &str) -> Self {
-        let (who, target) = (ANONYMOUS.to_owned(), harmless(target));
+        let who = ANONYMOUS.to_owned();
+        let target = harmless(target);
         let event = Some(AuditEvent { who, action, target, outcome: "interrupted" });
         Self { audit: Arc::clone(audit), event, kind: AuditKind::Refusal }
     }

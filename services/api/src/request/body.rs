@@ -111,7 +111,8 @@ async fn collect_chunks(payload: &mut Payload, limits: BodyLimits) -> Result<Byt
         };
         poll_fn(poll).await
     };
-    let (mut first, mut rest) = (Bytes::new(), BytesMut::new());
+    let mut first = Bytes::new();
+    let mut rest = BytesMut::new();
     while let Some(chunk) = tokio::select! {
         biased;
         chunk = next() => chunk,

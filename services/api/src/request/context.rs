@@ -39,7 +39,8 @@ impl ApiContext {
         nodes: Option<Arc<Nodes>>,
         connections: [Arc<Connections>; 2],
     ) -> Self {
-        let (http, shares) = (&region.settings().http, region.settings().memory_shares());
+        let http = &region.settings().http;
+        let shares = region.settings().memory_shares();
         Self {
             responses: ResponseHeaders::new(region.name()),
             body_limits: BodyLimits {

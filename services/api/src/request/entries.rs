@@ -148,7 +148,8 @@ impl<'a> WriteEntry<'a> {
             Action::Delete => Operation::Delete,
             Action::Check => Operation::Check,
         };
-        let (table, condition) = (self.table.as_ref().to_owned(), self.condition.clone());
+        let table = self.table.as_ref().to_owned();
+        let condition = self.condition.clone();
         let ttl = self.ttl.ok_or_else(|| bad(format!("`ttl_ms` must be {}", ttl::expected())))?;
         Ok(ItemWrite { table, key, operation, condition, ttl })
     }

@@ -21,7 +21,8 @@ pub(crate) fn returns(headers: &HeaderMap) -> Returns {
 
 /// Splits a line at the commas outside quoted strings.
 fn preferences(line: &str) -> impl Iterator<Item = &str> {
-    let (mut is_quoted, mut is_escaped) = (false, false);
+    let mut is_quoted = false;
+    let mut is_escaped = false;
     line.split(move |letter| {
         is_quoted ^= letter == '"' && !is_escaped;
         is_escaped = letter == '\\' && !is_escaped;

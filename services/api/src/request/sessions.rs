@@ -80,7 +80,8 @@ impl Sessions {
 
     /// Adds the client's token, unless the region that served the request has added one.
     pub(crate) fn sign(&self, reply: &mut HttpResponse, client: &ClientContext, region: &Region) {
-        let (session, lost) = (&client.session, client.lost.len());
+        let session = &client.session;
+        let lost = client.lost.len();
         let headers = reply.headers_mut();
         if headers.contains_key(&SESSION) {
             return;

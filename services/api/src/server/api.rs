@@ -174,14 +174,16 @@ impl Api {
     pub(crate) async fn answer(&self, head: RequestHead<'_>, payload: Payload) -> HttpResponse {
         let began = Instant::now();
         let RequestHead { connection, method, uri, headers } = head;
-        let (cx, listener) = (self.cx(), connection.listener);
+        let cx = self.cx();
+        let listener = connection.listener;
         let route = Route::parse(uri.path(), listener);
         if route.is_none()
             && let Some(mount) = self.find_mount(head)
         {
             return Box::pin(self.answer_mounted(mount, head, payload)).await;
         }
-        let (class, verb) = (route.map(Route::class), Verb::from_method(method));
+        let class = route.map(Route::class);
+        let verb = Verb::from_method(method);
         let span =
             cx.tracer.begin(class.zip(verb), connection.scheme(), uri, headers, Hop::First, began);
         let guard = Guard::default();
@@ -366,7 +368,8 @@ impl Api {
     /// Returns `admin.url`, or its default.
     fn admin_url(&self) -> Option<AdminUrl> {
         let region = &self.cx().region;
-        let (members, tls) = (region.members(), region.tls().mode(Listener::Admin));
+        let members = region.members();
+        let tls = region.tls().mode(Listener::Admin);
         let own = members.listed().iter().find(|member| member.region == region.name());
         let address = own.map_or("", |member| member.address.as_str());
         region.settings().admin.url.or_derived(address, self.0.admin_address, tls)

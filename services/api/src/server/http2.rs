@@ -67,8 +67,10 @@ pub(super) async fn serve(
     else {
         return tracing::debug!("a client did not begin HTTP/2");
     };
-    let (mut running, mut is_closing) = (FuturesUnordered::new(), false);
-    let (mut stopping, mut idle) = (pin!(stopping), pin!(sleep(timeouts.idle)));
+    let mut running = FuturesUnordered::new();
+    let mut is_closing = false;
+    let mut stopping = pin!(stopping);
+    let mut idle = pin!(sleep(timeouts.idle));
     loop {
         let must_close = tokio::select! {
             // Finished requests come first, so that one write to the socket takes all their responses.

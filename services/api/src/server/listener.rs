@@ -64,14 +64,18 @@ pub(super) fn server(
         .shutdown_timeout(STOP_TIMEOUT_S)
         .disable_signals();
     let signal = builder.graceful_shutdown_signal();
-    let (gate, connections) = (gate.clone(), Arc::clone(connections));
-    let (keep_alive, stall_timeout) = (http.keep_alive, http.stall_timeout);
+    let gate = gate.clone();
+    let connections = Arc::clone(connections);
+    let keep_alive = http.keep_alive;
+    let stall_timeout = http.stall_timeout;
     if let Some(listener) = redis {
         listen(&listener, BACKLOG_MAX)?;
-        let (gate, connections) = (gate.clone(), Arc::clone(&connections));
+        let gate = gate.clone();
+        let connections = Arc::clone(&connections);
         let serve = move |stream: TcpStream| {
             set_options(&stream, stall_timeout);
-            let (gate, open) = (gate.clone(), connections.open());
+            let gate = gate.clone();
+            let open = connections.open();
             async move {
                 let _open = open;
                 Box::pin(redis::serve(&gate, stream)).await
@@ -85,8 +89,9 @@ pub(super) fn server(
             ListenerKind::Admin => "admin",
         });
         // Each worker keeps its own reference count.
-        let (gate, connections, signal) =
-            (Rc::new(gate.clone()), Arc::clone(&connections), signal.clone());
+        let gate = Rc::new(gate.clone());
+        let connections = Arc::clone(&connections);
+        let signal = signal.clone();
         let stopping = move || {
             let signal = signal.clone();
             async move { signal.notified().await }
@@ -107,8 +112,11 @@ pub(super) fn server(
             .h1(map_config(app.into_factory(), |()| AppConfig::default()));
         apply_fn_factory(shared(http1), move |stream: TcpStream, http1| {
             set_options(&stream, stall_timeout);
-            let (gate, http1, stopping) = (Rc::clone(&gate), Rc::clone(http1), stopping());
-            let (from, open) = (stream.peer_addr().ok(), connections.open());
+            let gate = Rc::clone(&gate);
+            let http1 = Rc::clone(http1);
+            let stopping = stopping();
+            let from = stream.peer_addr().ok();
+            let open = connections.open();
             async move {
                 // The handshake has counted and logged its failure.
                 let Ok(accepted) = gate.tls().accept_https(kind.into(), stream, HEAD_TIMEOUT).await

@@ -46,10 +46,9 @@ impl NodeServers {
     /// Makes `servers` those of a node.
     pub fn new(servers: StartingServers, nodes: Arc<Nodes>) -> Self {
         let connections = servers.connections.each_ref().map(|it| Connections::new(it.limit));
-        let (relay, tls) = (
-            Relay { own: nodes.own(), nodes, connections, is_stopping: watch::Sender::new(false) },
-            servers.gate.tls().clone(),
-        );
+        let relay =
+            Relay { own: nodes.own(), nodes, connections, is_stopping: watch::Sender::new(false) };
+        let tls = servers.gate.tls().clone();
         let gate = Arc::new(NodeGate {
             api: ArcSwapOption::empty(),
             is_starting: AtomicBool::new(false),
@@ -110,7 +109,8 @@ impl ServedRegion {
 
     /// Takes no more requests, waits briefly for running ones, and stops the region.
     pub async fn stop(self) {
-        let (api, deadline) = (Arc::clone(&self.api), Instant::now() + DRAIN_TIMEOUT);
+        let api = Arc::clone(&self.api);
+        let deadline = Instant::now() + DRAIN_TIMEOUT;
         drop(self);
         while Arc::strong_count(&api) > 1 && Instant::now() < deadline {
             sleep(DRAIN_TIMEOUT / 100).await;

@@ -41,7 +41,8 @@ pub(super) async fn answer(
     stream: TcpStream,
     api: Result<&Api, &str>,
 ) -> io::Result<()> {
-    let (from, mode) = (stream.peer_addr().ok(), tls.mode(Listener::Redis));
+    let from = stream.peer_addr().ok();
+    let mode = tls.mode(Listener::Redis);
     // A pool opens plain connections long before it uses them. A TLS client speaks at once.
     let accepted = if mode == TlsMode::Optional
         && timeout(HEAD_TIMEOUT, stream.peek(&mut [0])).await.is_err()

@@ -40,7 +40,8 @@ impl Secured {
             set(settings);
         })
         .await;
-        let (name, limits) = ("root".to_owned(), RequestLimits::default());
+        let name = "root".to_owned();
+        let limits = RequestLimits::default();
         let token = NewToken { name, grant: Grant::ALL, limits, lifetime: None };
         let secret = running.region().tokens().create(token).await.unwrap();
         let root = Caller::anonymous(running.admin).bearing(&secret.reveal());
@@ -121,7 +122,8 @@ async fn without_the_setting_credentials_are_ignored() {
 #[actix_rt::test]
 async fn a_client_cannot_name_its_own_principal() {
     let secured = Secured::start().await;
-    let (id, name) = ("root".to_owned(), "root".to_owned());
+    let id = "root".to_owned();
+    let name = "root".to_owned();
     let limits = RequestLimits::default();
     let root = tombolo_replication::access::Principal { id, name, grant: Grant::ALL, limits };
     let header =

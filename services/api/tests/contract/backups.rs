@@ -59,7 +59,8 @@ async fn a_backup_matches_the_digest_and_updates_metrics() {
 
 #[actix_rt::test]
 async fn a_backup_outside_its_directory_is_refused() {
-    let (root, other) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+    let root = tempfile::tempdir().unwrap();
+    let other = tempfile::tempdir().unwrap();
     symlink(other.path(), root.path().join("link")).unwrap();
     let running = with_backups(root.path()).await;
     for path in [

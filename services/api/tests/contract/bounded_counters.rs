@@ -157,13 +157,15 @@ async fn a_floor_may_be_negative_and_a_value_reaches_the_end_of_the_range() {
 #[actix_rt::test]
 async fn a_repeated_key_creates_once_and_sells_once_even_the_last_unit() {
     let running = with_tea().await;
-    let (mug, keyed) = ("/v1/tables/stock/items/mug", format!("{JSON}Idempotency-Key: k\r\n"));
+    let mug = "/v1/tables/stock/items/mug";
+    let keyed = format!("{JSON}Idempotency-Key: k\r\n");
     for (method, body, status) in [("PUT", r#"{"value":1}"#, 201), ("PATCH", ONE, 200)] {
         let first = running.call(method, mug, &keyed, body).await;
         let again = running.call(method, mug, &keyed, body).await;
         assert_eq!((first.status, again.status, first.text()), (status, status, again.text()));
     }
-    let (keyed, two) = (format!("{JSON}Idempotency-Key: later\r\n"), r#"{"decrement":2}"#);
+    let keyed = format!("{JSON}Idempotency-Key: later\r\n");
+    let two = r#"{"decrement":2}"#;
     assert_eq!(running.call("PATCH", mug, &keyed, two).await.status, 409);
     running.patch(mug, r#"{"increment":2}"#).await.json();
     assert_eq!(running.call("PATCH", mug, &keyed, two).await.json()["value"], 0);

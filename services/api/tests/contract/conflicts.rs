@@ -52,7 +52,8 @@ async fn pages_follow_each_other_to_the_end() {
     running.put("/v1/tables/best/items/other", "2").await;
     running.put("/v1/tables/best/items/other", "1").await;
     for query in ["?table=best", "?"] {
-        let (mut seen, mut cursor) = (Vec::new(), String::new());
+        let mut seen = Vec::new();
+        let mut cursor = String::new();
         loop {
             let (records, next) = list(&running, &format!("{query}&limit=2{cursor}")).await;
             assert!(records.len() <= 2);

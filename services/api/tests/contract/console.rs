@@ -52,7 +52,8 @@ async fn a_read_only_console_changes_nothing_and_leaves_the_contract_open() {
 #[actix_rt::test]
 async fn a_form_is_bounded_and_must_be_urlencoded() {
     let running = Running::start().await;
-    let (admin, length) = (running.admin, (4 << 20) + 1);
+    let admin = running.admin;
+    let length = (4 << 20) + 1;
     let long =
         format!("POST {PAUSE} HTTP/1.1\r\nHost: {admin}\r\nContent-Length: {length}\r\n\r\n");
     assert_eq!(exchange(admin, long.as_bytes()).await.refusal(), refused(413, "value_too_large"));

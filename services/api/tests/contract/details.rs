@@ -7,15 +7,19 @@ async fn a_detail_names_the_key_the_table_or_the_cause() {
     let running = Running::start().await;
     running.define("users", r#"{"type":"register"}"#).await;
     running.define("once", r#"{"type":"register","resolver":"first_write_wins"}"#).await;
-    let (users, alice) = ("/v1/tables/users", "/v1/tables/users/items/alice");
-    let (nobody, once) = ("/v1/tables/users/item?key=nobody", "/v1/tables/once/items/a%2Fb");
+    let users = "/v1/tables/users";
+    let alice = "/v1/tables/users/items/alice";
+    let nobody = "/v1/tables/users/item?key=nobody";
+    let once = "/v1/tables/once/items/a%2Fb";
     running.put(once, "1").await;
     let first = running.put(alice, "1").await;
     running.put(alice, "2").await;
     let stale = format!("If-Match: {}\r\n", first.header("etag").unwrap());
-    let (absent, present) = ("If-None-Match: *\r\n", "If-Match: *\r\n");
+    let absent = "If-None-Match: *\r\n";
+    let present = "If-Match: *\r\n";
     let not_found = r#"Key "nobody" not found in table "users""#;
-    let (counter, ttl) = (r#"{"type":"counter"}"#, r#"{"type":"set","ttl":1}"#);
+    let counter = r#"{"type":"counter"}"#;
+    let ttl = r#"{"type":"set","ttl":1}"#;
     let differs = r#"Table "users" already exists with a different definition"#;
     let immutable =
         r#"Key "a/b" in table "once": items of a `first_write_wins` table cannot be deleted"#;

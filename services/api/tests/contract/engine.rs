@@ -30,12 +30,14 @@ pub(crate) fn share_layers(settings: &mut Settings) {
 }
 
 pub(crate) async fn start(settings: Settings) -> Region {
-    let (tls, engine) = (Tls::load(&settings).unwrap(), Arc::new(QuickJs));
+    let tls = Tls::load(&settings).unwrap();
+    let engine = Arc::new(QuickJs);
     if settings.storage.url.is_none() {
         return Region::start(settings, tls, engine).await.unwrap();
     }
     // All tests use the same names, so each data directory chooses a schema of its own.
-    let (file, mut apart) = (settings.region.data_dir.join("schema"), settings.clone());
+    let file = settings.region.data_dir.join("schema");
+    let mut apart = settings.clone();
     if !file.exists() {
         fs::write(&file, RandomState::new().hash_one(&file).to_string()).unwrap();
     }

@@ -15,7 +15,9 @@ async fn curl(running: &Running, command: &str) -> Reply {
             },
         );
     assert_eq!(words.next(), Some("curl"));
-    let (mut method, mut path, mut body) = ("GET", "", "");
+    let mut method = "GET";
+    let mut path = "";
+    let mut body = "";
     let mut header = "Content-Type: application/x-www-form-urlencoded";
     while let Some(word) = words.next() {
         match word {

@@ -20,7 +20,8 @@ pub(crate) async fn until(running: &Running, path: &str, is_done: impl Fn(&Value
 async fn writes_and_reads_show_the_deadline_until_it_is_cleared() {
     let running = Running::with_tables().await;
     let document = running.get("/openapi.json").await.json();
-    let (path, one) = ("/v1/tables/cnt/items/k", r#"{"increment":1}"#);
+    let path = "/v1/tables/cnt/items/k";
+    let one = r#"{"increment":1}"#;
     let written = running.patch(&format!("{path}?ttl_ms=3600000"), one).await;
     check(&document, ("PATCH", ITEM), &written);
     let deadline = written.json()["expires_at"].take();

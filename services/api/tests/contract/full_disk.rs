@@ -171,7 +171,8 @@ async fn staged_writes_wait_for_space_and_then_complete() {
     disk.inject(DiskFault::SpaceBytesMax(disk.used_bytes() + FREE_BYTES));
     let (answered, mut answers) = tokio::sync::mpsc::channel(PUTS_MAX);
     let put = |nth, value: String| {
-        let (api, answered) = (running.api, answered.clone());
+        let api = running.api;
+        let answered = answered.clone();
         let json = "Content-Type: application/json\r\n";
         actix_rt::spawn(async move {
             let reply = call(api, "PUT", &path(nth), json, &value).await;

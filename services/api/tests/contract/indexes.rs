@@ -28,7 +28,8 @@ async fn with_orders() -> Running {
 
 /// Returns the keys of all pages, joined.
 async fn keys(running: &Running, path: &str, query: &str) -> String {
-    let (mut keys, mut cursor) = (String::new(), String::new());
+    let mut keys = String::new();
+    let mut cursor = String::new();
     loop {
         let page = running.get(&format!("{path}?{query}&limit=2&cursor={cursor}")).await.json();
         let items = page["items"].as_array().unwrap();

@@ -58,7 +58,8 @@ async fn head_answers_as_get_does_without_the_body() {
     let path = "/v1/tables/reg/items/alice";
     running.put(path, r#""a value""#).await;
     for path in [path, "/v1/tables", "/v1/tables/reg", "/v1/region", "/livez", "/readyz"] {
-        let (get, head) = (running.get(path).await, running.call("HEAD", path, "", "").await);
+        let get = running.get(path).await;
+        let head = running.call("HEAD", path, "", "").await;
         assert_eq!((head.status, head.text()), (200, ""), "{path}");
         for header in ["content-type", "content-length", "etag", "tombolo-region"] {
             assert_eq!(head.header(header), get.header(header), "{path} {header}");

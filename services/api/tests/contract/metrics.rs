@@ -10,7 +10,8 @@ type Samples = BTreeMap<String, f64>;
 /// Reads a page strictly: each metric once, with HELP and TYPE before its samples, and no sample
 /// twice.
 fn parse(page: &str) -> (BTreeMap<String, String>, Samples) {
-    let (mut kinds, mut samples) = (BTreeMap::new(), Samples::new());
+    let mut kinds = BTreeMap::new();
+    let mut samples = Samples::new();
     let mut lines = page.lines().peekable();
     while let Some(line) = lines.next() {
         let help = line.strip_prefix("# HELP ").unwrap();

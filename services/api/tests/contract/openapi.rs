@@ -90,8 +90,10 @@ async fn responses_match_the_document() {
     running.define("max", r#"{"type":"register","resolver":"max"}"#).await;
     running.define("first", r#"{"type":"register","resolver":"first_write_wins"}"#).await;
     let document = running.get("/openapi.json").await.json();
-    let (table, items) = ("/v1/tables/{table}", "/v1/tables/{table}/items");
-    let (item, history) = (&*format!("{items}/{{key}}"), format!("{items}/{{key}}/history"));
+    let table = "/v1/tables/{table}";
+    let items = "/v1/tables/{table}/items";
+    let item = &*format!("{items}/{{key}}");
+    let history = format!("{items}/{{key}}/history");
     for (method, path, of, body, status) in [
         ("PUT", "/v1/tables/new", table, r#"{"type":"register"}"#, 201),
         ("PUT", "/v1/tables/new", table, r#"{"type":"register"}"#, 200),
@@ -246,11 +248,14 @@ async fn pages_forbid_external_resources() {
 async fn strategies_homes_and_claims_are_answered_as_the_document_says() {
     let running = Running::with_tables().await;
     let document = call(running.admin, "GET", "/openapi.json", "", "").await.json();
-    let (table, home) = ("/v1/tables/{table}", "/v1/tables/{table}/home");
-    let (item, all) = ("/v1/tables/{table}/items/{key}", "/v1/failover");
+    let table = "/v1/tables/{table}";
+    let home = "/v1/tables/{table}/home";
+    let item = "/v1/tables/{table}/items/{key}";
+    let all = "/v1/failover";
     let quorum = r#"{"strategy":{"mode":"quorum","preset":"balanced"}}"#;
     let led = r#"{"strategy":{"mode":"leader_follower","home":"us-east"}}"#;
-    let (to_here, absent) = (r#"{"region":"us-east","dry_run":true}"#, "If-None-Match: *\r\n");
+    let to_here = r#"{"region":"us-east","dry_run":true}"#;
+    let absent = "If-None-Match: *\r\n";
     for (method, path, of, headers, body, status) in [
         ("PUT", "/v1/tables/reg/items/k?scope=global", item, absent, "1", 201),
         ("PUT", "/v1/tables/reg/items/k?scope=global", item, absent, "1", 412),

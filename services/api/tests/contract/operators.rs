@@ -95,7 +95,8 @@ async fn a_link_is_shown_paused_and_resumed() {
 #[actix_rt::test]
 async fn cross_site_admin_writes_are_refused() {
     let running = Running::start_partitioned(|_| {}).await;
-    let (admin, port) = (running.admin, running.admin.port());
+    let admin = running.admin;
+    let port = running.admin.port();
     let pause = |host: &str, origin: &str| {
         format!(
             "POST /v1/links/eu-west/pause HTTP/1.1\r\nHost: {host}\r\n{origin}\

@@ -31,7 +31,8 @@ async fn with_a_stalled_disk(fill: impl FnOnce(&mut Leader)) {
 
     let gate = disk.stall_syncs();
     let put = |nth: usize| {
-        let (api, path) = (running.api, format!("/v1/tables/reg/items/k{nth}"));
+        let api = running.api;
+        let path = format!("/v1/tables/reg/items/k{nth}");
         async move { call(api, "PUT", &path, "Content-Type: application/json\r\n", "1").await }
     };
     let first = actix_rt::spawn(put(0));
@@ -41,7 +42,8 @@ async fn with_a_stalled_disk(fill: impl FnOnce(&mut Leader)) {
     // The stalled disk acknowledges nothing, so the first response is a refusal.
     let (answered, mut answers) = tokio::sync::mpsc::channel(100);
     for nth in 1..=100 {
-        let (put, answered) = (put(nth), answered.clone());
+        let put = put(nth);
+        let answered = answered.clone();
         actix_rt::spawn(async move { answered.send((nth, put.await)).await.unwrap() });
     }
     drop(answered);

@@ -143,7 +143,8 @@ async fn series_cover_routes_and_links_and_an_outage_keeps_its_start() {
             .cloned()
     };
     let series = report(&running, "/v1/series", |series| livez_series(series).is_some()).await;
-    let (route, link) = (livez_series(&series).unwrap(), &series["links"][0]);
+    let route = livez_series(&series).unwrap();
+    let link = &series["links"][0];
     let requests = route["requests"].as_array().unwrap();
     assert_eq!(requests.len(), series["times"].as_array().unwrap().len());
     let at = requests.iter().position(|count| count == 1).unwrap();

@@ -49,7 +49,8 @@ async fn an_item_is_on_the_page_as_it_is_on_its_own() {
         let item = running.get(&format!("/v1/tables/{table}/items/{key}")).await;
         let page = running.get(&format!("/v1/tables/{table}/items")).await;
         assert_eq!(page.json()["items"][0]["key"], item.json()["key"]);
-        let (item, position) = (item.text(), &page.json()["position"]);
+        let item = item.text();
+        let position = &page.json()["position"];
         assert_eq!(
             page.text(),
             format!(r#"{{"items":[{item}],"next":null,"position":{position}}}"#)
@@ -138,7 +139,8 @@ async fn pages_skip_deleted_items_and_see_new_writes() {
 async fn a_cursor_that_was_not_given_out_is_refused() {
     let running = filled(&["a", "b"]).await;
     let cursor = page(&running, "limit=1").await.1.unwrap();
-    let (end, last) = (cursor.len() - 1, if cursor.ends_with('A') { "B" } else { "A" });
+    let end = cursor.len() - 1;
+    let last = if cursor.ends_with('A') { "B" } else { "A" };
     let damaged = [&cursor[..end], last].concat();
     for bad in ["x", &damaged, &cursor[1..], &format!("{cursor}AAAA"), &"A".repeat(5_000)] {
         let reply = running.get(&format!("{ITEMS}?cursor={bad}")).await;
@@ -219,7 +221,8 @@ async fn many_deleted_items_take_several_calls_and_end() {
                 let mut writes = JoinSet::new();
                 for nth in first..first + 100 {
                     let item = ItemKey { table, key: Key::new(&format!("k{nth:05}")).unwrap() };
-                    let (region, operation) = (region.clone(), operation.clone());
+                    let region = region.clone();
+                    let operation = operation.clone();
                     writes.spawn(async move {
                         region.submit(ItemCommand::new(item, operation).into()).await.unwrap();
                     });

@@ -144,7 +144,8 @@ async fn a_region_behind_the_session_refuses_reads_and_writes() {
         assert_eq!(reply.refusal(), refused(503, "stale_replica"), "{method} {query}");
         assert!(reply.header("retry-after").is_some(), "{reply:?}");
         let problem = reply.problem();
-        let (retryable, outcome) = (&problem["retryable"], &problem["outcome"]);
+        let retryable = &problem["retryable"];
+        let outcome = &problem["outcome"];
         assert_eq!((retryable, outcome), (&true.into(), &"not_applied".into()));
         assert_eq!(reply.header("tombolo-session"), Some(&*ahead()));
     }
@@ -207,7 +208,8 @@ async fn waiting_requests_are_bounded() {
     let path = format!("{ITEM}?wait_ms=60000&session={}", ahead());
     // The one that waits is cut short by the setting, the others are refused at once.
     let asked = (0..3).map(|_| {
-        let (api, path) = (running.api, path.clone());
+        let api = running.api;
+        let path = path.clone();
         actix_rt::spawn(async move { call(api, "GET", &path, "", "").await.refusal() })
     });
     let mut answered = Vec::new();
@@ -227,7 +229,8 @@ async fn a_write_that_too_few_regions_hold_stays_and_says_so() {
     let unmet = running.put(&format!("{ITEM}?w=2&timeout_ms=20"), "1").await;
     assert_eq!(unmet.refusal(), refused(504, "write_concern_unmet"));
     let problem = unmet.problem();
-    let (retryable, outcome) = (&problem["retryable"], &problem["outcome"]);
+    let retryable = &problem["retryable"];
+    let outcome = &problem["outcome"];
     assert_eq!((retryable, outcome), (&false.into(), &"applied_locally".into()));
     assert_eq!(unmet.header("tombolo-acks"), Some("us-east"));
     assert_eq!(session(&unmet).written().len(), 1);

@@ -54,7 +54,8 @@ impl Client {
 
 #[actix_rt::test]
 async fn a_socket_has_the_rights_and_limits_of_its_token_until_the_server_stops() {
-    let (directory, secret) = (tempfile::tempdir().unwrap(), Secret::new(TokenId(1), [2; 32]));
+    let directory = tempfile::tempdir().unwrap();
+    let secret = Secret::new(TokenId(1), [2; 32]);
     let mut settings = Settings::for_region("us-east".parse().unwrap(), directory.path());
     settings.listen.replication = "127.0.0.1:0".parse().unwrap();
     settings.journal.segment_bytes = 1 << 20;
@@ -62,7 +63,8 @@ async fn a_socket_has_the_rights_and_limits_of_its_token_until_the_server_stops(
     settings.security.token_connections_max = 1;
     settings.security.first_token_hash = Some(FirstToken::new(&secret, 1, settings.region.name));
     let [api, admin, redis] = [(); 3].map(|()| TcpListener::bind("127.0.0.1:0").unwrap());
-    let (address, token) = (redis.local_addr().unwrap(), secret.reveal());
+    let address = redis.local_addr().unwrap();
+    let token = secret.reveal();
     let tls = tombolo_tls::Tls::load(&settings).unwrap();
     let starting = open(&settings, &tls, Listeners { api, admin, redis: Some(redis) }).unwrap();
     assert_eq!(

@@ -174,7 +174,8 @@ async fn a_write_is_one_span_with_one_below_it_for_each_step() {
 
 #[actix_rt::test]
 async fn a_region_that_applies_a_traced_write_links_to_its_span() {
-    let (local, remote) = (Collector::listen(), Collector::listen());
+    let local = Collector::listen();
+    let remote = Collector::listen();
     let (local_recorder, remote_recorder) =
         (SpanRecorder::from(&local), SpanRecorder::from(&remote));
     let eu_west = Running::start_as("eu-west", |settings| {

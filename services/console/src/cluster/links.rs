@@ -60,7 +60,8 @@ pub(super) async fn show(cx: &Context) -> PageResult {
 }
 
 pub(super) async fn confirm_pause(cx: &Context) -> PageResult {
-    let (at, peer) = (cx.shown(), cx.required("peer")?);
+    let at = cx.shown();
+    let peer = cx.required("peer")?;
     let status = status::read(cx).await?;
     if status.reports.iter().filter(|it| it.name == at || it.name == peer).count() != 2 {
         return Err(Error::Input(format!("There is no link from “{at}” to “{peer}”.")));
@@ -73,7 +74,8 @@ pub(super) async fn confirm_pause(cx: &Context) -> PageResult {
 }
 
 pub(super) async fn act(cx: &Context, action: Action) -> PageResult {
-    let (at, peer) = (cx.shown(), cx.required("peer")?);
+    let at = cx.shown();
+    let peer = cx.required("peer")?;
     let target = format!("/v1/links/{}/{}", url::encode(peer), action.word());
     cx.send(AdminCall::new("POST", target).at(at)).await?;
     let notice = match action {
@@ -123,7 +125,8 @@ impl LinkControl<'_> {
 
 impl LinksPage<'_> {
     fn controls<'a>(&'a self, link: &'a Link) -> Vec<LinkControl<'a>> {
-        let (shown, other) = (self.cx.shown(), link.peer.as_str());
+        let shown = self.cx.shown();
+        let other = link.peer.as_str();
         let near = |action| LinkControl { action, at: shown, peer: other };
         let far = |action| LinkControl { action, at: other, peer: shown };
         match link.state {

@@ -111,7 +111,8 @@ fn markers<'a>(status: &'a ClusterStatus, viewport: &Viewport) -> Vec<Marker<'a>
         let percent = viewport.percent(point);
         let is_taken = |offset: i32| {
             markers.iter().any(|other| {
-                let (dx, dy) = (other.percent.0 - percent.0, other.percent.1 - percent.1);
+                let dx = other.percent.0 - percent.0;
+                let dy = other.percent.1 - percent.1;
                 other.label_offset == offset && dx.abs() < 11.0 && dy.abs() < 8.0
             })
         };
@@ -124,15 +125,19 @@ fn markers<'a>(status: &'a ClusterStatus, viewport: &Viewport) -> Vec<Marker<'a>
 
 /// The curve between two regions, in the colour of the worse direction.
 fn edge(status: &ClusterStatus, viewport: &Viewport, a: &Marker<'_>, b: &Marker<'_>) -> Edge {
-    let (from, to) = (&a.report.name, &b.report.name);
+    let from = &a.report.name;
+    let to = &b.report.name;
     let directions = [status.link(from, to), status.link(to, from)].into_iter().flatten();
     let (tone, label) = match directions.max_by_key(|link| (link.state, link.inbound_lag_ms)) {
         Some(link) if link.state <= State::Lagging => (link.state.tone(), link.lag()),
         Some(link) => (link.state.tone(), link.state.label()),
         None => ("idle", "unknown".to_owned()),
     };
-    let ((ax, ay), (bx, by)) = (a.point, b.point);
-    let (x, y, rise) = (ax.midpoint(bx), ay.midpoint(by), (ax - bx).abs() * 0.08);
+    let (ax, ay) = a.point;
+    let (bx, by) = b.point;
+    let x = ax.midpoint(bx);
+    let y = ay.midpoint(by);
+    let rise = (ax - bx).abs() * 0.08;
     Edge {
         title: format!("{from} and {to}: {label}"),
         tone,

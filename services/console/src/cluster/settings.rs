@@ -29,7 +29,8 @@ struct SettingsPage<'a> {
 
 pub(super) async fn show(cx: &Context) -> PageResult {
     let Settings { settings } = cx.get("/v1/settings").await?;
-    let (mut peers, mut gaps) = (Vec::new(), Vec::new());
+    let mut peers = Vec::new();
+    let mut gaps = Vec::new();
     for peer in cx.members().await?.into_iter().filter(|name| name != cx.region()) {
         let cached = cx.cached::<Settings>(&peer, "/v1/settings");
         gaps.extend(gap(&peer, &cached));

@@ -99,8 +99,8 @@ impl Tail {
 }
 
 pub(super) async fn list(cx: &Context) -> PageResult {
-    let (table, prefix) =
-        (cx.param("table").unwrap_or_default(), key::typed(cx.param("prefix").unwrap_or_default()));
+    let table = cx.param("table").unwrap_or_default();
+    let prefix = key::typed(cx.param("prefix").unwrap_or_default());
     let filters = [("table", table), ("prefix", &prefix)];
     let command = cx.command(&["changes"]).option("--since", NOW).flag("--follow");
     let command = filters

@@ -99,7 +99,8 @@ impl Comparison {
 pub(super) async fn show(cx: &Context) -> PageResult {
     let own: Log = cx.get(VERIFICATIONS).await?;
     let is_running = own.running;
-    let (mut all, mut faults) = (own.of(cx.region()).collect::<Vec<_>>(), Vec::new());
+    let mut all = own.of(cx.region()).collect::<Vec<_>>();
+    let mut faults = Vec::new();
     for peer in cx.members().await?.into_iter().filter(|member| member != cx.region()) {
         let cached = cx.cached::<Log>(&peer, VERIFICATIONS);
         all.extend(cached.value.into_iter().flat_map(|log| log.of(&peer)));
@@ -109,7 +110,8 @@ pub(super) async fn show(cx: &Context) -> PageResult {
     let page = paging::slice(all, cx.filled("cursor"), "convergence")?;
     let names = Table::all(cx).await?.into_iter().map(|table| table.name);
     let tables = choices(names, cx.param("table").unwrap_or_default());
-    let (compares_at_once, command) = (digests::are_cheap(cx).await?, cx.command(&["verify"]));
+    let compares_at_once = digests::are_cheap(cx).await?;
+    let command = cx.command(&["verify"]);
     let overview = Overview { cx, tables, compares_at_once, is_running, page, faults, command };
     Rendered::page(NavSection::Convergence, "Convergence", &overview).map(Rendered::live)
 }

@@ -185,7 +185,8 @@ pub(super) async fn show(cx: &Context) -> PageResult {
         return Rendered::page(NavSection::Failover, "Failover", &Homes { cx, page, links })
             .map(Rendered::live);
     }
-    let (table, plan) = (&Table::requested(cx).await?, Move::requested(cx)?);
+    let table = &Table::requested(cx).await?;
+    let plan = Move::requested(cx)?;
     let plan = plan.filter(|_| cx.may_move_home(&table.name));
     let no_home =
         || Error::Input(format!("Table {} has no home, so it needs no failover.", table.name));
@@ -204,7 +205,8 @@ pub(super) async fn show(cx: &Context) -> PageResult {
 
 /// The writes that past moves stranded, or the dry run of a move. Both read the journal.
 pub(super) async fn stranded(cx: &Context) -> PageResult {
-    let (table, plan) = (cx.required("table")?, Move::requested(cx)?);
+    let table = cx.required("table")?;
+    let plan = Move::requested(cx)?;
     let call = match plan {
         Some(plan) => {
             let mut body = plan.body();

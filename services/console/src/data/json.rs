@@ -34,7 +34,9 @@ impl Json {
 
     /// The whole value, one member a line.
     pub(super) fn pretty(&self) -> String {
-        let (mut out, mut depth, mut previous) = (String::new(), 0, None);
+        let mut out = String::new();
+        let mut depth = 0;
+        let mut previous = None;
         for (letter, is_quoted) in letters(&self.0) {
             let syntax = (!is_quoted).then_some(letter);
             let opened = matches!(previous, Some('{' | '['));
@@ -80,7 +82,8 @@ pub(super) fn excerpt(text: &str) -> String {
 
 /// The characters of valid JSON, each with whether it is inside a string.
 fn letters(text: &str) -> impl Iterator<Item = (char, bool)> {
-    let (mut is_quoted, mut is_escaped) = (false, false);
+    let mut is_quoted = false;
+    let mut is_escaped = false;
     text.chars().map(move |letter| {
         is_quoted ^= letter == '"' && !is_escaped;
         is_escaped = letter == '\\' && !is_escaped;

@@ -55,8 +55,10 @@ pub(crate) async fn fetch<T: DeserializeOwned>(
     target: &str,
     link: &str,
 ) -> Result<Paged<T>, Error> {
-    let (start, limit) = (cx.filled("cursor"), ROWS_MAX.to_string());
-    let (mut cursor, mut calls) = (start.unwrap_or_default().to_owned(), 0);
+    let start = cx.filled("cursor");
+    let limit = ROWS_MAX.to_string();
+    let mut cursor = start.unwrap_or_default().to_owned();
+    let mut calls = 0;
     loop {
         let target = with_filled(target, &[("limit", &limit), ("cursor", &cursor)]);
         let reply = cx.send(AdminCall::get(target)).await?;

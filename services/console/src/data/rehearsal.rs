@@ -36,14 +36,16 @@ impl RehearsedItem {
     /// differ as a whole. An item with an error has no differences.
     pub fn difference(&self, rows: usize) -> Difference {
         let is_among = |some: &[Json], all: &[Json]| some.iter().all(|value| all.contains(value));
-        let (now, would_be) = (&self.now_siblings, &self.would_be_siblings);
+        let now = &self.now_siblings;
+        let would_be = &self.would_be_siblings;
         if now.is_empty() && would_be.is_empty() && self.error.is_none() {
             return Difference::between(self.now.as_ref(), self.would_be.as_ref(), rows);
         }
         if self.error.is_some() || is_among(now, would_be) && is_among(would_be, now) {
             return Difference::default();
         }
-        let (left, right) = (self.now(), summary(self.would_be.as_ref(), would_be));
+        let left = self.now();
+        let right = summary(self.would_be.as_ref(), would_be);
         Difference { fields: vec![FieldDifference { path: String::new(), left, right }], more: 0 }
     }
 

@@ -69,7 +69,8 @@ pub(super) fn command(cx: &Context) -> Command {
 }
 
 pub(super) async fn create_form(cx: &Context) -> PageResult {
-    let (form, members) = (Form::submitted(cx), cx.members().await?);
+    let form = Form::submitted(cx);
+    let members = cx.members().await?;
     let editor = Editor { cx, table: None, form, members, indexes: Vec::new() };
     Rendered::page(NavSection::Tables, "New table", &editor)
 }
@@ -92,7 +93,8 @@ pub(super) async fn alter_form(cx: &Context) -> PageResult {
     // A refused form keeps its input, unless the table has changed: then it shows the change.
     let is_current = cx.filled("version") == Some(&table.etag);
     let form = if is_current { Form::submitted(cx) } else { Form::of(&table) };
-    let (title, members) = (format!("Table {}", table.name), table.regions.clone());
+    let title = format!("Table {}", table.name);
+    let members = table.regions.clone();
     let indexes = Index::all(cx, &table).await?;
     let editor = Editor { cx, table: Some(table), form, members, indexes };
     Ok(Rendered::page(NavSection::Tables, title, &editor)?.live_every(Duration::from_secs(1)))

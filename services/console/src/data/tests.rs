@@ -72,8 +72,8 @@ fn request(target: &str, fields: &[(&str, &str)]) -> (u16, String, Vec<AdminCall
         is_tls: false,
         principal: None,
     };
-    let (region, console) =
-        (Arc::new(Region::default()), Console::new("a".into(), Access::ReadWrite));
+    let region = Arc::new(Region::default());
+    let console = Console::new("a".into(), Access::ReadWrite);
     let response = console.respond(region.clone(), request).now_or_never().unwrap();
     let ResponseBody::Full(page) = response.body else { panic!("a page is no stream") };
     let writes = region.writes.lock().unwrap().clone();

@@ -41,7 +41,8 @@ struct Audit {
 }
 
 pub(super) async fn show(cx: &Context) -> PageResult {
-    let (cursor, region) = (cx.filled("cursor"), cx.param("region").unwrap_or_default());
+    let cursor = cx.filled("cursor");
+    let region = cx.param("region").unwrap_or_default();
     let limit = ROWS_MAX.to_string();
     let query = [("cursor", cursor.unwrap_or_default()), ("limit", &limit), ("region", region)];
     let Log { entries, next, unreachable } = cx.get(&with_filled("/v1/audit", &query)).await?;

@@ -83,7 +83,8 @@ fn a_function_that_fails_in_two_tables_is_one_alarm_and_marks_both() {
 #[test]
 fn the_number_waits_for_no_peer_and_needs_the_monitor_scope() {
     run(async {
-        let (mock, began) = (Mock::healthy(), Instant::now());
+        let mock = Mock::healthy();
+        let began = Instant::now();
         mock.resources.lock().unwrap().retain(|(region, _), _| region == OWN);
         mock.set_link(OWN, AP, "down", "silence");
         for (scope, is_shown) in [(Scope::Monitor, true), (Scope::Read, false)] {

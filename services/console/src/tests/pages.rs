@@ -35,7 +35,8 @@ fn an_old_report_is_not_shown_as_the_present() {
 #[test]
 fn foreign_text_stays_text() {
     run(async {
-        let (mock, markup) = (Mock::healthy(), "\"><marquee>");
+        let mock = Mock::healthy();
+        let markup = "\"><marquee>";
         mock.set_link(OWN, "ap-southeast", "down", markup);
         mock.edit(OWN, "tables", |it| it["tables"][0]["name"] = json!(markup));
         mock.edit(OWN, "settings", |it| it["settings"][0]["value"] = json!(markup));

@@ -101,7 +101,8 @@ fn values(html: &str, attribute: &str) -> Vec<String> {
 /// Follows every link and fragment, checks each offer and call, and returns the navigation.
 async fn walk(grant: &Grant) -> String {
     let mock = cluster(grant);
-    let (mut seen, mut queue) = (BTreeSet::new(), vec!["tables".to_owned()]);
+    let mut seen = BTreeSet::new();
+    let mut queue = vec!["tables".to_owned()];
     while let Some(link) = queue.pop() {
         if link.starts_with(['.', '#']) || link.starts_with("assets/") || !seen.insert(link.clone())
         {

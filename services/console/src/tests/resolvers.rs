@@ -62,7 +62,8 @@ fn a_rehearsal_shows_differences_errors_and_the_tables_that_it_leaves_out() {
 
 #[test]
 fn only_the_rehearsed_source_is_installed_and_the_table_moves_on_request() {
-    let (put, patch) = ("PUT /v1/resolvers/f", "PATCH /v1/tables/users");
+    let put = "PUT /v1/resolvers/f";
+    let patch = "PATCH /v1/tables/users";
     run(async {
         for (form, version, status, calls) in [
             ("source=a%0Ab", 3, 303, &[put][..]),

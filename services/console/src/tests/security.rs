@@ -25,7 +25,8 @@ fn a_new_token_omits_empty_fields_and_shows_its_secret_in_the_answer() {
         assert_has(&page, &["id=\"new-token\">s3cret<"]);
         assert_eq!(page.matches("s3cret").count(), 1);
         let body: Value = serde_json::from_slice(&mock.calls.lock().unwrap()[0].body).unwrap();
-        let (scopes, tables) = (["read", "write"], ["a", "b*"]);
+        let scopes = ["read", "write"];
+        let tables = ["a", "b*"];
         assert_eq!(
             body,
             json!({"name": "ci", "scopes": scopes, "tables": tables, "expires_in_s": 60})

@@ -52,7 +52,8 @@ pub(super) struct Watch {
 impl Watcher {
     /// Registers a feed, which must then read up to the present.
     pub(super) fn watch(self: &Arc<Self>, db: &Database) -> Watch {
-        let (mut state, region) = (self.state(), db.caller.region());
+        let mut state = self.state();
+        let region = db.caller.region();
         if !state.is_running {
             (state.is_running, state.position) =
                 (true, VersionVector::clone(region.view().vector()));
@@ -60,7 +61,8 @@ impl Watcher {
         }
         state.last_id += 1;
         let watch = Watch { watcher: Arc::clone(self), id: state.last_id, wake: Arc::default() };
-        let (prefix, wake) = (db.key_prefix().to_owned(), Arc::clone(&watch.wake));
+        let prefix = db.key_prefix().to_owned();
+        let wake = Arc::clone(&watch.wake);
         state
             .waiters
             .insert(watch.id, Waiter { table: db.table_id(), prefix, wake, woken_at: None });

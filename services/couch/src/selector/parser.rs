@@ -50,8 +50,8 @@ impl Parser {
     fn term(&mut self, name: &str, argument: &Value, depth: usize) -> Result<Selector, CouchError> {
         let bad = || invalid(&format!("bad argument for operator {name}"));
         let compare = |accepts| Selector::Compare(accepts, argument.clone());
-        let (text, list) =
-            (|| argument.as_str().ok_or_else(bad), || argument.as_array().ok_or_else(bad));
+        let text = || argument.as_str().ok_or_else(bad);
+        let list = || argument.as_array().ok_or_else(bad);
         let mut nested =
             |json: &Value| if json.is_object() { self.condition(json, depth) } else { Err(bad()) };
         let not = |inner| Selector::Not(Box::new(inner));
@@ -110,7 +110,9 @@ fn among(mut list: Vec<Value>) -> Selector {
 
 /// Splits a field's name at its dots. A backslash escapes a dot or a dollar sign.
 fn path(name: &str) -> Vec<String> {
-    let (mut path, mut segment, mut chars) = (Vec::new(), String::new(), name.chars().peekable());
+    let mut path = Vec::new();
+    let mut segment = String::new();
+    let mut chars = name.chars().peekable();
     while let Some(next) = chars.next() {
         match next {
             '.' => path.push(core::mem::take(&mut segment)),

@@ -158,7 +158,8 @@ impl Sequence {
             pass.restart_by_key();
         }
         if pass.is_from_journal {
-            let (mut position, mut keys) = (self.base.clone(), BTreeSet::new());
+            let mut position = self.base.clone();
+            let mut keys = BTreeSet::new();
             for _ in 0..RESUMING_READS {
                 let Some(JournalPart { touched, next }) = source.journal(&position, goal)? else {
                     break;
@@ -264,7 +265,8 @@ impl Iterator for Step {
     type Item = Entry;
 
     fn next(&mut self) -> Option<Entry> {
-        let (entry, pass) = (self.entries.next()?, self.at.pass.as_mut()?);
+        let entry = self.entries.next()?;
+        let pass = self.at.pass.as_mut()?;
         (pass.cursor, pass.passed) = (Some(pass.place(&entry)), pass.passed.saturating_add(1));
         Some(entry)
     }

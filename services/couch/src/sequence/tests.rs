@@ -187,7 +187,8 @@ proptest! {
 
     #[test]
     fn a_moving_client_skips_nothing(documents in 2..=10u8, events in vec((0..3usize, event()), 0..80)) {
-        let (mut regions, mut client) = (<[Region; 3]>::default(), Client::default());
+        let mut regions = <[Region; 3]>::default();
+        let mut client = Client::default();
         for (at, event) in events {
             match event {
                 Event::Write { stamp, keys } => regions[at].write(at, stamp, keys.iter().map(|key| key % documents)),
@@ -213,7 +214,8 @@ proptest! {
 #[test]
 fn a_small_database_is_listed_by_update_and_a_large_one_by_key() {
     for (letters, pages) in [("cabdc", ["ab", "dc", ""]), ("ecabdc", ["ab", "cd", "e"])] {
-        let (mut region, mut client) = (Region::of(letters), Client::default());
+        let mut region = Region::of(letters);
+        let mut client = Client::default();
         region.released = letters.len();
         assert_eq!(pages.map(|_| client.read(&region, 2)), pages);
     }
@@ -221,8 +223,9 @@ fn a_small_database_is_listed_by_update_and_a_large_one_by_key() {
 
 #[test]
 fn a_first_listing_continues_in_a_region_that_is_behind() {
-    let (ahead, behind, mut client) =
-        (Region::of("abcdefe"), Region::of("abcdef"), Client::default());
+    let ahead = Region::of("abcdefe");
+    let behind = Region::of("abcdef");
+    let mut client = Client::default();
     assert_eq!(client.read(&ahead, 3), "abc");
     assert_eq!(client.read(&behind, 9), "def");
     assert_eq!(client.read(&ahead, 9), "e");

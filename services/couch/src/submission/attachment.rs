@@ -50,7 +50,8 @@ impl Parser {
         &mut self,
         object: &RawValue,
     ) -> Result<BTreeMap<String, DraftAttachment>, CouchError> {
-        let (mut attachments, mut bytes_total) = (BTreeMap::new(), 0);
+        let mut attachments = BTreeMap::new();
+        let mut bytes_total = 0;
         raw::members(object, "_attachments", |name, value| {
             self.count_reference()?;
             check_name(&name)?;

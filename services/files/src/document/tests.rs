@@ -146,7 +146,8 @@ fn rows_have_their_key_under_a_name() {
 
 #[test]
 fn rows_are_all_values_or_all_objects() {
-    let (five, six) = (r#"{"id":1,"value":5}"#, r#"{"id":2,"value":6,"unit":"kg"}"#);
+    let five = r#"{"id":1,"value":5}"#;
+    let six = r#"{"id":2,"value":6,"unit":"kg"}"#;
     for rows in [format!("[{five},\n{six}]"), format!("{six}\n{five}")] {
         let refused = read(&rows, Some("id")).unwrap_err();
         let expected = "line 2, column 1: some rows have only a key and `value`";

@@ -55,8 +55,8 @@ fn decode(region: RegionId, channel: &[u8], bytes: &[u8]) -> Result<Published, D
 }
 
 fn fragments(channel: &[u8], mut message: &[u8]) -> Vec<Publication> {
-    let (id, count) =
-        (random().to_be_bytes(), u8::try_from(message.len() / FRAGMENT_BYTES + 1).unwrap_or(0));
+    let id = random().to_be_bytes();
+    let count = u8::try_from(message.len() / FRAGMENT_BYTES + 1).unwrap_or(0);
     let fragment = |nth| {
         let bytes = message.split_off(..FRAGMENT_BYTES).unwrap_or(message);
         Publication { channel: channel.to_vec(), payload: [&id[..], &[nth, count], bytes].concat() }
@@ -147,7 +147,8 @@ mod tests {
         let all: Vec<_> = messages.iter().flat_map(|it| fragments(b"redis/c", it)).collect();
         assert_eq!((&all[7].channel[..], &all[7].payload[8..]), (&b"redis/c"[..], &[0, 1, 3][..]));
         for (lost, arrived) in [(0..0, &[0, 1, 2, 3][..]), (2..3, &[0, 2, 3]), (2..5, &[0, 3])] {
-            let (mut sent, mut assembly) = (all.clone(), Assembly::default());
+            let mut sent = all.clone();
+            let mut assembly = Assembly::default();
             sent.drain(lost);
             let received = sent.iter().filter_map(|it| assembly.add(&it.payload));
             assert!(received.eq(arrived.iter().map(|at| messages[*at].clone().into())));

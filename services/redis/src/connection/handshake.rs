@@ -40,7 +40,8 @@ impl Connection<'_> {
                 return Err(Reply::error("ERR Protocol version is not an integer or out of range"));
             }
         };
-        let (mut credentials, mut name) = (None, None);
+        let mut credentials = None;
+        let mut name = None;
         while !arguments.is_empty() {
             let (option, rest) = subcommand(arguments);
             match option.as_str() {

@@ -41,10 +41,12 @@ impl Connection<'_> {
     }
 
     pub(super) async fn script(&mut self, arguments: &[Bytes]) -> Answer {
-        let ((name, arguments), server) = (subcommand(arguments), &self.server);
+        let (name, arguments) = subcommand(arguments);
+        let server = &self.server;
         match (name.as_str(), arguments) {
             ("load", [source]) => {
-                let (permit, copy) = (server.command_permits.acquire().await, source.clone());
+                let permit = server.command_permits.acquire().await;
+                let copy = source.clone();
                 let check = move || tombolo_lua::check(&copy, Allowance::LONG.scripts);
                 let checked = async { run_blocking(permit?, check).await }.await;
                 checked.map_err(|error| failed(&error.into()))?.map_err(Reply::error)?;

@@ -150,7 +150,8 @@ impl Connection<'_> {
 
     /// Answers a `PUBSUB` command that has passed [`Self::check_pubsub`].
     pub(super) fn pubsub(&self, arguments: &[Bytes]) -> Answer {
-        let ((name, arguments), channels) = (subcommand(arguments), &self.server.channels);
+        let (name, arguments) = subcommand(arguments);
+        let channels = &self.server.channels;
         let granted = |by| {
             channels.names(by).into_iter().filter(move |name| self.check_channel(by, name).is_ok())
         };

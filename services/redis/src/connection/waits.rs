@@ -18,10 +18,11 @@ const FOR_EVER: Duration = Duration::from_hours(24 * 365 * 30);
 
 impl Connection<'_> {
     pub(super) async fn block(&mut self, call: Call, blocking: Blocking) -> Result<Reply, Closed> {
-        let (server, table, deadline) =
-            (self.server.clone(), table_of(self.database), deadline(blocking.timeout_ms));
-        let (mut waiter, mut counted) =
-            (None, Held::new(&server.region.metrics().redis_blocked, 0));
+        let server = self.server.clone();
+        let table = table_of(self.database);
+        let deadline = deadline(blocking.timeout_ms);
+        let mut waiter = None;
+        let mut counted = Held::new(&server.region.metrics().redis_blocked, 0);
         loop {
             let reply = self.execute_one(self.database, Unit::One(call.clone())).await;
             if !matches!(reply, Reply::Null | Reply::NullArray) {

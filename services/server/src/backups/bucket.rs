@@ -97,11 +97,12 @@ impl Bucket {
     }
 
     async fn upload_state(&self, file: &File, folder: &str) -> anyhow::Result<()> {
-        let (key, length) = (self.key(folder, STATE_FILE), file.metadata()?.len());
+        let key = self.key(folder, STATE_FILE);
+        let length = file.metadata()?.len();
         let id = self.store.create_multipart(&key).await?;
         self.store.put(&self.key(folder, UPLOAD_ID), id.clone().into()).await?;
-        let (mut parts, part_bytes) =
-            (Vec::new(), PART_BYTES.max(length.div_ceil(UPLOAD_PARTS_MAX)));
+        let mut parts = Vec::new();
+        let part_bytes = PART_BYTES.max(length.div_ceil(UPLOAD_PARTS_MAX));
         for at in (0..length).step_by(part_bytes.try_into()?) {
             let mut part = vec![0; part_bytes.min(length - at).try_into()?];
             file.read_exact_at(&mut part, at)?;
@@ -114,7 +115,8 @@ impl Bucket {
     /// Frees the parts of an interrupted upload. It has no effect on a complete one.
     async fn abort_upload(&self, folder: &str) -> anyhow::Result<()> {
         let Some(id) = self.read(folder, UPLOAD_ID).await? else { return Ok(()) };
-        let (key, id) = (self.key(folder, STATE_FILE), String::from_utf8(id)?);
+        let key = self.key(folder, STATE_FILE);
+        let id = String::from_utf8(id)?;
         if if_found(self.store.head(&key).await)?.is_none() {
             if_found(self.store.abort_multipart(&key, &id).await)?;
         }
@@ -133,7 +135,8 @@ impl Bucket {
                 fs::write(local.join(TOKEN_FILE), tokens)?;
             }
             progress(0, length);
-            let (key, mut file) = (self.key("", STATE_FILE), File::create(local.join(STATE_FILE))?);
+            let key = self.key("", STATE_FILE);
+            let mut file = File::create(local.join(STATE_FILE))?;
             for at in (0..length).step_by(PART_BYTES.try_into()?) {
                 let end = length.min(at + PART_BYTES);
                 file.write_all(&self.store.get_range(&key, at..end).await?)?;

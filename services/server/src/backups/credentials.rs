@@ -88,7 +88,8 @@ mod tests {
 
     #[test]
     fn a_configured_file_precedes_the_environment() {
-        let (mut settings, file) = (Backup::default(), tempfile::NamedTempFile::new().unwrap());
+        let mut settings = Backup::default();
+        let file = tempfile::NamedTempFile::new().unwrap();
         let text = "[half]\naws_access_key_id=x\n[default]\r\naws_access_key_id = y\naws_secret_access_key = z=\r\n";
         std::fs::write(&file, text).unwrap();
         let named = ("AWS_SHARED_CREDENTIALS_FILE", file.path().to_str().unwrap());

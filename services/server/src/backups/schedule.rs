@@ -65,7 +65,8 @@ impl Schedule {
                     FIRST_RETRY
                 }
                 Err(error) => {
-                    let (pause, error) = (retry, with_causes(&*error));
+                    let pause = retry;
+                    let error = with_causes(&*error);
                     tracing::error!(error, retry_in = ?pause, "scheduled backup failed");
                     self.record(region, |last| &mut last.failed_at_ms).await;
                     retry = next_retry(retry, self.settings.interval);
@@ -135,7 +136,8 @@ impl Schedule {
         &self,
         work: impl FnOnce(&Self) -> anyhow::Result<T> + Send + 'static,
     ) -> anyhow::Result<T> {
-        let (schedule, (reply, result)) = (self.clone(), oneshot::channel());
+        let schedule = self.clone();
+        let (reply, result) = oneshot::channel();
         thread::Builder::new().name("backup".to_owned()).spawn(move || {
             lower_thread_priority("backup schedule");
             // The region may have stopped.

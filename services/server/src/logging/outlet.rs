@@ -153,7 +153,8 @@ mod tests {
 
     impl Scripted {
         fn start(on_recovery: fn(u64)) -> Self {
-            let ((shown, writes), (results, given)) = (channel(), channel());
+            let (shown, writes) = channel();
+            let (results, given) = channel();
             let write = move |bytes: &[u8]| {
                 shown.send(bytes.to_vec()).map_err(io::Error::other)?;
                 given.recv().map_err(io::Error::other)?

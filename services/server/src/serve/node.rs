@@ -220,7 +220,9 @@ impl Roles {
         let Settings { region, listen, tls, .. } = self.nodes.settings();
         if !self.has_announced.replace(true) {
             let (api, admin) = (url(tls.api, listen.api), url(tls.admin, listen.admin));
-            let (name, replication, pid) = (region.name, listen.replication, std::process::id());
+            let name = region.name;
+            let replication = listen.replication;
+            let pid = std::process::id();
             let redis = redis_field(listen.redis);
             announce(&format!(
                 "{name} {READY} api={api} admin={admin} replication={replication}{redis} pid={pid}"

@@ -57,7 +57,8 @@ pub(super) fn list(cx: &mut CommandContext<'_>, arguments: &Backups) -> Result<(
     for (path, manifest) in source::list(&arguments.location, settings.as_ref())? {
         let BackupManifest { cluster, author, items, state_bytes: bytes, taken_at_ms, .. } =
             manifest;
-        let (path, region) = (path.display().to_string(), author.region.to_string());
+        let path = path.display().to_string();
+        let region = author.region.to_string();
         let taken_at = tombolo_api::rfc3339(taken_at_ms);
         objects.push(json!({
             "taken_at": taken_at, "cluster": cluster, "region": region,

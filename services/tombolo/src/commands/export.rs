@@ -53,7 +53,8 @@ fn for_each_item(
 ) -> Result<(), CliError> {
     // A progress count would garble items printed to the same terminal.
     let bar = if cx.printer.is_terminal() { ProgressBar::hidden() } else { progress(None) };
-    let (mut seen, mut unloadable) = (0, 0);
+    let mut seen = 0;
+    let mut unloadable = 0;
     let table = &arguments.items.table;
     let definition = Definition::fetch(cx, table)?;
     let has_default_ttl = definition.ttl_ms.is_some();

@@ -77,7 +77,8 @@ fn check(plan: &Plan<'_>) -> Result<(), CliError> {
 }
 
 fn write(plan: &Plan<'_>, staging: &Path) -> Result<(), CliError> {
-    let (admin, failed) = (staging.join(ADMIN), cannot_write(&plan.arguments.dir));
+    let admin = staging.join(ADMIN);
+    let failed = cannot_write(&plan.arguments.dir);
     write_admin(plan, &admin).map_err(&failed)?;
     let authority = Authority::create(&admin, &plan.arguments.cluster, Validity::days(3_650))?;
     let ca = Authority::files(&admin).certificate;
@@ -125,9 +126,11 @@ fn url(region: &Placement, listener: Listener) -> String {
 fn print(cx: &mut CommandContext<'_>, plan: &Plan<'_>) -> io::Result<()> {
     let dir = plan.arguments.dir.strip_prefix(".").unwrap_or(&plan.arguments.dir);
     let admin = dir.join(ADMIN);
-    let (mut grid, mut listed) = (Grid::new(["REGION", "FOLDER", "API", "CONSOLE"]), Vec::new());
+    let mut grid = Grid::new(["REGION", "FOLDER", "API", "CONSOLE"]);
+    let mut listed = Vec::new();
     for (nth, region) in plan.placed.iter().enumerate() {
-        let (name, has_data) = (region.name.to_string(), nth < plan.arguments.regions.len());
+        let name = region.name.to_string();
+        let has_data = nth < plan.arguments.regions.len();
         let folder = dir.join(&name);
         let api = has_data.then(|| url(region, Listener::Api));
         let console = has_data.then(|| url(region, Listener::Admin) + "/console");
@@ -136,7 +139,8 @@ fn print(cx: &mut CommandContext<'_>, plan: &Plan<'_>) -> io::Result<()> {
         grid.row([name, quoted(&folder), api, console]);
     }
     if cx.printer.format == Format::Json {
-        let (ca, token) = (Authority::files(&admin).certificate, admin.join(TOKEN));
+        let ca = Authority::files(&admin).certificate;
+        let token = admin.join(TOKEN);
         let [ca, token] = [&ca, &token].map(|path| path.to_string_lossy());
         return cx
             .printer

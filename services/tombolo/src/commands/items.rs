@@ -38,7 +38,8 @@ fn get_several(cx: &mut CommandContext<'_>, arguments: &Get) -> Result<(), CliEr
     let wanted = keys.iter().map(String::as_str);
     let call = RestCall::read_items(&cx.options.url, table, wanted, &reading.parameters());
     let reply = cx.client.send(call)?;
-    let (mut grid, mut missing) = (item_row::items(), Vec::new());
+    let mut grid = item_row::items();
+    let mut missing = Vec::new();
     for (key, item) in keys.iter().zip(reply.items(keys.len())?) {
         match (item.get(), cx.printer.format) {
             ("null", _) => missing.push(key.clone()),

@@ -44,7 +44,8 @@ pub(super) fn run(
     }
     // Fetch the table first: it must exist, and its definition decides the write mode.
     let table = Definition::fetch(cx, &arguments.table)?;
-    let (mode, has_default_ttl) = (WriteMode::of(&table), table.ttl_ms.is_some());
+    let mode = WriteMode::of(&table);
+    let has_default_ttl = table.ttl_ms.is_some();
     let mut source = ItemFile::open(file, arguments.loading.options(), output::progress)?;
     check(&source, mode)?;
     let progress = LoadProgress::new(source.bar());
@@ -54,7 +55,8 @@ pub(super) fn run(
     let writer = BatchWriter::new(single, &progress);
     let read = thread::scope(|scope| {
         let mut lanes = Lanes::new((0..jobs).map(|_| {
-            let ((queue, batches), writer) = (sync_channel(1), &writer);
+            let (queue, batches) = sync_channel(1);
+            let writer = &writer;
             scope.spawn(move || batches.into_iter().for_each(|items| writer.write(items)));
             queue
         }));

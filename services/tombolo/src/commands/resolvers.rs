@@ -65,7 +65,8 @@ pub(super) fn put(
     name: &str,
     source: impl Into<Vec<u8>>,
 ) -> Result<RestReply, CliError> {
-    let (admin, resource) = (cx.options.admin(), Resource::at(PATH).segment(name));
+    let admin = cx.options.admin();
+    let resource = Resource::at(PATH).segment(name);
     cx.client.send(RestCall::new("PUT", &admin, resource).body(MEDIA, source))
 }
 

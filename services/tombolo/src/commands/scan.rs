@@ -16,7 +16,8 @@ use crate::output::{Grid, progress};
 const PAGE_ITEMS: u64 = 1_000;
 
 pub(super) fn run(cx: &mut CommandContext<'_>, arguments: &Scan) -> Result<(), CliError> {
-    let (mut grid, mut keys) = (item_row::items(), Grid::new(["KEY"]));
+    let mut grid = item_row::items();
+    let mut keys = Grid::new(["KEY"]);
     // A progress count would garble items printed to the same terminal.
     let bar = (!cx.printer.is_terminal()).then(|| progress(None));
     let mut seen = 0;

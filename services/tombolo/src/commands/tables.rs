@@ -172,7 +172,8 @@ fn print_rows(cx: &mut CommandContext<'_>, tables: &[Definition]) -> Result<(), 
         Grid::new(names).optional("FUNCTION").optional("TTL").optional("CONFLICT RETENTION");
     for table in tables {
         let Definition { name, r#type, resolver, function, consistency, .. } = table;
-        let (strategy, regions) = (strategy::summary(&table.strategy), table.regions.join(","));
+        let strategy = strategy::summary(&table.strategy);
+        let regions = table.regions.join(",");
         let ttl = table.ttl_ms.map(|ms| TimeToLive::Millis(ms).to_string()).unwrap_or_default();
         let retention_ms = table.conflict_retention_s.map(|seconds| seconds.saturating_mul(1_000));
         let retention =

@@ -115,7 +115,8 @@ fn verdict(regions: &[Peer]) -> Result<(), CliError> {
     let names = |is_meant: fn(&Peer) -> bool| -> Vec<_> {
         regions.iter().filter(|peer| is_meant(peer)).map(|peer| plain(&peer.region)).collect()
     };
-    let (different, not_identical) = (names(Peer::differs), names(|peer| !peer.identical));
+    let different = names(Peer::differs);
+    let not_identical = names(|peer| !peer.identical);
     if !different.is_empty() {
         Err(CliError::Different { regions: different })
     } else if !not_identical.is_empty() {

@@ -31,7 +31,8 @@ pub(super) fn secure(
     regions: &mut [Settings],
 ) -> anyhow::Result<Option<DemoCredentials>> {
     let Some(first) = regions.first() else { return Ok(None) };
-    let (directory, ca_file) = (folder.join(CERTS), ca_file(folder));
+    let directory = folder.join(CERTS);
+    let ca_file = ca_file(folder);
     let authority = if ca_file.exists() {
         Authority::open(&directory)?
     } else {

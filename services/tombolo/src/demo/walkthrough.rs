@@ -11,7 +11,8 @@ pub(super) fn text(regions: &[DemoRegion], pids: &[Option<u32>]) -> Option<Strin
     // Without a scheme, the commands also work in a secure demo.
     let url = survivor.api.to_string();
     let url = if url == DEFAULT_URL { String::new() } else { format!(" --url {url}") };
-    let (survivor, home) = (survivor.name, home.name);
+    let survivor = survivor.name;
+    let home = home.name;
     Some(format!(
         "try a failover in another terminal: create a table, kill its home region, then move the home\n  \
          {program} tables define orders --type register --home {home} --acks async{url}\n  \

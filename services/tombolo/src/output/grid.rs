@@ -100,7 +100,8 @@ mod tests {
 
     #[test]
     fn an_optional_column_appears_with_its_first_cell() {
-        let (mut grid, mut out) = (Grid::new(["A", "B", "C"]).optional("B"), Vec::new());
+        let mut grid = Grid::new(["A", "B", "C"]).optional("B");
+        let mut out = Vec::new();
         for cells in [["1", "", "3"], ["4", "5", "6"], ["7", "", "9"]] {
             grid.row(cells.map(str::to_owned));
             grid.write(&mut out).unwrap();

@@ -84,7 +84,8 @@ fn a_restore_ends_the_positions_of_the_feed_before_and_after_its_backup() {
         settings.cluster.regions.retain(|member| member.name == settings.region.name);
         settings.backup.directory = root.path().to_str().unwrap().parse().unwrap();
     });
-    let (a, path) = (cluster.at_mut("a"), root.path().join("a"));
+    let a = cluster.at_mut("a");
+    let path = root.path().join("a");
     a.start();
     a.define("notes", "register");
     let before = Consumer::from_now(a);
@@ -191,7 +192,8 @@ fn a_refused_restore_has_an_exit_code_and_leaves_no_files() {
     let foreign = CliRun::standalone(&of_c).expect(4);
     assert!(foreign.errors.contains("belongs to b of cluster tombolo, not to c"), "{foreign:?}");
     CliRun::standalone(&[&of_c[..], &["--foreign"]].concat()).expect(0);
-    let (from, file) = (path.to_str().unwrap(), path.join("state.redb/to"));
+    let from = path.to_str().unwrap();
+    let file = path.join("state.redb/to");
     let below_a_file = ["restore", "--from", from, "--to", file.to_str().unwrap()];
     let refused = CliRun::standalone(&below_a_file).expect(1);
     assert!(refused.errors.contains("state.redb/to: Not a directory"), "{refused:?}");

@@ -32,7 +32,8 @@ fn a_bounded_read_sees_all_writes_older_than_its_bound() {
     let cluster = delayed_cluster();
     let [a, b, _] = cluster.all();
     let bound = Duration::from_millis(400);
-    let (began, mut acknowledged) = (Instant::now(), Vec::new());
+    let began = Instant::now();
+    let mut acknowledged = Vec::new();
     while began.elapsed() < 3 * bound {
         let value = acknowledged.len() + 1;
         a.call("PUT", &item("notes", "k"), Some(&json!(value)));

@@ -96,7 +96,8 @@ fn start(settings: &Path) -> Cluster {
 
 /// Reads each metric's type and labels, with the label values that every run shares.
 fn read_metrics(page: &str) -> Facts {
-    let (mut facts, mut metric) = (Facts::default(), "");
+    let mut facts = Facts::default();
+    let mut metric = "";
     for line in page.lines().filter(|line| !line.starts_with("# HELP")) {
         if let Some((name, kind)) = line.strip_prefix("# TYPE ").and_then(|it| it.split_once(' ')) {
             metric = name;
@@ -129,7 +130,9 @@ fn read_command(path: &[&str], facts: &mut Facts) {
     let output = tombolo().args(&path[1..]).arg("-h").output().unwrap();
     assert!(output.status.success(), "{path:?}: {output:?}");
     let help = String::from_utf8(output.stdout).unwrap();
-    let (command, mut section, mut argument) = (path.join("."), "", String::new());
+    let command = path.join(".");
+    let mut section = "";
+    let mut argument = String::new();
     let mut position = 0;
     for (option, its_facts) in CLIENT_OPTIONS {
         let accepts = || tombolo().args(&path[1..]).args([option, "-h"]).output().unwrap().status;

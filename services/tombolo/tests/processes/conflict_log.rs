@@ -60,7 +60,8 @@ fn every_region_lists_the_same_conflicts_and_settling_one_settles_it_everywhere(
 
     let open = conflicts(&cluster, "notes");
     let [record] = &*open else { panic!("{open:?}") };
-    let (kept, lost) = (&record["kept"]["value"], &record["lost"]["value"]);
+    let kept = &record["kept"]["value"];
+    let lost = &record["lost"]["value"];
     assert_eq!((kept, b.value("notes", "k")), (kept, kept.clone()));
     assert_eq!((&record["state"], &record["reason"]), (&json!("open"), &json!("concurrent")));
 

@@ -43,7 +43,8 @@ fn clients_beyond_the_file_limit_wait_while_the_region_works() {
     let a = cluster.at("a");
     a.define("notes", "register");
     assert!(a.log().contains("http.connections_max is 10000, but only"), "{}", a.log());
-    let (mut client, address) = (a.client(), a.api);
+    let mut client = a.client();
+    let address = a.api;
     client.call("GET", "/livez", None).unwrap().expect(200);
     let most = metric(a, "tombolo_http_connections_max");
     assert!((50..CLIENTS).contains(&most), "{most} connections");

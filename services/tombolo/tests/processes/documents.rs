@@ -42,7 +42,8 @@ fn assert_shown(cluster: &Cluster, value: &Value, lost: &Value) -> Vec<Value> {
 
 fn settle(region: &Region, conflicts: &[Value], path: &str, action: &str) {
     let id = conflicts.iter().find(|it| it["path"] == path).unwrap()["id"].as_str().unwrap();
-    let (target, key) = (format!("/v1/conflicts/{id}/{action}"), [("Idempotency-Key", action)]);
+    let target = format!("/v1/conflicts/{id}/{action}");
+    let key = [("Idempotency-Key", action)];
     assert_eq!(region.client().send("POST", &target, &key, b"").unwrap().expect(200)["path"], path);
 }
 
@@ -112,7 +113,8 @@ fn a_deletion_hides_concurrent_edits_and_each_is_restored_alone() {
 fn two_writes_to_an_expired_document_leave_one_of_them_whole() {
     let cluster = Cluster::start();
     define(&cluster, &json!({"mode": "multi_leader"}));
-    let ([a, _, c], target) = (cluster.all(), item("docs", "k"));
+    let [a, _, c] = cluster.all();
+    let target = item("docs", "k");
     a.call("PUT", &format!("{target}?ttl_ms=1"), Some(&json!({"old": 1, "views": 5}))).expect(201);
     cluster.converge();
     eventually("the item expires", || {

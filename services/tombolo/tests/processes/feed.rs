@@ -54,7 +54,8 @@ fn entries_show_values_deletions_and_dropped_tables() {
     a.call("PUT", &item("notes", "brief?ttl_ms=1"), Some(&json!(1))).expect(201);
     eventually("it has expired", || a.value("notes", "brief").is_null());
 
-    let (page, read) = (ask(a, "").expect(200), a.call("GET", &item("notes", "kept"), None).body);
+    let page = ask(a, "").expect(200);
+    let read = a.call("GET", &item("notes", "kept"), None).body;
     let first = &page["changes"][0];
     let expected = json!({"position": first["position"], "table": "notes", "key": "kept", "region": "a",
         "written_at": read["written_at"], "version": read["version"], "value": 1});
@@ -121,7 +122,8 @@ fn a_request_waits_for_its_first_entry() {
     let a = cluster.at("a");
     assert_eq!(ask(a, "since=now&wait_ms=20").expect(200)["changes"], json!([]));
     thread::scope(|scope| {
-        let (mut client, path) = (a.client(), "/v1/changes?since=now&prefix=mine&wait_ms=9000");
+        let mut client = a.client();
+        let path = "/v1/changes?since=now&prefix=mine&wait_ms=9000";
         let waiting = scope.spawn(move || client.call("GET", path, None).unwrap().expect(200));
         eventually("the request waits", || a.metric("tombolo_feed_streams") > 0.5);
         a.put("notes", "other", 1);

@@ -29,7 +29,8 @@ fn write(region: &Region, history: &str, by: i64) {
 /// Forks `region` and leaves it stopped. Its directory holds `unshipped`, written while its links were
 /// paused. Its peers hold other changes under the same dots, written on an older copy.
 fn fork(region: &mut Region, peers: &[&Region], unshipped: &str) {
-    let (name, directory) = (region.name.clone(), region.data_dir.clone());
+    let name = region.name.clone();
+    let directory = region.data_dir.clone();
     let control_links = |action| {
         for peer in peers {
             peer.control_link(&name, action);

@@ -50,7 +50,9 @@ fn check(demo: &Demo, (command, expected): &(&str, Vec<&str>)) {
 
 #[test]
 fn the_page_and_the_demo_walk_through_a_failover() {
-    let (folder, port, steps) = (tempfile::tempdir().unwrap(), base_port(3), steps());
+    let folder = tempfile::tempdir().unwrap();
+    let port = base_port(3);
+    let steps = steps();
     let mut demo = Demo::start(folder.path(), port, &REGIONS, &[]);
     for (command, _) in &steps[..3] {
         let line = match command.strip_prefix("tombolo") {

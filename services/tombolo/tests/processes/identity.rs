@@ -147,7 +147,8 @@ fn a_directory_that_has_lost_a_part_is_refused_and_says_how_to_recover() {
     cluster.at_mut("b").stop();
     let b = cluster.at("b");
     for (part, path) in [("state", "state.redb"), ("journal", "journal")] {
-        let (there, away) = (b.data_dir.join(path), cluster.folder().join("away"));
+        let there = b.data_dir.join(path);
+        let away = cluster.folder().join("away");
         fs::rename(&there, &away).unwrap();
         for _ in 0..2 {
             let output = serve(&b.settings_file, &[]);
@@ -247,7 +248,8 @@ fn regions_that_start_at_the_same_time_confirm_each_other() {
 #[test]
 fn writes_on_an_isolated_snapshot_merge_with_the_peers_data() {
     let mut cluster = cluster_with_notes();
-    let (directory, snapshot) = (cluster.at("b").data_dir.clone(), cluster.folder().join("then"));
+    let directory = cluster.at("b").data_dir.clone();
+    let snapshot = cluster.folder().join("then");
     cluster.at_mut("b").stop();
     fs::rename(&directory, &snapshot).unwrap();
     copy_directory(&snapshot, &directory);
@@ -330,7 +332,8 @@ fn a_wiped_sequencer_orders_nothing_until_it_has_caught_up() {
 /// starts it.
 fn put_back_an_old_copy(cluster: &mut Cluster) {
     cluster.at_mut("b").stop();
-    let (directory, copy) = (cluster.at("b").data_dir.clone(), cluster.folder().join("copy"));
+    let directory = cluster.at("b").data_dir.clone();
+    let copy = cluster.folder().join("copy");
     copy_directory(&directory, &copy);
     cluster.at_mut("b").start();
     for nth in 0..5 {

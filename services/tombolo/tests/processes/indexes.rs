@@ -13,7 +13,8 @@ const TABLE: &str = "/v1/tables/orders";
 /// Returns the keys of all pages of `path`. The regions answer in turn.
 #[track_caller]
 fn keys(regions: &[&Region], path: &str) -> Vec<String> {
-    let (mut keys, mut cursor) = (Vec::new(), String::new());
+    let mut keys = Vec::new();
+    let mut cursor = String::new();
     for region in regions.iter().cycle() {
         let page = region.call("GET", &format!("{path}&cursor={cursor}"), None).expect(200);
         for item in page["items"].as_array().unwrap() {
@@ -157,7 +158,8 @@ fn an_index_reads_the_merged_fields_of_documents() {
 fn a_state_transfer_brings_the_items_of_an_index() {
     let cluster = cluster_without_c(Distance::None);
     let [a, b, c] = cluster.all();
-    let (notes, index) = ("/v1/tables/notes", json!({"indexes": {"i": {"fields": [""]}}}));
+    let notes = "/v1/tables/notes";
+    let index = json!({"indexes": {"i": {"fields": [""]}}});
     let added = a.call("PATCH", &format!("{notes}?timeout_ms=500"), Some(&index));
     assert!(added.status == 200 || added.body["code"] == "definition_pending", "{added:?}");
     await_ready(a, notes);

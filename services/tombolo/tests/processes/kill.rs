@@ -114,7 +114,8 @@ fn a_region_that_was_away_fetches_what_it_missed_and_no_more() {
         bytes >= before.0 + missed && batches > before.1
     });
     let (bytes, batches) = to_b(&cluster);
-    let (bytes, batches) = (bytes - before.0, batches - before.1);
+    let bytes = bytes - before.0;
+    let batches = batches - before.1;
     assert!((missed..whole / 4).contains(&bytes), "{bytes} of {whole} bytes");
     assert!((1..=MISSED).contains(&batches), "{batches} batches");
 }

@@ -38,8 +38,8 @@ fn planned_switchovers_are_linearizable_and_fail_no_request() {
         let clients = Clients::start(&cluster, seed.get());
         clients.wait_for_writes(WRITES);
         for to in ["b", "c", "a"] {
-            let (path, order) =
-                (format!("/v1/tables/{TABLE}/home"), json!({"region": to, "kind": "planned"}));
+            let path = format!("/v1/tables/{TABLE}/home");
+            let order = json!({"region": to, "kind": "planned"});
             assert_eq!(
                 cluster.at("b").send_admin("POST", &path, Some(&order)).expect(200)["home"],
                 to
@@ -55,7 +55,8 @@ fn planned_switchovers_are_linearizable_and_fail_no_request() {
 fn a_home_that_is_cut_off_link_by_link_and_returns_is_linearizable() {
     let seed = Seed::of("a_home_that_is_cut_off_link_by_link", 2);
     let cluster = cluster("semi_sync");
-    let (wan, clients) = (cluster.wan(), Clients::start(&cluster, seed.get()));
+    let wan = cluster.wan();
+    let clients = Clients::start(&cluster, seed.get());
     clients.wait_for_writes(WRITES);
     wan.cut_one_way("a", "c").unwrap();
     clients.wait_for_writes(WRITES);
@@ -93,7 +94,8 @@ fn a_killed_home_is_replaced_across_the_world_and_nothing_is_lost() {
 #[test]
 fn a_repetition_never_confirms_a_stranded_write_that_lost() {
     let cluster = cluster("async");
-    let ([a, b, _], wan) = (cluster.all(), cluster.wan());
+    let [a, b, _] = cluster.all();
+    let wan = cluster.wan();
     let put = |region: &Region, name| {
         region.client().send("PUT", &item(TABLE, "k"), &[("Idempotency-Key", name)], b"1").unwrap()
     };
@@ -101,7 +103,8 @@ fn a_repetition_never_confirms_a_stranded_write_that_lost() {
     cluster.converge();
     wan.cut("a", "b").unwrap();
     wan.cut("a", "c").unwrap();
-    let (soon, headers) = (item(TABLE, "k?w=2&timeout_ms=1000"), [("Idempotency-Key", "stranded")]);
+    let soon = item(TABLE, "k?w=2&timeout_ms=1000");
+    let headers = [("Idempotency-Key", "stranded")];
     a.client().send("PUT", &soon, &headers, b"1").unwrap().expect(504);
     let path = format!("/v1/tables/{TABLE}/home");
     let order = json!({"region": "b", "kind": "unplanned"});

@@ -52,7 +52,8 @@ fn send(client: &mut Client, method: &str, path: &str, body: &str) -> Reply {
 fn for_all_items(region: &Region, request: impl Fn(&mut Client, &str, &str) + Sync) {
     thread::scope(|scope| {
         for first in 0..CLIENTS {
-            let (mut client, request) = (region.client(), &request);
+            let mut client = region.client();
+            let request = &request;
             scope.spawn(move || {
                 for number in (first..items()).step_by(CLIENTS) {
                     let key = format!("{number:08}");

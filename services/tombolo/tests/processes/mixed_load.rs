@@ -52,7 +52,8 @@ fn prepare(cluster: &Cluster, recorder: &Arc<Recorder>) -> Vec<String> {
     let lines = fs::read_to_string(ROUND_TRIPS).unwrap();
     let items = lines.lines().map(|line| serde_json::from_str::<Value>(line).unwrap());
     let keys = items.map(|item| {
-        let (key, value) = (item["key"].as_str().unwrap(), item["value"].to_string());
+        let key = item["key"].as_str().unwrap();
+        let value = item["value"].to_string();
         let written = caller.send(
             "a",
             ("round_trips", key),
@@ -76,7 +77,8 @@ fn work(cluster: &Cluster, recorder: &Arc<Recorder>, keys: &[String], seed: u64,
         .enumerate()
         .map(|(nth, name)| {
             let caller = Caller::new(cluster, nth, Tokens::None, recorder);
-            let (random, zipf) = (Random::new(seeds.next_u64()), Zipf::new(keys.to_vec()));
+            let random = Random::new(seeds.next_u64());
+            let zipf = Zipf::new(keys.to_vec());
             let mut worker = Worker::new(nth, name, caller, random, zipf);
             thread::spawn(move || (0..share).for_each(|_| worker.step()))
         })
@@ -122,7 +124,8 @@ fn under_mixed_load_every_acknowledged_write_is_accounted_for_in_every_region() 
     let (_, history) = cluster.final_reads(&recorder);
     assert_guarantees(&history);
 
-    let (lost, refused) = (lost(&history), refused(&history));
+    let lost = lost(&history);
+    let refused = refused(&history);
     let report = format!(
         "{operations} operations in {took:.1?}, level after {converged:.1?}, checked after {:.1?}; \
          {lost} conflicts open; refused: {refused:?}\n",

@@ -26,7 +26,8 @@ impl Pair {
     fn unstarted(peers: &[&str], change: &dyn Fn(&mut Settings)) -> Self {
         let database = Server::new().unwrap();
         let cluster = Cluster::unstarted(Distance::None, &|settings| {
-            let (members, name) = (&mut settings.cluster.regions, settings.region.name);
+            let members = &mut settings.cluster.regions;
+            let name = settings.region.name;
             members[0].replication = members.remove(1).replication;
             if name.as_str() != "c" {
                 members.truncate(1 + peers.len());

@@ -42,7 +42,8 @@ fn paused(links: [bool; 3]) -> usize {
 /// Pauses and resumes links at intervals counted in operations, until enough have ended. Returns the number
 /// of pauses.
 fn toggle_links(cluster: &Cluster, recorder: &Recorder, random: &mut Random) -> usize {
-    let (mut is_paused, mut count) = ([false; 3], 0);
+    let mut is_paused = [false; 3];
+    let mut count = 0;
     // Timing decides how many pauses and refusals fit in, so the run goes on until there are enough.
     let is_enough = |pauses| {
         recorder.len() >= OPERATIONS

@@ -27,8 +27,10 @@ fn awareness(clock: u64, json: Option<&str>) -> Vec<u8> {
 fn a_slow_editor_is_cut_off_and_the_others_go_on() {
     let cluster = start_alone(&|_| {});
     let a = cluster.at("a");
-    let (slow, mut fast) = (Editor::join(a, "docs/k"), Editor::join(a, "docs/k"));
-    let (json, mut clocks) = (format!("{:?}", "x".repeat(60_000)), 1..);
+    let slow = Editor::join(a, "docs/k");
+    let mut fast = Editor::join(a, "docs/k");
+    let json = format!("{:?}", "x".repeat(60_000));
+    let mut clocks = 1..;
     while shows(a, r#"tombolo_yjs_closed_total{cause="slow"}"#, 0.0) {
         assert!(clocks.start < 2_000, "the slow editor is not cut off");
         for state in clocks.by_ref().take(50).map(|clock| awareness(clock, Some(&json))) {
@@ -43,7 +45,8 @@ fn a_slow_editor_is_cut_off_and_the_others_go_on() {
 #[test]
 fn an_idle_room_is_evicted_and_a_returning_editor_writes_nothing() {
     let cluster = start_alone(&|_| {});
-    let (a, update) = (cluster.at("a"), merge(&[&Editor::insertion(1, "ab"), &[0, 1, 1, 1, 0, 1]]));
+    let a = cluster.at("a");
+    let update = merge(&[&Editor::insertion(1, "ab"), &[0, 1, 1, 1, 0, 1]]);
     let mut editor = Editor::join(a, "docs/k");
     editor.send(Editor::UPDATE, &update);
     assert_eq!(editor.receive(Editor::UPDATE), update);
@@ -64,8 +67,8 @@ fn an_idle_room_is_evicted_and_a_returning_editor_writes_nothing() {
 #[test]
 fn an_editor_that_is_ahead_of_the_room_is_asked_for_the_rest() {
     let cluster = start_alone(&|_| {});
-    let (mut editor, second) =
-        (Editor::join(cluster.at("a"), "docs/k"), b"\x01\x01\x01\x01\x84\x01\x00\x01b\x00");
+    let mut editor = Editor::join(cluster.at("a"), "docs/k");
+    let second = b"\x01\x01\x01\x01\x84\x01\x00\x01b\x00";
     editor.send(Editor::UPDATE, second);
     assert_eq!(editor.receive(Editor::VECTOR), [0]);
     editor.send(Editor::DIFFERENCE, &Editor::insertion(1, "ab"));
@@ -76,7 +79,8 @@ fn an_editor_that_is_ahead_of_the_room_is_asked_for_the_rest() {
 fn an_update_that_is_not_stored_closes_its_socket_and_reaches_nobody() {
     let cluster = start_alone(&|settings| settings.items.item_bytes_max = 1 << 20);
     let a = cluster.at("a");
-    let (mut watcher, half) = (Editor::join(a, "docs/k"), "x".repeat(600_000));
+    let mut watcher = Editor::join(a, "docs/k");
+    let half = "x".repeat(600_000);
     watcher.send(Editor::UPDATE, &Editor::insertion(1, &half));
     watcher.receive(Editor::UPDATE);
     let inside_a_string = b"\x01\x01\x02\x00\x04\x00\x01\x00\x01y\x00".to_vec();

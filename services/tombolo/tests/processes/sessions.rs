@@ -218,7 +218,8 @@ fn a_pause_aborts_a_forwarded_write_with_an_unknown_outcome() {
     cluster.wan().cut("a", "c").unwrap();
     let path = format!("{}?session={}&wait_ms=0", item("notes", "k"), put(a, "k", 2));
     let sent = || c.link_number("a", "bytes_sent");
-    let (before, mut client) = (sent(), c.client());
+    let before = sent();
+    let mut client = c.client();
     let long = json!("long".repeat(1_000));
     let asked = thread::spawn(move || client.call("PUT", &path, Some(&long)).unwrap());
     eventually("it is on its way", || sent() > before + 4_000);

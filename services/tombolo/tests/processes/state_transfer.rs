@@ -159,8 +159,10 @@ fn a_region_behind_all_journals_uses_state_transfer() {
 
     let is_over = AtomicBool::new(false);
     thread::scope(|scope| {
-        let (last, first) = (item("notes", &key(a, MANY - 1)), item("notes", &key(a, 0)));
-        let (client, is_over) = (c.client(), &is_over);
+        let last = item("notes", &key(a, MANY - 1));
+        let first = item("notes", &key(a, 0));
+        let client = c.client();
+        let is_over = &is_over;
         scope.spawn(move || watch(client, &last, &first, is_over));
         reconnect(&cluster);
         converge(&cluster);

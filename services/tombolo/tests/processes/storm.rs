@@ -176,7 +176,8 @@ impl Storm {
 
 /// Asserts that a region's memory and descriptors are within bounds.
 fn assert_small(region: &Region) {
-    let (bytes, descriptors) = (region.process().resident_bytes(), region.process().descriptors());
+    let bytes = region.process().resident_bytes();
+    let descriptors = region.process().descriptors();
     assert!(bytes < RESIDENT_BYTES_MAX, "{}: {bytes} bytes", region.name);
     assert!(descriptors < DESCRIPTORS_MAX, "{}: {descriptors} descriptors", region.name);
 }

@@ -72,9 +72,10 @@ fn the_health_check_needs_neither_a_token_nor_an_authority() {
 
 #[test]
 fn the_health_check_fails_on_a_refusal_and_on_silence() {
-    let (folder, listener) =
-        (tempfile::tempdir().unwrap(), TcpListener::bind("127.0.0.1:0").unwrap());
-    let (config, address) = (folder.path().join("a.toml"), listener.local_addr().unwrap());
+    let folder = tempfile::tempdir().unwrap();
+    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+    let config = folder.path().join("a.toml");
+    let address = listener.local_addr().unwrap();
     let settings = format!("region = {{ name = 'a', data_dir = 'a' }}\nlisten.admin = '{address}'");
     fs::write(&config, settings).unwrap();
     let server = thread::spawn(move || {

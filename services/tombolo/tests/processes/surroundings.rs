@@ -93,7 +93,8 @@ fn a_witness_votes_without_a_reader_of_its_output() {
 
 #[test]
 fn a_demo_runs_without_a_reader_of_its_output() {
-    let (folder, port) = (tempfile::tempdir().unwrap(), base_port(1));
+    let folder = tempfile::tempdir().unwrap();
+    let port = base_port(1);
     let mut command = tombolo();
     command.args(["demo", "--regions", "us-east", "--base-port", &port.to_string()]);
     let mut demo = start_on(command.arg("--data-dir").arg(folder.path()), closed_pipe());

@@ -32,7 +32,8 @@ struct Issuer {
 
 impl Issuer {
     fn new(cluster: &str) -> Self {
-        let (directory, cluster) = (tempfile::tempdir().unwrap(), cluster.parse().unwrap());
+        let directory = tempfile::tempdir().unwrap();
+        let cluster = cluster.parse().unwrap();
         let authority = Authority::create(directory.path(), &cluster, Validity::days(100));
         Self { authority: authority.unwrap(), directory }
     }

@@ -83,7 +83,8 @@ impl Collector {
 
 /// Reads and answers one message. Returns `None` if its region is killed meanwhile.
 fn receive(mut stream: &TcpStream) -> Option<Vec<Received>> {
-    let (mut reader, mut head) = (BufReader::new(stream), String::new());
+    let mut reader = BufReader::new(stream);
+    let mut head = String::new();
     while reader.read_line(&mut head).ok()? > "\r\n".len() {}
     let length = head.lines().find_map(|line| line.strip_prefix("content-length: "))?;
     let mut body = vec![0; length.parse().unwrap()];

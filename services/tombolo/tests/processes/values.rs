@@ -44,7 +44,8 @@ fn value_text(region: &Region, path: &str) -> String {
 #[track_caller]
 fn text_of(reply: &Reply) -> String {
     let text = std::str::from_utf8(&reply.bytes).unwrap();
-    let (before, after) = (text.find("\"value\":").unwrap(), text.rfind(",\"version\":").unwrap());
+    let before = text.find("\"value\":").unwrap();
+    let after = text.rfind(",\"version\":").unwrap();
     text[before + "\"value\":".len()..after].to_owned()
 }
 

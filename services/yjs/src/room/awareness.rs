@@ -63,7 +63,8 @@ impl Awareness {
         if message.len() > AWARENESS_BYTES_MAX {
             return Err(Close::TooLarge { what: "awareness", bytes_max: AWARENESS_BYTES_MAX });
         }
-        let (states, mut merged) = (AwarenessState::decode(message)?, Merged::default());
+        let states = AwarenessState::decode(message)?;
+        let mut merged = Merged::default();
         if states.iter().filter_map(|it| it.json).any(|it| it.len() > AWARENESS_STATE_BYTES_MAX) {
             return Err(Close::TooLarge {
                 what: "awareness state",
@@ -154,7 +155,8 @@ mod tests {
 
     #[test]
     fn a_repeated_state_neither_changes_its_editor_nor_revives_it() {
-        let ((mut awareness, now), state) = (start(), state(7, "{}"));
+        let (mut awareness, now) = start();
+        let state = state(7, "{}");
         assert_eq!(awareness.merge(&state, Some(EditorId(1)), now).unwrap().changed, [7]);
         assert_eq!(awareness.merge(&state, Some(EditorId(2)), now), Ok(Merged::default()));
         assert!(awareness.remove_editor(EditorId(2), now).is_empty());

@@ -89,7 +89,8 @@ impl Document {
 
     /// Reads the item on another thread, because it may be large and on disk.
     pub(super) async fn load(&self) -> Result<Stored, Close> {
-        let (view, item) = (self.view()?, self.item.clone());
+        let view = self.view()?;
+        let item = self.item.clone();
         let state = self.rooms.compute(usize::MAX, move || view.get(&item)).await?;
         Ok(Stored(state.map_err(RequestError::from)?))
     }

@@ -117,7 +117,8 @@ impl Node {
                 self.retire();
             }
             if self.snapshot().is_none_or(|ours| ours.group < theirs.group) {
-                let (id, snapshot) = (self.own.id, theirs.clone());
+                let id = self.own.id;
+                let snapshot = theirs.clone();
                 let log = RaftLog { id, vote: None, snapshot, entries: Vec::new() };
                 let group = RaftGroup::open(log, report.term.max(self.term()), &self.options)?;
                 self.replace_group(Some(group));

@@ -17,14 +17,15 @@ impl Node {
             self.last_report = report;
             self.informed.clear();
         }
-        let (mut packets, mut messages) =
-            (take(&mut self.relayed), take(&mut self.effects.messages));
+        let mut packets = take(&mut self.relayed);
+        let mut messages = take(&mut self.effects.messages);
         let mut proposal = self.proposal.take();
         let leader = self.group.as_ref().and_then(RaftGroup::leader);
         for to in self.destinations() {
             let Some(via) = self.route(to) else { continue };
             let peer = self.peers.get(&to);
-            let (id, outdated) = (peer.map(|it| it.sender.id), peer.and_then(|it| it.outdated));
+            let id = peer.map(|it| it.sender.id);
+            let outdated = peer.and_then(|it| it.outdated);
             loop {
                 let messages = messages.extract_if(.., |message| Some(message.to) == id);
                 let messages: Vec<_> = messages.take(PACKET_MESSAGES_MAX).collect();
@@ -35,7 +36,8 @@ impl Node {
                     break;
                 }
                 self.own.sequence += 1;
-                let (from, group) = (self.own, self.snapshot().map(|snapshot| snapshot.group));
+                let from = self.own;
+                let group = self.snapshot().map(|snapshot| snapshot.group);
                 packets
                     .push((via, Packet { from, to, outdated, group, report, messages, proposal }));
             }

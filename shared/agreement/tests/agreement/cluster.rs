@@ -61,7 +61,8 @@ impl Cluster {
     }
 
     pub(crate) fn start(&mut self, at: usize) {
-        let (region, nonce) = (name(at), self.nonce());
+        let region = name(at);
+        let nonce = self.nonce();
         let stream =
             ReplicaId { region, incarnation: Incarnation(nonce), partition: Partition::AGREED };
         let options = Options {
@@ -179,7 +180,8 @@ impl Cluster {
 
     /// Proposes a change if the region knows a leader. Returns the call id.
     pub(crate) fn propose(&mut self, at: usize) -> u64 {
-        let (call, basis) = (self.nonce(), self.regions[at].applied.clone());
+        let call = self.nonce();
+        let basis = self.regions[at].applied.clone();
         if let Some(stream) = self.regions[at].status.stream {
             let dot = Dot::new(stream, basis.get(&stream) + 1);
             let proposal = Proposal { call, dot, basis, hash_before: [0; 16], change: vec![1] };

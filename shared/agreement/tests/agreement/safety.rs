@@ -52,7 +52,8 @@ fn term_and_vote_are_durable_before_the_vote_is_sent_even_without_entries() {
 fn an_empty_or_old_directory_does_not_vote_under_its_old_id() {
     for is_empty in [true, false] {
         let mut cluster = Cluster::new(3, 0);
-        let (old_id, copy) = (id(&cluster, 1), cluster.regions[1].disk.clone());
+        let old_id = id(&cluster, 1);
+        let copy = cluster.regions[1].disk.clone();
         assert!(cluster.agrees(0));
         cluster.isolate(2);
         let call = cluster.propose(0);

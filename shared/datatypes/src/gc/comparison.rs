@@ -38,7 +38,8 @@ impl ItemState {
         version: &VersionVector,
         horizon: impl Into<Horizon<'h>>,
     ) -> bool {
-        let (context, horizon) = (&self.context, horizon.into().vector);
+        let context = &self.context;
+        let horizon = horizon.into().vector;
         if version == context {
             return true;
         }

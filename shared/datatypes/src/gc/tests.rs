@@ -193,7 +193,8 @@ fn a_stale_copy_drops_only_the_removed_element_of_a_write() {
         let delta = SetDelta { touched: touched.collect(), exists: true };
         item(DataType::Set, &[(dot("a", 1), &[], DeltaBody::Set(delta))])
     };
-    let (mut copy, theirs) = (set(&[1, 2]), set(&[2]));
+    let mut copy = set(&[1, 2]);
+    let theirs = set(&[2]);
     copy.drop_removed_writes(Some(&theirs), &vector(&[("a", 5)]));
     assert_eq!(copy, theirs);
 }

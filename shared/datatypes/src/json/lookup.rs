@@ -31,7 +31,9 @@ fn child<'a>(text: &'a str, name: &str) -> Option<&'a str> {
 
 /// Splits a compact `text` after its first value.
 pub(super) fn split_value(text: &str) -> (&str, &str) {
-    let (mut depth, mut is_quoted, mut is_escaped) = (0_usize, false, false);
+    let mut depth = 0_usize;
+    let mut is_quoted = false;
+    let mut is_escaped = false;
     for (at, byte) in text.bytes().enumerate() {
         match byte {
             _ if is_escaped => is_escaped = false,

@@ -178,7 +178,8 @@ mod tests {
     proptest! {
         #[test]
         fn whole_numbers_agree_with_128_bits(one: i128, other: i128, by in 0..128_u32) {
-            let (one, other) = (one >> by, other >> by);
+            let one = one >> by;
+            let other = other >> by;
             prop_assert_eq!(compare(&one.to_string(), &other.to_string()), one.cmp(&other));
         }
 

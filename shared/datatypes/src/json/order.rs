@@ -134,7 +134,8 @@ mod tests {
 
     #[test]
     fn reordered_members_are_equivalent_and_sort_by_bytes() {
-        let (one, other) = (r#"{"a":1,"b":2}"#, r#"{"b":2,"a":1}"#);
+        let one = r#"{"a":1,"b":2}"#;
+        let other = r#"{"b":2,"a":1}"#;
         assert!(cmp_nodes(&parse(one), &parse(other)).is_eq());
         assert_eq!(compare(one, other), Ordering::Less);
     }

@@ -20,7 +20,8 @@ pub(super) fn check(text: &str) -> Result<usize, JsonError> {
 /// Strips the white space outside strings from a validated `text`.
 pub(super) fn compact(text: &str) -> String {
     let mut out = String::with_capacity(text.len());
-    let (mut quoted, mut escaped) = (false, false);
+    let mut quoted = false;
+    let mut escaped = false;
     for c in text.chars() {
         if quoted || !matches!(c, ' ' | '\t' | '\n' | '\r') {
             out.push(c);

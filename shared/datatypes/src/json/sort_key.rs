@@ -90,7 +90,8 @@ fn add_exponent(key: &mut Vec<u8>, number: &Parts<'_>) {
     key.push(if is_negative { EXPONENT_ZERO - short } else { EXPONENT_ZERO + short });
     if short == LONG_EXPONENT {
         // The number of digits comes first, after its own length in unary.
-        let (start, count) = (key.len(), digits.len().to_string());
+        let start = key.len();
+        let count = digits.len().to_string();
         key.extend(count.bytes().map(|_| b':').chain(count.bytes()).chain(digits.bytes()));
         if is_negative {
             invert(&mut key[start..]);
@@ -108,7 +109,8 @@ fn exponent(number: &Parts<'_>) -> (bool, String) {
         let sum = sign * written.fold(0, |sum, digit| 10 * sum + digit) + number.shift;
         return (sum < 0, sum.unsigned_abs().to_string());
     }
-    let (mut digits, mut carry) = (Vec::new(), sign * number.shift);
+    let mut digits = Vec::new();
+    let mut carry = sign * number.shift;
     for digit in written.rev().chain([0]) {
         digits.push((digit + carry).rem_euclid(10));
         carry = (digit + carry).div_euclid(10);

@@ -29,7 +29,9 @@ fn assert_same(map: &OrderedMap<u32, u32>, plain: &BTreeMap<u32, u32>) {
 #[test]
 fn a_map_grows_and_shrinks_in_any_order_and_its_clones_stay() {
     for stride in [1, 4_000, 1_237] {
-        let (mut map, mut plain, mut clones) = (OrderedMap::default(), BTreeMap::new(), Vec::new());
+        let mut map = OrderedMap::default();
+        let mut plain = BTreeMap::new();
+        let mut clones = Vec::new();
         for nth in 0..16_000 {
             let key = nth * stride % 4_001;
             if nth < 11_000 && nth % 5 > 0 {

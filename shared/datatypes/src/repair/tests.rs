@@ -86,7 +86,8 @@ fn a_mismatch_without_authority_is_disputed() {
     for data_type in DataType::ALL {
         let (mut ours, mut theirs) = (state(data_type, 1, 3), state(data_type, 3, 3));
         assert_eq!(ours.reconcile(&mut theirs, |_| None), Err(Disputed), "{data_type}");
-        let (mut ours, mut theirs) = (state(data_type, 1, 3), state(data_type, 1, 3));
+        let mut ours = state(data_type, 1, 3);
+        let mut theirs = state(data_type, 1, 3);
         assert_eq!(ours.reconcile(&mut theirs, |_| None), Ok(()), "{data_type}");
     }
 }
@@ -137,7 +138,8 @@ fn by(name: &str, seq: u64) -> WriteId {
 fn the_authors_version_of_a_decision_wins() {
     for data_type in SETTLED {
         let right = decided(data_type, by("a", 5), Outcome::Dismissed);
-        let (mut ours, mut theirs) = (right.clone(), decided(data_type, by("a", 5), Outcome::Open));
+        let mut ours = right.clone();
+        let mut theirs = decided(data_type, by("a", 5), Outcome::Open);
         assert_eq!(ours.clone().reconcile(&mut theirs, |_| None), Err(Disputed), "{data_type}");
         ours.reconcile(&mut theirs, by_author).unwrap();
         assert_eq!((&ours, &theirs), (&right, &right), "{data_type}");

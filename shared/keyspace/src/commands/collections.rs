@@ -48,7 +48,8 @@ pub(super) fn get_many(tx: &mut Transaction, request: &Request, kind: Kind) -> O
 }
 
 pub(super) fn remove(tx: &mut Transaction, request: &Request, kind: Kind) -> Outcome {
-    let (mut key, mut count) = (tx.open(&request[1], kind)?, 0);
+    let mut key = tx.open(&request[1], kind)?;
+    let mut count = 0;
     for name in &request[2..] {
         count += i64::from(key.remove(name)?);
     }

@@ -12,7 +12,8 @@ pub(super) const DECIMALS: &str = "Sums are exact to 17 decimal places below 10^
 pub(super) fn add(tx: &mut Transaction, key: &[u8], field: Option<&Bytes>, by: i64) -> Outcome {
     let (kind, error) = field
         .map_or((Kind::String, NO_INTEGER), |_| (Kind::Hash, "ERR hash value is not an integer"));
-    let (mut key, name) = (tx.open(key, kind)?, field.cloned().unwrap_or_default());
+    let mut key = tx.open(key, kind)?;
+    let name = field.cloned().unwrap_or_default();
     let old = key.get(&name).map_or(Some(0), |old| parse_integer(&old)).ok_or(error)?;
     let sum = old.checked_add(by).ok_or("ERR increment or decrement would overflow")?;
     key.increment(name, sum.to_string().as_bytes().into())?;
@@ -28,7 +29,8 @@ pub(super) fn add_float(
     let (kind, error) =
         field.map_or((Kind::String, NO_FLOAT), |_| (Kind::Hash, "ERR hash value is not a float"));
     ensure(field.is_none() || double(by)?.is_finite(), "ERR value is NaN or Infinity")?;
-    let (mut key, name) = (tx.open(key, kind)?, field.cloned().unwrap_or_default());
+    let mut key = tx.open(key, kind)?;
+    let name = field.cloned().unwrap_or_default();
     let old = key.get(&name);
     let old = old.as_deref().unwrap_or(b"0");
     key.budget.visit(old)?;

@@ -50,7 +50,9 @@ fn field(tx: &mut Transaction, request: &Request) -> Outcome<Option<Bytes>> {
 }
 
 fn set(tx: &mut Transaction, request: &Request) -> Outcome {
-    let (pairs, mut key, mut added) = (pairs(request, 2)?, tx.open(&request[1], Hash)?, 0);
+    let pairs = pairs(request, 2)?;
+    let mut key = tx.open(&request[1], Hash)?;
+    let mut added = 0;
     for [field, value] in pairs {
         added += i64::from(key.insert(field.clone(), value.clone())?);
     }

@@ -51,8 +51,10 @@ fn exists(tx: &mut Transaction, request: &Request) -> Outcome {
 }
 
 fn rename(tx: &mut Transaction, request: &Request) -> Outcome {
-    let (mut source, target) = (tx.any(&request[1])?, &request[2]);
-    let (kind, deadline) = (source.kind().ok_or(NO_KEY)?, source.deadline());
+    let mut source = tx.any(&request[1])?;
+    let target = &request[2];
+    let kind = source.kind().ok_or(NO_KEY)?;
+    let deadline = source.deadline();
     if request[1] == *target {
         return Ok(Reply::OK);
     } else if let Some(value) = source.string() {

@@ -78,7 +78,8 @@ fn pop(tx: &mut Transaction, request: &Request, from: End) -> Outcome {
     if request.len() > 3 {
         return Err(wrong_arity(&request[0]).into());
     }
-    let (count, mut key) = (pop_count(request)?, tx.open(&request[1], List)?);
+    let count = pop_count(request)?;
+    let mut key = tx.open(&request[1], List)?;
     Ok(match count {
         Some(_) if key.is_empty() => Reply::NullArray,
         Some(count) => Reply::Array(values(key.pop(count, from)?)),
@@ -125,13 +126,15 @@ fn set(tx: &mut Transaction, request: &Request) -> Outcome {
 }
 
 fn range(tx: &mut Transaction, request: &Request) -> Outcome {
-    let (first, last) = (integer(&request[2])?, integer(&request[3])?);
+    let first = integer(&request[2])?;
+    let last = integer(&request[3])?;
     let mut key = tx.open(&request[1], List)?;
     Ok(Reply::Array(values(key.elements(ranks(first, last, key.len()), Front)?)))
 }
 
 fn trim(tx: &mut Transaction, request: &Request) -> Outcome {
-    let (first, last) = (integer(&request[2])?, integer(&request[3])?);
+    let first = integer(&request[2])?;
+    let last = integer(&request[3])?;
     let mut key = tx.open(&request[1], List)?;
     let kept = ranks(first, last, key.len());
     key.pop(key.len() - kept.end, Back)?;
@@ -147,7 +150,8 @@ fn find(
     count: usize,
     depth: usize,
 ) -> Outcome<Vec<usize>> {
-    let (len, mut found) = (key.len(), Vec::new());
+    let len = key.len();
+    let mut found = Vec::new();
     let mut elements = key.draft.range(0..len);
     for nth in 0..len.min(depth) {
         key.budget.visit(value)?;
@@ -177,7 +181,8 @@ fn insert(tx: &mut Transaction, request: &Request) -> Outcome {
 }
 
 fn remove(tx: &mut Transaction, request: &Request) -> Outcome {
-    let (count, mut key) = (integer(&request[2])?, tx.open(&request[1], List)?);
+    let count = integer(&request[2])?;
+    let mut key = tx.open(&request[1], List)?;
     let from = if count < 0 { Back } else { Front };
     let ranks = find(&mut key, &request[3], from, unlimited_if_zero(magnitude(count)), usize::MAX)?;
     key.reserve(ranks.len())?;
@@ -187,7 +192,9 @@ fn remove(tx: &mut Transaction, request: &Request) -> Outcome {
 }
 
 fn positions(tx: &mut Transaction, request: &Request) -> Outcome {
-    let (mut nth, mut count, mut depth) = (1, None, 0);
+    let mut nth = 1;
+    let mut count = None;
+    let mut depth = 0;
     for pair in request[3..].chunks(2) {
         match word(&pair[0], &["rank", "count", "maxlen"]).zip(pair.get(1)).ok_or(SYNTAX)? {
             ("rank", it) => nth = signed_count(it)?,
@@ -200,7 +207,8 @@ fn positions(tx: &mut Transaction, request: &Request) -> Outcome {
              or use negative to start from the end of the list",
         )?;
     }
-    let (from, skipped) = (if nth < 0 { Back } else { Front }, magnitude(nth) - 1);
+    let from = if nth < 0 { Back } else { Front };
+    let skipped = magnitude(nth) - 1;
     let wanted = count.map_or(1, unlimited_if_zero).saturating_add(skipped);
     let mut key = tx.open(&request[1], List)?;
     let found = find(&mut key, &request[2], from, wanted, unlimited_if_zero(depth))?;

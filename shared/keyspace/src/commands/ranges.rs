@@ -68,11 +68,14 @@ fn locate<'a>(
     by: By,
     from: End,
 ) -> Outcome<(OpenKey<'a>, Range<usize>)> {
-    let (near, far) = (&arguments[1], &arguments[2]);
+    let near = &arguments[1];
+    let far = &arguments[2];
     if by == By::Rank {
-        let (first, last, key) =
-            (integer(near)?, integer(far)?, tx.open(&arguments[0], SortedSet)?);
-        let (len, ranks) = (key.len(), ranks(first, last, key.len()));
+        let first = integer(near)?;
+        let last = integer(far)?;
+        let key = tx.open(&arguments[0], SortedSet)?;
+        let len = key.len();
+        let ranks = ranks(first, last, key.len());
         return Ok((key, from.take(0..len, ranks.start, ranks.len())));
     }
     let (min, max) = if from == End::Front { (near, far) } else { (far, near) };
@@ -91,7 +94,9 @@ fn select(
     words: &[&'static str],
 ) -> Outcome<(Vec<Element>, bool)> {
     let (mut by, mut from) = fixed.unzip();
-    let (mut has_scores, mut limit, mut options) = (false, [0, -1], arguments[3..].iter());
+    let mut has_scores = false;
+    let mut limit = [0, -1];
+    let mut options = arguments[3..].iter();
     while let Some(option) = options.next() {
         match word(option, words) {
             Some("withscores") => has_scores = true,
@@ -105,7 +110,8 @@ fn select(
             _ => return Err(SYNTAX.into()),
         }
     }
-    let (by, from) = (by.unwrap_or(By::Rank), from.unwrap_or(End::Front));
+    let by = by.unwrap_or(By::Rank);
+    let from = from.unwrap_or(End::Front);
     ensure(
         by != By::Rank || limit[1] == -1,
         "ERR syntax error, LIMIT is only supported in combination with either BYSCORE or BYLEX",

@@ -54,8 +54,10 @@ fn walk(
     count: usize,
     visit: Visit,
 ) -> Outcome<Option<Key>> {
-    let (mut room, mut last, mut has_more, mut outcome) =
-        (count.saturating_mul(ROWS_PER_KEY), None, false, Ok(()));
+    let mut room = count.saturating_mul(ROWS_PER_KEY);
+    let mut last = None;
+    let mut has_more = false;
+    let mut outcome = Ok(());
     tx.store.scan(prefix, after, &mut |key, state| {
         has_more = room == 0;
         if !has_more {
@@ -85,7 +87,8 @@ fn matching(
     options: &Options,
     after: Option<&Key>,
 ) -> Outcome<(Vec<Reply>, Option<Key>)> {
-    let (mut found, mut bytes) = (Vec::new(), 0);
+    let mut found = Vec::new();
+    let mut bytes = 0;
     let prefix = key_prefix(literal_prefix(options.pattern));
     let last = walk(tx, prefix, after, options.count, &mut |key, draft, budget| {
         let key = key_bytes(key.as_str());
@@ -124,7 +127,8 @@ pub(super) fn size(tx: &mut Transaction, _: &Request) -> Outcome {
 }
 
 pub(super) fn random_key(tx: &mut Transaction, _: &Request) -> Outcome {
-    let (mut keys, mut after) = (Vec::new(), None);
+    let mut keys = Vec::new();
+    let mut after = None;
     loop {
         after = walk(tx, "", after.as_ref(), RANDOM_KEYS, &mut |key, _, _| {
             keys.push(key.clone());
@@ -157,7 +161,8 @@ pub(super) fn flush(tx: &mut Transaction, request: &Request) -> Outcome {
 
 pub(super) fn page_of_elements(tx: &mut Transaction, request: &Request, kind: Kind) -> Outcome {
     let start = usize::try_from(cursor(&request[2])?).unwrap_or(BUCKETS);
-    let (key, mut found) = (tx.open(&request[1], kind)?, Vec::new());
+    let key = tx.open(&request[1], kind)?;
+    let mut found = Vec::new();
     if key.is_empty() {
         return Ok(page(0, found));
     }

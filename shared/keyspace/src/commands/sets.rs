@@ -42,7 +42,8 @@ pub(super) const COMMANDS: &[Command] = &[
 type Combine = fn(&mut Transaction, &[Bytes]) -> Outcome<Vec<Element>>;
 
 fn add(tx: &mut Transaction, request: &Request) -> Outcome {
-    let (mut key, mut added) = (tx.open(&request[1], Set)?, 0);
+    let mut key = tx.open(&request[1], Set)?;
+    let mut added = 0;
     for member in &request[2..] {
         added += i64::from(key.insert(member.clone(), Bytes::default())?);
     }
@@ -50,7 +51,8 @@ fn add(tx: &mut Transaction, request: &Request) -> Outcome {
 }
 
 fn pop(tx: &mut Transaction, request: &Request) -> Outcome {
-    let (count, mut key) = (pop_count(request)?, tx.open(&request[1], Set)?);
+    let count = pop_count(request)?;
+    let mut key = tx.open(&request[1], Set)?;
     let picked = sample(&mut key, count.unwrap_or(1))?;
     key.remove_all(&picked)?;
     let mut members = names(picked);
@@ -58,7 +60,8 @@ fn pop(tx: &mut Transaction, request: &Request) -> Outcome {
 }
 
 fn move_member(tx: &mut Transaction, request: &Request) -> Outcome {
-    let (source, member) = (tx.open(&request[1], Set)?, &request[3]);
+    let source = tx.open(&request[1], Set)?;
+    let member = &request[3];
     let is_member = source.get(member).is_some();
     if !source.is_empty() && request[1] != request[2] {
         let mut target = tx.open(&request[2], Set)?;

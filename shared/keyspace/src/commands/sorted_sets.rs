@@ -70,7 +70,8 @@ fn add(tx: &mut Transaction, request: &Request) -> Outcome {
     )?;
     ensure(!incr || pairs.len() == 1, "ERR INCR option supports a single increment-element pair")?;
     pairs.iter().try_for_each(|[score, _]| double(score).map(drop))?;
-    let (mut key, mut count) = (tx.open(&request[1], SortedSet)?, 0);
+    let mut key = tx.open(&request[1], SortedSet)?;
+    let mut count = 0;
     for [score, member] in pairs {
         let old = key.get(member).map(|it| score_of(&it));
         let new = double(score)? + old.filter(|_| incr).unwrap_or(0.0);
@@ -88,7 +89,8 @@ fn add(tx: &mut Transaction, request: &Request) -> Outcome {
 }
 
 fn rank(tx: &mut Transaction, request: &Request, from: End) -> Outcome {
-    let (key, member) = (tx.open(&request[1], SortedSet)?, &request[2]);
+    let key = tx.open(&request[1], SortedSet)?;
+    let member = &request[2];
     let Some(score) = key.get(member).map(|it| score_of(&it)) else { return Ok(Reply::Null) };
     let rank = key.draft.rank(&|it| (it.score, &it.name) < (score, member));
     Ok(Reply::count(if from == Front { rank } else { key.len() - 1 - rank }))

@@ -55,7 +55,8 @@ struct Options<'a> {
 
 impl<'a> Options<'a> {
     fn parse(arguments: &'a [Bytes], words: &[&'static str]) -> Outcome<Self> {
-        let (mut options, mut arguments) = (Self::default(), arguments.iter());
+        let mut options = Self::default();
+        let mut arguments = arguments.iter();
         while let Some(argument) = arguments.next() {
             match word(argument, words) {
                 Some("get") => options.gets = true,
@@ -106,7 +107,8 @@ fn get_expire(tx: &mut Transaction, request: &Request) -> Outcome {
 }
 
 fn get_range(tx: &mut Transaction, request: &Request) -> Outcome {
-    let (first, last) = (integer(&request[2])?, integer(&request[3])?);
+    let first = integer(&request[2])?;
+    let last = integer(&request[3])?;
     let value = get(tx, &request[1])?.unwrap_or_default();
     // Unlike in a list, an end before the start of the string means its first byte.
     let is_before = last < 0 && magnitude(last) > value.len() && (first >= 0 || first <= last);

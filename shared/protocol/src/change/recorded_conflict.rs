@@ -22,7 +22,8 @@ pub(crate) fn encode<'a>(
     let json = |value: Option<&'a JsonText>| {
         value.map_or(RecordedValueV1::Removed, |value| RecordedValueV1::Json(value.as_str()))
     };
-    let (lost, kept) = (&record.lost, &record.kept);
+    let lost = &record.lost;
+    let kept = &record.kept;
     let table = replicas.dot(item.table.0)?;
     let (lost_dot, lost_stamp) = encode_write_id(lost.written, replicas)?;
     let (kept_dot, kept_stamp) = encode_write_id(kept.written, replicas)?;

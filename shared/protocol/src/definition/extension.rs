@@ -48,7 +48,8 @@ impl ExtensionV3 {
             table.reign.ends.len() - cuts.len(),
             Reign::ENDS_MAX,
         )?;
-        let (created_with, forgotten) = (created_with.transpose()?, table.reign.forgotten);
+        let created_with = created_with.transpose()?;
+        let forgotten = table.reign.forgotten;
         Ok(Self { preset, created_with, cuts, forgotten })
     }
 

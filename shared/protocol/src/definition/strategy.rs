@@ -44,7 +44,8 @@ pub(super) struct ReignV2 {
 }
 
 pub(super) fn encode(table: &TableDefinition) -> Result<(StrategyV2, ReignV2), FormatViolation> {
-    let (strategy, reign) = (table.shape.strategy, &table.reign);
+    let strategy = table.shape.strategy;
+    let reign = &table.reign;
     check(strategy, reign)?;
     Ok((strategy.into(), reign.into()))
 }

@@ -123,14 +123,18 @@ pub(super) fn encode_pulled(out: Vec<u8>, pulled: &Pulled) -> Result<Vec<u8>, En
     let Pulled { request, until: CausalBound { streams, stamp_floor }, is_last, .. } = pulled;
     let until = RegionPosition { streams: streams.clone(), stamp_floor: *stamp_floor };
     let until = encode_position(&until)?;
-    let (request, until, is_last) = (*request, &*until, *is_last);
+    let request = *request;
+    let until = &*until;
+    let is_last = *is_last;
     let wire = |content| PulledV1 { request, until, is_last, content };
     match &pulled.content {
         PartContent::StateHead(head) => {
             let StateHead { streams, stamp_floor, catalog, exceptions } = head;
-            let (streams, stamp_floor) = (streams.clone(), *stamp_floor);
+            let streams = streams.clone();
+            let stamp_floor = *stamp_floor;
             let position = encode_position(&RegionPosition { streams, stamp_floor })?;
-            let (catalog, exceptions) = (encode_catalog(catalog)?, encode_exceptions(exceptions)?);
+            let catalog = encode_catalog(catalog)?;
+            let exceptions = encode_exceptions(exceptions)?;
             append(PULLED, out, &wire(PartContentV1::Head(&position, &catalog, &exceptions)))
         }
         PartContent::Items { table, horizon, items } => {

@@ -252,7 +252,8 @@ fn decode_content(kind: u8, body: &[u8]) -> Result<Frame, DecodeError> {
         }
         kind::HEARTBEAT => {
             let (sent_us, watermark, others) = decode_exact("heartbeat", body)?;
-            let (watermark, others) = (decode_vector(watermark)?, decode_holders(others)?);
+            let watermark = decode_vector(watermark)?;
+            let others = decode_holders(others)?;
             Frame::Heartbeat { sent_us, watermark, others }
         }
         kind::SEQUENCER => Frame::Sequencer { region: decode_exact("orderer", body)? },

@@ -151,7 +151,8 @@ mod tests {
 
     #[test]
     fn an_oversized_frame_is_neither_split_nor_assembled() {
-        let (what, max) = (WHOLE_BYTES, SPLIT_BYTES_MAX);
+        let what = WHOLE_BYTES;
+        let max = SPLIT_BYTES_MAX;
         let first = |bytes: usize| {
             let mut header = [0; FRAME_HEADER_BYTES];
             header[..4].copy_from_slice(&u32::try_from(bytes).unwrap().to_le_bytes());

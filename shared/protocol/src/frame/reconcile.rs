@@ -117,8 +117,8 @@ pub(super) fn decode_offered(body: &[u8], has_horizon: bool) -> Result<Offered, 
     let (wire, rest) = take::<OfferedV1<'_>>(OFFERED, body)?;
     at_most(OFFERED, wire.items.len(), LISTED_MAX)?;
     let items = wire.items.iter().map(decode_copy).collect::<Result<_, _>>()?;
-    let (vector, horizon) =
-        (decode_vector(wire.vector)?, decode_horizon(OFFERED, rest, has_horizon)?);
+    let vector = decode_vector(wire.vector)?;
+    let horizon = decode_horizon(OFFERED, rest, has_horizon)?;
     Ok(Offered { request: wire.request, vector, horizon, items })
 }
 

@@ -134,7 +134,9 @@ mod tests {
         };
         let full = request(16);
         assert_eq!(decode(encode(&full).unwrap()), Ok(full));
-        let (what, actual, max) = ("versions of a condition", 17, 16);
+        let what = "versions of a condition";
+        let actual = 17;
+        let max = 16;
         assert_eq!(encode(&request(17)).err(), Some(EncodeError::TooLarge { what, actual, max }));
         let over = versions(17).map(|version: VersionVector| encode_vector(&version).unwrap());
         let over = Some(ConditionV1::Versions(over.collect()));

@@ -107,7 +107,8 @@ pub(super) fn decode_writes(
 ) -> Result<(Vec<ItemWrite>, WriteOptions), DecodeError> {
     at_most(WRITES, writes.len(), ITEMS_MAX)?;
     let writes = writes.into_iter().map(|(table, key, operation, condition, ttl)| {
-        let (key, condition) = (decode_key(key)?, decode_condition(condition)?);
+        let key = decode_key(key)?;
+        let condition = decode_condition(condition)?;
         let operation = decode_operation(operation)?;
         Ok::<_, DecodeError>(ItemWrite {
             table: table.into(),

@@ -63,7 +63,8 @@ impl Format for RedisState {
     }
 
     fn decode_delta(bytes: &[u8], replicas: ReplicaLookup<'_>) -> Result<RedisDelta, DecodeError> {
-        let ((key, mut rest), mut touched) = (take::<Option<_>>(WHAT, bytes)?, BTreeMap::new());
+        let (key, mut rest) = take::<Option<_>>(WHAT, bytes)?;
+        let mut touched = BTreeMap::new();
         while !rest.is_empty() {
             let (path, replaced, write): (_, Vec<_>, Option<_>);
             ((path, replaced, write), rest) = take(WHAT, rest)?;
@@ -96,7 +97,8 @@ impl Format for RedisState {
         replicas: ReplicaLookup<'_>,
         _: RowSource,
     ) -> Result<Self, DecodeError> {
-        let ((root, mut rest), mut cells) = (take(WHAT, bytes)?, Vec::new());
+        let (root, mut rest) = take(WHAT, bytes)?;
+        let mut cells = Vec::new();
         while !rest.is_empty() {
             let (path, cell): (_, Vec<_>);
             ((path, cell), rest) = take(WHAT, rest)?;
@@ -123,8 +125,8 @@ fn decode_path(
     PathV1(leaf, name): &PathV1<'_>,
     before: Option<&Path>,
 ) -> Result<(Path, (Kind, Part)), DecodeError> {
-    let (kind, part) =
-        (decode_kind(leaf / 2)?, if leaf % 2 == 0 { Part::Values } else { Part::Increments });
+    let kind = decode_kind(leaf / 2)?;
+    let part = if leaf % 2 == 0 { Part::Values } else { Part::Increments };
     let path = Path::redis(kind, name, part);
     require(WHAT, before < Some(&path) && (kind != Kind::String || name.is_empty()))?;
     Ok((path, (kind, part)))
@@ -157,8 +159,8 @@ fn decode_key((action, kind, deadline, deleted): KeyV1<'_>) -> Result<KeyWrite, 
         ActionV1::Expire(of) => Action::Expire(HybridTimestamp::from_wide_bits(of)),
         ActionV1::Update => Action::Update,
     };
-    let (kind, deleted) =
-        (kind.map(decode_kind).transpose()?, HybridTimestamp::from_wide_bits(deleted));
+    let kind = kind.map(decode_kind).transpose()?;
+    let deleted = HybridTimestamp::from_wide_bits(deleted);
     let write = KeyWrite { action, kind, deadline, deleted };
     check_key(&write)?;
     Ok(write)

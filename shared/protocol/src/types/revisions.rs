@@ -87,7 +87,8 @@ impl Format for RevisionsState {
         replicas: ReplicaLookup<'_>,
     ) -> Result<RevisionsDelta, DecodeError> {
         let RevisionsDeltaV1 { touched, root } = decode_exact(DELTA, bytes)?;
-        let (blobs, source) = (Blobs::default(), RowSource::Peer);
+        let blobs = Blobs::default();
+        let source = RowSource::Peer;
         let touched = touched.into_iter().map(|(path, replaced, write)| {
             let path = source.element(path)?;
             let content = write.map(|it| decode_write(&path, it, &blobs, source)).transpose()?;
@@ -100,7 +101,8 @@ impl Format for RevisionsState {
     }
 
     fn encode_row(&self, replicas: &mut ReplicaTable) -> Result<Vec<u8>, EncodeError> {
-        let ((live, cells), blobs) = (self.cells(), Blobs::default());
+        let (live, cells) = self.cells();
+        let blobs = Blobs::default();
         let cells = cells.into_iter().flat_map(CellMap::iter).map(|(path, cell)| {
             let cell = encode_live(cell, replicas, |write, _| encode_write(write, &blobs))?;
             Ok((path.text().as_str(), cell))

@@ -238,7 +238,8 @@ fn a_catalog_of_version_4_may_record_protocol_5() {
 
 #[test]
 fn probes() {
-    let (probe, reply) = (strategies::probe(), strategies::probe_reply());
+    let probe = strategies::probe();
+    let reply = strategies::probe_reply();
     assert_eq!(Probe::decode(&golden("probe", &probe.encode().unwrap())), Ok(probe));
     assert_eq!(ProbeReply::decode(&golden("probe-reply", &reply.encode().unwrap())), Ok(reply));
 }
@@ -332,7 +333,8 @@ fn cursors() {
     let cursor = decode_cursor(core::str::from_utf8(&text).unwrap()).unwrap();
     assert_eq!(encode_cursor(&cursor).unwrap().as_bytes(), text);
     assert_eq!(cursor.position_in(&ScanOrder::by_key(table)), Some(last.as_str().as_bytes()));
-    let (index, direction) = (Some(IndexId([7; 16])), Direction::Descending);
+    let index = Some(IndexId([7; 16]));
+    let direction = Direction::Descending;
     let cursor = ScanCursor::after(&ScanOrder { table, index, direction }, b"\x04\0a");
     let bytes = golden("cursor-of-index", encode_cursor(&cursor).unwrap().as_bytes());
     assert_eq!(decode_cursor(core::str::from_utf8(&bytes).unwrap()).as_ref(), Ok(&cursor));

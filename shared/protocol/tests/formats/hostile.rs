@@ -215,7 +215,9 @@ proptest! {
 #[test]
 fn a_frame_beyond_the_bound_is_refused_by_its_header_alone() {
     let header = [0, 0, 0, 1, 9, 9, 9, 9];
-    let (what, actual, max) = ("bytes of a frame", 1 << 24, (1 << 24) - 1);
+    let what = "bytes of a frame";
+    let actual = 1 << 24;
+    let max = (1 << 24) - 1;
     assert_eq!(FrameHeader::decode(header, max), Err(DecodeError::TooLarge { what, actual, max }));
     assert!(FrameHeader::decode(header, actual).is_ok());
 }
@@ -280,7 +282,9 @@ fn a_claimed_length_of_2_to_the_60_costs_nothing() {
 
 #[test]
 fn an_oversized_batch_is_refused_before_decompression() {
-    let (what, actual, max) = ("bytes of an uncompressed batch", 4_294_967_295, 1_000);
+    let what = "bytes of an uncompressed batch";
+    let actual = 4_294_967_295;
+    let max = 1_000;
     let refused = Err(DecodeError::TooLarge { what, actual, max });
     assert_eq!(batch(u32::MAX, b"not even compressed".to_vec()).unpack(max), refused);
     assert_eq!(batch(1_000, b"not even compressed".to_vec()).unpack(max), Err(BAD_BATCH));

@@ -253,13 +253,16 @@ fn items_of_a_comparison() {
     };
     let offered = |n| {
         let items = keys(n).map(|key| (key, ItemCopy::Absent)).collect();
-        let (vector, table) = (VersionVector::new(), TableId(Dot::new(replica(1), 1)));
-        let (horizon, authority) = (VersionVector::new(), Vec::new());
+        let vector = VersionVector::new();
+        let table = TableId(Dot::new(replica(1), 1));
+        let horizon = VersionVector::new();
+        let authority = Vec::new();
         let offer = Offer { request: 1, vector, horizon, table, authority, items };
         encode_frame(&Frame::Offer(offer)).map(drop)
     };
     let answered = |n| {
-        let (vector, items) = (VersionVector::new(), vec![ItemCopy::Absent; n]);
+        let vector = VersionVector::new();
+        let items = vec![ItemCopy::Absent; n];
         let horizon = VersionVector::new();
         encode_frame(&Frame::Offered(Offered { request: 1, vector, horizon, items })).map(drop)
     };
@@ -318,7 +321,8 @@ fn a_row_lists_its_own_replicas_if_the_shared_table_is_full() {
 fn joined_items_of_a_journal_frame() {
     let mut frame = JournalFrameBuilder::default();
     frame.add_joined(&[1]).unwrap();
-    let (before, max) = (frame.bytes(), JOINED_BYTES_MAX);
+    let before = frame.bytes();
+    let max = JOINED_BYTES_MAX;
     // Untouched zeros take no memory.
     let refused = frame.add_joined(&vec![0; max + 1 - before]);
     let what = "bytes of joined items";

@@ -203,7 +203,8 @@ fn a_definition_needs_its_own_dot_and_known_names() {
     assert_eq!(mismatched, malformed("definition"));
 
     let define = |seq, data_type, resolver, altered| {
-        let (strategy, consistency) = (Strategy::MultiLeader, Consistency::Eventual);
+        let strategy = Strategy::MultiLeader;
+        let consistency = Consistency::Eventual;
         let shape =
             TableShape { data_type, resolver, strategy, consistency, schema: Arc::default() };
         let id = TableId(Dot::new(replica(0), seq));
@@ -289,7 +290,8 @@ fn delta_decisions_must_be_sorted_and_fit_the_data_type() {
     assert_eq!(decoded(1, DELETION, (Some("1"), &[one])), malformed(what));
     assert_eq!(decoded(1, DELETION, (None, &[((1, 1), 4)])), malformed("outcome of a conflict"));
     assert_eq!(decoded(1, DELETION, (None, &[((3, 1), 0)])), malformed("replica index"));
-    let (counter, set) = (bytes(&(0_u32, 1_u128, 0_u128)), [0, 0]);
+    let counter = bytes(&(0_u32, 1_u128, 0_u128));
+    let set = [0, 0];
     assert_eq!(decoded(2, &counter, (None, &[one])), malformed(what));
     assert_eq!(decoded(3, &set, (Some("1"), &[one])), Ok(()));
     assert_eq!(decoded(3, &set, (None, &[one])), malformed(what));

@@ -118,8 +118,8 @@ fn leaders(data_type: DataType, resolver: ResolverKind, schema: Schema) -> ([Lea
         let applier = Applier::resume(VersionVector::new(), HybridTimestamp::ZERO, catalog);
         Leader::resume(ReplicaId::new(RegionId::new(name).unwrap(), Incarnation(1)), applier)
     });
-    let (strategy, consistency) =
-        (tombolo_replication::Strategy::MultiLeader, Consistency::Eventual);
+    let strategy = tombolo_replication::Strategy::MultiLeader;
+    let consistency = Consistency::Eventual;
     let shape = TableShape { data_type, resolver, strategy, consistency, schema: Arc::new(schema) };
     let defined = a.define(1, &TableName::new("t").unwrap(), &shape).unwrap().unwrap();
     b.apply(&shipped(&defined), |_| Ok::<_, Infallible>(None)).unwrap();
@@ -148,7 +148,8 @@ struct Site {
 impl Site {
     fn write(&mut self, clock_ms: u64, item: ItemCommand) {
         let command = with_key(clock_ms, WriteCommand { clock_ms, ..item.into() });
-        let (mut states, mut decided) = ([Some(Arc::clone(&self.state))], Vec::new());
+        let mut states = [Some(Arc::clone(&self.state))];
+        let mut decided = Vec::new();
         self.leader.delete_expired(clock_ms, &command, &mut states, &mut decided).unwrap();
         decided.extend(self.leader.decide(clock_ms, command, &[states[0].as_deref()]).ok());
         for decided in decided {
@@ -160,7 +161,8 @@ impl Site {
     fn settlement(&self, at: usize, action: SettleAction) -> Option<Operation> {
         let conflicts = ResolverKind::Merge.resolver().all_conflicts(&self.state);
         let found = conflicts.get(at.checked_rem(conflicts.len())?)?;
-        let (element, dot) = (found.element.cloned(), found.lost.written.dot);
+        let element = found.element.cloned();
+        let dot = found.lost.written.dot;
         Some(Operation::Settle(Settlement { element, dot, action }))
     }
 }

@@ -116,9 +116,11 @@ mod tests {
     }
 
     fn token(id: u64, expires_at_ms: Option<u64>) -> Token {
-        let (name, limits) = (id.to_string(), RequestLimits::default());
+        let name = id.to_string();
+        let limits = RequestLimits::default();
         let principal = Arc::new(Principal { id: name.clone(), name, grant: Grant::ALL, limits });
-        let (hash, region) = (secret(id).hash().into(), RegionId::new("a").unwrap());
+        let hash = secret(id).hash().into();
+        let region = RegionId::new("a").unwrap();
         let issued = Some(Issued { hash, at_ms: 0, region, principal });
         Token { id: TokenId(id), expires_at_ms, issued }
     }
@@ -154,7 +156,9 @@ mod tests {
     fn pages_bring_every_change_once() {
         let tokens: Vec<_> = (0..600).rev().map(|id| token(id, None)).collect();
         let source = TokenSet::default().joined(&tokens, 0).unwrap();
-        let (mut copied, mut revision, mut pages) = (Vec::new(), 0, Vec::new());
+        let mut copied = Vec::new();
+        let mut revision = 0;
+        let mut pages = Vec::new();
         for _ in 0..4 {
             let page = source.page(revision);
             pages.push((page.tokens.len(), page.is_last));
@@ -169,7 +173,8 @@ mod tests {
 
     #[test]
     fn a_token_is_forgotten_a_week_after_its_end_and_does_not_return() {
-        let (old, kept) = (set(&[token(1, Some(10))]), TokenSet::EXPIRED_KEPT_MS);
+        let old = set(&[token(1, Some(10))]);
+        let kept = TokenSet::EXPIRED_KEPT_MS;
         let ids = |now_ms| {
             let set = old.joined(&[token(2, None)], now_ms).unwrap();
             assert!(set.joined(&[token(1, Some(10))], now_ms).is_none());

@@ -124,7 +124,8 @@ fn a_peer_without_a_report_may_be_ahead() {
 
 #[test]
 fn a_lost_peer_is_not_awaited_unless_it_returns() {
-    let (a, nobody) = (RegionId::new("a").unwrap(), BTreeSet::new());
+    let a = RegionId::new("a").unwrap();
+    let nobody = BTreeSet::new();
     let mut known = PeerProgress::default();
     known.record_connection(replica("c"), &upto(3));
     known.declare_lost();

@@ -124,8 +124,8 @@ mod tests {
 
     #[test]
     fn it_keeps_the_fault_of_the_link_until_the_link_returns() {
-        let (mut breaker, silence) =
-            (RequestBreaker::default(), BreakerFault::new(Cause::Silence, ""));
+        let mut breaker = RequestBreaker::default();
+        let silence = BreakerFault::new(Cause::Silence, "");
         breaker.link_down(silence.clone());
         breaker.trip(0, BreakerFault::new(Cause::Slowness, ""));
         breaker.check_sent(10_000);

@@ -65,8 +65,11 @@ fn giving_ends_from_any_division_even_if_regions_give_at_once() {
 
 #[test]
 fn only_the_answers_of_all_prove_that_the_cluster_has_too_little() {
-    let (stock, b, c) = (shares([1, 2, 7]), region("b"), region("c"));
-    let (whole, cut) = (holders("a", &[]), holders("a", &["c"]));
+    let stock = shares([1, 2, 7]);
+    let b = region("b");
+    let c = region("c");
+    let whole = holders("a", &[]);
+    let cut = holders("a", &["c"]);
     assert_eq!(whole.shortage(&stock, 10, &[b, c]), None);
     assert_eq!(whole.shortage(&stock, 11, &[b]), None);
     assert_eq!(whole.shortage(&stock, 11, &[b, c]), Some(Shortage::BelowFloor));
@@ -78,7 +81,8 @@ fn only_the_answers_of_all_prove_that_the_cluster_has_too_little() {
 
 #[test]
 fn each_ended_replica_has_one_heir() {
-    let (earlier, removed) = (replica_id("b", 7), replica("z"));
+    let earlier = replica_id("b", 7);
+    let removed = replica("z");
     let stock = stock_of(&[(replica("b"), 1, 0), (earlier, 2, 0), (removed, -3, 0)]);
     let members = founding(&["a", "b", "c"]);
     let heirs = ["a", "b", "c"].map(|name| inheritable(&stock, replica(name), &members));
@@ -87,7 +91,8 @@ fn each_ended_replica_has_one_heir() {
 
 #[test]
 fn a_lender_gives_at_least_half_and_yields_to_a_smaller_name() {
-    let (stock, [a, b, c]) = (shares([50, 50, 0]), ["a", "b", "c"].map(replica));
+    let stock = shares([50, 50, 0]);
+    let [a, b, c] = ["a", "b", "c"].map(replica);
     assert_eq!([0, 1, 30, 70].map(|amount| loan(&stock, (a, 0), (c, amount))), [0, 25, 30, 50]);
     assert_eq!(loan(&stock, (a, 60), (b, 10)), 0);
     assert_eq!(loan(&stock, (b, 60), (a, 10)), 25);

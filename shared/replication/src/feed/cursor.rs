@@ -50,7 +50,8 @@ impl<'a> FeedCursor<'a> {
     /// Passes the journal's next change outside the position. Returns false, and does nothing, if it does not
     /// fit. `dropped` is the name of the table that it drops.
     pub fn pass(&mut self, change: &Change, dropped: Option<TableName>) -> Result<bool, Gap> {
-        let (position, dot) = (&self.batch.next, change.dot);
+        let position = &self.batch.next;
+        let dot = change.dot;
         if dot.seq != position.get(&dot.replica) + 1 || !position.descends(&change.deps) {
             return Err(Gap);
         }

@@ -208,8 +208,8 @@ impl Renaming for ItemRenaming<'_> {
         replica: ReplicaId,
         found: Option<Reset>,
     ) -> Option<Reset> {
-        let (mut shares, leaf) =
-            (self.reauthorer.shares.borrow_mut(), (replica, self.item.clone(), path.clone()));
+        let mut shares = self.reauthorer.shares.borrow_mut();
+        let leaf = (replica, self.item.clone(), path.clone());
         match found {
             Some(found) => Some(*shares.entry(leaf).or_insert(found)),
             None => shares.get(&leaf).copied(),

@@ -73,7 +73,8 @@ fn adjusted(up: u128) -> DeltaBody {
 fn binary_search_finds_the_last_common_change() {
     let hash = |nth: u64, branch: u8| Some(RunningHash([u8::try_from(nth).unwrap() ^ branch; 16]));
     for common in 0..20 {
-        let (mut search, mut probes) = (CommonPoint::before(20), 0);
+        let mut search = CommonPoint::before(20);
+        let mut probes = 0;
         let found = loop {
             match search.step() {
                 SearchStep::Probe(seq) => {
@@ -178,13 +179,15 @@ fn leftovers_are_reported_and_keep_their_sequence() {
 #[test]
 fn the_other_items_of_a_change_with_a_leftover_are_kept() {
     let entry = |key, body| {
-        let (key, delta) = (Key::new(key).unwrap(), Delta::new(vec![], body));
+        let key = Key::new(key).unwrap();
+        let delta = Delta::new(vec![], body);
         ItemDelta { table: table(), key, delta }
     };
     let both = Body::Items(vec![entry("k", adjusted(5)), entry("other", register(1))]);
     let reauthored = reauthorer(2, false).reauthor(&change(3, &[], both)).unwrap();
     assert_eq!(reauthored.change.body, Body::Items(vec![entry("other", register(1))]));
-    let (dot, total) = (Dot::new(from(), 3), Tally { up: 5, ..Tally::default() });
+    let dot = Dot::new(from(), 3);
+    let total = Tally { up: 5, ..Tally::default() };
     assert_eq!(reauthored.left_over, [LeftOver::Total { dot, item: item(), total }]);
 }
 
@@ -235,7 +238,8 @@ fn region(replica: ReplicaId, data_type: DataType) -> Leader {
     let nothing = Applier::resume(VersionVector::new(), HybridTimestamp::ZERO, Catalog::default());
     let mut sequencer = Leader::resume(replica_id("a", 1), nothing.clone());
     let resolver = ResolverKind::for_type(data_type)[0];
-    let (strategy, consistency) = (Strategy::MultiLeader, Consistency::Eventual);
+    let strategy = Strategy::MultiLeader;
+    let consistency = Consistency::Eventual;
     let shape = TableShape { data_type, resolver, strategy, consistency, schema: Arc::default() };
     let defined = sequencer.define(1, &TableName::new("t").unwrap(), &shape).unwrap().unwrap();
     let mut leader = Leader::resume(replica, nothing);
@@ -260,7 +264,8 @@ fn forked(
     branches: [&[Operation]; 2],
 ) -> [Vec<Change>; 2] {
     branches.map(|branch| {
-        let (mut leader, mut state) = (region(from(), data_type), None);
+        let mut leader = region(from(), data_type);
+        let mut state = None;
         let all = common.iter().chain(branch).zip(1_000..);
         let changes = all.map(|(operation, now_ms)| {
             let command = ItemCommand::new(item(), operation.clone());
@@ -278,11 +283,13 @@ fn merged(data_type: DataType, common: u64, [theirs, ours]: &[Vec<Change>; 2]) -
     let reauthored: Vec<_> = ours.iter().filter_map(|change| rewriter.reauthor(change)).collect();
     assert!(reauthored.iter().all(|reauthored| reauthored.left_over.is_empty()));
     let reauthored = || reauthored.iter().map(|reauthored| &reauthored.change);
-    let (mut leader, mut state) = (region(replica_id("c", 1), data_type), None);
+    let mut leader = region(replica_id("c", 1), data_type);
+    let mut state = None;
     theirs.iter().chain(reauthored()).for_each(|change| apply(&mut leader, &mut state, change));
     // The order of arrival does not matter.
     let (common, theirs) = theirs.split_at(usize::try_from(common).unwrap());
-    let (mut leader, mut other) = (region(replica_id("d", 1), data_type), None);
+    let mut leader = region(replica_id("d", 1), data_type);
+    let mut other = None;
     let order = common.iter().chain(reauthored()).chain(theirs);
     order.for_each(|change| apply(&mut leader, &mut other, change));
     assert_eq!(state, other);

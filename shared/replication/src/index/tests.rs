@@ -41,7 +41,8 @@ fn position(
     bounds: [Option<&str>; 2],
     direction: Direction,
 ) -> Option<Box<[u8]>> {
-    let (equal, [from, to]) = (equal.iter().copied().map(json), bounds.map(|it| it.map(json)));
+    let equal = equal.iter().copied().map(json);
+    let [from, to] = bounds.map(|it| it.map(json));
     let search = IndexSearch::new(
         index(),
         &equal.collect::<Vec<_>>(),

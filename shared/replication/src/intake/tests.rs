@@ -205,7 +205,8 @@ fn past_the_bound_the_furthest_is_dropped_and_asked_for_again() {
 
 #[test]
 fn dependants_are_dropped_before_their_dependencies() {
-    let (first, next) = (change("d", 1, &[]), change("b", 1, &[("d", 1)]));
+    let first = change("d", 1, &[]);
+    let next = change("b", 1, &[("d", 1)]);
     let limits = Limits { held_back_bytes_max: weight(&next), ..LIMITS };
     let streams = [(replica("a"), at("a", 4))].into_iter().collect();
     let mut c = Intake::new(replica("c"), &streams, limits);

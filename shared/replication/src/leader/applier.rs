@@ -215,7 +215,8 @@ impl Applier {
             None => ItemState::new(shape.data_type),
         };
         let widened = delta.superseding_collected(&next, &horizon);
-        let (resolver, delta) = (shape.resolver.resolver(), widened.as_ref().unwrap_or(delta));
+        let resolver = shape.resolver.resolver();
+        let delta = widened.as_ref().unwrap_or(delta);
         if tentative::join(resolver, &mut next, (written, delta), tentative, horizon) {
             applied.states.push((item, next));
         }

@@ -137,7 +137,9 @@ impl Leader {
         let mut entries =
             PerItem::with_capacity(if batch.decided == 0 { batch.items.len() } else { 0 });
         let mut is_written = vec![false; batch.items.len()];
-        let (mut bytes, mut epoch, bytes_max) = (0, None, self.change_bytes_max());
+        let mut bytes = 0;
+        let mut epoch = None;
+        let bytes_max = self.change_bytes_max();
         for at in batch.decided..batch.items.len() {
             if is_written[batch.firsts[at]] {
                 break;
@@ -182,7 +184,8 @@ impl Leader {
             return self.entry(item, batch.state(at), &batch.command);
         }
         let alone = WriteCommand { items: [item.clone()].into(), ..batch.command.clone() };
-        let (mut state, before) = ([batch.states[batch.firsts[at]].clone()], deletions.len());
+        let mut state = [batch.states[batch.firsts[at]].clone()];
+        let before = deletions.len();
         self.delete_expired(now_ms, &alone, &mut state, deletions)?;
         deletions[before..].iter().for_each(|deletion| batch.learn(at, deletion));
         self.entry(item, state[0].as_deref(), &batch.command)

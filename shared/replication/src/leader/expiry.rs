@@ -65,7 +65,8 @@ impl Leader {
         }
         let catalog = self.catalog();
         let Some(table) = catalog.by_id(&command.item.table) else { return false };
-        let (resolver, now_ms) = (table.shape.resolver.resolver(), catalog.expiry_ms(clock_ms));
+        let resolver = table.shape.resolver.resolver();
+        let now_ms = catalog.expiry_ms(clock_ms);
         !catalog.horizon_in(&table.id).has_expired(state)
             && is_obstacle(resolver, state, &command.operation, now_ms)
     }

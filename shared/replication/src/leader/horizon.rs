@@ -21,7 +21,8 @@ impl Leader {
         if !self.is_member() {
             return Err(WriteRefusal::NotAMember);
         }
-        let (before, mut times) = (self.catalog().collected(), self.catalog().expiry_times());
+        let before = self.catalog().collected();
+        let mut times = self.catalog().expiry_times();
         times.expired_ms = before.map_or(0, |before| before.expired_ms_within(&horizon));
         if times.expired_ms == times.announced_ms {
             let due_ms = due_ms.filter(|_| self.catalog().gate().allows(Ttl::PROTOCOL_MIN));

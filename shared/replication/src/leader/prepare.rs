@@ -73,7 +73,8 @@ impl Leader {
         {
             self.expired_deletion(resolver, &state, now_ms)?
         } else {
-            let (version, fields) = (version.as_ref(), Some(&shape.schema.fields));
+            let version = version.as_ref();
+            let fields = Some(&shape.schema.fields);
             let terms = Terms { version, fields, is_claim: command.claim > 0 };
             resolver.operate_on(&state, self.replica, operation, terms, &limits)?
         };

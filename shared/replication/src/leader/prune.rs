@@ -67,14 +67,17 @@ pub(super) fn prune_conflicts(
     if !state.is_contested() || state.revisions().is_some() {
         return;
     }
-    let (marks, restorations) = (state.decisions(), state.restorations());
+    let marks = state.decisions();
+    let restorations = state.restorations();
     let mut records = resolver.all_conflicts(state);
     records.sort_by_key(|lost| {
         Reverse((lost.outcome == Outcome::Open, lost.lost.written, lost.element))
     });
     // A write to the item itself survives any concurrent undo.
     let writes_item = delta.writes_root();
-    let (mut kept, mut bytes, mut last_kept) = (0, 0, None);
+    let mut kept = 0;
+    let mut bytes = 0;
+    let mut last_kept = None;
     let (_, pruned): (Vec<_>, Vec<_>) = records.into_iter().partition(|lost| {
         let is_recent = !expired.contains(&lost.lost.written.dot);
         let fits = |bytes: usize| kept == 0 || bytes <= limits.conflict_bytes_max;
@@ -180,7 +183,8 @@ fn prune_covered(
     // A covering write is newer than the write that it covers, so it is pruned first.
     covered.sort_by_key(|mark| Reverse(mark.settled.by));
     for mark in covered {
-        let (element, by) = (mark.element, mark.settled.by);
+        let element = mark.element;
+        let by = mark.settled.by;
         let survives = state.outcome(element, &by.dot).is_some()
             && delta.superseded(element).binary_search(&by.dot).is_err();
         let is_uncovered = delta.decisions.as_ref().is_some_and(|settling| {

@@ -79,7 +79,8 @@ impl Leader {
 impl DecidedItem {
     /// Records the response, with values of at most `room` bytes.
     fn recorded(&self, returns: Returns, room: usize) -> RecordedResponse {
-        let (existed, context) = (self.existed, self.state.context().clone());
+        let existed = self.existed;
+        let context = self.state.context().clone();
         if let Effect::Refused(failure) = &self.effect {
             let body = RecordedBody::Refused(failure.clone());
             return RecordedResponse { existed, context, expires_at_ms: None, body };
@@ -87,7 +88,8 @@ impl DecidedItem {
         let conflicts = self.resolver.resolver().conflict_count(&self.state) as u64;
         let body = match (&self.settled, self.returned()) {
             (Some(record), _) => {
-                let (item, record) = (self.item.clone(), (**record).clone());
+                let item = self.item.clone();
+                let record = (**record).clone();
                 RecordedBody::Settled(Box::new(RecordedConflict { item, record }))
             }
             (None, VisibleItem::Siblings(siblings)) => {

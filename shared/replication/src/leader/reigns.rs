@@ -34,7 +34,8 @@ impl Leader {
         now_ms: u64,
         steps: Vec<ReignStep>,
     ) -> Result<Option<Change>, WriteRefusal> {
-        let (mut tables, mut groups) = (Vec::new(), BTreeSet::new());
+        let mut tables = Vec::new();
+        let mut groups = BTreeSet::new();
         for ReignStep { table, version, change } in steps {
             let Some(present) = self.catalog().by_id(&table) else { continue };
             if version.is_none_or(|version| version == present.last_changed_by())
@@ -88,8 +89,8 @@ mod tests {
         leader.alter(1, "altered", Consistency::Session).unwrap();
         leader.drop_table(1, "dropped").unwrap();
         let draft = |leader: &mut Leader, steps: &[ReignStep]| {
-            let (command, members) =
-                (CatalogCommand::Reigns(steps.to_vec()), Membership::founding([]));
+            let command = CatalogCommand::Reigns(steps.to_vec());
+            let members = Membership::founding([]);
             leader.draft(1, replica("b"), &VersionVector::new(), &members, command).map(drop)
         };
         // The gate lets one step pass, but not yet a change of several.

@@ -132,7 +132,8 @@ impl Leader {
         }
         // The committed states are joined, and the tentative writes of both are applied again.
         let resolver = definition.shape.resolver.resolver();
-        let (fates, horizon) = (self.catalog().fates(definition), self.catalog().horizon());
+        let fates = self.catalog().fates(definition);
+        let horizon = self.catalog().horizon();
         let (theirs, _) = tentative::resolve(resolver, theirs, fates, horizon);
         self.check_seen(&theirs, authority, scope)?;
         let absent = ItemState::new(definition.shape.data_type);

@@ -57,7 +57,8 @@ fn define(leader: &mut Leader, name: &str, data_type: DataType) -> Change {
 }
 
 fn definition(seq: u64, name: &str) -> TableDefinition {
-    let (id, name) = (TableId(Dot::new(replica("a"), seq)), TableName::new(name).unwrap());
+    let id = TableId(Dot::new(replica("a"), seq));
+    let name = TableName::new(name).unwrap();
     TableDefinition::new(id, name, shape(DataType::Flag))
 }
 

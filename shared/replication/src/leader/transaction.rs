@@ -40,7 +40,8 @@ impl WriteCommand {
 
 /// Checks that one change can write both tables: it has one epoch, and waits for one set of regions.
 fn check_shared(first: &TableDefinition, other: &TableDefinition) -> Result<(), WriteRefusal> {
-    let (ours, theirs) = (first.shape.strategy, other.shape.strategy);
+    let ours = first.shape.strategy;
+    let theirs = other.shape.strategy;
     let cause = if first.shares_reign_with(other) {
         return Ok(());
     } else if ours.home().is_some() && theirs.home().is_some() {
@@ -97,7 +98,9 @@ impl Leader {
         state.collect_tombstones(catalog.horizon_in(&item.table));
         let resolver = shape.resolver;
         let existed = resolver.resolver().exists_at(&state, catalog.expiry_ms(clock_ms));
-        let (state, returns_value, settled) = (Arc::new(state), false, None);
+        let state = Arc::new(state);
+        let returns_value = false;
+        let settled = None;
         Ok(DecidedItem { item, effect, state, resolver, existed, returns_value, settled })
     }
 }

@@ -87,7 +87,8 @@ impl Leader {
         if command.members_epoch.is_some_and(|epoch| epoch != members_epoch) {
             return Err(WriteRefusal::MembersChanged);
         }
-        let (items, mut entries) = (core::mem::take(&mut command.items), PerItem::new());
+        let items = core::mem::take(&mut command.items);
+        let mut entries = PerItem::new();
         let count = items.len();
         for (index, (item, state)) in zip(items, states).enumerate() {
             let entry = self.entry(item, *state, &command);

@@ -68,7 +68,8 @@ fn the_first_remaining_member_is_the_sequencer() {
 fn the_earliest_of_too_many_removed_regions_is_forgotten() {
     let mut list = founding(&["a"]);
     for n in 0..=Membership::REMOVED_MAX {
-        let (name, seq) = (format!("r{n}"), n as u64);
+        let name = format!("r{n}");
+        let seq = n as u64;
         list = list.after(add(&name), dot("a", 2 * seq + 1));
         list = list.after(remove(&name), dot("a", 2 * seq + 2));
     }

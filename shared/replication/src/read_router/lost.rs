@@ -88,7 +88,8 @@ mod tests {
 
     fn peer(name: &str, incarnation: u64, has: &[(ReplicaId, u64)]) -> ReadCandidate {
         let replica = replica_id(name, incarnation);
-        let (region, vector) = (replica.region, vector(has));
+        let region = replica.region;
+        let vector = vector(has);
         ReadCandidate { region, replica: Some(replica), vector, is_usable: true, rtt_us: None }
     }
 
@@ -104,7 +105,8 @@ mod tests {
     #[test]
     fn lost_changes_of_an_earlier_incarnation_are_waived() {
         let (lost, current) = (replica_id("a", 1), replica_id("a", 2));
-        let (visible, members) = (vector(&[(lost, 3), (current, 1)]), members());
+        let visible = vector(&[(lost, 3), (current, 1)]);
+        let members = members();
         let peers = vec![peer("b", 1, &[(lost, 5)]), peer("c", 1, &[(lost, 4)])];
         let context = RoutingContext {
             own: current,
@@ -129,7 +131,8 @@ mod tests {
     #[test]
     fn a_peer_waives_lost_changes_after_meeting_the_new_incarnation() {
         let lost = replica_id("a", 1);
-        let (visible, members) = (vector(&[]), members());
+        let visible = vector(&[]);
+        let members = members();
         let waives = |a: ReadCandidate| {
             let peers = vec![a, peer("c", 1, &[])];
             let context = RoutingContext {
@@ -147,7 +150,8 @@ mod tests {
 
     #[test]
     fn nothing_is_waived_while_a_member_is_unreachable_or_unknown() {
-        let (visible, members) = (vector(&[]), members());
+        let visible = vector(&[]);
+        let members = members();
         let waives = |required: ReplicaId, peers: Vec<ReadCandidate>| {
             let context = RoutingContext {
                 own: replica_id("a", 2),
@@ -168,7 +172,8 @@ mod tests {
 
     #[test]
     fn stranded_changes_are_waived_once_all_apply_the_removal() {
-        let (gone, by) = (replica_id("c", 1), Dot::new(replica_id("a", 1), 8));
+        let gone = replica_id("c", 1);
+        let by = Dot::new(replica_id("a", 1), 8);
         let members =
             members().after(MemberCommand::Remove { region: gone.region, is_lost: false }, by);
         let visible = vector(&[(by.replica, 8), (gone, 2)]);

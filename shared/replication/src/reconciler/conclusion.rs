@@ -38,7 +38,8 @@ impl ComparisonContext {
         (vector, exceptions): (&Arc<VersionVector>, &Arc<Exceptions>),
         (peer_visible, peer_quarantined): (VersionVector, Vec<Dot>),
     ) -> Self {
-        let (vector, exceptions) = (Arc::clone(vector), Arc::clone(exceptions));
+        let vector = Arc::clone(vector);
+        let exceptions = Arc::clone(exceptions);
         Self { vector, exceptions, peer_quarantined, peer_visible }
     }
 

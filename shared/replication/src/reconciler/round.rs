@@ -111,7 +111,8 @@ impl RepairRound {
             })
         };
         let horizon = common_horizon(&offer.horizon, &horizon);
-        let (mut joined, mut joins) = (0, Vec::new());
+        let mut joined = 0;
+        let mut joins = Vec::new();
         for ((key, ours), theirs) in offer.items.into_iter().zip(items) {
             match verdict((&ours, &offer.vector), (&theirs, &vector), &horizon) {
                 ItemVerdict::Same => {}

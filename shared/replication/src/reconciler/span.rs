@@ -69,7 +69,8 @@ impl Digest {
 /// Returns the keys that differ between two sorted lists, and the number of distinct keys.
 pub(super) fn differing(ours: &[ItemDigest], theirs: &[ItemDigest]) -> (Vec<Key>, u64) {
     let (mut ours, mut theirs) = (ours.iter().peekable(), theirs.iter().peekable());
-    let (mut keys, mut all) = (Vec::new(), 0);
+    let mut keys = Vec::new();
+    let mut all = 0;
     loop {
         let order = match (ours.peek(), theirs.peek()) {
             (None, None) => return (keys, all),

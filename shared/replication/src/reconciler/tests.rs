@@ -154,7 +154,9 @@ fn differing_items_are_joined_on_both_sides() {
     let outputs = reconciler.handle(compared(1, &visible, theirs)).unwrap();
     assert_eq!(outputs, [load(&["here", "older", "there"], &visible)]);
 
-    let (one, older, newer) = (written("a", [2]), written("b", [4]), written("b", [4, 5]));
+    let one = written("a", [2]);
+    let older = written("b", [4]);
+    let newer = written("b", [4, 5]);
     let outputs = reconciler.handle(loaded(&visible, &[&one, &older, &ItemCopy::Absent])).unwrap();
     let items = [("here", &one), ("older", &older), ("there", &ItemCopy::Absent)];
     assert_eq!(outputs, [offer(2, &visible, &items)]);
@@ -180,7 +182,9 @@ fn differing_items_are_joined_on_both_sides() {
 fn in_flight_items_are_rechecked_and_do_not_differ() {
     let (behind, ahead) = (vector(&[("a", 4)]), vector(&[("a", 5)]));
     let mut reconciler = after_mismatch(&[("k", 1)], &[("k", 2)], &ahead);
-    let (old, new, newest) = (written("a", [4]), written("a", [4, 5]), written("a", [4, 5, 6]));
+    let old = written("a", [4]);
+    let new = written("a", [4, 5]);
+    let newest = written("a", [4, 5, 6]);
     // The peer is one change behind in every round.
     reconciler.handle(loaded(&ahead, &[&new])).unwrap();
     let outputs = reconciler.handle(offered(2, &behind, &[&old])).unwrap();
@@ -197,7 +201,8 @@ fn in_flight_items_are_rechecked_and_do_not_differ() {
 fn an_item_that_converges_before_its_recheck_is_equal() {
     let visible = vector(&[("a", 5)]);
     let mut reconciler = after_mismatch(&[("k", 1)], &[("k", 2)], &visible);
-    let (old, new) = (written("a", [4]), written("a", [4, 5]));
+    let old = written("a", [4]);
+    let new = written("a", [4, 5]);
     reconciler.handle(loaded(&visible, &[&new])).unwrap();
     reconciler.handle(offered(2, &vector(&[("a", 4)]), &[&old])).unwrap();
     reconciler.handle(loaded(&visible, &[&new])).unwrap();
@@ -226,7 +231,9 @@ fn in_flight_changes_do_not_hide_a_lost_write() {
 #[test]
 fn differences_are_in_flight_while_one_side_is_behind_the_horizon() {
     let (horizon, behind) = (vector(&[("a", 5)]), vector(&[("a", 3)]));
-    let (old, new, visible) = (written("a", [3]), written("a", [6]), vector(&[("a", 6)]));
+    let old = written("a", [3]);
+    let new = written("a", [6]);
+    let visible = vector(&[("a", 6)]);
     let asked = verdict((&old, &behind), (&new, &visible), &horizon);
     assert_eq!(
         (asked, verdict((&new, &visible), (&old, &behind), &horizon)),
@@ -272,7 +279,9 @@ fn an_oversized_item_is_reported_as_unrepaired() {
 #[test]
 fn an_item_with_a_quarantined_change_is_reported_as_unrepaired() {
     let visible = vector(&[("a", 3)]);
-    let (seen, earlier, later) = (written("a", [2]), written("a", [1]), written("a", [2, 3]));
+    let seen = written("a", [2]);
+    let earlier = written("a", [1]);
+    let later = written("a", [2, 3]);
     let mut reconciler = after_mismatch(&[("k", 1), ("l", 1), ("m", 1)], &[("m", 2)], &visible)
         .with_peer_only_quarantined(vec![Dot::new(replica("a"), 2)]);
     reconciler.handle(loaded(&visible, &[&seen, &earlier, &later])).unwrap();
@@ -339,7 +348,8 @@ fn reading_goes_on_after_a_full_window_of_spans_without_differing_items() {
 
 #[test]
 fn a_table_that_the_peer_lacks_is_waited_for_before_it_is_missing() {
-    let (before, after) = (vector(&[]), vector(&[("a", 1)]));
+    let before = vector(&[]);
+    let after = vector(&[("a", 1)]);
     let start = || {
         let mut reconciler = Reconciler::new(LIMITS, [table(1)], vec![region("a")]);
         reconciler.begin();
@@ -404,7 +414,8 @@ fn unexpected_responses_are_refused() {
 #[test]
 fn the_responder_joins_only_differing_items() {
     let visible = vector(&[("a", 5)]);
-    let (old, new) = (written("a", [4]), written("a", [4, 5]));
+    let old = written("a", [4]);
+    let new = written("a", [4, 5]);
     let nothing = ItemCopy::Absent;
     let Output::Offer(asked) =
         offer(1, &visible, &[("a", &new), ("b", &new), ("c", &new), ("d", &nothing)])

@@ -104,7 +104,8 @@ impl Catalog {
     pub(crate) fn adopt_reign(&self, table: &mut TableDefinition) -> Result<(), WriteRefusal> {
         let others = self.others_of(table);
         let Some(first) = others.first() else { return Ok(()) };
-        let (requested, shared) = (table.shape.strategy, first.shape.strategy);
+        let requested = table.shape.strategy;
+        let shared = first.shape.strategy;
         if others.iter().any(|it| it.original().strategy.home() == requested.home()) {
             table.shape.strategy = with_home(requested, shared.home());
         }
@@ -195,7 +196,8 @@ fn check_strategy(table: &TableDefinition, member: &TableDefinition) -> Result<(
     let Some((ours, theirs)) = ours.zip(theirs).filter(|(ours, theirs)| ours != theirs) else {
         return Ok(());
     };
-    let (acks, delay) = (theirs.acks.policy(), theirs.failover_after_ms);
+    let acks = theirs.acks.policy();
+    let delay = theirs.failover_after_ms;
     let setting = if ours.home != theirs.home {
         format!("`home` {}", theirs.home)
     } else if ours.acks.policy().name() != acks.name() {

@@ -119,7 +119,8 @@ fn lost_followers_are_deposed_only_when_a_semi_sync_table_needs_them() {
 
 #[test]
 fn a_deposal_lowers_the_recorded_copies_in_the_same_change() {
-    let (before, lost) = (served_by_a(SEMI_SYNC), ["b", "c"].map(region).into());
+    let before = served_by_a(SEMI_SYNC);
+    let lost = ["b", "c"].map(region).into();
     let step = before.reign.deposal(&lost, SEMI_SYNC, &members()).unwrap();
     let reign = before.reconfigured(step).unwrap().reign;
     assert_eq!((reign.epoch, reign.redundancy(SEMI_SYNC, &members()).copies), (1, 1));

@@ -31,8 +31,9 @@ mod tests {
     #[test]
     fn the_peer_furthest_ahead_is_the_donor() {
         let [a, b, c] = ["a", "b", "c"].map(region);
-        let (nothing, some, most) =
-            (vector(&[]), vector(&[("a", 3)]), vector(&[("a", 3), ("b", 1)]));
+        let nothing = vector(&[]);
+        let some = vector(&[("a", 3)]);
+        let most = vector(&[("a", 3), ("b", 1)]);
         let peers = [(a, &some), (b, &most), (c, &nothing)];
         assert_eq!(furthest_ahead(peers, &nothing), Some(b));
         assert_eq!(furthest_ahead(peers, &some), Some(b));

@@ -215,8 +215,10 @@ impl TransferCoordinator {
         else {
             return;
         };
-        let (transfer, goal) = (&attempt.transfer, attempt.transfer.persisted());
-        let (can_resume, begins) = (transfer.can_resume_with(visible), transfer.awaits_head());
+        let transfer = &attempt.transfer;
+        let goal = attempt.transfer.persisted();
+        let can_resume = transfer.can_resume_with(visible);
+        let begins = transfer.awaits_head();
         if !can_resume || (begins && !self.can_replace_donor(context, &goal, visible)) {
             self.abort(context, AbortReason::DonorBehind, out);
         }

@@ -44,7 +44,8 @@ fn head(tables: &[u64], entries: &[(&str, u64)]) -> StateHead {
         catalog.define(TableDefinition::new(table(*seq), name, shape));
     }
     let stamp_floor = HybridTimestamp::new(9, 0);
-    let (streams, catalog) = (streams(entries), Arc::new(catalog));
+    let streams = streams(entries);
+    let catalog = Arc::new(catalog);
     StateHead { streams, stamp_floor, catalog, exceptions: Arc::default() }
 }
 
@@ -244,7 +245,8 @@ fn only_streams_that_are_ahead_are_adopted() {
 #[test]
 fn a_joining_region_refuses_streams_without_its_addition() {
     // The donor has merged another region's membership without advancing its streams.
-    let (since, address) = (Dot::new(replica("a"), 9), MemberAddress::new("x:1").unwrap());
+    let since = Dot::new(replica("a"), 9);
+    let address = MemberAddress::new("x:1").unwrap();
     let founding = Membership::founding([(region("a"), address.clone())]);
     let members = founding.after(MemberCommand::Add { region: region("d"), address }, since);
     let adopted = |entries: &[(&str, u64)], ours: &[(&str, u64)]| {

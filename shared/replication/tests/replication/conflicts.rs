@@ -80,7 +80,8 @@ fn a_flag_records_the_losing_write() {
     for (resolver, wins) in [(ResolverKind::EnableWins, true), (ResolverKind::DisableWins, false)] {
         let mut pair = pair(DataType::Flag, resolver, ItemLimits::default());
         pair.contend(Operation::Switch(true), Operation::Switch(false));
-        let (lost, kept) = ((!wins).to_string(), wins.to_string());
+        let lost = (!wins).to_string();
+        let kept = wins.to_string();
         assert_eq!(pair.summary(), [summary("", Some(&lost), Some(&kept))]);
         pair.at_a(Operation::Delete);
         assert_eq!(pair.summary(), []);

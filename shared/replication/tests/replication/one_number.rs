@@ -66,7 +66,8 @@ fn equal_numbers_under_max_and_min_keep_their_digits_and_digest() {
         let value = JsonText::parse(text.as_bytes()).unwrap();
         DeltaBody::Register(RegisterDelta(Some(Some(value).into())))
     };
-    let (data_type, deltas) = (DataType::Register, vec![put("5.0"), put("5"), put("4")]);
+    let data_type = DataType::Register;
+    let deltas = vec![put("5.0"), put("5"), put("4")];
     for (kind, winner, conflicts) in [(ResolverKind::Max, "5.0", 1), (ResolverKind::Min, "4", 2)] {
         let state = state(data_type, kind, deltas.clone());
         assert_eq!(shown(kind, &state), winner);

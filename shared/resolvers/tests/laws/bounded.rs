@@ -18,7 +18,8 @@ const KIND: ResolverKind = ResolverKind::Merge;
 
 /// Returns an operation that fits the region's state. Only the first region inherits.
 pub(crate) fn operation(author: &Region, choice: u8) -> Operation {
-    let (kind, rest) = (choice % 16, choice / 16);
+    let kind = choice % 16;
+    let rest = choice / 16;
     let Some(stock) = author.state.stock() else {
         return creation(i64::from(kind) - 8, rest.into());
     };
@@ -140,7 +141,8 @@ proptest! {
         let regions = run(TYPE, KIND, &steps);
         for one in regions.iter().flat_map(|region| &region.snapshots) {
             for other in regions.iter().map(|region| &region.state) {
-                let (mut ours, mut theirs) = (one.clone(), other.clone());
+                let mut ours = one.clone();
+                let mut theirs = other.clone();
                 prop_assert_eq!(ours.reconcile(&mut theirs, |_| None), Ok(()));
                 prop_assert_eq!(ours.repair_losses(&mut theirs, |_| None), Ok(()));
                 prop_assert_eq!((&ours, &theirs), (one, other));
@@ -162,7 +164,8 @@ proptest! {
             },
         ];
         for damage in damages {
-            let (mut ours, mut theirs) = (damaged(&healthy, damage), healthy.clone());
+            let mut ours = damaged(&healthy, damage);
+            let mut theirs = healthy.clone();
             prop_assert_eq!(ours.reconcile(&mut theirs, |_| Some(Side::Theirs)), Ok(()));
             prop_assert_eq!(ours.repair_losses(&mut theirs, |_| Some(Side::Theirs)), Ok(()));
             prop_assert_eq!(&joined(KIND, &ours, &theirs), &healthy);

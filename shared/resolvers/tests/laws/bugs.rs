@@ -71,7 +71,8 @@ fn a_rewritten_key_converges_with_or_without_collection() {
         // Only one region has collected the item. A lower value than before wins in both.
         a.horizon = a.applied.clone();
         assert!(!a.state.clone().collect_tombstones(&a.horizon), "nothing is left");
-        let (one, other) = (perform(&mut a, put(0)), perform(&mut b, put(-1)));
+        let one = perform(&mut a, put(0));
+        let other = perform(&mut b, put(-1));
         b.receive(&one);
         a.receive(&other);
         assert_eq!(kind.resolver().visible(&a.state), kind.resolver().visible(&b.state), "{kind}");

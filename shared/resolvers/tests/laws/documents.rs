@@ -156,7 +156,8 @@ proptest! {
 
     #[test]
     fn a_put_on_the_current_version_closes_the_conflicts(steps in steps_with_gc()) {
-        let (value, mut region) = (r#"{"a":{"x":1}}"#, healed(&steps).0.remove(0));
+        let value = r#"{"a":{"x":1}}"#;
+        let mut region = healed(&steps).0.remove(0);
         let version = region.state.context().clone();
         region.operate_on(Operation::Put(JsonText::from_checked(value)), Some(&version), false).unwrap();
         prop_assert_eq!(shown(&region.state, ""), Some(value.to_owned()));
@@ -170,7 +171,8 @@ proptest! {
         let open = Merge.resolver().open_conflicts(&before);
         let Some(lost) = pick.checked_rem(open.len()).map(|at| open[at]) else { return Ok(()) };
         let settle = |action| {
-            let (element, dot) = (lost.element.cloned(), lost.lost.written.dot);
+            let element = lost.element.cloned();
+            let dot = lost.lost.written.dot;
             Operation::Settle(Settlement { element, dot, action })
         };
         if region.operate(settle(SettleAction::Restore), false).is_none() {

@@ -31,8 +31,8 @@ fn after(texts: &[&str]) -> Region {
 
 /// Merges what two regions do concurrently to the value `start`. The second one's writes are later.
 fn merged(start: &str, earlier: &[&str], later: &[&str]) -> Region {
-    let (mut one, mut other) =
-        (after(&[&format!("PUT {start}")]), region(1, DataType::Document, Merge));
+    let mut one = after(&[&format!("PUT {start}")]);
+    let mut other = region(1, DataType::Document, Merge);
     other.pull(&one.log);
     other.wall_ms += 1_000;
     for (region, texts) in [(&mut one, earlier), (&mut other, later)] {
@@ -94,7 +94,8 @@ fn concurrent_writes_merge_field_by_field() {
 
 #[test]
 fn a_deletion_hides_concurrent_writes_beneath_it() {
-    let (start, edit) = (r#"{"a":{"x":0,"y":0}}"#, r#"{"merge":{"a":{"x":1,"z":{"w":2}}}}"#);
+    let start = r#"{"a":{"x":0,"y":0}}"#;
+    let edit = r#"{"merge":{"a":{"x":1,"z":{"w":2}}}}"#;
     for (deletion, value) in [
         (&["DELETE"][..], "absent"),
         (&[r#"{"unset":["/a"]}"#], "{}"),
@@ -110,7 +111,8 @@ fn a_deletion_hides_concurrent_writes_beneath_it() {
 
 #[test]
 fn of_two_new_starts_the_later_wins_whole() {
-    let (one, other) = (["DELETE", r#"PUT {"a":1,"b":1}"#], ["DELETE", r#"PUT {"b":2}"#]);
+    let one = ["DELETE", r#"PUT {"a":1,"b":1}"#];
+    let other = ["DELETE", r#"PUT {"b":2}"#];
     let mut region = merged(r#"{"c":0}"#, &one, &other);
     assert_eq!(seen(&region), r#"{"b":2} /a=1 /b=1"#);
     region.operate(operation(r#"{"merge":{"c":3}}"#), false).unwrap();
@@ -132,7 +134,8 @@ fn a_hidden_increment_is_restored_as_its_region_s_share() {
         merged(r#"{"a":{"n":5}}"#, &["DELETE"], &[r#"{"increment":{"/a/n":2},"merge":{"b":1}}"#]);
     assert_eq!(seen(&region), "absent /a/n=2 /b=1");
     let lost = Merge.resolver().open_conflicts(&region.state)[0];
-    let (element, dot) = (lost.element.cloned(), lost.lost.written.dot);
+    let element = lost.element.cloned();
+    let dot = lost.lost.written.dot;
     let settlement = Settlement { element, dot, action: SettleAction::Restore };
     region.operate(Operation::Settle(settlement), false).unwrap();
     assert_eq!(seen(&region), r#"{"a":{"n":2}} /b=1"#);
@@ -167,7 +170,8 @@ fn a_refusal_names_the_field() {
 
 #[test]
 fn a_pointer_and_its_value_nest_64_levels_together() {
-    let (state, pointer) = (after(&[]).state, "/x".repeat(61));
+    let state = after(&[]).state;
+    let pointer = "/x".repeat(61);
     let set = |value: &str| {
         let patch = format!(r#"{{"set":{{"{pointer}":{value}}}}}"#);
         delta_of(&state, &patch, &ItemLimits::default()).map(drop).map_err(|it| it.to_string())
@@ -264,7 +268,8 @@ fn increments_of_both_histories_of_a_fork_count_once() {
         after(&texts.iter().map(String::as_str).collect::<Vec<_>>())
     };
     for (amounts, expected) in [(&[100, 10, 20][..], "128"), (&[100], "98")] {
-        let (mut kept, forked) = (history(amounts), history(&[100, 3, -5]));
+        let mut kept = history(amounts);
+        let forked = history(&[100, 3, -5]);
         let fork = Fork(kept.replica, region(1, DataType::Document, Merge).replica);
         for change in &forked.log[1..] {
             let delta = change.delta.renamed(fork.0, &fork).unwrap();

@@ -15,8 +15,10 @@ pub(crate) fn deliver(
     horizons: &[HorizonChange],
     picks: &[u16],
 ) -> ItemState {
-    let (mut state, mut applied) = (ItemState::new(data_type), VersionVector::new());
-    let (mut waiting, mut horizon) = (changes.to_vec(), VersionVector::new());
+    let mut state = ItemState::new(data_type);
+    let mut applied = VersionVector::new();
+    let mut waiting = changes.to_vec();
+    let mut horizon = VersionVector::new();
     let mut picks = picks.iter().cycle().copied();
     while !waiting.is_empty() {
         let pick = picks.next().unwrap();
@@ -65,7 +67,8 @@ proptest! {
     ) {
         for (data_type, kind) in every_pair() {
             let (regions, horizons) = run_with_gc(data_type, kind, &steps);
-            let (changes, resolver) = (all_changes(&regions), kind.resolver());
+            let changes = all_changes(&regions);
+            let resolver = kind.resolver();
             let [one, other] = [&one, &other]
                 .map(|picks| deliver((data_type, kind), &changes, &horizons, picks));
             prop_assert_eq!(texts(kind, &one), texts(kind, &other), "{}", kind);

@@ -155,7 +155,8 @@ impl Region {
         let dot = Dot::new(self.replica, self.applied.get(&self.replica) + 1);
         let written =
             WriteId { stamp: self.clock.stamp(self.wall_ms, self.state.latest_stamp()), dot };
-        let (deps, horizon) = (self.applied.clone(), self.horizon.clone());
+        let deps = self.applied.clone();
+        let horizon = self.horizon.clone();
         let change = Change { written, deps, operation, delta, horizon };
         self.receive(&change);
         change
@@ -193,7 +194,8 @@ impl Region {
     }
 
     fn operation(&self, choice: u8) -> Operation {
-        let (kind, rest) = (choice % 8, choice / 8);
+        let kind = choice % 8;
+        let rest = choice / 8;
         if kind == 1 || kind == 2 {
             let resolver = self.kind.resolver();
             if let Some(lost) = resolver.all_conflicts(&self.state).get(usize::from(rest % 3)) {
@@ -214,7 +216,7 @@ impl Region {
             (DataType::Redis, _) => redis::operation(self, choice),
             (DataType::Counter, _) => Operation::Increment(i64::from(rest) - 15),
             (DataType::Document, _) => documents::operation(choice),
-            (DataType::Flag, _) => Operation::Switch(rest % 2 == 0),
+            (DataType::Flag, _) => Operation::Switch(rest.is_multiple_of(2)),
             (DataType::Register, _) => Operation::Put(JsonText::from(i64::from(rest % 9))),
             (DataType::Revisions, _) => {
                 revisions::operation(self.state.revisions().unwrap(), choice)

@@ -299,7 +299,8 @@ proptest! {
     fn a_number_is_one_element_in_any_spelling(
         steps in steps_with_gc(),
     ) {
-        let (data_type, kind) = (DataType::Set, ResolverKind::AddWins);
+        let data_type = DataType::Set;
+        let kind = ResolverKind::AddWins;
         let changes = all_changes(&run(data_type, kind, &steps));
         // A conflict is settled in the spelling in which it arose.
         if changes.iter().any(|change| matches!(change.operation, Operation::Settle(_))) {
@@ -308,7 +309,8 @@ proptest! {
         if let VisibleItem::Value(VisibleValue::Set(set), _) =
             kind.resolver().visible(&outcome(data_type, kind, &changes))
         {
-            let (visible, expected) = (set.elements().collect::<Vec<_>>().into_iter(), model_numbers(&changes));
+            let visible = set.elements().collect::<Vec<_>>().into_iter();
+            let expected = model_numbers(&changes);
             prop_assert_eq!(visible.clone().count(), expected.len());
             for element in visible {
                 prop_assert!(element.find_same(&expected).is_some(), "{:?}", element);
@@ -349,7 +351,8 @@ proptest! {
 
     #[test]
     fn a_counter_sums_the_increments_that_no_delete_observed(steps in steps_with_gc()) {
-        let (data_type, kind) = (DataType::Counter, ResolverKind::Merge);
+        let data_type = DataType::Counter;
+        let kind = ResolverKind::Merge;
         let changes = all_changes(&run(data_type, kind, &steps));
         let state = outcome(data_type, kind, &changes);
         let deletes: Vec<_> = changes.iter().filter(|c| is_reset(&c.delta)).collect();

@@ -60,7 +60,8 @@ fn drafted(region: &Region, script: &str) -> Draft {
 /// Skips a command that does not fit the key.
 fn execute(region: &Region, draft: &mut Draft, command: &str) -> Option<()> {
     let words: Vec<_> = command.split(' ').collect();
-    let (last, shown) = (*words.last()?, draft.kind());
+    let last = *words.last()?;
+    let shown = draft.kind();
     let name: Arc<[u8]> = if words.len() == 3 { words[1] } else { "" }.as_bytes().into();
     let value: Arc<[u8]> = last.as_bytes().into();
     let of = |kind| shown.is_none_or(|it| it == kind).then_some(kind);
@@ -85,7 +86,8 @@ fn execute(region: &Region, draft: &mut Draft, command: &str) -> Option<()> {
         "HDEL" => drop(of(Kind::Hash).map(|_| draft.remove(&value))),
         "SREM" => drop(of(Kind::Set).map(|_| draft.remove(&value))),
         "RPUSH" => {
-            let (kind, tag) = (of(Kind::List)?, region.replica.region.as_str().as_bytes()[0]);
+            let kind = of(Kind::List)?;
+            let tag = region.replica.region.as_str().as_bytes()[0];
             let end = draft.range(0..usize::MAX).next_back().map(|it| &*it.name);
             let position = position_between(end, None, 2 * u64::from(tag));
             draft.insert(kind, position, value);

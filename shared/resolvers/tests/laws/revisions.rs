@@ -16,7 +16,8 @@ const PAIR: (DataType, ResolverKind) = (DataType::Revisions, ResolverKind::Merge
 
 /// Chooses among few operations, so that regions often make the same revision.
 pub(crate) fn operation(tree: &RevisionsState, choice: u8) -> Operation {
-    let (kind, rest) = (choice % 8, choice / 8);
+    let kind = choice % 8;
+    let rest = choice / 8;
     let mut draft = RevisionDraft::new(JsonText::from_checked(&format!(r#"{{"n":{}}}"#, rest % 2)));
     match kind {
         1 | 2 => Revise::Compact.into(),
@@ -46,7 +47,8 @@ pub(crate) fn operation(tree: &RevisionsState, choice: u8) -> Operation {
 
 /// Returns the leaves of all that `changes` have added, by rank. It ignores what they remove.
 fn union(changes: &[Change]) -> Vec<RevisionId> {
-    let (mut is_live, mut parents) = (BTreeMap::new(), BTreeSet::new());
+    let mut is_live = BTreeMap::new();
+    let mut parents = BTreeSet::new();
     for change in changes {
         let tombolo_datatypes::DeltaBody::Revisions(delta) = &change.delta.body else { continue };
         for write in delta.touched.values().filter_map(|touch| touch.content.as_ref()) {

@@ -88,7 +88,8 @@ fn a_compaction_replaces_only_what_it_merged_and_outdates_no_version() {
         a.operate(edit(name), false).unwrap();
     }
     a.operate(compaction(&a.snapshots[1]), false).unwrap();
-    let (text, none) = (a.state.text().unwrap(), VersionVector::new());
+    let text = a.state.text().unwrap();
+    let none = VersionVector::new();
     let updates: Vec<_> = text.updates_after(&none).iter().map(|it| it.bytes.to_vec()).collect();
     assert_eq!(updates, [vec![1, 2], vec![3]]);
     assert_eq!(names_after(&a.state, a.snapshots[1].context()), [3].into());

@@ -84,7 +84,8 @@ impl Tokens {
     }
 
     fn begin_pull(&self) -> TokenPull {
-        let (known, now_ms) = (self.known.load(), wall_ms());
+        let known = self.known.load();
+        let now_ms = wall_ms();
         let valid = known.set.iter().filter(|it| it.issued.is_some() && !it.has_expired(now_ms));
         TokenPull::new(
             valid.map(|it| it.id).filter(|id| known.is_outdated && !known.local.contains(id)),
@@ -116,7 +117,8 @@ impl Tokens {
 
     /// Sends `token` to all peers, and waits a moment for them. A peer that misses it pulls it later.
     pub(super) async fn push(&self, token: Token) {
-        let (request, links) = (TokenRequest::Push(token), self.links.all());
+        let request = TokenRequest::Push(token);
+        let links = self.links.all();
         join_all(links.iter().map(|link| ask(link, &request, self.wait))).await;
     }
 
@@ -149,7 +151,9 @@ async fn ask(link: &Link, request: &TokenRequest, timeout: Duration) -> Option<V
         .encode()
         .inspect_err(|error| tracing::error!(%error, "cannot send a token"))
         .ok()?;
-    let (method, target, headers) = (TokenRequest::METHOD.to_owned(), String::new(), Vec::new());
+    let method = TokenRequest::METHOD.to_owned();
+    let target = String::new();
+    let headers = Vec::new();
     let reply = forwarder.exchange(ForwardRequest { method, target, headers, body, timeout }).await;
     reply.ok().filter(|reply| reply.status == ANSWERED).map(|reply| reply.body)
 }

@@ -22,7 +22,8 @@ const LOCAL_OPERATOR: &str = "local operator";
 impl Tokens {
     /// Stores every change, and tries again for as long as that fails.
     pub(crate) async fn store(self: Arc<Self>, disk: Arc<dyn Disk>) {
-        let (mut progress, mut has_failed) = (self.progress.subscribe(), false);
+        let mut progress = self.progress.subscribe();
+        let mut has_failed = false;
         while let Ok(changes) =
             progress.wait_for(|it| it.stored < it.changes).await.map(|it| it.changes)
         {

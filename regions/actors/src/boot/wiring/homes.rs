@@ -50,14 +50,16 @@ impl Wiring<'_> {
             Arc::new(Homes::new(Arc::clone(&replicas), open.tables.clone(), journal.clone()));
         let watched = Arc::clone(&homes);
         threads.links.run_essential("home region watcher", move || watched.watch());
-        let (watched, heartbeat) = (Arc::clone(&homes), self.settings.replication.heartbeat);
+        let watched = Arc::clone(&homes);
+        let heartbeat = self.settings.replication.heartbeat;
         threads.links.run_essential("Raft leader watcher", move || watched.watch_lead(heartbeat));
         let announcer = Arc::clone(&replicas);
         threads.links.run_essential("health reporting task", move || {
             announcer.announce_impairments(heartbeat)
         });
         if has_amnesia {
-            let (replicas, disk) = (Arc::clone(&replicas), Arc::clone(disk));
+            let replicas = Arc::clone(&replicas);
+            let disk = Arc::clone(disk);
             let catalog_order = open.tables.catalog_order.clone();
             threads.links.run(move || replicas.recover(disk, catalog_order));
         }

@@ -73,7 +73,8 @@ impl Call<'_> {
         for (index, write) in writes.iter().enumerate() {
             named.entry(write.table.as_str()).or_default().push(index);
         }
-        let (view, mut entries) = (self.region.view(), Entries::default());
+        let view = self.region.view();
+        let mut entries = Entries::default();
         for (name, indices) in named {
             match find_table(&view, name) {
                 Ok(table) => {
@@ -166,7 +167,8 @@ impl Call<'_> {
             Err(error) => Some(error.failure()),
         };
         for (nth, runs) in runs.into_iter().enumerate() {
-            let (table, command) = (&entries.tables[nth], &entries.commands[nth]);
+            let table = &entries.tables[nth];
+            let command = &entries.commands[nth];
             let mut results = Vec::with_capacity(entries.indices[nth].len());
             for run in runs {
                 let (items, failure) = match run {
@@ -239,7 +241,8 @@ impl Call<'_> {
         let result = |refusal: Option<Failure>| match refusal {
             // The refusal may rest on a write that a failover voids.
             Some(_) if survives_failover(table) => {
-                let (home, cause) = (self.region.name(), failure.detail.clone());
+                let home = self.region.name();
+                let cause = failure.detail.clone();
                 Err(RequestError::HomeUnavailable { home, cause }.failure())
             }
             Some(refusal) => Err(refusal),

@@ -32,7 +32,8 @@ impl Client<'_> {
         for (index, write) in writes.iter().enumerate() {
             by_key.entry((&write.table, &write.key)).or_default().push(index);
         }
-        let (region, first) = (self.region, self.context.clone());
+        let region = self.region;
+        let first = self.context.clone();
         let returned_bytes = Cell::new(0);
         let keys = stream::iter(by_key.into_values()).map(async |indices| {
             let mut context = first.clone();
@@ -59,7 +60,8 @@ impl Client<'_> {
         options: &WriteOptions,
         deadline: Instant,
     ) -> Vec<(usize, EntryResult)> {
-        let (mut results, mut sold_out) = (Vec::new(), None::<(&Operation, Failure)>);
+        let mut results = Vec::new();
+        let mut sold_out = None::<(&Operation, Failure)>;
         for (index, write) in entries {
             let known = sold_out.take().filter(|(operation, _)| **operation == write.operation);
             // The leader still sees the entry, because an earlier attempt may have written it.

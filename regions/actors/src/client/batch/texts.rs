@@ -64,7 +64,8 @@ impl Client<'_> {
         options: &WriteOptions,
         deadline: Instant,
     ) -> Result<Vec<EntryResult>, RequestError> {
-        let (region, (index, first)) = (self.region, entries[0]);
+        let region = self.region;
+        let (index, first) = entries[0];
         let WriteOptions { guarantees, identity, returns, span } = self.own_options(options);
         let table = self.table(&first.table)?;
         let mut call = self.call(guarantees, None)?;

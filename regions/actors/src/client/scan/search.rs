@@ -27,7 +27,9 @@ pub(super) fn examine(
     deadline: Instant,
     mut add: impl FnMut(Key, &ItemState) -> bool,
 ) -> Result<Option<Box<[u8]>>, RequestError> {
-    let (mut last, mut examined_bytes, mut skipped) = (None, 0, 0_usize);
+    let mut last = None;
+    let mut examined_bytes = 0;
+    let mut skipped = 0_usize;
     for row in rows {
         let Some(IndexRow { entry, item, cost_bytes }) = row? else {
             skipped += 1;
@@ -64,7 +66,8 @@ mod tests {
 
     #[test]
     fn a_query_steps_over_foreign_entries_only_until_its_deadline() {
-        let (late, early) = (Duration::ZERO, Duration::from_hours(1));
+        let late = Duration::ZERO;
+        let early = Duration::from_hours(1);
         assert_eq!(examined(1, usize::MAX, late).unwrap().as_deref(), Some(&b"own"[..]));
         let refused = examined(0, usize::MAX, late);
         assert!(matches!(refused, Err(RequestError::Index(IndexError::TooBroad))));

@@ -69,7 +69,8 @@ impl<'a> Draft<'a> {
         &mut self,
         edits: Vec<Arc<TextEdit>>,
     ) -> Result<(Operation, Vec<Result<(), EditError>>), SubmitError> {
-        let (cached, bytes) = (self.turn.slot.take(), edits.iter().map(|it| it.bytes()).sum());
+        let cached = self.turn.slot.take();
+        let bytes = edits.iter().map(|it| it.bytes()).sum();
         let edited = self.region.0.texts.with_document(cached, &self.state, bytes, move |it| {
             it.edit(&edits.iter().map(|edit| &**edit).collect::<Vec<_>>())
         });

@@ -52,7 +52,8 @@ impl Driver {
         let mut reads = self.agreement.reads.subscribe();
         let mut catalog = member.as_ref().map(|member| member.membership.watch_catalog());
         let transport = Arc::clone(&self.agreement.transport);
-        let (mut inputs, mut ticked) = (Vec::new(), Duration::ZERO);
+        let mut inputs = Vec::new();
+        let mut ticked = Duration::ZERO;
         loop {
             tokio::select! {
                 biased;
@@ -121,7 +122,8 @@ impl Driver {
 
     async fn persist(&mut self, record: Arc<VoterRecord>) -> Result<(), DriverError> {
         loop {
-            let (disk, record) = (Arc::clone(&self.disk), Arc::clone(&record));
+            let disk = Arc::clone(&self.disk);
+            let record = Arc::clone(&record);
             match host::blocking(move || voter_record::write(&*disk, &record)).await? {
                 Err(error) if error.exhausted().is_some() => {
                     let before = Status::clone(&self.agreement.status());
@@ -140,9 +142,11 @@ impl Driver {
         if *before == status {
             return;
         }
-        let (leader, term) = (status.leadership.map(|it| it.leader), status.term);
+        let leader = status.leadership.map(|it| it.leader);
+        let term = status.term;
         if before.leadership != status.leadership || before.voters() != status.voters() {
-            let (leader, voters) = (leader.map(tracing::field::display), status.voters());
+            let leader = leader.map(tracing::field::display);
+            let voters = status.voters();
             tracing::info!(leader, term, ?voters, "Raft leader or voters changed");
         }
         self.publish.send_replace(Arc::new(status));

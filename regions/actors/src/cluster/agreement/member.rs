@@ -42,7 +42,8 @@ impl LocalMember {
             && self.membership_status.is_member()
             && !self.health.impairment().is_some_and(Impairment::blocks_commits);
         let view = self.views.load();
-        let (catalog, members) = (view.catalog(), self.membership.members_in(view.catalog()));
+        let catalog = view.catalog();
+        let members = self.membership.members_in(view.catalog());
         self.summary.take_if(|(last, ..)| !Arc::ptr_eq(last, catalog));
         let (_, named, digest) = self.summary.get_or_insert_with(|| {
             (Arc::clone(catalog), catalog.named(), catalog.digest(&members))
@@ -92,7 +93,8 @@ impl AgreementHandle {
 }
 
 fn batch_of(agreed: &Proposal) -> Result<Batch, DecodeError> {
-    let (change, bytes) = (decode_change(&agreed.change)?, agreed.change.as_slice().into());
+    let change = decode_change(&agreed.change)?;
+    let bytes = agreed.change.as_slice().into();
     Ok(Batch {
         origin: agreed.dot.replica,
         hash_before: RunningHash(agreed.hash_before),

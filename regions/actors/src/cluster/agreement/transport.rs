@@ -59,7 +59,8 @@ impl Transport {
         inputs: mpsc::Sender<Input>,
     ) -> Self {
         let witnesses = settings.cluster.witnesses.iter().map(|witness| {
-            let (host, port) = (witness.replication.host(), witness.replication.port());
+            let host = witness.replication.host();
+            let port = witness.replication.port();
             (witness.name, links.endpoint(host, port))
         });
         Self {
@@ -130,7 +131,8 @@ impl Transport {
         if self.is_witness() {
             return;
         }
-        let (links, connected) = (self.links.all(), self.connected());
+        let links = self.links.all();
+        let connected = self.connected();
         let members = links.iter().filter(|link| !link.is_closed() && !link.lacks_agreement());
         let all = members.map(|link| (&link.peer, &link.endpoint)).chain(&self.witnesses);
         for (peer, endpoint) in all.filter(|(peer, _)| !connected.contains(peer)) {

@@ -53,7 +53,8 @@ impl CatalogOrder {
             Ok(Err(error)) if call.proposed_on.is_none() => return Err(OrderError::Refused(error)),
             Ok(Ok(None) | Err(_)) | Err(_) => {}
         }
-        let (status, own) = (self.agreement.status(), self.links.own());
+        let status = self.agreement.status();
+        let own = self.links.own();
         Err(match status.last_leader.or(self.membership.members().sequencer()) {
             Some(leader) if leader != own => OrderError::Elsewhere(leader),
             _ if call.proposed_on.is_some() => OrderError::Undecided(status.silent.clone()),
@@ -97,7 +98,8 @@ impl CatalogOrder {
             if guard.is_none() {
                 guard = Some(self.agreement.proposal_lock.lock().await);
             }
-            let (dot, change) = (sealed.change.dot, sealed.bytes.to_vec());
+            let dot = sealed.change.dot;
+            let change = sealed.bytes.to_vec();
             let hash_before = hash_before.0;
             self.propose(call, Proposal { call: call.id, dot, basis, hash_before, change }).await?;
             if let Some(done) = call.done(&self.agreement.status()) {
@@ -113,7 +115,8 @@ impl CatalogOrder {
         state: &RaftSnapshot,
     ) -> Result<Drafted, SubmitError> {
         self.until_applied(&state.frontier).await?;
-        let (command, frontier) = (call.command.clone(), state.frontier.clone());
+        let command = call.command.clone();
+        let frontier = state.frontier.clone();
         let (reply, drafted) = oneshot::channel();
         let sent = self.leader.send(DraftChange { command, stream, frontier, reply }).await;
         sent.map_err(|_| SubmitError::Stopping)?;
@@ -122,7 +125,8 @@ impl CatalogOrder {
 
     /// Sends a proposal, and waits a while for the next agreed change or another leader.
     async fn propose(&self, call: &mut Call, proposal: Proposal) -> Result<(), SubmitError> {
-        let (stream, basis) = (Some(proposal.dot.replica), proposal.basis.clone());
+        let stream = Some(proposal.dot.replica);
+        let basis = proposal.basis.clone();
         let is_open = |status: &Status| {
             status.stream == stream
                 && status.snapshot.as_ref().is_some_and(|it| basis.descends(&it.frontier))

@@ -97,7 +97,8 @@ impl Homes {
         &self,
         tables: Vec<Arc<TableDefinition>>,
     ) -> Result<Vec<HomeReport>, RequestError> {
-        let (mut reports, deadline) = (Vec::new(), Instant::now() + ROUND);
+        let mut reports = Vec::new();
+        let deadline = Instant::now() + ROUND;
         for table in tables.into_iter().filter(|table| table.shape.strategy.home().is_some()) {
             reports.push(self.report_until(table, deadline).await?);
         }
@@ -132,7 +133,8 @@ impl Homes {
         let Some(former) = former else {
             return self.list(table, Vec::new(), None, deadline).await;
         };
-        let (replicas, home) = (&self.replicas, former.replica.region);
+        let replicas = &self.replicas;
+        let home = former.replica.region;
         // The new home inherits from all followers.
         let followers = replicas.links.all().into_iter().filter(|link| link.peer != home);
         let held = followers.map(|link| link.progress().known.vector().get(&former.replica));
@@ -164,8 +166,9 @@ impl Homes {
                 Some("timed out listing stranded writes; request this table alone".to_owned());
             return Ok(HomeReport { table, home, stranded: Vec::new(), incomplete, preview: None });
         }
-        let (view, log, of) =
-            (self.replicas.views.load_full(), self.journal.log(), Arc::clone(&table));
+        let view = self.replicas.views.load_full();
+        let log = self.journal.log();
+        let of = Arc::clone(&table);
         let searched = host::blocking(move || search((&view, log), &of, &ends)).await;
         let (stranded, is_whole) = searched.map_err(|_| SubmitError::Stopping)??;
         let incomplete = match away {

@@ -60,7 +60,8 @@ impl Homes {
                 "followers are unavailable; writes have fewer copies than configured"
             );
         }
-        let (epoch, takeover) = (table.reign.epoch, table.reign.takeover);
+        let epoch = table.reign.epoch;
+        let takeover = table.reign.takeover;
         let former = before.and_then(|before| before.shape.strategy.home());
         if let Some(former) = former.filter(|former| *former != home) {
             tracing::warn!(table = %table.name, %former, %home, epoch, "failover to a new home region");

@@ -33,13 +33,16 @@ impl Homes {
     /// Returns the failovers that are due among the tables of `home`.
     pub(super) async fn follow(&self, home: RegionId, tables: &[Watched]) -> Vec<ReignStep> {
         let replicas = &self.replicas;
-        let (own, members) = (replicas.own.region, replicas.membership.members());
-        let (unfit_ms, now_ms) = (replicas.unfit_ms(home), monotonic_ms());
+        let own = replicas.own.region;
+        let members = replicas.membership.members();
+        let unfit_ms = replicas.unfit_ms(home);
+        let now_ms = monotonic_ms();
         let has_lasted = |it: &Watched, after_ms| unfit_ms.min(now_ms - it.since_ms) >= after_ms;
         if !replicas.is_fit(own) {
             return Vec::new();
         }
-        let (mut steps, mut due) = (Vec::new(), Vec::new());
+        let mut steps = Vec::new();
+        let mut due = Vec::new();
         for watched in tables {
             let is_handed_over = watched.table.reign.is_handed_over_by(replicas.own);
             // A removed home never returns, so its tables move whatever their settings say.
@@ -75,8 +78,10 @@ impl Homes {
     /// Takes the lead of the agreement from a leader that a majority finds unfit. Raft keeps such a leader,
     /// because its packets need only one connection, but claims cannot reach it or get their copies.
     pub(crate) async fn watch_lead(self: Arc<Self>, interval: Duration) {
-        let (replicas, catalog_order) = (&self.replicas, &self.tables.catalog_order);
-        let (own, after_ms) = (replicas.own.region, self.patience_ms());
+        let replicas = &self.replicas;
+        let catalog_order = &self.tables.catalog_order;
+        let own = replicas.own.region;
+        let after_ms = self.patience_ms();
         loop {
             sleep_until(replicas.links.cadence.next_tick(interval)).await;
             let Some(leadership) = catalog_order.leadership() else { continue };
@@ -84,8 +89,8 @@ impl Homes {
                 continue;
             }
             let replies = replicas.poll(Some(leadership.leader), ROUND).await;
-            let (suspects, members) =
-                (self.suspects(&replies, after_ms), replicas.membership.members());
+            let suspects = self.suspects(&replies, after_ms);
+            let members = replicas.membership.members();
             let mut regions = members.members().iter().map(|member| member.region);
             if suspects.len() >= majority(members.members().len())
                 && regions.find(|region| suspects.contains(region)) == Some(own)

@@ -48,7 +48,8 @@ impl Homes {
     }
 
     async fn until_relieved(&self, heirs: &BTreeSet<RegionId>, forwarded: &ForwardHandlers) {
-        let (replicas, catalog_order) = (&self.replicas, &self.tables.catalog_order);
+        let replicas = &self.replicas;
+        let catalog_order = &self.tables.catalog_order;
         let until = async |is_done: &dyn Fn() -> bool| {
             while !is_done() {
                 sleep(RETRY).await;
@@ -74,7 +75,8 @@ impl Homes {
 
     /// Returns true if this region can propose, and a majority of the voters answers.
     pub(super) fn can_agree(&self) -> bool {
-        let (replicas, status) = (&self.replicas, self.tables.catalog_order.agreement.status());
+        let replicas = &self.replicas;
+        let status = self.tables.catalog_order.agreement.status();
         let voters = status.voters();
         let heard = voters.iter().filter(|voter| !status.silent.contains(voter));
         heard.count() >= majority(voters.len())
@@ -85,7 +87,8 @@ impl Homes {
 
     /// Returns the moves of this region's tables that fail over by themselves.
     fn handovers(&self, heirs: &BTreeSet<RegionId>) -> Vec<ReignStep> {
-        let (replicas, members) = (&self.replicas, self.replicas.membership.members());
+        let replicas = &self.replicas;
+        let members = self.replicas.membership.members();
         let regions = members.members().iter().map(|member| member.region);
         let fit: Vec<_> = regions.filter(|it| heirs.contains(it) && replicas.is_fit(*it)).collect();
         let handover = |table: &TableDefinition| {

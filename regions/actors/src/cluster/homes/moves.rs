@@ -81,7 +81,8 @@ impl Homes {
         self.check(&harmless).await?;
         let present = self.present_for(Some(to)).await;
         let members = self.replicas.membership.members();
-        let (mut reports, deadline) = (Vec::new(), Instant::now() + ROUND);
+        let mut reports = Vec::new();
+        let deadline = Instant::now() + ROUND;
         for table in tables {
             let transition = transition(table, to, takeover);
             let after = transition.as_ref().map_or(&table.reign, |it| &it.after.reign);
@@ -106,7 +107,8 @@ impl Homes {
         to: RegionId,
         takeover: Takeover,
     ) -> Result<Vec<Arc<TableDefinition>>, RequestError> {
-        let (replicas, catalog_order) = (&self.replicas, &self.tables.catalog_order);
+        let replicas = &self.replicas;
+        let catalog_order = &self.tables.catalog_order;
         catalog_order.read_index(catalog_order.wait).await.map_err(|_| {
             let silent = replicas.links.all().into_iter().map(|link| link.peer);
             TableError::Unsettled {

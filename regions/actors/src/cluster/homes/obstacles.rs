@@ -37,10 +37,12 @@ impl Homes {
 
     /// Returns the fit members that answer now, and whose links with `home` work.
     pub(super) async fn present_for(&self, home: Option<RegionId>) -> Vec<RegionId> {
-        let (replicas, own) = (&self.replicas, self.replicas.own.region);
+        let replicas = &self.replicas;
+        let own = self.replicas.own.region;
         let ask_home = async {
             let home = home.filter(|home| *home != own && replicas.is_usable(*home))?;
-            let (probe, deadline) = (Probe::default(), Instant::now() + ROUND);
+            let probe = Probe::default();
+            let deadline = Instant::now() + ROUND;
             replicas.probe(home, &probe, deadline).await.ok().map(|_| home)
         };
         let (replies, answered) = tokio::join!(replicas.poll(home, ROUND), ask_home);
@@ -55,7 +57,8 @@ impl Homes {
         change: &Transition<'_>,
         present: &[RegionId],
     ) -> Option<Obstacle> {
-        let (Transition { before, after, needs_former }, replicas) = (change, &self.replicas);
+        let Transition { before, after, needs_former } = change;
+        let replicas = &self.replicas;
         let lacks = |needed| {
             let shortfall = || replicas.shortfall(needed, present.to_vec());
             (present.len() < needed).then(|| Obstacle::Quorum(shortfall()))

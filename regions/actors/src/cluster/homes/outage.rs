@@ -11,7 +11,8 @@ impl Homes {
     /// Returns the reason why writes to `table` through this region fail, other than a takeover that runs.
     pub fn outage(&self, table: &TableDefinition) -> Option<String> {
         let LeaderFollower { home, acks, .. } = table.shape.strategy.leader_follower()?;
-        let (replicas, reign) = (&self.replicas, &table.reign);
+        let replicas = &self.replicas;
+        let reign = &table.reign;
         let members = replicas.membership.members();
         // A home that cannot dial still takes the writes that need no follower.
         let cannot_ship = replicas.unfit_ms(home) > replicas.silence_ms_max
@@ -67,7 +68,8 @@ impl Homes {
 
     /// Returns the members whose confirmations cannot arrive, directly or through another follower.
     fn lost_regions(&self) -> BTreeSet<RegionId> {
-        let (replicas, status) = (&self.replicas, self.tables.catalog_order.agreement.status());
+        let replicas = &self.replicas;
+        let status = self.tables.catalog_order.agreement.status();
         let members = replicas.membership.members();
         let regions = || members.members().iter().map(|member| member.region);
         let has_relay = regions().any(|it| it != replicas.own.region && replicas.is_usable(it));

@@ -23,7 +23,8 @@ impl Homes {
     }
 
     async fn depose(&self, tables: &[Watched]) -> Vec<ReignStep> {
-        let (replicas, members) = (&self.replicas, self.replicas.membership.members());
+        let replicas = &self.replicas;
+        let members = self.replicas.membership.members();
         // The follower that restores the majority must get time to connect, or its own vote would depose it.
         let now_ms = monotonic_ms();
         if !self.can_agree() {
@@ -67,7 +68,8 @@ impl Homes {
     }
 
     async fn restore(&self, tables: &[Watched]) -> Vec<ReignStep> {
-        let (replicas, members) = (&self.replicas, self.replicas.membership.members());
+        let replicas = &self.replicas;
+        let members = self.replicas.membership.members();
         let regions = members.members().iter().map(|member| member.region);
         let fit: Vec<_> = regions.filter(|region| replicas.is_fit(*region)).collect();
         let steps = |holders: &[RegionId]| -> Vec<ReignStep> {

@@ -20,7 +20,8 @@ impl Homes {
         answer: &WriteAnswer,
     ) -> Result<bool, RequestError> {
         let Some((items, kept)) = answer.repetition() else { return Ok(false) };
-        let (reign, dot) = (&table.reign, answer.dot);
+        let reign = &table.reign;
+        let dot = answer.dot;
         let may_strand =
             |end: &&ReignEnd| end.replica == dot.replica && reign.has_stranded(end.epoch, dot);
         let Some(end) = reign.ends.iter().find(may_strand) else { return Ok(false) };

@@ -33,7 +33,8 @@ impl Homes {
     fn batches(&self, steps: Vec<ReignStep>) -> Vec<Vec<ReignStep>> {
         let view = self.replicas.views.load();
         let is_readable = view.catalog().gate().allows(Body::REDEFINE_MANY_PROTOCOL_MIN);
-        let (mut batches, mut room) = (Vec::<Vec<_>>::new(), 0);
+        let mut batches = Vec::<Vec<_>>::new();
+        let mut room = 0;
         let mut groups = BTreeSet::new();
         for step in steps {
             let table = view.catalog().by_id(&step.table);

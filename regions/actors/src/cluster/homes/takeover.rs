@@ -68,8 +68,10 @@ impl Homes {
     }
 
     fn opening(&self, watched: &Watched, answers: &Answers) -> Option<Opening> {
-        let (Watched { table, settings, .. }, replicas) = (watched, &self.replicas);
-        let (takeover, members) = (table.reign.takeover?, replicas.membership.members());
+        let Watched { table, settings, .. } = watched;
+        let replicas = &self.replicas;
+        let takeover = table.reign.takeover?;
+        let members = replicas.membership.members();
         if !answers.are_enough(&table.reign, takeover, &members) {
             return None;
         }
@@ -81,7 +83,8 @@ impl Homes {
         reign.deposed.retain(|region| {
             *region != replicas.own.region && !(answers.has(*region) && replicas.is_fit(*region))
         });
-        let (view, is_fenced) = (replicas.views.load(), !answers.has_former(&reign));
+        let view = replicas.views.load();
+        let is_fenced = !answers.has_former(&reign);
         let voids = is_fenced
             && table.reign.may_cut(takeover, answers.counted(&members), members.members().len())
             && view.catalog().gate().allows(Cut::PROTOCOL_MIN);
@@ -99,7 +102,8 @@ impl Homes {
     /// Inherits from the former homes. Without one of them it asks every reachable region, so that as little
     /// as possible is stranded.
     async fn gather(&self, fence: Dot, tables: &[Watched]) -> Answers {
-        let (replicas, links) = (&self.replicas, self.replicas.links.all());
+        let replicas = &self.replicas;
+        let links = self.replicas.links.all();
         let whole = (!replicas.has_amnesia()).then_some(replicas.own.region).into_iter().collect();
         let mut answers = Answers { replicas: BTreeSet::from([replicas.own]), whole };
         let reigns = || tables.iter().map(|watched| &watched.table.reign);
@@ -135,7 +139,8 @@ impl Homes {
 
     /// Waits until `peer` has applied `fence`, and this region has applied all that `peer` had then.
     async fn inherit(&self, peer: RegionId, is_deposed: bool, fence: Dot) -> Option<ProbeResult> {
-        let (replicas, deadline) = (&self.replicas, Instant::now() + ROUND);
+        let replicas = &self.replicas;
+        let deadline = Instant::now() + ROUND;
         let probed = loop {
             // A former home that is connected one way only cannot be asked, or cannot ship.
             let is_cut = is_deposed

@@ -50,7 +50,8 @@ impl Replicas {
 
     /// Probes the usable peers, and returns the replies of those that are fit.
     pub(crate) async fn poll(&self, suspect: Option<RegionId>, wait: Duration) -> Vec<ProbeReply> {
-        let (probe, deadline) = (Probe { item: None, suspect }, Instant::now() + wait);
+        let probe = Probe { item: None, suspect };
+        let deadline = Instant::now() + wait;
         let peers = self.links.all().into_iter().map(|link| link.peer);
         let peers = peers.filter(|peer| Some(*peer) != suspect && self.is_usable(*peer));
         let replies = join_all(peers.map(|peer| self.probe(peer, &probe, deadline))).await;
@@ -63,7 +64,8 @@ impl Replicas {
         let storage = if self.health.lease.is_some() { "database" } else { "disk" };
         let mut before = None;
         loop {
-            let (next, now) = (self.links.cadence.next_tick(interval), self.health.impairment());
+            let next = self.links.cadence.next_tick(interval);
+            let now = self.health.impairment();
             if now == Some(Impairment::DiskStalled) && now != before {
                 tracing::error!("the {storage} is not responding; writes are waiting");
             } else if before == Some(Impairment::DiskStalled) && now != before {

@@ -85,10 +85,13 @@ impl Replicas {
                 Err(cause) => return (peer, Err(cause)),
             }
         };
-        let (own, list) = (self.own.region, self.membership.members());
+        let own = self.own.region;
+        let list = self.membership.members();
         let counted = list.members().iter().map(|member| member.region);
         let mut asked: FuturesUnordered<_> = counted.filter(|it| *it != own).map(ask).collect();
-        let (mut received, mut uncounted, mut causes) = (Vec::new(), Vec::new(), Vec::new());
+        let mut received = Vec::new();
+        let mut uncounted = Vec::new();
+        let mut causes = Vec::new();
         let mut members = asked.len();
         if !list.is_joining(own) {
             members += 1;

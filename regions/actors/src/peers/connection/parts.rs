@@ -102,8 +102,8 @@ mod tests {
     /// Sends `frames` and reads one, with a frame limit of one part.
     async fn carry(protocol: u8, frames: &[Frame]) -> Result<Frame, ConnectionError> {
         let (near, far) = tokio::io::duplex(4 * LIMIT_BYTES);
-        let (mut reader, mut writer) =
-            (FrameReader::new(Box::new(near)), FrameWriter::new(Box::new(far)));
+        let mut reader = FrameReader::new(Box::new(near));
+        let mut writer = FrameWriter::new(Box::new(far));
         reader.accept_parts(protocol);
         writer.send_parts(protocol);
         for frame in frames {

@@ -24,7 +24,8 @@ pub(super) async fn race<A: Copy + Display, C, F: Future<Output = io::Result<C>>
 ) -> Result<(A, C), DialError> {
     let count = u32::try_from(addresses.len()).unwrap_or(u32::MAX).max(1);
     let head_start = HEAD_START_MAX.min((deadline - Instant::now()) / 2 / count);
-    let (mut waiting, mut running) = (addresses.iter().enumerate(), FuturesUnordered::new());
+    let mut waiting = addresses.iter().enumerate();
+    let mut running = FuturesUnordered::new();
     let mut errors: Vec<_> = addresses.iter().map(|_| None).collect();
     loop {
         if let Some((nth, address)) = waiting.next() {

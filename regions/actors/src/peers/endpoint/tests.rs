@@ -47,7 +47,8 @@ async fn look_up(endpoint: &Endpoint, answers: &mpsc::Sender<Answer>, answer: An
 
 #[tokio::test]
 async fn a_look_up_outlasts_the_dial_that_began_it() {
-    let ((endpoint, answers), (_listener, address)) = (endpoint(), listener().await);
+    let (endpoint, answers) = endpoint();
+    let (_listener, address) = listener().await;
     for _ in 0..2 {
         let reason = endpoint.resolve(SHORT).await.unwrap_err().to_string();
         assert_eq!(reason, "cannot resolve the name peer.test: the DNS lookup has not finished");
@@ -60,7 +61,8 @@ async fn a_look_up_outlasts_the_dial_that_began_it() {
 #[tokio::test]
 async fn the_last_good_addresses_serve_until_a_look_up_finds_others() {
     let (endpoint, answers) = endpoint();
-    let ((_old, old), (_new, new)) = (listener().await, listener().await);
+    let (_old, old) = listener().await;
+    let (_new, new) = listener().await;
     look_up(&endpoint, &answers, Err(io::Error::other("no such name"))).await;
     let reason = endpoint.resolve(SHORT).await.unwrap_err().to_string();
     assert_eq!(reason, "cannot resolve the name peer.test: no such name");
@@ -77,7 +79,8 @@ async fn the_last_good_addresses_serve_until_a_look_up_finds_others() {
 #[tokio::test]
 async fn an_address_that_accepts_and_fails_the_handshake_is_dialled_last() {
     let (endpoint, answers) = endpoint();
-    let ((wrong_listener, wrong), (_right, right)) = (listener().await, listener().await);
+    let (wrong_listener, wrong) = listener().await;
+    let (_right, right) = listener().await;
     look_up(&endpoint, &answers, Ok(vec![wrong])).await;
     let own = ReplicaId::new(RegionId::new("a").unwrap(), Incarnation(1));
     let hello = hello("test", own, VersionVector::new(), Purpose::Replicate);

@@ -110,7 +110,8 @@ impl ForwardClient {
         writer: FrameWriter,
     ) {
         let link = Arc::clone(&self.link);
-        let (frame_bytes_max, read_bytes) = (self.frame_bytes_max, reader.bytes_read());
+        let frame_bytes_max = self.frame_bytes_max;
+        let read_bytes = reader.bytes_read();
         let in_flight =
             InFlight::new(&link.breakers, ms(self.silence_max), self.forwards_in_flight_max);
         let in_flight = RefCell::new(in_flight);
@@ -139,7 +140,8 @@ impl ForwardClient {
     ) -> ConnectionError {
         let mut checks = interval(CHECK_INTERVAL);
         checks.set_missed_tick_behavior(MissedTickBehavior::Delay);
-        let (mut outdated, mut is_outdated) = (writer.outdated(), false);
+        let mut outdated = writer.outdated();
+        let mut is_outdated = false;
         let mut next = first.and_then(|job| in_flight.borrow_mut().send(monotonic_ms(), job));
         loop {
             if let Some(request) = next {
@@ -177,7 +179,8 @@ impl ForwardClient {
     /// Passes the queue to a new client, which dials anew. This one keeps its requests in flight, and then ends.
     fn start_successor(&mut self) {
         let jobs = core::mem::replace(&mut self.jobs, mpsc::channel(1).1);
-        let (cluster, link) = (self.cluster.clone(), Arc::clone(&self.link));
+        let cluster = self.cluster.clone();
+        let link = Arc::clone(&self.link);
         spawn(Self { cluster, link, jobs, ..*self }.run_from(true));
     }
 }
@@ -188,7 +191,8 @@ async fn receive(
     frame_bytes_max: usize,
     in_flight: &RefCell<InFlight<'_>>,
 ) -> ConnectionError {
-    let (bytes_read, mut counted) = (reader.bytes_read(), 0);
+    let bytes_read = reader.bytes_read();
+    let mut counted = 0;
     loop {
         // Health checks judge the silence between frames.
         let frame = reader.read_awaited(frame_bytes_max, IDLE_MAX, || true).await;

@@ -74,7 +74,8 @@ impl<'a> InFlight<'a> {
             return None;
         }
         self.last_request += 1;
-        let (request, timeout_ms) = (self.last_request, ms(timeout));
+        let request = self.last_request;
+        let timeout_ms = ms(timeout);
         let upload_ms = (body.len() / PROGRESS_BYTES) as u64 * self.slow_ms;
         let sent =
             Sent { path: RequestPath::of(&method), at_ms: now_ms, timeout_ms, upload_ms, caller };

@@ -77,7 +77,8 @@ impl ForwardServer {
         let is_needed = || {
             in_flight.available_permits() < self.in_flight_max || self.link.health().is_connected()
         };
-        let (bytes_read, mut counted) = (reader.bytes_read(), 0);
+        let bytes_read = reader.bytes_read();
+        let mut counted = 0;
         let mut last_request = 0;
         loop {
             // An idle connection stays open for as long as the peer replicates to this region.
@@ -149,7 +150,8 @@ impl ForwardServer {
         permit: OwnedSemaphorePermit,
         to_writer: mpsc::Sender<Answered>,
     ) -> bool {
-        let (handlers, from) = (self.handlers.clone(), self.link.peer);
+        let handlers = self.handlers.clone();
+        let from = self.link.peer;
         let bytes_max = self.answer_bytes_max;
         let wait = Duration::from_millis(forward.timeout_ms).min(self.timeout_max);
         let is_client = RequestPath::of(&forward.method) == RequestPath::Forwarding;

@@ -115,8 +115,8 @@ async fn with_peer<T>(bytes: usize, test: impl AsyncFnOnce(&Forwarder, &Breakers
     let serving = async {
         let (stream, _) = socket.accept().await.unwrap();
         let (read, write) = stream.into_split();
-        let (mut reader, mut writer) =
-            (FrameReader::new(Box::new(read)), FrameWriter::new(Box::new(write)));
+        let mut reader = FrameReader::new(Box::new(read));
+        let mut writer = FrameWriter::new(Box::new(write));
         let hello = reader.read(HELLO_BYTES_MAX, TIMEOUT).await;
         assert!(matches!(hello, Ok(Frame::Hello(_))), "{hello:?}");
         let welcome = Welcome {

@@ -92,7 +92,8 @@ impl Breakers {
             }
             breaker.fault().cloned()
         };
-        let (peer, path) = (self.peer, path.name());
+        let peer = self.peer;
+        let path = path.name();
         if let Some(BreakerFault { reason, .. }) = fault {
             tracing::info!(%peer, path, reason, "circuit breaker opened");
         } else {

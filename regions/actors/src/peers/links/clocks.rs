@@ -12,7 +12,8 @@ use crate::status::home_clock::HomeClock;
 impl Links {
     /// Reads this region's clock and the known clocks of its peers.
     pub(crate) fn clocks(&self) -> Clocks {
-        let (links, now_us) = (self.all(), monotonic_us());
+        let links = self.all();
+        let now_us = monotonic_us();
         let peer_clock =
             |link: &Arc<Link>| Some((link.peer, link.health().clock_skew.peer_ms(now_us)?));
         let peers = links.iter().filter_map(peer_clock);

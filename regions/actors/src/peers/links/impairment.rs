@@ -44,7 +44,8 @@ impl LinkHealth {
 
     /// Records what the peer says of itself. That holds for `valid_ms`.
     pub(crate) fn record_impairment(&mut self, impairment: Option<Impairment>, valid_ms: u64) {
-        let (now_ms, before) = (monotonic_ms(), self.notice());
+        let now_ms = monotonic_ms();
+        let before = self.notice();
         self.impairment.notice = impairment.map(|impairment| {
             // A peer reports a stall only after it has lasted that long.
             let lasted_ms = if impairment == Impairment::DiskStalled { valid_ms } else { 0 };

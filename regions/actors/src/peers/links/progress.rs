@@ -84,7 +84,8 @@ impl Link {
         vector: VersionVector,
         applied: &VersionVector,
     ) {
-        let (now_ms, ago_ms) = (monotonic_ms(), rtt_us.div_ceil(1_000));
+        let now_ms = monotonic_ms();
+        let ago_ms = rtt_us.div_ceil(1_000);
         self.progress().staleness.record_heartbeat(now_ms, ago_ms, vector, applied);
         self.acknowledged.send_modify(|count| *count += 1);
     }

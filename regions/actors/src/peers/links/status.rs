@@ -95,13 +95,15 @@ impl Link {
         let paused = self.is_paused();
         let mut progress = self.progress();
         progress.lag.record_visible(visible);
-        let (inbound_lag_ms, needs_snapshot) = (progress.lag.at(now_ms), progress.needs_snapshot);
+        let inbound_lag_ms = progress.lag.at(now_ms);
+        let needs_snapshot = progress.needs_snapshot;
         let own = visible.iter().filter(|(replica, _)| replica.region == self.own);
         let own = own.map(|(own, seq)| (own, seq, progress.known.direct().get(&own)));
         let pending: Vec<_> = own.filter(|(_, seq, acknowledged)| acknowledged < seq).collect();
         drop(progress);
         let bytes = pending.iter().map(|(own, _, acknowledged)| bytes_after(own, *acknowledged));
-        let (outbound_pending_bytes, traffic) = (bytes.sum(), *self.traffic());
+        let outbound_pending_bytes = bytes.sum();
+        let traffic = *self.traffic();
         let mut health = self.health();
         let last_heard_ms = health.last_heard_ms.map(|at| now_ms.saturating_sub(at));
         let silent = last_heard_ms.is_none_or(|ago| ago > silence_ms_max);
@@ -126,7 +128,8 @@ impl Link {
         } else {
             (LinkState::Up, None)
         };
-        let (breakers, wall_ms) = (self.breakers.status(health.breaker), wall_ms());
+        let breakers = self.breakers.status(health.breaker);
+        let wall_ms = wall_ms();
         let heard_at_ms = last_heard_ms.map(|ago| wall_ms.saturating_sub(ago));
         let breaker_since_ms = breakers[0].history.since_ms();
         LinkStatus {

@@ -72,7 +72,8 @@ impl ForkedDisk {
             diverged_incarnations(store, &store.overlay.views().load(), fork, successor)?;
         let prepared = prepare(new, &**disk, store, incarnations.clone(), fork, *change_bytes_max);
         let (reauthored, carried, left_over) = prepared?;
-        let (from, common) = (fork.from, fork.common.get(&fork.from).copied().unwrap_or_default());
+        let from = fork.from;
+        let common = fork.common.get(&fork.from).copied().unwrap_or_default();
         Ok(Rewritten { from, common, successor, incarnations, reauthored, carried, left_over })
     }
 }
@@ -120,8 +121,11 @@ fn prepare(
     let view = store.overlay.views().load_full();
     let mut attachments = AttachmentEmbedder::new(change_bytes_max);
     let mut writer = ReauthoredWriter::create(disk)?;
-    let (mut reauthored, mut carried, mut left_over) = (0, 0, Vec::new());
-    let (mut reauthoring, mut successors) = (Reauthorer::new(incarnations), Streams::default());
+    let mut reauthored = 0;
+    let mut carried = 0;
+    let mut left_over = Vec::new();
+    let mut reauthoring = Reauthorer::new(incarnations);
+    let mut successors = Streams::default();
     store.reader.each_change(|RetainedChange { before, sealed }| {
         let dot = sealed.change.dot;
         if fork.common.contains_key(&dot.replica) {

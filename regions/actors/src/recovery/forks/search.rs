@@ -87,9 +87,10 @@ pub(super) async fn find(
     if peers.is_empty() {
         return Err(ForkRecoveryError::NoPeers { own });
     }
-    let (mut reports, mut known) = (BTreeMap::<_, Reports>::new(), VersionVector::new());
-    let (wait, tls) =
-        (settings.replication.identity_check, Tls::load(settings).map_err(StartError::from)?);
+    let mut reports = BTreeMap::<_, Reports>::new();
+    let mut known = VersionVector::new();
+    let wait = settings.replication.identity_check;
+    let tls = Tls::load(settings).map_err(StartError::from)?;
     let call = async |member: &Member| {
         let peer = member.region;
         let unanswered = |because| ForkRecoveryError::Unanswered { peer, because };
@@ -269,14 +270,14 @@ mod tests {
             dialer_position: StreamPosition::default(),
             knows_more_members: false,
         };
-        let (reader, writer) =
-            (FrameReader::new(Box::new(reading)), FrameWriter::new(Box::new(writing)));
+        let reader = FrameReader::new(Box::new(reading));
+        let writer = FrameWriter::new(Box::new(writing));
         let mut other = HistoryClient::from_connection(peer, welcome, reader, writer);
         let remote = Some(StreamPosition { seq: 7, hash: hash(ours) });
         let inconclusive = Inconclusive { peer: replica.region, replica, remote, between: (0, 7) };
         let answers = async {
-            let (mut input, mut output) =
-                (FrameReader::new(Box::new(input)), FrameWriter::new(Box::new(output)));
+            let mut input = FrameReader::new(Box::new(input));
+            let mut output = FrameWriter::new(Box::new(output));
             let request = input.read(HELLO_BYTES_MAX, WAIT).await.unwrap();
             assert_eq!(request, Frame::RequestHistory { origin: replica, seq: 7 });
             output.write(&Frame::History { seq: 7, hash: theirs.map(hash) }).await.unwrap();

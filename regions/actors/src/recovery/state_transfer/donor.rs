@@ -269,6 +269,8 @@ fn oversized(
     let ([(key, state)], Some(table)) = (&items[..], view.catalog().by_id(table)) else {
         return Ok(None);
     };
-    let (key, table, bytes) = (key.as_str(), table.name.as_str(), encode_row(state)?.len());
+    let key = key.as_str();
+    let table = table.name.as_str();
+    let bytes = encode_row(state)?.len();
     Ok((bytes > bytes_max).then(|| format!("key {key:?} in table {table:?} has {bytes} bytes")))
 }

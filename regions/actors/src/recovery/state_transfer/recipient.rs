@@ -148,7 +148,8 @@ impl TransferRecipient {
         machine: &mut TransferCoordinator,
         event: TransferEvent,
     ) -> Vec<TransferAction> {
-        let (view, peers) = (self.donors.views.load_full(), self.donors.peers());
+        let view = self.donors.views.load_full();
+        let peers = self.donors.peers();
         let mut knowledge = self.transfer.locked();
         let context = TransferContext {
             now_ms: monotonic_ms(),
@@ -286,7 +287,8 @@ impl TransferRecipient {
     /// Sends a step to the leader. Resumes the intake if the step advances streams or needs changes from the
     /// log.
     fn start_step(&self, step: TransferStep, done: TransferEvent) -> Step {
-        let (step, intake) = (self.step(step), self.intake.clone());
+        let step = self.step(step);
+        let intake = self.intake.clone();
         Box::pin(async move {
             let result = step.await?;
             let streams = match &result {
@@ -310,7 +312,8 @@ impl TransferRecipient {
         in_progress: &InProgress,
     ) -> Result<(), Stopped> {
         loop {
-            let (disk, write) = (Arc::clone(&self.disk), write.clone());
+            let disk = Arc::clone(&self.disk);
+            let write = write.clone();
             let written = host::blocking(move || write(&*disk)).await;
             let Err(error) = written.map_err(|_| Stopped)? else { return Ok(()) };
             let reason = with_causes(&error);
@@ -337,7 +340,8 @@ impl TransferRecipient {
         &self,
         step: TransferStep,
     ) -> impl Future<Output = Result<Result<Streams, TransferStepError>, Stopped>> + 'static {
-        let ((reply, done), (capacity, has_capacity)) = (oneshot::channel(), oneshot::channel());
+        let (reply, done) = oneshot::channel();
+        let (capacity, has_capacity) = oneshot::channel();
         let sent = self.leader.send(RunTransferStep { step, reply, capacity });
         async move {
             sent.await.map_err(|_| Stopped)?;

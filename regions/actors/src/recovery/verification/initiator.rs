@@ -81,7 +81,8 @@ impl PeerComparison {
             self.check_history().await?;
             let vector = VersionVector::clone(self.initiator.local_data.view().vector());
             let hello = hello(&self.initiator.cluster, self.initiator.own, vector, Purpose::Verify);
-            let (link, wait) = (&self.link, self.initiator.dial_timeout);
+            let link = &self.link;
+            let wait = self.initiator.dial_timeout;
             let (mut reader, mut writer, welcome) =
                 dial(&link.endpoint, hello, link.peer, wait).await?;
             let quarantined = self.exchange_quarantined(&mut reader, &mut writer).await?;
@@ -115,7 +116,8 @@ impl PeerComparison {
     /// Returns the reason and the remedy if `findings` count items that were too large to repair.
     pub(super) fn explain_oversized(&self, findings: &Findings) -> Option<String> {
         let count = Some(findings.oversized_items).filter(|count| *count > 0)?;
-        let (peer, protocol) = (self.link.peer, self.link.health().protocol?);
+        let peer = self.link.peer;
+        let protocol = self.link.health().protocol?;
         let bytes_max = item_bytes_max(protocol, self.initiator.local_data.frame_bytes_max);
         let remedy = if protocol < Protocols::WITH_PARTS {
             format!("upgrade {peer}, whose release cannot repair such large items")
@@ -128,8 +130,8 @@ impl PeerComparison {
     /// Refuses a peer that knows a different history of any stream. Joining states in which one dot names two
     /// changes would corrupt them for good.
     async fn check_history(&self) -> Result<(), ConnectionError> {
-        let (VerifyInitiator { cluster, own, local_data, journal, .. }, link) =
-            (&self.initiator, &self.link);
+        let VerifyInitiator { cluster, own, local_data, journal, .. } = &self.initiator;
+        let link = &self.link;
         let vector = VersionVector::clone(local_data.view().vector());
         let hello = hello(cluster, *own, vector, Purpose::History);
         let wait = self.initiator.dial_timeout;
@@ -259,7 +261,8 @@ impl PeerComparison {
         to_peer: &mpsc::Sender<Frame>,
         run: &Run<'_>,
     ) -> Result<Option<Input>, ConnectionError> {
-        let (ours, lag_timeout) = (&self.initiator.local_data, &run.lag_timeout);
+        let ours = &self.initiator.local_data;
+        let lag_timeout = &run.lag_timeout;
         #[cfg(feature = "planted-bugs")]
         let output = crate::planted::alter_outgoing_compare(&ours.view(), output);
         let frame = match output {
@@ -282,7 +285,8 @@ impl PeerComparison {
             }
             Output::Join { table, items, vector } => {
                 ours.wait_until_applied(&vector, lag_timeout).await?;
-                let (authority_over, theirs) = (run.authority_over.to_vec(), vec![self.link.peer]);
+                let authority_over = run.authority_over.to_vec();
+                let theirs = vec![self.link.peer];
                 let quarantined = run.progress.borrow().peer_quarantined().to_vec();
                 let authority = MergeAuthority {
                     ours: authority_over,

@@ -105,7 +105,8 @@ impl LocalData {
         limits: ListingLimits,
     ) -> Result<(VersionVector, VersionVector, Vec<ItemCopy>), ConnectionError> {
         let load = move |view: &View| {
-            let (vector, horizon) = (view.vector(), view.catalog().horizon_in(&table));
+            let vector = view.vector();
+            let horizon = view.catalog().horizon_in(&table);
             Ok((
                 VersionVector::clone(vector),
                 horizon.vector.clone(),
@@ -122,7 +123,8 @@ impl LocalData {
         items: Vec<(Key, Arc<ItemState>)>,
         authority: MergeAuthority,
     ) -> Result<RepairCounts, ItemRepairError> {
-        let ((reply, joined), (capacity, has_capacity)) = (oneshot::channel(), oneshot::channel());
+        let (reply, joined) = oneshot::channel();
+        let (capacity, has_capacity) = oneshot::channel();
         let stopping = || ItemRepairError::Closed(crate::error::SubmitError::Stopping);
         let sent = self.leader.send(RepairItems { table, items, authority, reply, capacity }).await;
         sent.map_err(|_| stopping())?;

@@ -49,8 +49,10 @@ impl VerifyResponder {
     }
 
     async fn serve(&self, reader: &mut FrameReader, writer: &mut FrameWriter) -> ConnectionError {
-        let (bytes_read, mut counted) = (reader.bytes_read(), 0);
-        let (lag_timeout, mut quarantined) = (Cell::<LogTimeout>::default(), Vec::new());
+        let bytes_read = reader.bytes_read();
+        let mut counted = 0;
+        let lag_timeout = Cell::<LogTimeout>::default();
+        let mut quarantined = Vec::new();
         loop {
             let frame = reader.read(self.local_data.frame_bytes_max, REQUEST_TIMEOUT).await;
             self.link.traffic().bytes_received += bytes_read.get() - counted;
@@ -122,7 +124,8 @@ impl VerifyResponder {
     ) -> Result<Offered, ConnectionError> {
         let ours = &self.local_data;
         ours.wait_until_applied(&offer.vector, lag_timeout).await?;
-        let (limits, table) = (ours.limits(OFFER_LIMITS, self.protocol), offer.table);
+        let limits = ours.limits(OFFER_LIMITS, self.protocol);
+        let table = offer.table;
         let authority = MergeAuthority::for_responder(ours.own, &offer.authority, quarantined);
         let (offered, states) = ours.read(move |view| view.answer_offer(&offer, limits)).await?;
         if !states.is_empty() {

@@ -104,13 +104,17 @@ impl Balancer {
         peer_wait: Option<Duration>,
     ) -> Result<(), RequestError> {
         let Conditions { holders, leadership, .. } = conditions;
-        let (escrow, view, members) = (&region.0.escrow, region.view(), region.members());
+        let escrow = &region.0.escrow;
+        let view = region.view();
+        let members = region.members();
         if items.iter().any(|item| view.catalog().by_id(&item.table).is_none()) {
             return Ok(());
         }
         fetch_items(&view, items).await?;
         let can_inherit = holders.is_complete() && members.joining().is_empty();
-        let (mut transfers, mut inactive, mut unreported) = (Vec::new(), Vec::new(), Vec::new());
+        let mut transfers = Vec::new();
+        let mut inactive = Vec::new();
+        let mut unreported = Vec::new();
         for item in items {
             let state = view.get(item)?;
             let stock = state.as_deref().and_then(|state| state.stock());

@@ -33,7 +33,8 @@ impl Region {
         let mut round: Option<Round> = None;
         loop {
             let Some(stock) = self.stock(&waiting.item)? else { return Ok(()) };
-            let (holders, now) = (self.holders_of_shares(), Instant::now());
+            let holders = self.holders_of_shares();
+            let now = Instant::now();
             if !stock.is_active() {
                 if now >= deadline {
                     return Err(RequestError::ClaimUndecided(NOT_ACTIVE.to_owned()));
@@ -91,7 +92,8 @@ impl Region {
         self.metrics().borrow_rounds.inc();
         let mut round = Round { began: Instant::now(), answered: Vec::new() };
         let wanted = self.0.escrow.wanted(item).unwrap_or(0);
-        let (holders, amount) = (self.holders_of_shares(), self.lacking(item, wanted));
+        let holders = self.holders_of_shares();
+        let amount = self.lacking(item, wanted);
         let request = BorrowRequest { item: item.clone(), borrower: holders.own, amount };
         let mut asked: FuturesUnordered<_> =
             holders.reachable().map(|peer| self.ask(peer, &request, deadline)).collect();

@@ -42,8 +42,10 @@ impl Region {
         (item, counter): (ItemKey, CounterId),
         deadline: Instant,
     ) -> Result<Reports, RequestError> {
-        let (replicas, members) = (&self.0.replicas, self.members());
-        let (members_epoch, all) = (members.epoch(), members.listed().len());
+        let replicas = &self.0.replicas;
+        let members = self.members();
+        let members_epoch = members.epoch();
+        let all = members.listed().len();
         let catch_up = async || {
             let read = replicas.read_quorum(None, all, Instant::now(), deadline).await;
             read.map_err(RequestError::QuorumUnavailable)

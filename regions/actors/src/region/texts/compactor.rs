@@ -74,7 +74,8 @@ impl Compactor {
             return Ok(());
         }
         self.waiting.remove(item);
-        let (state, bytes_max) = (region.view().get(item)?, region.settings().items.item_bytes_max);
+        let state = region.view().get(item)?;
+        let bytes_max = region.settings().items.item_bytes_max;
         match state.and_then(|it| text_compaction::delay(it.text()?, region.name(), bytes_max)) {
             Some(delay) if self.waiting.len() < WAITING_TEXTS_MAX => {
                 self.waiting

@@ -47,7 +47,8 @@ impl HeartbeatTimer {
             Ok(()) = self.woken.changed(), if self.idle_ms.is_some() => self.ticks.reset(),
         }
         self.woken.mark_seen();
-        let (cadence, peers) = (&self.links.cadence, self.links.count());
+        let cadence = &self.links.cadence;
+        let peers = self.links.count();
         let silence_ms_max = self.silence_ms_max.min(cadence.silence_ms_max());
         let idle_ms = self.schedule.idle_interval_ms(monotonic_ms(), peers, silence_ms_max);
         self.idle_ms = idle_ms.filter(|_| cadence.try_idle());

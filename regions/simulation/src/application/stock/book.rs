@@ -196,7 +196,8 @@ impl Book {
     ) -> Result<RangeInclusive<i64>, Violation> {
         let created = self.created(key, floor)?;
         let is_only_creation = key != SEASONAL && survey.regions_with_losses < 2;
-        let (mut least, mut most) = (created, created);
+        let mut least = created;
+        let mut most = created;
         for entry in self.of(key).filter(|entry| entry.changes(survey) > 0) {
             let by = entry.amount();
             if is_only_creation || entry.reply == Reply::Done(Some(floor)) {

@@ -24,7 +24,8 @@ impl Standby {
         settings: &Settings,
         machine: Rc<Machine>,
     ) -> Option<Self> {
-        let (database, _entered) = (Arc::new(database.for_standby()), enter(machine.clone()));
+        let database = Arc::new(database.for_standby());
+        let _entered = enter(machine.clone());
         let node = Node::new(database.clone(), Arc::new(SimulatedDisk::new(0)), settings).ok()?;
         let waiting = node.clone();
         machine.run(async move { drop(waiting.acquire().await) });

@@ -121,7 +121,8 @@ pub(crate) fn log(log: &mut LogReader, model: &Model, random: &mut Random) -> Re
             }
         }
         let at = random.below(changes.len() as u64 + 1);
-        let (hash, next) = (log.hash_at(origin, at)?, changes.get(usize::try_from(at).unwrap()));
+        let hash = log.hash_at(origin, at)?;
+        let next = changes.get(usize::try_from(at).unwrap());
         let holds = match hash {
             Some(hash) => hash == hash_after(&changes, at),
             None => next.is_some_and(|next| model.may_be_released(next.change.dot)),

@@ -189,7 +189,8 @@ impl<'a> StoreProcess<'a> {
         let Ok(decided) = self.leader.decide(now_ms, command, &[state.as_deref()]) else {
             return Ok(());
         };
-        let (states, change) = (decided.states(), decided.change);
+        let states = decided.states();
+        let change = decided.change;
         let added = added.map(|by| (states[0].0.clone(), by));
         self.author(change, added, &states)
     }
@@ -326,7 +327,8 @@ impl<'a> StoreProcess<'a> {
             return Ok(());
         };
         let bytes_max = usize::try_from(self.random.below(4_000)).unwrap();
-        let (origin, after) = (next.replica, next.seq - 1);
+        let origin = next.replica;
+        let after = next.seq - 1;
         let query = LogQuery { origin, after, up_to: u64::MAX, bytes_max };
         let found = self.log.read(origin, after, u64::MAX, bytes_max)?;
         let changes = self.model.streams(count).remove(&origin).unwrap_or_default();

@@ -58,7 +58,8 @@ impl Peer {
         let Ok(decided) = self.leader.decide(now_ms, command, &[state.as_deref()]) else {
             return Ok(());
         };
-        let (states, change) = (decided.states(), decided.change);
+        let states = decided.states();
+        let change = decided.change;
         let added = added.map(|by| (states[0].0.clone(), by));
         self.states.extend(states);
         self.written.push(Written { sealed: seal(change)?, added });

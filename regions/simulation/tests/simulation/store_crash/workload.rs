@@ -59,7 +59,8 @@ pub(crate) fn draft(random: &mut Random, catalog: &Catalog) -> Option<Draft> {
 pub(crate) fn missing_table(catalog: &Catalog) -> Option<(TableName, TableShape)> {
     let (name, data_type) = TABLES.iter().find(|(name, _)| catalog.by_name(name).is_none())?;
     let resolver = ResolverKind::for_type(*data_type)[0];
-    let (strategy, consistency) = (Strategy::MultiLeader, Consistency::Eventual);
+    let strategy = Strategy::MultiLeader;
+    let consistency = Consistency::Eventual;
     let shape = TableShape {
         data_type: *data_type,
         resolver,

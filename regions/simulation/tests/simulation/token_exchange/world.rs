@@ -157,12 +157,15 @@ impl World {
     }
 
     fn issue(&mut self, at: usize) -> Token {
-        let (id, at_ms) = (TokenId(self.issued.len() as u64), self.clock_ms(at));
+        let id = TokenId(self.issued.len() as u64);
+        let at_ms = self.clock_ms(at);
         let secret = Secret::new(id, self.random.bytes(32).try_into().unwrap());
         let expires_at_ms = self.random.one_in(2).then(|| at_ms + self.random.below(10 * DAY_MS));
-        let (name, limits) = (id.0.to_string(), RequestLimits::default());
+        let name = id.0.to_string();
+        let limits = RequestLimits::default();
         let principal = Arc::new(Principal { id: name.clone(), name, grant: Grant::ALL, limits });
-        let (hash, region) = (secret.hash().into(), RegionId::new(&format!("r{at}")).unwrap());
+        let hash = secret.hash().into();
+        let region = RegionId::new(&format!("r{at}")).unwrap();
         self.issued.push((secret, expires_at_ms));
         Token { id, expires_at_ms, issued: Some(Issued { hash, at_ms, region, principal }) }
     }
@@ -197,7 +200,8 @@ impl World {
 
     /// Asks for the next page. An earlier pull has then timed out.
     fn pull(&mut self, from: usize, to: usize) {
-        let (call, machine) = (self.random.next_u64(), &mut self.machines[from]);
+        let call = self.random.next_u64();
+        let machine = &mut self.machines[from];
         machine.pulls.insert(to, call);
         let body = TokenRequest::Pull(machine.region.cursor(to)).encode().unwrap();
         self.messages.push(Message { from, to, call, is_reply: false, body });
@@ -228,7 +232,8 @@ impl World {
     }
 
     fn receive(&mut self, at: usize, peer: usize, mut reply: TokenReply) {
-        let (now_ms, is_last) = (self.clock_ms(at), reply.page.is_last);
+        let now_ms = self.clock_ms(at);
+        let is_last = reply.page.is_last;
         let machine = &mut self.machines[at];
         machine.pulls.remove(&peer);
         // Of a restored peer's news, only revocations count.
@@ -271,7 +276,8 @@ impl World {
     }
 
     fn restart(&mut self, at: usize) {
-        let (peers, now_ms) = (others(self.machines.len(), at), self.clock_ms(at));
+        let peers = others(self.machines.len(), at);
+        let now_ms = self.clock_ms(at);
         let machine = &mut self.machines[at];
         machine.region = Region::start(&machine.disk.file, self.random.next_u64(), peers, now_ms);
         machine.heard.clone_from(&machine.disk.heard);
@@ -284,7 +290,8 @@ impl World {
         let Machine { backup, disk, .. } = &mut self.machines[at];
         let mut file = TokenFile::decode(&backup.file).unwrap();
         file.is_outdated = self.bug != Some(Bug::BackupNotMarked);
-        let (file, heard) = (file.encode().unwrap(), backup.heard.clone());
+        let file = file.encode().unwrap();
+        let heard = backup.heard.clone();
         *disk = Image { file, heard, is_outdated: true };
         self.restart(at);
         // News is lost with its last durable copy.

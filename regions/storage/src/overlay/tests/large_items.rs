@@ -32,7 +32,8 @@ fn remove(range: Range<u32>) -> Operation {
 
 /// Returns the leader of another region that has reached the horizon.
 fn peer(region: &TestStore, name: &str) -> Leader {
-    let (applied, catalog) = (region.leader.applied(), Catalog::clone(region.leader.catalog()));
+    let applied = region.leader.applied();
+    let catalog = Catalog::clone(region.leader.catalog());
     Leader::resume(replica(name), Applier::resume(applied.clone(), HybridTimestamp::ZERO, catalog))
 }
 

@@ -40,7 +40,8 @@ fn files(region: &TestStore) -> Vec<String> {
 #[test]
 fn a_running_store_returns_the_space_and_keeps_items_and_indexes() {
     let (mut region, table) = sparse(3, r#"{"n":1}"#);
-    let (full, digest) = (region.used_bytes(FILE), region.view().digest(None).unwrap());
+    let full = region.used_bytes(FILE);
+    let digest = region.view().digest(None).unwrap();
     assert_eq!(region.settle(), 1);
     let left = region.used_bytes(FILE);
     assert!(left * 10 < full, "{left} of {full} bytes");

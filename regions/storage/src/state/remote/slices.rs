@@ -61,8 +61,10 @@ impl RemoteState {
 
     /// Writes a slice that grows with `layer`, so that it keeps pace with writes. Returns the collected rows.
     pub(super) fn slice(&mut self, catalog: &Catalog, layer: &Layer) -> Result<u64, StorageError> {
-        let (indexes, mut collected) = (Indexes::of(catalog), 0);
-        let (keys, bytes) = (SLICE_KEYS + layer.item_count(), self.slice_bytes + layer.bytes());
+        let indexes = Indexes::of(catalog);
+        let mut collected = 0;
+        let keys = SLICE_KEYS + layer.item_count();
+        let bytes = self.slice_bytes + layer.bytes();
         for part in
             [Self::remove_garbage, Self::remove_expired, Self::build, Self::collect_tombstones]
         {
@@ -80,7 +82,8 @@ impl RemoteState {
     ) -> Result<u64, StorageError> {
         let removed = core::mem::take(&mut self.passes.removed);
         let Some(prefix) = &self.latest.garbage else { return Ok(0) };
-        let (mut rest, mut bytes) = (ByteRange::with_prefix(prefix), 0);
+        let mut rest = ByteRange::with_prefix(prefix);
+        let mut bytes = 0;
         if rest.contains(&removed) {
             rest.pass(&removed);
         }
@@ -111,16 +114,16 @@ impl RemoteState {
         draft: &mut Draft<'_>,
         slice: Slice<'_>,
     ) -> Result<u64, StorageError> {
-        let (vector, expired_ms) =
-            (slice.catalog.horizon(), slice.catalog.expiry_times().expired_ms);
+        let vector = slice.catalog.horizon();
+        let expired_ms = slice.catalog.expiry_times().expired_ms;
         if self.passes.expiry.is_none() && self.is_expiry_due(slice.catalog) {
             let [start, end] = [0, expired_ms.saturating_add(1)]
                 .map(|it| Section::Deadlines.key(&it.to_be_bytes()));
             self.passes.expiry = Some(ByteRange::new(start..end, Direction::Ascending));
             self.passes.expiry_horizon = slice.catalog.collected().cloned();
         }
-        let (entries, mut deleted) =
-            (next_keys(&self.latest, &mut self.passes.expiry, slice.keys)?, 0);
+        let entries = next_keys(&self.latest, &mut self.passes.expiry, slice.keys)?;
+        let mut deleted = 0;
         let keys = entries.iter().map(|entry| Ok(deadlines::split(&entry[1..])?.1));
         self.latest.visit(keys.collect::<Result<_, StorageError>>()?, &mut |key, state| {
             if state
@@ -140,12 +143,15 @@ impl RemoteState {
         draft: &mut Draft<'_>,
         slice: Slice<'_>,
     ) -> Result<u64, StorageError> {
-        let (horizon, pass) = (slice.catalog.horizon(), &mut self.passes.tombstones);
+        let horizon = slice.catalog.horizon();
+        let pass = &mut self.passes.tombstones;
         if pass.is_none() && self.passes.tombstone_horizon != *horizon {
             (*pass, self.passes.tombstone_horizon) =
                 (Some(Section::Tombstones.all()), horizon.clone());
         }
-        let (entries, mut deleted, mut bytes) = (next_keys(&self.latest, pass, slice.keys)?, 0, 0);
+        let entries = next_keys(&self.latest, pass, slice.keys)?;
+        let mut deleted = 0;
+        let mut bytes = 0;
         let mut unvisited: BTreeSet<_> = entries.iter().map(|entry| &entry[1..]).collect();
         self.latest.visit(unvisited.iter().copied().collect(), &mut |key, before| {
             let after = before.clone().and_then(|state| state.without_tombstones(horizon.into()));

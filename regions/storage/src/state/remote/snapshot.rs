@@ -116,8 +116,8 @@ impl RemoteSnapshot {
         let builds =
             bare.entries(Section::Builds.all(), |id, build| Ok((id.to_vec(), build.to_vec())));
         let builds = Builds::decode(builds)?;
-        let (earliest_deadline, garbage) =
-            (bare.deadline_from(0)?, bare.first_key(&Section::Garbage.all())?);
+        let earliest_deadline = bare.deadline_from(0)?;
+        let garbage = bare.first_key(&Section::Garbage.all())?;
         Ok(Self { builds, earliest_deadline, garbage, ..bare })
     }
 

@@ -109,7 +109,8 @@ fn stored(region: &TestStore) -> [u64; 5] {
 fn a_database_and_its_follower_show_what_a_file_shows() {
     for seed in 0..2 {
         let (database, mut lease, mut remote, _) = with_table();
-        let (mut file, mut follower) = (TestStore::new(OVERLAY), follow(&database));
+        let mut file = TestStore::new(OVERLAY);
+        let mut follower = follow(&database);
         file.define_indexed("t", &["/n"]);
         let mut kept = Vec::new();
         for number in 0..200 {
@@ -147,7 +148,8 @@ fn a_database_and_its_follower_show_what_a_file_shows() {
 #[test]
 fn a_follower_shows_a_frame_only_once_it_is_known_to_be_durable() {
     let (database, lease, mut region, table) = with_table();
-    let (mut follower, key) = (follow(&database), item(table, "k"));
+    let mut follower = follow(&database);
+    let key = item(table, "k");
     let mut poll = || {
         follower.poll().unwrap();
         visible(&follower.views().load(), &key)
@@ -186,8 +188,8 @@ fn one_statement_fetches_the_rows_of_many_items() {
     items.iter().step_by(2).for_each(|item| drop(region.put(item, 1)));
     commit(&mut region);
     let view = TestStore::leased(&take_over(&database), OVERLAY).view();
-    let (before, keys) =
-        (view.database_reads().inline, items.iter().map(|it| (&it.table, &it.key)));
+    let before = view.database_reads().inline;
+    let keys = items.iter().map(|it| (&it.table, &it.key));
     view.missing(keys.clone()).unwrap().run().unwrap();
     assert!(view.missing(keys).is_none());
     assert_eq!(items.iter().filter_map(|item| visible(&view, item)).count(), 3);
@@ -215,9 +217,8 @@ fn released_segments_leave_the_database() {
         commit(&mut region);
     }
     region.install_active();
-    let (end, entries) = (region.journal.end(), || {
-        pages::scan(&*database, Space::Journal, ByteRange::all()).count()
-    });
+    let end = region.journal.end();
+    let entries = || pages::scan(&*database, Space::Journal, ByteRange::all()).count();
     assert!(end.segment > 2 && entries() > 200);
     region.journal.release_before(end.segment);
     region.journal.preparer().prepare().unwrap();
@@ -249,7 +250,8 @@ fn a_region_has_these_bytes_in_its_database() {
 #[test]
 fn a_follower_is_incomplete_until_the_end_of_a_state_transfer_is_confirmed() {
     let (database, lease, mut region, _) = with_table();
-    let (mut follower, records) = (follow(&database), crate::RecordDisk::open(&lease).unwrap());
+    let mut follower = follow(&database);
+    let records = crate::RecordDisk::open(&lease).unwrap();
     let mut renew = || {
         lease.renew().unwrap();
         follower.poll().unwrap();

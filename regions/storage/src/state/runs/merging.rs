@@ -120,7 +120,8 @@ impl RowTables<Table<'_, Bytes, Bytes>> {
         let Some(first) = oldest.first()?.map(|(key, _)| key.value().to_vec()) else {
             return Ok(());
         };
-        let (start, mut last) = (Bound::Included(&*first), None);
+        let start = Bound::Included(&*first);
+        let mut last = None;
         let runs = self.runs.iter().map(|(_, rows)| rows);
         let rows = scan_all(runs, (start, Bound::Unbounded), Direction::Ascending)?;
         for (_, row) in (0..keys).zip(rows) {

@@ -74,7 +74,8 @@ impl Large {
 
 #[test]
 fn runs_stay_within_their_limit_and_survive_reopening() {
-    let (mut large, mut most) = (Large::new(true), 0);
+    let mut large = Large::new(true);
+    let mut most = 0;
     for _ in 0..12 {
         large.scatter(1);
         most = most.max(large.runs());

@@ -37,7 +37,8 @@ impl Home {
             failover_after_ms: None,
             group: None,
         };
-        let (strategy, consistency) = (Strategy::LeaderFollower(led), Consistency::Eventual);
+        let strategy = Strategy::LeaderFollower(led);
+        let consistency = Consistency::Eventual;
         let shape =
             TableShape { data_type, resolver, strategy, consistency, schema: Arc::default() };
         let change = region.leader.define(1, &name(), &shape).unwrap().unwrap();
@@ -75,7 +76,8 @@ impl Home {
         let former = self.reign().holder.unwrap();
         self.reconfigure(Reconfiguration::Home(replica(to).region, Takeover::Unplanned));
         let table = self.region.leader.catalog().by_id(&self.item.table).unwrap();
-        let (epoch, fenced_by) = (former.epoch, table.altered);
+        let epoch = former.epoch;
+        let fenced_by = table.altered;
         let end = ReignEnd { epoch, replica: former.replica, accepted, fenced_by, cut };
         self.open(replica(to), Some(end));
     }
@@ -206,7 +208,9 @@ fn a_cut_restores_the_state_before_it_under_every_type_and_resolver() {
         {
             let options = if kept % 2 == 0 { NEVER_SEALS } else { SEALS_EACH_GROUP };
             let mut home = Home::new(options, data_type, resolver);
-            let (mut accepted, mut expected, mut void) = (home.seq(), None, 0);
+            let mut accepted = home.seq();
+            let mut expected = None;
+            let mut void = 0;
             for (nth, operation) in operations(data_type).into_iter().enumerate() {
                 // The commit point lags by one write, so some accepted writes are still tentative.
                 let is_written = home.write(home.command(operation, accepted - 1));
@@ -285,7 +289,8 @@ fn a_write_that_arrives_after_its_cut_has_no_effect_and_is_listed() {
 fn a_repair_neither_revives_a_void_write_nor_commits_a_tentative_one() {
     let mut home = Home::counter();
     home.add(1, 0);
-    let (accepted, lost) = (home.seq(), home.state().unwrap());
+    let accepted = home.seq();
+    let lost = home.state().unwrap();
     home.add(10, 0);
     let with_void = home.state().unwrap();
     // The row loses its latest write, and gets it back from a peer.
@@ -305,7 +310,8 @@ fn a_transfer_revives_no_deletion_that_the_donor_has_collected() {
         for operation in [first, delete] {
             assert!(home.write(home.command(operation, 0)));
         }
-        let (table, horizon) = (home.item.table, home.region.leader.applied().clone());
+        let table = home.item.table;
+        let horizon = home.region.leader.applied().clone();
         let command = home.command(later, home.seq());
         if let Some(point) = command.commit_point.filter(|_| is_committed_here) {
             home.region.overlay.commit_tentative(&table, point).unwrap();
@@ -314,7 +320,8 @@ fn a_transfer_revives_no_deletion_that_the_donor_has_collected() {
         let theirs = home.region.leader.decide(2, command, &[None]).unwrap().items.remove(0).state;
 
         let items = vec![(home.item.key.clone(), Arc::clone(&theirs))];
-        let (part, donor) = (PartContent::Items { table, horizon, items }, replica("next").region);
+        let part = PartContent::Items { table, horizon, items };
+        let donor = replica("next").region;
         let TestStore { leader, overlay, .. } = &mut home.region;
         StateImporter { leader, overlay }.import(part, &Donor::new(donor)).unwrap();
         home.region.commit();

@@ -107,7 +107,8 @@ fn pulled(region: &TestStore, items_max: usize) -> (Vec<ItemKey>, usize) {
             }
         }
     }
-    let (mut requests, mut after) = (0, None);
+    let mut requests = 0;
+    let mut after = None;
     loop {
         let (records, is_last) = view.requests(after, limits).unwrap();
         assert!(records.len() <= items_max);
@@ -332,7 +333,8 @@ fn each_part_carries_its_collection_horizon() {
         source.commit_and_install();
         source.advance_horizon();
         source.commit_and_install();
-        let (view, part) = (source.view(), PartSelector::Items(Span::of(table)));
+        let view = source.view();
+        let part = PartSelector::Items(Span::of(table));
         let limits = ListingLimits { items_max: 9, bytes_max: 9_999, row_bytes_max: 9_999 };
         let pulled = view.answer_pull(Pull { request: 1, part }, limits).unwrap();
         let PartContent::Items { horizon, items, .. } = pulled.content else {

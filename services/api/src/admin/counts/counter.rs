@@ -78,7 +78,8 @@ impl TableCounter {
             {
                 continue;
             }
-            let (began, mut busy) = (Instant::now(), Duration::ZERO);
+            let began = Instant::now();
+            let mut busy = Duration::ZERO;
             let count = self.count_tables(region, &mut busy).await;
             self.latest.send_replace(Some(Arc::new(count)));
             sleep((busy * self.duty_divisor).saturating_sub(began.elapsed())).await;
@@ -117,9 +118,13 @@ impl TableCounter {
         table: &Arc<TableDefinition>,
         busy: &mut Duration,
     ) -> Result<(Tally, u64), Problem> {
-        let (mut total, mut earliest_ms, mut after) = (Tally::default(), u64::MAX, None);
+        let mut total = Tally::default();
+        let mut earliest_ms = u64::MAX;
+        let mut after = None;
         loop {
-            let (count_slice, view, table) = (self.count_slice, region.view(), Arc::clone(table));
+            let count_slice = self.count_slice;
+            let view = region.view();
+            let table = Arc::clone(table);
             let expiry_ms = region.expiry_ms();
             let counted = blocking(move || {
                 let began = Instant::now();

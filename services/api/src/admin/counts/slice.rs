@@ -79,7 +79,8 @@ pub(super) fn open_conflicts(
 fn sum(
     rows: impl Iterator<Item = Result<(Key, Tally, Option<u64>), StorageError>>,
 ) -> Result<Slice, StorageError> {
-    let (mut count, mut valid_until_ms) = (Tally::default(), u64::MAX);
+    let mut count = Tally::default();
+    let mut valid_until_ms = u64::MAX;
     for (read, row) in (1..).zip(rows) {
         let (key, row_count, deadline_ms) = row?;
         if let Some(deadline_ms) = deadline_ms.filter(|_| row_count.number > 0) {

@@ -30,7 +30,8 @@ struct Sample {
 pub(crate) async fn record(region: &Region, log: &EventLog) {
     let started = format!("{} started with version {}", region.name(), env!("CARGO_PKG_VERSION"));
     log.record(region.started_at_ms(), [Kind::Member.event(Info, started)]);
-    let (mut sample, mut catalog) = (Sample::read(region), Arc::clone(region.view().catalog()));
+    let mut sample = Sample::read(region);
+    let mut catalog = Arc::clone(region.view().catalog());
     loop {
         sleep(INTERVAL).await;
         let before = core::mem::replace(&mut sample, Sample::read(region));

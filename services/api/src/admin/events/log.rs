@@ -105,9 +105,11 @@ impl EventLog {
         for Event { kind, severity, message } in events {
             // Ids must ascend, also after the clock was set back.
             kept.latest_us = (kept.latest_us + 1).max(now_ms * 1_000);
-            let (id, at) = (encode_cursor((kept.latest_us, self.region)), rfc3339::text(now_ms));
+            let id = encode_cursor((kept.latest_us, self.region));
+            let at = rfc3339::text(now_ms);
             let entries = &mut kept.by_kind[kind as usize];
-            let (region, kind) = (self.region.to_string(), kind.name().to_owned());
+            let region = self.region.to_string();
+            let kind = kind.name().to_owned();
             entries.push_front(Entry { id, at, region, kind, severity, message });
             entries.truncate(EVENTS_PER_KIND_MAX);
         }

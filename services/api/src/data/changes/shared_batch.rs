@@ -61,7 +61,8 @@ impl SharedBatch {
 
 impl SharedChange {
     fn new(change: FeedChange) -> Result<Self, Problem> {
-        let (before, after) = (encode_version(&change.before)?, encode_version(&change.after())?);
+        let before = encode_version(&change.before)?;
+        let after = encode_version(&change.after())?;
         let entries = change
             .changed
             .into_iter()

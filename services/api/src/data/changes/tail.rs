@@ -130,7 +130,8 @@ async fn run(region: Region, recent: watch::Sender<Recent>) {
 async fn advance(region: &Region, recent: &watch::Sender<Recent>) -> Result<(), Problem> {
     let end = recent.borrow().end.clone();
     region.await_changes(&end).await?;
-    let (began, known) = (Instant::now(), Arc::clone(region.view().vector()));
+    let began = Instant::now();
+    let known = Arc::clone(region.view().vector());
     let batch = SharedBatch::new(region.read_feed_tail(end, BATCH_ENTRIES).await?)?;
     let is_newest = batch.next.descends(&known);
     recent.send_modify(|recent| recent.push(batch));

@@ -158,7 +158,8 @@ impl ConflictPage {
                 return;
             }
             after = Some(position);
-            let (table, key) = (Arc::clone(&item.table), item.item.key.clone());
+            let table = Arc::clone(&item.table);
+            let key = item.item.key.clone();
             self.found.push(FoundConflict { table, key, record });
         }
     }

@@ -36,7 +36,9 @@ pub(crate) async fn settle(
     let condition = conditions::for_write(request.headers)?;
     let identity = request.identity(cx, &[])?;
     let id: ConflictId = id.parse().map_err(|_| Problem::NoSuchConflict)?;
-    let (query, span, grant) = (request.query(), request.span, request.context.grant().clone());
+    let query = request.query();
+    let span = request.span;
+    let grant = request.context.grant().clone();
     let mut client = request.client(cx, &[]);
     client
         .catch_up(None, condition.as_ref().and_then(Condition::named).as_ref(), guarantees)

@@ -30,7 +30,8 @@ pub(crate) enum Rule {
 impl RouteClass {
     pub(crate) fn rule(self, verb: Verb) -> Rule {
         let either = |read, write| if verb.is_safe() { read } else { write };
-        let (read, administer) = (Rule::Scope(Scope::Read), Rule::Cluster(Scope::Administer));
+        let read = Rule::Scope(Scope::Read);
+        let administer = Rule::Cluster(Scope::Administer);
         match self {
             Self::Live | Self::Ready => Rule::Open,
             // The console makes its own calls with the same token.

@@ -158,7 +158,8 @@ pub(crate) fn check_group(
     grant: &Grant,
     strategy: Strategy,
 ) -> Result<(), Problem> {
-    let (view, group) = (cx.region.view(), strategy.leader_follower().and_then(|it| it.group));
+    let view = cx.region.view();
+    let group = strategy.leader_follower().and_then(|it| it.group);
     let mut tables = group.into_iter().flat_map(|group| view.catalog().tables_of(group));
     if tables.all(|table| grant.covers_table(table.name.as_str())) {
         return Ok(());

@@ -24,8 +24,11 @@ impl Api {
         route: Route<'_>,
         verb: Verb,
     ) -> Result<(), Problem> {
-        let (region, access, class) = (&self.cx().region, &self.0.access, route.class());
-        let (rule, is_action) = (class.rule(verb), class.is_audited(verb));
+        let region = &self.cx().region;
+        let access = &self.0.access;
+        let class = route.class();
+        let rule = class.rule(verb);
+        let is_action = class.is_audited(verb);
         let is_from_peer = matches!(request.source, Source::Peer);
         let is_remote_action = is_from_peer && class.is_remote_action();
         // Reading tokens or the audit log is no action, but an attempt without the right is recorded.

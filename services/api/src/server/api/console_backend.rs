@@ -119,7 +119,8 @@ async fn call_peer(
         return Err(CallError::ReadOnly);
     }
     let peer = RegionId::new(peer).map_err(|_| PeerError::Unreachable)?;
-    let (region, access) = (&api.cx().region, &api.0.access);
+    let region = &api.cx().region;
+    let access = &api.0.access;
     let principal = if access.is_on {
         match access.viewer(region, credentials).await {
             Ok(principal) => Some(principal),

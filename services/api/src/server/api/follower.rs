@@ -20,7 +20,8 @@ impl Api {
         route: Option<Route<'_>>,
         payload: Payload,
     ) -> Option<HttpResponse> {
-        let (cx, RequestHead { connection, method, uri, headers }) = (self.cx(), head);
+        let cx = self.cx();
+        let RequestHead { connection, method, uri, headers } = head;
         if !cx.region.is_current() {
             return None;
         }

@@ -52,7 +52,8 @@ impl Api {
 
     /// Executes a write in typed form, and records its steps and its span.
     async fn answer_write(&self, request: ForwardRequest) -> ForwardReply {
-        let (cx, began) = (self.cx(), Instant::now());
+        let cx = self.cx();
+        let began = Instant::now();
         let span = cx.tracer.begin_forwarded(&header_map(request.headers), began);
         let carried = span.as_ref().and_then(RequestSpan::context);
         let Answered { reply, result, times } =

@@ -55,7 +55,8 @@ impl Api {
         payload: Payload,
     ) -> HttpResponse {
         let Shared { cx, access, streams, cors, requests, .. } = &*self.0;
-        let (began, prefix) = (Instant::now(), mount.prefix());
+        let began = Instant::now();
+        let prefix = mount.prefix();
         let guard = Guard::default();
         let inner = head.request(None, payload, &guard, None);
         let mut request = MountRequest { cx, access, streams, inner, prefix, refused: None };

@@ -42,17 +42,20 @@ impl Backend for OwnReports {
 }
 
 fn get(target: String) -> ForwardRequest {
-    let (headers, body) = (Vec::new(), Vec::new());
+    let headers = Vec::new();
+    let body = Vec::new();
     ForwardRequest { method: "GET".to_owned(), target, headers, body, timeout: PEER_TIMEOUT }
 }
 
 impl Api {
     /// Records alarms as they are raised and cleared, until the future is dropped.
     pub(super) async fn record_alarms(&self) {
-        let (mut recorder, mut took) = (AlarmRecorder::default(), Duration::ZERO);
+        let mut recorder = AlarmRecorder::default();
+        let mut took = Duration::ZERO;
         loop {
             sleep(INTERVAL.max(took * DUTY_DIVISOR)).await;
-            let (name, reports) = (self.cx().region.name(), Arc::new(OwnReports(self.clone())));
+            let name = self.cx().region.name();
+            let reports = Arc::new(OwnReports(self.clone()));
             let began = Instant::now();
             // The console's futures cannot move between threads.
             let alarms = blocking(move || {
@@ -72,7 +75,8 @@ impl Api {
 
     /// Asks each peer for its console's URL when its link comes up, so that the URL is known in an outage.
     pub(super) async fn locate_consoles(&self) {
-        let (region, mut located) = (&self.cx().region, BTreeSet::new());
+        let region = &self.cx().region;
+        let mut located = BTreeSet::new();
         loop {
             sleep(INTERVAL).await;
             for link in region.links() {

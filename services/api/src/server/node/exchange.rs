@@ -69,12 +69,13 @@ impl Exchange {
         mut head: RequestHead,
         payload: &mut Payload,
     ) -> io::Result<Self> {
-        let (size, mut codec) =
-            (prepare(&mut head, payload), ClientCodec::new(CONFIG.with(Clone::clone)));
-        let ((reader, mut writer), mut encoded) = (split(socket), BytesMut::new());
+        let size = prepare(&mut head, payload);
+        let mut codec = ClientCodec::new(CONFIG.with(Clone::clone));
+        let (reader, mut writer) = split(socket);
+        let mut encoded = BytesMut::new();
         codec.encode(Message::Item((RequestHeadType::Owned(head), size)), &mut encoded)?;
-        let (mut receiver, mut is_sent) =
-            (Receiver { reader, buffer: BytesMut::new(), holder, open }, false);
+        let mut receiver = Receiver { reader, buffer: BytesMut::new(), holder, open };
+        let mut is_sent = false;
         let head = {
             let mut response = pin!(receiver.next(&mut codec));
             tokio::select! {
@@ -101,8 +102,10 @@ impl Exchange {
         cancelled: LocalBoxFuture<'static, &'static str>,
     ) -> HttpResponse {
         let Self { mut head, codec, receiver, writer, is_sent } = self;
-        let (mut reply, left) = (HttpResponse::new(head.status), content_length(&head.headers));
-        let (mut sender, mut reuse) = (JoinSet::new(), None);
+        let mut reply = HttpResponse::new(head.status);
+        let left = content_length(&head.headers);
+        let mut sender = JoinSet::new();
+        let mut reuse = None;
         if head.status == StatusCode::SWITCHING_PROTOCOLS {
             reply.head_mut().set_connection_type(ConnectionType::Upgrade);
             sender.spawn_local(send_frames(writer, payload.take()));

@@ -42,8 +42,9 @@ impl NodeGate {
         head: RequestHead<'_>,
         payload: &mut Payload,
     ) -> Result<HttpResponse, Problem> {
-        let (api, mark, nodes) =
-            (self.api.load_full(), head.headers.get(&RELAY), &self.relay.nodes);
+        let api = self.api.load_full();
+        let mark = head.headers.get(&RELAY);
+        let nodes = &self.relay.nodes;
         if let Some(mark) = mark.filter(|_| head.connection.relayed.get().is_none()) {
             let relayed = read_mark(mark, self.relay.own.relay_key).ok_or(Problem::Misrelayed)?;
             head.connection.relayed.get_or_init(|| relayed);

@@ -49,7 +49,9 @@ impl Relay {
         payload: &mut Payload,
     ) -> Result<HttpResponse, Problem> {
         let holder = self.nodes.holder().ok_or(Problem::Takeover)?;
-        let (nodes, id, client) = (Arc::clone(&self.nodes), holder.id, head.connection);
+        let nodes = Arc::clone(&self.nodes);
+        let id = holder.id;
+        let client = head.connection;
         let mut is_stopping = self.is_stopping.subscribe();
         let mut cancelled = Box::pin(async move {
             let stopped = async {
@@ -120,8 +122,8 @@ impl Relay {
     }
 
     fn mark(&self, holder: &NodeRecord, client: &ClientConnection) -> Result<HeaderValue, String> {
-        let (NodeRecord { name, pid, .. }, from) =
-            (&self.own, client.from().map_or("-".to_owned(), |it| it.to_string()));
+        let NodeRecord { name, pid, .. } = &self.own;
+        let from = client.from().map_or("-".to_owned(), |it| it.to_string());
         let mark = format!("{} {name} {pid} {} {from}", holder.relay_key, client.own_host());
         HeaderValue::try_from(mark).map_err(|error| error.to_string())
     }

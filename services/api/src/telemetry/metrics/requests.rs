@@ -84,7 +84,8 @@ impl RequestMetrics {
         error: &dyn Display,
     ) {
         if let Some(total) = self.refusals[kind as usize].count() {
-            let (address, reason) = (from.map(tracing::field::display), kind.name());
+            let address = from.map(tracing::field::display);
+            let reason = kind.name();
             let who = principal.map(|principal| &*principal.name);
             tracing::warn!(address, who, route, reason, %error, total, "refused a request");
         }

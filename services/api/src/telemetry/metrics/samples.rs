@@ -15,7 +15,8 @@ type Labels<'a> = &'a [(&'a str, &'a str)];
 impl Samples {
     /// Adds a sample of a counter or a gauge. The encoder reads the one that the type names.
     pub(super) fn float(&mut self, labels: Labels<'_>, value: f64) {
-        let (mut counter, mut gauge) = (proto::Counter::default(), proto::Gauge::default());
+        let mut counter = proto::Counter::default();
+        let mut gauge = proto::Gauge::default();
         counter.set_value(value);
         gauge.set_value(value);
         let mut sample = proto::Metric::from_gauge(gauge);

@@ -101,10 +101,12 @@ impl Sampler {
 fn estimate_ms(before: &Histogram, now: &Histogram, percent: u64) -> f64 {
     // Ranks are in hundredths of a request.
     let rank = (now.get_sample_count() - before.get_sample_count()) * percent;
-    let (mut estimate_s, mut below) = (0.0, 0);
+    let mut estimate_s = 0.0;
+    let mut below = 0;
     for (index, bucket) in now.get_bucket().iter().enumerate() {
         let earlier = before.get_bucket().get(index).map_or(0, Bucket::cumulative_count);
-        let (bound_s, within) = (bucket.upper_bound(), (bucket.cumulative_count() - earlier) * 100);
+        let bound_s = bucket.upper_bound();
+        let within = (bucket.cumulative_count() - earlier) * 100;
         if rank <= within {
             estimate_s += (bound_s - estimate_s) * (rank - below) as f64 / (within - below) as f64;
             break;
@@ -129,7 +131,8 @@ mod tests {
 
     #[test]
     fn a_point_covers_only_the_requests_of_its_interval() {
-        let (requests, mut sampler) = (RequestMetrics::new(), Sampler::default());
+        let requests = RequestMetrics::new();
+        let mut sampler = Sampler::default();
         let mut point_of = |durations_ms: &[u64]| {
             for ms in durations_ms {
                 requests.record_request(None, None, StatusCode::OK, Duration::from_millis(*ms));

@@ -48,7 +48,8 @@ mod tests {
 
     #[test]
     fn pauses_double_or_follow_retry_after_up_to_their_limits() {
-        let (now, mut backoff) = (Instant::now(), Backoff::default());
+        let now = Instant::now();
+        let mut backoff = Backoff::default();
         assert_eq!(backoff.remaining(now), Duration::ZERO);
         for (retry_after_s, jitter, pause_ms) in [
             (0, 0, 500),

@@ -106,7 +106,8 @@ impl Exporter {
     /// Posts `message` until the collector takes it or refuses it for good, or the time is up.
     fn deliver(&self, message: &[u8]) -> Result<(), ExportError> {
         let (backoff, stopped) = &mut *self.pauses.lock().unwrap_or_else(PoisonError::into_inner);
-        let (mut pause, mut left) = (backoff.remaining(Instant::now()), self.export_timeout);
+        let mut pause = backoff.remaining(Instant::now());
+        let mut left = self.export_timeout;
         let deadline = Instant::now() + pause + left;
         loop {
             if stopped.recv_timeout(pause) == Err(RecvTimeoutError::Disconnected) {

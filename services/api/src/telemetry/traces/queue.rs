@@ -36,7 +36,8 @@ impl SpanQueue {
 
     /// Sends all queued spans. The SDK blocks meanwhile, so a thread that nobody joins calls it.
     pub(super) async fn flush(&self) -> io::Result<()> {
-        let (queue, (done, flushed)) = (self.clone(), oneshot::channel());
+        let queue = self.clone();
+        let (done, flushed) = oneshot::channel();
         thread::Builder::new()
             .name("traces".to_owned())
             .spawn(move || done.send(queue.force_flush()))?;

@@ -33,7 +33,8 @@ pub(super) fn describe(
     scheme: &'static str,
     query: Option<&str>,
 ) -> SpanBuilder {
-    let (method, route) = (verb.name(), class.template());
+    let method = verb.name();
+    let route = class.template();
     let attributes = [
         KeyValue::new("http.request.method", method),
         KeyValue::new("http.route", route),
@@ -65,7 +66,8 @@ impl<'a> RequestSpan<'a> {
     pub(crate) fn context(&self) -> Option<SpanContext> {
         let span = self.context.span();
         let ids = span.span_context();
-        let (trace, span) = (ids.trace_id().to_bytes(), ids.span_id().to_bytes());
+        let trace = ids.trace_id().to_bytes();
+        let span = ids.span_id().to_bytes();
         ids.is_sampled().then_some(SpanContext { trace, span })
     }
 

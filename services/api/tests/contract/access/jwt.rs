@@ -120,7 +120,8 @@ async fn a_provider_may_come_up_late_and_rotate_its_keys() {
     let list = async |key: &SigningKey| {
         secured.anonymous().bearing(&key.sign(&json!({}))).get("/v1/tables").await
     };
-    let (old, new) = (SigningKey::new("old"), SigningKey::new("new"));
+    let old = SigningKey::new("old");
+    let new = SigningKey::new("new");
     assert_eq!(list(&old).await.refusal(), refused(503, "jwks_unavailable"));
     for key in [&old, &new] {
         *published.lock().unwrap() = key.jwks();

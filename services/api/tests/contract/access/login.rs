@@ -23,7 +23,8 @@ pub(super) fn cookie(login: &Reply) -> String {
 async fn a_session_opens_only_pages_and_ends_with_logout_or_revocation() {
     let secured = Secured::start().await;
     let (id, token) = secured.issue(json!({"name": "ada", "scopes": ["administer"]})).await;
-    let (first, second) = (log_in(&secured, &token).await, log_in(&secured, &token).await);
+    let first = log_in(&secured, &token).await;
+    let second = log_in(&secured, &token).await;
     let set = first.header("set-cookie").unwrap();
     assert!(set.contains("; HttpOnly; SameSite=Strict") && !set.contains(&token), "{set}");
     let [first, second] = [first, second].map(|login| browser(&secured).with(&cookie(&login)));

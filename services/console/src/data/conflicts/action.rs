@@ -78,7 +78,8 @@ impl Action {
     pub(super) fn effect(self, conflict: &Conflict, replaced: &[Replaced]) -> Effect {
         let returning: Vec<_> = replaced.iter().filter(|it| it.conflict == conflict.id).collect();
         let (lost, kept) = (conflict.lost.value.as_ref(), conflict.kept.value.as_ref());
-        let (is_element, is_part) = (conflict.element().is_some(), !conflict.path.is_empty());
+        let is_element = conflict.element().is_some();
+        let is_part = !conflict.path.is_empty();
         let (words, value) = match (self, lost) {
             (Self::Restore, _) if conflict.revision.is_some() => {
                 ("This value will be written as a new revision. It cannot be undone:", lost)

@@ -71,7 +71,8 @@ type Member<'a> = (String, [Option<&'a str>; 2]);
 /// Pairs the members of two objects: first those of `kept` in its order, then the others.
 fn members<'a>(kept: &'a str, lost: &'a str) -> Option<Vec<Member<'a>>> {
     let read = |side| serde_json::from_str::<BTreeMap<String, &'a RawValue>>(side).ok();
-    let (mut kept, mut lost) = (Vec::from_iter(read(kept)?), read(lost)?);
+    let mut kept = Vec::from_iter(read(kept)?);
+    let mut lost = read(lost)?;
     // The values are slices of one text, so their addresses give their order.
     kept.sort_by_key(|(_, value)| value.get().as_ptr());
     let mut members = Vec::new();

@@ -39,7 +39,8 @@ pub(in crate::data) async fn show(cx: &Context) -> PageResult {
         Ok(selection) => selection,
         Err(error) => return Rendered::refused(super::list(cx).await, error),
     };
-    let (mut steps, mut omissions) = (Vec::new(), Vec::new());
+    let mut steps = Vec::new();
+    let mut omissions = Vec::new();
     for selected in selection {
         match plan(cx, action, &selected, &steps).await {
             Ok(step) => steps.push(step),

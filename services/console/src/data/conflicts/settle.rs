@@ -34,7 +34,9 @@ struct Batch {
 
 pub(in crate::data) async fn run(cx: &Context) -> PageResult {
     let action = Action::requested(cx)?;
-    let (mut batch, mut settled, mut omissions) = (Batch::default(), 0, Vec::new());
+    let mut batch = Batch::default();
+    let mut settled = 0;
+    let mut omissions = Vec::new();
     for selected in Selected::all(cx)? {
         match batch.settle(cx, action, &selected).await {
             Ok(()) => settled += 1,

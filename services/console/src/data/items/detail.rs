@@ -80,7 +80,8 @@ impl Comparison {
 }
 
 pub(in crate::data) async fn show(cx: &Context) -> PageResult {
-    let (table, key) = (Table::requested(cx).await?, cx.required("key")?);
+    let table = Table::requested(cx).await?;
+    let key = cx.required("key")?;
     let item = Item::read(cx, cx.region(), &table.name, key).await?;
     let mut history = History::read(cx, &table.name, key).await?;
     history.writes.sort_by_key(|write| !write.stands);

@@ -19,8 +19,8 @@ struct Editor<'a> {
 }
 
 pub(in crate::data) fn form(cx: &Context) -> PageResult {
-    let (table, command) =
-        (cx.param("table").unwrap_or_default(), cx.command(&["transact"]).arg("@writes.json"));
+    let table = cx.param("table").unwrap_or_default();
+    let command = cx.command(&["transact"]).arg("@writes.json");
     Rendered::page(NavSection::Items, "Transaction", &Editor { cx, table, command })
 }
 

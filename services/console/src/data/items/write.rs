@@ -196,7 +196,8 @@ pub(in crate::data) async fn update(cx: &Context) -> PageResult {
 }
 
 pub(in crate::data) async fn delete_form(cx: &Context) -> PageResult {
-    let (table, key) = (Table::requested(cx).await?, cx.required("key")?);
+    let table = Table::requested(cx).await?;
+    let key = cx.required("key")?;
     let item = Item::read(cx, cx.region(), &table.name, key).await?;
     let draft = ItemForm::of(&table, key, item.as_ref());
     let command =

@@ -43,7 +43,8 @@ fn normalized(number: &str) -> Option<String> {
 
 /// Rewrites each scalar and each member's name.
 fn map_scalars(text: &str, rewrite: impl Fn(&str) -> String) -> String {
-    let (mut out, mut scalar) = (String::new(), String::new());
+    let mut out = String::new();
+    let mut scalar = String::new();
     // A final comma ends the last scalar.
     for (letter, is_quoted) in letters(text).chain([(',', false)]) {
         if is_quoted || !matches!(letter, '{' | '}' | '[' | ']' | ':' | ',') {

@@ -143,7 +143,8 @@ impl Item {
 
     /// The amount by which a bounded counter is below its floor, if it is.
     pub(crate) fn deficit(&self) -> Option<u64> {
-        let (floor, value) = (self.floor?, self.value.as_ref()?.as_str().parse::<i64>().ok()?);
+        let floor = self.floor?;
+        let value = self.value.as_ref()?.as_str().parse::<i64>().ok()?;
         (value < floor).then(|| floor.abs_diff(value))
     }
 

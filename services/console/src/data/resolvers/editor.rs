@@ -68,7 +68,9 @@ impl<'a> Editor<'a> {
         let tables: Vec<_> = tables.map(|table| table.name).collect();
         let first = installed.iter().flat_map(|it| &it.tables).chain(&tables).next();
         let table = cx.filled("table").or(first.map(String::as_str)).unwrap_or_default().to_owned();
-        let (rehearsal, is_outdated, line) = (None, false, None);
+        let rehearsal = None;
+        let is_outdated = false;
+        let line = None;
         Ok(Self { cx, name, source, installed, tables, table, rehearsal, is_outdated, line })
     }
 
@@ -93,7 +95,8 @@ impl<'a> Editor<'a> {
         if self.table.is_empty() {
             return Ok(page);
         }
-        let (target, limit) = (Table::target(&self.table) + "/rehearsal", ROWS_MAX.to_string());
+        let target = Table::target(&self.table) + "/rehearsal";
+        let limit = ROWS_MAX.to_string();
         for _ in 0..CALLS {
             let after = page.next.as_deref().unwrap_or_default();
             let target = with_filled(&target, &[("limit", &limit), ("after", after)]);
@@ -108,7 +111,8 @@ impl<'a> Editor<'a> {
 
     /// Installs the function, and moves the table to it if the form asks for that. Returns the notice.
     async fn install(&mut self) -> Result<String, Error> {
-        let (cx, name) = (self.cx, self.cx.required("name")?.trim());
+        let cx = self.cx;
+        let name = self.cx.required("name")?.trim();
         let call = AdminCall::new("PUT", Function::target(name)).body(MEDIA, self.source.as_str());
         let function: Function = cx.send(call).await?.json()?;
         let installed = format!("Version {} of {name} is installed", function.version);
@@ -116,7 +120,8 @@ impl<'a> Editor<'a> {
         if cx.filled("move").is_none() {
             return Ok(installed + ".");
         }
-        let (table, body) = (&self.table, json!({"resolver": "custom", "function": name}));
+        let table = &self.table;
+        let body = json!({"resolver": "custom", "function": name});
         match cx.send(AdminCall::new("PATCH", Table::target(table)).json(&body)).await {
             Ok(_) => Ok(format!("{installed}, and table {table} uses it.")),
             Err(Error::Refused(problem)) => Err(Error::Refused(Box::new(Problem {

@@ -61,8 +61,8 @@ pub(in crate::data) async fn add(cx: &Context) -> PageResult {
 }
 
 pub(in crate::data) async fn drop_form(cx: &Context) -> PageResult {
-    let (Table { name: table, indexes, .. }, name) =
-        (&Table::requested(cx).await?, cx.required("index")?);
+    let Table { name: table, indexes, .. } = &Table::requested(cx).await?;
+    let name = cx.required("index")?;
     let missing = || Error::Input(format!("Table {table} has no index “{name}”."));
     let index = indexes.get(name).ok_or_else(missing)?;
     let command = alter_command(cx).option("--drop-index", name);

@@ -30,7 +30,8 @@ pub(super) fn list(
     location: &Path,
     settings: Option<&Settings>,
 ) -> Result<Vec<(PathBuf, BackupManifest)>, CliError> {
-    let (bucket, directory) = (bucket(location, settings)?, Directory(location));
+    let bucket = bucket(location, settings)?;
+    let directory = Directory(location);
     let repository = bucket.as_ref().map_or(&directory as &dyn Repository, |bucket| bucket);
     let mut backups = Vec::new();
     for folder in repository.folders().map_err(CliError::Repository)? {
@@ -52,7 +53,8 @@ pub(super) fn download(
     settings: Option<&Settings>,
 ) -> Result<Option<TempDir>, CliError> {
     let Some(bucket) = bucket(location, settings)? else { return Ok(None) };
-    let (copy, bar) = (scratch()?, progress(Some(0)).with_message("downloading"));
+    let copy = scratch()?;
+    let bar = progress(Some(0)).with_message("downloading");
     let found = bucket.download(copy.path(), &|copied, total| {
         bar.set_length(total);
         bar.set_position(copied);

@@ -62,7 +62,8 @@ pub(super) fn write(
     let store =
         with_spinner("checking the backup", || tombolo_actors::open_backup(backup, copy.path()));
     let store = store.map_err(failed)?;
-    let (view, taken_at) = (store.overlay.views().load_full(), tombolo_api::rfc3339(taken_at_ms));
+    let view = store.overlay.views().load_full();
+    let taken_at = tombolo_api::rfc3339(taken_at_ms);
     let Some(table) = view.catalog().by_name(name) else {
         let tables = view.catalog().iter().map(|table| table.name.as_str().to_owned()).collect();
         return Err(CliError::TableNotInBackup { name: name.to_owned(), taken_at, tables });
@@ -82,7 +83,8 @@ fn write_items(
     taken_at_ms: u64,
     file: &Path,
 ) -> anyhow::Result<Omissions> {
-    let (mut out, mut omissions) = (BufWriter::new(File::create(file)?), Omissions::default());
+    let mut out = BufWriter::new(File::create(file)?);
+    let mut omissions = Omissions::default();
     let function = view.catalog().function_of(table);
     for entry in view.scan(&table.id, &KeyRange::all())? {
         let (key, state) = entry?;

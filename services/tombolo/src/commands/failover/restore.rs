@@ -24,7 +24,8 @@ struct VoidWrite<'a> {
 }
 
 pub(super) fn run(cx: &mut CommandContext<'_>, reign: Reign, change: &str) -> Result<(), CliError> {
-    let (admin, mut reigns) = (cx.options.admin(), Vec::new());
+    let admin = cx.options.admin();
+    let mut reigns = Vec::new();
     for other in reign.group_tables.iter().filter(|table| **table != reign.table) {
         let home = Resource::table(other).segment("home");
         reigns.push(cx.client.send(RestCall::new("GET", &admin, home))?.read()?);
@@ -67,7 +68,8 @@ pub(super) fn run(cx: &mut CommandContext<'_>, reign: Reign, change: &str) -> Re
 /// Refuses a transaction of which `reigns` list only a part.
 fn check_whole(reigns: &[Reign], change: &str) -> Result<(), CliError> {
     let listed = || reigns.iter().flat_map(|it| &it.stranded).filter(|it| it.change == change);
-    let (count, total) = (listed().count(), listed().find_map(|it| it.change_writes).unwrap_or(0));
+    let count = listed().count();
+    let total = listed().find_map(|it| it.change_writes).unwrap_or(0);
     if count >= total {
         return Ok(());
     }
@@ -115,7 +117,8 @@ fn void_writes<'a>(reigns: &'a [Reign], change: &str) -> Option<Vec<VoidWrite<'a
 fn transaction(writes: &[VoidWrite<'_>]) -> String {
     let entry = |write: &VoidWrite<'_>| {
         let VoidWrite { table, key, method, body, ttl_ms, if_match, if_none_match } = write;
-        let (operation, operand) = (method.to_lowercase(), body.map_or("true", RawValue::get));
+        let operation = method.to_lowercase();
+        let operand = body.map_or("true", RawValue::get);
         let mut options = String::new();
         options.extend(ttl_ms.map(|ttl| format!(r#","ttl_ms":{ttl}"#)));
         options.extend(if_match.map(|version| format!(r#","if_match":{}"#, json!(version))));

@@ -61,7 +61,8 @@ impl Connection {
         } else {
             Box::new(socket)
         };
-        let (url, stream) = (endpoint.url.clone(), BufReader::new(stream));
+        let url = endpoint.url.clone();
+        let stream = BufReader::new(stream);
         Ok(Self { url, peer, database: 0, queued: Vec::new(), stream })
     }
 
@@ -114,7 +115,9 @@ impl Connection {
             self.stream.get_mut().flush()?;
             self.queued.clear();
         }
-        let (mut frame, mut missing, mut fits) = (Vec::new(), 1_u64, true);
+        let mut frame = Vec::new();
+        let mut missing = 1_u64;
+        let mut fits = true;
         while missing > 0 {
             missing -= 1;
             let start = frame.len();

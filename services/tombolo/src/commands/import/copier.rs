@@ -74,7 +74,8 @@ impl Copier {
             Reply::Integer(total) => format!(" of {total}"),
             _ => String::new(),
         };
-        let (mut cursor, mut seen) = (Bytes::from(*b"0"), 0);
+        let mut cursor = Bytes::from(*b"0");
+        let mut seen = 0;
         loop {
             self.bar.set_message(format!("database {from}: {seen}{total} keys"));
             let page = strings(self.source.call(&[b"SCAN", &cursor, b"COUNT", b"500"])?);
@@ -98,7 +99,8 @@ impl Copier {
     }
 
     fn copy_page(&mut self, names: &[Bytes]) -> Result<(), CliError> {
-        let (mut batch, mut bytes) = (Vec::new(), 0);
+        let mut batch = Vec::new();
+        let mut bytes = 0;
         for (key, length) in self.measure(names)? {
             if key.kind != Kind::String && length > PIECE_ELEMENTS {
                 self.copy_large(&key)?;
@@ -151,7 +153,9 @@ impl Copier {
             self.source.queue(&key.read());
             self.ask_deadline(key);
         }
-        let (mut writes, mut bytes, mut large) = (Vec::new(), 0, Vec::new());
+        let mut writes = Vec::new();
+        let mut bytes = 0;
+        let mut large = Vec::new();
         for key in keys {
             match (strings(self.source.reply()?), self.deadline(asked_at)) {
                 (_, Err(miss)) => self.count(&key.name, Err(miss))?,
@@ -163,7 +167,8 @@ impl Copier {
                     large.push(key);
                 }
                 (Ok(all), Ok(deadline)) => {
-                    let (write, expire) = (key.write(&all), key.expire(deadline.as_deref()));
+                    let write = key.write(&all);
+                    let expire = key.expire(deadline.as_deref());
                     let write = Transaction::new(&[&[b"DEL", &key.name], &write, &expire]);
                     bytes += write.bytes.len();
                     writes.push((key, write));
@@ -244,7 +249,8 @@ impl Copier {
     }
 
     fn note(&self, name: &[u8], text: &str) {
-        let (database, name) = (self.source.database, name.escape_ascii());
+        let database = self.source.database;
+        let name = name.escape_ascii();
         let note = format!("database {database}, key \"{name}\": {}", plain(text));
         self.bar.suspend(|| print_note(&note));
     }

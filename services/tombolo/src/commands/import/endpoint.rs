@@ -38,7 +38,8 @@ impl<'a> Endpoint<'a> {
             return None;
         }
         let url = Url::parse(&format!("{scheme}://{rest}")).ok()?;
-        let (host, port) = (url.host_str()?, url.port().unwrap_or(PORT_DEFAULT));
+        let host = url.host_str()?;
+        let port = url.port().unwrap_or(PORT_DEFAULT);
         // As in redis-cli, a single word before the `@` is the password.
         let (user, password) =
             url.password().map_or(("", url.username()), |it| (url.username(), it));

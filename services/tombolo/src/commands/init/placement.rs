@@ -68,7 +68,8 @@ impl Placement {
     pub(super) fn arrange(given: impl Iterator<Item = Self>) -> Result<Vec<Self>, PlacementError> {
         let mut placed: Vec<Self> = Vec::new();
         for mut next in given {
-            let (own, port) = (next.clone(), |it: &Self| it.port(Listener::Replication));
+            let own = next.clone();
+            let port = |it: &Self| it.port(Listener::Replication);
             let mut neighbours = placed.iter().filter(|other| other.shares_host_with(&own));
             let free = neighbours.clone().map(port).max().map(|it| it.saturating_add(PORT_STRIDE));
             next.port = next.port.or(free);

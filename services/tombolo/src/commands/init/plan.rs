@@ -41,7 +41,8 @@ impl<'a> Plan<'a> {
         // JSON's strings and arrays are TOML too.
         let data_dir = json!(data_dir.clone().unwrap_or(format!("{CONFIG_DIR}/data")));
         let hosts = json!(own.has_host_name().then_some(&own.host).as_slice());
-        let (name, first_token) = (own.name, self.first_token.text());
+        let name = own.name;
+        let first_token = self.first_token.text();
         format!(
             r#"# The settings of {name}. {CONFIG_DIR} is the folder of this file.
 # `tombolo settings` lists all settings of a running region.

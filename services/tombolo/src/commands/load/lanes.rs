@@ -87,7 +87,8 @@ mod tests {
         let mut lanes = Lanes::new([queue].into_iter());
         for (key, bytes) in items {
             let content = ItemContent::Value(JsonText::from_checked(&"1".repeat(bytes)));
-            let (at, expiry) = (TextPosition::START, ItemExpiry::Unnamed);
+            let at = TextPosition::START;
+            let expiry = ItemExpiry::Unnamed;
             lanes.push(FileItem {
                 at,
                 key: key.to_string(),

@@ -21,7 +21,8 @@ pub(super) fn of_set(value: &JsonText, bytes_max: usize) -> Vec<JsonText> {
 /// Only a set makes an array longer than a request, so such an array is added to.
 pub(super) fn of_document(value: &JsonText, bytes_max: usize) -> Option<Vec<String>> {
     let room = bytes_max - r#"{"set":{}}"#.len();
-    let (mut fields, mut patches) = (Vec::new(), Vec::new());
+    let mut fields = Vec::new();
+    let mut patches = Vec::new();
     let mut objects = vec![(String::new(), value.as_str())];
     while let Some((above, object)) = objects.pop() {
         let members: BTreeMap<String, &RawValue> = serde_json::from_str(object).ok()?;

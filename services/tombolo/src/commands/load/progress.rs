@@ -125,7 +125,8 @@ impl LoadProgress {
         let count = |counter: &AtomicU64| counter.load(Ordering::Relaxed);
         let (created, replaced) = (count(&self.created), count(&self.replaced));
         let (skipped, failed) = (count(&self.skipped), count(&self.failed));
-        let (written, expired) = (created + replaced, count(&self.expired));
+        let written = created + replaced;
+        let expired = count(&self.expired);
         if format == Format::Json {
             let mut summary = json!({
                 "written": written, "created": created, "replaced": replaced, "not_written": failed
@@ -159,7 +160,8 @@ impl LoadProgress {
 
     /// Fails if any item was not written.
     pub(super) fn outcome(&self) -> Result<(), CliError> {
-        let (failed, seen) = (&self.failed, &self.seen);
+        let failed = &self.failed;
+        let seen = &self.seen;
         let stopped_at = *self.stopped_at.lock().unwrap_or_else(PoisonError::into_inner);
         match self.code.load(Ordering::Relaxed) {
             0 => Ok(()),

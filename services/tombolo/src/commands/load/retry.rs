@@ -41,7 +41,8 @@ mod tests {
     /// Simulates `times` refusals. Returns the attempts, the delays in seconds, and whether the write
     /// succeeded.
     fn retried(status: u16, retry_after_s: Option<u64>, times: usize) -> (usize, Vec<u64>, bool) {
-        let (mut attempts, mut pauses) = (0, Vec::new());
+        let mut attempts = 0;
+        let mut pauses = Vec::new();
         let retry_after = retry_after_s.map(Duration::from_secs);
         let write = || {
             attempts += 1;

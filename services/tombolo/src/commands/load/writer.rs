@@ -208,7 +208,8 @@ impl<'a> Writer<'a> {
             WriteMode::CreateCounter => ("PATCH", format!("{{\"increment\":{}}}", value.as_str())),
             // A row with the columns `value` and `floor` is a definition already.
             WriteMode::CreateBounded if floor.is_some() || !value.as_str().starts_with('{') => {
-                let (floor, value) = (floor.unwrap_or_default(), value.as_str());
+                let floor = floor.unwrap_or_default();
+                let value = value.as_str();
                 ("PUT", format!(r#"{{"floor":{floor},"value":{value}}}"#))
             }
             _ => ("PUT", value.as_str().to_owned()),

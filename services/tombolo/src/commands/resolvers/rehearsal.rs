@@ -32,10 +32,13 @@ pub(super) fn print(
     table: &str,
     source: &str,
 ) -> Result<u64, CliError> {
-    let (admin, first) = (cx.options.admin(), Resource::table(table).segment("rehearsal"));
+    let admin = cx.options.admin();
+    let first = Resource::table(table).segment("rehearsal");
     let first = first.with("limit", PAGE_ITEMS);
     let mut grid = Grid::new(["KEY", "PATH", "NOW", "WOULD BE"]).optional("PATH");
-    let (mut contested, mut changing, mut failing) = (0_u64, 0, 0);
+    let mut contested = 0_u64;
+    let mut changing = 0;
+    let mut failing = 0;
     let mut next = Some(first.clone());
     while let Some(resource) = next {
         let call = RestCall::new("POST", &admin, resource).body(MEDIA, source).read_only();
@@ -74,8 +77,8 @@ pub(super) fn print(
 
 /// The rows of an item; none if it stays as it is. A dash stands for a deleted item or an absent field.
 fn rows(item: &RehearsedItem) -> Vec<[String; 4]> {
-    let (key, cell) =
-        (|| plain(&item.key), |text: Option<String>| plain(text.as_deref().unwrap_or("-")));
+    let key = || plain(&item.key);
+    let cell = |text: Option<String>| plain(text.as_deref().unwrap_or("-"));
     if let Some(error) = &item.error {
         let now = brief(item.now().as_deref().unwrap_or("-"));
         return vec![[key(), String::new(), now, format!("error: {}", plain(error))]];

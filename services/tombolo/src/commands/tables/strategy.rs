@@ -33,7 +33,8 @@ pub(super) fn from_options(options: &StrategyArgs) -> Result<Option<StrategyFiel
         let Some(value) = value else { continue };
         let chosen = members.entry("mode").or_insert_with(|| mode.into());
         if chosen != mode {
-            let (option, chosen) = (name.replace('_', "-"), word(chosen));
+            let option = name.replace('_', "-");
+            let chosen = word(chosen);
             let detail = format!("--{option} applies only to the strategy {mode}, not to {chosen}");
             return Err(CliError::Usage { detail });
         }

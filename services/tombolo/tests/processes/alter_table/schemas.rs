@@ -18,8 +18,8 @@ fn schema(table: &Value) -> Value {
 fn a_schema_is_altered_once_and_its_first_definition_stays_a_repetition() {
     let mut cluster = Cluster::start();
     let [a, b, c] = cluster.all();
-    let (fields, index) =
-        (json!({"/views": {"type": "counter"}}), |field| json!({"fields": [field]}));
+    let fields = json!({"/views": {"type": "counter"}});
+    let index = |field| json!({"fields": [field]});
     let indexes = json!({"kept": index("/a"), "old": index("/b"), "other": index("/c")});
     let first = json!({"type": "document", "fields": fields, "ttl_ms": 60_000, "indexes": indexes});
     let defined = send(b, "PUT", &[], &first);
@@ -62,7 +62,8 @@ fn concurrent_alterations_keep_all_their_indexes() {
     cluster.at("a").define("orders", "register");
     std::thread::scope(|scope| {
         for region in cluster.all() {
-            let (mut client, name) = (region.client(), region.name.clone());
+            let mut client = region.client();
+            let name = region.name.clone();
             let body = json!({"indexes": {name: {"fields": [""]}}});
             scope.spawn(move || client.call("PATCH", TABLE, Some(&body)).unwrap().expect(200));
         }

@@ -76,7 +76,8 @@ impl Seaweed {
 fn backups_are_uploaded_pruned_and_restored_from_a_bucket() {
     let [root, folder] = [(); 2].map(|()| tempfile::tempdir().unwrap());
     let mut cluster = alone(root.path());
-    let (a, server) = (cluster.at_mut("a"), Seaweed::start(folder.path()));
+    let a = cluster.at_mut("a");
+    let server = Seaweed::start(folder.path());
     let [interrupted, of_b] =
         ["a", "b"].map(|name| format!("shop/scheduled.tombolo.{name}.20200101T000000Z/state.redb"));
     for path in [&interrupted, &of_b] {
@@ -108,7 +109,8 @@ fn backups_are_uploaded_pruned_and_restored_from_a_bucket() {
     assert_eq!(last(a, "success"), None);
     set_secret(SECRET);
     eventually("a retry succeeds", || last(a, "success").is_some());
-    let (local, first) = (listed(a, &root), listed(a, URL));
+    let local = listed(a, &root);
+    let first = listed(a, URL);
     assert_eq!((local.len(), first.len()), (1, 1));
     assert!(fs::metadata(local[0].join("state.redb")).unwrap().len() > 8 << 20);
     assert_eq!([&interrupted, &of_b].map(|path| server.file("GET", path, b"").status), [404, 200]);

@@ -71,7 +71,8 @@ fn a_schedule_retries_after_a_failure_and_survives_a_restart() {
     assert_eq!(last(a, "success"), None);
     fs::create_dir(&root).unwrap();
     eventually("a retry succeeds", || last(a, "success") > last(a, "failure"));
-    let (times, first) = ([last(a, "success"), last(a, "failure")], listed(a, &root));
+    let times = [last(a, "success"), last(a, "failure")];
+    let first = listed(a, &root);
     assert_eq!(first.len(), 1);
 
     restart_with_interval(a, HOUR_S);

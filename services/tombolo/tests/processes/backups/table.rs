@@ -35,10 +35,11 @@ fn content(region: &Region, table: &str) -> (Value, String) {
 #[test]
 fn dropped_tables_of_every_type_return_with_their_definitions() {
     let (cluster, root) = cluster_with_backups();
-    let (a, backup) = (cluster.at("a"), root.path().join("a"));
+    let a = cluster.at("a");
+    let backup = root.path().join("a");
     let home = json!({"mode": "leader_follower", "home": "a", "acks": "semi_sync", "group": "g"});
-    let (indexes, fields) =
-        (json!({"by_n": {"fields": ["/n"]}}), json!({"/n": {"type": "counter"}}));
+    let indexes = json!({"by_n": {"fields": ["/n"]}});
+    let fields = json!({"/n": {"type": "counter"}});
     let tables = [
         (
             json!({"type": "register", "ttl_ms": 9, "conflict_retention_s": 60, "indexes": indexes}),
@@ -77,7 +78,8 @@ fn dropped_tables_of_every_type_return_with_their_definitions() {
 #[test]
 fn a_table_restore_keeps_siblings_and_names_what_it_leaves_out() {
     let (mut cluster, root) = cluster_with_backups();
-    let ([a, b, _], backup) = (cluster.all(), root.path().join("a"));
+    let [a, b, _] = cluster.all();
+    let backup = root.path().join("a");
     let source = root.path().join("f.js");
     fs::write(&source, "function resolve(writes) { return writes.map(w => w.region).sort(); }")
         .unwrap();
@@ -122,7 +124,8 @@ fn a_table_restore_keeps_siblings_and_names_what_it_leaves_out() {
 fn a_table_restore_keeps_deadlines_and_resumes_only_on_request() {
     let root = tempfile::tempdir().unwrap();
     let cluster = alone(root.path());
-    let (a, backup) = (cluster.at("a"), root.path().join("a"));
+    let a = cluster.at("a");
+    let backup = root.path().join("a");
     run(a, "put notes brief 1 --ttl 2h", 0);
     for (table, keys) in [("hits", &["x", "y"][..]), ("half", &["x"])] {
         a.define(table, "counter");

@@ -38,7 +38,8 @@ fn allowance_exhausted_says_how_much_is_where_and_its_key_can_be_repeated() {
     isolate(&cluster, "c");
     let [.., away] = shares(a, "tea");
     let order = |query: &str| {
-        let (path, key) = (item("stock", "tea") + query, [("Idempotency-Key", "order-1")]);
+        let path = item("stock", "tea") + query;
+        let key = [("Idempotency-Key", "order-1")];
         a.client().send("PATCH", &path, &key, br#"{"decrement":90}"#).unwrap()
     };
     let refused = order("?timeout_ms=500");
@@ -73,7 +74,8 @@ fn a_call_without_time_to_borrow_blames_no_reachable_region() {
 #[test]
 fn a_repetition_that_borrows_in_vain_gets_the_answer_of_the_attempt_that_took_the_last_units() {
     let cluster = cluster_with_tea(90);
-    let (path, key) = (item("stock", "tea?timeout_ms=8000"), [("Idempotency-Key", "order-1")]);
+    let path = item("stock", "tea?timeout_ms=8000");
+    let key = [("Idempotency-Key", "order-1")];
     let answers = everywhere(&cluster, |region| {
         region.client().send("PATCH", &path, &key, br#"{"decrement":90}"#).unwrap().expect(200)
     });

@@ -34,7 +34,8 @@ fn load(keys: &[&str], replies: Vec<(u16, Value)>) -> (CliRun, Vec<String>) {
     let region = thread::spawn(move || {
         let answer = |(status, body): (u16, Value)| {
             let mut connection = BufReader::new(listener.accept().unwrap().0);
-            let (request, body) = (read_request(&mut connection), body.to_string());
+            let request = read_request(&mut connection);
+            let body = body.to_string();
             let head = format!("HTTP/1.1 {status} -\r\nContent-Length: {}", body.len());
             write!(connection.get_mut(), "{head}\r\nConnection: close\r\n\r\n{body}").unwrap();
             summary(&request)

@@ -88,7 +88,8 @@ fn a_table_of_failing_items_is_read_to_its_end_and_a_hundred_are_listed() {
 
 /// Returns the keys of each page.
 fn scan(region: &Region, query: &str) -> Vec<Vec<String>> {
-    let (mut pages, mut cursor) = (Vec::new(), Some(String::new()));
+    let mut pages = Vec::new();
+    let mut cursor = Some(String::new());
     while let Some(from) = cursor {
         let page = get(region, &format!("/v1/tables/t/items?limit=1000&cursor={from}{query}"));
         pages.push(serde_json::from_value(column(&page["items"], "key")).unwrap());

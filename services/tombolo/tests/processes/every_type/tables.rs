@@ -116,7 +116,8 @@ fn bounded_counter_operation(random: &mut Random, _: Change) -> Operation {
 }
 
 fn set_operation(random: &mut Random, _: Change) -> Operation {
-    let (mut added, mut removed) = (Vec::new(), Vec::new());
+    let mut added = Vec::new();
+    let mut removed = Vec::new();
     for nth in 0..ELEMENTS.len() {
         match random.below(4) {
             0 => added.push(nth),

@@ -123,7 +123,8 @@ impl World {
                 (true, true) | (false, false) => Action::Dismiss,
                 (true, false) | (false, true) => Action::Undo,
             };
-            let (path, lost) = (conflict.path.clone(), conflict.lost);
+            let path = conflict.path.clone();
+            let lost = conflict.lost;
             let settlement = Operation::Settle(Settlement { path, lost, action });
             let reply = self.run_on_both(nth, conflict.item, &settlement, &|region| {
                 let path = format!("/v1/conflicts/{id}/{}", action.name());

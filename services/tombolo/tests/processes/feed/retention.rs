@@ -41,7 +41,8 @@ fn the_feed_keeps_changes_over_a_restart_up_to_its_size() {
         settings.changes.bytes_max = Some((8 * SEGMENT_BYTES).into());
     });
     let a = cluster.at_mut("a");
-    let (mut early, mut late) = (Consumer::from_now(a), Consumer::from_now(a));
+    let mut early = Consumer::from_now(a);
+    let mut late = Consumer::from_now(a);
     let first = write(a, 0);
     assert_eq!(late.catch_up(a, "limit=7"), first);
     let second = write(a, 1);

@@ -43,8 +43,8 @@ fn a_stream_catches_up_follows_and_resumes_after_a_stop() {
 fn an_idle_stream_advances_past_the_changes_that_it_leaves_out() {
     let cluster = alone(&|_| {});
     let a = cluster.at("a");
-    let (mut idle, mut all) =
-        (Events::open(a, "since=now&prefix=x", ""), Events::open(a, "since=now", ""));
+    let mut idle = Events::open(a, "since=now&prefix=x", "");
+    let mut all = Events::open(a, "since=now", "");
     a.put("notes", "k", 1);
     assert_eq!(all.keys(1), ["k"]);
     while idle.id != all.id {
@@ -81,7 +81,8 @@ fn streams_up_to_the_limit_all_get_every_entry() {
 fn a_stream_that_falls_behind_the_others_reads_the_journal() {
     let cluster = alone(&|_| {});
     let a = cluster.at("a");
-    let (mut fast, mut slow) = (Events::open(a, "since=now", ""), Events::open(a, "since=now", ""));
+    let mut fast = Events::open(a, "since=now", "");
+    let mut slow = Events::open(a, "since=now", "");
     let mut written = Vec::new();
     for round in 0..10 {
         // The large item fills the slow stream's connection.

@@ -155,7 +155,8 @@ fn invalid_states_disconnect_a_peer_and_change_nothing() {
     let a = cluster.at("a");
     let before = cluster.converge();
     let mut random = Random::new(8);
-    let (vector, request) = (VersionVector::new(), 1);
+    let vector = VersionVector::new();
+    let request = 1;
     let table = TableId(table(a));
     let own = ReplicaId::new(table.0.replica.region, table.0.replica.incarnation);
     let offer = |key, held| {

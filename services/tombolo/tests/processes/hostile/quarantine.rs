@@ -54,7 +54,8 @@ fn ship(stream: &mut TcpStream, before: &[Change], changes: &[Change]) {
         changes.iter().map(|change| seal(change.clone()).unwrap().bytes).collect()
     };
     let hash = sealed(before).iter().fold(RunningHash::default(), |hash, b| hash.after(b));
-    let (origin, changes) = (replica("b"), sealed(changes));
+    let origin = replica("b");
+    let changes = sealed(changes);
     let batch = BatchFrame::pack(origin, hash, changes.iter().map(|bytes| &**bytes), 1).unwrap();
     stream.write_all(&encode_frame(&Frame::Batch(batch)).unwrap()).unwrap();
 }

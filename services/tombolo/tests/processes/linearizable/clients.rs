@@ -42,7 +42,9 @@ impl Clients {
         });
         let mut seeds = Random::new(seed);
         let spawn = |region: &Region| {
-            let (record, client, seed) = (Arc::clone(&record), region.client(), seeds.next_u64());
+            let record = Arc::clone(&record);
+            let client = region.client();
+            let seed = seeds.next_u64();
             thread::spawn(move || record.work(client, Random::new(seed)))
         };
         let threads = cluster.all().repeat(CLIENTS_PER_REGION).into_iter().map(spawn).collect();
@@ -66,7 +68,8 @@ impl Clients {
     pub(super) fn assert_linearizable(mut self, region: &Region) -> Vec<String> {
         self.record.is_over.store(true, Ordering::Relaxed);
         self.threads.drain(..).for_each(|thread| thread.join().unwrap());
-        let (record, mut client) = (&self.record, region.client());
+        let record = &self.record;
+        let mut client = region.client();
         let keys: Vec<_> = record.timelines.lock().unwrap().keys().copied().collect();
         for key in keys {
             eventually("the key is read", || record.read(&mut client, key).is_some());
@@ -92,7 +95,8 @@ impl Record {
                 continue;
             }
             let value = self.values.fetch_add(1, Ordering::Relaxed);
-            let (key, value) = (value / VALUES_PER_KEY, Some(value));
+            let key = value / VALUES_PER_KEY;
+            let value = Some(value);
             match random.below(8) {
                 0 => self.write(&mut client, key, KeyAction::Write(None), ""),
                 1 => self.write(&mut client, key, KeyAction::Swap(None, value), ""),
@@ -107,7 +111,8 @@ impl Record {
     }
 
     fn read(&self, client: &mut Client, key: u64) -> Option<(Value, String)> {
-        let (path, began_us) = (item(TABLE, &format!("{key}?consistency=strong")), self.now_us());
+        let path = item(TABLE, &format!("{key}?consistency=strong"));
+        let began_us = self.now_us();
         match client.call("GET", &path, None) {
             Ok(reply) if matches!(reply.status, 200 | 404) => {
                 let value = reply.body["value"].as_u64();
@@ -136,7 +141,8 @@ impl Record {
             KeyAction::Swap(..) => Some(("If-Match", version)),
             _ => None,
         };
-        let (path, began_us) = (item(TABLE, &key.to_string()), self.now_us());
+        let path = item(TABLE, &key.to_string());
+        let began_us = self.now_us();
         let reply = client.send(method, &path, condition.as_slice(), body.as_bytes());
         let ended_us = Some(self.now_us());
         match (reply.as_ref().map(|reply| reply.status), action) {

@@ -43,7 +43,8 @@ fn a_node_answers_reads_and_the_feed_itself_and_relays_the_others() {
         assert!(!is_local(node, || drop(node.call(method, path, body).expect(status))), "{path}");
     }
 
-    let (mut consumer, mut events) = (Consumer::from_now(holder), None);
+    let mut consumer = Consumer::from_now(holder);
+    let mut events = None;
     eventually("the node streams", || {
         is_local(node, || events = Some(Events::open(node, "table=t", "")))
     });
@@ -57,7 +58,8 @@ fn a_session_holds_across_nodes() {
     let mut pair = Pair::start();
     let [holder, node, _] = &*pair.cluster.processes();
     await_following(node);
-    let (mut clients, path) = ([holder.client(), node.client()], item("t", "k"));
+    let mut clients = [holder.client(), node.client()];
+    let path = item("t", "k");
     for value in 0..40 {
         let written = clients[value % 2].call("PUT", &path, Some(&json!(value))).unwrap();
         let session = [("tombolo-session", written.header("tombolo-session").unwrap())];

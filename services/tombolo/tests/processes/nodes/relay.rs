@@ -24,7 +24,8 @@ fn bodies_streams_and_sockets_pass_through_a_node() {
     assert_eq!(node.value("t", "large?max_staleness_ms=9000"), large);
     node.call("PUT", &item("t", "k"), Some(&large.repeat(2).into())).expect(413);
 
-    let (mut socket, mut replies) = (TcpStream::connect(node.api).unwrap(), String::new());
+    let mut socket = TcpStream::connect(node.api).unwrap();
+    let mut replies = String::new();
     let requests = "PUT /v1/tables/t/items/k HTTP/1.1\r\nHost: x\r\nTransfer-Encoding: chunked\r\n\r\n\
         1\r\n4\r\n1\r\n2\r\n0\r\n\r\n";
     socket.write_all(requests.as_bytes()).unwrap();

@@ -80,7 +80,9 @@ fn the_report_the_console_and_the_doctor_show_the_nodes() {
 #[test]
 fn a_demo_runs_two_nodes_of_each_region() {
     let database = Server::new().unwrap();
-    let (folder, base, mut command) = (tempfile::tempdir().unwrap(), base_port(12), tombolo());
+    let folder = tempfile::tempdir().unwrap();
+    let base = base_port(12);
+    let mut command = tombolo();
     command.args(["demo", "--regions=us-east,eu-west", "--nodes=2", "--postgres", &database.url()]);
     command.arg(format!("--base-port={base}")).arg("--data-dir").arg(folder.path().join("data"));
     let mut demo = Process::start(&mut command, &folder.path().join("demo.log"));

@@ -140,7 +140,8 @@ fn a_restored_database_begins_a_new_incarnation_and_peers_return_its_writes() {
         }
     });
     Load::prepare(&cluster);
-    let (load, mut tally) = (Load::begin_on_nodes(&cluster.all()), Tally::default());
+    let load = Load::begin_on_nodes(&cluster.all());
+    let mut tally = Tally::default();
     let earlier = server.copy().unwrap();
     let restored = ["a", "b"].map(|name| cluster.at(name));
     restored.into_iter().for_each(advance);

@@ -12,7 +12,8 @@ use crate::support::{CliRun, DataSummary};
 #[test]
 fn a_database_without_standbys_needs_the_waiver_and_the_check_leaves_nothing() {
     let server = Server::new().unwrap();
-    let (cluster, url) = (lone_regions(&server), server.url());
+    let cluster = lone_regions(&server);
+    let url = server.url();
     cluster.at("a").change_settings(&|settings| settings.storage.single_copy = false);
     let file = cluster.at("a").settings_file.to_str().unwrap();
     for command in [&["serve", "--config", file][..], &["storage-check", &url]] {
@@ -75,7 +76,8 @@ fn a_backup_moves_a_region_into_a_database_and_back() {
     region.define("notes", "register");
     for target in ["database", "data_dir"] {
         (0..100).for_each(|nth| region.put("notes", &format!("{target}{nth}"), target.repeat(200)));
-        let (before, backup) = (DataSummary::of(region), folder.join(target));
+        let before = DataSummary::of(region);
+        let backup = folder.join(target);
         back_up(region, &backup);
         region.stop();
         fs::remove_dir_all(&region.data_dir).unwrap();

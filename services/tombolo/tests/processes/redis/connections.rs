@@ -132,7 +132,8 @@ fn a_runaway_script_writes_nothing_and_a_long_one_is_atomic() {
 #[test]
 fn oversized_commands_are_refused_and_the_connection_goes_on() {
     let cluster = start_alone(&|_| {});
-    let (mut client, value) = (RespClient::to(cluster.at("a")), "x".repeat(1 << 20));
+    let mut client = RespClient::to(cluster.at("a"));
+    let value = "x".repeat(1 << 20);
     assert_eq!(
         client.ask(&format!("SET k {value}; SET k {value}x; STRLEN k")),
         "OK; ERR an argument exceeds 1048576 bytes; 1048576"
@@ -180,8 +181,8 @@ fn bytes_that_are_no_commands_close_the_connection() {
         ("POST / HTTP/1.1\r\nHost: a\r\n\r\nSET k 1\r\n", ""),
         ("GET k\r\nQUIT\r\nPING\r\n", "$-1\r\n+OK\r\n"),
     ] {
-        let (mut socket, mut replies) =
-            (TcpStream::connect(cluster.at("a").redis()).unwrap(), String::new());
+        let mut socket = TcpStream::connect(cluster.at("a").redis()).unwrap();
+        let mut replies = String::new();
         socket.write_all(sent.as_bytes()).unwrap();
         socket.read_to_string(&mut replies).unwrap();
         assert_eq!(replies, expected);
@@ -240,7 +241,8 @@ fn a_large_key_reads_its_latest_write_while_layers_reach_the_state_file() {
     let cluster = start_alone(&|settings| {
         (settings.overlay.seal_bytes, settings.overlay.recent_bytes_max) = (64 << 10, 0);
     });
-    let (mut client, filler) = (RespClient::to(cluster.at("a")), "x".repeat(64 << 10));
+    let mut client = RespClient::to(cluster.at("a"));
+    let filler = "x".repeat(64 << 10);
     assert_eq!(client.ask(&format!("RPUSH l{}", " x".repeat(200))), "200");
     for length in 201..210 {
         await_reply(&mut client, "RPUSH l x", &length.to_string());

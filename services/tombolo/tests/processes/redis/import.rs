@@ -99,7 +99,8 @@ fn an_import_names_the_keys_that_it_cannot_copy_and_leaves_no_part_of_them() {
 
 #[test]
 fn a_collection_that_is_too_large_to_rename_is_announced_and_copied_in_place() {
-    let (root, cluster) = (tempfile::tempdir().unwrap(), start_alone(&|_| ()));
+    let root = tempfile::tempdir().unwrap();
+    let cluster = start_alone(&|_| ());
     let (_redis, from, mut source) = start_redis(root.path(), &[]);
     source.call(&format!("SADD set {}", numbered(9, &|n| n.to_string().repeat(500_000))));
     source.call("PEXPIREAT set 4102444800001");

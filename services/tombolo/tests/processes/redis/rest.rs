@@ -96,7 +96,9 @@ fn every_read_shows_types_and_encodings_at_the_home_and_when_forwarded() {
 #[test]
 fn rest_sets_and_deletes_a_redis_key_and_refuses_all_else() {
     let cluster = start_alone(&|_| ());
-    let (a, mut client, key) = (cluster.at("a"), RespClient::to(cluster.at("a")), item(TABLE, "h"));
+    let a = cluster.at("a");
+    let mut client = RespClient::to(cluster.at("a"));
+    let key = item(TABLE, "h");
     fill(&mut client);
     for (method, body) in
         [("PUT", json!({"f": "1"})), ("PUT", json!(1)), ("PATCH", json!({"increment": 1}))]
@@ -159,7 +161,8 @@ fn a_file_or_a_table_restores_only_text_and_a_region_restores_all() {
     let root = tempfile::tempdir().unwrap();
     let backups = root.path().to_str().unwrap();
     let mut cluster = start_alone(&|it| it.backup.directory = backups.parse().unwrap());
-    let (a, backup) = (cluster.at("a"), root.path().join("a"));
+    let a = cluster.at("a");
+    let backup = root.path().join("a");
     let items = fill(&mut RespClient::to(a));
     CliRun::at(a, &["export", TABLE, "--format", "csv"]).expect(2);
     a.define("texts", "redis");

@@ -13,7 +13,8 @@ fn one_of_three_claims_is_granted_and_wins() {
     cluster.at("a").define("names", "register");
     for key in ["ada", "bob", "cy", "dee"] {
         let claims = cluster.all().map(|region| {
-            let (api, body) = (region.api, format!("{:?}", region.name));
+            let api = region.api;
+            let body = format!("{:?}", region.name);
             let path = item("names", key) + "?scope=global";
             thread::spawn(move || {
                 Client::new(api).send("PUT", &path, &ABSENT, body.as_bytes()).unwrap()

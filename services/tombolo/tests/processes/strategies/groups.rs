@@ -43,7 +43,8 @@ fn check_out(region: &Region, key: &str, query: &str) -> Reply {
         {"table": "orders", "key": key, "put": "paid", "if_none_match": "*", "ttl_ms": 3_600_000},
         {"table": "stock", "key": "tea", "patch": {"increment": -2}},
     ]});
-    let (path, headers) = (format!("/v1/transactions{query}"), [("Idempotency-Key", key)]);
+    let path = format!("/v1/transactions{query}");
+    let headers = [("Idempotency-Key", key)];
     region.client().send("POST", &path, &headers, body.to_string().as_bytes()).unwrap()
 }
 

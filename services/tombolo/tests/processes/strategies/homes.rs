@@ -31,7 +31,8 @@ fn a_stopping_home_hands_its_tables_over_and_no_request_fails() {
     }
     define(a, "manual", "register", &home_at("a", "semi_sync"));
     a.define("names", "register");
-    let (has_stopped, rounds) = (AtomicBool::new(false), AtomicU64::new(0));
+    let has_stopped = AtomicBool::new(false);
+    let rounds = AtomicU64::new(0);
     let api = c.api;
     let create = |table, target: &str, headers: &[_]| {
         Client::new(api).send("PUT", &item(table, target), headers, b"1").unwrap().expect(201);

@@ -28,7 +28,8 @@ fn quorums_that_do_not_overlap_miss_a_write_and_say_so() {
     let [a, _, c] = cluster.all();
     let table = define(a, "t", "register", &json!({"mode": "quorum", "n": 3, "w": 2, "r": 1}));
     isolate(&cluster, "c");
-    let (written, missed) = (put(a, "t", "k", &[], 1), get(c, "t", "k"));
+    let written = put(a, "t", "k", &[], 1);
+    let missed = get(c, "t", "k");
     assert_eq!((written.status, missed.status), (201, 404));
     for reply in [written, missed] {
         assert_eq!(reply.header("tombolo-warning").unwrap(), table["warning"]);
@@ -44,7 +45,8 @@ fn a_failed_quorum_names_its_causes_and_an_idempotent_increment_counts_once() {
     define(a, "hits", "counter", &json!({"mode": "quorum"}));
     isolate(&cluster, "c");
     let increment = |target| {
-        let (path, headers) = (item("hits", target), [("Idempotency-Key", "once")]);
+        let path = item("hits", target);
+        let headers = [("Idempotency-Key", "once")];
         c.client().send("PATCH", &path, &headers, br#"{"increment":1}"#).unwrap()
     };
     for (reply, status, code, outcome) in [

@@ -99,7 +99,9 @@ fn a_follower_that_forgot_the_failover_confirms_nothing_for_the_former_home() {
     cluster.at("a").control_link("c", "resume");
     cluster.at_mut("c").start();
 
-    let (a, order, one) = (cluster.at("a"), ("PATCH", "hits", "order"), json!({"increment": 1}));
+    let a = cluster.at("a");
+    let order = ("PATCH", "hits", "order");
+    let one = json!({"increment": 1});
     eventually("c follows a", || a.link("c")["state"] == "up");
     let reply = send(a, order, "?timeout_ms=1000", &one);
     assert_refused(&reply, 504, "write_concern_unmet", "applied_locally");

@@ -80,7 +80,8 @@ impl Events {
             "GET /v1/changes?{query} HTTP/1.1\r\nHost: x\r\nAccept: text/event-stream\r\n{token}{headers}\r\n"
         );
         stream.write_all(request.as_bytes()).unwrap();
-        let (mut connection, mut head) = (BufReader::new(stream), String::new());
+        let mut connection = BufReader::new(stream);
+        let mut head = String::new();
         while !head.ends_with("\r\n\r\n") {
             assert!(connection.read_line(&mut head).unwrap() > 0, "{head}");
         }

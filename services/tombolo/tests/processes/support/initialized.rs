@@ -21,8 +21,8 @@ impl Initialized {
     /// Runs `tombolo init`; nothing runs yet.
     pub(crate) fn new() -> Self {
         let folder = tempfile::tempdir().unwrap();
-        let (dir, first) =
-            (folder.path().join("Ann's $HOME"), format!("a=localhost:{}", base_port(3) + 3));
+        let dir = folder.path().join("Ann's $HOME");
+        let first = format!("a=localhost:{}", base_port(3) + 3);
         CliRun::standalone(&[
             "init",
             &first,

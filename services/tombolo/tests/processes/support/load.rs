@@ -72,7 +72,8 @@ impl Load {
         let mut seeds = Random::new(seed);
         let places = regions.iter().flat_map(|region| (0..CLIENTS).map(move |_| region));
         let clients = places.enumerate().map(|(nth, region)| {
-            let (client, is_over) = (region.client(), Arc::clone(&is_over));
+            let client = region.client();
+            let is_over = Arc::clone(&is_over);
             let client_id = format!("{seed}-{}-{nth}", region.name);
             let random = Random::new(seeds.next_u64());
             thread::spawn(move || work(client, &client_id, random, &is_over, judge))

@@ -93,7 +93,8 @@ impl Region {
     pub(crate) fn wait_ready(&mut self) {
         let Self { name, api, admin, replication, .. } = self;
         let process = self.process.as_mut().unwrap();
-        let (line, pid) = (process.line(), process.pid());
+        let line = process.line();
+        let pid = process.pid();
         let Settings { tls, listen, .. } = Settings::load(&self.settings_file, []).unwrap();
         let redis = listen.redis.map(|address| format!(" redis={address}")).unwrap_or_default();
         let scheme = |mode| if mode == TlsMode::Off { "http" } else { "https" };

@@ -18,7 +18,8 @@ use crate::support::{Cluster, Distance, WAIT_TIMEOUT, eventually, provider};
 /// Reads one message, and returns its number of spans.
 fn receive(config: &Arc<ServerConfig>, stream: TcpStream) -> io::Result<usize> {
     let tls = ServerConnection::new(Arc::clone(config)).unwrap();
-    let (mut reader, mut head) = (BufReader::new(StreamOwned::new(tls, stream)), String::new());
+    let mut reader = BufReader::new(StreamOwned::new(tls, stream));
+    let mut head = String::new();
     while reader.read_line(&mut head)? > "\r\n".len() {}
     assert!(head.starts_with("POST /v1/traces "), "{head}");
     let length = head.lines().find_map(|line| line.strip_prefix("content-length: "));
@@ -35,7 +36,8 @@ fn first_export(issuer: &Issuer, trusted: &Issuer) -> (io::Result<usize>, Cluste
     let config = ServerConfig::builder_with_provider(provider());
     let config = config.with_safe_default_protocol_versions().unwrap().with_no_client_auth();
     let config = config.with_single_cert(chain, PrivateKeyDer::from_pem_file(own.key).unwrap());
-    let (config, listener) = (Arc::new(config.unwrap()), TcpListener::bind("127.0.0.1:0").unwrap());
+    let config = Arc::new(config.unwrap());
+    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let url = format!("https://{}", listener.local_addr().unwrap());
     let (sender, received) = channel();
     thread::spawn(move || sender.send(receive(&config, listener.accept().unwrap().0)));
@@ -55,7 +57,8 @@ fn first_export(issuer: &Issuer, trusted: &Issuer) -> (io::Result<usize>, Cluste
 
 #[test]
 fn traces_reach_only_a_trusted_collector() {
-    let (issuer, other) = (Issuer::new(CLUSTER), Issuer::new(CLUSTER));
+    let issuer = Issuer::new(CLUSTER);
+    let other = Issuer::new(CLUSTER);
     assert!(first_export(&issuer, &issuer).0.unwrap() > 0);
     let (received, cluster) = first_export(&other, &issuer);
     assert!(received.is_err());

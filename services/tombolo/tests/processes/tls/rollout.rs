@@ -26,8 +26,8 @@ fn reload(region: &Region, change: &dyn Fn(&mut Settings)) {
 
 /// Takes the regions from `off` through `optional` to `required`. `apply` changes one region's settings.
 fn turn_on(apply: impl Fn(&mut Cluster, &str, &Traffic, &dyn Fn(&mut Settings))) {
-    let (issuer, mut cluster) =
-        (Issuer::new(CLUSTER), Cluster::start_with(Distance::None, &be_patient));
+    let issuer = Issuer::new(CLUSTER);
+    let mut cluster = Cluster::start_with(Distance::None, &be_patient);
     settle(&cluster);
     let traffic = Traffic::begin(&cluster);
     assert!(cluster.at("a").metric(PLAIN_CONNECTIONS) > 0.0);
@@ -78,7 +78,8 @@ fn sighup_turns_tls_on_and_no_request_fails() {
 
 #[test]
 fn certificates_and_their_authority_change_and_no_request_fails() {
-    let (old, new) = (Issuer::new(CLUSTER), Issuer::new(CLUSTER));
+    let old = Issuer::new(CLUSTER);
+    let new = Issuer::new(CLUSTER);
     let mut cluster = start(&old);
     let both = cluster.folder().join("both");
     trust(&both, &[&old, &new]);
@@ -120,7 +121,8 @@ fn certificates_and_their_authority_change_and_no_request_fails() {
 
 #[test]
 fn a_removed_authority_loses_the_connections_that_it_has() {
-    let (old, new) = (Issuer::new(CLUSTER), Issuer::new(CLUSTER));
+    let old = Issuer::new(CLUSTER);
+    let new = Issuer::new(CLUSTER);
     let mut cluster = start(&old);
     cluster.at("a").define("notes", "register");
     for region in cluster.all() {

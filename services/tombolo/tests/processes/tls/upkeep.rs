@@ -49,7 +49,8 @@ fn a_bad_reload_keeps_the_former_certificate_until_the_files_are_mended() {
 
 #[test]
 fn a_region_with_an_expired_certificate_serves_its_clients_and_rejoins_after_renewal() {
-    let (issuer, public) = (Issuer::new(CLUSTER), Issuer::new("public"));
+    let issuer = Issuer::new(CLUSTER);
+    let public = Issuer::new("public");
     let mut cluster = unstarted(&issuer, &|_| {});
     cluster.at("c").change_settings(&|settings| {
         let https = public.issue("www");

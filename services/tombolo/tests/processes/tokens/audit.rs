@@ -7,7 +7,8 @@ use crate::support::{CliRun, Client, Distance, Region};
 
 /// Reads the whole log in pages of two, and asks `regions` in turn.
 fn entries(regions: &[&Region]) -> Vec<Value> {
-    let (mut entries, mut cursor) = (Vec::new(), String::new());
+    let mut entries = Vec::new();
+    let mut cursor = String::new();
     for region in regions.iter().cycle() {
         let page = region.call_admin("GET", &format!("/v1/audit?limit=2&cursor={cursor}"));
         let page = page.expect(200);

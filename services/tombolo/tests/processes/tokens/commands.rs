@@ -34,7 +34,8 @@ fn stop(mut demo: Process) {
 
 #[test]
 fn a_secure_demo_serves_https_and_its_token_manages_others() {
-    let (folder, port) = (tempfile::tempdir().unwrap(), base_port(2));
+    let folder = tempfile::tempdir().unwrap();
+    let port = base_port(2);
     let (demo, ca, token) = secure_demo(folder.path(), port);
     let status = |token: Option<&str>| {
         let credentials = Credentials { ca: Some((&ca).into()), token: token.map(str::to_owned) };

@@ -17,8 +17,8 @@ fn the_feed_shows_a_token_its_own_items_until_it_is_revoked_or_expires() {
     let mut consumer = Consumer::from_now(a);
     let reader =
         json!({"name": "al", "scopes": ["read"], "tables": ["notes"], "key_prefix": "al-"});
-    let (reader, writer) =
-        (issue(a, &reader), issue(a, &json!({"name": "w", "scopes": ["write"]})));
+    let reader = issue(a, &reader);
+    let writer = issue(a, &json!({"name": "w", "scopes": ["write"]}));
     for (table, key) in [("secrets", "al-1"), ("notes", "bo-1"), ("notes", "al-1")] {
         a.put(table, key, 1);
     }

@@ -33,7 +33,8 @@ fn a_forwarded_request_keeps_its_grant_and_its_own_idempotency_keys() {
     }
 
     let increment = |(region, token): (&Region, &String)| {
-        let (path, key) = (item("hits", "all"), [("Idempotency-Key", "1")]);
+        let path = item("hits", "all");
+        let key = [("Idempotency-Key", "1")];
         let reply = client(region.api, token).send("PATCH", &path, &key, br#"{"increment":1}"#);
         reply.unwrap().expect(200)["value"].as_u64().unwrap()
     };
@@ -78,7 +79,8 @@ fn no_token_is_issued_while_a_member_runs_an_earlier_release() {
     let a = cluster.at_mut("a");
     a.start();
     a.credentials.token = Some(recover(a));
-    let (a, old) = (cluster.at("a"), TcpListener::bind(cluster.at("b").replication).unwrap());
+    let a = cluster.at("a");
+    let old = TcpListener::bind(cluster.at("b").replication).unwrap();
     old.set_nonblocking(true).unwrap();
     let link = until(WAIT_TIMEOUT, "a connects to b", || {
         let (stream, _) = old.accept().map_err(|error| error.to_string())?;

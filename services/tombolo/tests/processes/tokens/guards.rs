@@ -29,7 +29,9 @@ fn assert_guarded(region: &Region, token: Option<&str>, reason: &str, cause: &st
         assert_eq!(challenge.contains("invalid_token"), token.is_some(), "{challenge}");
         assert!(reply.text().contains(cause) && is_hidden(&reply.text()), "{}", reply.text());
     };
-    let (counted_before, logged_before, path) = (counted(), logged(), item("notes", "al-1"));
+    let counted_before = counted();
+    let logged_before = logged();
+    let path = item("notes", "al-1");
     ask(region.api, "PUT", &path);
     ask(region.admin, "POST", "/v1/tokens");
     assert_eq!((counted() - counted_before).to_string(), "2", "{cause}");

@@ -10,7 +10,8 @@ fn pages_are_the_same_with_and_without_foreign_items() {
     a.call("PUT", "/v1/tables/t", Some(&table)).expect(201);
     let token = issue(a, &json!({"name": "m", "scopes": ["read"], "key_prefix": "m-"}));
     let pages = |query: &str| {
-        let (mut pages, mut cursor) = (Vec::new(), Some(String::new()));
+        let mut pages = Vec::new();
+        let mut cursor = Some(String::new());
         while let Some(after) = cursor {
             let path = format!("/v1/tables/t/{query}&limit=1&cursor={after}");
             let page = client(a.api, &token).call("GET", &path, None).unwrap().expect(200);

@@ -9,7 +9,8 @@ const ELEMENT_BYTES: usize = 24;
 const DEPTH_MAX: usize = 64;
 
 fn nested(depth: usize, inner: &str) -> String {
-    let (arrays, objects) = (depth / 2, depth - depth / 2);
+    let arrays = depth / 2;
+    let objects = depth - depth / 2;
     let open = "{\"x\":".repeat(objects) + &"[".repeat(arrays);
     open + inner + &"]".repeat(arrays) + &"}".repeat(objects)
 }

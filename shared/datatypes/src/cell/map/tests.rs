@@ -40,10 +40,12 @@ proptest! {
 
     #[test]
     fn a_map_equals_a_plain_one_and_leaves_its_clones_alone(steps in steps()) {
-        let (mut map, mut plain) = (CellMap::default(), BTreeMap::<Path, Live<Presence>>::new());
+        let mut map = CellMap::default();
+        let mut plain = BTreeMap::<Path, Live<Presence>>::new();
         let mut versions = Vec::new();
         for (seq, step) in (1u64..).zip(steps) {
-            let (dot, stamp) = (Dot::new(replica(seq), seq), HybridTimestamp::new(seq, 0));
+            let dot = Dot::new(replica(seq), seq);
+            let stamp = HybridTimestamp::new(seq, 0);
             match step {
                 Step::Write(at, content, replaces) => {
                     let cell = plain.entry(path(at)).or_default();

@@ -33,7 +33,8 @@ impl Transfer {
         // What exceeds one delta moves with the next.
         let limit = i128::from(2 * CounterState::VALUE_MAX);
         let mut shares = stock.shares();
-        let (mut own, mut amounts) = (shares.remove(&author).unwrap_or(0), Vec::new());
+        let mut own = shares.remove(&author).unwrap_or(0);
+        let mut amounts = Vec::new();
         for ended in &self.inherited {
             let share = shares.remove(ended).unwrap_or(0);
             let share = share.clamp(-limit, limit);
@@ -92,7 +93,8 @@ fn creation(object: &JsonText) -> Result<BoundedCounterDelta, OperationError> {
         number if number.abs() <= CounterState::VALUE_MAX => Ok(number),
         _ => Err(crate::PatchError::NumberTooLarge),
     };
-    let (mut floor, mut value) = (0, None);
+    let mut floor = 0;
+    let mut value = None;
     for (name, text) in members(object.as_str()).ok_or_else(wrong)? {
         match &*name {
             "floor" => floor = integer("floor", text)?,

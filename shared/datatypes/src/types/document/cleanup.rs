@@ -63,7 +63,8 @@ impl Field<'_> {
 impl Tree {
     /// Returns the containers that the change `dot` created above `path`, as far as they hold nothing else.
     fn created_for(&self, path: &Path, dot: Dot) -> Vec<(Path, Dot)> {
-        let (mut created, mut child) = (Vec::new(), path.clone());
+        let mut created = Vec::new();
+        let mut child = path.clone();
         while let Some(path) = child.parent() {
             let field = self.field(&path);
             let is_alone = |it: Field<'_>| it.path == child && it.visible().all(|it| it.dot == dot);

@@ -91,7 +91,8 @@ impl<'a> Draft<'a> {
 
     /// Writes a cell. It replaces the winners, or all writes within the client's version.
     pub(super) fn write(&mut self, target: &Target<'a>, kind: FieldKind) {
-        let (field, version) = (&target.field, self.basis.version.as_ref());
+        let field = &target.field;
+        let version = self.basis.version.as_ref();
         let replaced = field.entries().filter(|entry| {
             let is_ranked = kind.needs_deletion() && entry.value.kind.outranks(&kind);
             let is_shown = entry.is_in_effect() && field.shows(entry);
@@ -192,8 +193,8 @@ impl<'a> Draft<'a> {
     /// Checks the sizes of the delta and of the resulting document. A write that adds nothing always fits.
     pub(super) fn finish(self, exists: bool) -> Result<DocumentDelta, OperationError> {
         let ItemLimits { item_bytes_max, change_bytes_max, .. } = *self.limits;
-        let (before, bytes) =
-            (self.tree.cells.present_bytes(Presence::Added), leaf_bytes(&self.touched));
+        let before = self.tree.cells.present_bytes(Presence::Added);
+        let bytes = leaf_bytes(&self.touched);
         if before + bytes > item_bytes_max {
             let mut after = self.tree.cells.clone();
             after.apply(&DeltaHeader::latest(self.author), &self.touched);

@@ -106,7 +106,8 @@ impl<'a> Edit<'a> {
     /// Adds the edit of the field at `pointer`, unless another overlaps it.
     pub(super) fn insert(&mut self, pointer: &Pointer, new: Self) -> Result<(), PatchError> {
         let overlap = || PatchError::Overlap.at(pointer);
-        let (mut edit, mut is_new) = (self, false);
+        let mut edit = self;
+        let mut is_new = false;
         for name in pointer.segments() {
             let Self::Members { members, .. } = edit else { return Err(overlap()) };
             is_new = !members.contains_key(&*name);

@@ -46,7 +46,8 @@ impl Tree {
         &'a self,
         path: &Path,
     ) -> impl Iterator<Item = (&'a Path, &'a Live<FieldWrite>)> + use<'a> {
-        let (first, path) = (path.clone(), path.clone());
+        let first = path.clone();
+        let path = path.clone();
         self.cells
             .seek(move |other| *other < first)
             .take_while(move |(other, _)| path.contains(other))
@@ -57,7 +58,8 @@ impl Tree {
         &'a self,
         path: &Path,
     ) -> impl Iterator<Item = &'a Path> + use<'a> {
-        let (hidden, path) = (self.hidden.seek(&|other| other < path), path.clone());
+        let hidden = self.hidden.seek(&|other| other < path);
+        let path = path.clone();
         hidden.map(|(other, ())| other).take_while(move |other| path.contains(other))
     }
 

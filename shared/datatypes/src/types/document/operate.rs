@@ -83,7 +83,8 @@ impl<'a> Draft<'a> {
         let text = || JsonText::from_checked(value);
         let kind = match (declared.field_type(), members(value)) {
             (None, Some(members)) => {
-                let (object, mut listed) = (self.open(target, FieldKind::Object), BTreeSet::new());
+                let object = self.open(target, FieldKind::Object);
+                let mut listed = BTreeSet::new();
                 for (name, value) in members {
                     let member = self.child(&object, field.path.member(&name))?;
                     self.put(&member, &declared.member(&name), value)?;

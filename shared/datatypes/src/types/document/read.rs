@@ -28,7 +28,8 @@ impl VisibleField<'_> {
 
     /// Returns the value at `pointer`.
     pub(crate) fn at(self, pointer: &Pointer) -> Option<JsonText> {
-        let (mut field, mut names) = (self.tree.field(self.path), pointer.segments());
+        let mut field = self.tree.field(self.path);
+        let mut names = pointer.segments();
         while field.is(&FieldKind::Object)
             && let Some(name) = names.next()
         {

@@ -9,9 +9,11 @@ use crate::{JsonText, Operation, Path};
 impl DocumentDelta {
     /// Returns a patch with the effect of this delta, which does not delete the document.
     pub(super) fn to_operation(&self) -> Operation {
-        let (mut increments, mut unset) = (BTreeMap::new(), Vec::new());
+        let mut increments = BTreeMap::new();
+        let mut unset = Vec::new();
         let mut elements: [BTreeMap<String, Vec<&str>>; 2] = Default::default();
-        let (mut merge, mut set) = (Merge::default(), Vec::new());
+        let mut merge = Merge::default();
+        let mut set = Vec::new();
         for (path, kind) in self.writes() {
             let parent = || path.parent().map(|it| it.pointer()).unwrap_or_default();
             match (path.last_step(), kind) {

@@ -151,7 +151,8 @@ mod tests {
     fn a_base_and_its_increments_give_the_double_of_adding_in_turn() {
         let kind = Kind::SortedSet;
         let amount = |score| kind.amount_of(&score_bytes(score)).unwrap();
-        let (mut score, mut total) = (0.1, Amount::default());
+        let mut score = 0.1;
+        let mut total = Amount::default();
         for by in [0.2, 1e-9, 1e15, 0.3, -1e15, 1e200, -1e200, 0.7] {
             let step = kind.difference(amount(score + by), amount(score));
             total = kind.sum(total, kind.difference(step, kind.sum(amount(0.1), total).low()));

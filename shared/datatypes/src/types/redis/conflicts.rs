@@ -67,16 +67,19 @@ impl RedisState {
 
     /// Returns the delta that writes a lost value again. It removes no data, so that it can be undone.
     pub(super) fn restore(&self, Settlement { element, dot, .. }: &Settlement) -> Option<Delta> {
-        let (mut delta, mut ctx) = (RedisDelta::default(), Vec::new());
+        let mut delta = RedisDelta::default();
+        let mut ctx = Vec::new();
         if let Some(path) = element {
             let cell = self.elements.cells.get(path).filter(|_| path.part() == Part::Values)?;
             let kind = Some(self.kind().filter(|kind| *kind == path.kind())?);
             // Without a write to the root cell, a concurrent deletion would hide the element for good.
-            let (deadline, deleted) = (self.deadline(), self.deleted());
+            let deadline = self.deadline();
+            let deleted = self.deleted();
             delta.key =
                 Some(Box::new(KeyWrite { action: Action::Update, kind, deadline, deleted }));
             ctx = self.root.dots(|it| it.action == Action::Update && it.kind == kind);
-            let (winner, lost) = (cell.latest().map(|it| &it.value), cell.find(dot)?.value.clone());
+            let winner = cell.latest().map(|it| &it.value);
+            let lost = cell.find(dot)?.value.clone();
             delta.touched.insert(
                 path.clone(),
                 CellDelta { replaced: cell.dots(|it| Some(it) == winner), content: Some(lost) },

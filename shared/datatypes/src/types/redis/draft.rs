@@ -167,7 +167,8 @@ impl Draft {
 
     /// Removes an element and returns its value. The key ends with its last element.
     pub fn remove(&mut self, name: &Bytes) -> Option<Bytes> {
-        let (kind, old) = (self.kind()?, self.get(name)?);
+        let kind = self.kind()?;
+        let old = self.get(name)?;
         if self.len == 1 {
             self.clear();
         } else {

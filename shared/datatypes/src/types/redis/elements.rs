@@ -87,15 +87,16 @@ impl<'a> Leaves<'a> {
 
 impl Elements {
     pub(super) fn new(cells: CellMap<ElementWrite>) -> Self {
-        let (mut elements, mut index) = (Self::default(), Vec::new());
+        let mut elements = Self::default();
+        let mut index = Vec::new();
         let mut rest = cells.iter().filter(|(path, _)| path.kind() != Kind::String).peekable();
         while let Some(&(first, _)) = rest.peek() {
             let mut leaves = Leaves::default();
             while let Some((path, cell)) = rest.next_if(|(path, _)| path.stem() == first.stem()) {
                 leaves.add(path, cell);
             }
-            let ((value, unadded), (kind, name, _)) =
-                (leaves.resolve(leaves.base()), first.redis_parts());
+            let (value, unadded) = leaves.resolve(leaves.base());
+            let (kind, name, _) = first.redis_parts();
             elements.counts[kind as usize] += usize::from(value.is_some());
             index.extend(value.map(|value| (Element::new(kind, name, value), ())));
             if let Some(path) = unadded {

@@ -152,7 +152,8 @@ pub(super) fn rename(
     to: &dyn Renaming,
 ) -> Option<()> {
     let Some(ElementWrite::Increments(increments)) = &mut touch.content else { return Some(()) };
-    let (Increments { share, resets }, kind) = (Arc::make_mut(increments), path.kind());
+    let Increments { share, resets } = Arc::make_mut(increments);
+    let kind = path.kind();
     let is_shared = |dot: Dot| to.dot(dot) == dot;
     if let Some(share) = share.as_mut().filter(|it| it.start > 0 && to.successor(author).is_some())
     {

@@ -15,7 +15,8 @@ type Touched = CellDeltas<ElementWrite>;
 impl Edit {
     /// Converts an operation. A put is `SET`, and a deletion `DEL`.
     pub(super) fn of(operation: Operation, basis: &Basis) -> Result<Self, OperationError> {
-        let (data_type, deletion) = (DataType::Redis, Self { clears: true, ..Self::default() });
+        let data_type = DataType::Redis;
+        let deletion = Self { clears: true, ..Self::default() };
         if let Operation::Redis(edit) = operation {
             Ok(*edit)
         } else if let Operation::Put(json) = operation {
@@ -111,7 +112,8 @@ impl RedisState {
     ) {
         let path =
             Path::redis(kind, name, if edit.assigns { Part::Values } else { Part::Increments });
-        let (leaves, empty) = (self.elements.leaves(path.stem()), Live::default());
+        let leaves = self.elements.leaves(path.stem());
+        let empty = Live::default();
         let cell = leaves.increments.map_or(&empty, |(_, cell)| cell);
         let increments = match edit.by {
             Some(by) if !edit.assigns && kept.is_some() => {
@@ -138,7 +140,8 @@ impl RedisState {
 
     /// Concurrent writes may have oversized the key, so it takes every write that does not grow it.
     fn check_size(&self, touched: &Touched, limits: &ItemLimits) -> Result<(), OperationError> {
-        let (cells, bytes_max) = (&self.elements.cells, limits.item_bytes_max);
+        let cells = &self.elements.cells;
+        let bytes_max = limits.item_bytes_max;
         let bytes = |path: &Path, write: &ElementWrite| {
             if write.is_removal() { 0 } else { path.bytes() + write.json_bytes() }
         };

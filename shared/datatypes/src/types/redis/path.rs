@@ -30,7 +30,8 @@ impl Path {
         if (kind, part) == (Kind::String, Part::Increments) && name.is_empty() {
             return COUNTER.clone();
         }
-        let (letter, quoted) = (&LETTERS[kind as usize..][..1], escaped(&escape(name)));
+        let letter = &LETTERS[kind as usize..][..1];
+        let quoted = escaped(&escape(name));
         let end = if part == Part::Values { ":0}" } else { ":1}" };
         Self::from_checked(&["{\"", letter, &quoted[1..], end].concat())
     }

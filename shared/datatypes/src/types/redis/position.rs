@@ -34,7 +34,8 @@ fn midpoint(before: &[u8], mut after: &[u8]) -> Vec<u8> {
     let mut start = Vec::new();
     loop {
         let at = start.len();
-        let (low, high) = (digit(before, at), if at < after.len() { digit(after, at) } else { 64 });
+        let low = digit(before, at);
+        let high = if at < after.len() { digit(after, at) } else { 64 };
         start.push(DIGITS[low.midpoint(high)]);
         if high > low + 1 {
             return start;

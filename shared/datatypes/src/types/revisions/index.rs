@@ -30,7 +30,8 @@ pub(super) struct Index {
 impl Index {
     pub(super) fn new(cells: &CellMap<RevisionWrite>) -> Self {
         // Each read of a stored row builds an index, and most cells are links. So those are added at once.
-        let (mut links, mut bodies) = (Vec::new(), Vec::new());
+        let mut links = Vec::new();
+        let mut bodies = Vec::new();
         for (path, cell) in cells.iter() {
             for (nth, entry) in cell.all().enumerate() {
                 match &entry.value {
@@ -112,7 +113,9 @@ impl Index {
                 RevisionWrite::Body(id, body) => {
                     body.blobs().for_each(|blob| self.count_holders(blob, 1));
                     if nth == 0 {
-                        let (id, body, path) = (id.clone(), Arc::clone(body), path.clone());
+                        let id = id.clone();
+                        let body = Arc::clone(body);
+                        let path = path.clone();
                         self.put(Arc::new(Leaf { id, body, written: entry.written(), path }));
                     }
                 }

@@ -150,7 +150,8 @@ pub(super) fn check_key(key: &str, operation: &Operation) -> Result<(), Revision
 pub(super) fn check_json_size(json: &JsonText, limits: &ItemLimits) -> Result<(), OperationError> {
     let bytes_max = limits.value_bytes_max;
     if json.as_str().len() > bytes_max {
-        let (part, setting) = ("the document's JSON", "http.value_bytes_max");
+        let part = "the document's JSON";
+        let setting = "http.value_bytes_max";
         return Err(OperationError::PartTooLarge { part, bytes_max, setting });
     }
     Ok(())

@@ -23,7 +23,8 @@ pub struct Leaf {
 impl Leaf {
     /// Returns the leaf as conflicts and histories show it.
     pub fn as_write(&self) -> CellWrite<'_> {
-        let (path, effect) = (Some(&self.path), self.body.effect());
+        let path = Some(&self.path);
+        let effect = self.body.effect();
         CellWrite { path, written: self.written, effect, side: Presence::Added }
     }
 }
@@ -83,7 +84,8 @@ impl RevisionsState {
 
     /// Returns the leaves that are `id` or descend from it, by rank.
     pub fn leaves_from(&self, id: &RevisionId) -> Vec<&Leaf> {
-        let (mut leaves, mut open) = (Vec::new(), BTreeSet::from([id]));
+        let mut leaves = Vec::new();
+        let mut open = BTreeSet::from([id]);
         while let Some(id) = open.pop_first() {
             leaves.extend(self.leaf(id));
             open.extend(self.index.children(id));

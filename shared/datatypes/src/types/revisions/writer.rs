@@ -50,7 +50,8 @@ impl<'a> Writer<'a> {
         author: ReplicaId,
         limits: &'a ItemLimits,
     ) -> Self {
-        let (after, writes) = (before.clone(), BTreeMap::new());
+        let after = before.clone();
+        let writes = BTreeMap::new();
         Self { before, after, writes, author, limits, needs_cut: false }
     }
 
@@ -109,7 +110,8 @@ impl<'a> Writer<'a> {
         }
         self.release_blobs();
         self.check_size()?;
-        let (before, mut sent) = (self.before, BTreeSet::new());
+        let before = self.before;
+        let mut sent = BTreeSet::new();
         let mut once = |blob: &Blob| {
             let is_new = before.index.blob(blob).is_none() && sent.insert(*blob.hash());
             if is_new { blob.clone() } else { Blob::stub(*blob.hash(), blob.length()) }
@@ -153,7 +155,8 @@ impl<'a> Writer<'a> {
     /// Refuses growth beyond the limit, unless the write ends a branch. So an oversized tree can be made smaller.
     fn check_size(&self) -> Result<(), OperationError> {
         let bytes_max = TREE_BYTES_MAX.min(TREE_ITEMS_MAX * self.limits.item_bytes_max);
-        let (before, after) = (&self.before.index, &self.after.index);
+        let before = &self.before.index;
+        let after = &self.after.index;
         let ends_branch =
             after.live_leaves() < before.live_leaves() && after.blob_bytes() <= before.blob_bytes();
         if ends_branch

@@ -23,7 +23,8 @@ impl Element {
 
     /// Finds the same scalar in `elements`, in any spelling.
     pub fn find_same<'a>(&self, elements: &'a BTreeSet<Self>) -> Option<&'a Self> {
-        let (before, after) = (elements.range(..=self).next_back(), elements.range(self..).next());
+        let before = elements.range(..=self).next_back();
+        let after = elements.range(self..).next();
         before.into_iter().chain(after).find(|element| element.is_same(self))
     }
 

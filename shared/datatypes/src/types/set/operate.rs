@@ -17,7 +17,8 @@ impl SetState {
         operation: &Operation,
         basis: &Basis,
     ) -> Result<SetDelta, OperationError> {
-        let (wins, version) = (basis.wins, basis.version.as_ref());
+        let wins = basis.wins;
+        let version = basis.version.as_ref();
         Ok(match operation {
             Operation::Elements { added, removed } => {
                 // A recreated set must not inherit elements from the deleted one.
@@ -84,9 +85,12 @@ impl SetState {
         wins: Presence,
         limits: &ItemLimits,
     ) -> Result<(), OperationError> {
-        let (mut new, mut added, mut replaced) = (0, 0, 0);
+        let mut new = 0;
+        let mut added = 0;
+        let mut replaced = 0;
         for (element, touch) in &delta.touched {
-            let (live, bytes) = (self.elements.get(element), element.bytes());
+            let live = self.elements.get(element);
+            let bytes = element.bytes();
             new += if live.is_none() { bytes } else { 0 };
             added += if touch.content == Some(Presence::Added) { bytes } else { 0 };
             replaced += if live.is_some_and(|live| live.is_present(wins)) { bytes } else { 0 };

@@ -132,7 +132,8 @@ impl TextEdit {
 
 /// Returns the members `at` and `name` of an object that has no others.
 fn placed<'a>(operand: &'a str, name: &str) -> Option<(u32, &'a str)> {
-    let (mut at, mut named) = (None, None);
+    let mut at = None;
+    let mut named = None;
     for (member, value) in members(operand)? {
         match &*member {
             "at" => at = value.parse().ok(),

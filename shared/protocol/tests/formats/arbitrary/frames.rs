@@ -157,7 +157,8 @@ fn keys() -> impl Strategy<Value = Vec<Key>> {
 fn span() -> impl Strategy<Value = Span> {
     (table(), keys(), any::<bool>()).prop_map(|(table, keys, is_swapped)| {
         let mut keys = keys.into_iter();
-        let (after, to) = (keys.next(), keys.next());
+        let after = keys.next();
+        let to = keys.next();
         let (after, to) = if to.is_none() && is_swapped { (to, after) } else { (after, to) };
         Span { table, after, to }
     })
@@ -217,7 +218,8 @@ fn part_selector() -> impl Strategy<Value = PartSelector> {
 fn content() -> impl Strategy<Value = PartContent> {
     let head = (region_position(), catalog(), exceptions());
     let head = head.prop_map(|(RegionPosition { streams, stamp_floor }, catalog, exceptions)| {
-        let (catalog, exceptions) = (Arc::new(catalog), Arc::new(exceptions));
+        let catalog = Arc::new(catalog);
+        let exceptions = Arc::new(exceptions);
         PartContent::StateHead(StateHead { streams, stamp_floor, catalog, exceptions })
     });
     let items = (table(), vector(), btree_map(key(), state(), 0..3));

@@ -265,7 +265,8 @@ pub(crate) fn members() -> impl Strategy<Value = Membership> {
             .collect();
         let lost = (loses && members.len() > 1).then(|| members.remove(0));
         let removed = lost.into_iter().map(|lost| Removed { region: lost.region, by }).collect();
-        let (revision, joining) = (epoch % 2, usize::from(epoch % 3 == 0 && members.len() > 1));
+        let revision = epoch % 2;
+        let joining = usize::from(epoch % 3 == 0 && members.len() > 1);
         let listed = Membership::from_parts(epoch, members, removed).unwrap();
         listed.with_joining(revision, joining).unwrap()
     })
@@ -337,7 +338,8 @@ pub(crate) fn change() -> impl Strategy<Value = Change> {
     let tentative = option::of((1..=u32::MAX, any::<u64>(), any::<i64>()));
     (dot_and_body, stamp(), vector(), vector(), option::of(idempotency()), span, tentative)
         .prop_map(|((dot, body), mut stamp, deps, horizon, idempotency, span, tentative)| {
-            let (deps, horizon) = (Arc::new(deps), Arc::new(horizon));
+            let deps = Arc::new(deps);
+            let horizon = Arc::new(horizon);
             let tentative = tentative.filter(|_| matches!(body, Body::Items(_)));
             let tentative = tentative.map(|(reign, committed, increment)| {
                 stamp = stamp.in_epoch(Epoch { reign, claim: 0 });

@@ -26,7 +26,8 @@ pub(crate) fn principal() -> Principal {
 }
 
 fn tokens() -> Vec<Token> {
-    let (hash, principal) = (secret().hash().into(), Arc::new(principal()));
+    let hash = secret().hash().into();
+    let principal = Arc::new(principal());
     let issued = Some(Issued { hash, at_ms: 1_000, region: us().region, principal });
     vec![Token { id: ID, expires_at_ms: Some(2_000), issued }, Token::revocation(TokenId(9))]
 }

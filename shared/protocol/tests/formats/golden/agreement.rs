@@ -20,7 +20,8 @@ fn seat(role: Role) -> Seat {
 }
 
 fn proposal() -> Proposal {
-    let (dot, basis) = (Dot::new(stream(), 2), [(stream(), 1)].into_iter().collect());
+    let dot = Dot::new(stream(), 2);
+    let basis = [(stream(), 1)].into_iter().collect();
     Proposal { call: 77, dot, basis, hash_before: [5; 16], change: vec![1, 2, 3] }
 }
 

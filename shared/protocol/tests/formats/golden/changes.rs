@@ -58,7 +58,8 @@ pub(crate) fn definition(id: Dot, name: &str, data_type: DataType) -> TableDefin
         DataType::Set => ResolverKind::RemoveWins,
         DataType::Flag => ResolverKind::EnableWins,
     };
-    let (strategy, consistency) = (Strategy::MultiLeader, Consistency::Session);
+    let strategy = Strategy::MultiLeader;
+    let consistency = Consistency::Session;
     let shape = TableShape { data_type, resolver, strategy, consistency, schema: Arc::default() };
     TableDefinition::new(TableId(id), TableName::new(name).unwrap(), shape)
 }
@@ -279,7 +280,8 @@ fn idempotent_alter() -> Change {
 pub(crate) fn members() -> Membership {
     let address = |text| MemberAddress::new(text).unwrap();
     let member = |replica: ReplicaId, text, since| {
-        let (region, address) = (replica.region, address(text));
+        let region = replica.region;
+        let address = address(text);
         Member { region, address, since }
     };
     let members = vec![

@@ -37,7 +37,8 @@ fn delta() -> Delta {
 }
 
 pub(crate) fn written() -> Change {
-    let (table, key) = (TableId(Dot::new(eu(), 1)), Key::new("ann").unwrap());
+    let table = TableId(Dot::new(eu(), 1));
+    let key = Key::new("ann").unwrap();
     change(8, Body::Items(vec![ItemDelta { table, key, delta: delta() }]))
 }
 

@@ -18,7 +18,8 @@ fn expiring() -> Delta {
 }
 
 pub(crate) fn changes() -> [(&'static str, Change); 2] {
-    let (table, key) = (TableId(Dot::new(us(), 1)), Key::new("k").unwrap());
+    let table = TableId(Dot::new(us(), 1));
+    let key = Key::new("k").unwrap();
     [
         (
             "change-expiring",

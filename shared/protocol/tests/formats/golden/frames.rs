@@ -34,7 +34,8 @@ fn hello(vector: VersionVector, purpose: Purpose) -> Frame {
 
 fn welcome(horizon: VersionVector, knows_more_members: bool) -> Frame {
     let dialer_position = StreamPosition { seq: 300, hash: RunningHash(*b"0123456789abcdef") };
-    let (replica, vector) = (ap(), vector());
+    let replica = ap();
+    let vector = vector();
     Frame::Welcome(Welcome {
         replica,
         protocol: 1,
@@ -131,7 +132,8 @@ fn tables() -> Vec<(&'static str, Frame)> {
 fn members() -> Vec<(&'static str, Frame)> {
     let request = |request, what| Frame::MemberRequest { request, what };
     let reply = |request, reply| Frame::MemberReply { request, reply };
-    let (region, address) = (ap().region, "ap.example.com:7403".to_owned());
+    let region = ap().region;
+    let address = "ap.example.com:7403".to_owned();
     let unchanged = |dot| reply(301, MemberReply::Unchanged { dot });
     let code = "no_such_member".to_owned();
     vec![
@@ -169,7 +171,8 @@ fn comparisons() -> Vec<(&'static str, Frame)> {
     let table = TableId(Dot::new(us(), 7));
     let span = Span { table, after: Some(key("a")), to: Some(key("b/é")) };
     let all = Span::of(table);
-    let (digest, other) = (Digest(*b"0123456789abcdef"), Digest([0xcd; 16]));
+    let digest = Digest(*b"0123456789abcdef");
+    let other = Digest([0xcd; 16]);
     let compare = |span| Frame::Compare(Compare { request: 1, vector: vector(), span, digest });
     let compared = |answer| Frame::Compared(Compared { request: 300, vector: vector(), answer });
     let items = vec![(key("a1"), digest), (key("b"), other)];
@@ -189,7 +192,8 @@ fn comparisons() -> Vec<(&'static str, Frame)> {
             (key("c"), ItemCopy::TooLarge),
         ],
     };
-    let (vector, horizon) = (VersionVector::new(), VersionVector::new());
+    let vector = VersionVector::new();
+    let horizon = VersionVector::new();
     let copies = vec![row(), ItemCopy::Absent, ItemCopy::TooLarge];
     let offered = Offered { request: 2, vector, horizon, items: copies };
     let offer_with_horizon = Offer { horizon: super::changes::horizon(), ..offer.clone() };

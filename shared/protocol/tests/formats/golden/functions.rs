@@ -11,7 +11,8 @@ use tombolo_replication::{
 use super::changes::{change, definition, us};
 
 fn function(name: &str, seq: u64) -> Arc<Function> {
-    let (name, installed_by) = (FunctionName::new(name).unwrap(), Dot::new(us(), seq));
+    let name = FunctionName::new(name).unwrap();
+    let installed_by = Dot::new(us(), seq);
     Arc::new(Function {
         name,
         version: 300,

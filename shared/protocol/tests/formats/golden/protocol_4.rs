@@ -74,7 +74,8 @@ fn tentative_change() -> Change {
 }
 
 pub(crate) fn row() -> ItemState {
-    let (mut state, write) = (ItemState::new(DataType::Counter), increment());
+    let mut state = ItemState::new(DataType::Counter);
+    let write = increment();
     let total = CounterDelta::Adjusted(Tally { up: 2, down: 0, restarted_at: 0 });
     state.apply(Dot::new(us(), 4), in_epoch(2, 0), &Delta::new(vec![], DeltaBody::Counter(total)));
     let base = Arc::new(state.clone());

@@ -26,15 +26,16 @@ fn write(
 ) -> Delta {
     let mut draft = Draft::new(Some(Arc::new(state.clone())), 0);
     edit(&mut draft);
-    let (resolver, operation) = (ResolverKind::Merge.resolver(), draft.into_operation().unwrap());
+    let resolver = ResolverKind::Merge.resolver();
+    let operation = draft.into_operation().unwrap();
     let delta = resolver.operate(state, author, operation, None, limits).unwrap();
     state.apply(Dot::new(author, state.context().get(&author) + 1), stamp(1), &delta);
     delta
 }
 
 fn change_of(deltas: Vec<Delta>) -> Change {
-    let (table, keys) =
-        (TableId(Dot::new(eu(), 1)), ('a'..).map(|it| Key::new(&it.to_string()).unwrap()));
+    let table = TableId(Dot::new(eu(), 1));
+    let keys = ('a'..).map(|it| Key::new(&it.to_string()).unwrap());
     change(
         20,
         Body::Items(keys.zip(deltas).map(|(key, delta)| ItemDelta { table, key, delta }).collect()),
@@ -43,8 +44,8 @@ fn change_of(deltas: Vec<Delta>) -> Change {
 
 #[test]
 fn changes_and_rows() {
-    let ([mut state, mut other], limits) =
-        ([DataType::Redis; 2].map(ItemState::new), ItemLimits::default());
+    let [mut state, mut other] = [DataType::Redis; 2].map(ItemState::new);
+    let limits = ItemLimits::default();
     let begin = |draft: &mut Draft, kind, name, value| {
         draft.delete();
         draft.insert(kind, name, value);
@@ -64,8 +65,8 @@ fn changes_and_rows() {
     deltas.push(write(&mut other, eu(), &limits, &|it| {
         begin(it, Kind::Hash, [0xff].into(), bytes("v"));
     }));
-    let (mut dismissal, field) =
-        (Delta::empty(DataType::Redis).unwrap(), Path::redis(Kind::Hash, &[0xff], Part::Values));
+    let mut dismissal = Delta::empty(DataType::Redis).unwrap();
+    let field = Path::redis(Kind::Hash, &[0xff], Part::Values);
     dismissal.settle(Some(&field), Dot::new(eu(), 1), Outcome::Dismissed);
     state.join(&other);
     state.apply(Dot::new(eu(), 2), stamp(2), &dismissal);

@@ -67,9 +67,12 @@ pub(crate) fn requests() -> Vec<(&'static str, ForwardedRequest)> {
         wait: Duration::from_millis(10),
         timeout: Duration::from_millis(20),
     };
-    let (table, condition) = (String::from("users"), Some(Condition::Versions(vec![vector()])));
+    let table = String::from("users");
+    let condition = Some(Condition::Versions(vec![vector()]));
     let get = ItemRequest::Get { table: table.clone(), key: key("é"), condition, guarantees };
-    let (prefix, from, to) = ("p".into(), "pa".into(), Some("pz".into()));
+    let prefix = "p".into();
+    let from = "pa".into();
+    let to = Some("pz".into());
     let range = ScanRange {
         prefix,
         from,

@@ -140,7 +140,8 @@ pub(crate) fn catalog() -> Catalog {
     catalog.define(definition(Dot::new(us(), 7), "users", DataType::Register));
     catalog.define(definition(Dot::new(eu(), 1), "page_views-2", DataType::Counter));
     catalog.define(definition(Dot::new(us(), 9), "carts", DataType::Register));
-    let (carts, consistency) = (TableId(Dot::new(us(), 9)), Consistency::MonotonicReads);
+    let carts = TableId(Dot::new(us(), 9));
+    let consistency = Consistency::MonotonicReads;
     catalog.alter(&carts, consistency, Dot::new(ap(), 300));
     catalog
 }

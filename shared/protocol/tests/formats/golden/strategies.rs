@@ -108,7 +108,9 @@ pub(crate) fn probe_reply() -> ProbeReply {
 
 pub(crate) fn frames() -> Vec<(&'static str, Frame)> {
     let forward = |method: &str, target: &str, body| {
-        let (method, target, headers) = (method.to_owned(), target.to_owned(), Vec::new());
+        let method = method.to_owned();
+        let target = target.to_owned();
+        let headers = Vec::new();
         Frame::Forward(Forward { request: 9, timeout_ms: 3_000, method, target, headers, body })
     };
     let reply = |status, body| {

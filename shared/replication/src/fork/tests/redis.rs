@@ -19,7 +19,8 @@ fn run(state: &mut ItemState, commands: &str, by: &str) -> Vec<Change> {
         } else {
             draft.delete();
         }
-        let (resolver, limits) = (ResolverKind::Merge.resolver(), ItemLimits::default());
+        let resolver = ResolverKind::Merge.resolver();
+        let limits = ItemLimits::default();
         let delta =
             resolver.operate(state, from(), draft.into_operation()?, None, &limits).unwrap();
         let change = change(state.context().get(&from()) + 1, &[], written(delta.ctx, delta.body));

@@ -26,7 +26,8 @@ fn a_peer_with_a_truncated_log_is_retried_last() {
         Input::Heartbeat { peer: region(peer), vector }
     };
     let end = |peer| {
-        let (peer, origin) = (region(peer), replica("a"));
+        let peer = region(peer);
+        let origin = replica("a");
         Input::OutOfLog(EndOfLog { peer, origin, after: 0 })
     };
     handle(&mut c, heartbeat("a"));

@@ -27,7 +27,8 @@ fn two_regions_with(resolver: ResolverKind) -> (Leader, Leader, ItemKey) {
     });
     let is_set = resolver == ResolverKind::AddWins;
     let data_type = if is_set { DataType::Set } else { DataType::Register };
-    let (strategy, consistency) = (Strategy::MultiLeader, Consistency::Eventual);
+    let strategy = Strategy::MultiLeader;
+    let consistency = Consistency::Eventual;
     let shape = TableShape { data_type, resolver, strategy, consistency, schema: Arc::default() };
     let change = a.define(1_000, &TableName::new("notes").unwrap(), &shape).unwrap().unwrap();
     apply(&mut b, &change);

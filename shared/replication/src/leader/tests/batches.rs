@@ -40,7 +40,8 @@ fn on(condition: Condition, item: ItemCommand) -> ItemCommand {
 /// the deletion of an expired item `d`.
 fn runs(leader: &mut Leader, states: &mut States, command: &WriteCommand, limit: usize) -> String {
     let found = command.items.iter().map(|it| states.items.get(&it.item).cloned()).collect();
-    let (mut batch, mut spelled) = (Batch::new(command.clone(), found), Vec::new());
+    let mut batch = Batch::new(command.clone(), found);
+    let mut spelled = Vec::new();
     let letter = |item: &DecidedItem| match item.effect {
         Effect::Written => 'w',
         Effect::Checked => 'c',
@@ -72,7 +73,8 @@ fn runs(leader: &mut Leader, states: &mut States, command: &WriteCommand, limit:
 
 #[test]
 fn a_run_ends_before_a_key_that_it_has_written_and_a_repetition_follows_the_first_attempt() {
-    let (mut a, mut states) = (upgraded("a"), States::new());
+    let mut a = upgraded("a");
+    let mut states = States::new();
     let n = TableId(define(&mut a, "n", DataType::Counter).dot);
     let add = |key| command(n, key, Operation::Increment(1));
     let items = [
@@ -122,7 +124,8 @@ fn a_batch_passes_the_term_of_a_claim_to_no_other_item() {
 
 #[test]
 fn an_expired_item_is_absent_for_a_check_and_is_deleted_before_a_write() {
-    let (mut a, mut states) = (upgraded("a"), States::new());
+    let mut a = upgraded("a");
+    let mut states = States::new();
     let n = TableId(define(&mut a, "n", DataType::Counter).dot);
     let add = |key| command(n, key, Operation::Increment(1));
     let check = |key| on(Condition::Absent, command(n, key, Operation::Check));

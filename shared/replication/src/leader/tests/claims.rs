@@ -5,7 +5,8 @@ use super::*;
 fn claim(leader: &mut Leader, table: TableId, term: u32, operation: Operation) -> Decided {
     let request =
         IdempotentRequest { key: IdempotencyKeyHash([1; 16]), hash: RequestHash([1; 16]) };
-    let (condition, request) = (Some(Condition::Absent), Some(request.into()));
+    let condition = Some(Condition::Absent);
+    let request = Some(request.into());
     let command = WriteCommand {
         claim: term,
         request,
@@ -18,7 +19,8 @@ fn claim(leader: &mut Leader, table: TableId, term: u32, operation: Operation) -
 /// Returns three leaders that know one table.
 fn cluster(data_type: DataType, resolver: ResolverKind) -> ([Leader; 3], TableId) {
     let mut leaders = ["x", "y", "z"].map(leader);
-    let (name, shape) = (TableName::new("t").unwrap(), TableShape { resolver, ..shape(data_type) });
+    let name = TableName::new("t").unwrap();
+    let shape = TableShape { resolver, ..shape(data_type) };
     let defined = leaders[0].define(1, &name, &shape).unwrap().unwrap();
     for leader in &mut leaders {
         leader.apply(&defined, no_state).unwrap();

@@ -9,7 +9,8 @@ fn with(strategy: Strategy) -> TableShape {
 }
 
 fn home_at(name: &str) -> Strategy {
-    let (home, acks) = (region(name), Acks::Sync);
+    let home = region(name);
+    let acks = Acks::Sync;
     Strategy::LeaderFollower(LeaderFollower { home, acks, failover_after_ms: None, group: None })
 }
 

@@ -19,7 +19,8 @@ fn decide(
     operation: Operation,
     version: Option<&VersionVector>,
 ) -> (WriteId, Delta) {
-    let (author, limits) = (replica(region), ItemLimits::default());
+    let author = replica(region);
+    let limits = ItemLimits::default();
     let dot = Dot::new(author, state.context().get(&author) + 1);
     let delta = MERGE.resolver().operate(state, author, operation, version, &limits).unwrap();
     (WriteId { dot, stamp: HybridTimestamp::new(dot.seq, 0) }, delta)
@@ -47,7 +48,8 @@ fn hiding(members: &[&str]) -> ItemState {
 fn the_fields_of_one_write_count_as_one_conflict() {
     let before = hiding(&[r#"{"p":1,"q":1}"#, r#"{"r":2,"s":2,"t":2}"#, r#"{"u":3,"v":3}"#]);
     for (conflicts_max, expected) in [(3, "pqrstuv"), (2, "rstuv"), (1, "uv")] {
-        let (mut state, resolver) = (before.clone(), MERGE.resolver());
+        let mut state = before.clone();
+        let resolver = MERGE.resolver();
         let (written, mut delta) = decide(&state, "a", patch(r#"{"merge":{"b":1}}"#), None);
         let limits = ItemLimits { conflicts_max, ..ItemLimits::default() };
         prune_conflicts(resolver, &state, &mut delta, &VersionVector::new(), &limits);
@@ -60,8 +62,10 @@ fn the_fields_of_one_write_count_as_one_conflict() {
 
 #[test]
 fn the_replay_of_an_undo_log_collects_the_deletions_that_the_author_had_collected() {
-    let (mut state, resolver) = (hiding(&[r#"{"x":1}"#]), MERGE.resolver());
-    let (horizon, mut uncollected) = (state.context().clone(), state.clone());
+    let mut state = hiding(&[r#"{"x":1}"#]);
+    let resolver = MERGE.resolver();
+    let horizon = state.context().clone();
+    let mut uncollected = state.clone();
     // The first write closes the conflict. The tombstone then hides nothing, so the second does not list it.
     for (operation, version) in [(put("{}"), Some(&horizon)), (put(r#"{"a":{"y":2}}"#), None)] {
         state.collect_tombstones(&horizon);

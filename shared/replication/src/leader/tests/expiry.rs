@@ -32,7 +32,8 @@ impl Site {
         let item = ItemCommand { ttl, ..ItemCommand::new(self.item.clone(), operation) };
         let commit_point = Some(CommitPoint { epoch: 1, seq: 0 });
         let command = WriteCommand { commit_point, clock_ms, ..item.into() };
-        let (mut states, mut decided) = ([self.state.clone()], Vec::new());
+        let mut states = [self.state.clone()];
+        let mut decided = Vec::new();
         self.leader.delete_expired(clock_ms, &command, &mut states, &mut decided).unwrap();
         let written = self.leader.decide(clock_ms, command, &[states[0].as_deref()]);
         assert!(written.is_ok() || decided.is_empty(), "a refused write has deleted the item");
@@ -199,7 +200,8 @@ fn an_item_is_collected_once_every_region_has_applied_the_announced_time() {
 #[test]
 fn a_state_join_keeps_an_item_whose_deadline_a_tentative_write_has_extended() {
     let mut all = sites(&shape(DataType::Document));
-    let (replica, redundancy) = (replica("b"), Redundancy { copies: 2, members: 3 });
+    let replica = replica("b");
+    let redundancy = Redundancy { copies: 2, members: 3 };
     for Site { leader, item, .. } in &mut all {
         let mut catalog = Catalog::clone(leader.catalog());
         let mut table = TableDefinition::clone(catalog.by_id(&item.table).unwrap());

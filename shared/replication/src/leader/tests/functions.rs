@@ -9,7 +9,8 @@ fn name(text: &str) -> FunctionName {
 
 /// Drafts `command` and applies it. Returns its change, if it has one.
 fn agree(leader: &mut Leader, command: CatalogCommand) -> Result<Option<Change>, WriteRefusal> {
-    let (basis, founding) = (leader.applied().clone(), Membership::founding([]));
+    let basis = leader.applied().clone();
+    let founding = Membership::founding([]);
     let Draft::Change(change) = leader.draft(1_000, replica("raft"), &basis, &founding, command)?
     else {
         return Ok(None);
@@ -142,7 +143,8 @@ fn the_join_of_any_two_catalogs_is_the_later_one() {
     ];
     let mut a = upgraded("a");
     let catalogs = steps.map(|step| {
-        let (dot, mut seen) = (step(&mut a).unwrap().unwrap().dot, Streams::default());
+        let dot = step(&mut a).unwrap().unwrap().dot;
+        let mut seen = Streams::default();
         seen.set(dot.replica, StreamPosition { seq: dot.seq, ..StreamPosition::default() });
         (Catalog::clone(a.catalog()), seen)
     });

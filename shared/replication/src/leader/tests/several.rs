@@ -51,7 +51,8 @@ fn items_of_several_tables_become_one_change_that_a_peer_applies_whole() {
 fn one_refused_item_refuses_all_and_allocates_no_dot() {
     let mut a = leader("a");
     let t = table(&mut a, "t", DataType::Register);
-    let (before, first) = (a.applied().clone(), command(t, "k", put("1")));
+    let before = a.applied().clone();
+    let first = command(t, "k", put("1"));
     let absent = ItemCommand { condition: Some(Condition::Present), ..command(t, "m", put("2")) };
     let mut refusal = |items: Vec<_>| {
         let states = vec![None; items.len()];

@@ -16,7 +16,8 @@ use crate::{
 const COPIES: Redundancy = Redundancy { copies: 3, members: 3 };
 
 fn strategy(home: &str, acks: Acks, group: &str) -> Strategy {
-    let (home, group) = (region(home), GroupName::new(group));
+    let home = region(home);
+    let group = GroupName::new(group);
     Strategy::LeaderFollower(LeaderFollower { home, acks, failover_after_ms: None, group })
 }
 

@@ -38,8 +38,10 @@ impl World {
     }
 
     fn handle(&mut self, event: TransferEvent) -> Vec<TransferAction> {
-        let (now_ms, starts) = (self.now_ms, self.starts);
-        let (visible, peers) = (&self.visible, &*self.peers);
+        let now_ms = self.now_ms;
+        let starts = self.starts;
+        let visible = &self.visible;
+        let peers = &*self.peers;
         let context =
             TransferContext { now_ms, starts, visible, peers, adoptable: &|_| self.adoptable };
         let mut actions = self.coordinator.handle(&context, event);
@@ -54,7 +56,8 @@ impl World {
     }
 
     fn report(&mut self, peer: &str, origin: &str, after: u64) -> Vec<TransferAction> {
-        let (peer, origin) = (region(peer), replica(origin));
+        let peer = region(peer);
+        let origin = replica(origin);
         self.handle(TransferEvent::OutOfLog(EndOfLog { peer, origin, after }))
     }
 }
@@ -94,7 +97,8 @@ fn start_transfer(world: &mut World, from: &str) -> Vec<TransferAction> {
 fn the_region_is_suspended_from_the_first_part_until_the_goal() {
     let mut world = World::new(None);
     let theirs = [("a", 9)];
-    let (from, vector) = (region("a"), vector(&theirs));
+    let from = region("a");
+    let vector = vector(&theirs);
     let persist = |is_adopted| {
         let goal = TransferGoal { seen: seen(&theirs), is_adopted };
         TransferAction::Persist { from, goal }

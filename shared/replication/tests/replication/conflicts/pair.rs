@@ -43,7 +43,8 @@ pub(crate) fn pair(data_type: DataType, resolver: ResolverKind, limits: ItemLimi
     let mut catalog = Catalog::default();
     catalog.upgrade(data_type.protocol_min());
     let [mut a, mut b] = ["a", "b"].map(|name| region(name, limits, catalog.clone()));
-    let (strategy, consistency) = (Strategy::MultiLeader, Consistency::Eventual);
+    let strategy = Strategy::MultiLeader;
+    let consistency = Consistency::Eventual;
     let shape = TableShape { data_type, resolver, strategy, consistency, schema: Arc::default() };
     let name = TableName::new("t").unwrap();
     let defined = a.leader.define(a.now_ms, &name, &shape).unwrap().unwrap();
@@ -181,7 +182,8 @@ pub(crate) fn remove(text: &str) -> Operation {
 }
 
 pub(crate) fn settle(record: &ConflictRecord, action: SettleAction) -> Operation {
-    let (element, dot) = (record.element.clone(), record.lost.written.dot);
+    let element = record.element.clone();
+    let dot = record.lost.written.dot;
     Operation::Settle(Settlement { element, dot, action })
 }
 

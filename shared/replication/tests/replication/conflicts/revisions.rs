@@ -106,7 +106,8 @@ fn equal_edits_in_two_regions_are_one_revision_and_a_deletion_stays() {
 
 #[test]
 fn of_two_edits_of_one_parent_the_leader_takes_the_first() {
-    let (mut pair, mut tree) = (new(ItemLimits::default()), RevisionsState::default());
+    let mut pair = new(ItemLimits::default());
+    let mut tree = RevisionsState::default();
     for _ in 0..2 {
         let parent = tree.winner().map(|leaf| leaf.id.clone());
         let [one, other] =
@@ -138,7 +139,8 @@ fn malformed_revisions_are_refused() {
 
 #[test]
 fn a_settled_conflict_is_ordinary_revisions() {
-    let (lost, kept) = (r#"{"a":1}"#, r#"{"a":2}"#);
+    let lost = r#"{"a":1}"#;
+    let kept = r#"{"a":2}"#;
     for (action, generation, json) in
         [(SettleAction::Dismiss, 1, kept), (SettleAction::Restore, 2, lost)]
     {
@@ -175,7 +177,8 @@ fn a_thousand_conflicts_stay_until_a_write_replaces_them() {
 
 #[test]
 fn an_attachment_outlives_a_concurrent_removal_and_is_then_collected() {
-    let (mut pair, photo) = (new(ItemLimits::default()), vec![7; 1 << 20]);
+    let mut pair = new(ItemLimits::default());
+    let photo = vec![7; 1 << 20];
     pair.at_a(merge("1-a", with_file(&photo)));
     pair.contend(put("{}"), Operation::Delete);
     assert_eq!((&**pair.file().data.bytes().unwrap(), pair.file().revpos), (&*photo, 1));
@@ -280,7 +283,8 @@ fn a_checkpoint_has_no_conflict_no_value_and_no_entry_in_the_feed() {
     assert!(!state.is_contested() && !pair.resolver.resolver().visible(state).exists());
     assert_eq!(pair.refusal(write(0, Some(3))), ErrorCode::VersionMismatch);
 
-    let (before, filter) = (pair.a.leader.applied().clone(), FeedFilter::ALL);
+    let before = pair.a.leader.applied().clone();
+    let filter = FeedFilter::ALL;
     let deletion = pair.a.write(&pair.item, write(1, None));
     assert_eq!(pair.collected_bytes(), None);
     let mut cursor = FeedCursor::new(before, &filter, pair.a.leader.catalog(), 1);

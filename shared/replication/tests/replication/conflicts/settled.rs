@@ -76,10 +76,8 @@ fn a_restore_wins_over_a_concurrent_dismissal_until_undone() {
         for dismissed_later_ms in [0, 2] {
             let opened = pair.records();
             pair.b.now_ms = pair.a.now_ms + dismissed_later_ms;
-            let (restore, dismiss) = (
-                settle(&opened[0], SettleAction::Restore),
-                settle(&opened[0], SettleAction::Dismiss),
-            );
+            let restore = settle(&opened[0], SettleAction::Restore);
+            let dismiss = settle(&opened[0], SettleAction::Dismiss);
             pair.contend(restore, dismiss);
             assert_eq!(pair.states(), [state(lost, lost, "restored")]);
             let outcome = Outcome::Restored;

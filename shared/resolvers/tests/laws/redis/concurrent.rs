@@ -34,7 +34,8 @@ impl Pair {
     /// Checks the value, the deadline and the open conflicts.
     #[track_caller]
     fn shows(self, expected: &str) -> Self {
-        let (resolver, state) = (ResolverKind::Merge.resolver(), &self.0[0].state);
+        let resolver = ResolverKind::Merge.resolver();
+        let state = &self.0[0].state;
         let mut parts = vec![text(resolver.visible(state).value())];
         parts.extend(resolver.deadline(state).map(|at_ms| format!("until {at_ms}")));
         let lost = resolver.open_conflicts(state).into_iter();
@@ -52,7 +53,8 @@ fn operation(region: &Region, script: &str) -> Operation {
         _ => return drafted(region, script).into_operation().unwrap(),
     };
     let conflicts = ResolverKind::Merge.resolver().all_conflicts(&region.state);
-    let (element, dot) = (conflicts[0].element.cloned(), conflicts[0].lost.written.dot);
+    let element = conflicts[0].element.cloned();
+    let dot = conflicts[0].lost.written.dot;
     Operation::Settle(Settlement { element, dot, action })
 }
 

@@ -101,7 +101,8 @@ impl Query {
         let [from, to] = self.bounds.map(|bound| bound.map(json));
         let search =
             IndexSearch::new(index, &equal, [from.as_ref(), to.as_ref()], self.direction).unwrap();
-        let (mut keys, mut after) = (Vec::new(), None::<Box<[u8]>>);
+        let mut keys = Vec::new();
+        let mut after = None::<Box<[u8]>>;
         loop {
             let rows = view.search(table, &search, &KeyRange::all(), after.as_deref()).unwrap();
             let page: Vec<_> = rows.take(3).filter_map(Result::unwrap).collect();
@@ -139,12 +140,13 @@ fn commit(region: &mut TestStore, sealed: &mut Option<SealedLayer>) {
 /// Runs one seed. Returns the number of queries that it has checked.
 fn run(seed: u8) -> usize {
     let random = &mut TestRng::from_seed(RngAlgorithm::ChaCha, &[seed; 32]);
-    let (seal_bytes, sealed_layers_max) =
-        ([1, 8_000, 1 << 20][usize::from(seed % 3)], 1 + usize::from(seed % 2));
+    let seal_bytes = [1, 8_000, 1 << 20][usize::from(seed % 3)];
+    let sealed_layers_max = 1 + usize::from(seed % 2);
     let options = OverlayOptions { seal_bytes, sealed_layers_max, ..NEVER_SEALS };
     let mut region = TestStore::new(options);
     let table = region.define_indexed("t", INDEXES[0]);
-    let (mut sealed, mut checked) = (region.commit(), 0);
+    let mut sealed = region.commit();
+    let mut checked = 0;
     let mut held = None;
     for step in 0..300 {
         let item = item(table, &"kkkkkkkkkkkk"[..=below(random, 12) as usize]);

@@ -88,7 +88,8 @@ pub(super) static METRICS: [Metric; 19] = [
         "Tables whose writes have fewer copies than their acks setting asks for, because regions are \
          unavailable.",
         |scrape, out| {
-            let (view, homes) = (scrape.region.view(), scrape.region.homes());
+            let view = scrape.region.view();
+            let homes = scrape.region.homes();
             out.value(&[], view.catalog().iter().filter(|table| homes.is_degraded(table)).count());
         },
     ),

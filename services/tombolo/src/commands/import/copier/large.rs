@@ -54,7 +54,8 @@ impl Copier {
 
     fn fill(&mut self, key: &Key, copy: &Key, expire: &[&[u8]]) -> Result<(), Miss> {
         let Some(scan) = key.scan() else { return self.fill_list(key, copy, expire) };
-        let (mut cursor, count) = (Bytes::from(*b"0"), PIECE_ELEMENTS.to_string());
+        let mut cursor = Bytes::from(*b"0");
+        let count = PIECE_ELEMENTS.to_string();
         loop {
             let page = strings(self.source.call(&[
                 scan,

@@ -114,7 +114,8 @@ fn a_planned_move_of_one_table_fails_no_entry() {
     let cluster = start();
     let [a, _, c] = cluster.all();
     let body = writes(TABLES.map(|table| add(table, "k", 1)));
-    let (mut client, (moving, moved)) = (c.client(), channel::<()>());
+    let mut client = c.client();
+    let (moving, moved) = channel::<()>();
     let writer = std::thread::spawn(move || {
         let mut sent = 0;
         while sent == 0 || moved.try_recv() == Err(TryRecvError::Empty) {

@@ -18,7 +18,8 @@ pub(super) fn operation(site: &Site, shape: &TableShape, choice: u8, clock_ms: u
         (_, 0, _) => Operation::Delete,
         (_, 1, Some(lost)) => {
             let actions = [SettleAction::Restore, SettleAction::Dismiss, SettleAction::Undo];
-            let (element, dot) = (lost.element.cloned(), lost.lost.written.dot);
+            let element = lost.element.cloned();
+            let dot = lost.lost.written.dot;
             Operation::Settle(Settlement { element, dot, action: actions[usize::from(choice) % 3] })
         }
         ("redis", 2, _) => put(&format!(r#""{choice}""#)),
@@ -139,7 +140,8 @@ pub(super) fn check(shape: &TableShape, all: &mut [Site; 3]) -> Result<(), TestC
     }
     // A state from any region adds nothing to the changes.
     for theirs in before {
-        let (ours, authority) = (a.state.as_deref(), MergeAuthority::default());
+        let ours = a.state.as_deref();
+        let authority = MergeAuthority::default();
         let joined = a.leader.join(&a.item, ours, &theirs, &authority, JoinScope::Ahead).unwrap();
         let horizon = a.leader.catalog().horizon_in(&a.item.table);
         let joined = joined.as_ref().or(ours).and_then(|state| state.normalized(horizon));
