@@ -20,14 +20,17 @@ mod commands;
 mod folds;
 mod forwarding;
 mod home;
+mod local_documents;
 mod read;
 mod reads;
 mod rehearsal;
 mod response;
+mod restricted;
 mod scan;
 mod session;
 mod text;
 mod transaction;
+mod view;
 mod write;
 
 use core::fmt::Debug;
@@ -48,14 +51,18 @@ use tombolo_replication::request::{
 use tombolo_replication::{ItemKey, Key, Quorum, TableDefinition, TableName};
 use tombolo_storage::View;
 
+pub use self::access::GrantedKey;
 pub use self::answer::Answered;
 use self::call::{Call, ConfirmedWrite, Served};
 pub use self::changes::Subscription;
 pub use self::commands::{Commands, Executed};
+pub use self::local_documents::LocalDocuments;
 pub use self::rehearsal::{Rehearsal, Rehearsed};
+pub use self::restricted::{ChangedKeys, RestrictedRegion};
+pub use self::view::{CheckedView, FeedAccess, FeedRange};
 use crate::error::{RequestError, SubmitError};
 use crate::folding::Rendering;
-use crate::host::reads::{fetch_items, read_item};
+use crate::host::reads::read_item;
 use crate::peers::forwarding::ForwardRequest;
 use crate::region::Region;
 use crate::status::metrics::WriteTimes;
@@ -240,36 +247,6 @@ impl<'a> Client<'a> {
         let request = self.context.own(request);
         let recalled = self.call(guarantees, None)?.recall(request).await?;
         recalled.map(|confirmed| self.respond(confirmed, Returns::Value)).transpose()
-    }
-
-    /// Returns a view that meets `guarantees` for one item, one table or everything.
-    ///
-    /// The caller finds out from it whether the table exists, adds what it reads to the session, and judges
-    /// deadlines by [`ClientContext::expiry_ms`]. Without a key, it must also leave out what [`ClientContext::grant`] does
-    /// not cover.
-    pub async fn view(
-        &mut self,
-        table: Option<&str>,
-        key: Option<&Key>,
-        guarantees: Guarantees,
-    ) -> Result<Arc<View>, RequestError> {
-        let grant = self.grant()?;
-        match (table, key) {
-            (Some(table), Some(key)) => grant.check(Scope::Read, table, key.as_str())?,
-            (Some(table), None) => grant.check_table(table)?,
-            (None, _) => {}
-        }
-        match self.call(guarantees, None)?.read(table, key, None).await? {
-            Served::Here(view) => {
-                self.check_caught_up()?;
-                let item = || {
-                    Some(ItemKey { table: view.catalog().by_name(table?)?.id, key: key?.clone() })
-                };
-                fetch_items(&view, &item()).await?;
-                Ok(view)
-            }
-            Served::Elsewhere(reply) => Err(reply.relayed()),
-        }
     }
 
     /// Waits until this region has what a write to `table` would follow: the session's changes and `version`.

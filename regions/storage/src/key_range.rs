@@ -60,6 +60,11 @@ impl KeyRange {
         Self { direction, ..self }
     }
 
+    /// Returns the start of all its keys.
+    pub fn prefix(&self) -> &str {
+        &self.prefix
+    }
+
     /// Returns true if `key` is within the range.
     pub fn contains(&self, key: &Key) -> bool {
         self.bytes().contains(key.as_str().as_bytes())

@@ -1,7 +1,7 @@
 //! A mount serves another protocol below one prefix of the API listener.
 //!
 //! It shares REST's connections, TLS, credentials, limits and memory. It does its own routing, and words its own
-//! errors. It reaches items only through [`Caller::client`], which checks the grant. Its bodies and answers
+//! errors. It reaches items only through a [`Caller`], which checks the grant. Its bodies and answers
 //! end with their credential, without its help.
 //!
 //! A protocol without HTTP is a [`SocketService`], which gets whole connections from the Redis listener.

@@ -8,11 +8,11 @@ use actix_web::HttpResponse;
 use actix_web::http::Method;
 use serde_json::Value;
 use serde_json::value::RawValue;
+use tombolo_actors::KeyRange;
 use tombolo_api::mount::MountRequest;
 use tombolo_datatypes::ItemState;
 use tombolo_replication::Key;
 use tombolo_replication::index::Direction;
-use tombolo_storage::KeyRange;
 
 use crate::changes::{Feeds, Summary};
 use crate::database::Database;
@@ -67,7 +67,7 @@ pub(crate) async fn answer(
     };
     let opening = Some(format!(r#"{{"total_rows":{live},"offset":{skip},{sequence}"rows":["#));
     let listing = AllDocs { wanted, rows: Rows { opening, skip, limit, document } };
-    Selection::of(&db, None).answer(db, Box::new(listing)).await
+    Selection::of(&db, None).answer(Box::new(listing)).await
 }
 
 impl Wanted {

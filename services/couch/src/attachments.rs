@@ -33,7 +33,7 @@ pub(crate) async fn get(
     request: &MountRequest<'_>,
 ) -> Result<HttpResponse, CouchError> {
     db.fetch(&mut once(id)).await?;
-    let tree = db.tree(&*db.view().await?, id, Scope::Read)?;
+    let tree = db.tree(&db.view().await?, id)?;
     let rev = query.revision("rev")?;
     let document = Document::find(id, &tree, rev.as_ref())?;
     serve(document.body.attachments.get(name).ok_or_else(missing)?, request.headers())
@@ -119,7 +119,7 @@ pub(crate) async fn write(
 
 /// Returns a live copy of the leaf `rev`, or an empty document.
 fn draft(db: &Database, id: &str, rev: Option<&str>) -> Result<RevisionDraft, CouchError> {
-    let tree = db.tree(&*db.latest_view()?, id, Scope::Write)?;
+    let tree = db.tree(&db.latest_view(Scope::Write)?, id)?;
     let draft = match rev {
         Some(rev) => tree.leaf(&rev.parse()?).ok_or_else(CouchError::conflict)?.body.to_draft(),
         None => RevisionDraft::deletion(),

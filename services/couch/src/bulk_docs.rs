@@ -29,7 +29,7 @@ pub(crate) async fn answer(
     db: Database,
     request: &mut MountRequest<'_>,
 ) -> Result<HttpResponse, CouchError> {
-    db.caller.grant().check_scope(Scope::Write)?;
+    db.caller.check_scope(Scope::Write)?;
     body::require_json(request)?;
     let parser = Parser::new(db.limits());
     let (submissions, mode) =

@@ -107,7 +107,7 @@ impl Results {
     fn find(&mut self, Wanted { id, rev, atts_since }: &Wanted) -> Result<Entry, CouchError> {
         let tree = match self.entry.take() {
             Some(last) if last.id == *id => last.tree,
-            _ => self.db.tree(&*self.db.latest_view()?, id, Scope::Read)?,
+            _ => self.db.tree(&self.db.latest_view(Scope::Read)?, id)?,
         };
         let revs = match rev {
             Some(rev) if self.is_latest => render::latest(&tree, rev.parse()?),

@@ -68,7 +68,7 @@ pub(crate) async fn answer(
     let limit =
         query.number("limit")?.and_then(|it| usize::try_from(it).ok()).unwrap_or(usize::MAX);
     if query.flag("descending")? {
-        return selection.answer(db, Box::new(Descending::new(rows, now, limit))).await;
+        return selection.answer(Box::new(Descending::new(rows, now, limit))).await;
     }
     let since = match query.text("since").map(|text| text.trim_matches('"')) {
         None | Some("") => Sequence::default(),
@@ -82,7 +82,7 @@ pub(crate) async fn answer(
     }
     let page = Box::new(Page::new(rows, since, limit));
     match mode {
-        Mode::Normal => selection.answer(db, page).await,
+        Mode::Normal => selection.answer(page).await,
         Mode::LongPoll | Mode::Continuous => {
             Live::new(db, selection, &query, &feeds.watcher)?.answer(page).await
         }

@@ -40,7 +40,7 @@ pub(crate) fn local_prefix(key: &str) -> Option<&str> {
 /// Returns the local document `id` as this region may show it.
 pub(crate) async fn read(db: &Database, id: &str) -> Result<Option<Checkpoint>, CouchError> {
     let region = db.caller.region();
-    let mut tree = db.tree(&*db.view().await?, id, Scope::Read)?;
+    let mut tree = db.tree(&db.view().await?, id)?;
     let mut trusted = region.replica();
     if let Some(author) = author(&tree)
         && author.region != region.name()
@@ -49,10 +49,10 @@ pub(crate) async fn read(db: &Database, id: &str) -> Result<Option<Checkpoint>, 
     {
         trusted = author;
         db.fetch(&mut core::iter::once(id)).await?;
-        tree = db.tree(&*db.latest_view()?, id, Scope::Read)?;
+        tree = db.tree(&db.latest_view(Scope::Read)?, id)?;
     }
     let Some(checkpoint) = tree.checkpoint() else { return Ok(None) };
-    expiry::record_read(db, db.key(id, Scope::Read)?, &tree).await;
+    expiry::record_read(db, db.key(id)?, &tree).await;
     if author(&tree) != Some(trusted)
         && let Some(push) = Push::parse(db, &checkpoint.json)
     {

@@ -1,12 +1,12 @@
 //! `_compact` drops the bodies of replaced revisions from the caller's documents, in all regions.
 
+use tombolo_actors::KeyRange;
 use tombolo_actors::host::blocking;
 use tombolo_api::mount::MountRequest;
 use tombolo_datatypes::{Revise, RevisionsState};
 use tombolo_replication::Key;
 use tombolo_replication::access::Scope;
 use tombolo_replication::request::ENTRIES_MAX;
-use tombolo_storage::KeyRange;
 
 use crate::database::Database;
 use crate::error::CouchError;
@@ -16,8 +16,8 @@ pub(crate) async fn run(
     mut db: Database,
     request: &mut MountRequest<'_>,
 ) -> Result<(), CouchError> {
-    db.caller.grant().check_scope(Scope::Write)?;
-    let mut rest = Some(KeyRange::all().with_prefix(db.key_prefix()));
+    db.caller.check_scope(Scope::Write)?;
+    let mut rest = Some(KeyRange::all());
     while let Some(range) = rest {
         db.caller.check_running()?;
         request.check_credential()?;
@@ -34,10 +34,10 @@ pub(crate) async fn run(
 
 /// Returns the keys to compact at the start of `range`, and the rest of the range.
 fn page(db: &Database, range: KeyRange) -> Result<(Vec<Key>, Option<KeyRange>), CouchError> {
-    let view = db.latest_view()?;
+    let view = db.latest_view(Scope::Write)?;
     let mut keys = Vec::new();
     let mut last = None;
-    for entry in view.scan(&db.table_id(), &range)?.take(ENTRIES_MAX) {
+    for entry in view.scan(&db.table, &range)?.take(ENTRIES_MAX) {
         let (key, state) = entry?;
         if state.revisions().is_some_and(RevisionsState::has_replaced_bodies) {
             keys.push(key.clone());

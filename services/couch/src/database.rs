@@ -2,14 +2,12 @@
 
 use std::sync::Arc;
 
-use tombolo_actors::host::reads::fetch_items;
-use tombolo_actors::{Guarantees, RequestError, SubmitError};
+use tombolo_actors::{CheckedView, Guarantees};
 use tombolo_api::mount::Caller;
 use tombolo_datatypes::{Checkpoint, DataType, ItemState, Revise, RevisionsState};
 use tombolo_replication::access::Scope;
 use tombolo_replication::request::{ErrorCode, ItemWrite, Returns, Ttl, WriteOptions};
-use tombolo_replication::{ItemKey, Key, TableDefinition, TableId};
-use tombolo_storage::View;
+use tombolo_replication::{Key, TableDefinition, TableId};
 
 use crate::error::CouchError;
 use crate::submission::Limits;
@@ -18,7 +16,7 @@ use crate::submission::Limits;
 #[derive(Clone, Debug)]
 pub(crate) struct Database {
     pub(crate) caller: Caller,
-    table: Arc<TableDefinition>,
+    pub(crate) table: Arc<TableDefinition>,
 }
 
 impl Database {
@@ -42,24 +40,21 @@ impl Database {
 
     /// Returns the prefix of the ids that the caller may use.
     pub(crate) fn key_prefix(&self) -> &str {
-        &self.caller.grant().key_prefix
+        self.caller.key_prefix()
     }
 
     /// Returns a view at the table's read level, if the caller may read.
-    pub(crate) async fn view(&self) -> Result<Arc<View>, CouchError> {
+    pub(crate) async fn view(&self) -> Result<CheckedView, CouchError> {
         let mut caller = self.caller.clone();
-        caller.grant().check_scope(Scope::Read)?;
-        self.checked(caller.client().view(Some(self.name()), None, Guarantees::default()).await?)
+        self.unless_dropped(
+            caller.client().view(Some(self.name()), None, Guarantees::default()).await?,
+        )
     }
 
     /// Returns the region's latest view. A long answer continues with it after [`Self::view`], so that a slow client
     /// keeps no old state alive.
-    pub(crate) fn latest_view(&self) -> Result<Arc<View>, CouchError> {
-        let view = self.caller.region().view();
-        if self.caller.region().is_catching_up() {
-            return Err(RequestError::from(SubmitError::CatchingUp).into());
-        }
-        self.checked(view)
+    pub(crate) fn latest_view(&self, scope: Scope) -> Result<CheckedView, CouchError> {
+        self.unless_dropped(self.caller.latest_view(scope)?)
     }
 
     /// Fetches the documents `ids` in one batch, so that reading them does not wait for the region's database.
@@ -67,23 +62,21 @@ impl Database {
         &self,
         ids: &mut dyn Iterator<Item = &str>,
     ) -> Result<(), CouchError> {
-        let view = self.latest_view()?;
+        let view = self.latest_view(Scope::Read)?;
         if !view.is_remote() {
             return Ok(());
         }
         // The read refuses an invalid id.
-        let keys = ids.filter_map(|id| key(self.key_prefix(), id).ok());
-        let items: Vec<_> = keys.map(|key| ItemKey { table: self.table.id, key }).collect();
-        Ok(fetch_items(&view, &items).await?)
+        let keys: Vec<_> = ids.filter_map(|id| self.key(id).ok()).collect();
+        Ok(view.fetch(&self.table, &keys).await?)
     }
 
     /// Returns the state of the document `id`. It fails if the caller may not read it.
-    pub(crate) fn item(&self, view: &View, id: &str) -> Result<Option<Arc<ItemState>>, CouchError> {
-        self.caller.grant().check(Scope::Read, self.name(), id)?;
+    pub(crate) fn item(&self, id: &str) -> Result<Option<Arc<ItemState>>, CouchError> {
+        let view = self.latest_view(Scope::Read)?;
+        view.check(self.name(), id)?;
         match Key::new(id) {
-            Ok(key) if !Checkpoint::is_key(id) => {
-                Ok(view.get(&ItemKey { table: self.table.id, key })?)
-            }
+            Ok(key) if !Checkpoint::is_key(id) => Ok(view.get(&self.table, &key)?),
             _ => Ok(None),
         }
     }
@@ -96,26 +89,23 @@ impl Database {
         }
     }
 
-    /// Returns the key of a document, if the caller has `scope` for it. Each prefix has its own local documents.
-    pub(crate) fn key(&self, id: &str, scope: Scope) -> Result<Key, CouchError> {
-        let key = key(self.key_prefix(), id)?;
-        self.caller.grant().check(scope, self.name(), key.as_str())?;
-        Ok(key)
+    /// Returns the key of a document. Each prefix has its own local documents.
+    pub(crate) fn key(&self, id: &str) -> Result<Key, CouchError> {
+        key(self.key_prefix(), id)
     }
 
-    /// Returns the revisions of a document, if the caller has `scope` for it. An unknown document has none.
-    pub(crate) fn tree(
-        &self,
-        view: &View,
-        id: &str,
-        scope: Scope,
-    ) -> Result<RevisionsState, CouchError> {
-        self.tree_at(view, self.key(id, scope)?)
+    /// Returns the revisions of a document. An unknown document has none.
+    pub(crate) fn tree(&self, view: &CheckedView, id: &str) -> Result<RevisionsState, CouchError> {
+        self.tree_at(view, &self.key(id)?)
     }
 
     /// Returns the revisions at a key from [`Self::key`].
-    pub(crate) fn tree_at(&self, view: &View, key: Key) -> Result<RevisionsState, CouchError> {
-        let state = view.get(&ItemKey { table: self.table.id, key })?;
+    pub(crate) fn tree_at(
+        &self,
+        view: &CheckedView,
+        key: &Key,
+    ) -> Result<RevisionsState, CouchError> {
+        let state = view.get(&self.table, key)?;
         Ok(state.as_deref().and_then(ItemState::revisions).cloned().unwrap_or_default())
     }
 
@@ -144,7 +134,7 @@ impl Database {
         results.collect()
     }
 
-    fn checked(&self, view: Arc<View>) -> Result<Arc<View>, CouchError> {
+    fn unless_dropped(&self, view: CheckedView) -> Result<CheckedView, CouchError> {
         view.catalog().by_id(&self.table.id).ok_or_else(CouchError::no_database)?;
         Ok(view)
     }

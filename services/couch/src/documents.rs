@@ -33,7 +33,7 @@ pub(crate) async fn get(
         let checkpoint = checkpoints::read(&db, &id).await?.ok_or_else(CouchError::missing)?;
         return Ok(HttpResponse::Ok().content_type(JSON).body(render::local(&id, &checkpoint)));
     }
-    let tree = db.tree(&*db.view().await?, &id, Scope::Read)?;
+    let tree = db.tree(&db.view().await?, &id)?;
     let options = Options::of(query)?;
     let metrics = db.caller.region().metrics();
     if let Some(revs) = open_revisions(&tree, query)? {
@@ -136,7 +136,7 @@ pub(crate) async fn put(
     query: &Query,
     request: &mut MountRequest<'_>,
 ) -> Result<HttpResponse, CouchError> {
-    db.caller.grant().check_scope(Scope::Write)?;
+    db.caller.check_scope(Scope::Write)?;
     if id.is_none() {
         body::require_json(request)?;
     }
@@ -168,7 +168,7 @@ pub(crate) async fn delete(
 ) -> Result<HttpResponse, CouchError> {
     let rev = named_revision(query, request)?;
     db.fetch(&mut once(&*id)).await?;
-    let tree = db.tree(&*db.latest_view()?, &id, Scope::Write)?;
+    let tree = db.tree(&db.latest_view(Scope::Write)?, &id)?;
     if tree.checkpoint().is_none() && (rev.is_none() || tree.winner().is_none()) {
         Document::find(&id, &tree, None)?;
     }

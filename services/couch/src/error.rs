@@ -9,7 +9,6 @@ use tombolo_api::mount::{Refusal, Shortage};
 use tombolo_datatypes::RevisionError;
 use tombolo_replication::access::Denial;
 use tombolo_replication::request::{ErrorCode, Failure};
-use tombolo_storage::StorageError;
 
 use crate::reply;
 
@@ -149,12 +148,6 @@ impl From<serde_json::Error> for CouchError {
     fn from(error: serde_json::Error) -> Self {
         let what = if error.is_data() { "invalid request body" } else { "invalid UTF-8 JSON" };
         Self::bad_request(format!("{what}: {error}"))
-    }
-}
-
-impl From<StorageError> for CouchError {
-    fn from(error: StorageError) -> Self {
-        RequestError::from(error).into()
     }
 }
 

@@ -41,7 +41,7 @@ use actix_web::http::{Method, StatusCode};
 use futures_util::future::LocalBoxFuture;
 use md5::{Digest, Md5};
 use serde_json::json;
-use tombolo_actors::Region;
+use tombolo_actors::RestrictedRegion;
 use tombolo_api::mount::{Mount, MountRequest, Refusal};
 use tombolo_datatypes::DataType;
 
@@ -67,7 +67,7 @@ pub struct Couch {
 
 impl Couch {
     /// Creates the server of `region`. It expires checkpoints on this thread's local tasks, until it is dropped.
-    pub fn new(region: &Region) -> Self {
+    pub fn new(region: &RestrictedRegion) -> Self {
         let hash = Md5::digest(region.settings().cluster.id.as_str());
         let feeds = Feeds::default();
         let expiry = Expiry::start(region.clone(), feeds.clone());

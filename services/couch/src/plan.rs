@@ -7,11 +7,11 @@ use core::iter::once;
 use std::collections::BTreeMap;
 
 use actix_web::http::StatusCode;
+use tombolo_actors::CheckedView;
 use tombolo_datatypes::{Checkpoint, Revise, Revision, RevisionError, RevisionId, RevisionsState};
 use tombolo_replication::Key;
 use tombolo_replication::access::Scope;
 use tombolo_replication::request::ENTRIES_MAX;
-use tombolo_storage::View;
 
 use crate::checkpoints;
 use crate::database::Database;
@@ -70,7 +70,7 @@ impl Plan {
         submissions: &mut dyn Iterator<Item = Submission>,
         mode: Mode,
     ) -> Result<Self, CouchError> {
-        let view = db.latest_view()?;
+        let view = db.latest_view(Scope::Write)?;
         let mut plan = Self {
             db,
             mode,
@@ -131,15 +131,15 @@ impl Plan {
     /// Returns the submission's revision and the place of its write. `last` spares a document's next revision a read.
     fn add(
         &mut self,
-        view: &View,
+        view: &CheckedView,
         last: &mut Option<(Key, RevisionsState)>,
         id: &str,
         submission: Submission,
     ) -> Result<(String, Option<usize>), CouchError> {
-        let key = self.db.key(id, Scope::Write)?;
+        let key = self.db.key(id)?;
         let tree = match last.take() {
             Some((known, tree)) if known == key => tree,
-            _ => self.db.tree_at(view, key.clone())?,
+            _ => self.db.tree_at(view, &key)?,
         };
         let (_, tree) = last.insert((key.clone(), tree));
         if Checkpoint::is_key(key.as_str()) {

@@ -49,10 +49,10 @@ pub(crate) async fn answer(
             list.close(out);
             return Ok(false);
         };
-        let tree = match db.key(&id, Scope::Read) {
-            Ok(key) => db.tree_at(&*db.latest_view()?, key)?,
+        let tree = match db.tree(&db.latest_view(Scope::Read)?, &id) {
             // This reveals nothing of a foreign document, and the client learns the cause when it writes.
-            Err(_) => RevisionsState::default(),
+            Err(error) if error.status.is_client_error() => RevisionsState::default(),
+            found => found?,
         };
         if let Some(difference) = difference(&tree, revs) {
             list.separate(out);

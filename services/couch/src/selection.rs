@@ -1,7 +1,7 @@
 //! A selection is the part of a database that one request lists. It is read in slices, off the HTTP workers.
 //!
 //! Each slice takes the latest view, so a slow client keeps no old state alive. No slice shows a key outside the
-//! caller's prefix, or a local document. The caller checks the read scope first, with [`Database::view`].
+//! caller's prefix, or a local document.
 
 use core::iter::from_fn;
 use core::ops::Bound::{Excluded, Unbounded};
@@ -11,12 +11,11 @@ use std::sync::Arc;
 use actix_web::HttpResponse;
 use actix_web::web::Bytes;
 use futures_util::{StreamExt, stream};
-use tombolo_actors::Region;
+use tombolo_actors::{CheckedView, FeedAccess, FeedRange, KeyRange};
 use tombolo_causality::VersionVector;
 use tombolo_datatypes::ItemState;
-use tombolo_replication::feed::FeedFilter;
-use tombolo_replication::{ItemKey, Key, TableId};
-use tombolo_storage::{FeedRead, FeedReader, Fetch, KeyRange, View};
+use tombolo_replication::Key;
+use tombolo_replication::access::Scope;
 
 use crate::checkpoints;
 use crate::database::Database;
@@ -33,9 +32,9 @@ const LOCAL_RUN: usize = 16;
 
 #[derive(Clone, Debug)]
 pub(crate) struct Selection {
-    region: Region,
-    table: TableId,
-    filter: Arc<FeedFilter>,
+    db: Arc<Database>,
+    /// The start of every id.
+    prefix: String,
     /// The only ids, if the request names some.
     ids: Option<Arc<BTreeSet<Key>>>,
     size: Option<u64>,
@@ -44,8 +43,8 @@ pub(crate) struct Selection {
 /// A selection in one view. Its calls block.
 pub(crate) struct Slice<'a> {
     selection: &'a Selection,
-    view: &'a View,
-    journal: &'a FeedReader,
+    view: &'a CheckedView,
+    feed: FeedAccess<'a>,
 }
 
 /// An answer that is written in slices.
@@ -57,10 +56,7 @@ pub(crate) trait Listing: Send + 'static {
 impl Selection {
     /// Selects all documents that the caller may read. `size` estimates their number.
     pub(crate) fn of(db: &Database, size: Option<u64>) -> Self {
-        let table = Some(db.name().to_owned());
-        let prefix = db.key_prefix().to_owned();
-        let filter = Arc::new(FeedFilter { table, prefix, grant: db.caller.grant().clone() });
-        Self { region: db.caller.region().clone(), table: db.table_id(), filter, ids: None, size }
+        Self { db: Arc::new(db.clone()), prefix: db.key_prefix().to_owned(), ids: None, size }
     }
 
     pub(crate) fn with_ids(self, ids: &[String]) -> Self {
@@ -80,10 +76,10 @@ impl Selection {
     }
 
     pub(crate) fn with_prefix(mut self, prefix: &str) -> Self {
-        if prefix.starts_with(&self.filter.prefix) {
-            prefix.clone_into(&mut Arc::make_mut(&mut self.filter).prefix);
+        if prefix.starts_with(&self.prefix) {
+            prefix.clone_into(&mut self.prefix);
         }
-        if self.filter.prefix.starts_with(prefix) { self } else { self.with_ids(&[]) }
+        if self.prefix.starts_with(prefix) { self } else { self.with_ids(&[]) }
     }
 
     /// Runs `work` on a blocking thread. It fails if the database was dropped.
@@ -92,10 +88,9 @@ impl Selection {
         work: impl FnOnce(&Slice<'_>) -> Result<T, CouchError> + Send + 'static,
     ) -> Result<T, CouchError> {
         let selection = self.clone();
-        let read = self.region.with_feed_reader(move |journal| {
-            let view = selection.region.feed_view()?;
-            view.catalog().by_id(&selection.table).ok_or_else(CouchError::no_database)?;
-            work(&Slice { selection: &selection, view: &view, journal })
+        let read = self.db.caller.region().with_feed(move |feed| {
+            let view = selection.db.latest_view(Scope::Read)?;
+            work(&Slice { selection: &selection, view: &view, feed })
         });
         read.await?
     }
@@ -104,26 +99,24 @@ impl Selection {
     /// because a short list would pass for a whole one.
     pub(crate) async fn answer(
         self,
-        db: Database,
         listing: Box<dyn Listing>,
     ) -> Result<HttpResponse, CouchError> {
-        let (first, rest) = self.next_chunk(&db, listing).await?;
+        let (first, rest) = self.next_chunk(listing).await?;
         let mut response = HttpResponse::Ok();
         response.content_type(JSON);
         if rest.is_none() {
             return Ok(response.body(first));
         }
-        let rest = stream::try_unfold((self, db, rest), async |(selection, db, rest)| {
+        let rest = stream::try_unfold((self, rest), async |(selection, rest)| {
             let Some(listing) = rest else { return Ok(None) };
-            let (chunk, rest) = selection.next_chunk(&db, listing).await?;
-            Ok::<_, CouchError>(Some((chunk, (selection, db, rest))))
+            let (chunk, rest) = selection.next_chunk(listing).await?;
+            Ok::<_, CouchError>(Some((chunk, (selection, rest))))
         });
         Ok(response.streaming(stream::iter([Ok(first)]).chain(rest)))
     }
 
     async fn next_chunk(
         &self,
-        db: &Database,
         mut listing: Box<dyn Listing>,
     ) -> Result<(Bytes, Option<Box<dyn Listing>>), CouchError> {
         loop {
@@ -131,7 +124,7 @@ impl Selection {
             let read = self
                 .read(move |slice| Ok((listing.fill(slice, &mut out)?.then_some(listing), out)));
             let (rest, out) = read.await?;
-            db.caller.check_running()?;
+            self.db.caller.check_running()?;
             match rest {
                 Some(rest) if out.is_empty() => listing = rest,
                 _ => return Ok((out.into(), rest)),
@@ -140,7 +133,7 @@ impl Selection {
     }
 
     fn contains(&self, key: &Key) -> bool {
-        key.as_str().starts_with(&self.filter.prefix)
+        key.as_str().starts_with(&self.prefix)
             && self.ids.as_ref().is_none_or(|ids| ids.contains(key))
     }
 }
@@ -150,7 +143,7 @@ impl Slice<'_> {
         if !self.selection.contains(key) {
             return Ok(None);
         }
-        Ok(self.view.get(&ItemKey { table: self.selection.table, key: key.clone() })?)
+        Ok(self.view.get(&self.selection.db.table, key)?)
     }
 
     /// Iterates over the documents in `range` that have the selection's prefix, deleted ones too.
@@ -158,17 +151,17 @@ impl Slice<'_> {
         &self,
         range: KeyRange,
     ) -> Result<impl Iterator<Item = Result<(Entry, Arc<ItemState>), CouchError>>, CouchError> {
-        let Selection { region, table, filter, .. } = self.selection;
-        let range = range.with_prefix(&filter.prefix);
-        let mut rows = self.view.scan(table, &range)?;
+        let Selection { db, prefix, .. } = self.selection;
+        let range = range.with_prefix(prefix);
+        let mut rows = self.view.scan(&db.table, &range)?;
         let mut next = move || -> Result<Option<(Entry, Arc<ItemState>)>, CouchError> {
             let mut locals = 0;
             while let Some((key, state)) = rows.next().transpose()? {
-                region.metrics().couch_scanned.inc();
+                db.caller.region().metrics().couch_scanned.inc();
                 if let Some(prefix) = checkpoints::local_prefix(key.as_str()) {
                     locals += 1;
                     if locals % LOCAL_RUN == 0 {
-                        rows = self.view.scan(table, &range.clone().after_prefix(prefix))?;
+                        rows = self.view.scan(&db.table, &range.clone().after_prefix(prefix))?;
                     }
                 } else if let Some(entry) = entry(key, &state) {
                     return Ok(Some((entry, state)));
@@ -188,7 +181,7 @@ impl Source for Slice<'_> {
     }
 
     fn has_quarantine(&self) -> bool {
-        !self.view.exceptions().is_empty()
+        self.view.has_quarantine()
     }
 
     fn size(&self) -> Option<u64> {
@@ -200,20 +193,18 @@ impl Source for Slice<'_> {
         since: &VersionVector,
         goal: &VersionVector,
     ) -> Result<Option<JournalPart>, CouchError> {
-        let catalog = self.view.catalog();
-        let filter = &self.selection.filter;
+        let Selection { db, prefix, .. } = self.selection;
         let small = self.size().filter(|size| *size <= SMALL_DOCUMENTS);
         let scan_bytes =
             small.map(|size| size.max(STEP_ENTRIES as u64) * JOURNAL_BYTES_PER_DOCUMENT);
-        let read = FeedRead {
-            since: Some(since),
+        let range = FeedRange {
+            prefix,
+            since,
             until: goal,
-            catalog,
-            filter,
             limit: STEP_ENTRIES,
             bytes_max: scan_bytes.unwrap_or(u64::MAX),
         };
-        let Ok(batch) = self.journal.read(read)? else { return Ok(None) };
+        let Ok(batch) = self.view.changes(self.feed, &db.table, range)? else { return Ok(None) };
         let touched = batch.changes.into_iter().flat_map(|change| {
             change
                 .changed
@@ -225,8 +216,7 @@ impl Source for Slice<'_> {
         if scan_bytes.is_some() && touched.is_empty() && !batch.next.descends(goal) {
             return Ok(None);
         }
-        let items = touched.iter().map(|(_, key)| (&self.selection.table, key));
-        self.view.missing(items).map_or(Ok(()), Fetch::run)?;
+        self.view.fetch_blocking(&db.table, touched.iter().map(|(_, key)| key))?;
         Ok(Some(JournalPart { touched, next: batch.next }))
     }
 

@@ -25,7 +25,6 @@ pub(crate) fn answer(
     query: &Query,
 ) -> Result<HttpResponse, CouchError> {
     let region = caller.region();
-    let grant = caller.grant();
     let value = match call {
         ServerCall::Welcome => json!({
             "couchdb": "Welcome",
@@ -43,17 +42,15 @@ pub(crate) fn answer(
             ));
         }
         ServerCall::AllDatabases => {
-            grant.check_scope(Scope::Read)?;
-            let view = region.view();
-            let tables =
-                view.catalog().iter().filter(|it| it.shape.data_type == DataType::Revisions);
-            let mut names: Vec<_> =
-                tables.map(|it| it.name.as_str()).filter(|it| grant.covers_table(it)).collect();
+            caller.check_scope(Scope::Read)?;
+            let view = caller.latest_view(Scope::Read)?;
+            let tables = view.tables().filter(|it| it.shape.data_type == DataType::Revisions);
+            let mut names: Vec<_> = tables.map(|it| it.name.as_str()).collect();
             names.sort_unstable();
             json!(names)
         }
         ServerCall::Session => {
-            let role = grant.check_unconfined(Scope::Administer).is_ok().then_some("_admin");
+            let role = caller.is_administrator().then_some("_admin");
             json!({"ok": true, "userCtx": {"name": null, "roles": role.as_slice()}})
         }
         ServerCall::Uuids => json!({"uuids": uuids(query.number("count")?.unwrap_or(1))?}),

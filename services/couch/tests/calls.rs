@@ -44,7 +44,8 @@ async fn with_database(test: impl AsyncFnOnce(&Db)) {
     let address = api.local_addr().unwrap();
     let gate = tombolo_api::open(&settings, &tls, Listeners { api, admin, redis: None }).unwrap();
     let region = Region::start(settings, tls, Arc::new(QuickJs)).await.unwrap();
-    let servers = gate.serve(region.clone(), vec![Box::new(Couch::new(&region))], None).unwrap();
+    let servers =
+        gate.serve(region.clone(), vec![Box::new(Couch::new(&region.restricted()))], None).unwrap();
     let db = Db { address, region, token: secret.reveal() };
     assert_eq!(db.send("PUT /", 0, "").await.0, 201);
     test(&db).await;

@@ -188,8 +188,9 @@ async fn serve(settings: Settings, config: &Path, pages: Option<Pages>) -> anyho
 type Protocols = (Vec<Box<dyn Mount>>, Option<Arc<dyn SocketService>>);
 
 fn mounts(region: &Region, pages: Option<Pages>) -> Protocols {
+    let restricted = region.restricted();
     let mut mounts: Vec<Box<dyn Mount>> =
-        vec![Box::new(Couch::new(region)), Box::new(Yjs::new(region))];
+        vec![Box::new(Couch::new(&restricted)), Box::new(Yjs::new(&restricted))];
     if let Some(pages) = pages {
         mounts.push(Box::new(pages));
     }

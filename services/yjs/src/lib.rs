@@ -24,10 +24,9 @@ use actix_web::HttpResponse;
 use actix_web::http::StatusCode;
 use futures_util::future::LocalBoxFuture;
 use percent_encoding::percent_decode_str;
-use tombolo_actors::{Region, RequestError};
+use tombolo_actors::RestrictedRegion;
 use tombolo_api::mount::{Mount, MountRequest, Refusal, Resource};
 use tombolo_replication::Key;
-use tombolo_replication::access::Scope;
 
 use self::rooms::Rooms;
 
@@ -37,15 +36,15 @@ pub struct Yjs(Arc<Rooms>);
 
 impl Yjs {
     /// Creates the server. The current tokio runtime receives the awareness of other regions.
-    pub fn new(region: &Region) -> Self {
+    pub fn new(region: &RestrictedRegion) -> Self {
         Self(Rooms::start(region))
     }
 
     async fn connect(&self, request: &mut MountRequest<'_>) -> Result<HttpResponse, Refusal> {
         let mut caller = request.admit().await?;
         let (name, key) = parse_path(request.path())?;
-        caller.grant().check(Scope::Read, name, key.as_str()).map_err(RequestError::from)?;
-        let may_write = caller.grant().check(Scope::Write, name, key.as_str()).is_ok();
+        let key = caller.client().grant_key(name, key)?;
+        let may_write = caller.client().may_write(&key);
         let table = caller.client().table(name)?;
         if !table.shape.data_type.is_text() {
             let detail = format!("Table {name:?} has the type {}, not text", table.shape.data_type);

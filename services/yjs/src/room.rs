@@ -15,8 +15,9 @@ use std::sync::Arc;
 use actix_http::ws::OpCode;
 use tokio::sync::mpsc;
 use tokio::time::{Instant, MissedTickBehavior, interval};
+use tombolo_actors::GrantedKey;
 use tombolo_protocol::Publication;
-use tombolo_replication::ItemKey;
+use tombolo_replication::TableDefinition;
 
 use self::awareness::Awareness;
 use self::document::Document;
@@ -41,11 +42,15 @@ pub(crate) struct Room {
 }
 
 impl Room {
-    pub(crate) fn new(rooms: &Arc<Rooms>, table: &str, item: ItemKey) -> Result<Self, Close> {
+    pub(crate) fn new(
+        rooms: &Arc<Rooms>,
+        table: &Arc<TableDefinition>,
+        granted: GrantedKey,
+    ) -> Result<Self, Close> {
         Ok(Self {
             rooms: Arc::clone(rooms),
-            channel: format!("{CHANNEL_PREFIX}{table}/{}", item.key.as_str()),
-            document: Document::new(rooms, table, item)?,
+            channel: format!("{CHANNEL_PREFIX}{}/{}", granted.table(), granted.key().as_str()),
+            document: Document::new(rooms, table, granted)?,
             awareness: Awareness::new(rooms.memory.reserve(0)?),
             editors: BTreeMap::new(),
             last_left: Instant::now(),

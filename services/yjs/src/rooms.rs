@@ -6,8 +6,8 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use tokio::sync::{Semaphore, mpsc};
 use tokio::task::spawn_local;
-use tombolo_actors::Region;
 use tombolo_actors::host::blocking;
+use tombolo_actors::{GrantedKey, RestrictedRegion};
 use tombolo_api::mount::{Refusal, Resource};
 use tombolo_protocol::Publication;
 use tombolo_replication::{ItemKey, Key, TableDefinition};
@@ -31,7 +31,7 @@ pub(crate) const CHANNEL_PREFIX: &str = "yjs/";
 
 #[derive(Debug)]
 pub(crate) struct Rooms {
-    pub(crate) region: Region,
+    pub(crate) region: RestrictedRegion,
     pub(crate) memory: Budget,
     count: Budget,
     sockets: Budget,
@@ -48,7 +48,7 @@ pub(crate) struct Seat {
 }
 
 impl Rooms {
-    pub(crate) fn start(region: &Region) -> Arc<Self> {
+    pub(crate) fn start(region: &RestrictedRegion) -> Arc<Self> {
         let settings = region.settings();
         let metrics = region.metrics();
         let bytes = (2 * settings.memory_shares().decoded_bytes).min(ROOMS_BYTES_MAX);
@@ -101,25 +101,29 @@ impl Rooms {
     /// Finds the room of an item, or opens it on this worker.
     pub(crate) fn enter(
         self: &Arc<Self>,
-        table: &TableDefinition,
-        key: Key,
+        table: &Arc<TableDefinition>,
+        granted: GrantedKey,
     ) -> Result<Seat, Refusal> {
         let socket = self.sockets.reserve(1).map_err(Close::overloaded)?;
         let editor = EditorId(self.next_editor.fetch_add(1, Ordering::Relaxed));
-        let item = ItemKey { table: table.id, key };
+        let item = ItemKey { table: table.id, key: granted.key().clone() };
         let mut inboxes = self.inboxes();
         if inboxes.get(&item).is_none_or(Inbox::is_closed) {
-            inboxes
-                .insert(item.clone(), self.open(table, item.clone()).map_err(Close::overloaded)?);
+            inboxes.insert(item.clone(), self.open(table, granted).map_err(Close::overloaded)?);
         }
         Ok(Seat { editor, inbox: inboxes[&item].clone(), _socket: socket })
     }
 
-    fn open(self: &Arc<Self>, table: &TableDefinition, item: ItemKey) -> Result<Inbox, Close> {
+    fn open(
+        self: &Arc<Self>,
+        table: &Arc<TableDefinition>,
+        granted: GrantedKey,
+    ) -> Result<Inbox, Close> {
+        let item = ItemKey { table: table.id, key: granted.key().clone() };
         let rooms = Arc::clone(self);
         let counted = self.count.reserve(1)?;
         let (inbox, events) = Inbox::new(self.memory.clone());
-        let room = Room::new(self, table.name.as_str(), item.clone())?;
+        let room = Room::new(self, table, granted)?;
         spawn_local(async move {
             room.run(events).await;
             let mut inboxes = rooms.inboxes();

@@ -2,7 +2,7 @@
 
 use tombolo_tidy::{
     Tree, crates_are_members, crates_obey_the_workspace, dependencies_point_down,
-    external_crates_are_confined, modules_point_down, report,
+    external_crates_are_confined, modules_point_down, protocols_read_checked_views, report,
 };
 
 #[test]
@@ -27,5 +27,11 @@ fn every_crate_is_a_member_under_the_lints_with_a_description() {
 #[test]
 fn modules_use_only_those_before_them() {
     let found = modules_point_down(&Tree::of_this_repository().unwrap());
+    assert!(found.is_empty(), "{}", report(&found));
+}
+
+#[test]
+fn no_protocol_can_read_without_a_grant() {
+    let found = protocols_read_checked_views(&Tree::of_this_repository().unwrap());
     assert!(found.is_empty(), "{}", report(&found));
 }

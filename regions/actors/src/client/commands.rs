@@ -84,9 +84,9 @@ impl Client<'_> {
         if table.is_none_or(|table| table.shape.consistency == Consistency::Strong) {
             return self.view_for(commands).await;
         }
-        self.grant()?.check_scope(Scope::Read)?;
         let patient = Guarantees { wait: Guarantees::default().timeout, ..Guarantees::default() };
-        self.view(Some(commands.table), None, patient).await.map(Executed::Here)
+        let view = self.view(Some(commands.table), None, patient).await?;
+        Ok(Executed::Here(view.into_unchecked(self.region)))
     }
 
     /// Works like [`Self::view_for`]. But if the table has a home, the view is one on which that could decide a write.

@@ -2,6 +2,7 @@
 #![expect(clippy::unwrap_used, reason = "what a test sets up either works or fails the test")]
 
 mod batch_delay;
+mod checked_view;
 mod disk;
 mod shared_sync;
 

@@ -18,7 +18,7 @@ use tombolo_datatypes::{
     RevisionId, RevisionsState,
 };
 use tombolo_replication::request::{Guarantees, WriteOptions};
-use tombolo_replication::{ItemKey, Schema, Strategy};
+use tombolo_replication::{Schema, Strategy};
 use tombolo_resolvers::ResolverKind;
 
 use super::{Application, json, write};
@@ -109,7 +109,7 @@ impl<'a> Devices<'a> {
         let answer = self.application.call(region, async move |client| {
             let view = client.view(Some(NOTES), None, Guarantees::default()).await?;
             let Some(table) = view.catalog().by_name(NOTES) else { return Ok(None) };
-            let state = view.get(&ItemKey { table: table.id, key: short_key(&key.to_string()) })?;
+            let state = view.get(table, &short_key(&key.to_string()))?;
             Ok(Some(state.and_then(|state| state.revisions().cloned()).unwrap_or_default()))
         });
         answer.await?.ok()?

@@ -47,6 +47,8 @@ pub(crate) async fn list(
     let guarantees = request.read_guarantees(cx)?;
     let name = query.non_empty("table")?.filter(|_| guarantees.consistency.is_some());
     let view = request.client(cx, &[]).view(name.as_deref(), None, guarantees).await?;
+    // The page walks the index of contested items, and applies the grant itself.
+    let view = view.into_unchecked(&cx.region);
     let permit = cx.conflict_page_permits.acquire().await?;
     request.context.session.record_read(view.vector());
     let expiry_ms = request.context.expiry_ms(&cx.region);

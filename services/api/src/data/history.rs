@@ -6,7 +6,7 @@ use actix_web::HttpResponse;
 use actix_web::http::StatusCode;
 use serde::Serialize;
 use serde_json::value::RawValue;
-use tombolo_actors::{Fold, Folded, find_table};
+use tombolo_actors::{Fold, Folded};
 use tombolo_datatypes::{ItemState, Outcome};
 use tombolo_protocol::encode_version;
 use tombolo_replication::request::{Bounds, Item};
@@ -103,10 +103,10 @@ pub(crate) async fn get(
     let guarantees = request.read_guarantees(cx)?;
     let name = request.name()?;
     let view = request.client(cx, &[]).view(Some(&name), Some(&key), guarantees).await?;
-    let table = find_table(&view, &name)?;
+    let table = view.table(&name)?;
     let item = ItemKey { table: table.id, key };
     // An item whose only writes are void has an empty context.
-    let state = view.get(&item)?.filter(|state| !state.context().is_empty());
+    let state = view.get(table, &item.key)?.filter(|state| !state.context().is_empty());
     let state = state.ok_or(Problem::NoSuchItem)?;
     request.context.session.record_read(state.context());
     let resolver = table.shape.resolver;

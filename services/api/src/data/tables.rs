@@ -131,9 +131,7 @@ pub(crate) async fn list(
 
     let regions = cx.regions();
     let regions = names(&regions);
-    let grant = request.context.grant();
-    let tables = view.catalog().iter().filter(|table| grant.covers_table(table.name.as_str()));
-    let tables = tables.map(|table| Definition::new(table, &regions)).collect();
+    let tables = view.tables().map(|table| Definition::new(table, &regions)).collect();
     Ok(cx.responses.serialize(StatusCode::OK, &TablesBody { tables }))
 }
 
@@ -148,7 +146,7 @@ pub(crate) async fn get(
     let regions = cx.regions();
     let regions = RegionsTag::new(&names(&regions));
     let condition = conditions::for_read_with(request.headers, &|tag| regions.version(tag))?;
-    let table = find_table(&view, &request.name()?)?;
+    let table = view.table(&request.name()?)?;
     let version = table.version();
     if let Some(Condition::Versions(versions)) = &condition
         && !versions.contains(&version)

@@ -3,8 +3,10 @@
 use core::fmt;
 
 use tokio::sync::watch;
-use tombolo_actors::{Client, ClientContext, Region, SubmitError};
-use tombolo_replication::access::Grant;
+use tombolo_actors::{
+    CheckedView, Client, ClientContext, RequestError, RestrictedRegion, SubmitError,
+};
+use tombolo_replication::access::{Denial, Scope};
 
 use super::Refusal;
 use crate::problem::Problem;
@@ -12,25 +14,40 @@ use crate::problem::Problem;
 /// A client of a mount, with its grant and its session.
 #[derive(Clone)]
 pub struct Caller {
-    pub(super) region: Region,
+    pub(super) region: RestrictedRegion,
     pub(super) context: ClientContext,
     pub(super) is_stopping: watch::Receiver<bool>,
 }
 
 impl Caller {
-    /// Returns the region. What is read from it directly must be checked against [`Self::grant`].
-    pub fn region(&self) -> &Region {
+    /// Returns the region.
+    pub fn region(&self) -> &RestrictedRegion {
         &self.region
     }
 
-    /// Returns what the caller may do.
-    pub fn grant(&self) -> &Grant {
-        self.context.grant()
+    /// Returns the start of the caller's keys.
+    pub fn key_prefix(&self) -> &str {
+        &self.context.grant().key_prefix
+    }
+
+    /// Returns true if the caller may do everything.
+    pub fn is_administrator(&self) -> bool {
+        self.context.grant().check_unconfined(Scope::Administer).is_ok()
+    }
+
+    /// Refuses a whole request early, for example before its body is read. Each item is checked anyway.
+    pub fn check_scope(&self, scope: Scope) -> Result<(), Denial> {
+        self.context.grant().check_scope(scope)
+    }
+
+    /// Returns the [latest view](RestrictedRegion::latest_view) of the items for which the caller has `scope`.
+    pub fn latest_view(&self, scope: Scope) -> Result<CheckedView, RequestError> {
+        self.region.latest_view(&self.context, scope)
     }
 
     /// Returns a client that continues the caller's session.
     pub fn client(&mut self) -> Client<'_> {
-        Client::new(&self.region, &mut self.context)
+        self.region.client(&mut self.context)
     }
 
     /// Fails once the server stops.

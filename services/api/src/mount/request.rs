@@ -70,7 +70,7 @@ impl<'a> MountRequest<'a> {
             return Err(SubmitError::CatchingUp.into());
         }
         Ok(Caller {
-            region: region.clone(),
+            region: region.restricted(),
             context: self.inner.context.clone(),
             is_stopping: self.streams.stop_signal(),
         })

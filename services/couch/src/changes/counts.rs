@@ -11,6 +11,7 @@ use std::time::Instant;
 
 use tokio::sync::OwnedMutexGuard;
 use tombolo_causality::VersionVector;
+use tombolo_replication::access::Scope;
 
 use super::Subject;
 use crate::database::Database;
@@ -93,7 +94,7 @@ impl Counts {
         if is_recent || slot.is_large() && slot.tally.try_lock().is_err() {
             return Ok(slot.size);
         }
-        let goal = Arc::clone(db.latest_view()?.vector());
+        let goal = Arc::clone(db.latest_view(Scope::Read)?.vector());
         let steps_max = backlog.max(SMALL_DOCUMENTS) / STEP_ENTRIES as u64 + 1;
         let tally = self.count(db, &goal, steps_max).await?;
         Ok(tally.counted.covers(&goal).then(|| tally.counts().iter().sum()))

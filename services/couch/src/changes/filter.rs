@@ -72,7 +72,7 @@ fn refusal(db: &Database, kind: &str, path: &str) -> Result<CouchError, CouchErr
             "`{kind}` must be of the form `designname/{kind}name`"
         )));
     };
-    let item = db.item(&*db.latest_view()?, &format!("_design/{design}"))?;
+    let item = db.item(&format!("_design/{design}"))?;
     let Some(leaf) = item.as_ref().and_then(|item| item.revisions()?.winner()) else {
         return Ok(CouchError::missing());
     };

@@ -9,10 +9,9 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use tokio::sync::Notify;
 use tokio::time::sleep;
-use tombolo_actors::Region;
+use tombolo_actors::{ChangedKeys, RestrictedRegion};
 use tombolo_causality::VersionVector;
 use tombolo_replication::TableId;
-use tombolo_replication::feed::FeedBatch;
 
 use super::Subject;
 use crate::database::Database;
@@ -73,18 +72,14 @@ impl Watcher {
         self.state().waiters.values().map(|waiter| (waiter.table, waiter.prefix.clone())).collect()
     }
 
-    async fn run(self: Arc<Self>, region: Region) {
+    async fn run(self: Arc<Self>, region: RestrictedRegion) {
         let mut position = self.state().position.clone();
         while region.await_changes(&position).await.is_ok() {
-            let read = region.read_feed_tail(position, BATCH_ENTRIES).await;
-            let view = region.view();
-            // After a failure each feed reads for itself, and meets the cause if it lasts.
-            let batch = read.ok().filter(|_| view.exceptions().is_empty());
-            position = batch.as_ref().map_or(&**view.vector(), |batch| &batch.next).clone();
-            drop(view);
-            if !self.state().advance(batch.as_ref().and_then(touched).as_ref(), &position) {
+            let changed = region.changed_keys(position, BATCH_ENTRIES).await;
+            if !self.state().advance(&changed) {
                 return;
             }
+            position = changed.next;
             sleep(PAUSE).await;
         }
     }
@@ -95,32 +90,16 @@ impl Watcher {
     }
 }
 
-/// Returns the items of `batch`, or `None` if it drops a table.
-fn touched(batch: &FeedBatch) -> Option<BTreeSet<(TableId, &str)>> {
-    let changed = batch.changes.iter().flat_map(|change| &change.changed);
-    changed.map(|it| it.item.as_ref().map(|item| (item.table, item.key.as_str()))).collect()
-}
-
 impl State {
-    /// Wakes the feeds that `touched` concerns, or all of them. Returns false if the task must end.
-    fn advance(
-        &mut self,
-        touched: Option<&BTreeSet<(TableId, &str)>>,
-        next: &VersionVector,
-    ) -> bool {
+    /// Wakes the feeds that `changed` may concern. Returns false if the task must end.
+    fn advance(&mut self, changed: &ChangedKeys) -> bool {
         for waiter in self.waiters.values_mut().filter(|it| it.woken_at.is_none()) {
-            let is_concerned = touched.is_none_or(|touched| {
-                let first = touched.range((waiter.table, waiter.prefix.as_str())..).next();
-                first.is_some_and(|(table, key)| {
-                    *table == waiter.table && key.starts_with(&waiter.prefix)
-                })
-            });
-            if is_concerned {
+            if changed.may_touch(waiter.table, &waiter.prefix) {
                 waiter.woken_at = Some(self.position.clone());
                 waiter.wake.notify_one();
             }
         }
-        self.position.clone_from(next);
+        self.position.clone_from(&changed.next);
         self.is_running = !self.waiters.is_empty();
         self.is_running
     }

@@ -17,13 +17,9 @@ use std::sync::Arc;
 use futures_util::future::{join, join_all};
 use tokio::task::{JoinHandle, spawn_local};
 use tokio::time::{sleep, timeout};
-use tombolo_actors::host::blocking;
-use tombolo_actors::host::reads::read_item;
-use tombolo_actors::{Impairment, Region, RequestError, SubmitError};
-use tombolo_datatypes::{Checkpoint, Crdt, DataType, JsonText, Revise, RevisionsState};
-use tombolo_replication::leader::ItemCommand;
-use tombolo_replication::{ItemKey, Key, TableId};
-use tombolo_storage::{KeyRange, View};
+use tombolo_actors::{Impairment, KeyRange, LocalDocuments, RestrictedRegion};
+use tombolo_datatypes::{Checkpoint, Crdt, DataType, ItemState, JsonText, RevisionsState};
+use tombolo_replication::{Key, TableId};
 
 use super::{CHECKPOINT_WAIT_MAX, Members};
 use crate::changes::Feeds;
@@ -55,7 +51,7 @@ pub(crate) struct Expiry(JoinHandle<()>);
 
 /// A stored local document.
 struct Local {
-    item: ItemKey,
+    key: Key,
     number: u64,
     written_ms: u64,
     kind: Kind,
@@ -70,7 +66,7 @@ enum Kind {
 }
 
 impl Expiry {
-    pub(crate) fn start(region: Region, feeds: Feeds) -> Self {
+    pub(crate) fn start(region: RestrictedRegion, feeds: Feeds) -> Self {
         Self(spawn_local(async move {
             join(sweep_regularly(&region), keep_live_regularly(&region, &feeds)).await;
         }))
@@ -86,8 +82,8 @@ impl Drop for Expiry {
 /// Records that a client has read the local document in `tree`. The read succeeds even if the region cannot write.
 pub(super) async fn record_read(db: &Database, key: Key, tree: &RevisionsState) {
     let region = db.caller.region();
-    let Some(local) = Local::of(ItemKey { table: db.table_id(), key }, tree) else { return };
-    let renewal = renew(region, &local, receipts_due_ms(region));
+    let Some(local) = Local::of(key, tree) else { return };
+    let renewal = renew(region.local_documents(db.table_id()), &local, receipts_due_ms(region));
     let renewed = timeout(CHECKPOINT_WAIT_MAX, renewal).await;
     if !matches!(renewed, Ok(Ok(()))) {
         tracing::debug!(
@@ -97,12 +93,12 @@ pub(super) async fn record_read(db: &Database, key: Key, tree: &RevisionsState) 
     }
 }
 
-fn receipt_interval(region: &Region) -> Duration {
+fn receipt_interval(region: &RestrictedRegion) -> Duration {
     region.settings().changes.checkpoint_retention / RECEIPTS_PER_RETENTION
 }
 
 /// Returns the time of the oldest use that needs no new receipt.
-fn receipts_due_ms(region: &Region) -> u64 {
+fn receipts_due_ms(region: &RestrictedRegion) -> u64 {
     earlier_ms(region.expiry_ms(), receipt_interval(region))
 }
 
@@ -110,7 +106,7 @@ fn earlier_ms(time_ms: u64, span: Duration) -> u64 {
     time_ms.saturating_sub(u64::try_from(span.as_millis()).unwrap_or(u64::MAX))
 }
 
-async fn sweep_regularly(region: &Region) {
+async fn sweep_regularly(region: &RestrictedRegion) {
     let interval = receipt_interval(region);
     // A use may be an interval later than its receipt.
     let kept = region.settings().changes.checkpoint_retention + interval;
@@ -133,12 +129,14 @@ async fn sweep_regularly(region: &Region) {
     }
 }
 
-async fn keep_live_regularly(region: &Region, feeds: &Feeds) {
+async fn keep_live_regularly(region: &RestrictedRegion, feeds: &Feeds) {
     loop {
         sleep(receipt_interval(region).min(LOOK_INTERVAL)).await;
         let mut kept = Ok(());
         for (table, prefix) in feeds.live_subjects() {
-            kept = kept.and(keep_live(region, table, &prefix, receipts_due_ms(region)).await);
+            kept = kept.and(
+                keep_live(region.local_documents(table), &prefix, receipts_due_ms(region)).await,
+            );
         }
         report(
             region,
@@ -148,7 +146,7 @@ async fn keep_live_regularly(region: &Region, feeds: &Feeds) {
     }
 }
 
-fn report(region: &Region, result: Result<(), CouchError>, message: &str) {
+fn report(region: &RestrictedRegion, result: Result<(), CouchError>, message: &str) {
     // A stop closes the state before it ends the task.
     if let Err(error) = result
         && region.impairment() != Some(Impairment::Stopping)
@@ -158,43 +156,49 @@ fn report(region: &Region, result: Result<(), CouchError>, message: &str) {
 }
 
 /// Deletes the checkpoints of `table` whose last use was before `before_ms`, and the receipts of that age.
-async fn sweep(region: &Region, table: TableId, before_ms: u64) -> Result<(), CouchError> {
-    let key = Key::new(&Checkpoint::key("", "")).map_err(CouchError::internal)?;
-    let first_receipt = ItemKey { table, key };
-    let found = Local::read(&region.feed_view()?, first_receipt.clone()).await?;
-    match found {
-        None => return write_receipt(region, first_receipt).await,
+async fn sweep(
+    region: &RestrictedRegion,
+    table: TableId,
+    before_ms: u64,
+) -> Result<(), CouchError> {
+    let documents = region.local_documents(table);
+    let first_receipt = Key::new(&Checkpoint::key("", "")).map_err(CouchError::internal)?;
+    match Local::read(documents, first_receipt.clone()).await? {
+        None => return write_receipt(documents, first_receipt).await,
         Some(first) if first.written_ms >= before_ms => return Ok(()),
         Some(_) => {}
     }
     let mut rest = Some(KeyRange::all());
     while let Some(range) = rest {
         let locals;
-        (locals, rest) = read_page(region, table, range).await?;
+        (locals, rest) = documents.page(range, PAGE_ITEMS, Local::of_state).await?;
         let expiring = locals.iter().filter(|local| local.kind != Kind::Permanent);
         let deleted =
-            join_all(expiring.map(|local| delete_if_idle(region, local, before_ms))).await;
-        deleted.into_iter().collect::<Result<(), _>>()?;
+            join_all(expiring.map(|local| delete_if_idle(documents, local, before_ms))).await;
+        let expired = deleted.iter().filter(|kind| **kind == Ok(Some(Kind::Checkpoint)));
+        region.metrics().couch_checkpoints_expired.inc_by(expired.count() as u64);
+        deleted.into_iter().try_for_each(|result| result.map(drop))?;
         sleep(PAGE_PAUSE).await;
     }
     Ok(())
 }
 
-async fn delete_if_idle(region: &Region, local: &Local, before_ms: u64) -> Result<(), CouchError> {
-    if !local.is_idle(region, before_ms).await? {
-        return Ok(());
+/// Returns the kind of the document, if this call has deleted it.
+async fn delete_if_idle(
+    documents: LocalDocuments<'_>,
+    local: &Local,
+    before_ms: u64,
+) -> Result<Option<Kind>, CouchError> {
+    if !local.is_idle(documents, before_ms).await? {
+        return Ok(None);
     }
-    let deletion = Revise::Checkpoint { replaces: Some(local.number), json: None };
-    if submit(region, local.item.clone(), deletion).await? && local.kind == Kind::Checkpoint {
-        region.metrics().couch_checkpoints_expired.inc();
-    }
-    Ok(())
+    let is_deleted = documents.write(local.key.clone(), Some(local.number), None).await?;
+    Ok(is_deleted.then_some(local.kind))
 }
 
 /// Renews the latest checkpoints of `prefix`. A live sync reads its own only when it starts.
 async fn keep_live(
-    region: &Region,
-    table: TableId,
+    documents: LocalDocuments<'_>,
     prefix: &str,
     before_ms: u64,
 ) -> Result<(), CouchError> {
@@ -202,68 +206,44 @@ async fn keep_live(
     let mut rest = Some(KeyRange::all().with_prefix(Checkpoint::key(prefix, "")));
     while let Some(range) = rest {
         let locals;
-        (locals, rest) = read_page(region, table, range).await?;
+        (locals, rest) = documents.page(range, PAGE_ITEMS, Local::of_state).await?;
         latest.extend(locals.into_iter().filter(|local| local.kind == Kind::Checkpoint));
         latest.sort_by_key(|local| Reverse(local.written_ms));
         latest.truncate(LIVE_CHECKPOINTS_MAX);
     }
-    join_all(latest.iter().map(|local| renew(region, local, before_ms))).await.into_iter().collect()
+    join_all(latest.iter().map(|local| renew(documents, local, before_ms)))
+        .await
+        .into_iter()
+        .collect()
 }
 
 /// Writes the receipt of a checkpoint whose last use was before `before_ms`.
-async fn renew(region: &Region, local: &Local, before_ms: u64) -> Result<(), CouchError> {
+async fn renew(
+    documents: LocalDocuments<'_>,
+    local: &Local,
+    before_ms: u64,
+) -> Result<(), CouchError> {
     if let Some(receipt) = local.receipt()
-        && local.is_idle(region, before_ms).await?
+        && local.is_idle(documents, before_ms).await?
     {
-        write_receipt(region, receipt).await?;
+        write_receipt(documents, receipt).await?;
     }
     Ok(())
 }
 
-async fn write_receipt(region: &Region, item: ItemKey) -> Result<(), CouchError> {
-    let write = Revise::Checkpoint { replaces: None, json: Some(JsonText::from_checked("{}")) };
-    submit(region, item, write).await.map(drop)
-}
-
-/// Writes a local document. Returns false if another write or the table's drop has come first.
-async fn submit(region: &Region, item: ItemKey, write: Revise) -> Result<bool, CouchError> {
-    match region.submit(ItemCommand::new(item, write.into()).into()).await {
-        Ok(_) => Ok(true),
-        Err(SubmitError::Refused(_)) => Ok(false),
-        Err(error) => Err(RequestError::from(error).into()),
-    }
-}
-
-/// Returns the local documents at the start of `range`, and the rest of the range.
-async fn read_page(
-    region: &Region,
-    table: TableId,
-    range: KeyRange,
-) -> Result<(Vec<Local>, Option<KeyRange>), CouchError> {
-    let view = region.feed_view()?;
-    let read = blocking(move || -> Result<_, CouchError> {
-        let mut locals = Vec::new();
-        for (nth, row) in (1..).zip(view.scan(&table, &range)?) {
-            let (key, state) = row?;
-            let item = ItemKey { table, key: key.clone() };
-            locals.extend(state.revisions().and_then(|tree| Local::of(item, tree)));
-            if nth == PAGE_ITEMS {
-                return Ok((locals, Some(range.after(key))));
-            }
-        }
-        Ok((locals, None))
-    });
-    read.await.map_err(CouchError::internal)?
+async fn write_receipt(documents: LocalDocuments<'_>, key: Key) -> Result<(), CouchError> {
+    documents.write(key, None, Some(JsonText::from_checked("{}"))).await?;
+    Ok(())
 }
 
 impl Local {
     /// Returns `None` for a document with revisions, and for a deleted one.
-    fn of(item: ItemKey, tree: &RevisionsState) -> Option<Self> {
+    fn of(key: Key, tree: &RevisionsState) -> Option<Self> {
         let (root, _) = tree.cells();
         let written_ms = root.latest()?.written().stamp.millis();
         let Checkpoint { number, json } = tree.checkpoint()?;
         let members = serde_json::from_str::<Members<'_>>(json.as_str());
-        let kind = if item.key.as_str().ends_with(RECEIPT) {
+        let kind = if key.as_str().ends_with(RECEIPT) {
             Kind::Receipt
         } else if members
             .is_ok_and(|members| SEQUENCES.iter().any(|name| members.contains_key(*name)))
@@ -272,30 +252,37 @@ impl Local {
         } else {
             Kind::Permanent
         };
-        Some(Self { item, number: *number, written_ms, kind })
+        Some(Self { key, number: *number, written_ms, kind })
     }
 
-    async fn read(view: &Arc<View>, item: ItemKey) -> Result<Option<Self>, CouchError> {
-        let state = read_item(view, &item).await?;
-        Ok(state.and_then(|state| Self::of(item, state.revisions()?)))
+    fn of_state(key: Key, state: &ItemState) -> Option<Self> {
+        Self::of(key, state.revisions()?)
     }
 
-    /// Returns the item of a checkpoint's receipt, unless its key would be too long.
-    fn receipt(&self) -> Option<ItemKey> {
+    async fn read(documents: LocalDocuments<'_>, key: Key) -> Result<Option<Self>, CouchError> {
+        let state = documents.get(key.clone()).await?;
+        Ok(state.and_then(|state| Self::of_state(key, &state)))
+    }
+
+    /// Returns the key of a checkpoint's receipt, unless it would be too long.
+    fn receipt(&self) -> Option<Key> {
         if self.kind != Kind::Checkpoint {
             return None;
         }
-        let key = Key::new(&[self.item.key.as_str(), RECEIPT].concat()).ok()?;
-        Some(ItemKey { table: self.item.table, key })
+        Key::new(&[self.key.as_str(), RECEIPT].concat()).ok()
     }
 
     /// Returns true if no write and no receipt shows a use since `before_ms`.
-    async fn is_idle(&self, region: &Region, before_ms: u64) -> Result<bool, CouchError> {
+    async fn is_idle(
+        &self,
+        documents: LocalDocuments<'_>,
+        before_ms: u64,
+    ) -> Result<bool, CouchError> {
         if self.written_ms >= before_ms {
             return Ok(false);
         }
         let Some(receipt) = self.receipt() else { return Ok(true) };
-        let receipt = Self::read(&region.feed_view()?, receipt).await?;
+        let receipt = Self::read(documents, receipt).await?;
         Ok(receipt.is_none_or(|receipt| receipt.written_ms < before_ms))
     }
 }

@@ -9,13 +9,12 @@ use std::sync::Arc;
 
 use actix_web::http::StatusCode;
 use actix_web::web::Bytes;
-use tombolo_actors::{RequestError, TextWatch};
+use tombolo_actors::{CheckedView, GrantedKey, TextWatch};
 use tombolo_api::mount::{Caller, Refusal};
 use tombolo_causality::VersionVector;
 use tombolo_datatypes::{ItemState, Operation, TextOperation, TextState, TextUpdate, UpdateKind};
-use tombolo_replication::ItemKey;
 use tombolo_replication::request::{ItemWrite, Returns, Ttl, WriteOptions};
-use tombolo_storage::View;
+use tombolo_replication::{ItemKey, TableDefinition};
 use tombolo_text::{Difference, Outline};
 
 use crate::budget::Reservation;
@@ -31,7 +30,9 @@ pub(super) struct Stored(Option<Arc<ItemState>>);
 
 pub(super) struct Document {
     rooms: Arc<Rooms>,
-    table: String,
+    table: Arc<TableDefinition>,
+    /// The first editor's proof of access. Each later editor needs one of its own to enter.
+    granted: GrantedKey,
     item: ItemKey,
     watch: TextWatch,
     outline: Outline,
@@ -56,10 +57,16 @@ impl Stored {
 }
 
 impl Document {
-    pub(super) fn new(rooms: &Arc<Rooms>, table: &str, item: ItemKey) -> Result<Self, Close> {
+    pub(super) fn new(
+        rooms: &Arc<Rooms>,
+        table: &Arc<TableDefinition>,
+        granted: GrantedKey,
+    ) -> Result<Self, Close> {
+        let item = ItemKey { table: table.id, key: granted.key().clone() };
         Ok(Self {
             rooms: Arc::clone(rooms),
-            table: table.to_owned(),
+            table: Arc::clone(table),
+            granted,
             watch: rooms.region.watch_text(&item),
             item,
             outline: Outline::default(),
@@ -76,23 +83,25 @@ impl Document {
     }
 
     /// Returns the current view, unless the table is dropped or a state transfer runs.
-    pub(super) fn view(&self) -> Result<Arc<View>, Close> {
-        let view = self.rooms.region.feed_view()?;
+    pub(super) fn view(&self) -> Result<CheckedView, Close> {
+        let view = self.rooms.region.complete_view()?;
         view.catalog().by_id(&self.item.table).ok_or(Close::Dropped)?;
         Ok(view)
     }
 
     /// Reads the item just after a change, which has left it in memory.
     pub(super) fn read(&self) -> Result<Stored, Close> {
-        Ok(Stored(self.view()?.get(&self.item).map_err(RequestError::from)?))
+        Ok(Stored(self.view()?.get_granted(&self.table, &self.granted)?))
     }
 
     /// Reads the item on another thread, because it may be large and on disk.
     pub(super) async fn load(&self) -> Result<Stored, Close> {
         let view = self.view()?;
-        let item = self.item.clone();
-        let state = self.rooms.compute(usize::MAX, move || view.get(&item)).await?;
-        Ok(Stored(state.map_err(RequestError::from)?))
+        let table = Arc::clone(&self.table);
+        let granted = self.granted.clone();
+        let state =
+            self.rooms.compute(usize::MAX, move || view.get_granted(&table, &granted)).await?;
+        Ok(Stored(state?))
     }
 
     pub(super) fn state_vector(&self) -> Bytes {
@@ -160,7 +169,7 @@ impl Document {
         self.reserve(&difference)?;
         let operation = if self.exists { TextOperation::Append } else { TextOperation::Create };
         let write = ItemWrite {
-            table: self.table.clone(),
+            table: self.granted.table().to_owned(),
             key: self.item.key.clone(),
             operation: Operation::Text(operation(difference.update.as_slice().into())),
             condition: None,

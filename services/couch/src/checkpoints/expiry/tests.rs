@@ -1,6 +1,6 @@
 //! The tests hand in the time before which a checkpoint is idle, so none depends on a speed.
 
-use tombolo_actors::ConfirmationScope;
+use tombolo_actors::{ConfirmationScope, Region};
 use tombolo_functions::QuickJs;
 use tombolo_replication::leader::{TableCommand, TableOperation};
 use tombolo_replication::{Consistency, Strategy, TableName, TableShape};
@@ -14,6 +14,7 @@ const CHECKPOINT: &str = r#"{"last_seq":7}"#;
 
 struct Table {
     region: Region,
+    restricted: RestrictedRegion,
     id: TableId,
 }
 
@@ -34,23 +35,27 @@ async fn with_table(test: impl AsyncFnOnce(&Table)) {
     let command = TableCommand { name, operation, condition: None, request: None };
     region.call_table(command, ConfirmationScope::Everywhere).await.unwrap();
     let id = region.view().catalog().by_name("db").unwrap().id;
-    let table = Table { region, id };
+    let table = Table { restricted: region.restricted(), region, id };
     test(&table).await;
     table.region.stop().await;
 }
 
+fn key(prefix: &str, id: &str) -> Key {
+    Key::new(&Checkpoint::key(prefix, id)).unwrap()
+}
+
 impl Table {
-    fn item(&self, prefix: &str, id: &str) -> ItemKey {
-        ItemKey { table: self.id, key: Key::new(&Checkpoint::key(prefix, id)).unwrap() }
+    fn documents(&self) -> LocalDocuments<'_> {
+        self.restricted.local_documents(self.id)
     }
 
     async fn write(&self, prefix: &str, id: &str, json: &str) {
-        let write = Revise::Checkpoint { replaces: None, json: Some(JsonText::from_checked(json)) };
-        assert!(submit(&self.region, self.item(prefix, id), write).await.unwrap());
+        let json = Some(JsonText::from_checked(json));
+        assert!(self.documents().write(key(prefix, id), None, json).await.unwrap());
     }
 
     async fn read(&self, prefix: &str, id: &str) -> Option<Local> {
-        Local::read(&self.region.view(), self.item(prefix, id)).await.unwrap()
+        Local::read(self.documents(), key(prefix, id)).await.unwrap()
     }
 
     /// Returns a time after all writes so far, and not after any later one.
@@ -63,7 +68,7 @@ impl Table {
     }
 
     async fn sweep(&self, before_ms: u64) {
-        sweep(&self.region, self.id, before_ms).await.unwrap();
+        sweep(&self.restricted, self.id, before_ms).await.unwrap();
     }
 
     /// Returns the ids of the local documents. The table's first receipt has an empty one.
@@ -87,7 +92,7 @@ async fn a_checkpoint_stays_while_it_is_written_or_read() {
         table.write("ann:", "written", CHECKPOINT).await;
         let read = table.read("ann:", "read").await.unwrap();
         for _ in 0..2 {
-            renew(&table.region, &read, before_ms).await.unwrap();
+            renew(table.documents(), &read, before_ms).await.unwrap();
         }
         table.sweep(before_ms).await;
         assert_eq!(table.ids(), ["", "ann:own", "ann:read", "ann:read\0read", "ann:written"]);
@@ -125,7 +130,7 @@ async fn a_checkpoint_that_is_written_during_a_sweep_stays() {
         let scanned = table.read("", "a").await.unwrap();
         let before_ms = table.now_ms().await;
         table.write("", "a", CHECKPOINT).await;
-        delete_if_idle(&table.region, &scanned, before_ms).await.unwrap();
+        delete_if_idle(table.documents(), &scanned, before_ms).await.unwrap();
         assert_eq!(table.ids(), ["a"]);
     })
     .await;
@@ -142,7 +147,7 @@ async fn a_live_feed_keeps_the_latest_checkpoints_of_its_prefix() {
         }
         table.write("bob:", "0", CHECKPOINT).await;
         let before_ms = table.now_ms().await;
-        keep_live(&table.region, table.id, "ann:", before_ms).await.unwrap();
+        keep_live(table.documents(), "ann:", before_ms).await.unwrap();
         table.sweep(before_ms).await;
         assert!(table.read("ann:", "oldest").await.is_none());
         assert!(table.read("bob:", "0").await.is_none());

@@ -1,0 +1,177 @@
+//! Whoever holds a [`Region`] can read every item, for example by `region.view()`. So Redis, `/couch` and `/yjs` hold
+//! a [`RestrictedRegion`], which reaches items only through a [`Client`] or a [`CheckedView`].
+//!
+//! Work for no single client has three narrow forms:
+//!
+//! - A [`GrantedKey`](super::GrantedKey) reads one item that some client may read.
+//! - [`ChangedKeys`] tells which prefixes have changed, and shows no key or value.
+//! - [`LocalDocuments`] reaches the checkpoints of CouchDB's clients, and no other item.
+
+use core::time::Duration;
+
+use tombolo_causality::{RegionId, ReplicaId, VersionVector};
+use tombolo_replication::access::Scope;
+use tombolo_replication::feed::FeedBatch;
+use tombolo_replication::{ItemKey, Key, TableId};
+use tombolo_settings::Settings;
+
+use super::{CheckedView, Client, ClientContext, FeedAccess, LocalDocuments};
+use crate::error::RequestError;
+use crate::peers::pubsub::PubSub;
+use crate::region::{ConsumerPermit, Region};
+use crate::status::health::Impairment;
+use crate::status::metrics::RegionMetrics;
+use crate::status::text_status::TextWatch;
+
+/// A region without its unchecked reads. Cloning shares it.
+#[derive(Clone, Debug)]
+pub struct RestrictedRegion(Region);
+
+/// The keys that consecutive changes have touched.
+#[derive(Debug)]
+pub struct ChangedKeys {
+    /// The sorted keys, or `None` if any key may have changed.
+    keys: Option<Vec<(TableId, Key)>>,
+    /// The position after the changes.
+    pub next: VersionVector,
+}
+
+impl Region {
+    /// Returns the handle for a protocol's server.
+    pub fn restricted(&self) -> RestrictedRegion {
+        RestrictedRegion(self.clone())
+    }
+}
+
+impl RestrictedRegion {
+    /// Creates a client that keeps its state in `context`.
+    pub fn client<'a>(&'a self, context: &'a mut ClientContext) -> Client<'a> {
+        Client::new(&self.0, context)
+    }
+
+    /// Returns the current view of the items for which a client has `scope`. It waits for no session or read level,
+    /// and fails during a state transfer.
+    pub fn latest_view(
+        &self,
+        context: &ClientContext,
+        scope: Scope,
+    ) -> Result<CheckedView, RequestError> {
+        CheckedView::new(&self.0, context, scope, self.0.feed_view()?)
+    }
+
+    /// Returns the current view with a grant of nothing. It shows the catalog, the vector and granted keys.
+    pub fn view(&self) -> CheckedView {
+        CheckedView::for_nobody(self.0.view())
+    }
+
+    /// Works like [`Self::view`], but fails if a state transfer may have left the view incomplete.
+    pub fn complete_view(&self) -> Result<CheckedView, RequestError> {
+        self.0.feed_view().map(CheckedView::for_nobody)
+    }
+
+    /// Returns the local documents of `table`.
+    pub fn local_documents(&self, table: TableId) -> LocalDocuments<'_> {
+        LocalDocuments { region: &self.0, table }
+    }
+
+    /// Runs `work` on a blocking thread, as one of the feed's readers.
+    pub async fn with_feed<T: Send + 'static>(
+        &self,
+        work: impl FnOnce(FeedAccess<'_>) -> T + Send + 'static,
+    ) -> Result<T, RequestError> {
+        self.0.with_feed_reader(|reader| work(FeedAccess(reader))).await
+    }
+
+    /// Reads the changes after `position`, with about `limit` keys. Only one task of each protocol may call it.
+    pub async fn changed_keys(&self, position: VersionVector, limit: usize) -> ChangedKeys {
+        let read = self.0.read_feed_tail(position, limit).await;
+        let view = self.view();
+        match read {
+            Ok(batch) if !view.has_quarantine() => {
+                ChangedKeys { keys: sorted_keys(&batch), next: batch.next }
+            }
+            // Each consumer then reads for itself, and meets the cause of a failure if it lasts.
+            _ => ChangedKeys { keys: None, next: VersionVector::clone(view.vector()) },
+        }
+    }
+}
+
+/// These calls show no item.
+#[expect(missing_docs, reason = "each is the call of `Region` with the same name")]
+impl RestrictedRegion {
+    pub fn name(&self) -> RegionId {
+        self.0.name()
+    }
+
+    pub fn replica(&self) -> ReplicaId {
+        self.0.replica()
+    }
+
+    pub fn settings(&self) -> &Settings {
+        self.0.settings()
+    }
+
+    pub fn metrics(&self) -> &RegionMetrics {
+        self.0.metrics()
+    }
+
+    pub fn pubsub(&self) -> &PubSub {
+        self.0.pubsub()
+    }
+
+    pub fn is_ready(&self) -> bool {
+        self.0.is_ready()
+    }
+
+    pub fn impairment(&self) -> Option<Impairment> {
+        self.0.impairment()
+    }
+
+    pub fn expiry_ms(&self) -> u64 {
+        self.0.expiry_ms()
+    }
+
+    pub fn complete_until_ms(&self) -> u64 {
+        self.0.complete_until_ms()
+    }
+
+    pub fn consumer_permit(&self) -> Result<ConsumerPermit, RequestError> {
+        self.0.consumer_permit()
+    }
+
+    pub async fn await_changes(&self, position: &VersionVector) -> Result<(), RequestError> {
+        self.0.await_changes(position).await
+    }
+
+    pub async fn catch_up_with(&self, replica: ReplicaId, wait: Duration) -> bool {
+        self.0.catch_up_with(replica, wait).await
+    }
+
+    pub fn watch_text(&self, item: &ItemKey) -> TextWatch {
+        self.0.watch_text(item)
+    }
+
+    pub async fn compact_text(&self, item: &ItemKey) -> Result<bool, RequestError> {
+        self.0.compact_text(item).await
+    }
+}
+
+impl ChangedKeys {
+    /// Returns false if no key of `table` that begins with `prefix` has changed.
+    pub fn may_touch(&self, table: TableId, prefix: &str) -> bool {
+        let Some(keys) = &self.keys else { return true };
+        let first = keys.partition_point(|(id, key)| (*id, key.as_str()) < (table, prefix));
+        keys.get(first).is_some_and(|(id, key)| *id == table && key.as_str().starts_with(prefix))
+    }
+}
+
+/// Returns `None` if `batch` drops a table.
+fn sorted_keys(batch: &FeedBatch) -> Option<Vec<(TableId, Key)>> {
+    let mut keys = Vec::new();
+    for changed in batch.changes.iter().flat_map(|change| &change.changed) {
+        let item = changed.item.as_ref()?;
+        keys.push((item.table, item.key.clone()));
+    }
+    keys.sort_unstable();
+    Some(keys)
+}
