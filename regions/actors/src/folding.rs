@@ -17,7 +17,6 @@ mod texts;
 use std::sync::Arc;
 use std::time::Duration;
 
-use prometheus::{Histogram, IntCounter};
 use tokio::time::timeout;
 use tombolo_datatypes::JsonText;
 use tombolo_replication::Digest;
@@ -34,7 +33,7 @@ pub use self::texts::TextMetrics;
 pub(crate) use self::texts::{Loaded, Texts, Turn};
 use crate::error::SubmitError;
 use crate::host::clock;
-use crate::status::metrics::{counter, durations};
+use crate::status::metrics::{Histogram, IntCounter, metrics};
 
 /// The longest wait for a function. It outlasts a call that is abandoned, so that a reader gets the siblings.
 const FOLD_WAIT_MAX: Duration = Duration::from_secs(25);
@@ -47,20 +46,23 @@ pub(crate) struct Folding {
     pub(crate) metrics: FoldMetrics,
 }
 
-/// The instruments of custom resolvers. They leave rehearsals out.
-#[derive(Clone, Debug)]
-pub struct FoldMetrics {
-    /// The time of one run, in seconds.
-    pub runs: Histogram,
-    /// Runs that threw, passed a limit or were abandoned.
-    pub failures: IntCounter,
-    /// Results that were taken from the cache.
-    pub cached: IntCounter,
+metrics! {
+    /// The instruments of custom resolvers. They leave rehearsals out.
+    pub struct FoldMetrics {}
+
+    section "Custom resolvers" {
+        /// The time of one run of a custom resolver's function, without rehearsals.
+        Histogram "tombolo_resolver_run_seconds" => runs;
+        /// Runs of a function that threw, passed a limit or were abandoned.
+        IntCounter "tombolo_resolver_failures_total" => failures;
+        /// Results of a function that were taken from the cache.
+        IntCounter "tombolo_resolver_cache_hits_total" => cached;
+    }
 }
 
 impl Folding {
     pub(crate) fn new(engine: Arc<dyn Engine>, cache_bytes: usize) -> Self {
-        let metrics = FoldMetrics { runs: durations(), failures: counter(), cached: counter() };
+        let metrics = FoldMetrics::default();
         let cache = Arc::new(Cache::new(cache_bytes));
         Self { pool: Pool::new(engine), cache, failures: Arc::default(), metrics }
     }

@@ -23,6 +23,7 @@ use serde_json::json;
 use tokio::net::TcpStream;
 use tokio_util::either::Either;
 use tombolo_actors::RequestError;
+use tombolo_actors::metrics::{IntCounter, Page};
 use tombolo_tls::TlsStream;
 
 pub use self::admission::Admission;
@@ -55,6 +56,9 @@ pub trait Mount: Debug + Send + Sync {
         response
     }
 
+    /// Adds its metrics to a scrape.
+    fn report_metrics(&self, _page: &mut Page) {}
+
     /// Returns the present use of each of its limits that can fill up.
     fn resources(&self) -> Vec<Resource> {
         Vec::new()
@@ -79,6 +83,14 @@ pub type Socket = Either<TcpStream, Box<TlsStream>>;
 pub trait SocketService: Debug + Send + Sync {
     /// Serves one connection on an HTTP worker. It must return soon after [`Admission::ended`] does.
     fn serve(self: Arc<Self>, socket: Socket, admission: Admission) -> LocalBoxFuture<'static, ()>;
+
+    /// Returns the counter of its clients' commands. They count as requests of applications.
+    fn command_counter(&self) -> Option<IntCounter> {
+        None
+    }
+
+    /// Adds its metrics to a scrape.
+    fn report_metrics(&self, _page: &mut Page) {}
 
     /// Returns the present use of each of its limits that can fill up.
     fn resources(&self) -> Vec<Resource> {

@@ -22,6 +22,7 @@ use std::sync::Arc;
 use actix_server::{Server, ServerHandle};
 use tokio::task::JoinHandle;
 use tokio::time::timeout;
+use tombolo_actors::metrics::Page;
 use tombolo_actors::{ForwardHandler, Region, Supervisor, Witness};
 use tombolo_settings::Settings;
 use tombolo_tls::Tls;
@@ -167,6 +168,11 @@ impl RunningServers {
     /// Waits until a server or one of their essential tasks ends, and returns its name.
     pub async fn failed(&self) -> &'static str {
         self.supervisor.failed().await
+    }
+
+    /// Returns the metrics that `GET /metrics` would show now.
+    pub fn metrics(&self) -> Page {
+        self.api.scrape()
     }
 
     /// Stops accepting connections, finishes running requests and flushes their traces.

@@ -76,7 +76,7 @@ impl Results {
             out.extend_from_slice(br#"{"ok":"#);
             Document::find(id, tree, Some(&rev))?.json(out, options)?;
             out.extend_from_slice(if revs.len() > 0 { b"}," } else { b"}]}" });
-            self.db.caller.region().metrics().couch_read.inc();
+            self.db.metrics.read.inc();
             return Ok(true);
         }
         let Some(wanted) = self.wanted.next() else {

@@ -10,20 +10,26 @@ use tombolo_replication::request::{ErrorCode, ItemWrite, Returns, Ttl, WriteOpti
 use tombolo_replication::{Key, TableDefinition, TableId};
 
 use crate::error::CouchError;
+use crate::metrics::CouchMetrics;
 use crate::submission::Limits;
 
 /// A handle on a database. It holds no view, so a stream may keep it.
 #[derive(Clone, Debug)]
 pub(crate) struct Database {
     pub(crate) caller: Caller,
+    pub(crate) metrics: Arc<CouchMetrics>,
     pub(crate) table: Arc<TableDefinition>,
 }
 
 impl Database {
-    pub(crate) fn open(mut caller: Caller, name: &str) -> Result<Self, CouchError> {
+    pub(crate) fn open(
+        mut caller: Caller,
+        name: &str,
+        metrics: Arc<CouchMetrics>,
+    ) -> Result<Self, CouchError> {
         let table = caller.client().table(name)?;
         match table.shape.data_type {
-            DataType::Revisions => Ok(Self { caller, table }),
+            DataType::Revisions => Ok(Self { caller, metrics, table }),
             other => Err(CouchError::bad_request(format!(
                 "Table {name:?} has the type {other}; a database needs the type revisions"
             ))),

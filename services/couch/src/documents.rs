@@ -35,9 +35,9 @@ pub(crate) async fn get(
     }
     let tree = db.tree(&db.view().await?, &id)?;
     let options = Options::of(query)?;
-    let metrics = db.caller.region().metrics();
+    let metrics = &db.metrics;
     if let Some(revs) = open_revisions(&tree, query)? {
-        metrics.couch_read.inc_by(revs.iter().filter_map(|it| tree.body(it)).count() as u64);
+        metrics.read.inc_by(revs.iter().filter_map(|it| tree.body(it)).count() as u64);
         let answer = if accepts(request, "multipart/mixed") { as_parts } else { as_array };
         return answer(id, tree, revs, options);
     }
@@ -53,7 +53,7 @@ pub(crate) async fn get(
         document.json(&mut out, &options)?;
         (JSON.to_owned(), out)
     };
-    metrics.couch_read.inc();
+    metrics.read.inc();
     let response = HttpResponse::Ok().content_type(content_type).body(body);
     Ok(reply::tagged(response, &document.rev.to_string()))
 }

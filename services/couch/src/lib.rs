@@ -21,6 +21,7 @@ mod database;
 mod documents;
 mod error;
 pub mod fuzzing;
+mod metrics;
 mod multipart;
 mod plan;
 mod query;
@@ -35,6 +36,8 @@ mod sequence;
 mod server;
 mod submission;
 
+use std::sync::Arc;
+
 use actix_web::HttpResponse;
 use actix_web::http::header::{ALLOW, CACHE_CONTROL, HeaderValue, X_CONTENT_TYPE_OPTIONS};
 use actix_web::http::{Method, StatusCode};
@@ -42,6 +45,7 @@ use futures_util::future::LocalBoxFuture;
 use md5::{Digest, Md5};
 use serde_json::json;
 use tombolo_actors::RestrictedRegion;
+use tombolo_actors::metrics::Page;
 use tombolo_api::mount::{Mount, MountRequest, Refusal};
 use tombolo_datatypes::DataType;
 
@@ -49,6 +53,7 @@ use self::changes::Feeds;
 use self::checkpoints::Expiry;
 use self::database::Database;
 use self::error::CouchError;
+pub use self::metrics::CouchMetrics;
 use self::query::Query;
 pub use self::render::replicated_revision;
 use self::route::{Resource, Route, ServerCall};
@@ -59,6 +64,8 @@ const INSTANCE_START_TIME: &str = "0";
 /// The server below `/couch`.
 #[derive(Debug)]
 pub struct Couch {
+    /// The counts of its work.
+    pub metrics: Arc<CouchMetrics>,
     /// Clients name their checkpoints after it, so all regions of a cluster have the same.
     uuid: String,
     feeds: Feeds,
@@ -70,8 +77,9 @@ impl Couch {
     pub fn new(region: &RestrictedRegion) -> Self {
         let hash = Md5::digest(region.settings().cluster.id.as_str());
         let feeds = Feeds::default();
-        let expiry = Expiry::start(region.clone(), feeds.clone());
-        Self { uuid: server::hex(hash.into()), feeds, _expiry: expiry }
+        let metrics = Arc::default();
+        let expiry = Expiry::start(region.clone(), feeds.clone(), Arc::clone(&metrics));
+        Self { metrics, uuid: server::hex(hash.into()), feeds, _expiry: expiry }
     }
 
     async fn dispatch(&self, request: &mut MountRequest<'_>) -> Result<HttpResponse, CouchError> {
@@ -95,7 +103,8 @@ impl Couch {
                 create(&name, &query, request).await
             }
             Route::Database(name, resource) => {
-                self.serve(Database::open(caller, &name)?, resource, query, request).await
+                let db = Database::open(caller, &name, Arc::clone(&self.metrics))?;
+                self.serve(db, resource, query, request).await
             }
         }
     }
@@ -157,6 +166,10 @@ impl Mount for Couch {
 
     fn answer<'a>(&'a self, request: &'a mut MountRequest<'_>) -> LocalBoxFuture<'a, HttpResponse> {
         Box::pin(async { finish(self.dispatch(request).await.unwrap_or_else(|it| it.response())) })
+    }
+
+    fn report_metrics(&self, page: &mut Page) {
+        self.metrics.report(page);
     }
 
     fn refuse(&self, refusal: Refusal) -> HttpResponse {

@@ -112,7 +112,7 @@ impl Plan {
         while writes.len() > 0 {
             results.extend(self.db.write(writes.by_ref().take(ENTRIES_MAX)).await);
         }
-        let metrics = self.db.caller.region().metrics();
+        let metrics = &self.db.metrics;
         for outcome in &mut self.outcomes {
             if let Some(Err(error)) = outcome.write.map(|it| &results[it]) {
                 outcome.error = Some(error.clone());
@@ -120,8 +120,8 @@ impl Plan {
             }
             match outcome {
                 Outcome { id, .. } if id.starts_with("_local/") => {}
-                Outcome { error: Some(_), .. } => metrics.couch_refused.inc(),
-                Outcome { write: Some(_), .. } => metrics.couch_written.inc(),
+                Outcome { error: Some(_), .. } => metrics.refused.inc(),
+                Outcome { write: Some(_), .. } => metrics.written.inc(),
                 Outcome { .. } => {}
             }
         }

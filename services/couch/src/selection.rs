@@ -157,7 +157,7 @@ impl Slice<'_> {
         let mut next = move || -> Result<Option<(Entry, Arc<ItemState>)>, CouchError> {
             let mut locals = 0;
             while let Some((key, state)) = rows.next().transpose()? {
-                db.caller.region().metrics().couch_scanned.inc();
+                db.metrics.scanned.inc();
                 if let Some(prefix) = checkpoints::local_prefix(key.as_str()) {
                     locals += 1;
                     if locals % LOCAL_RUN == 0 {

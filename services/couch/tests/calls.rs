@@ -11,7 +11,7 @@ use tokio::net::TcpStream;
 use tombolo_actors::{NewToken, Region};
 use tombolo_api::Listeners;
 use tombolo_causality::RegionId;
-use tombolo_couch::Couch;
+use tombolo_couch::{Couch, CouchMetrics};
 use tombolo_functions::QuickJs;
 use tombolo_replication::access::{Grant, RequestLimits, Secret, TokenId};
 use tombolo_settings::FirstToken;
@@ -21,6 +21,7 @@ use tombolo_tls::Tls;
 struct Db {
     address: SocketAddr,
     region: Region,
+    metrics: Arc<CouchMetrics>,
     token: String,
 }
 
@@ -44,9 +45,10 @@ async fn with_database(test: impl AsyncFnOnce(&Db)) {
     let address = api.local_addr().unwrap();
     let gate = tombolo_api::open(&settings, &tls, Listeners { api, admin, redis: None }).unwrap();
     let region = Region::start(settings, tls, Arc::new(QuickJs)).await.unwrap();
-    let servers =
-        gate.serve(region.clone(), vec![Box::new(Couch::new(&region.restricted()))], None).unwrap();
-    let db = Db { address, region, token: secret.reveal() };
+    let couch = Couch::new(&region.restricted());
+    let metrics = Arc::clone(&couch.metrics);
+    let servers = gate.serve(region.clone(), vec![Box::new(couch)], None).unwrap();
+    let db = Db { address, region, metrics, token: secret.reveal() };
     assert_eq!(db.send("PUT /", 0, "").await.0, 201);
     test(&db).await;
     servers.stop().await.unwrap();
@@ -65,7 +67,8 @@ impl Db {
             lifetime: None,
         };
         let token = self.region.tokens().create(token).await.unwrap().reveal();
-        Self { address: self.address, region: self.region.clone(), token }
+        let metrics = Arc::clone(&self.metrics);
+        Self { address: self.address, region: self.region.clone(), metrics, token }
     }
 
     /// Writes each of `ids` in a change of its own.
@@ -84,7 +87,7 @@ impl Db {
 
     /// Polls without news, then asks for the count, and returns the work of both.
     async fn poll(&self, since: &str, documents: usize) -> Work {
-        let scanned = &self.region.metrics().couch_scanned;
+        let scanned = &self.metrics.scanned;
         let scanned_before = scanned.get();
         let read_before = self.region.feed_read_bytes();
         assert_eq!(self.get(&format!("/_changes?since={since}")).await["results"], json!([]));
@@ -141,9 +144,8 @@ async fn a_bulk_beyond_one_batch_keeps_its_order_and_is_counted() {
                 json!([{"ok": {"_id": id, "_rev": written[place]["rev"]}}])
             );
         }
-        let metrics = db.region.metrics();
-        let counts =
-            [metrics.couch_written.get(), metrics.couch_refused.get(), metrics.couch_read.get()];
+        let metrics = &db.metrics;
+        let counts = [metrics.written.get(), metrics.refused.get(), metrics.read.get()];
         assert_eq!(counts, [1_100, 1, 1_100]);
     })
     .await;
@@ -265,7 +267,7 @@ async fn lists_jump_over_the_checkpoints_of_other_devices() {
         db.add_user("", 3).await;
         // This id sorts before all local documents.
         db.call("POST /", json!({"_id": "\0"})).await;
-        let scanned = &db.region.metrics().couch_scanned;
+        let scanned = &db.metrics.scanned;
         for devices in [0..20, 20..200] {
             db.put_each(devices.map(|device| format!("_local/{device}"))).await;
             let before = scanned.get();

@@ -183,11 +183,11 @@ impl Server {
         if self.channels.receivers(&published.channel) == 0 {
             return;
         }
-        let metrics = self.region.metrics();
+        let metrics = &self.metrics;
         if !waiting.add(published, Instant::now()) {
-            return metrics.redis_messages_dropped.inc();
+            return metrics.messages_dropped.inc();
         }
-        metrics.redis_messages_waiting.inc();
+        metrics.messages_waiting.inc();
         if waiting.len() == 1 {
             self.channels.began_waiting.notify_one();
         }
@@ -201,9 +201,9 @@ impl Server {
                 let mut waiting = lock(&self.channels.waiting);
                 let visible = Arc::clone(self.region.view().vector());
                 let dropped = waiting.release(&visible, began, &mut |due| self.deliver(&due));
-                let metrics = self.region.metrics();
-                metrics.redis_messages_dropped.inc_by(dropped);
-                metrics.redis_messages_waiting.set(waiting.len().try_into().unwrap_or(i64::MAX));
+                let metrics = &self.metrics;
+                metrics.messages_dropped.inc_by(dropped);
+                metrics.messages_waiting.set(waiting.len().try_into().unwrap_or(i64::MAX));
                 (visible, waiting.len(), waiting.next_deadline())
             };
             let Some(deadline) = deadline else {

@@ -81,7 +81,7 @@ struct Closed;
 
 pub(crate) async fn serve(server: Arc<Server>, socket: Socket, admission: Admission) {
     static IDS: AtomicUsize = AtomicUsize::new(1);
-    let _open = Held::new(&server.region.metrics().redis_connections, 1);
+    let _open = Held::new(&server.metrics.connections, 1);
     let ended = pin!(admission.ended());
     let mut connection = Connection {
         admission: &admission,
@@ -117,7 +117,7 @@ impl Connection<'_> {
                 Ok(None) => break,
                 Err(error @ RequestError::Framing(_)) => {
                     self.flush().await?;
-                    self.server.region.metrics().redis_closed_invalid.inc();
+                    self.server.metrics.closed_invalid.inc();
                     self.send(&Reply::error(format!("ERR {error}")));
                     return Err(Closed);
                 }
@@ -162,7 +162,7 @@ impl Connection<'_> {
 
     fn send(&mut self, reply: &Reply) {
         if let Reply::Error(line) = reply {
-            self.server.region.metrics().redis_errors.inc();
+            self.server.metrics.errors.inc();
             // The rest of the line stays out of the log, because a script can choose it.
             if let Some((code @ ("NOAUTH" | "NOPERM"), _)) = line.split_once(' ') {
                 self.admission.record_denial(code);
@@ -205,7 +205,7 @@ impl Connection<'_> {
         {
             return Ok(());
         }
-        self.server.region.metrics().redis_closed_memory.inc();
+        self.server.metrics.closed_memory.inc();
         self.send(&Reply::error(
             "ERR the connection takes too much memory; send less before you read the replies",
         ));

@@ -171,7 +171,7 @@ impl Job {
             &server.command_permits
         };
         let permit = permits.acquire().await?;
-        server.region.metrics().redis_background_runs.inc();
+        server.metrics.background_runs.inc();
         let (view, now_ms) = timed_view.map_or_else(|| server.region.timed_view(), Ok)?;
         let drafted = run_blocking(permit, move || {
             let mut reads = Reads::default();

@@ -20,6 +20,7 @@ mod connection;
 mod error;
 mod execute;
 mod forwarding;
+mod metrics;
 mod procedure;
 mod reads;
 mod stream;
@@ -31,6 +32,7 @@ use futures_util::future::LocalBoxFuture;
 use tokio::sync::RwLock;
 use tokio::task::{JoinHandle, spawn_local};
 use tombolo_actors::host::permits::ReadPermits;
+use tombolo_actors::metrics::{IntCounter, Page};
 use tombolo_actors::{ForwardHandler, Region};
 use tombolo_api::mount::{Admission, Resource, Socket, SocketService};
 
@@ -39,6 +41,7 @@ use self::blocked::Blocked;
 use self::budget::Budget;
 use self::caches::{Cursors, Scripts};
 use self::channels::Channels;
+use self::metrics::RedisMetrics;
 
 /// The long scripts that run at once.
 const BACKGROUND_SCRIPTS: usize = 1;
@@ -55,6 +58,7 @@ pub struct Redis {
 struct Server {
     region: Region,
     budget: Budget,
+    metrics: RedisMetrics,
     channels: Channels,
     blocked: Blocked,
     scripts: Scripts,
@@ -70,9 +74,11 @@ impl Redis {
     /// Starts the server's tasks in the current actix system. It answers forwarded commands until it is dropped.
     pub fn start(region: &Region) -> Arc<dyn SocketService> {
         let shares = region.settings().memory_shares();
+        let metrics = RedisMetrics::default();
         let server = Arc::new(Server {
             region: region.clone(),
-            budget: Budget::new(region.metrics().redis_memory_bytes.clone(), shares.redis_bytes),
+            budget: Budget::new(metrics.memory_bytes.clone(), shares.redis_bytes),
+            metrics,
             channels: Channels::default(),
             blocked: Blocked::default(),
             scripts: Scripts::default(),
@@ -94,6 +100,14 @@ impl Redis {
 impl SocketService for Redis {
     fn serve(self: Arc<Self>, socket: Socket, admission: Admission) -> LocalBoxFuture<'static, ()> {
         Box::pin(connection::serve(Arc::clone(&self.server), socket, admission))
+    }
+
+    fn report_metrics(&self, page: &mut Page) {
+        self.server.metrics.report(page);
+    }
+
+    fn command_counter(&self) -> Option<IntCounter> {
+        Some(self.server.metrics.commands.clone())
     }
 
     fn resources(&self) -> Vec<Resource> {

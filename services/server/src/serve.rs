@@ -1,5 +1,9 @@
 //! `tombolo serve` runs one region until it gets a shutdown signal or fails.
 
+#[cfg(test)]
+mod metrics_tests;
+#[cfg(test)]
+mod monitoring_tests;
 mod node;
 
 use std::net::{SocketAddr, TcpListener};

@@ -6,9 +6,10 @@
 use actix_http::ws::CloseReason;
 use actix_web::http::StatusCode;
 use tombolo_actors::RequestError;
-use tombolo_actors::metrics::RegionMetrics;
 use tombolo_api::mount::Refusal;
 use tombolo_text::InvalidUpdate;
+
+use crate::metrics::YjsMetrics;
 
 /// The room for a reason in a close frame (RFC 6455, 5.5).
 const REASON_BYTES: usize = 123;
@@ -48,13 +49,13 @@ impl Close {
         CloseReason { code: self.code().into(), description: Some(text) }
     }
 
-    pub(crate) fn record(&self, metrics: &RegionMetrics) {
+    pub(crate) fn record(&self, metrics: &YjsMetrics) {
         match self.code() {
             1000 => return,
-            1008 => metrics.yjs_closed_slow.inc(),
-            1013 => metrics.yjs_closed_unavailable.inc(),
-            4401..=4404 => metrics.yjs_closed_denied.inc(),
-            _ => metrics.yjs_closed_invalid.inc(),
+            1008 => metrics.closed_slow.inc(),
+            1013 => metrics.closed_unavailable.inc(),
+            4401..=4404 => metrics.closed_denied.inc(),
+            _ => metrics.closed_invalid.inc(),
         }
         tracing::debug!(code = self.code(), reason = %self, "closed an editor's socket");
     }

@@ -13,6 +13,7 @@ mod budget;
 mod close;
 mod inbox;
 mod message;
+mod metrics;
 mod outbox;
 mod room;
 mod rooms;
@@ -25,6 +26,7 @@ use actix_web::http::StatusCode;
 use futures_util::future::LocalBoxFuture;
 use percent_encoding::percent_decode_str;
 use tombolo_actors::RestrictedRegion;
+use tombolo_actors::metrics::Page;
 use tombolo_api::mount::{Mount, MountRequest, Refusal, Resource};
 use tombolo_replication::Key;
 
@@ -65,6 +67,10 @@ impl Mount for Yjs {
         Box::pin(async {
             self.connect(request).await.unwrap_or_else(|refusal| self.refuse(refusal))
         })
+    }
+
+    fn report_metrics(&self, page: &mut Page) {
+        self.0.metrics.report(page);
     }
 
     fn resources(&self) -> Vec<Resource> {

@@ -16,6 +16,7 @@ use crate::budget::{Budget, Reservation};
 use crate::close::Close;
 use crate::inbox::{EditorId, Event, Inbox};
 use crate::message::Message;
+use crate::metrics::YjsMetrics;
 use crate::room::Room;
 
 /// The open rooms, with the idle ones.
@@ -33,6 +34,7 @@ pub(crate) const CHANNEL_PREFIX: &str = "yjs/";
 pub(crate) struct Rooms {
     pub(crate) region: RestrictedRegion,
     pub(crate) memory: Budget,
+    pub(crate) metrics: Arc<YjsMetrics>,
     count: Budget,
     sockets: Budget,
     threads: Semaphore,
@@ -44,21 +46,23 @@ pub(crate) struct Rooms {
 pub(crate) struct Seat {
     pub(crate) editor: EditorId,
     pub(crate) inbox: Inbox,
+    pub(crate) metrics: Arc<YjsMetrics>,
     _socket: Reservation,
 }
 
 impl Rooms {
     pub(crate) fn start(region: &RestrictedRegion) -> Arc<Self> {
         let settings = region.settings();
-        let metrics = region.metrics();
+        let metrics = Arc::new(YjsMetrics::default());
         let bytes = (2 * settings.memory_shares().decoded_bytes).min(ROOMS_BYTES_MAX);
         // Sockets last, so they must leave connections for requests.
         let sockets = settings.http.connections_max - settings.http.connections_max / 4;
         let rooms = Arc::new(Self {
             region: region.clone(),
-            memory: Budget::new("memory for editors", &metrics.yjs_memory_bytes, bytes),
-            count: Budget::new("rooms", &metrics.yjs_rooms, ROOMS_MAX),
-            sockets: Budget::new("sockets", &metrics.yjs_sockets, sockets),
+            memory: Budget::new("memory for editors", &metrics.memory_bytes, bytes),
+            count: Budget::new("rooms", &metrics.rooms, ROOMS_MAX),
+            sockets: Budget::new("sockets", &metrics.sockets, sockets),
+            metrics,
             threads: Semaphore::new(settings.memory_shares().pages.min(ROOM_THREADS_MAX)),
             inboxes: Mutex::default(),
             next_editor: AtomicU64::new(0),
@@ -111,7 +115,8 @@ impl Rooms {
         if inboxes.get(&item).is_none_or(Inbox::is_closed) {
             inboxes.insert(item.clone(), self.open(table, granted).map_err(Close::overloaded)?);
         }
-        Ok(Seat { editor, inbox: inboxes[&item].clone(), _socket: socket })
+        let metrics = Arc::clone(&self.metrics);
+        Ok(Seat { editor, inbox: inboxes[&item].clone(), metrics, _socket: socket })
     }
 
     fn open(

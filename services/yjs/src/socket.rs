@@ -72,7 +72,7 @@ impl Socket {
             Err(close) = self.read(editor, &mut incoming) => close,
         };
         self.outbox.close(close);
-        self.outbox.closed().await.record(self.caller.region().metrics());
+        self.outbox.closed().await.record(&self.seat.metrics);
         // A room that has ended has no editors left.
         self.seat.inbox.send(Event::Left(self.seat.editor)).await.ok();
         drop(self);

@@ -60,7 +60,7 @@ pub(crate) fn parts(
     let membership_status =
         Arc::new(MembershipStatus::new(own.region, disk.clone(), membership.clone(), None));
     let links = Arc::new(Links::new(own.region, tls));
-    let metrics = Arc::new(RegionMetrics::new());
+    let metrics = Arc::new(RegionMetrics::default());
     let transfer = TransferStatus::new(None).0;
     let disk_space = Arc::default();
     let observer_slot = ObserverSlot::default();

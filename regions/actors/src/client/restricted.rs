@@ -20,7 +20,6 @@ use crate::error::RequestError;
 use crate::peers::pubsub::PubSub;
 use crate::region::{ConsumerPermit, Region};
 use crate::status::health::Impairment;
-use crate::status::metrics::RegionMetrics;
 use crate::status::text_status::TextWatch;
 
 /// A region without its unchecked reads. Cloning shares it.
@@ -109,10 +108,6 @@ impl RestrictedRegion {
 
     pub fn settings(&self) -> &Settings {
         self.0.settings()
-    }
-
-    pub fn metrics(&self) -> &RegionMetrics {
-        self.0.metrics()
     }
 
     pub fn pubsub(&self) -> &PubSub {

@@ -7,7 +7,6 @@ mod cache;
 
 use std::sync::{Arc, OnceLock};
 
-use prometheus::IntCounter;
 use tokio::sync::Semaphore;
 use tombolo_causality::VersionVector;
 use tombolo_datatypes::{ItemState, JsonText, UpdateKind};
@@ -17,7 +16,7 @@ use self::cache::Cache;
 pub(crate) use self::cache::Turn;
 use crate::error::SubmitError;
 use crate::host::{self, clock};
-use crate::status::metrics::counter;
+use crate::status::metrics::{IntCounter, metrics};
 
 /// The most calls of the engine that run on threads at once.
 const TEXT_THREADS_MAX: usize = 4;
@@ -33,15 +32,18 @@ pub(crate) struct Texts {
     threads: Arc<Semaphore>,
 }
 
-/// The instruments of texts.
-#[derive(Clone, Debug)]
-pub struct TextMetrics {
-    /// Documents that were built from all their updates.
-    pub loads: IntCounter,
-    /// Compactions that this region wrote.
-    pub compactions: IntCounter,
-    /// Calls of the engine that failed.
-    pub failures: IntCounter,
+metrics! {
+    /// The instruments of texts.
+    pub struct TextMetrics {}
+
+    section "Texts" {
+        /// Compactions of texts that this region has written.
+        IntCounter "tombolo_text_compactions_total" => compactions;
+        /// Texts that a read or an edit had to build from all their updates.
+        IntCounter "tombolo_text_loads_total" => loads;
+        /// Reads, edits and compactions of a text that failed in the Yjs engine. The updates are kept.
+        IntCounter "tombolo_text_failures_total" => failures;
+    }
 }
 
 /// A document in memory.
@@ -59,7 +61,7 @@ impl Texts {
         Self {
             engine: OnceLock::new(),
             cache: Cache::new(cache_bytes),
-            metrics: TextMetrics { loads: counter(), compactions: counter(), failures: counter() },
+            metrics: TextMetrics::default(),
             threads: Arc::new(Semaphore::new(TEXT_THREADS_MAX)),
         }
     }

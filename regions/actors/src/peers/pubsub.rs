@@ -5,12 +5,11 @@
 
 use std::sync::{Arc, Mutex, PoisonError};
 
-use prometheus::IntCounter;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
 use tombolo_causality::RegionId;
 use tombolo_protocol::Publication;
 
-use crate::status::metrics::counter;
+use crate::status::metrics::{IntCounter, metrics};
 
 /// The messages that wait for one peer or one subscriber.
 const PUBLICATIONS_QUEUED_MAX: usize = 4_096;
@@ -25,7 +24,18 @@ pub struct PubSub {
     own: RegionId,
     connections: Queues,
     subscribers: Queues,
-    dropped: IntCounter,
+    /// The count of dropped messages.
+    pub metrics: PubSubMetrics,
+}
+
+metrics! {
+    /// The instruments of publications.
+    pub struct PubSubMetrics {}
+
+    section "Shared editing" {
+        /// Awareness and PUBLISH messages between regions that a full queue dropped.
+        IntCounter "tombolo_publications_dropped_total" => dropped;
+    }
 }
 
 /// The receiving end of a queue. Dropping it unsubscribes.
@@ -59,16 +69,16 @@ impl PubSub {
             own,
             connections: Queues::default(),
             subscribers: Queues::default(),
-            dropped: counter(),
+            metrics: PubSubMetrics::default(),
         }
     }
 
     /// Sends a message to the other regions. Drops one that exceeds [`Publication::BYTES_MAX`].
     pub fn publish(&self, message: &Publication) {
         if message.bytes() > Publication::BYTES_MAX {
-            return self.dropped.inc();
+            return self.metrics.dropped.inc();
         }
-        self.dropped.inc_by(self.connections.offer(self.own, message));
+        self.metrics.dropped.inc_by(self.connections.offer(self.own, message));
     }
 
     /// Subscribes to the other regions' messages whose channels begin with `prefix`.
@@ -76,17 +86,12 @@ impl PubSub {
         self.subscribers.add(prefix)
     }
 
-    /// Returns the number of messages that a limit has dropped.
-    pub fn dropped(&self) -> u64 {
-        self.dropped.get()
-    }
-
     pub(crate) fn connect(&self) -> PeerQueue {
         PeerQueue { subscriber: self.connections.add(b""), in_flight_bytes: 0, mark: None }
     }
 
     pub(crate) fn deliver(&self, peer: RegionId, message: &Publication) {
-        self.dropped.inc_by(self.subscribers.offer(peer, message));
+        self.metrics.dropped.inc_by(self.subscribers.offer(peer, message));
     }
 }
 
@@ -160,7 +165,7 @@ mod tests {
         pubsub.publish(&message(b'x', 2));
         pubsub.deliver(peer, &message(b'y', 1));
         (0..=PUBLICATIONS_QUEUED_MAX).for_each(|_| pubsub.deliver(peer, &message(b'x', 1)));
-        assert_eq!(pubsub.dropped(), 1);
+        assert_eq!(pubsub.metrics.dropped.get(), 1);
         assert_eq!(subscriber.next().await, Some((peer, message(b'x', 1))));
     }
 
@@ -171,7 +176,7 @@ mod tests {
         let largest = message(0, Publication::BYTES_MAX);
         pubsub.publish(&message(0, Publication::BYTES_MAX + 1));
         (0..=PUBLICATIONS_BYTES_MAX / largest.bytes()).for_each(|_| pubsub.publish(&largest));
-        assert_eq!(pubsub.dropped(), 2);
+        assert_eq!(pubsub.metrics.dropped.get(), 2);
         for _ in 0..PUBLICATIONS_IN_FLIGHT_BYTES_MAX / largest.bytes() {
             assert_eq!(queue.next().await.as_ref(), Some(&largest));
         }

@@ -4,7 +4,6 @@ use core::time::Duration;
 use std::net::SocketAddr;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use prometheus::IntCounter;
 use tokio::sync::Notify;
 use tokio::time::{Instant, sleep, timeout};
 use tombolo_settings::Settings;
@@ -15,7 +14,7 @@ use tombolo_tls::Tls;
 use crate::error::StartError;
 use crate::host::node::Node;
 use crate::host::{self, clock, watch};
-use crate::status::metrics::counter;
+use crate::status::metrics::{IntCounter, metrics};
 
 /// The longest time between two looks at the registry.
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
@@ -37,17 +36,19 @@ pub struct Nodes {
     known: watch::Sender<Known>,
 }
 
-/// The counters of a node.
-#[derive(Debug)]
-pub struct NodeMetrics {
-    /// The times that it has taken the lease.
-    pub leases: IntCounter,
-    /// The reads that it has answered without the lease.
-    pub local_reads: IntCounter,
-    /// The requests that the holder has answered for it.
-    pub relayed: IntCounter,
-    /// The requests that it could neither answer nor get answered.
-    pub failed: IntCounter,
+metrics! {
+    /// The counters of a node.
+    pub struct NodeMetrics {}
+
+    section "Nodes" {
+        /// Leases that this node has taken.
+        IntCounter "tombolo_leases_taken_total" => leases;
+        /// Requests that this node got while it did not hold the lease, by result: local, relayed or failed.
+        IntCounter "tombolo_node_requests_total" =>
+            local_reads { result = "local" },
+            relayed { result = "relayed" },
+            failed { result = "failed" };
+    }
 }
 
 #[derive(Debug, Default, PartialEq, Eq)]
@@ -80,12 +81,7 @@ impl Nodes {
             redis: settings.listen.redis.map(address),
             ..NodeRecord::default()
         };
-        let metrics = NodeMetrics {
-            leases: counter(),
-            local_reads: counter(),
-            relayed: counter(),
-            failed: counter(),
-        };
+        let metrics = NodeMetrics::default();
         let own = Mutex::new(own);
         let own_changed = Notify::new();
         let known = watch::Sender::default();

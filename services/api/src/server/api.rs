@@ -160,7 +160,9 @@ impl Api {
             send_budget: SendBudget::new(settings.http.unsent_bytes_max),
             sessions: Sessions::new(&settings.cluster),
             requests: Arc::new(
-                RequestMetrics::new().with_mounts(mounts.iter().map(|it| it.prefix())),
+                RequestMetrics::new()
+                    .with_commands(redis.as_ref().and_then(|redis| redis.command_counter()))
+                    .with_mounts(mounts.iter().map(|it| it.prefix())),
             ),
             mounts,
             redis,
@@ -204,7 +206,7 @@ impl Api {
         }
         let now = Instant::now();
         if let Some(times) = request.context.times {
-            self.0.requests.record_write(began, times, now);
+            cx.region.metrics().observe_request(began, times, now);
         }
         if let Some(span) = &span {
             span.end(reply.status(), request.context.times, now);

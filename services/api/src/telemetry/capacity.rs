@@ -107,7 +107,7 @@ impl Capacity {
         for Resource { name, used, .. } in resources {
             samples.histories.entry(name).or_default().push(Sample { at: now, value: used });
         }
-        samples.refusals.push(now, requests.of_applications(region.metrics().redis_commands.get()));
+        samples.refusals.push(now, requests.of_applications());
         samples.absences.update(region, now);
     }
 
@@ -135,9 +135,7 @@ impl Capacity {
         let resources: Vec<_> = resources.into_iter().map(assess).collect();
         CapacityReport {
             held: Held::new(&absences, region.view().uncollected_changes(), &resources),
-            refusals: samples
-                .refusals
-                .until(requests.of_applications(region.metrics().redis_commands.get())),
+            refusals: samples.refusals.until(requests.of_applications()),
             resources,
             absences,
         }

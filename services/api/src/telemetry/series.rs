@@ -40,7 +40,7 @@ impl Series {
         let mut ticks = interval_at(Instant::now() + period, period);
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         let mut sampler = Sampler::default();
-        let read = || Totals::read(requests.of_applications(region.metrics().redis_commands.get()));
+        let read = || Totals::read(requests.of_applications());
         let mut totals = read();
         loop {
             for _ in 0..SAMPLES {

@@ -25,6 +25,7 @@ use super::{CHECKPOINT_WAIT_MAX, Members};
 use crate::changes::Feeds;
 use crate::database::Database;
 use crate::error::CouchError;
+use crate::metrics::CouchMetrics;
 
 /// The first protocol whose regions leave receipts.
 const RECEIPTS_PROTOCOL_MIN: u8 = 5;
@@ -66,9 +67,13 @@ enum Kind {
 }
 
 impl Expiry {
-    pub(crate) fn start(region: RestrictedRegion, feeds: Feeds) -> Self {
+    pub(crate) fn start(
+        region: RestrictedRegion,
+        feeds: Feeds,
+        metrics: Arc<CouchMetrics>,
+    ) -> Self {
         Self(spawn_local(async move {
-            join(sweep_regularly(&region), keep_live_regularly(&region, &feeds)).await;
+            join(sweep_regularly(&region, &metrics), keep_live_regularly(&region, &feeds)).await;
         }))
     }
 }
@@ -106,7 +111,7 @@ fn earlier_ms(time_ms: u64, span: Duration) -> u64 {
     time_ms.saturating_sub(u64::try_from(span.as_millis()).unwrap_or(u64::MAX))
 }
 
-async fn sweep_regularly(region: &RestrictedRegion) {
+async fn sweep_regularly(region: &RestrictedRegion, metrics: &CouchMetrics) {
     let interval = receipt_interval(region);
     // A use may be an interval later than its receipt.
     let kept = region.settings().changes.checkpoint_retention + interval;
@@ -119,7 +124,7 @@ async fn sweep_regularly(region: &RestrictedRegion) {
             let tables =
                 catalog.iter().filter(|table| table.shape.data_type == DataType::Revisions);
             for table in tables {
-                let swept = sweep(region, table.id, before_ms).await;
+                let swept = sweep(region, metrics, table.id, before_ms).await;
                 report(region, swept, "cannot delete idle checkpoints; the next sweep tries again");
             }
             sleep(interval).await;
@@ -158,6 +163,7 @@ fn report(region: &RestrictedRegion, result: Result<(), CouchError>, message: &s
 /// Deletes the checkpoints of `table` whose last use was before `before_ms`, and the receipts of that age.
 async fn sweep(
     region: &RestrictedRegion,
+    metrics: &CouchMetrics,
     table: TableId,
     before_ms: u64,
 ) -> Result<(), CouchError> {
@@ -176,7 +182,7 @@ async fn sweep(
         let deleted =
             join_all(expiring.map(|local| delete_if_idle(documents, local, before_ms))).await;
         let expired = deleted.iter().filter(|kind| **kind == Ok(Some(Kind::Checkpoint)));
-        region.metrics().couch_checkpoints_expired.inc_by(expired.count() as u64);
+        metrics.checkpoints_expired.inc_by(expired.count() as u64);
         deleted.into_iter().try_for_each(|result| result.map(drop))?;
         sleep(PAGE_PAUSE).await;
     }

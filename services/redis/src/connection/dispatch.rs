@@ -18,10 +18,10 @@ pub(super) enum Request {
 
 impl Connection<'_> {
     pub(super) async fn dispatch(&mut self, request: Vec<Bytes>) -> Result<(), Closed> {
-        self.server.region.metrics().redis_commands.inc();
+        self.server.metrics.commands.inc();
         // A web page can make a browser send commands in the body of an HTTP request.
         if request[0].eq_ignore_ascii_case(b"post") || request[0].eq_ignore_ascii_case(b"host:") {
-            self.server.region.metrics().redis_closed_invalid.inc();
+            self.server.metrics.closed_invalid.inc();
             return Err(Closed);
         }
         match self.admit(request).and_then(|request| self.queue(request)) {

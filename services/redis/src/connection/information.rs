@@ -23,14 +23,14 @@ impl Connection<'_> {
     pub(super) fn info(&self, asked: &[Bytes]) -> Answer {
         let region = &self.server.region;
         let release = env!("CARGO_PKG_VERSION");
-        let metrics = region.metrics();
+        let metrics = &self.server.metrics;
         let name = region.name();
         let replica = region.replica();
         let uptime_s = region.now_ms().saturating_sub(region.started_at_ms()) / 1_000;
-        let connected = metrics.redis_connections.get();
-        let blocked = metrics.redis_blocked.get();
-        let commands = metrics.redis_commands.get();
-        let errors = metrics.redis_errors.get();
+        let connected = metrics.connections.get();
+        let blocked = metrics.blocked.get();
+        let commands = metrics.commands.get();
+        let errors = metrics.errors.get();
         let server = format!(
             "redis_version:{VERSION} redis_mode:standalone tombolo_version:{release} tombolo_region:{name} \
              run_id:{replica} arch_bits:{} uptime_in_seconds:{uptime_s}",

@@ -49,7 +49,7 @@ impl Subscriptions {
             self.server.channels.subscribe(by, name, &self.outbox)?;
             self.names[by as usize].insert(name.clone());
             self.bytes += SUBSCRIPTION_BYTES + name.len();
-            self.server.region.metrics().redis_subscriptions.inc();
+            self.server.metrics.subscriptions.inc();
         }
         Ok(())
     }
@@ -58,7 +58,7 @@ impl Subscriptions {
         if self.names[by as usize].remove(name) {
             self.server.channels.unsubscribe(by, name, &self.outbox);
             self.bytes -= SUBSCRIPTION_BYTES + name.len();
-            self.server.region.metrics().redis_subscriptions.dec();
+            self.server.metrics.subscriptions.dec();
         }
     }
 
@@ -85,7 +85,7 @@ impl Connection<'_> {
             self.send(&message.reply);
         }
         if self.subscriptions.outbox.has_overflowed() {
-            self.server.region.metrics().redis_closed_slow.inc();
+            self.server.metrics.closed_slow.inc();
             return Err(Closed);
         }
         Ok(())

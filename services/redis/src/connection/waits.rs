@@ -22,7 +22,7 @@ impl Connection<'_> {
         let table = table_of(self.database);
         let deadline = deadline(blocking.timeout_ms);
         let mut waiter = None;
-        let mut counted = Held::new(&server.region.metrics().redis_blocked, 0);
+        let mut counted = Held::new(&server.metrics.blocked, 0);
         loop {
             let reply = self.execute_one(self.database, Unit::One(call.clone())).await;
             if !matches!(reply, Reply::Null | Reply::NullArray) {
@@ -59,7 +59,7 @@ impl Connection<'_> {
         let held = region.await_progress(deadline, |view| {
             history.replicas(&region, view) >= wanted || history.is_final()
         });
-        let _counted = Held::new(&region.metrics().redis_blocked, 1);
+        let _counted = Held::new(&self.server.metrics.blocked, 1);
         self.wait_until(deadline, pin!(held)).await?;
         Ok(Ok(Reply::count(self.history.replicas(&region, &region.view()))))
     }

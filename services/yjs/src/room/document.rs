@@ -188,7 +188,7 @@ impl Document {
             }
             attempt().await?;
         }
-        self.rooms.region.metrics().yjs_writes.inc();
+        self.rooms.metrics.writes.inc();
         self.exists = true;
         self.apply(difference).await
     }

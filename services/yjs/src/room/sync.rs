@@ -76,7 +76,7 @@ impl Room {
     }
 
     async fn store(&mut self, mut edits: Vec<Edit>) -> Result<(), Close> {
-        self.rooms.region.metrics().yjs_updates.inc_by(edits.len() as u64);
+        self.rooms.metrics.updates.inc_by(edits.len() as u64);
         let mut refused = BTreeMap::new();
         let difference = loop {
             let updates = edits.iter().map(|edit| edit.update.clone()).collect();

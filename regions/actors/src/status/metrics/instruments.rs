@@ -1,10 +1,12 @@
-//! Creates Prometheus instruments that belong to no registry.
+//! An instrument records one series of a metric. It belongs to no registry, and its clones share its value.
 #![expect(clippy::expect_used, reason = "the names and buckets are valid constants")]
 
-use prometheus::core::{Atomic, GenericGauge};
-use prometheus::{Histogram, HistogramOpts, IntCounter};
+use prometheus::core::{Atomic, AtomicU64, GenericGauge, Metric};
+use prometheus::{Histogram, HistogramOpts, IntCounter, proto};
 
-/// The library requires a name and a help text. The metrics page supplies the real ones.
+use super::MetricType;
+
+/// The library requires a name and a help text. The page supplies the real ones.
 const UNNAMED: &str = "unnamed";
 
 /// Bucket bounds from 5 µs to 10 s.
@@ -12,23 +14,71 @@ const DURATION_BOUNDS_S: &[f64] = &[
     5e-6, 1e-5, 2.5e-5, 5e-5, 1e-4, 2.5e-4, 5e-4, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1,
     0.25, 0.5, 1.0, 2.5, 5.0, 10.0,
 ];
+const COUNT_BOUNDS: &[f64] =
+    &[1.0, 2.0, 4.0, 8.0, 16.0, 32.0, 64.0, 128.0, 256.0, 512.0, 1_024.0, 4_096.0];
 
-/// Creates a counter.
-#[expect(clippy::missing_panics_doc, reason = "no caller can cause a panic")]
-pub fn counter() -> IntCounter {
-    IntCounter::new(UNNAMED, UNNAMED).expect("the name is valid")
+/// A counter, a gauge or a histogram. A plain [`Histogram`] holds durations in seconds.
+pub trait Instrument: Metric {
+    /// The type of its metric.
+    const KIND: MetricType;
+
+    /// Creates an instrument that has recorded nothing.
+    fn unnamed() -> Self;
 }
 
-/// Creates a histogram of durations in seconds.
-pub fn durations() -> Histogram {
-    histogram(DURATION_BOUNDS_S)
+/// A gauge that is never negative.
+pub type UintGauge = GenericGauge<AtomicU64>;
+
+/// A histogram of counts, such as the changes in a group.
+#[derive(Clone, Debug)]
+pub struct CountHistogram(Histogram);
+
+impl CountHistogram {
+    /// Records one count.
+    pub fn observe(&self, count: f64) {
+        self.0.observe(count);
+    }
 }
 
-pub(super) fn gauge<P: Atomic>() -> GenericGauge<P> {
-    GenericGauge::new(UNNAMED, UNNAMED).expect("the name is valid")
+impl Metric for CountHistogram {
+    fn metric(&self) -> proto::Metric {
+        self.0.metric()
+    }
 }
 
-pub(super) fn histogram(bounds: &[f64]) -> Histogram {
+impl Instrument for IntCounter {
+    const KIND: MetricType = MetricType::COUNTER;
+
+    fn unnamed() -> Self {
+        Self::new(UNNAMED, UNNAMED).expect("the name is valid")
+    }
+}
+
+impl<P: Atomic> Instrument for GenericGauge<P> {
+    const KIND: MetricType = MetricType::GAUGE;
+
+    fn unnamed() -> Self {
+        Self::new(UNNAMED, UNNAMED).expect("the name is valid")
+    }
+}
+
+impl Instrument for Histogram {
+    const KIND: MetricType = MetricType::HISTOGRAM;
+
+    fn unnamed() -> Self {
+        histogram(DURATION_BOUNDS_S)
+    }
+}
+
+impl Instrument for CountHistogram {
+    const KIND: MetricType = MetricType::HISTOGRAM;
+
+    fn unnamed() -> Self {
+        Self(histogram(COUNT_BOUNDS))
+    }
+}
+
+fn histogram(bounds: &[f64]) -> Histogram {
     let options = HistogramOpts::new(UNNAMED, UNNAMED).buckets(bounds.to_vec());
     Histogram::with_opts(options).expect("the bounds ascend")
 }

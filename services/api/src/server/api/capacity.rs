@@ -1,10 +1,12 @@
-//! The servers add their own resources to those of the region: connections, buffers, and those of each protocol.
+//! The servers add their own resources and metrics to those of the region, and so does each protocol.
 
 use actix_web::HttpResponse;
+use actix_web::http::StatusCode;
+use tombolo_actors::metrics::Page;
 
 use super::{Api, Shared};
 use crate::telemetry::capacity::{CapacityReport, Resource};
-use crate::telemetry::metrics;
+use crate::telemetry::metrics::{self, catalog};
 
 impl Api {
     /// Returns the body of `GET /v1/capacity`.
@@ -15,19 +17,43 @@ impl Api {
 
     /// Answers `GET /metrics`.
     pub(super) fn metrics(&self) -> HttpResponse {
-        let Shared { cx, requests, .. } = &*self.0;
+        let cx = self.cx();
         if let Some(nodes) = cx.nodes.as_deref().filter(|_| cx.region.is_follower()) {
             return metrics::get_for_node(nodes, cx.region.tls());
         }
-        metrics::get(
-            &cx.region,
-            cx.nodes.as_deref(),
-            requests,
-            &cx.connections,
-            cx.tracer.tally(),
-            &self.capacity(),
-            &cx.responses,
+        cx.responses.reply(
+            StatusCode::OK,
+            metrics::CONTENT_TYPE,
+            self.scrape().encode().into_bytes(),
         )
+    }
+
+    /// Asks every part for its metrics, in the order of the manual.
+    pub(crate) fn scrape(&self) -> Page {
+        let Shared { cx, requests, mounts, redis, .. } = &*self.0;
+        let region = &cx.region;
+        let mut page = Page::default();
+        catalog::region::report(region, &mut page);
+        catalog::capacity::report(&self.capacity(), requests.of_applications(), &mut page);
+        catalog::requests::report(region, requests, &cx.connections, &mut page);
+        catalog::data::report_storage(region, &mut page);
+        catalog::data::report_feed(region, &mut page);
+        region.metrics().report(&mut page);
+        for mount in mounts {
+            mount.report_metrics(&mut page);
+        }
+        cx.tracer.tally().metrics.report(&mut page);
+        region.pubsub().metrics.report(&mut page);
+        if let Some(redis) = redis {
+            redis.report_metrics(&mut page);
+        }
+        catalog::data::report_engines(region, &mut page);
+        catalog::links::report(region, &mut page);
+        catalog::transfer::report(region, &mut page);
+        catalog::security::report_tokens(region, requests, &mut page);
+        catalog::nodes::report(cx.nodes.as_deref(), Some(region), &mut page);
+        catalog::security::report_process(region.tls(), &mut page);
+        page
     }
 
     /// Samples the resources until the future is dropped.

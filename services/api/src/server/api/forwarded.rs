@@ -78,7 +78,7 @@ impl Api {
     ) {
         let ended = Instant::now();
         if let Some(times) = times {
-            self.0.requests.record_write(began, times, ended);
+            self.cx().region.metrics().observe_request(began, times, ended);
         }
         if let Some(span) = span {
             span.end(status, times, ended);

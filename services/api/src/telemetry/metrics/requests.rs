@@ -2,12 +2,11 @@
 
 use core::fmt::Display;
 use core::net::SocketAddr;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use actix_web::HttpResponse;
 use actix_web::http::StatusCode;
-use prometheus::{Histogram, IntCounter};
-use tombolo_actors::metrics::{WriteTimes, counter, durations};
+use tombolo_actors::metrics::{Histogram, Instrument as _, IntCounter};
 use tombolo_replication::access::Principal;
 use tombolo_tls::Throttle;
 
@@ -18,10 +17,8 @@ pub(super) const STATUS_CLASSES: [&str; 5] = ["1xx", "2xx", "3xx", "4xx", "5xx"]
 
 #[derive(Debug)]
 pub(crate) struct RequestMetrics {
-    /// The time from a write's arrival until it is offered to the leader.
-    pub(super) parse: Histogram,
-    /// The time from a durable write to its response.
-    pub(super) reply: Histogram,
+    /// The commands that Redis clients have sent.
+    commands: Option<IntCounter>,
     /// The refused requests, by kind.
     pub(crate) refusals: [Throttle; AccessRefusal::ALL.len()],
     /// Applications' requests that were refused for lack of room, by code.
@@ -54,8 +51,8 @@ pub(crate) struct EndpointMetrics {
 impl EndpointMetrics {
     fn of_route(route: &'static str) -> Vec<Self> {
         let endpoint = |method| {
-            let by_class = STATUS_CLASSES.map(|_| counter());
-            Self { route, method, durations: durations(), by_class }
+            let by_class = STATUS_CLASSES.map(|_| IntCounter::unnamed());
+            Self { route, method, durations: Histogram::unnamed(), by_class }
         };
         Verb::ALL.map(Verb::name).into_iter().chain(["other"]).map(endpoint).collect()
     }
@@ -65,11 +62,10 @@ impl RequestMetrics {
     pub(crate) fn new() -> Self {
         let routes = RouteClass::ALL.map(RouteClass::template).into_iter().chain(["none"]);
         Self {
-            parse: durations(),
-            reply: durations(),
+            commands: None,
             refusals: Default::default(),
-            shortages: Shortage::CODES.map(|_| counter()),
-            shortages_below_500: counter(),
+            shortages: Shortage::CODES.map(|_| IntCounter::unnamed()),
+            shortages_below_500: IntCounter::unnamed(),
             endpoints: routes.map(EndpointMetrics::of_route).collect(),
         }
     }
@@ -89,6 +85,11 @@ impl RequestMetrics {
             let who = principal.map(|principal| &*principal.name);
             tracing::warn!(address, who, route, reason, %error, total, "refused a request");
         }
+    }
+
+    /// Adds the commands of a socket service to the requests of applications.
+    pub(crate) fn with_commands(self, commands: Option<IntCounter>) -> Self {
+        Self { commands, ..self }
     }
 
     /// Adds the prefix of each mount as a route.
@@ -132,12 +133,6 @@ impl RequestMetrics {
         endpoint.durations.observe(duration.as_secs_f64());
     }
 
-    /// Records the first and the last step of a write.
-    pub(crate) fn record_write(&self, began: Instant, times: WriteTimes, now: Instant) {
-        self.parse.observe((times.enqueued - began).as_secs_f64());
-        self.reply.observe((now - times.durable).as_secs_f64());
-    }
-
     /// Counts an application's request if `response` refuses it for lack of room. A mount has no `class`.
     pub(crate) fn record_shortage(&self, class: Option<RouteClass>, response: &HttpResponse) {
         if let Some(shortage) = Shortage::of_response(response)
@@ -156,10 +151,9 @@ impl RequestMetrics {
         self.shortages_below_500.inc_by(commands);
     }
 
-    /// Returns the totals, with the `commands` that Redis clients have sent.
-    pub(crate) fn of_applications(&self, commands: u64) -> ApplicationCounts {
+    pub(crate) fn of_applications(&self) -> ApplicationCounts {
         let mut counts = ApplicationCounts {
-            requests: commands,
+            requests: self.commands.as_ref().map_or(0, IntCounter::get),
             errors: self.shortages_below_500.get(),
             refused: self.shortages.each_ref().map(IntCounter::get),
         };

@@ -46,6 +46,7 @@ mod tests {
     use std::time::Duration;
 
     use actix_web::HttpResponse;
+    use tombolo_actors::metrics::{Instrument as _, IntCounter};
 
     use super::*;
     use crate::http::route::RouteClass::{Batch, ConsolePage, Item, Ready};
@@ -54,8 +55,9 @@ mod tests {
 
     #[test]
     fn the_load_counts_requests_for_data_and_as_errors_faults_and_shortages() {
-        let metrics = RequestMetrics::new();
-        let before = Totals { cpu_s: 1.0, ..Totals::read(metrics.of_applications(0)) };
+        let commands = IntCounter::unnamed();
+        let metrics = RequestMetrics::new().with_commands(Some(commands.clone()));
+        let before = Totals { cpu_s: 1.0, ..Totals::read(metrics.of_applications()) };
         for (class, status, code) in [
             (Item, 200_u16, ""),
             (Item, 404, "no_such_item"),
@@ -72,7 +74,8 @@ mod tests {
             metrics.record_shortage(Some(class), &response);
         }
         metrics.record_refused_commands(Shortage::of_code("storage_full").unwrap(), 1);
-        let counts = metrics.of_applications(2);
+        commands.inc_by(2);
+        let counts = metrics.of_applications();
         assert_eq!(counts.refused, [1, 0, 2, 0, 1]);
         let after =
             Totals { at: before.at + Duration::from_secs(2), cpu_s: 1.5, ..Totals::read(counts) };

@@ -183,8 +183,7 @@ impl SpanExporter for Exporter {
             Err(ExportError::Rejected { spans, .. }) => spans,
             Err(_) => spans,
         };
-        self.tally.traces.exported(traces, rejected);
-        self.tally.spans.exported(spans, rejected);
+        self.tally.metrics.record_export(traces, spans, rejected);
         posted.map_err(|error| OTelSdkError::InternalFailure(error.to_string()))
     }
 }

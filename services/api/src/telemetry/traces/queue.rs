@@ -50,12 +50,12 @@ impl SpanProcessor for SpanQueue {
 
     fn on_end(&self, span: SpanData) {
         let admit = |queued| (queued < self.spans_max).then_some(queued + 1);
-        let TraceTally { traces, spans, queued_spans } = &*self.tally;
+        let TraceTally { metrics, queued_spans } = &*self.tally;
         if queued_spans.fetch_update(Ordering::AcqRel, Ordering::Acquire, admit).is_ok() {
             self.batches.on_end(span);
         } else {
-            spans.queue_full.inc();
-            traces.queue_full.inc_by(counts_as_trace(&span).into());
+            metrics.spans_queue_full.inc();
+            metrics.traces_queue_full.inc_by(counts_as_trace(&span).into());
         }
     }
 

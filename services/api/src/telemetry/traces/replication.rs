@@ -49,7 +49,7 @@ impl Observer for ReplicationSpans {
             if changes.len() < UNACKNOWLEDGED_CHANGES_MAX {
                 changes.push_back(authored);
             } else {
-                self.tally.spans.queue_full.inc();
+                self.tally.metrics.spans_queue_full.inc();
             }
         }
     }
@@ -105,7 +105,7 @@ mod tests {
         }
         spans.acknowledged(peer, &VersionVector::new());
         assert_eq!(spans.unacknowledged()[&peer].len(), UNACKNOWLEDGED_CHANGES_MAX);
-        assert_eq!(spans.tally.spans.queue_full.get(), 1);
+        assert_eq!(spans.tally.metrics.spans_queue_full.get(), 1);
         spans.authored(authored, &[]);
         assert!(spans.unacknowledged().is_empty());
     }

@@ -4,41 +4,43 @@ use std::sync::atomic::AtomicUsize;
 
 use opentelemetry::trace::SpanKind;
 use opentelemetry_sdk::trace::SpanData;
-use prometheus::IntCounter;
-use tombolo_actors::metrics::counter;
+use tombolo_actors::metrics::{IntCounter, metrics};
 
 /// The counters that the queue and the exporter share.
 #[derive(Debug, Default)]
 pub(crate) struct TraceTally {
-    pub(crate) traces: Outcomes,
-    pub(crate) spans: Outcomes,
+    pub(crate) metrics: TraceMetrics,
     /// Spans that the queue has admitted and the exporter has not taken yet.
     pub(super) queued_spans: AtomicUsize,
 }
 
-#[derive(Debug)]
-pub(crate) struct Outcomes {
-    /// Taken by the collector.
-    pub(crate) sent: IntCounter,
-    /// Dropped because too many waited.
-    pub(crate) queue_full: IntCounter,
-    /// Dropped because the collector did not take them.
-    pub(crate) not_taken: IntCounter,
-}
+metrics! {
+    /// The outcomes of traces and their spans.
+    pub(crate) struct TraceMetrics {}
 
-impl Default for Outcomes {
-    fn default() -> Self {
-        Self { sent: counter(), queue_full: counter(), not_taken: counter() }
+    section "Requests and traces" {
+        /// Traces of local and replicated writes that the collector accepted.
+        IntCounter "tombolo_traces_sent_total" => traces_sent;
+        /// Dropped traces, by reason: queue_full or not_taken (the collector did not accept them).
+        IntCounter "tombolo_traces_dropped_total" =>
+            traces_queue_full { reason = "queue_full" },
+            traces_not_taken { reason = "not_taken" };
+        /// Spans that the collector accepted.
+        IntCounter "tombolo_trace_spans_sent_total" => spans_sent;
+        /// Dropped spans, by reason: queue_full or not_taken.
+        IntCounter "tombolo_trace_spans_dropped_total" =>
+            spans_queue_full { reason = "queue_full" },
+            spans_not_taken { reason = "not_taken" };
     }
 }
 
-impl Outcomes {
-    /// Counts a batch of `count`. A collector does not say which spans it rejects, so each of
-    /// them costs one trace.
-    pub(super) fn exported(&self, count: usize, rejected_spans: usize) {
-        let rejected = rejected_spans.min(count);
-        self.not_taken.inc_by(rejected as u64);
-        self.sent.inc_by((count - rejected) as u64);
+impl TraceMetrics {
+    /// Counts one export. A collector does not say which spans it rejects, so each of them costs one trace.
+    pub(super) fn record_export(&self, traces: usize, spans: usize, rejected_spans: usize) {
+        self.traces_not_taken.inc_by(traces.min(rejected_spans) as u64);
+        self.traces_sent.inc_by(traces.saturating_sub(rejected_spans) as u64);
+        self.spans_not_taken.inc_by(spans.min(rejected_spans) as u64);
+        self.spans_sent.inc_by(spans.saturating_sub(rejected_spans) as u64);
     }
 }
 

@@ -15,6 +15,7 @@ const CHECKPOINT: &str = r#"{"last_seq":7}"#;
 struct Table {
     region: Region,
     restricted: RestrictedRegion,
+    metrics: CouchMetrics,
     id: TableId,
 }
 
@@ -35,7 +36,8 @@ async fn with_table(test: impl AsyncFnOnce(&Table)) {
     let command = TableCommand { name, operation, condition: None, request: None };
     region.call_table(command, ConfirmationScope::Everywhere).await.unwrap();
     let id = region.view().catalog().by_name("db").unwrap().id;
-    let table = Table { restricted: region.restricted(), region, id };
+    let table =
+        Table { restricted: region.restricted(), region, metrics: CouchMetrics::default(), id };
     test(&table).await;
     table.region.stop().await;
 }
@@ -68,7 +70,7 @@ impl Table {
     }
 
     async fn sweep(&self, before_ms: u64) {
-        sweep(&self.restricted, self.id, before_ms).await.unwrap();
+        sweep(&self.restricted, &self.metrics, self.id, before_ms).await.unwrap();
     }
 
     /// Returns the ids of the local documents. The table's first receipt has an empty one.
@@ -102,7 +104,7 @@ async fn a_checkpoint_stays_while_it_is_written_or_read() {
 
         table.sweep(table.now_ms().await).await;
         assert_eq!(table.ids(), ["", "ann:own"]);
-        assert_eq!(table.region.metrics().couch_checkpoints_expired.get(), 3);
+        assert_eq!(table.metrics.checkpoints_expired.get(), 3);
     })
     .await;
 }
@@ -151,7 +153,7 @@ async fn a_live_feed_keeps_the_latest_checkpoints_of_its_prefix() {
         table.sweep(before_ms).await;
         assert!(table.read("ann:", "oldest").await.is_none());
         assert!(table.read("bob:", "0").await.is_none());
-        assert_eq!(table.region.metrics().couch_checkpoints_expired.get(), 2);
+        assert_eq!(table.metrics.checkpoints_expired.get(), 2);
     })
     .await;
 }

@@ -2,171 +2,147 @@
 
 use std::collections::BTreeMap;
 
-use prometheus::proto::MetricType::{COUNTER, GAUGE};
-use tombolo_actors::{BreakerStatus, LinkStatus};
+use tombolo_actors::metrics::{Page, Section};
+use tombolo_actors::{LinkStatus, Region};
 use tombolo_causality::RegionId;
 use tombolo_replication::circuit_breaker::Cause;
 use tombolo_replication::clock_skew::WrongClock;
 
-use super::super::{Metric, Scrape};
-use super::metric;
-
 const LINK_STATES: [&str; 5] = ["up", "lagging", "paused", "down", "needs_snapshot"];
 const BREAKER_STATES: [&str; 3] = ["closed", "open", "half_open"];
 
-pub(super) static METRICS: [Metric; 14] = [
-    metric(
-        "tombolo_link_state",
-        GAUGE,
-        "1 for the current state of the link to a peer, else 0.",
-        |scrape, out| {
-            each_link(scrape, |labels, link| {
-                out.state(labels, &LINK_STATES, &link.state.to_string());
-            });
-        },
-    ),
-    metric(
+pub(crate) fn report(region: &Region, page: &mut Page) {
+    let links = region.links();
+    let out = page.section("Links");
+    report_states(&links, out);
+    report_times(region.name(), &links, out);
+    report_traffic(&links, out);
+}
+
+fn report_states(links: &[LinkStatus], out: &mut Section) {
+    let states =
+        out.gauge("tombolo_link_state", "1 for the current state of the link to a peer, else 0.");
+    for link in links {
+        states.state(&[peer(link)], &LINK_STATES, &link.state.to_string());
+    }
+    let states = out.gauge(
         "tombolo_link_breaker_state",
-        GAUGE,
         "1 for the current state of the link's circuit breaker, else 0.",
-        |scrape, out| {
-            each_link(scrape, |labels, link| {
-                out.state(labels, &BREAKER_STATES, &link.breaker.to_string());
-            });
-        },
-    ),
-    metric(
+    );
+    for link in links {
+        states.state(&[peer(link)], &BREAKER_STATES, &link.breaker.to_string());
+    }
+    let states = out.gauge(
         "tombolo_breaker_state",
-        GAUGE,
         "1 for the current state of a circuit breaker, else 0, by peer and path: replication, forwarding or quorum.",
-        |scrape, out| {
-            each_breaker(scrape, |labels, breaker| {
-                out.state(&labels, &BREAKER_STATES, &breaker.state.to_string());
-            });
-        },
-    ),
-    metric(
+    );
+    for link in links {
+        for breaker in &link.breakers {
+            let labels = [peer(link), ("path", breaker.path)];
+            states.state(&labels, &BREAKER_STATES, &breaker.state.to_string());
+        }
+    }
+    let openings = out.counter(
         "tombolo_breaker_openings_total",
-        COUNTER,
         "Times that a circuit breaker opened, by peer, path and cause.",
-        |scrape, out| {
-            each_breaker(scrape, |[peer, path], breaker| {
-                for cause in Cause::ALL {
-                    let openings = breaker.history.openings(cause);
-                    out.value(&[peer, path, ("cause", &cause.to_string())], openings);
-                }
-            });
-        },
-    ),
-    metric(
-        "tombolo_link_inbound_lag_seconds",
-        GAUGE,
-        "Replication lag from a peer. All its writes older than this are visible here.",
-        |scrape, out| each_link(scrape, |labels, link| out.millis(labels, link.inbound_lag_ms)),
-    ),
-    metric(
-        "tombolo_link_last_heard_seconds",
-        GAUGE,
-        "Time since a peer's last message. Absent before the first.",
-        |scrape, out| {
-            each_link(scrape, |labels, link| {
-                if let Some(ms) = link.last_heard_ms {
-                    out.millis(labels, ms);
-                }
-            });
-        },
-    ),
-    metric(
-        "tombolo_link_rtt_seconds",
-        GAUGE,
-        "The last round-trip time to a peer. Absent before the first.",
-        |scrape, out| {
-            each_link(scrape, |labels, link| {
-                if let Some(ms) = link.rtt_ms {
-                    out.float(labels, (ms * 1_000.0).round() / 1e6);
-                }
-            });
-        },
-    ),
-    metric(
-        "tombolo_link_clock_skew_seconds",
-        GAUGE,
-        "A peer's wall clock minus this region's, estimated from round trips. Absent before the first.",
-        |scrape, out| {
-            each_link(scrape, |labels, link| {
-                if let Some(ms) = link.clock_skew_ms {
-                    out.millis(labels, ms);
-                }
-            });
-        },
-    ),
-    metric(
-        "tombolo_wrong_clock_seconds",
-        GAUGE,
-        "How far a wrong clock is ahead of the majority's, by region. Absent while clocks agree. If two \
-         differ and the others cannot decide, both appear.",
-        |scrape, out| {
-            for (region, ahead_ms) in wrong_clocks(scrape) {
-                out.millis(&[("region", region.as_str())], ahead_ms);
+    );
+    for link in links {
+        for breaker in &link.breakers {
+            for cause in Cause::ALL {
+                let labels = [peer(link), ("path", breaker.path), ("cause", &cause.to_string())];
+                openings.value(&labels, breaker.history.openings(cause));
             }
-        },
-    ),
-    metric(
-        "tombolo_link_pending_changes",
-        GAUGE,
-        "Local changes that a peer has not acknowledged.",
-        |scrape, out| {
-            each_link(scrape, |labels, link| out.value(labels, link.outbound_pending_changes));
-        },
-    ),
-    metric(
+        }
+    }
+}
+
+fn report_times(own: RegionId, links: &[LinkStatus], out: &mut Section) {
+    let lag = out.gauge(
+        "tombolo_link_inbound_lag_seconds",
+        "Replication lag from a peer. All its writes older than this are visible here.",
+    );
+    for link in links {
+        lag.millis(&[peer(link)], link.inbound_lag_ms);
+    }
+    let last_heard = out.gauge(
+        "tombolo_link_last_heard_seconds",
+        "Time since a peer's last message. Absent before the first.",
+    );
+    for link in links {
+        if let Some(ms) = link.last_heard_ms {
+            last_heard.millis(&[peer(link)], ms);
+        }
+    }
+    let round_trip = out.gauge(
+        "tombolo_link_rtt_seconds",
+        "The last round-trip time to a peer. Absent before the first.",
+    );
+    for link in links {
+        if let Some(ms) = link.rtt_ms {
+            round_trip.float(&[peer(link)], (ms * 1_000.0).round() / 1e6);
+        }
+    }
+    let skew = out.gauge(
+        "tombolo_link_clock_skew_seconds",
+        "A peer's wall clock minus this region's, estimated from round trips. Absent before the first.",
+    );
+    for link in links {
+        if let Some(ms) = link.clock_skew_ms {
+            skew.millis(&[peer(link)], ms);
+        }
+    }
+    let wrong = out.gauge(
+        "tombolo_wrong_clock_seconds",
+        "How far a wrong clock is ahead of the majority's, by region. Absent while clocks agree. If two differ and the others cannot decide, both appear.",
+    );
+    for (region, ahead_ms) in wrong_clocks(own, links) {
+        wrong.millis(&[("region", region.as_str())], ahead_ms);
+    }
+}
+
+fn report_traffic(links: &[LinkStatus], out: &mut Section) {
+    let pending = out
+        .gauge("tombolo_link_pending_changes", "Local changes that a peer has not acknowledged.");
+    for link in links {
+        pending.value(&[peer(link)], link.outbound_pending_changes);
+    }
+    let in_flight = out.gauge(
         "tombolo_link_in_flight_bytes",
-        GAUGE,
         "Bytes of changes sent to a peer and not yet acknowledged.",
-        |scrape, out| each_link(scrape, |labels, link| out.value(labels, link.in_flight_bytes)),
-    ),
-    metric("tombolo_link_sent_bytes_total", COUNTER, "Bytes sent to a peer.", |scrape, out| {
-        each_link(scrape, |labels, link| out.value(labels, link.bytes_sent));
-    }),
-    metric(
-        "tombolo_link_received_bytes_total",
-        COUNTER,
-        "Bytes received from a peer.",
-        |scrape, out| each_link(scrape, |labels, link| out.value(labels, link.bytes_received)),
-    ),
-    metric(
-        "tombolo_link_batches_sent_total",
-        COUNTER,
-        "Batches of changes sent to a peer.",
-        |scrape, out| each_link(scrape, |labels, link| out.value(labels, link.batches_sent)),
-    ),
-];
+    );
+    for link in links {
+        in_flight.value(&[peer(link)], link.in_flight_bytes);
+    }
+    let sent = out.counter("tombolo_link_sent_bytes_total", "Bytes sent to a peer.");
+    for link in links {
+        sent.value(&[peer(link)], link.bytes_sent);
+    }
+    let received = out.counter("tombolo_link_received_bytes_total", "Bytes received from a peer.");
+    for link in links {
+        received.value(&[peer(link)], link.bytes_received);
+    }
+    let batches =
+        out.counter("tombolo_link_batches_sent_total", "Batches of changes sent to a peer.");
+    for link in links {
+        batches.value(&[peer(link)], link.batches_sent);
+    }
+}
+
+fn peer(link: &LinkStatus) -> (&str, &str) {
+    ("peer", link.peer.as_str())
+}
 
 /// The regions whose clock is wrong, or may be, each with how far it is ahead.
-fn wrong_clocks(scrape: &Scrape<'_>) -> BTreeMap<RegionId, i64> {
+fn wrong_clocks(own: RegionId, links: &[LinkStatus]) -> BTreeMap<RegionId, i64> {
     let mut wrong = BTreeMap::new();
-    for link in &scrape.links {
+    for link in links {
         let Some((culprit, skew_ms)) = link.wrong_clock.zip(link.clock_skew_ms) else { continue };
         if culprit != WrongClock::Own {
             wrong.insert(link.peer, skew_ms);
         }
         if culprit != WrongClock::Peer {
-            wrong.insert(scrape.region.name(), skew_ms.saturating_neg());
+            wrong.insert(own, skew_ms.saturating_neg());
         }
     }
     wrong
-}
-
-fn each_link(scrape: &Scrape<'_>, mut write: impl FnMut(&[(&str, &str)], &LinkStatus)) {
-    for link in &scrape.links {
-        write(&[("peer", link.peer.as_str())], link);
-    }
-}
-
-fn each_breaker(scrape: &Scrape<'_>, mut write: impl FnMut([(&str, &str); 2], &BreakerStatus)) {
-    for link in &scrape.links {
-        for breaker in &link.breakers {
-            write([("peer", link.peer.as_str()), ("path", breaker.path)], breaker);
-        }
-    }
 }

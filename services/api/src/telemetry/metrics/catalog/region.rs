@@ -1,134 +1,104 @@
 //! These metrics describe the region's identity, health, membership, clock and backups.
 
-use prometheus::proto::MetricType::GAUGE;
+use tombolo_actors::Region;
+use tombolo_actors::metrics::{Page, Section};
 
-use super::super::{Metric, Samples};
-use super::metric;
 use crate::telemetry::memory::resident_bytes;
 
-pub(super) static METRICS: [Metric; 19] = [
-    metric(
-        "tombolo_build_info",
-        GAUGE,
-        "Always 1. The labels name the region and its version.",
-        |scrape, out| {
-            let name = scrape.region.name();
-            let labels = [("region", name.as_str()), ("version", env!("CARGO_PKG_VERSION"))];
-            out.value(&labels, 1);
-        },
-    ),
-    metric(
-        "tombolo_start_time_seconds",
-        GAUGE,
-        "Unix time at which the region started.",
-        |scrape, out| out.millis(&[], scrape.region.started_at_ms()),
-    ),
-    metric("tombolo_memory_bytes", GAUGE, "Resident memory of the region's process.", |_, out| {
-        if let Some(bytes) = resident_bytes() {
-            out.value(&[], bytes);
-        }
-    }),
-    metric(
-        "tombolo_memory_limit_bytes",
-        GAUGE,
-        "The setting region.memory_bytes_max, as given or derived. It is 0 if there is no bound.",
-        |scrape, out| out.value(&[], scrape.region.settings().region.memory_bytes_max),
-    ),
-    metric("tombolo_ready", GAUGE, "1 while the region accepts writes, else 0.", |scrape, out| {
-        out.value(&[], scrape.region.is_ready());
-    }),
-    metric(
-        "tombolo_catching_up",
-        GAUGE,
-        "1 while the region copies a peer's state and answers 503 catching_up, else 0.",
-        |scrape, out| out.value(&[], scrape.region.is_catching_up()),
-    ),
-    metric("tombolo_members", GAUGE, "Cluster members that this region knows.", |scrape, out| {
-        out.value(&[], scrape.region.members().listed().len());
-    }),
-    metric(
-        "tombolo_joining_members",
-        GAUGE,
-        "Added members that have not caught up, and do not count toward quorums yet.",
-        |scrape, out| out.value(&[], scrape.region.members().joining().len()),
-    ),
-    metric(
-        "tombolo_membership_epoch",
-        GAUGE,
-        "Membership changes since the cluster began.",
-        |scrape, out| out.value(&[], scrape.region.members().epoch()),
-    ),
-    metric(
-        "tombolo_agreement_term",
-        GAUGE,
-        "The Raft term. It is 0 until the Raft group forms, and rises with each election.",
-        |scrape, out| out.value(&[], scrape.region.agreement().term),
-    ),
-    metric(
-        "tombolo_agreement_has_leader",
-        GAUGE,
-        "1 while this region knows a Raft leader, else 0.",
-        |scrape, out| out.value(&[], scrape.region.agreement().leader.is_some()),
-    ),
-    metric(
-        "tombolo_agreement_voters",
-        GAUGE,
-        "Regions that vote in Raft. Automatic failover needs three.",
-        |scrape, out| out.value(&[], scrape.region.agreement().voters.len()),
-    ),
-    metric(
-        "tombolo_agreement_silent_regions",
-        GAUGE,
-        "Members and witnesses that the Raft group cannot reach.",
-        |scrape, out| out.value(&[], scrape.region.agreement().silent.len()),
-    ),
-    metric(
-        "tombolo_degraded_tables",
-        GAUGE,
-        "Tables whose writes have fewer copies than their acks setting asks for, because regions are \
-         unavailable.",
-        |scrape, out| {
-            let view = scrape.region.view();
-            let homes = scrape.region.homes();
-            out.value(&[], view.catalog().iter().filter(|table| homes.is_degraded(table)).count());
-        },
-    ),
-    metric("tombolo_clock_seconds", GAUGE, "Unix time of the hybrid clock.", |scrape, out| {
-        out.millis(&[], scrape.region.hybrid_clock_ms());
-    }),
-    metric(
-        "tombolo_clock_ahead_seconds",
-        GAUGE,
-        "How far the hybrid clock is ahead of the wall clock. It follows peers by at most \
-         leader.clock_skew_ms_max.",
-        |scrape, out| {
-            let ahead_ms = scrape.region.hybrid_clock_ms().saturating_sub(scrape.region.now_ms());
-            out.millis(&[], ahead_ms);
-        },
-    ),
-    metric(
-        "tombolo_backup_configured",
-        GAUGE,
-        "1 if backup.directory is set, else 0.",
-        |scrape, out| out.value(&[], scrape.region.settings().backup.directory.path().is_some()),
-    ),
-    metric(
-        "tombolo_backup_last_success_time_seconds",
-        GAUGE,
-        "Unix time of the last successful backup. Absent if none has succeeded.",
-        |scrape, out| unix_time(scrape.region.last_backups().succeeded_at_ms, out),
-    ),
-    metric(
-        "tombolo_backup_last_failure_time_seconds",
-        GAUGE,
-        "Unix time of the last failed backup or upload. Absent if none has failed.",
-        |scrape, out| unix_time(scrape.region.last_backups().failed_at_ms, out),
-    ),
-];
+pub(crate) fn report(region: &Region, page: &mut Page) {
+    let out = page.section("Region");
+    report_health(region, out);
+    report_cluster(region, out);
+    report_backups(region, out);
+}
 
-/// Adds no sample for an event that has not happened.
-fn unix_time(at_ms: u64, out: &mut Samples) {
-    if at_ms > 0 {
-        out.millis(&[], at_ms);
+fn report_health(region: &Region, out: &mut Section) {
+    out.gauge("tombolo_build_info", "Always 1. The labels name the region and its version.")
+        .value(&[("region", region.name().as_str()), ("version", env!("CARGO_PKG_VERSION"))], 1);
+    out.gauge("tombolo_start_time_seconds", "Unix time at which the region started.")
+        .millis(&[], region.started_at_ms());
+    let memory = out.gauge("tombolo_memory_bytes", "Resident memory of the region's process.");
+    if let Some(bytes) = resident_bytes() {
+        memory.value(&[], bytes);
+    }
+    out.gauge(
+        "tombolo_memory_limit_bytes",
+        "The setting region.memory_bytes_max, as given or derived. It is 0 if there is no bound.",
+    )
+    .value(&[], region.settings().region.memory_bytes_max);
+    out.gauge("tombolo_ready", "1 while the region accepts writes, else 0.")
+        .value(&[], region.is_ready());
+    out.gauge(
+        "tombolo_catching_up",
+        "1 while the region copies a peer's state and answers 503 catching_up, else 0.",
+    )
+    .value(&[], region.is_catching_up());
+}
+
+fn report_cluster(region: &Region, out: &mut Section) {
+    let members = region.members();
+    out.gauge("tombolo_members", "Cluster members that this region knows.")
+        .value(&[], members.listed().len());
+    out.gauge(
+        "tombolo_joining_members",
+        "Added members that have not caught up, and do not count toward quorums yet.",
+    )
+    .value(&[], members.joining().len());
+    out.gauge("tombolo_membership_epoch", "Membership changes since the cluster began.")
+        .value(&[], members.epoch());
+
+    let agreement = region.agreement();
+    out.gauge(
+        "tombolo_agreement_term",
+        "The Raft term. It is 0 until the Raft group forms, and rises with each election.",
+    )
+    .value(&[], agreement.term);
+    out.gauge("tombolo_agreement_has_leader", "1 while this region knows a Raft leader, else 0.")
+        .value(&[], agreement.leader.is_some());
+    out.gauge(
+        "tombolo_agreement_voters",
+        "Regions that vote in Raft. Automatic failover needs three.",
+    )
+    .value(&[], agreement.voters.len());
+    out.gauge(
+        "tombolo_agreement_silent_regions",
+        "Members and witnesses that the Raft group cannot reach.",
+    )
+    .value(&[], agreement.silent.len());
+
+    let view = region.view();
+    let degraded = view.catalog().iter().filter(|table| region.homes().is_degraded(table));
+    out.gauge(
+        "tombolo_degraded_tables",
+        "Tables whose writes have fewer copies than their acks setting asks for, because regions are unavailable.",
+    )
+    .value(&[], degraded.count());
+
+    out.gauge("tombolo_clock_seconds", "Unix time of the hybrid clock.")
+        .millis(&[], region.hybrid_clock_ms());
+    out.gauge(
+        "tombolo_clock_ahead_seconds",
+        "How far the hybrid clock is ahead of the wall clock. It follows peers by at most leader.clock_skew_ms_max.",
+    )
+    .millis(&[], region.hybrid_clock_ms().saturating_sub(region.now_ms()));
+}
+
+fn report_backups(region: &Region, out: &mut Section) {
+    out.gauge("tombolo_backup_configured", "1 if backup.directory is set, else 0.")
+        .value(&[], region.settings().backup.directory.path().is_some());
+    let last = region.last_backups();
+    let success = out.gauge(
+        "tombolo_backup_last_success_time_seconds",
+        "Unix time of the last successful backup. Absent if none has succeeded.",
+    );
+    if last.succeeded_at_ms > 0 {
+        success.millis(&[], last.succeeded_at_ms);
+    }
+    let failure = out.gauge(
+        "tombolo_backup_last_failure_time_seconds",
+        "Unix time of the last failed backup or upload. Absent if none has failed.",
+    );
+    if last.failed_at_ms > 0 {
+        failure.millis(&[], last.failed_at_ms);
     }
 }

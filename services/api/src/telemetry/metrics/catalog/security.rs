@@ -1,99 +1,83 @@
 //! These metrics describe TLS, tokens and the audit log.
 
-use prometheus::proto::MetricType::{COUNTER, GAUGE};
+use core::sync::atomic::Ordering;
+
+use tombolo_actors::Region;
+use tombolo_actors::metrics::Page;
 use tombolo_settings::Listener;
-use tombolo_tls::Refusal;
+use tombolo_tls::{Refusal, Tls};
 
-use super::super::{Metric, ProcessMetric};
-use super::metric;
 use crate::problem::AccessRefusal;
+use crate::telemetry::metrics::{DROPPED_LOG_LINES, RequestMetrics};
 
-pub(super) static METRICS: [Metric; 3] = [
-    metric(
+pub(crate) fn report_tokens(region: &Region, requests: &RequestMetrics, page: &mut Page) {
+    let out = page.section("Tokens and the audit log");
+    let refusals = out.counter(
         "tombolo_access_refusals_total",
-        COUNTER,
         "Requests refused by reason: a missing, invalid, expired or revoked token; forbidden; a foreign host or origin; limited.",
-        |scrape, out| {
-            for refusal in AccessRefusal::ALL {
-                out.value(
-                    &[("reason", refusal.name())],
-                    scrape.requests.refusals[refusal as usize].total(),
-                );
-            }
-        },
-    ),
-    metric(
+    );
+    for refusal in AccessRefusal::ALL {
+        refusals.value(&[("reason", refusal.name())], requests.refusals[refusal as usize].total());
+    }
+    out.gauge(
         "tombolo_tokens_outdated",
-        GAUGE,
         "1 while a restored region honours no token, because it has not heard its peers' revocations, else 0.",
-        |scrape, out| out.value(&[], scrape.region.tokens().is_outdated()),
-    ),
-    metric(
+    )
+    .value(&[], region.tokens().is_outdated());
+    out.counter(
         "tombolo_audit_entries_lost_total",
-        COUNTER,
         "Entries that could not be written to the audit log.",
-        |scrape, out| out.value(&[], scrape.region.audit().lost()),
-    ),
-];
+    )
+    .value(&[], region.audit().lost());
+}
 
-pub(super) const UNPROTECTED: ProcessMetric = Metric {
-    name: "tombolo_listener_unprotected",
-    kind: GAUGE,
-    help: "1 for a listener beyond loopback that accepts plain text, or clients without a token, else 0.",
-    collect: |tls, out| {
-        let unprotected = tls.unprotected();
-        for listener in Listener::ALL {
-            out.value(&[("listener", listener.name())], unprotected.contains(&listener));
+/// Adds the metrics of a process, which a witness has too.
+pub(crate) fn report_process(tls: &Tls, page: &mut Page) {
+    let out = page.section("Process and TLS");
+    out.counter(
+        "tombolo_log_lines_dropped_total",
+        "Lines for standard error or standard output that were dropped, because the reader had ended, stalled or run out of space.",
+    )
+    .value(&[], DROPPED_LOG_LINES.load(Ordering::Relaxed));
+    let unprotected = out.gauge(
+        "tombolo_listener_unprotected",
+        "1 for a listener beyond loopback that accepts plain text, or clients without a token, else 0.",
+    );
+    for listener in Listener::ALL {
+        unprotected.value(&[("listener", listener.name())], tls.unprotected().contains(&listener));
+    }
+    let days_left = out.gauge(
+        "tombolo_certificate_expiry_days",
+        "Days until a certificate in use expires: that of the region, of its authority, or for https.",
+    );
+    for expiry in tls.expiries() {
+        days_left.float(&[("certificate", expiry.certificate)], expiry.days_left());
+    }
+    let notice = out.gauge(
+        "tombolo_certificate_notice_days",
+        "Days before its expiry at which the warnings of a certificate begin: 60, or fewer for a short-lived one.",
+    );
+    for expiry in tls.expiries() {
+        notice.float(&[("certificate", expiry.certificate)], expiry.notice_days());
+    }
+    out.gauge(
+        "tombolo_tls_reload_failed",
+        "1 while changed certificates cannot be used, and the former ones stay in use, else 0.",
+    )
+    .value(&[], tls.has_failed_reload());
+    out.gauge(
+        "tombolo_plain_peer_connections",
+        "Open connections with other regions that use no TLS.",
+    )
+    .value(&[], tls.plain_peer_connections());
+    let refusals = out.counter(
+        "tombolo_tls_refusals_total",
+        "Connections refused by listener and reason: plain_text, timeout, expired, untrusted, wrong_name or protocol.",
+    );
+    for listener in Listener::ALL {
+        for refusal in Refusal::ALL {
+            let labels = [("listener", listener.name()), ("reason", refusal.name())];
+            refusals.value(&labels, tls.refusals(listener, refusal));
         }
-    },
-};
-
-pub(super) const EXPIRY: ProcessMetric = Metric {
-    name: "tombolo_certificate_expiry_days",
-    kind: GAUGE,
-    help: "Days until a certificate in use expires: that of the region, of its authority, or for https.",
-    collect: |tls, out| {
-        for expiry in tls.expiries() {
-            out.float(&[("certificate", expiry.certificate)], expiry.days_left());
-        }
-    },
-};
-
-pub(super) const NOTICE: ProcessMetric = Metric {
-    name: "tombolo_certificate_notice_days",
-    kind: GAUGE,
-    help: "Days before its expiry at which the warnings of a certificate begin: 60, or fewer for a short-lived one.",
-    collect: |tls, out| {
-        for expiry in tls.expiries() {
-            out.float(&[("certificate", expiry.certificate)], expiry.notice_days());
-        }
-    },
-};
-
-pub(super) const RELOAD: ProcessMetric = Metric {
-    name: "tombolo_tls_reload_failed",
-    kind: GAUGE,
-    help: "1 while changed certificates cannot be used, and the former ones stay in use, else 0.",
-    collect: |tls, out| out.value(&[], tls.has_failed_reload()),
-};
-
-pub(super) const PLAIN: ProcessMetric = Metric {
-    name: "tombolo_plain_peer_connections",
-    kind: GAUGE,
-    help: "Open connections with other regions that use no TLS.",
-    collect: |tls, out| out.value(&[], tls.plain_peer_connections()),
-};
-
-pub(super) const HANDSHAKES: ProcessMetric = Metric {
-    name: "tombolo_tls_refusals_total",
-    kind: COUNTER,
-    help: "Connections refused by listener and reason: plain_text, timeout, expired, untrusted, wrong_name or protocol.",
-    collect: |tls, out| {
-        for listener in Listener::ALL {
-            for refusal in Refusal::ALL {
-                let labels = [("listener", listener.name()), ("reason", refusal.name())];
-                out.value(&labels, tls.refusals(listener, refusal));
-            }
-        }
-    },
-};
+    }
+}

@@ -1,13 +1,14 @@
-//! These tests check the alert rules, their pages and the dashboards against the catalog and each other.
+//! These tests check the alert rules, their pages and the dashboards against the metrics and each other.
 //! One generates the manual's list of alerts from the rules.
 
 use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
 
+use tombolo_actors::metrics::MetricType;
 use tombolo_generated::{assert_current, prose};
 
-use super::{MetricType, catalog};
+use super::metrics_tests::scrape;
 
 const RULES: &str = "ops/monitoring/alerts.yml";
 
@@ -32,7 +33,7 @@ fn field<'a>(rule: &'a str, name: &str) -> Option<&'a str> {
 #[test]
 fn every_metric_in_rules_dashboards_and_pages_exists() {
     let mut series = BTreeSet::new();
-    for metric in catalog::all() {
+    for metric in scrape().into_families() {
         let suffixes: &[_] = if metric.kind == MetricType::HISTOGRAM {
             &["_bucket", "_sum", "_count"]
         } else {

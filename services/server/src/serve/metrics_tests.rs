@@ -1,0 +1,97 @@
+//! Only the server knows all parts that have metrics. So these tests check their names, and generate the manual's list.
+
+use std::collections::BTreeSet;
+
+use tombolo_actors::metrics::{Family, MetricType, Page};
+use tombolo_generated::{assert_current, help};
+
+use super::*;
+
+/// Starts a region with all its protocols, and returns its metrics. The Redis listener is off.
+pub(super) fn scrape() -> Page {
+    let directory = tempfile::tempdir().unwrap();
+    let mut settings = Settings::for_region("a".parse().unwrap(), directory.path());
+    settings.listen.replication = "127.0.0.1:0".parse().unwrap();
+    let tls = Tls::load(&settings).unwrap();
+    let bind = || TcpListener::bind("127.0.0.1:0").unwrap();
+    let listeners = Listeners { api: bind(), admin: bind(), redis: None };
+    actix::System::new().block_on(async {
+        let gate = tombolo_api::open(&settings, &tls, listeners).unwrap();
+        let region = Region::start(settings, tls, Arc::new(QuickJs)).await.unwrap();
+        let (mounts, redis) = mounts(&region, None);
+        let servers = gate.serve(region.clone(), mounts, redis).unwrap();
+        let page = servers.metrics();
+        servers.stop().await.unwrap();
+        region.stop().await;
+        page
+    })
+}
+
+#[test]
+fn the_metrics_page_is_generated() {
+    let mut lines = Vec::new();
+    for section in scrape().sections {
+        lines.push(format!("\n## {}\n", section.title));
+        for family in section.families {
+            let kind = family.type_name();
+            lines.push(format!("- **`{}`** ({kind}): {}", family.name, help(family.help)));
+        }
+    }
+    assert_current("docs/reference/metrics.md", "a scrape of a region", &lines.join("\n"));
+}
+
+#[test]
+fn no_metric_is_declared_twice() {
+    let mut names = BTreeSet::new();
+    for Family { name, .. } in scrape().into_families() {
+        assert!(names.insert(name), "{name}");
+    }
+}
+
+#[test]
+fn names_end_in_their_unit() {
+    const UNITS: [&str; 5] = ["_seconds", "_bytes", "_changes", "_ratio", "_level"];
+    const COUNTS: [&str; 20] = [
+        "_entries",
+        "_nodes",
+        "_rooms",
+        "_sockets",
+        "_streams",
+        "_subscriptions",
+        "_members",
+        "_epoch",
+        "_term",
+        "_voters",
+        "_regions",
+        "_connections",
+        "_connections_max",
+        "_layers",
+        "_runs",
+        "_tables",
+        "_indexes",
+        "_items",
+        "_messages",
+        "_keys",
+    ];
+    for Family { name, kind, help, .. } in scrape().into_families() {
+        let measured = name.trim_end_matches("_total");
+        let endings = match help.split(' ').next().unwrap() {
+            "Time" | "Unix" | "Lead" => vec!["_seconds"],
+            "Days" => vec!["_days"],
+            "Bytes" | "Size" => vec!["_bytes"],
+            // Flags and counters of events have no unit.
+            "1" | "Always" => continue,
+            _ if kind == MetricType::COUNTER => continue,
+            _ => [&UNITS[..], &COUNTS].concat(),
+        };
+        assert!(endings.iter().any(|ending| measured.ends_with(ending)), "{name}: {help}");
+    }
+}
+
+#[test]
+fn only_counters_end_in_total_and_help_needs_no_escapes() {
+    for Family { name, kind, help, .. } in scrape().into_families() {
+        assert_eq!(name.ends_with("_total"), kind == MetricType::COUNTER, "{name}");
+        assert!(help.ends_with('.') && !help.contains(['\n', '\\', '|']), "{name}");
+    }
+}
