@@ -42,7 +42,7 @@ pub const MANIFEST_FILE: &str = manifest::FILE;
 /// The file with a backup's data.
 pub const STATE_FILE: &str = FILE;
 /// The file with a backup's tokens. Not every backup has one.
-pub const TOKEN_FILE: &str = crate::token_file::FILE;
+pub const TOKEN_FILE: &str = crate::records::token_file::FILE;
 
 /// The approximate size of one write transaction. Items are never split.
 const CHUNK_BYTES: usize = 4 << 20;

@@ -5,8 +5,10 @@
 //! write, and an earlier attempt may still arrive afterwards. So every write is idempotent and conditional.
 
 pub mod contract;
+pub(crate) mod lease;
 mod memory;
 pub(crate) mod pages;
+pub(crate) mod registry;
 
 use core::fmt::Debug;
 use core::ops::Range;

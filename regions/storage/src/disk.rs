@@ -10,11 +10,16 @@
 //! asynchronous I/O.
 
 mod copy_on_write;
+pub(crate) mod exhausted;
+#[cfg(test)]
+pub(crate) mod failing;
 mod file_error;
 mod log_file;
 mod private;
 mod real;
 mod records;
+pub(crate) mod space;
+pub(crate) mod suspect;
 
 use std::{fmt::Debug, io, sync::Arc};
 

@@ -10,6 +10,7 @@
 mod hints;
 mod items;
 mod requests;
+pub(crate) mod versions;
 
 use core::ops::Bound;
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
@@ -24,9 +25,9 @@ use tombolo_replication::tentative::VoidWrite;
 
 use self::items::Items;
 use self::requests::{RecentRecord, RecentRequests};
-use crate::byte_range::ByteRange;
-use crate::filter::{Filter, KeyHash};
-use crate::versions::Versions;
+use self::versions::Versions;
+use crate::keys::byte_range::ByteRange;
+use crate::keys::filter::{Filter, KeyHash};
 
 /// A multi-version map of items, with one writer and any number of readers.
 #[derive(Debug, Default)]

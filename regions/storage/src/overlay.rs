@@ -8,11 +8,13 @@
 
 mod announcements;
 mod indexing;
+mod readers;
 mod requests;
 mod sealing;
 mod staging;
 mod tentative;
 mod transfer;
+mod write_cache;
 
 use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
@@ -25,20 +27,20 @@ use tombolo_replication::idempotency::{IdempotencyKeyHash, LedgerLimits};
 use tombolo_replication::{Catalog, Exceptions, ItemKey, Key, TableId};
 
 use self::indexing::StaleHints;
+use self::readers::Readers;
 use self::requests::LedgerClock;
 use self::sealing::PendingLayer;
 pub use self::sealing::RetiredLayer;
 use self::tentative::TentativeItems;
-use crate::indexes::Indexes;
-use crate::item_bytes::{item_bytes, stored_key, table_bytes};
+use self::write_cache::WriteCache;
 use crate::journal::JournalPosition;
+use crate::keys::indexes::Indexes;
+use crate::keys::item_bytes::{item_bytes, stored_key, table_bytes};
 use crate::layer::Layer;
+use crate::layer::versions::Versions;
 use crate::materializer::SealedLayer;
-use crate::read_cache::ReadCache;
-use crate::readers::Readers;
 use crate::state::{Checkpoint, StateSource, Sweeps};
-use crate::versions::Versions;
-use crate::write_cache::WriteCache;
+use crate::view::read_cache::ReadCache;
 use crate::{Fetch, KeyRange, OverlayOptions, Prefetched, StorageError, View};
 
 /// A closed group: a journal payload and the state to publish once it is durable.

@@ -15,15 +15,15 @@ use tombolo_replication::leader::Applier;
 pub use self::follower::{Followed, Follower};
 use self::replay::Replay;
 use crate::disk::Disk;
-use crate::disk_space::{DiskSpace, WaitingDisk};
+use crate::disk::space::{DiskSpace, WaitingDisk};
+use crate::disk::suspect::{SyncWatchDisk, rewrite_if_suspect};
 use crate::journal::segment::FOLDER;
 use crate::journal::{Journal, JournalOptions, JournalPosition, JournalReader, JournalStore};
 use crate::log::LogReader;
 use crate::materializer::{Materializer, SealedLayer};
-use crate::outage::{self, RunMarker};
 use crate::overlay::Overlay;
+use crate::records::outage::{self, RunMarker};
 use crate::state::{Compactor, OpenMode, StateDatabase, StateFile, catch_damage};
-use crate::suspect::{SyncWatchDisk, rewrite_if_suspect};
 use crate::{PendingTransfer, ReadAlarm, StorageError};
 
 /// The size limits of the overlay.

@@ -10,6 +10,8 @@ mod index;
 mod listing;
 mod peer_requests;
 mod prefetch;
+pub(crate) mod read_alarm;
+pub(crate) mod read_cache;
 mod requests;
 
 use std::sync::Arc;
@@ -26,12 +28,12 @@ pub use self::index::{IndexProgress, IndexRow};
 pub use self::listing::{ListingLimits, StatePage};
 pub use self::peer_requests::OfferAnswered;
 pub use self::prefetch::Prefetched;
+use self::read_cache::ReadCache;
 pub use self::requests::RequestPage;
-use crate::byte_range::ByteRange;
-use crate::item_bytes::{item_bytes, key_of, table_bytes};
+use crate::keys::byte_range::ByteRange;
+use crate::keys::item_bytes::{item_bytes, key_of, table_bytes};
+use crate::keys::merge::{Source, merge};
 use crate::layer::Layer;
-use crate::merge::{Source, merge};
-use crate::read_cache::ReadCache;
 use crate::state::{Engine, ScanEntry, StateSource};
 use crate::{KeyRange, StorageError};
 

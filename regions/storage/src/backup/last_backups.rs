@@ -5,7 +5,7 @@ use std::io;
 use serde::{Deserialize, Serialize};
 
 use crate::disk::Disk;
-use crate::small_file;
+use crate::records::small_file;
 
 const FILE: &str = "last_backups";
 const HEAD: &str = "format = 1\n";

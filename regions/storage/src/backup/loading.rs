@@ -11,16 +11,14 @@ use tombolo_replication::idempotency::LedgerLimits;
 
 use super::restoring::MARKER;
 use super::{BackupManifest, CHUNK_BYTES, RestoreError, is_half_restored};
-use crate::byte_range::ByteRange;
 use crate::database::{Batch, Space, pages};
 use crate::disk::Disk;
 use crate::journal::RemoteJournal;
+use crate::keys::byte_range::ByteRange;
 use crate::layer::{Layer, weight};
+use crate::records::{small_file, token_file};
 use crate::state::{Checkpoint, RemoteState, StateStore as _};
-use crate::{
-    Identity, Lease, OpenMode, RecordDisk, StorageError, Store, StoreOptions, View, small_file,
-    token_file,
-};
+use crate::{Identity, Lease, OpenMode, RecordDisk, StorageError, Store, StoreOptions, View};
 
 /// Copies `restored`, the directory that a restore of `manifest` has made, into the empty database of `lease`.
 pub fn load(

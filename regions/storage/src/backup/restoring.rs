@@ -23,8 +23,9 @@ use tombolo_protocol::{TokenFile, encode_position};
 use super::manifest::{self, BackupManifest, ManifestError};
 use crate::disk::{AtPath as _, Disk, DiskFile, DiskOpenError, LOCK_NAME, RealDisk};
 use crate::journal::{Journal, OpenError};
+use crate::records::{small_file, token_file};
 use crate::state::{FILE, OpenMode, StateDatabase};
-use crate::{Identity, StorageError, Store, StoreOptions, small_file, token_file};
+use crate::{Identity, StorageError, Store, StoreOptions};
 
 pub(super) const MARKER: &str = "restoring";
 

@@ -11,10 +11,10 @@ use std::path::{Component, Path, PathBuf};
 use std::{fs, io};
 
 use super::manifest;
+use crate::disk::exhausted::is_full;
 use crate::disk::{DiskOpenError, LOCK_NAME, RealDisk, create_directory, sync_parent};
-use crate::exhausted::is_full;
+use crate::records::token_file;
 use crate::state;
-use crate::token_file;
 
 /// A new or empty directory for one backup.
 #[derive(Debug)]

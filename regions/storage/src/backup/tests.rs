@@ -12,7 +12,7 @@ use tombolo_replication::idempotency::{IdempotencyKeyHash, IdempotentRequest, Re
 use super::*;
 use crate::KeyRange;
 use crate::disk::RealDisk;
-use crate::failing_disk::FailingDisk;
+use crate::disk::failing::FailingDisk;
 use crate::journal::JournalOptions;
 use crate::test_store::{NEVER_SEALS, TestStore, item, store_options};
 use crate::{Identity, LogRead, OpenMode, Store, StoreOptions};
@@ -177,7 +177,7 @@ fn a_restored_set_of_tokens_is_outdated_even_if_it_is_empty() {
     let (backup, _, _) = backup();
     let to = tempfile::tempdir().unwrap();
     restore(backup.path(), to.path(), &same_region()).unwrap();
-    let file = crate::token_file::read_backup(to.path()).unwrap();
+    let file = crate::records::token_file::read_backup(to.path()).unwrap();
     assert!(file.is_outdated && file.tokens.is_empty());
 }
 

@@ -3,7 +3,7 @@
 use tombolo_replication::index::Direction;
 
 use super::{DatabaseError, DatabaseReader, Entry, Page, Selection, Space};
-use crate::byte_range::ByteRange;
+use crate::keys::byte_range::ByteRange;
 
 /// The entries of a scan's first page. It serves a client's page of the default size.
 const FIRST_PAGE_ENTRIES: usize = 128;

@@ -15,7 +15,7 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use super::real::RealFile;
 use super::{AtPath as _, DiskFile};
-use crate::exhausted::is_full;
+use crate::disk::exhausted::is_full;
 
 /// The alignment for direct I/O. Disk blocks are 512 bytes or 4 KiB.
 const BLOCK_BYTES: usize = 4 << 10;

@@ -8,9 +8,10 @@ use std::io;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use super::{Disk, DiskFile};
-use crate::byte_range::ByteRange;
+use crate::Lease;
 use crate::database::{Batch, DatabaseError, DatabaseReader, Space, pages};
-use crate::{Lease, audit};
+use crate::keys::byte_range::ByteRange;
+use crate::records::audit;
 
 /// An append rewrites at most this much of the earlier content.
 const CHUNK_BYTES: usize = 16 << 10;

@@ -31,8 +31,8 @@ use super::{
     AppendError,
     segment::{FOLDER, FileKind, fill_zeros},
 };
+use crate::disk::exhausted::is_full;
 use crate::disk::{Disk, DiskFile, SYNC_CHUNK_BYTES};
-use crate::exhausted::is_full;
 
 /// The space kept free beside a new segment on a copy-on-write file system.
 const HEADROOM_BYTES: u64 = 1 << 20;
@@ -332,7 +332,7 @@ fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 mod tests {
     use super::*;
     use crate::disk::RealDisk;
-    use crate::failing_disk::FailingDisk;
+    use crate::disk::failing::FailingDisk;
 
     /// ZFS refuses removals on a full pool.
     #[test]

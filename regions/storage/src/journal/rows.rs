@@ -18,8 +18,8 @@ use super::reader::FrameSource;
 use super::view::{FrameLocation, JournalView};
 use super::{JournalPosition, ReadError, SegmentInfo, StoredFrame};
 use crate::StorageError;
-use crate::byte_range::ByteRange;
 use crate::database::{DatabaseReader, Entry, Space, pages};
+use crate::keys::byte_range::ByteRange;
 
 const HEAD: u8 = 0;
 const FRAME: u8 = 1;

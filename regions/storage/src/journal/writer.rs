@@ -19,8 +19,8 @@ use super::{
     segment::{FileKind, SegmentHead, fill_zeros},
     view::JournalView,
 };
+use crate::disk::exhausted::is_full;
 use crate::disk::{Disk, DiskFile};
-use crate::exhausted::is_full;
 
 /// The buffer capacity retained after a large payload.
 const BUFFER_BYTES_KEPT: usize = 4 << 20;

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use tombolo_replication::index::IndexId;
 
 use super::{KEY_BYTES, Layer};
-use crate::byte_range::ByteRange;
+use crate::keys::byte_range::ByteRange;
 
 impl Layer {
     pub(crate) fn add_hint(&self, index: IndexId, entry: &[u8]) {

@@ -8,9 +8,9 @@ use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard};
 use tombolo_datatypes::ItemState;
 use tombolo_replication::index::Direction;
 
-use crate::byte_range::ByteRange;
-use crate::item_bytes::ItemBytes;
-use crate::versions::Versions;
+use crate::keys::byte_range::ByteRange;
+use crate::keys::item_bytes::ItemBytes;
+use crate::layer::versions::Versions;
 
 /// The entries that a scan copies at a time. It starts with one, and doubles up to this.
 const STEP_ENTRIES: usize = 32;

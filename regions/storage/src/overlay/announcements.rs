@@ -10,7 +10,7 @@ use tombolo_replication::{Body, Catalog, Change, ItemKey, TableId};
 
 use super::Overlay;
 use crate::StorageError;
-use crate::item_bytes::{key_of, table_bytes};
+use crate::keys::item_bytes::{key_of, table_bytes};
 
 /// The most contested items that one change of the catalog announces. Writes wait while they are listed.
 const CONTESTED_ANNOUNCED_MAX: usize = 100_000;

@@ -10,7 +10,7 @@ use tombolo_replication::Catalog;
 use tombolo_replication::index::{Index, IndexId};
 
 use super::Overlay;
-use crate::indexes::{Edit, Indexes};
+use crate::keys::indexes::{Edit, Indexes};
 use crate::{KeyRange, StorageError};
 
 /// The active layer's hints that no newest version has, each with the commit that removed its entry.

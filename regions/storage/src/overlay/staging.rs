@@ -11,10 +11,10 @@ use tombolo_replication::{Body, Catalog, ItemKey, SealedChange};
 
 use super::Overlay;
 use crate::StorageError;
-use crate::filter::KeyHash;
-use crate::item_bytes::item_bytes;
+use crate::keys::filter::KeyHash;
+use crate::keys::item_bytes::item_bytes;
 use crate::layer::weight;
-use crate::write_cache::CachedItem;
+use crate::overlay::write_cache::CachedItem;
 
 impl Overlay {
     /// Stages a change with the result of applying it: new item states, void writes or a quarantine reason.

@@ -12,10 +12,10 @@ use tombolo_replication::index::{Index, IndexId};
 
 use super::edits::{Edits, List};
 use super::{StateSource, open_if_present};
-use crate::byte_range::ByteRange;
 use crate::database::Entry;
-use crate::indexes::{Edit, Indexes};
-use crate::item_bytes::TABLE_BYTES;
+use crate::keys::byte_range::ByteRange;
+use crate::keys::indexes::{Edit, Indexes};
+use crate::keys::item_bytes::TABLE_BYTES;
 use crate::layer::{Layer, weight};
 use crate::{IndexProgress, KeyRange, StorageError};
 

@@ -18,7 +18,7 @@ use super::rows::ItemTables;
 use super::tentative::write_void;
 use super::{CONTESTED, Checkpoint, ITEMS, StateDatabase, requests, write_meta};
 use crate::StorageError;
-use crate::indexes::Indexes;
+use crate::keys::indexes::Indexes;
 use crate::layer::Layer;
 
 /// An item's key, its state, and a flag that is true if it may hold tombstones.

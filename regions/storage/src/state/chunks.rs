@@ -10,7 +10,7 @@ use super::StateDatabase;
 use super::edits::{self, Edits};
 use super::rows::{ItemTables, PAGE_BYTES};
 use crate::StorageError;
-use crate::indexes::Indexes;
+use crate::keys::indexes::Indexes;
 
 #[derive(Debug)]
 pub(super) struct ChunkWriter<'a> {

@@ -20,9 +20,10 @@ use super::tentative::VOID;
 use super::{
     FILE, ITEMS, META, OpenMode, StateDatabase, StateSnapshot, StateSource as _, catch_damage,
 };
+use crate::StorageError;
 use crate::disk::Disk;
-use crate::disk_space::WaitingDisk;
-use crate::{StorageError, small_file};
+use crate::disk::space::WaitingDisk;
+use crate::records::small_file;
 
 const COPY_FILE: &str = "state.redb.next";
 /// The key of the most rows that the file has held, as 8 bytes, the least significant first.

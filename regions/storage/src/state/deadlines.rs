@@ -16,7 +16,7 @@ use tombolo_replication::{AgreedHorizon, Catalog};
 use super::chunks::ChunkWriter;
 use super::{StateDatabase, open_if_present};
 use crate::StorageError;
-use crate::item_bytes::TABLE_BYTES;
+use crate::keys::item_bytes::TABLE_BYTES;
 use crate::layer::weight;
 
 /// The key is [`deadline_entry`].

@@ -9,7 +9,7 @@ use tombolo_replication::index::IndexId;
 
 use super::deadlines::{DEADLINES, deadline_entry};
 use crate::StorageError;
-use crate::indexes::{Edit, Indexes};
+use crate::keys::indexes::{Edit, Indexes};
 
 /// The memory of an edit beside its entry.
 const EDIT_BYTES: usize = 64;

@@ -17,9 +17,9 @@ use super::tentative::write_void;
 use super::tombstones::Sweep;
 use super::{Checkpoint, StateDatabase, StateSource, catch_damage, edits, write_meta};
 use crate::StorageError;
-use crate::byte_range::ByteRange;
-use crate::indexes::Indexes;
-use crate::item_bytes::table_bytes;
+use crate::keys::byte_range::ByteRange;
+use crate::keys::indexes::Indexes;
+use crate::keys::item_bytes::table_bytes;
 use crate::layer::Layer;
 
 /// The progress of garbage collection, which lasts from one commit to the next.

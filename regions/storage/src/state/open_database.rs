@@ -12,8 +12,8 @@ use redb::{Database, WriteTransaction};
 
 use super::catch_damage;
 use crate::StorageError;
-use crate::outage::RunMarker;
-use crate::redb_backend::PagesHandle;
+use crate::records::outage::RunMarker;
+use crate::state::redb_backend::PagesHandle;
 
 #[derive(Debug)]
 pub(super) struct OpenDatabase {

@@ -22,10 +22,10 @@ pub(crate) use self::snapshot::RemoteSnapshot;
 use super::builds::Builds;
 use super::ledger::{self, LedgerEdit};
 use super::{Checkpoint, StateSource, StateStore, tentative};
-use crate::byte_range::ByteRange;
 use crate::database::{Batch, Space, pages};
-use crate::indexes::Indexes;
-use crate::item_bytes::table_bytes;
+use crate::keys::byte_range::ByteRange;
+use crate::keys::indexes::Indexes;
+use crate::keys::item_bytes::table_bytes;
 use crate::layer::Layer;
 use crate::{DiskSpace, Lease, StorageError};
 

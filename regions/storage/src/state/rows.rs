@@ -13,7 +13,7 @@ use super::tentative::TENTATIVE;
 use super::tombstones::TOMBSTONES;
 use super::{CONTESTED, META, StateDatabase};
 use crate::StorageError;
-use crate::item_bytes::after_prefix;
+use crate::keys::item_bytes::after_prefix;
 
 const REPLICAS: &str = "replicas";
 

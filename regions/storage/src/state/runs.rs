@@ -18,9 +18,9 @@ pub(super) use self::merging::RunPlan;
 pub(super) use self::writer::RunWriter;
 use super::{ITEMS, StateDatabase, open_if_present};
 use crate::StorageError;
-use crate::byte_range::ByteRange;
-use crate::filter::{Filter, KeyHash};
-use crate::merge::{Row, Source, merge};
+use crate::keys::byte_range::ByteRange;
+use crate::keys::filter::{Filter, KeyHash};
+use crate::keys::merge::{Row, Source, merge};
 
 /// The filter of each run, by the run's number. A later run has a higher one.
 pub(super) const RUNS: TableDefinition<'static, u64, &[u8]> = TableDefinition::new("runs");

@@ -25,9 +25,9 @@ use super::{
     requests,
 };
 use crate::StorageError;
-use crate::byte_range::ByteRange;
 use crate::database::Entry;
-use crate::merge::{Row, Source};
+use crate::keys::byte_range::ByteRange;
+use crate::keys::merge::{Row, Source};
 
 pub(crate) type ScanEntry = Row<Arc<ItemState>>;
 

@@ -15,10 +15,10 @@ use super::builds::Builds;
 use super::ledger::StoredLedger;
 use super::{Checkpoint, RemoteSnapshot, StateSnapshot};
 use crate::StorageError;
-use crate::byte_range::ByteRange;
 use crate::database::Entry;
+use crate::keys::byte_range::ByteRange;
+use crate::keys::merge::Source;
 use crate::layer::Layer;
-use crate::merge::Source;
 
 /// The results of a scan, up to its first error.
 pub(crate) type Scan<'a, T> = Box<dyn Iterator<Item = Result<T, StorageError>> + 'a>;

@@ -11,7 +11,7 @@ use tombolo_replication::{Catalog, Key, TableId};
 
 use super::{StateSnapshot, catch_damage, guard_scan, open_if_present};
 use crate::StorageError;
-use crate::item_bytes::{key_of, table_bytes};
+use crate::keys::item_bytes::{key_of, table_bytes};
 
 /// The keys of the rows that have an undo log.
 pub(super) const TENTATIVE: TableDefinition<'static, &[u8], ()> = TableDefinition::new("tentative");

@@ -6,7 +6,7 @@ use tombolo_datatypes::DataType;
 
 use super::*;
 use crate::KeyRange;
-use crate::byte_range::ByteRange;
+use crate::keys::byte_range::ByteRange;
 use crate::test_store::{NEVER_SEALS, TestStore, item};
 
 fn materialize(region: &mut TestStore) {

@@ -11,10 +11,10 @@ use super::read_ahead;
 use super::replay::Replay;
 use super::{OverlayOptions, StoreOptions};
 use crate::backup::is_half_restored;
+use crate::database::lease::Renewal;
 use crate::database::{Database, DatabaseError, LeaseRecord, Space, pages};
 use crate::disk::Disk;
 use crate::journal::{FollowedJournal, JournalPosition, JournalReader};
-use crate::lease::Renewal;
 use crate::state::RemoteSnapshot;
 use crate::{Identity, MaterializedLayer, PendingTransfer, RecordDisk, StorageError, View};
 

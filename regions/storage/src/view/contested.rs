@@ -13,8 +13,8 @@ use tombolo_replication::{ItemKey, TableDefinition};
 
 use super::{View, key_of};
 use crate::StorageError;
-use crate::item_bytes::{TABLE_BYTES, item_bytes, table_bytes};
-use crate::merge::{keys, merge};
+use crate::keys::item_bytes::{TABLE_BYTES, item_bytes, table_bytes};
+use crate::keys::merge::{keys, merge};
 
 /// An item that may have conflicting live writes.
 #[derive(Clone, Debug)]

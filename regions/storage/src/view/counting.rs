@@ -7,8 +7,8 @@ use tombolo_replication::state_transfer::PartSelector;
 use super::listing::range;
 use super::{ListingLimits, View};
 use crate::StorageError;
-use crate::item_bytes::{key_of, table_bytes};
-use crate::merge::{Source, merge};
+use crate::keys::item_bytes::{key_of, table_bytes};
+use crate::keys::merge::{Source, merge};
 
 impl View {
     /// Counts the first items of `part` within `limits`, or all idempotency records. Returns the selector of the rest.

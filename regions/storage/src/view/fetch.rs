@@ -6,7 +6,7 @@ use tombolo_replication::idempotency::IdempotencyKeyHash;
 use tombolo_replication::{Key, TableId};
 
 use super::View;
-use crate::item_bytes::{ItemBytes, stored_key};
+use crate::keys::item_bytes::{ItemBytes, stored_key};
 use crate::layer::Layer;
 use crate::state::{Engine, Scan, StateSource, ledger};
 use crate::{DatabaseReads, StorageError};

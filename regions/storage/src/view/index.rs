@@ -11,10 +11,10 @@ use tombolo_replication::index::{Index, IndexId, IndexSearch};
 use tombolo_replication::{ItemKey, Key, TableId};
 
 use super::View;
-use crate::byte_range::ByteRange;
-use crate::item_bytes::{parse_key, table_bytes};
+use crate::keys::byte_range::ByteRange;
+use crate::keys::item_bytes::{parse_key, table_bytes};
+use crate::keys::merge::{keys, merge};
 use crate::layer::weight;
-use crate::merge::{keys, merge};
 use crate::{KeyRange, StorageError};
 
 /// The cost of an entry beside its item.

@@ -10,8 +10,8 @@ use tombolo_replication::{Key, TableId};
 
 use super::{Fetch, View};
 use crate::StorageError;
-use crate::filter::KeyHash;
-use crate::item_bytes::{ItemBytes, stored_key};
+use crate::keys::filter::KeyHash;
+use crate::keys::item_bytes::{ItemBytes, stored_key};
 use crate::layer::weight;
 use crate::state::{Engine, SmallRow, StateSource};
 

@@ -9,8 +9,8 @@ use tombolo_replication::state_transfer::RecordPosition;
 
 use super::{ListingLimits, View};
 use crate::StorageError;
+use crate::keys::merge::{Source, merge};
 use crate::layer::Layer;
-use crate::merge::{Source, merge};
 use crate::state::{ledger, record_key};
 
 /// A page of idempotency records, and a flag that is true on the last page.

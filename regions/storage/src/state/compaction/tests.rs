@@ -7,7 +7,7 @@ use tombolo_replication::TableId;
 
 use super::{COPY_FILE, FILE};
 use crate::disk::Disk;
-use crate::failing_disk::FailingDisk;
+use crate::disk::failing::FailingDisk;
 use crate::test_store::{NEVER_SEALS, TestStore, item, open, visible};
 use crate::{KeyRange, OpenMode};
 

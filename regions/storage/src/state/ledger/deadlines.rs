@@ -8,7 +8,7 @@ use tombolo_replication::state_transfer::RecordPosition;
 use super::summary::{Summary, encode_use, split_use};
 use super::update::{LedgerEdit, NewRecord, Sink};
 use crate::StorageError;
-use crate::byte_range::ByteRange;
+use crate::keys::byte_range::ByteRange;
 use crate::state::{StateSource, requests};
 
 const PREFIX: u8 = b'd';

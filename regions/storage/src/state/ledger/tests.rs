@@ -12,8 +12,8 @@ use tombolo_replication::idempotency::{
 use tombolo_replication::leader::WriteRefusal;
 
 use super::*;
-use crate::byte_range::ByteRange;
 use crate::database::MemoryDatabase;
+use crate::keys::byte_range::ByteRange;
 use crate::state::{OpenMode, StateDatabase};
 use crate::test_store::database::take_over;
 use crate::test_store::{NEVER_SEALS, TestStore, item, open, replica};
@@ -33,7 +33,7 @@ fn on_both_engines(test: impl Fn(TestStore, &dyn Fn(TestStore) -> TestStore)) {
 /// All keys share their first 16 bits, so that a few thousand reach the last level of the index.
 fn request(nth: u64) -> IdempotentRequest {
     let mut key = [7; 16];
-    key[2..10].copy_from_slice(&crate::item_bytes::mix(nth).to_be_bytes());
+    key[2..10].copy_from_slice(&crate::keys::item_bytes::mix(nth).to_be_bytes());
     IdempotentRequest { key: IdempotencyKeyHash(key), hash: RequestHash([1; 16]) }
 }
 

@@ -9,7 +9,7 @@ use std::sync::Arc;
 
 use lru::LruCache;
 
-use crate::item_bytes::ItemBytes;
+use crate::keys::item_bytes::ItemBytes;
 
 /// The memory of an entry beside its key and row.
 pub(super) const ENTRY_BYTES: usize = 160;

@@ -8,7 +8,7 @@ use tombolo_protocol::encode_row;
 use super::Section;
 use crate::StorageError;
 use crate::database::Batch;
-use crate::indexes::{Edit, Indexes};
+use crate::keys::indexes::{Edit, Indexes};
 use crate::state::builds::Builds;
 use crate::state::edits::{Edits, List};
 

@@ -14,7 +14,7 @@ use super::{RemoteSnapshot, Section};
 use crate::StorageError;
 use crate::database::pages::{PAGE_BYTES, PAGE_ENTRIES};
 use crate::database::{DatabaseError, DatabaseReader, Selection, Space};
-use crate::item_bytes::ItemBytes;
+use crate::keys::item_bytes::ItemBytes;
 
 /// One fetch fills at most this part of the cache, so that its rows last until they are used.
 const FETCHED_SHARE: usize = 4;

@@ -15,9 +15,9 @@ use super::draft::Draft;
 use super::fetching::decode;
 use super::{RemoteSnapshot, RemoteState, Section};
 use crate::StorageError;
-use crate::byte_range::ByteRange;
 use crate::database::{Space, pages};
-use crate::indexes::Indexes;
+use crate::keys::byte_range::ByteRange;
+use crate::keys::indexes::Indexes;
 use crate::layer::{Layer, weight};
 use crate::state::{StateSource, deadlines};
 

@@ -8,7 +8,7 @@ use tombolo_replication::request::Ttl;
 
 use super::*;
 use crate::database::{DatabaseError, MemoryDatabase};
-use crate::item_bytes::mix;
+use crate::keys::item_bytes::mix;
 use crate::test_store::database::{small_options, take_over};
 use crate::test_store::{NEVER_SEALS, TestStore, item, visible};
 use crate::{Follower, KeyRange, OverlayOptions, View};

@@ -7,7 +7,7 @@ use tombolo_replication::index::Direction;
 use tombolo_replication::{ItemKey, TableId};
 
 use crate::KeyRange;
-use crate::item_bytes::mix;
+use crate::keys::item_bytes::mix;
 use crate::test_store::{NEVER_SEALS, RUNS, TestStore, item, number, visible};
 
 const ITEMS: u64 = 2_000;

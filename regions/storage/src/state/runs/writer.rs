@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use super::{RUNS, Run};
 use crate::StorageError;
-use crate::filter::{Filter, KeyHash};
+use crate::keys::filter::{Filter, KeyHash};
 use crate::state::StateDatabase;
 
 /// A run that readers do not see yet.

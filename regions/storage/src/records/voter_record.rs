@@ -5,8 +5,9 @@
 use tombolo_agreement::{PACKET_BYTES_MAX, VoterRecord};
 use tombolo_protocol::{decode_voter_record, encode_voter_record};
 
+use crate::StorageError;
 use crate::disk::Disk;
-use crate::{StorageError, small_file};
+use crate::records::small_file;
 
 const FILE: &str = "agreement";
 

@@ -184,7 +184,7 @@ mod tests {
 
     use super::*;
     use crate::disk::RealDisk;
-    use crate::failing_disk::FailingDisk;
+    use crate::disk::failing::FailingDisk;
     use crate::test_store::replica;
 
     fn disk() -> (tempfile::TempDir, Arc<dyn Disk>) {

@@ -12,7 +12,7 @@ use std::sync::{Arc, Condvar, Mutex, MutexGuard, OnceLock, PoisonError};
 use super::WriteBufferOptions;
 use super::write_buffer::{BufferRead, FlushBatch, WriteBuffer};
 use crate::disk::DiskFile;
-use crate::exhausted::is_full;
+use crate::disk::exhausted::is_full;
 
 /// The most sequential data written per sync. Clients wait for journal syncs, which queue behind it.
 const BATCH_BYTES: usize = 1 << 20;

@@ -10,7 +10,7 @@ use lru::LruCache;
 use tombolo_datatypes::ItemState;
 
 use crate::StorageError;
-use crate::item_bytes::ItemBytes;
+use crate::keys::item_bytes::ItemBytes;
 use crate::layer::{Layer, weight};
 
 /// A state with fewer bytes in its leaves is decoded for each read.

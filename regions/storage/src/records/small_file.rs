@@ -6,7 +6,7 @@ use serde::{Serialize, de::DeserializeOwned};
 
 use crate::StorageError;
 use crate::disk::Disk;
-use crate::exhausted::is_full;
+use crate::disk::exhausted::is_full;
 
 /// The default size limit for reads.
 const BYTES_MAX: u64 = 64 << 10;
@@ -110,7 +110,7 @@ mod tests {
 
     use super::*;
     use crate::disk::RealDisk;
-    use crate::failing_disk::FailingDisk;
+    use crate::disk::failing::FailingDisk;
 
     const NAME: &str = "file";
 

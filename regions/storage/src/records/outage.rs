@@ -10,9 +10,10 @@
 use std::io;
 use std::sync::Arc;
 
+use crate::StorageError;
 use crate::disk::Disk;
-use crate::exhausted::is_full;
-use crate::{StorageError, small_file};
+use crate::disk::exhausted::is_full;
+use crate::records::small_file;
 
 const MARKER: &str = "running";
 

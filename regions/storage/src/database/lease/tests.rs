@@ -5,9 +5,10 @@ use core::sync::atomic::{AtomicU32, Ordering};
 use tempfile::TempDir;
 
 use super::*;
+use crate::RecordDisk;
 use crate::database::MemoryDatabase;
+use crate::records::small_file;
 use crate::test_store::database::{LEASE, candidate, pass, take_over};
-use crate::{RecordDisk, small_file};
 
 const SECOND: Duration = Duration::from_secs(1);
 

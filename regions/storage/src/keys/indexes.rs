@@ -6,7 +6,7 @@ use tombolo_datatypes::ItemState;
 use tombolo_replication::Catalog;
 use tombolo_replication::index::{Index, IndexId};
 
-use crate::item_bytes::{TABLE_BYTES, table_bytes};
+use crate::keys::item_bytes::{TABLE_BYTES, table_bytes};
 
 /// The indexes of a catalog, by table prefix. Tables without any are left out.
 #[derive(Debug, Default)]

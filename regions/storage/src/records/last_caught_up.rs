@@ -6,8 +6,9 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 use tombolo_causality::RegionId;
 
+use crate::StorageError;
 use crate::disk::Disk;
-use crate::{StorageError, small_file};
+use crate::records::small_file;
 
 const FILE: &str = "last_level";
 

@@ -5,7 +5,7 @@
 use tombolo_replication::Key;
 use tombolo_replication::index::Direction;
 
-use crate::byte_range::ByteRange;
+use crate::keys::byte_range::ByteRange;
 
 /// A range of keys. The default covers all keys, and each bound narrows it.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

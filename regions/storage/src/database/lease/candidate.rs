@@ -12,7 +12,8 @@ use super::watch::Watch;
 use super::{Lease, LeaseOptions, Renewal};
 use crate::database::{Database, DatabaseError, LeaseRecord};
 use crate::disk::Disk;
-use crate::{RecordDisk, StorageError, identity, small_file};
+use crate::records::{identity, small_file};
+use crate::{RecordDisk, StorageError};
 
 /// The file in a node's directory.
 const FILE: &str = "lease";

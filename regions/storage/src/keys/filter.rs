@@ -5,7 +5,7 @@
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use crate::item_bytes::mix;
+use crate::keys::item_bytes::mix;
 
 /// With this many keys in a word, about 1 in 500 absent keys passes.
 const KEYS_PER_WORD: usize = 3;

@@ -10,9 +10,9 @@ use std::sync::Arc;
 use lru::LruCache;
 use tombolo_datatypes::ItemState;
 
-use crate::item_bytes::ItemBytes;
+use crate::keys::item_bytes::ItemBytes;
+use crate::layer::versions::Versions;
 use crate::layer::weight;
-use crate::versions::Versions;
 
 #[derive(Debug)]
 pub(crate) struct CachedItem {

@@ -214,7 +214,7 @@ impl DiskFile for WaitingFile {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::exhausted::is_full;
+    use crate::disk::exhausted::is_full;
 
     fn full() -> io::Error {
         io::ErrorKind::StorageFull.into()

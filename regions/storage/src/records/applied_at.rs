@@ -5,8 +5,9 @@
 use tombolo_protocol::{decode_timeline, encode_timeline};
 use tombolo_replication::Timeline;
 
+use crate::StorageError;
 use crate::disk::Disk;
-use crate::{StorageError, small_file};
+use crate::records::small_file;
 
 const FILE: &str = "applied_at";
 

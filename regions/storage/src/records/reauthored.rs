@@ -11,8 +11,9 @@ use tombolo_protocol::{
 use tombolo_replication::StreamPosition;
 use tombolo_replication::intake::Batch;
 
+use crate::StorageError;
 use crate::disk::{Disk, DiskFile};
-use crate::{StorageError, small_file};
+use crate::records::small_file;
 use std::sync::Arc;
 
 const FILE: &str = "reauthored";

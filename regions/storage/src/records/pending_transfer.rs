@@ -8,8 +8,9 @@ use tombolo_causality::RegionId;
 use tombolo_protocol::{RegionPosition, decode_position, encode_position};
 use tombolo_replication::state_transfer::{CausalBound, TransferGoal};
 
+use crate::StorageError;
 use crate::disk::Disk;
-use crate::{StorageError, small_file};
+use crate::records::small_file;
 
 const FILE: &str = "catching_up";
 

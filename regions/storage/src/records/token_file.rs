@@ -10,8 +10,9 @@ use std::path::{Path, PathBuf};
 use tombolo_protocol::TokenFile;
 use tombolo_replication::access::Token;
 
+use crate::StorageError;
 use crate::disk::{AtPath as _, Disk, sync_parent};
-use crate::{StorageError, small_file};
+use crate::records::small_file;
 
 pub(crate) const FILE: &str = "tokens";
 const PENDING_PREFIX: &str = "pending-token-";

@@ -137,8 +137,8 @@ mod tests {
     use redb::{Database, ReadableDatabase, TableDefinition};
 
     use super::*;
+    use crate::disk::exhausted::is_full;
     use crate::disk::{Disk, RealDisk};
-    use crate::exhausted::is_full;
 
     const TABLE: TableDefinition<u64, u64> = TableDefinition::new("t");
 

@@ -1,7 +1,8 @@
 //! An empty file marks a directory that may lack writes which its region has acknowledged.
 
+use crate::StorageError;
 use crate::disk::Disk;
-use crate::{StorageError, small_file};
+use crate::records::small_file;
 
 const FILE: &str = "amnesia";
 
