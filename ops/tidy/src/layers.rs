@@ -6,7 +6,7 @@ use crate::{Finding, Tree};
 const ORDERS: [(&str, &str); 2] = [
     (
         "regions/actors/src/",
-        "error planted host status folding peers leader cluster access recovery replication boot region client lib",
+        "error planted host status folding texts rendering peers leader cluster access recovery replication boot region client lib",
     ),
     (
         "services/api/src/",

@@ -61,10 +61,10 @@ pub use self::rehearsal::{Rehearsal, Rehearsed};
 pub use self::restricted::{ChangedKeys, RestrictedRegion};
 pub use self::view::{CheckedView, FeedAccess, FeedRange};
 use crate::error::{RequestError, SubmitError};
-use crate::folding::Rendering;
 use crate::host::reads::read_item;
 use crate::peers::forwarding::ForwardRequest;
 use crate::region::Region;
+use crate::rendering::Rendering;
 use crate::status::metrics::WriteTimes;
 
 /// A client's state. A response reports it, even after a failure.

@@ -4,15 +4,12 @@
 //! reader ─▶ cache ─ miss ─▶ lane of the table ─▶ thread ─▶ engine
 //! ```
 //!
-//! A result is never stored or shipped, so no function can damage data or make regions diverge. A text's
-//! value is computed for readers too, in `texts`.
+//! A result is never stored or shipped, so no function can damage data or make regions diverge.
 
 mod cache;
 mod failures;
 mod fold;
 mod pool;
-mod rendering;
-mod texts;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -28,9 +25,6 @@ pub use self::failures::ResolverFailure;
 pub use self::fold::{Fold, Folded};
 pub(crate) use self::pool::Lane;
 use self::pool::Pool;
-pub use self::rendering::Rendering;
-pub use self::texts::TextMetrics;
-pub(crate) use self::texts::{Loaded, Texts, Turn};
 use crate::error::SubmitError;
 use crate::host::clock;
 use crate::status::metrics::{Histogram, IntCounter, metrics};

@@ -25,7 +25,7 @@ use crate::cluster::homes::Homes;
 use crate::cluster::members::MemberCalls;
 use crate::cluster::tables::TableCalls;
 use crate::error::StartError;
-use crate::folding::{Folding, Texts};
+use crate::folding::Folding;
 use crate::host::permits::ReadPermits;
 use crate::host::supervisor::Supervisor;
 use crate::host::{clock, watch};
@@ -40,6 +40,7 @@ use crate::status::membership_view::MembershipView;
 use crate::status::metrics::RegionMetrics;
 use crate::status::observer::ObserverSlot;
 use crate::status::transfer_status::TransferStatus;
+use crate::texts::Texts;
 
 /// Creates the parts with the current view and tokens of `follower`. The caller keeps both up to date.
 pub(crate) fn parts(

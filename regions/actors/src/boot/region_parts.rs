@@ -19,7 +19,7 @@ use crate::cluster::homes::Homes;
 use crate::cluster::members::MemberCalls;
 use crate::cluster::replicas::Replicas;
 use crate::cluster::tables::TableCalls;
-use crate::folding::{Folding, Texts};
+use crate::folding::Folding;
 use crate::host::permits::ReadPermits;
 use crate::host::supervisor::Supervisor;
 use crate::host::watch;
@@ -37,6 +37,7 @@ use crate::status::metrics::RegionMetrics;
 use crate::status::observer::ObserverSlot;
 use crate::status::text_status::TextStatus;
 use crate::status::transfer_status::TransferStatus;
+use crate::texts::Texts;
 
 #[derive(Debug)]
 pub(crate) struct RegionParts {

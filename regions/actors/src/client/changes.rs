@@ -21,10 +21,10 @@ use super::call::Served;
 use super::folds::Folds;
 use super::{Client, find_table};
 use crate::error::{RequestError, RouteError};
-use crate::folding::Rendering;
 use crate::host::pacer::FramePacer;
 use crate::host::permits::run_blocking;
 use crate::region::{ConsumerPermit, Region};
+use crate::rendering::Rendering;
 
 /// The largest page, unless its first change alone is larger.
 const FEED_PAGE_BYTES_MAX: usize = 4 << 20;

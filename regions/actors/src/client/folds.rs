@@ -10,8 +10,9 @@ use tombolo_replication::request::{Item, ItemValue, WrittenItem};
 use tombolo_resolvers::Input;
 
 use crate::error::SubmitError;
-use crate::folding::{Fold, Rendering};
+use crate::folding::Fold;
 use crate::region::Region;
+use crate::rendering::Rendering;
 
 /// The time after which a page ends at its next function.
 pub(super) const FOLDING_TIME_MAX: Duration = Duration::from_secs(1);

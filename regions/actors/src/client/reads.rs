@@ -21,8 +21,9 @@ use super::folds::Folds;
 use super::session::Demand;
 use super::{Client, check_entry_count, find_table};
 use crate::error::{RequestError, SubmitError};
-use crate::folding::{Rendering, in_time};
+use crate::folding::in_time;
 use crate::host::permits::run_blocking;
+use crate::rendering::Rendering;
 
 /// The most bytes of values that one read returns, unless it has only one value.
 const READ_BYTES_MAX: usize = 16 << 20;

@@ -12,9 +12,10 @@ use tombolo_storage::{ContestedItem, View};
 use super::folds::{FOLDED_BYTES_MAX, FOLDING_TIME_MAX};
 use super::{Client, find_table};
 use crate::error::{RequestError, SubmitError};
-use crate::folding::{Lane, Rendering, in_time};
+use crate::folding::{Lane, in_time};
 use crate::host::permits::run_blocking;
 use crate::region::Region;
+use crate::rendering::Rendering;
 
 const NO_FUNCTION: &str =
     "only a `last_write_wins`, `siblings` or `custom` table can take a function";

@@ -27,8 +27,8 @@ use super::call::Served;
 use super::folds::Folds;
 use super::{Client, find_table};
 use crate::error::{IndexError, RequestError};
-use crate::folding::Rendering;
 use crate::host::permits::run_blocking;
+use crate::rendering::Rendering;
 
 /// The largest page, unless its first item alone is larger.
 const PAGE_BYTES_MAX: usize = 4 << 20;

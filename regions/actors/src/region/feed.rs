@@ -15,8 +15,8 @@ use tombolo_storage::{FeedRead, FeedReader, View};
 
 use super::Region;
 use crate::error::{RequestError, RouteError, SubmitError};
-use crate::folding::Rendering;
 use crate::host;
+use crate::rendering::Rendering;
 use crate::status::feed_status::FeedExtent;
 
 /// The least wait before changes count as lost. The peers' reports of them may be on their way.

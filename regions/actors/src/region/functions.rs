@@ -6,7 +6,8 @@ use tombolo_resolvers::SourceError;
 
 use super::Region;
 use crate::error::{RequestError, SubmitError};
-use crate::folding::{Fold, FoldMetrics, Folded, Lane, Rendering, ResolverFailure, in_time};
+use crate::folding::{Fold, FoldMetrics, Folded, Lane, ResolverFailure, in_time};
+use crate::rendering::Rendering;
 
 impl Region {
     /// Checks that `source` defines a function that can be run. The outer error means that it was not checked.

@@ -12,8 +12,9 @@ use tombolo_resolvers::TextEngine;
 use self::compactor::Compactor;
 use super::Region;
 use crate::error::{RequestError, SubmitError};
-use crate::folding::{TextMetrics, in_time};
+use crate::folding::in_time;
 use crate::status::text_status::TextWatch;
+use crate::texts::TextMetrics;
 
 impl Region {
     /// Hands the region its text engine, and starts compaction. Without one it only stores and ships updates.

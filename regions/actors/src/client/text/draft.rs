@@ -9,9 +9,10 @@ use tombolo_resolvers::Edited;
 
 use super::Strings;
 use crate::error::{RequestError, SubmitError};
-use crate::folding::{Loaded, Turn, in_time};
+use crate::folding::in_time;
 use crate::host::reads::read_item;
 use crate::region::Region;
+use crate::texts::{Loaded, Turn};
 
 pub(in crate::client) struct Draft<'a> {
     region: &'a Region,

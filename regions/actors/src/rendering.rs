@@ -6,7 +6,7 @@ use tombolo_datatypes::ItemState;
 use tombolo_replication::request::Item;
 use tombolo_replication::{Catalog, TableDefinition};
 
-use super::Fold;
+use crate::folding::Fold;
 
 /// The work that an item's value still needs.
 #[derive(Clone, Debug)]
