@@ -45,6 +45,7 @@ impl Resolver for FirstWriteWins {
         LostWrite::against(first, register)
     }
 
+    #[expect(clippy::wildcard_enum_match_arm, reason = "the data type judges other operations")]
     fn check_operation(
         &self,
         _: &ItemState,
@@ -55,17 +56,7 @@ impl Resolver for FirstWriteWins {
         match operation {
             Operation::Delete => Err(OperationError::Immutable),
             Operation::Put(_) if basis.is_visible => Err(OperationError::AlreadyWritten),
-            Operation::Put(_)
-            | Operation::Increment(_)
-            | Operation::Elements { .. }
-            | Operation::Switch(_)
-            | Operation::Patch(_)
-            | Operation::Revise(_)
-            | Operation::Redis(_)
-            | Operation::Text(_)
-            | Operation::Check
-            | Operation::Transfer(_)
-            | Operation::Settle(_) => Ok(()),
+            _ => Ok(()),
         }
     }
 }

@@ -116,6 +116,7 @@ impl Crdt for CounterState {
         Ok(Operation::Increment(by))
     }
 
+    #[expect(clippy::wildcard_enum_match_arm, reason = "it refuses the operations of other types")]
     fn operate(
         &self,
         author: ReplicaId,
@@ -132,18 +133,7 @@ impl Crdt for CounterState {
                 seen.retain(|replica, _| !self.remaining(replica).is_zero());
                 CounterDelta::Reset(seen)
             }
-            Operation::Put(_)
-            | Operation::Elements { .. }
-            | Operation::Switch(_)
-            | Operation::Settle(_)
-            | Operation::Patch(_)
-            | Operation::Revise(_)
-            | Operation::Redis(_)
-            | Operation::Text(_)
-            | Operation::Check
-            | Operation::Transfer(_) => {
-                return Err(operation.unsupported_by(DataType::Counter));
-            }
+            _ => return Err(operation.unsupported_by(DataType::Counter)),
         };
         Ok(Delta::new(basis.ctx, delta.into()))
     }

@@ -84,6 +84,7 @@ impl Crdt for FlagState {
         Ok(Operation::Switch(to))
     }
 
+    #[expect(clippy::wildcard_enum_match_arm, reason = "it refuses the operations of other types")]
     fn operate(
         &self,
         _: ReplicaId,
@@ -103,17 +104,7 @@ impl Crdt for FlagState {
                 ctx.sort_unstable();
                 return Ok(Delta::new(ctx, FlagDelta(None).into()));
             }
-            Operation::Increment(_)
-            | Operation::Elements { .. }
-            | Operation::Settle(_)
-            | Operation::Patch(_)
-            | Operation::Revise(_)
-            | Operation::Redis(_)
-            | Operation::Text(_)
-            | Operation::Check
-            | Operation::Transfer(_) => {
-                return Err(operation.unsupported_by(DataType::Flag));
-            }
+            _ => return Err(operation.unsupported_by(DataType::Flag)),
         };
         Ok(Delta::new(basis.ctx, FlagDelta(Some(to)).into()))
     }

@@ -145,6 +145,7 @@ impl Crdt for RegisterState {
         Err(PatchError::Unsupported { data_type: DataType::Register })
     }
 
+    #[expect(clippy::wildcard_enum_match_arm, reason = "it refuses the operations of other types")]
     fn operate(
         &self,
         _: ReplicaId,
@@ -156,18 +157,7 @@ impl Crdt for RegisterState {
             Operation::Put(value) => Some(value),
             Operation::Delete if basis.is_visible => None,
             Operation::Delete => return Err(OperationError::NoSuchItem),
-            Operation::Increment(_)
-            | Operation::Elements { .. }
-            | Operation::Switch(_)
-            | Operation::Settle(_)
-            | Operation::Patch(_)
-            | Operation::Revise(_)
-            | Operation::Redis(_)
-            | Operation::Text(_)
-            | Operation::Check
-            | Operation::Transfer(_) => {
-                return Err(operation.unsupported_by(DataType::Register));
-            }
+            _ => return Err(operation.unsupported_by(DataType::Register)),
         };
         // A deletion opens a generation of its own.
         let generation = basis.generation.filter(|_| value.is_some()).map(Box::new);

@@ -53,6 +53,7 @@ impl Transfer {
 }
 
 impl BoundedCounterState {
+    #[expect(clippy::wildcard_enum_match_arm, reason = "it refuses the operations of other types")]
     pub(super) fn delta(
         &self,
         author: ReplicaId,
@@ -75,14 +76,7 @@ impl BoundedCounterState {
             Operation::Delete => {
                 stock.map(|_| BoundedCounterDelta::Deleted(self.stocks.keys().copied().collect()))
             }
-            Operation::Elements { .. }
-            | Operation::Switch(_)
-            | Operation::Settle(_)
-            | Operation::Patch(_)
-            | Operation::Revise(_)
-            | Operation::Redis(_)
-            | Operation::Text(_)
-            | Operation::Check => Err(operation.unsupported_by(DataType::BoundedCounter)),
+            _ => Err(operation.unsupported_by(DataType::BoundedCounter)),
         }
     }
 }

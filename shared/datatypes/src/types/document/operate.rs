@@ -34,6 +34,7 @@ impl Declared<'_> {
 type Drafted = Result<(), OperationError>;
 
 impl<'a> Draft<'a> {
+    #[expect(clippy::wildcard_enum_match_arm, reason = "it refuses the operations of other types")]
     pub(super) fn operate(
         mut self,
         operation: &Operation,
@@ -63,14 +64,7 @@ impl<'a> Draft<'a> {
             Operation::Delete if value.is_none() => return Err(OperationError::NoSuchItem),
             Operation::Delete => self.delete(&top.field.path),
             Operation::Settle(settlement) => self.restore(settlement)?,
-            Operation::Increment(_)
-            | Operation::Elements { .. }
-            | Operation::Switch(_)
-            | Operation::Revise(_)
-            | Operation::Redis(_)
-            | Operation::Text(_)
-            | Operation::Check
-            | Operation::Transfer(_) => return Err(operation.unsupported_by(DataType::Document)),
+            _ => return Err(operation.unsupported_by(DataType::Document)),
         }
         self.finish(*operation != Operation::Delete)
     }

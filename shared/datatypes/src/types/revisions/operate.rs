@@ -41,6 +41,7 @@ impl From<Revise> for Operation {
 }
 
 impl RevisionsState {
+    #[expect(clippy::wildcard_enum_match_arm, reason = "it refuses the operations of other types")]
     pub(super) fn delta_of(
         &self,
         author: ReplicaId,
@@ -60,14 +61,7 @@ impl RevisionsState {
             Operation::Delete if !basis.is_visible => return Err(OperationError::NoSuchItem),
             Operation::Delete => self.replace_winner(RevisionDraft::deletion(), basis)?,
             Operation::Settle(settlement) => self.settle(&settlement)?,
-            Operation::Increment(_)
-            | Operation::Elements { .. }
-            | Operation::Switch(_)
-            | Operation::Patch(_)
-            | Operation::Redis(_)
-            | Operation::Text(_)
-            | Operation::Check
-            | Operation::Transfer(_) => return Err(operation.unsupported_by(DataType::Revisions)),
+            _ => return Err(operation.unsupported_by(DataType::Revisions)),
         };
         edits.into_iter().try_for_each(|revision| writer.add(revision))?;
         writer.finish()

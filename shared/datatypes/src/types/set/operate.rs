@@ -12,6 +12,7 @@ use crate::{
 };
 
 impl SetState {
+    #[expect(clippy::wildcard_enum_match_arm, reason = "it refuses the operations of other types")]
     pub(super) fn delta_of(
         &self,
         operation: &Operation,
@@ -41,17 +42,7 @@ impl SetState {
                 let removed = self.added(wins).map(|element| (element, Presence::Removed));
                 self.delta(removed, (wins, version), false)
             }
-            Operation::Increment(_)
-            | Operation::Switch(_)
-            | Operation::Settle(_)
-            | Operation::Patch(_)
-            | Operation::Revise(_)
-            | Operation::Redis(_)
-            | Operation::Text(_)
-            | Operation::Check
-            | Operation::Transfer(_) => {
-                return Err(operation.unsupported_by(DataType::Set));
-            }
+            _ => return Err(operation.unsupported_by(DataType::Set)),
         })
     }
 
