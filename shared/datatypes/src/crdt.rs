@@ -3,15 +3,18 @@
 //! A state consists of cells: a root, and optionally a map from paths to leaves. Settling, repair, garbage
 //! collection and history work on cells, so a data type writes none of them. It overrides a provided method
 //! only if it keeps state beside its cells, or its delta has more than writes to cells.
+//!
+//! [`Crdt`] holds what data types share. A step that only one type needs is a method of the item or the delta in
+//! that type's files, and does nothing for other types. [`ItemState::respell`](crate::ItemState::respell) is one.
 
 use core::any::Any;
 
 use tombolo_causality::{Dot, ReplicaId, VersionVector};
 
 use crate::{
-    Basis, CellDeltas, CellMap, Content, Delta, DeltaHeader, Disputed, Entry, Footprint,
-    ItemLimits, Live, Operation, OperationError, Patch, PatchError, Path, Presence, Renaming,
-    Repair, Tally, VisibleValue, WriteId,
+    Basis, CellConflict, CellDeltas, CellMap, Content, Delta, DeltaHeader, Disputed, Entry,
+    Footprint, ItemLimits, Live, Operation, OperationError, Patch, PatchError, Path, Presence,
+    Renaming, Repair, Tally, VisibleValue, WriteId,
 };
 
 /// Defines the three enums over data types, and `dispatch!`. `$d` is a dollar sign for the inner macro.
@@ -181,11 +184,6 @@ pub trait Crdt: Clone + Default + Eq + 'static {
     /// Passes the live values and their writes to `part`. Regions of all releases compare these bytes.
     fn digest(&self, part: &mut dyn FnMut(&[u8]));
 
-    /// True if the item under `key` serves a protocol, so that the change feed leaves it out.
-    fn is_internal_key(_key: &str) -> bool {
-        false
-    }
-
     /// Checks that `operation` may write the item under `key`.
     fn check_key(_key: &str, _operation: &Operation) -> Result<(), OperationError> {
         Ok(())
@@ -196,14 +194,9 @@ pub trait Crdt: Clone + Default + Eq + 'static {
         None
     }
 
-    /// Returns the item's deadline, if the data type merges deadlines by rules of its own.
-    fn own_deadline(&self) -> Option<u64> {
+    /// Returns all conflicts, if they span cells. Otherwise the resolver finds them cell by cell.
+    fn own_conflicts(&self) -> Option<Vec<CellConflict<'_>>> {
         None
-    }
-
-    /// Offers `delta` the deadline of its write. Returns true if the data type has such rules.
-    fn take_deadline(_delta: &mut Self::Delta, _at_ms: u64) -> bool {
-        false
     }
 
     /// True if a write loses to one in another cell.
@@ -228,11 +221,6 @@ pub trait Crdt: Clone + Default + Eq + 'static {
         Footprint::of_cells(self)
     }
 
-    /// Rewrites a client's operation to name the paths that the state has.
-    fn respell(&self, operation: Operation) -> Operation {
-        operation
-    }
-
     /// Joins another region's state. `seen` and `other_seen` are the two contexts.
     fn join(&mut self, seen: &VersionVector, other: &Self, other_seen: &VersionVector) {
         let (root, leaves) = self.cells_mut();
@@ -241,17 +229,13 @@ pub trait Crdt: Clone + Default + Eq + 'static {
         if let Some((leaves, theirs)) = leaves.zip(their_leaves) {
             leaves.join(seen, theirs, other_seen);
         }
+        self.reindex(None);
     }
 
     /// Makes two states agree by `rules`.
     fn repair(&mut self, other: &mut Self, rules: &Repair<'_>) -> Result<(), Disputed> {
-        let ((root, leaves), (their_root, their_leaves)) = (self.cells_mut(), other.cells_mut());
-        rules.cell(root, their_root, [None, None])?;
-        leaves.zip(their_leaves).map_or(Ok(()), |(ours, theirs)| rules.leaves(ours, theirs))
+        rules.cells(self, other)
     }
-
-    /// Drops the state beside the cells that only some regions have collected.
-    fn normalize(&mut self) {}
 
     /// Drops the state beside the cells that `theirs` has removed; see
     /// [`ItemState::drop_removed_writes`](crate::ItemState::drop_removed_writes). `stays` judges a write, and
@@ -281,19 +265,6 @@ pub trait Crdt: Clone + Default + Eq + 'static {
         _to: &dyn Renaming,
     ) -> Result<(), Tally> {
         Ok(())
-    }
-
-    /// Returns the author's running total after the delta of change `dot`, if the data type keeps totals.
-    fn tally(_delta: &Self::Delta, _dot: Dot) -> Option<Tally> {
-        None
-    }
-
-    /// Makes `delta` restart the running total of `author` if the state has none.
-    fn restart_unknown_tally(&self, _delta: &mut Self::Delta, _author: &ReplicaId) {}
-
-    /// Returns each replica's share of the value, if the data type keeps totals.
-    fn shares(&self) -> Option<Vec<(ReplicaId, i128)>> {
-        None
     }
 }
 

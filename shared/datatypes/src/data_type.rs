@@ -51,11 +51,6 @@ impl DataType {
         dispatch!(self, DataType::<T> => T::IS_SYNCED)
     }
 
-    /// See [`Crdt::is_internal_key`].
-    pub fn is_internal_key(self, key: &str) -> bool {
-        dispatch!(self, DataType::<T> => T::is_internal_key(key))
-    }
-
     /// See [`Crdt::check_key`].
     pub fn check_key(self, key: &str, operation: &Operation) -> Result<(), OperationError> {
         dispatch!(self, DataType::<T> => T::check_key(key, operation))

@@ -6,7 +6,7 @@
 
 use tombolo_causality::{Dot, ReplicaId, VersionVector};
 
-use crate::{Crdt, Delta, Effect, ItemState, Outcome};
+use crate::{Delta, Effect, ItemState, Outcome};
 
 /// The time of a deadline that a later write has superseded.
 const SUPERSEDED: u64 = 0;
@@ -42,7 +42,7 @@ impl ItemState {
     /// Returns the time at which all writes of the item have expired, or `None` if one never does.
     pub fn collectable_at(&self) -> Option<u64> {
         if self.deadlines.is_empty() {
-            return dispatch!(&self.value, TypeState(state) => state.own_deadline());
+            return self.own_deadline();
         }
         let mut replicas = self.context.iter().map(|(replica, _)| replica);
         let latest = replicas.try_fold(SUPERSEDED, |latest, it| Some(latest.max(self.stored(it)?)));
@@ -120,7 +120,7 @@ impl ItemState {
 impl Delta {
     /// Makes the write on `state` expire at `at_ms`.
     pub fn set_deadline(&mut self, state: &ItemState, at_ms: u64) {
-        if !dispatch!(&mut self.body, DeltaBody::<T>(body) => T::take_deadline(body, at_ms)) {
+        if !self.set_own_deadline(at_ms) {
             self.deadline = Some(state.next_deadline(at_ms));
         }
     }

@@ -6,8 +6,8 @@ use tombolo_causality::{Dot, HybridTimestamp, ReplicaId, VersionVector};
 
 use crate::redis::Reset;
 use crate::{
-    CellDeltas, ConflictDecisions, Content, Crdt, DataType, DeltaBody, Fields, ItemState, Outcome,
-    Path, Presence, Tally, WriteId,
+    CellDeltas, ConflictDecisions, Content, Crdt, DataType, DeltaBody, Fields, Outcome, Path,
+    Presence, Tally, WriteId,
 };
 
 /// The largest encoded size of a replaced dot.
@@ -171,21 +171,6 @@ impl Delta {
             deadline.seen = to.vector(&deadline.seen);
         }
         Ok(delta)
-    }
-
-    /// Returns the author's running total after change `dot`, if the delta holds one.
-    pub fn tally(&self, dot: Dot) -> Option<Tally> {
-        dispatch!(&self.body, DeltaBody::<T>(body) => T::tally(body, dot))
-    }
-
-    /// Makes an increment restart its tally if `state` has none for `author`. The author may have collected a
-    /// tally that other regions still hold.
-    pub fn restart_unknown_tally(&mut self, state: &ItemState, author: &ReplicaId) {
-        dispatch!(&mut self.body, DeltaBody::<T>(body) => {
-            if let Some(state) = state.value.of::<T>() {
-                state.restart_unknown_tally(body, author);
-            }
-        });
     }
 
     /// Returns the length of the longest list of replaced or settled writes.

@@ -50,11 +50,6 @@ impl ItemState {
         dispatch!(&self.value, TypeState(state) => state.value(wins))
     }
 
-    /// Returns each replica's share of the value, if the data type keeps totals.
-    pub fn shares(&self) -> Option<Vec<(ReplicaId, i128)>> {
-        dispatch!(&self.value, TypeState(state) => state.shares())
-    }
-
     /// Passes the live values and their writes to `part`. It omits all that regions collect.
     pub fn digest(&self, part: &mut dyn FnMut(&[u8])) {
         dispatch!(&self.value, TypeState(state) => state.digest(part));
@@ -68,11 +63,6 @@ impl ItemState {
         dispatch!(&self.value, TypeState(state) => {
             Some((state.cells().0.latest()?.written(), state.neutral_operation()?))
         })
-    }
-
-    /// Rewrites a client's operation to name the paths that the state has.
-    pub fn respell(&self, operation: Operation) -> Operation {
-        dispatch!(&self.value, TypeState(state) => state.respell(operation))
     }
 
     /// Computes the delta for `operation` by `author`. `basis` is the resolver's view of this item.

@@ -49,7 +49,7 @@ pub use fields::{Fields, FieldsError};
 pub use horizon::Horizon;
 pub use item::ItemState;
 pub use json::{JsonError, JsonFault, JsonText};
-pub use loss::LossReason;
+pub use loss::{CellConflict, LossReason};
 pub use operation::{ItemLimits, Operation, OperationError, SettleAction, Settlement};
 pub use patch::{Patch, PatchError};
 pub use pointer::{Pointer, PointerError};
@@ -59,7 +59,7 @@ pub use types::bounded_counter::{
 };
 pub use types::counter::{CounterDelta, CounterState, Tally};
 pub use types::document::{
-    DocumentDelta, DocumentState, FieldConflict, FieldKind, FieldWrite, Step, VisibleField,
+    DocumentDelta, DocumentState, FieldKind, FieldWrite, Step, VisibleField,
 };
 pub use types::flag::{FlagDelta, FlagState};
 pub use types::redis::{self, RedisDelta, RedisState};

@@ -1,5 +1,20 @@
 //! A conflict record says why its write lost.
 
+use crate::{CellWrite, Outcome};
+
+/// A write that loses now, or had lost when it was settled.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct CellConflict<'a> {
+    /// The losing write.
+    pub lost: CellWrite<'a>,
+    /// The write that wins, or else the deletion that hides it.
+    pub kept: CellWrite<'a>,
+    /// The reason for the loss.
+    pub reason: LossReason,
+    /// The outcome, which is never `Covered`.
+    pub outcome: Outcome,
+}
+
 /// The reason why a write lost.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum LossReason {

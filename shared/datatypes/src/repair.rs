@@ -57,6 +57,21 @@ impl ItemState {
     }
 }
 
+impl Repair<'_> {
+    /// Makes all cells of two states agree.
+    pub(crate) fn cells<T: Crdt>(&self, ours: &mut T, theirs: &mut T) -> Result<(), Disputed> {
+        let (root, leaves) = ours.cells_mut();
+        let (their_root, their_leaves) = theirs.cells_mut();
+        self.cell(root, their_root, [None, None])?;
+        let Some((leaves, their_leaves)) = leaves.zip(their_leaves) else { return Ok(()) };
+        // A dispute may leave some leaves repaired.
+        let repaired = self.leaves(leaves, their_leaves);
+        ours.reindex(None);
+        theirs.reindex(None);
+        repaired
+    }
+}
+
 fn write_ids<T: Crdt>(state: &T) -> Vec<WriteId> {
     let (root, leaves) = state.cells();
     let mut write_ids: Vec<_> = root.write_ids().chain(state.kept().map(Entry::written)).collect();

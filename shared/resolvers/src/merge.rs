@@ -8,7 +8,7 @@
 //! picks its winning leaf, and its other live leaves are the conflicts.
 
 use tombolo_causality::Dot;
-use tombolo_datatypes::{ItemState, Outcome, Presence, RevisionsState};
+use tombolo_datatypes::{ItemState, Presence};
 
 use crate::visible::has_lost;
 use crate::{LossReason, LostWrite, Resolver, VisibleItem};
@@ -29,14 +29,8 @@ impl Resolver for Merge {
     }
 
     fn all_conflicts<'a>(&self, state: &'a ItemState) -> Vec<LostWrite<'a>> {
-        if let Some(document) = state.document() {
-            return document.conflicts().into_iter().map(LostWrite::from).collect();
-        }
-        if let Some(key) = state.redis() {
-            return key.conflicts().into_iter().map(LostWrite::from).collect();
-        }
-        if let Some(tree) = state.revisions() {
-            return losing_leaves(tree);
+        if let Some(conflicts) = state.own_conflicts() {
+            return conflicts.into_iter().map(LostWrite::from).collect();
         }
         let mut conflicts = Vec::new();
         for (element, cell) in state.marked_cells() {
@@ -56,18 +50,6 @@ impl Resolver for Merge {
     fn winning_side(&self) -> Presence {
         self.wins
     }
-}
-
-fn losing_leaves(tree: &RevisionsState) -> Vec<LostWrite<'_>> {
-    let Some(winner) = tree.winner() else { return Vec::new() };
-    let kept = winner.as_write().into();
-    let reason = LossReason::Concurrent;
-    let outcome = Outcome::Open;
-    let losers = tree.conflicts().map(|leaf| {
-        let lost = leaf.as_write();
-        LostWrite { element: lost.path, lost: lost.into(), kept, reason, outcome }
-    });
-    losers.collect()
 }
 
 #[cfg(test)]

@@ -1,7 +1,7 @@
 //! These types describe an item's visible value and its conflicts.
 
 use tombolo_datatypes::{
-    CellWrite, Effect, Entry, FieldConflict, JsonText, Live, LossReason, Outcome, Path,
+    CellConflict, CellWrite, Effect, Entry, JsonText, Live, LossReason, Outcome, Path,
     RegisterState, VisibleValue, Write, WriteId,
 };
 
@@ -114,8 +114,8 @@ impl<'a> Siblings<'a> {
     }
 }
 
-impl<'a> From<FieldConflict<'a>> for LostWrite<'a> {
-    fn from(FieldConflict { lost, kept, reason, outcome }: FieldConflict<'a>) -> Self {
+impl<'a> From<CellConflict<'a>> for LostWrite<'a> {
+    fn from(CellConflict { lost, kept, reason, outcome }: CellConflict<'a>) -> Self {
         Self { element: lost.path, lost: lost.into(), kept: kept.into(), reason, outcome }
     }
 }

@@ -24,6 +24,7 @@ impl ItemState {
         }
         state.context = beyond(&self.context, horizon);
         dispatch!(&mut state.value, TypeState(state) => normalize(state, horizon));
+        state.drop_reset_tallies();
         let is_empty = state.context.is_empty() && state.write_ids().is_empty();
         (!is_empty).then_some(state)
     }
@@ -68,7 +69,6 @@ fn normalize<T: Crdt>(state: &mut T, horizon: &VersionVector) {
     if let Some(leaves) = leaves {
         leaves.retain(|_, entry| !is_covered_removal(entry, horizon));
     }
-    state.normalize();
     state.reindex(None);
 }
 

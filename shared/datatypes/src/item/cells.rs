@@ -3,8 +3,8 @@
 use tombolo_causality::Dot;
 
 use crate::{
-    Cell, CellMap, CellWrite, ConflictDecision, Content, Crdt, DecidedWrite, ItemState, Outcome,
-    Path, Presence, Restoration, StoredDecision,
+    Cell, CellConflict, CellMap, CellWrite, ConflictDecision, Content, Crdt, DecidedWrite,
+    ItemState, Outcome, Path, Presence, Restoration, StoredDecision,
 };
 
 /// A cell with its path, or with `None` if it is the root.
@@ -35,6 +35,11 @@ impl ItemState {
             return shown.take(max).map(crate::Leaf::as_write).collect();
         }
         dispatch!(&self.value, TypeState(state) => writes(state, max))
+    }
+
+    /// See [`Crdt::own_conflicts`].
+    pub fn own_conflicts(&self) -> Option<Vec<CellConflict<'_>>> {
+        dispatch!(&self.value, TypeState(state) => state.own_conflicts())
     }
 
     /// True if any write in effect is more than a tombstone.

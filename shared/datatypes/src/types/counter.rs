@@ -152,7 +152,7 @@ impl Crdt for CounterState {
     }
 
     fn apply(&mut self, header: &DeltaHeader<'_>, delta: &CounterDelta) {
-        let total = Self::tally(delta, header.dot);
+        let total = delta.tally(header.dot);
         join_tallies(&mut self.totals, total.iter().map(|total| (&header.dot.replica, total)));
         if let CounterDelta::Reset(seen) = delta {
             join_tallies(&mut self.bases, seen);
@@ -190,14 +190,6 @@ impl Crdt for CounterState {
         })
     }
 
-    /// Drops the fully reset tallies.
-    fn normalize(&mut self) {
-        let mut totals = self.totals.clone();
-        totals.retain(|replica, _| !self.remaining(replica).is_zero());
-        self.bases.retain(|replica, _| totals.contains_key(replica));
-        self.totals = totals;
-    }
-
     fn drop_removed(
         &mut self,
         theirs: Option<&Self>,
@@ -232,26 +224,6 @@ impl Crdt for CounterState {
             }
         }
         Ok(())
-    }
-
-    fn tally(delta: &CounterDelta, dot: Dot) -> Option<Tally> {
-        match delta {
-            CounterDelta::Adjusted(total) => Some(*total),
-            CounterDelta::Restarted(total) => Some(Tally { restarted_at: dot.seq, ..*total }),
-            CounterDelta::Reset(_) => None,
-        }
-    }
-
-    fn restart_unknown_tally(&self, delta: &mut CounterDelta, author: &ReplicaId) {
-        if let CounterDelta::Adjusted(total) = delta
-            && !self.totals.contains_key(author)
-        {
-            *delta = CounterDelta::Restarted(*total);
-        }
-    }
-
-    fn shares(&self) -> Option<Vec<(ReplicaId, i128)>> {
-        Some(self.totals.keys().map(|replica| (*replica, self.remaining(replica).net())).collect())
     }
 }
 

@@ -22,15 +22,14 @@ use std::sync::Arc;
 
 use tombolo_causality::{Dot, ReplicaId, VersionVector};
 
-pub use self::conflicts::FieldConflict;
 pub use self::path::Step;
 pub use self::read::VisibleField;
 pub use self::write::{FieldKind, FieldWrite};
 use crate::ordered_map::OrderedMap;
 use crate::{
-    Basis, CellDeltas, CellMap, Content, Crdt, Delta, DeltaHeader, Disputed, ItemLimits, ItemState,
-    JsonText, Live, Operation, OperationError, Patch, PatchError, Path, Presence, Renaming, Repair,
-    Tally, VisibleValue, WriteId,
+    Basis, CellConflict, CellDeltas, CellMap, Content, Crdt, Delta, DeltaHeader, ItemLimits,
+    ItemState, JsonText, Live, Operation, OperationError, Patch, PatchError, Path, Presence,
+    Renaming, Tally, VisibleValue, WriteId,
 };
 
 /// The patch that changes no field.
@@ -167,6 +166,10 @@ impl Crdt for DocumentState {
         }
     }
 
+    fn own_conflicts(&self) -> Option<Vec<CellConflict<'_>>> {
+        Some(self.conflicts())
+    }
+
     fn hides_writes(&self) -> bool {
         self.tree.hidden.len() > 0
     }
@@ -178,20 +181,6 @@ impl Crdt for DocumentState {
 
     fn collect(&mut self, horizon: &VersionVector, theirs: Option<&Self>) {
         self.tree.collect(horizon, theirs.map(|theirs| &theirs.tree.cells));
-    }
-
-    fn join(&mut self, seen: &VersionVector, other: &Self, other_seen: &VersionVector) {
-        self.live.join(seen, &other.live, other_seen);
-        self.tree.cells.join(seen, &other.tree.cells, other_seen);
-        self.reindex(None);
-    }
-
-    fn repair(&mut self, other: &mut Self, rules: &Repair<'_>) -> Result<(), Disputed> {
-        rules.cell(&mut self.live, &mut other.live, [None, None])?;
-        let repaired = rules.leaves(&mut self.tree.cells, &mut other.tree.cells);
-        self.reindex(None);
-        other.reindex(None);
-        repaired
     }
 
     fn references_only(delta: &DocumentDelta, has_seen: &dyn Fn(&Dot) -> bool) -> bool {

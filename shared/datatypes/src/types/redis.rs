@@ -8,6 +8,7 @@ mod amount;
 mod conflicts;
 mod draft;
 mod elements;
+mod expiry;
 mod increments;
 mod key;
 mod operate;
@@ -19,7 +20,7 @@ mod write;
 
 use std::sync::Arc;
 
-use tombolo_causality::{Dot, ReplicaId, VersionVector};
+use tombolo_causality::{Dot, ReplicaId};
 
 pub use self::amount::{Amount, add_decimals, score_bytes, score_of};
 pub use self::draft::{Draft, Edit};
@@ -32,9 +33,9 @@ pub use self::text::{key_bytes, key_prefix, key_text};
 pub use self::value::Value;
 pub use self::write::{Action, ElementWrite, KeyWrite, Kind};
 use crate::{
-    Basis, CellDeltas, CellMap, Crdt, DataType, Delta, DeltaHeader, Disputed, ItemLimits,
+    Basis, CellConflict, CellDeltas, CellMap, Crdt, DataType, Delta, DeltaHeader, ItemLimits,
     ItemState, JsonText, Live, Operation, OperationError, Patch, PatchError, Path, Presence,
-    Renaming, Repair, Tally, VisibleValue, WriteId,
+    Renaming, Tally, VisibleValue, WriteId,
 };
 
 type Bytes = Arc<[u8]>;
@@ -194,15 +195,8 @@ impl Crdt for RedisState {
         })
     }
 
-    fn own_deadline(&self) -> Option<u64> {
-        self.deadline()
-    }
-
-    fn take_deadline(delta: &mut RedisDelta, at_ms: u64) -> bool {
-        if let Some(write) = delta.key.as_mut().filter(|write| write.value().is_some()) {
-            write.deadline = Some(at_ms);
-        }
-        true
+    fn own_conflicts(&self) -> Option<Vec<CellConflict<'_>>> {
+        Some(self.conflicts())
     }
 
     fn hides_writes(&self) -> bool {
@@ -211,20 +205,6 @@ impl Crdt for RedisState {
 
     fn reindex(&mut self, _: Option<&Path>) {
         self.elements = BoxedElements::new(core::mem::take(&mut self.elements.cells));
-    }
-
-    fn join(&mut self, seen: &VersionVector, other: &Self, other_seen: &VersionVector) {
-        self.root.join(seen, &other.root, other_seen);
-        self.elements.cells.join(seen, &other.elements.cells, other_seen);
-        self.reindex(None);
-    }
-
-    fn repair(&mut self, other: &mut Self, rules: &Repair<'_>) -> Result<(), Disputed> {
-        rules.cell(&mut self.root, &mut other.root, [None, None])?;
-        let repaired = rules.leaves(&mut self.elements.cells, &mut other.elements.cells);
-        self.reindex(None);
-        other.reindex(None);
-        repaired
     }
 
     fn extra_delta_bytes(_: &RedisDelta) -> usize {

@@ -25,7 +25,7 @@ mod writer;
 
 use std::collections::BTreeMap;
 
-use tombolo_causality::{ReplicaId, VersionVector};
+use tombolo_causality::ReplicaId;
 
 pub use self::blob::Blob;
 pub use self::checkpoint::Checkpoint;
@@ -37,9 +37,9 @@ pub use self::revision::{Attachment, Revision, RevisionBody, RevisionError};
 pub use self::tree::Leaf;
 pub use self::write::RevisionWrite;
 use crate::{
-    Basis, CellDeltas, CellMap, Content, Crdt, DataType, Delta, DeltaHeader, Disputed, Entry,
-    Footprint, ItemLimits, ItemState, Live, Operation, OperationError, Patch, PatchError, Path,
-    Presence, Repair, VisibleValue, WriteId,
+    Basis, CellConflict, CellDeltas, CellMap, Content, Crdt, DataType, Delta, DeltaHeader,
+    Disputed, Entry, Footprint, ItemLimits, ItemState, Live, LossReason, Operation, OperationError,
+    Outcome, Patch, PatchError, Path, Presence, Repair, VisibleValue, WriteId,
 };
 
 /// A document's revision tree, or a checkpoint.
@@ -213,12 +213,19 @@ impl Crdt for RevisionsState {
         }
     }
 
-    fn is_internal_key(key: &str) -> bool {
-        Checkpoint::is_key(key)
-    }
-
     fn check_key(key: &str, operation: &Operation) -> Result<(), OperationError> {
         Ok(operate::check_key(key, operation)?)
+    }
+
+    fn own_conflicts(&self) -> Option<Vec<CellConflict<'_>>> {
+        let Some(winner) = self.winner() else { return Some(Vec::new()) };
+        let conflicts = self.conflicts().map(|leaf| CellConflict {
+            lost: leaf.as_write(),
+            kept: winner.as_write(),
+            reason: LossReason::Concurrent,
+            outcome: Outcome::Open,
+        });
+        Some(conflicts.collect())
     }
 
     fn hides_writes(&self) -> bool {
@@ -235,19 +242,9 @@ impl Crdt for RevisionsState {
         Footprint { bytes: bytes + blobs, shared_bytes: shared_bytes + blobs }
     }
 
-    fn join(&mut self, seen: &VersionVector, other: &Self, other_seen: &VersionVector) {
-        self.live.join(seen, &other.live, other_seen);
-        self.cells.join(seen, &other.cells, other_seen);
-        self.reindex(None);
-    }
-
     fn repair(&mut self, other: &mut Self, rules: &Repair<'_>) -> Result<(), Disputed> {
         self.recover_blobs(other);
         other.recover_blobs(self);
-        rules.cell(&mut self.live, &mut other.live, [None, None])?;
-        let repaired = rules.leaves(&mut self.cells, &mut other.cells);
-        self.reindex(None);
-        other.reindex(None);
-        repaired
+        rules.cells(self, other)
     }
 }

@@ -161,8 +161,4 @@ impl Crdt for SetState {
             }
         }
     }
-
-    fn respell(&self, operation: Operation) -> Operation {
-        self.with_known_spellings(operation)
-    }
 }

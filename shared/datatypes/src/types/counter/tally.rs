@@ -2,6 +2,11 @@
 
 use core::cmp::Ordering;
 
+use tombolo_causality::{Dot, ReplicaId};
+
+use super::CounterDelta;
+use crate::{Delta, DeltaBody, ItemState, TypeState};
+
 /// One replica's increments and decrements since the tally last restarted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Default)]
 pub struct Tally {
@@ -48,5 +53,52 @@ impl Tally {
             },
             Ordering::Greater => Self { restarted_at: self.restarted_at, ..Self::default() },
         }
+    }
+}
+
+impl CounterDelta {
+    pub(super) fn tally(&self, dot: Dot) -> Option<Tally> {
+        match self {
+            Self::Adjusted(total) => Some(*total),
+            Self::Restarted(total) => Some(Tally { restarted_at: dot.seq, ..*total }),
+            Self::Reset(_) => None,
+        }
+    }
+}
+
+impl Delta {
+    /// Returns the author's running total after change `dot`, if the delta holds one.
+    pub fn tally(&self, dot: Dot) -> Option<Tally> {
+        let DeltaBody::Counter(delta) = &self.body else { return None };
+        delta.tally(dot)
+    }
+
+    /// Makes an increment restart its tally if `state` has none for `author`. The author may have collected a
+    /// tally that other regions still hold.
+    pub fn restart_unknown_tally(&mut self, state: &ItemState, author: &ReplicaId) {
+        if let DeltaBody::Counter(CounterDelta::Adjusted(total)) = self.body
+            && let TypeState::Counter(counter) = &state.value
+            && !counter.totals.contains_key(author)
+        {
+            self.body = CounterDelta::Restarted(total).into();
+        }
+    }
+}
+
+impl ItemState {
+    /// Returns each replica's share of the value, if the item keeps tallies.
+    pub fn shares(&self) -> Option<Vec<(ReplicaId, i128)>> {
+        let TypeState::Counter(counter) = &self.value else { return None };
+        let replicas = counter.totals.keys();
+        Some(replicas.map(|replica| (*replica, counter.remaining(replica).net())).collect())
+    }
+
+    /// Drops the fully reset tallies, which only some regions have collected.
+    pub(crate) fn drop_reset_tallies(&mut self) {
+        let TypeState::Counter(counter) = &mut self.value else { return };
+        let mut totals = counter.totals.clone();
+        totals.retain(|replica, _| !counter.remaining(replica).is_zero());
+        counter.bases.retain(|replica, _| totals.contains_key(replica));
+        counter.totals = totals;
     }
 }

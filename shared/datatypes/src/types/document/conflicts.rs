@@ -7,31 +7,20 @@ use std::collections::BTreeSet;
 
 use super::field::Field;
 use super::{DocumentState, FieldKind, FieldWrite, Step, Tree};
-use crate::{CellWrite, Content, Effect, Entry, Live, LossReason, Outcome, Path, Presence};
-
-/// A write to a document that loses now, or had lost when it was settled.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct FieldConflict<'a> {
-    /// The losing write.
-    pub lost: CellWrite<'a>,
-    /// The write that wins in its field, or else the deletion that hides it.
-    pub kept: CellWrite<'a>,
-    /// The reason for the loss.
-    pub reason: LossReason,
-    /// The outcome, which is never `Covered`.
-    pub outcome: Outcome,
-}
+use crate::{
+    CellConflict, CellWrite, Content, Effect, Entry, Live, LossReason, Outcome, Path, Presence,
+};
 
 impl DocumentState {
     /// Returns all conflicts, by path and then earliest first. It visits no cell that has none.
-    pub fn conflicts(&self) -> Vec<FieldConflict<'_>> {
+    pub fn conflicts(&self) -> Vec<CellConflict<'_>> {
         let mut conflicts = Vec::new();
         for path in self.tree.contested() {
             let field = self.tree.field(path);
             for (entry, outcome) in field.cell.into_iter().flat_map(Live::outcomes) {
                 if outcome != Outcome::Covered && (outcome != Outcome::Open || field.loses(entry)) {
                     let (kept, reason) = field.cause(entry);
-                    conflicts.push(FieldConflict {
+                    conflicts.push(CellConflict {
                         lost: entry.at(Some(path)),
                         kept,
                         reason,

@@ -3,18 +3,18 @@
 
 use super::{Action, ElementWrite, KeyWrite, Kind, Part, RedisDelta, RedisState, Value};
 use crate::{
-    CellDelta, CellWrite, Delta, Effect, Entry, FieldConflict, Live, LossReason, Outcome, Path,
+    CellConflict, CellDelta, CellWrite, Delta, Effect, Entry, Live, LossReason, Outcome, Path,
     Settlement, VisibleValue,
 };
 
 impl RedisState {
     /// Returns all conflicts, those of the key first. It visits no leaf that has none.
-    pub fn conflicts(&self) -> Vec<FieldConflict<'_>> {
+    pub fn conflicts(&self) -> Vec<CellConflict<'_>> {
         let mut conflicts = Vec::new();
         let Some(key) = self.shown() else { return conflicts };
         let mut add = |lost, kept, outcome, loses: bool| {
             if outcome != Outcome::Covered && (outcome != Outcome::Open || loses) {
-                conflicts.push(FieldConflict {
+                conflicts.push(CellConflict {
                     lost,
                     kept,
                     reason: LossReason::Concurrent,

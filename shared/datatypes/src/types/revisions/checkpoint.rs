@@ -4,7 +4,9 @@
 //! visible value. The latest write wins, and a deleted checkpoint is collected.
 
 use super::{RevisionError, RevisionsDelta, RevisionsState};
-use crate::{Content, Effect, ItemLimits, JsonText, Operation, OperationError, Path, Presence};
+use crate::{
+    Content, DataType, Effect, ItemLimits, JsonText, Operation, OperationError, Path, Presence,
+};
 
 /// It separates a user's key prefix from the checkpoint's id.
 const MARKER: &str = "\0_local/";
@@ -27,6 +29,13 @@ impl Checkpoint {
     /// True if `key` is that of a checkpoint. No document has such a key.
     pub fn is_key(key: &str) -> bool {
         key.contains(MARKER)
+    }
+}
+
+impl DataType {
+    /// True if the item under `key` serves a protocol, so that the change feed leaves it out.
+    pub fn is_internal_key(self, key: &str) -> bool {
+        self == Self::Revisions && Checkpoint::is_key(key)
     }
 }
 

@@ -15,7 +15,7 @@
 use std::collections::BTreeSet;
 
 use super::{Element, SetState};
-use crate::{Operation, Presence};
+use crate::{ItemState, Operation, Presence, TypeState};
 
 /// The elements of a set that are present.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -41,19 +41,22 @@ impl<'a> VisibleSet<'a> {
     }
 }
 
-impl SetState {
-    /// Rewrites `operation` to use this set's spellings of its numbers.
-    pub(super) fn with_known_spellings(&self, operation: Operation) -> Operation {
+impl ItemState {
+    /// Rewrites a client's operation to use the item's spellings of its numbers.
+    pub fn respell(&self, operation: Operation) -> Operation {
+        let TypeState::Set(set) = &self.value else { return operation };
         let Operation::Elements { added, removed } = operation else { return operation };
-        let added = self.respell_elements(Element::distinct(added));
+        let added = set.respell_elements(Element::distinct(added));
         let removed = removed.into_iter().flat_map(|element| {
-            let mut spellings = self.spellings(&element);
+            let mut spellings = set.spellings(&element);
             spellings.push(element);
             spellings
         });
         Operation::Elements { added: added.into_iter().collect(), removed: removed.collect() }
     }
+}
 
+impl SetState {
     /// Replaces each number in `elements` with this set's spellings of it, if any.
     fn respell_elements(&self, elements: BTreeSet<Element>) -> BTreeSet<Element> {
         let respelled = elements.into_iter().flat_map(|element| {
