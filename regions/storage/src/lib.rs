@@ -38,7 +38,7 @@ pub use error::{StorageError, with_causes};
 pub use keys::key_range::KeyRange;
 pub use log::{ChangeRun, FeedRead, FeedReader, LogRead, LogReader, LogWriter, RetainedChange};
 pub use materializer::{MaterializedLayer, Materializer, SealedLayer};
-pub use overlay::{CommitGroup, Overlay, RetiredLayer};
+pub use overlay::{ChangedItems, CommitGroup, Overlay, RetiredLayer};
 pub use records::amnesia::Amnesia;
 pub use records::identity::Identity;
 pub use records::last_caught_up::LastCaughtUp;

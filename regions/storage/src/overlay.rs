@@ -7,6 +7,7 @@
 //! ```
 
 mod announcements;
+mod changed_items;
 mod indexing;
 mod readers;
 mod requests;
@@ -26,6 +27,7 @@ use tombolo_protocol::{JournalFrameBuilder, RegionPosition};
 use tombolo_replication::idempotency::{IdempotencyKeyHash, LedgerLimits};
 use tombolo_replication::{Catalog, Exceptions, ItemKey, Key, TableId};
 
+pub use self::changed_items::ChangedItems;
 use self::indexing::StaleHints;
 use self::readers::Readers;
 use self::requests::LedgerClock;
@@ -53,10 +55,8 @@ pub struct CommitGroup {
     pub changes: usize,
     /// The number of writes that the group voids.
     pub void_writes: u64,
-    /// The bounded counters that the group changes.
-    pub bounded_counters: Vec<ItemKey>,
-    /// The texts that the group changes.
-    pub texts: Vec<ItemKey>,
+    /// The watched items that the group changes.
+    pub changed: ChangedItems,
     before: Arc<RegionPosition>,
     position: Arc<RegionPosition>,
     catalog: Arc<Catalog>,
@@ -131,9 +131,8 @@ pub struct Overlay {
     largest_item_bytes: usize,
     /// The number of writes that the open group voids.
     staged_void: u64,
-    /// The bounded counters that the open group changes.
-    staged_counters: Vec<ItemKey>,
-    staged_texts: Vec<ItemKey>,
+    /// The watched items that the open group changes.
+    changed: ChangedItems,
     /// The items that have changed without a change, and are not yet announced.
     unannounced: BTreeSet<ItemKey>,
     ledger_clock: LedgerClock,
@@ -175,8 +174,7 @@ impl Overlay {
             tentative: TentativeItems::default(),
             largest_item_bytes: 0,
             staged_void: 0,
-            staged_counters: Vec::new(),
-            staged_texts: Vec::new(),
+            changed: ChangedItems::default(),
             unannounced: BTreeSet::new(),
             ledger_clock: LedgerClock::resume(&*snapshot, requests),
             view: Arc::new(ArcSwap::from_pointee(view)),
@@ -362,8 +360,7 @@ impl Overlay {
             payload,
             changes,
             void_writes: core::mem::take(&mut self.staged_void),
-            bounded_counters: core::mem::take(&mut self.staged_counters),
-            texts: core::mem::take(&mut self.staged_texts),
+            changed: core::mem::take(&mut self.changed),
             before,
             position,
             catalog,

@@ -14,7 +14,7 @@ use tombolo_causality::{Dot, ReplicaId, VersionVector};
 use crate::{
     Basis, CellConflict, CellDeltas, CellMap, Content, Delta, DeltaHeader, Disputed, Entry,
     Footprint, ItemLimits, Live, Operation, OperationError, Patch, PatchError, Path, Presence,
-    Renaming, Repair, Tally, VisibleValue, WriteId,
+    Renaming, Repair, TableFeature, Tally, VisibleValue, WriteId,
 };
 
 /// Defines the three enums over data types, and `dispatch!`. `$d` is a dollar sign for the inner macro.
@@ -135,9 +135,15 @@ pub trait Crdt: Clone + Default + Eq + 'static {
     const HAS_FIELDS: bool = false;
     /// True if its items have a floor, which the regions keep by dividing the rest into shares.
     const HAS_FLOOR: bool = false;
-    /// True if clients keep replicas of its items, which would bring back whatever a failover, a deadline or a
-    /// claim takes away. Its tables are `multi_leader`, and have none of these.
+    /// True if clients keep replicas of its items, which would bring back whatever a failover, a deadline, a
+    /// claim or a pruning takes away.
     const IS_SYNCED: bool = false;
+    /// The features that its tables cannot have.
+    const UNSUPPORTED: &'static [TableFeature] = &[];
+    /// True if background tasks follow its items, so that each commit lists the changed ones.
+    const IS_WATCHED: bool = false;
+    /// True if clients read single leaves, so that storage keeps large items decoded.
+    const IS_READ_BY_LEAF: bool = false;
     /// False if the item exists only while it has leaves, whatever its root cell holds.
     const ROOT_KEEPS_ALIVE: bool = true;
 

@@ -5,6 +5,19 @@ use core::str::FromStr;
 
 use crate::{Content, Crdt, DataType, Operation, OperationError, Patch, PatchError, Path};
 
+/// A feature of tables that some data types cannot have.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum TableFeature {
+    /// The `leader_follower` strategy.
+    Home,
+    /// The `quorum` strategy.
+    Quorum,
+    /// Items with a deadline.
+    Expiry,
+    /// Secondary indexes.
+    Indexes,
+}
+
 impl DataType {
     /// Returns the name used in table definitions.
     pub fn name(self) -> &'static str {
@@ -49,6 +62,21 @@ impl DataType {
     /// See [`Crdt::IS_SYNCED`].
     pub fn is_synced(self) -> bool {
         dispatch!(self, DataType::<T> => T::IS_SYNCED)
+    }
+
+    /// True if its tables can have `feature`.
+    pub fn supports(self, feature: TableFeature) -> bool {
+        !dispatch!(self, DataType::<T> => T::UNSUPPORTED).contains(&feature)
+    }
+
+    /// See [`Crdt::IS_WATCHED`].
+    pub fn is_watched(self) -> bool {
+        dispatch!(self, DataType::<T> => T::IS_WATCHED)
+    }
+
+    /// See [`Crdt::IS_READ_BY_LEAF`].
+    pub fn is_read_by_leaf(self) -> bool {
+        dispatch!(self, DataType::<T> => T::IS_READ_BY_LEAF)
     }
 
     /// See [`Crdt::check_key`].

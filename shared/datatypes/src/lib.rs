@@ -43,6 +43,7 @@ pub use cell::settled::{
 };
 pub use cell::{Cell, CellWrite, Content, Effect, Presence};
 pub use crdt::{Crdt, DataType, DeltaBody, TypeState};
+pub use data_type::TableFeature;
 pub use deadline::{Deadline, Deadlines};
 pub use delta::{Basis, Delta, DeltaHeader, Renaming};
 pub use fields::{Fields, FieldsError};
@@ -55,14 +56,14 @@ pub use patch::{Patch, PatchError};
 pub use pointer::{Pointer, PointerError};
 pub use summary::Footprint;
 pub use types::bounded_counter::{
-    Account, BoundedCounterDelta, BoundedCounterState, CounterId, Demand, Stock, Transfer,
+    Account, BoundedCounterDelta, BoundedCounterState, Bounds, CounterId, Demand, Stock, Transfer,
 };
 pub use types::counter::{CounterDelta, CounterState, Tally};
 pub use types::document::{
     DocumentDelta, DocumentState, FieldKind, FieldWrite, Step, VisibleField,
 };
 pub use types::flag::{FlagDelta, FlagState};
-pub use types::redis::{self, RedisDelta, RedisState};
+pub use types::redis::{self, RedisDelta, RedisState, Reset};
 pub use types::register::{RegisterDelta, RegisterState, Write};
 pub use types::revisions::{
     Attachment, Blob, Checkpoint, DraftAttachment, Leaf, Revise, Revision, RevisionBody,

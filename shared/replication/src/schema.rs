@@ -3,7 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use tombolo_datatypes::{Fields, Pointer};
+use tombolo_datatypes::{DataType, Fields, Pointer, TableFeature};
 use tombolo_resolvers::ResolverKind;
 
 use crate::request::Ttl;
@@ -62,9 +62,9 @@ pub enum SchemaError {
     /// The table has a function and an index.
     #[error("a `custom` table cannot have `indexes`; drop them, or use another resolver")]
     IndexedFunction,
-    /// The table has texts and an index.
-    #[error("a `text` table cannot have `indexes`")]
-    IndexedText,
+    /// The table has an index, and its data type takes none.
+    #[error("a `{0}` table cannot have `indexes`")]
+    IndexedType(DataType),
     /// The table has too many indexes.
     #[error("`indexes` cannot have more than {INDEXES_MAX} entries")]
     TooManyIndexes,
@@ -120,8 +120,8 @@ impl Schema {
         if self.function.is_some() && !self.indexes.is_empty() {
             return Err(SchemaError::IndexedFunction);
         }
-        if shape.data_type.is_text() && !self.indexes.is_empty() {
-            return Err(SchemaError::IndexedText);
+        if !shape.data_type.supports(TableFeature::Indexes) && !self.indexes.is_empty() {
+            return Err(SchemaError::IndexedType(shape.data_type));
         }
         if self.indexes.len() > INDEXES_MAX {
             return Err(SchemaError::TooManyIndexes);

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use tombolo_causality::{Dot, ReplicaId, VersionVector};
-use tombolo_datatypes::{DataType, OperationError};
+use tombolo_datatypes::{DataType, OperationError, TableFeature};
 use tombolo_resolvers::ResolverKind;
 
 use crate::leader::WriteRefusal;
@@ -26,13 +26,11 @@ pub struct TableShape {
 }
 
 impl TableShape {
-    /// Returns true if its items may expire. A permanent winner could never be collected, and regions would
-    /// disagree on whether a share can still be spent.
+    /// Returns true if its items may expire. A permanent winner could never be collected.
     pub fn allows_expiry(&self) -> bool {
         self.resolver != ResolverKind::FirstWriteWins
             && !self.resolver.ranks_values()
-            && !self.data_type.has_floor()
-            && !self.data_type.is_synced()
+            && self.data_type.supports(TableFeature::Expiry)
     }
 
     /// Returns the word that tells its items best from others: the data type's name if it takes only `merge`,
@@ -45,18 +43,24 @@ impl TableShape {
         }
     }
 
-    /// Checks that its data type works with its strategy. A failover could void a transfer that was spent.
+    /// Checks that its data type works with its strategy.
     pub fn check_strategy(&self) -> Result<(), WriteRefusal> {
-        if self.data_type.is_synced() && self.strategy != Strategy::MultiLeader {
+        let data_type = self.data_type;
+        let feature = match self.strategy {
+            Strategy::MultiLeader => return Ok(()),
+            Strategy::LeaderFollower(_) => TableFeature::Home,
+            Strategy::Quorum(_) => TableFeature::Quorum,
+        };
+        if data_type.supports(feature) {
+            Ok(())
+        } else if data_type.is_synced() {
             let feature = "strategies other than multi_leader";
-            return Err(WriteRefusal::SyncedType { data_type: self.data_type, feature });
+            Err(WriteRefusal::SyncedType { data_type, feature })
+        } else if feature == TableFeature::Home {
+            Err(WriteRefusal::HomeUnsupported { data_type })
+        } else {
+            Err(OperationError::Unsupported { data_type, operation: "the quorum strategy" }.into())
         }
-        if self.data_type.is_redis() && matches!(self.strategy, Strategy::Quorum(_)) {
-            let operation = "the quorum strategy";
-            return Err(OperationError::Unsupported { data_type: self.data_type, operation }.into());
-        }
-        let is_unfit = self.data_type.has_floor() && self.strategy.home().is_some();
-        if is_unfit { Err(WriteRefusal::HomeUnsupported) } else { Ok(()) }
     }
 
     /// Returns true if both are equal, whether a preset or the client gave the numbers of a quorum.

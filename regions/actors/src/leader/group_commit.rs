@@ -95,10 +95,9 @@ impl LeaderActor {
         for waiter in closed.waiters {
             waiter.notify(Ok(now), &self.metrics);
         }
-        self.text_status.mark_changed(closed.group.texts);
-        if !closed.group.bounded_counters.is_empty() {
-            self.escrow.mark_changed(closed.group.bounded_counters);
-        }
+        let mut changed = closed.group.changed;
+        self.text_status.note_commit(&mut changed);
+        self.escrow.note_commit(&mut changed);
         self.published.send_modify(|published| *published += 1);
         self.membership.notify_watchers();
         if let Some(sealed) = sealed {

@@ -8,7 +8,9 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use tokio::sync::Semaphore;
 use tokio::time::Instant;
 use tombolo_causality::RegionId;
+use tombolo_datatypes::DataType;
 use tombolo_replication::ItemKey;
+use tombolo_storage::ChangedItems;
 
 /// The most counters that wait for the balancer. Beyond it, a sweep replaces the list.
 const CHANGED_COUNTERS_MAX: usize = 65_536;
@@ -62,6 +64,14 @@ fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 }
 
 impl EscrowStatus {
+    /// Marks the counters that a commit has changed. A commit without any takes no lock.
+    pub(crate) fn note_commit(&self, changed: &mut ChangedItems) {
+        let items = changed.take(DataType::BoundedCounter);
+        if !items.is_empty() {
+            self.mark_changed(items);
+        }
+    }
+
     /// Asks the balancer to look at `items`.
     pub(crate) fn mark_changed(&self, items: impl IntoIterator<Item = ItemKey>) {
         let mut changed = lock(&self.changed);

@@ -6,7 +6,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use tokio::sync::Notify;
+use tombolo_datatypes::DataType;
 use tombolo_replication::ItemKey;
+use tombolo_storage::ChangedItems;
 
 /// The most texts that wait for the compactor. A sweep finds the others.
 pub(crate) const WAITING_TEXTS_MAX: usize = 65_536;
@@ -30,7 +32,11 @@ pub struct TextWatch {
 
 impl TextStatus {
     /// Announces changes that the current view shows.
-    pub(crate) fn mark_changed(&self, items: Vec<ItemKey>) {
+    pub(crate) fn note_commit(&self, changed: &mut ChangedItems) {
+        self.mark_changed(changed.take(DataType::Text));
+    }
+
+    fn mark_changed(&self, items: Vec<ItemKey>) {
         for item in items {
             let mut notes = self.notes();
             notes.watchers.get(&item).into_iter().flatten().for_each(|it| it.notify_one());

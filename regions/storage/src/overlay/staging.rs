@@ -101,12 +101,7 @@ impl Overlay {
     pub(super) fn stage_state(&mut self, item: &ItemKey, state: Arc<ItemState>) {
         self.tentative.update(item, &state);
         self.largest_item_bytes = self.largest_item_bytes.max(state.footprint().bytes);
-        if state.text().is_some() && self.staged_texts.last() != Some(item) {
-            self.staged_texts.push(item.clone());
-        }
-        if state.bounded_counter().is_some() && self.staged_counters.last() != Some(item) {
-            self.staged_counters.push(item.clone());
-        }
+        self.changed.note(state.data_type(), item);
         let key = item_bytes(item);
         self.count_shared(&key, &state);
         self.stage_hints(&key, &state);

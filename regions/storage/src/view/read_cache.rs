@@ -1,5 +1,5 @@
-//! The read cache keeps a snapshot's large Redis keys decoded. A command reads one element, and would otherwise decode
-//! the whole row for it.
+//! A command such as `HGET` reads one leaf of a large item, and would decode the whole row for it. So the read cache
+//! keeps a snapshot's large items decoded, if their data type asks for that.
 //!
 //! The next snapshot takes the entries over. One may then hold tombstones that its row has lost, which no read shows.
 
@@ -59,7 +59,8 @@ impl ReadCache {
 
     /// Keeps the latest state, however large it is.
     fn insert(&self, key: &[u8], state: &Arc<ItemState>) {
-        if state.redis().is_none() || state.footprint().shared_bytes < CACHED_BYTES_MIN {
+        if !state.data_type().is_read_by_leaf() || state.footprint().shared_bytes < CACHED_BYTES_MIN
+        {
             return;
         }
         let new = || {

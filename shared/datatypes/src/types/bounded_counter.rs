@@ -19,7 +19,7 @@ pub use self::stock::{Account, Demand, Stock};
 use crate::{
     Basis, CellDeltas, CellMap, Content, CounterState, Crdt, Delta, DeltaHeader, Disputed, Effect,
     Footprint, ItemLimits, ItemState, Live, Operation, OperationError, Patch, PatchError, Path,
-    Presence, Renaming, Repair, Tally, VisibleValue, WriteId,
+    Presence, Renaming, Repair, TableFeature, Tally, VisibleValue, WriteId,
 };
 
 /// The change that created a counter. It names the counter through any rewrite of its claim.
@@ -123,6 +123,10 @@ impl Crdt for BoundedCounterState {
     const VALUES: &'static str = "an object with the integers `value` and, if it is not 0, `floor`";
     const OPERATIONS: &'static [&'static str] = CounterState::OPERATIONS;
     const HAS_FLOOR: bool = true;
+    /// A failover could void a transfer that was spent. With expiry, regions would disagree on whether a share can
+    /// still be spent.
+    const UNSUPPORTED: &'static [TableFeature] = &[TableFeature::Home, TableFeature::Expiry];
+    const IS_WATCHED: bool = true;
 
     fn cells(&self) -> (&Live<CounterId>, Option<&CellMap<()>>) {
         (&self.claims, None)

@@ -35,7 +35,7 @@ pub use self::write::{Action, ElementWrite, KeyWrite, Kind};
 use crate::{
     Basis, CellConflict, CellDeltas, CellMap, Crdt, DataType, Delta, DeltaHeader, ItemLimits,
     ItemState, JsonText, Live, Operation, OperationError, Patch, PatchError, Path, Presence,
-    Renaming, Tally, VisibleValue, WriteId,
+    Renaming, TableFeature, Tally, VisibleValue, WriteId,
 };
 
 type Bytes = Arc<[u8]>;
@@ -88,6 +88,8 @@ impl Crdt for RedisState {
     const VALUES: &'static str = "a string";
     const OPERATIONS: &'static [&'static str] = &[];
     const RECORDS_EVERY_EDIT: bool = true;
+    const UNSUPPORTED: &'static [TableFeature] = &[TableFeature::Quorum];
+    const IS_READ_BY_LEAF: bool = true;
 
     fn cells(&self) -> (&Live<KeyWrite>, Option<&CellMap<ElementWrite>>) {
         (&self.root, Some(&self.elements.cells))

@@ -39,7 +39,7 @@ pub use self::write::RevisionWrite;
 use crate::{
     Basis, CellConflict, CellDeltas, CellMap, Content, Crdt, DataType, Delta, DeltaHeader,
     Disputed, Entry, Footprint, ItemLimits, ItemState, Live, LossReason, Operation, OperationError,
-    Outcome, Patch, PatchError, Path, Presence, Repair, VisibleValue, WriteId,
+    Outcome, Patch, PatchError, Path, Presence, Repair, TableFeature, VisibleValue, WriteId,
 };
 
 /// A document's revision tree, or a checkpoint.
@@ -126,6 +126,8 @@ impl Crdt for RevisionsState {
     const VALUES: &'static str = "an object";
     const OPERATIONS: &'static [&'static str] = &[];
     const IS_SYNCED: bool = true;
+    const UNSUPPORTED: &'static [TableFeature] =
+        &[TableFeature::Home, TableFeature::Quorum, TableFeature::Expiry];
 
     fn cells(&self) -> (&Live<Self::Root>, Option<&CellMap<RevisionWrite>>) {
         (&self.live, Some(&self.cells))

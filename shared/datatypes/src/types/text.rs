@@ -16,7 +16,7 @@ pub use self::updates::{TextUpdate, TextUpdates, UpdateKind};
 use crate::{
     Basis, CellDeltas, CellMap, Content, Crdt, DataType, Delta, DeltaHeader, Disputed, Effect,
     Entry, Footprint, ItemLimits, ItemState, Live, Operation, OperationError, Patch, PatchError,
-    Path, Presence, Renaming, Repair, Tally, VisibleValue, WriteId,
+    Path, Presence, Renaming, Repair, TableFeature, Tally, VisibleValue, WriteId,
 };
 
 /// A text's updates, and the writes that decide whether it exists.
@@ -138,6 +138,9 @@ impl Crdt for TextState {
     const OPERATIONS: &'static [&'static str] = &["insert", "delete"];
     const RECORDS_EVERY_EDIT: bool = true;
     const IS_SYNCED: bool = true;
+    const UNSUPPORTED: &'static [TableFeature] =
+        &[TableFeature::Home, TableFeature::Quorum, TableFeature::Expiry, TableFeature::Indexes];
+    const IS_WATCHED: bool = true;
 
     fn cells(&self) -> (&Live<TextWrite>, Option<&CellMap<()>>) {
         (&self.live, None)

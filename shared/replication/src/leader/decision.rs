@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use smallvec::SmallVec;
 use tombolo_causality::{Dot, VersionVector};
-use tombolo_datatypes::{ItemState, Operation, OperationError};
+use tombolo_datatypes::{DataType, ItemState, Operation, OperationError};
 use tombolo_resolvers::{ResolverKind, VisibleItem};
 
 use crate::idempotency::RequestIdentity;
@@ -190,13 +190,16 @@ pub enum WriteRefusal {
     )]
     NoHome,
     /// The table's data type divides its items among the regions.
-    #[error("a bounded_counter table cannot be leader_follower; use multi_leader or quorum")]
-    HomeUnsupported,
+    #[error("a {data_type} table cannot be leader_follower; use multi_leader or quorum")]
+    HomeUnsupported {
+        /// The table's data type.
+        data_type: DataType,
+    },
     /// Clients keep replicas of the table's items, and write them without asking a region.
     #[error("a `{data_type}` table does not support {feature}, because its clients write offline")]
     SyncedType {
         /// The table's data type.
-        data_type: tombolo_datatypes::DataType,
+        data_type: DataType,
         /// The refused feature, in words.
         feature: &'static str,
     },

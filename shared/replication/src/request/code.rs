@@ -143,9 +143,10 @@ impl From<&WriteRefusal> for ErrorCode {
         use WriteRefusal as R;
         match refusal {
             R::NoSuchTable => Self::NoSuchTable,
-            R::Group(_) | R::MixedTables { .. } | R::HomeUnsupported | R::SyncedType { .. } => {
-                Self::StrategyMismatch
-            }
+            R::Group(_)
+            | R::MixedTables { .. }
+            | R::HomeUnsupported { .. }
+            | R::SyncedType { .. } => Self::StrategyMismatch,
             R::Function(FunctionRefusal::Unknown(_)) => Self::NoSuchResolver,
             R::Function(FunctionRefusal::InUse(_)) => Self::ResolverInUse,
             R::Function(FunctionRefusal::TooMany) => Self::TooManyResolvers,

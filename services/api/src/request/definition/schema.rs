@@ -138,7 +138,7 @@ impl From<SchemaError> for Problem {
             SchemaError::Wildcard { .. } => bad_pointer(detail),
             SchemaError::TooManyIndexes
             | SchemaError::IndexedFunction
-            | SchemaError::IndexedText
+            | SchemaError::IndexedType(_)
             | SchemaError::IndexFields { .. }
             | SchemaError::TooLarge { .. } => Self::SchemaMismatch { detail },
         }
