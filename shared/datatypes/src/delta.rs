@@ -4,10 +4,9 @@ use std::collections::BTreeMap;
 
 use tombolo_causality::{Dot, HybridTimestamp, ReplicaId, VersionVector};
 
-use crate::redis::Reset;
 use crate::{
     CellDeltas, ConflictDecisions, Content, Crdt, DataType, DeltaBody, Fields, Outcome, Path,
-    Presence, Tally, WriteId,
+    Presence, Reset, Tally, WriteId,
 };
 
 /// The largest encoded size of a replaced dot.

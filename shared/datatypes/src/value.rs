@@ -49,6 +49,20 @@ impl VisibleValue<'_> {
         }
     }
 
+    /// Returns the size that it adds to a conflict. The leaves of a container count by themselves.
+    pub fn own_bytes(self) -> usize {
+        match self {
+            Self::Json(text) => text.as_str().len(),
+            Self::Redis(value) => value.bytes(),
+            Self::Integer(_)
+            | Self::Clamped(_)
+            | Self::Boolean(_)
+            | Self::Set(_)
+            | Self::Field(_)
+            | Self::Opaque => 0,
+        }
+    }
+
     /// Returns the part of the value that `pointer` names.
     pub fn at(self, pointer: &Pointer) -> Option<JsonText> {
         if let Self::Field(field) = self {

@@ -3,14 +3,15 @@
 //! The log is a pure function of the item's state and the table's resolver, so equal vectors give equal logs.
 //! A record disappears when a write replaces the losing write.
 
+mod revisions;
+
 use core::fmt;
 use core::str::FromStr;
 
-use tombolo_datatypes::{
-    Element, ItemState, JsonText, Outcome, RevisionId, SettleAction, Settlement, WriteId,
-};
+use tombolo_datatypes::{Element, ItemState, JsonText, Outcome, SettleAction, Settlement, WriteId};
 use tombolo_resolvers::{LossReason, ResolverKind, VisibleItem, VisibleValue, WriteView};
 
+use self::revisions::is_whole_item;
 use crate::{ItemKey, Key, TableId};
 
 /// The identifier of a conflict, equal in every region.
@@ -95,7 +96,7 @@ pub(crate) fn settled(
             SettleAction::Dismiss => Outcome::Dismissed,
             SettleAction::Undo => Outcome::Open,
         };
-        if (record.element.is_none() || after.revisions().is_some())
+        if is_whole_item(record.element.as_ref(), resolver)
             && let VisibleItem::Value(value, written) = resolver.resolver().visible(after)
         {
             record.kept = RecordedWrite::new(written, value);
@@ -105,9 +106,12 @@ pub(crate) fn settled(
     record.map(Box::new)
 }
 
-/// Returns the JSON pointer of a cell, which is empty for the item itself.
-pub(crate) fn path(element: Option<&Element>) -> String {
-    element.map(Element::pointer).unwrap_or_default()
+/// Returns the JSON pointer of a cell, which is empty if it holds a value of the whole item.
+pub(crate) fn path(element: Option<&Element>, resolver: ResolverKind) -> String {
+    match element {
+        Some(cell) if !is_whole_item(element, resolver) => cell.pointer(),
+        _ => String::new(),
+    }
 }
 
 impl ConflictRecord {
@@ -119,22 +123,10 @@ impl ConflictRecord {
         resolver: ResolverKind,
         (reason, outcome): (LossReason, Outcome),
     ) -> Self {
-        let path = path(element.as_ref());
-        // A counter and its shares have one pointer.
-        let cell = element
-            .as_ref()
-            .filter(|it| it.is_field() || it.is_redis())
-            .map(|it| it.text().as_str());
-        let id = ConflictId::of(table, key, cell.unwrap_or(&path), lost.written);
-        let record = Self { id, path, element, lost, kept, resolver, reason, outcome };
-        // A revision is a value of the whole item.
-        if record.revision().is_some() { Self { path: String::new(), ..record } } else { record }
-    }
-
-    /// Returns the losing leaf, if the item is a revision tree. A set's element may look like one, but no set has
-    /// this resolver.
-    pub fn revision(&self) -> Option<RevisionId> {
-        RevisionId::of_path(self.element.as_ref().filter(|_| self.resolver == ResolverKind::Merge)?)
+        let path = path(element.as_ref(), resolver);
+        let cell = element.as_ref().map(Element::unique_name).unwrap_or_default();
+        let id = ConflictId::of(table, key, &cell, lost.written);
+        Self { id, path, element, lost, kept, resolver, reason, outcome }
     }
 
     /// Returns the record's sort key within its item.
@@ -202,9 +194,9 @@ mod tests {
     #[test]
     fn a_path_is_escaped_as_in_a_json_pointer() {
         let element = |text: &str| Element::new(&JsonText::parse(text.as_bytes()).unwrap());
-        assert_eq!(path(None), "");
-        assert_eq!(path(element("1.0").as_ref()), "/1.0");
-        assert_eq!(path(element(r#""a/b~c""#).as_ref()), r#"/"a~1b~0c""#);
+        assert_eq!(path(None, ResolverKind::AddWins), "");
+        assert_eq!(path(element("1.0").as_ref(), ResolverKind::AddWins), "/1.0");
+        assert_eq!(path(element(r#""a/b~c""#).as_ref(), ResolverKind::AddWins), r#"/"a~1b~0c""#);
     }
 
     #[test]

@@ -33,7 +33,7 @@ pub enum WriteEffect {
 pub fn history(state: &ItemState, resolver: ResolverKind, max: usize) -> Vec<HistoryWrite> {
     let lost = resolver.resolver().open_conflicts(state);
     let writes = state.writes(max).into_iter().map(|write| HistoryWrite {
-        path: path(write.path.filter(|_| state.revisions().is_none())),
+        path: path(write.path, resolver),
         written: write.written,
         effect: match write.effect {
             Effect::Value(value) => WriteEffect::Value(value.to_json()),

@@ -10,11 +10,12 @@ use core::time::Duration;
 use std::sync::Arc;
 
 use tombolo_causality::{Dot, RegionId, VersionVector};
+pub use tombolo_datatypes::Bounds;
 use tombolo_datatypes::Operation;
 
 pub use self::code::ErrorCode;
 pub use self::failure::{Failure, RequestOutcome, Shortfall};
-pub use self::item::{Bounds, Item, ItemValue, Returns, WrittenItem};
+pub use self::item::{Item, ItemValue, Returns, WrittenItem};
 use crate::idempotency::RequestIdentity;
 use crate::leader::Condition;
 use crate::{Consistency, Key, SpanContext};

@@ -15,7 +15,7 @@
 use std::sync::Arc;
 
 use tombolo_causality::{Dot, VersionVector};
-use tombolo_datatypes::{Crdt, Delta, Horizon, ItemState, TentativeWrite, UndoLog, WriteId};
+use tombolo_datatypes::{Delta, Horizon, ItemState, TentativeWrite, UndoLog, WriteId};
 use tombolo_resolvers::Resolver;
 
 use crate::{Catalog, ItemKey, TableDefinition};
@@ -220,7 +220,7 @@ fn rejoin(
     write: &TentativeWrite,
     horizon: &VersionVector,
 ) -> bool {
-    let hid_writes = state.document().is_some_and(Crdt::hides_writes);
+    let hid_writes = state.has_hiding_tombstones();
     let is_new = resolver.join(state, write.written, &write.delta);
     if hid_writes {
         state.collect_tombstones(horizon);

@@ -63,10 +63,12 @@ pub trait Resolver: Debug + Sync {
         if state.deadlines().is_empty() {
             return state.collectable_at();
         }
-        match state.register().map(|_| self.visible(state)) {
-            Some(VisibleItem::Value(_, written)) => state.deadline_of(written.dot),
-            _ => state.merged_deadline(),
+        if !state.merges_deadlines()
+            && let VisibleItem::Value(_, written) = self.visible(state)
+        {
+            return state.deadline_of(written.dot);
         }
+        state.merged_deadline()
     }
 
     /// Returns true if readers must not see the item at `now_ms`.
@@ -154,9 +156,7 @@ impl dyn Resolver + '_ {
             self.supersede_settled(state, &mut delta);
             delta
         };
-        if let Some(document) = state.document() {
-            document.clean_up(&mut delta);
-        }
+        state.clean_up(&mut delta);
         Ok(delta)
     }
 

@@ -1,6 +1,7 @@
 //! A path names a cell within an item.
 
 use core::cmp::Ordering;
+use std::borrow::Cow;
 
 use crate::JsonText;
 
@@ -20,6 +21,16 @@ impl Path {
     /// Returns the canonical text.
     pub fn text(&self) -> &JsonText {
         &self.0
+    }
+
+    /// Returns a name that no other cell of the item has. Conflict ids hash it, so it never changes.
+    pub fn unique_name(&self) -> Cow<'_, str> {
+        // A counter and its shares have one pointer.
+        if self.is_field() || self.is_redis() {
+            self.0.as_str().into()
+        } else {
+            self.pointer().into()
+        }
     }
 
     /// Estimates the encoded size of the path and its cell from above, in a delta and in a row.

@@ -7,6 +7,7 @@
 //! the Raft leader has activated it, so a claim that loses has sold nothing. A deletion drops the stocks that it
 //! has seen, with their concurrent adjustments: a decrement alone would leave less than the floor.
 
+mod bounds;
 mod operate;
 mod stock;
 
@@ -14,6 +15,7 @@ use std::collections::BTreeMap;
 
 use tombolo_causality::{Dot, ReplicaId, VersionVector};
 
+pub use self::bounds::Bounds;
 pub use self::operate::Transfer;
 pub use self::stock::{Account, Demand, Stock};
 use crate::{

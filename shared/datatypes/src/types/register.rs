@@ -70,6 +70,11 @@ impl ItemState {
         self.value.of()
     }
 
+    /// True if the item takes the latest deadline of concurrent writes. A register takes that of its winner.
+    pub fn merges_deadlines(&self) -> bool {
+        self.register().is_none()
+    }
+
     /// Returns the register, so that a resolver can keep its winning write there.
     pub fn register_mut(&mut self) -> Option<&mut RegisterState> {
         self.value.of_mut()

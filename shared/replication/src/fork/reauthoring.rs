@@ -5,8 +5,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use tombolo_causality::{Dot, ReplicaId, VersionVector};
-use tombolo_datatypes::redis::Reset;
-use tombolo_datatypes::{Path, Renaming, Tally};
+use tombolo_datatypes::{Path, Renaming, Reset, Tally};
 
 use crate::{Body, Change, ItemDelta, ItemKey, TableId};
 

@@ -89,9 +89,7 @@ impl Leader {
             let lost = lost.map(|it| (it.element, it.lost.written.dot));
             let settled = state.decisions().into_iter().map(|it| (it.element, it.written.dot));
             lost.chain(settled).for_each(|(path, dot)| delta.supersede(path, dot));
-            if let Some(document) = state.document() {
-                document.supersede_hidden(&mut delta);
-            }
+            state.supersede_hidden(&mut delta);
         }
         Ok(delta)
     }
@@ -106,7 +104,8 @@ impl Leader {
     ) -> Result<Option<u64>, WriteRefusal> {
         let resolver = shape.resolver.resolver();
         let ttl_ms = match (operation, ttl) {
-            (Operation::Check | Operation::Redis(_), _) | (_, Ttl::Never) => return Ok(None),
+            _ if operation.handles_expiry() => return Ok(None),
+            (Operation::Check, _) | (_, Ttl::Never) => return Ok(None),
             (
                 Operation::Delete
                 | Operation::Settle(Settlement { action: SettleAction::Restore, .. }),
@@ -139,8 +138,8 @@ pub(super) fn is_obstacle(
 ) -> bool {
     let hides_value = || resolver.is_expired(state, now_ms) && resolver.visible(state).exists();
     match operation {
-        // An edit of a Redis key removes what has expired itself.
-        Operation::Check | Operation::Redis(_) => false,
+        _ if operation.handles_expiry() => false,
+        Operation::Check => false,
         Operation::Settle(_) => has_wholly_expired(state, now_ms),
         _ if has_wholly_expired(state, now_ms) => {
             hides_value() || !resolver.all_conflicts(state).is_empty()

@@ -63,8 +63,8 @@ pub(super) fn prune_conflicts(
     expired: &VersionVector,
     limits: &ItemLimits,
 ) {
-    // Devices hold the leaves of a revision tree too, and would send a pruned one again.
-    if !state.is_contested() || state.revisions().is_some() {
+    // Devices hold the losing writes of a synced item too, and would send a pruned one again.
+    if !state.is_contested() || state.data_type().is_synced() {
         return;
     }
     let marks = state.decisions();
@@ -85,7 +85,7 @@ pub(super) fn prune_conflicts(
             if is_recent { weight(lost) + weight_covered(lost, &marks, &restorations) } else { 0 };
         let may_be_undone = may_be_undone(state, delta, lost, &restorations);
         // The fields of one write to a document count once, so that a large write stays restorable.
-        let is_counted = state.document().is_some() && last_kept == Some(lost.lost.written);
+        let is_counted = state.data_type().has_fields() && last_kept == Some(lost.lost.written);
         let stays = may_be_undone && lost.element.is_none() && !writes_item
             || (is_counted || kept < limits.conflicts_max)
                 && (is_recent && fits(bytes) || may_be_undone);
@@ -199,12 +199,7 @@ fn prune_covered(
 }
 
 fn weight(lost: &LostWrite<'_>) -> usize {
-    let value = match lost.lost.value {
-        Some(VisibleValue::Json(text)) => text.as_str().len(),
-        Some(VisibleValue::Redis(value)) => value.bytes(),
-        _ => 0,
-    };
-    WRITE_BYTES + value
+    WRITE_BYTES + lost.lost.value.map_or(0, VisibleValue::own_bytes)
 }
 
 /// Returns the size of the writes that are kept only to undo the restoration of `lost`.

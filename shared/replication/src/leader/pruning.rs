@@ -10,7 +10,7 @@ use core::iter::zip;
 use std::sync::Arc;
 
 use tombolo_causality::{Dot, HybridTimestamp, VersionVector};
-use tombolo_datatypes::{Delta, ItemState, Path, RedisState, Restoration, WriteId};
+use tombolo_datatypes::{Delta, ItemState, Path, Restoration, WriteId};
 use tombolo_resolvers::{Resolver, VisibleItem};
 
 use super::expiry::has_wholly_expired;
@@ -78,8 +78,8 @@ impl Pruning {
         }
         let left = resolver.all_conflicts(&after).len();
         let conflicts = resolver.all_conflicts(&state).len().saturating_sub(left);
-        let needs_all_members = delta.deadline.is_some() && state.register().is_none()
-            || state.redis().is_some_and(RedisState::has_hidden_kinds);
+        let needs_all_members =
+            delta.deadline.is_some() && state.merges_deadlines() || state.has_hidden_data();
         let version = state.context().clone();
         Some(Self { item: item.clone(), version, delta, conflicts, needs_all_members })
     }
@@ -107,10 +107,10 @@ impl Pruning {
 fn pruning_delta(resolver: &dyn Resolver, state: &ItemState) -> Option<(Delta, ItemState)> {
     let may_be_undone =
         |restored: &Restoration<'_>| state.outcome(restored.element, &restored.by.dot).is_some();
-    let mut delta = match state.redis().filter(|key| key.has_hidden_kinds()) {
-        // An undo could show the hidden kind again.
+    let mut delta = match state.clear_hidden_data() {
+        // An undo could show the hidden data again.
         Some(_) if state.restorations().iter().any(may_be_undone) => return None,
-        Some(key) => key.clear_hidden_kinds(),
+        Some(removal) => removal,
         None => Delta::empty(state.data_type())?,
     };
     let exists = resolver.visible(state).exists();
@@ -123,9 +123,7 @@ fn pruning_delta(resolver: &dyn Resolver, state: &ItemState) -> Option<(Delta, I
     let mut joined_bytes = None;
     while delta.bytes() < bytes_max {
         prune::prune_all(resolver, &after, &mut delta, bytes_max);
-        if let Some(document) = after.document() {
-            document.clean_up(&mut delta);
-        }
+        after.clean_up(&mut delta);
         if joined_bytes.replace(delta.bytes()) == Some(delta.bytes()) {
             break;
         }

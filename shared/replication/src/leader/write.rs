@@ -140,7 +140,8 @@ impl Leader {
         let recorded = command.request.map(|it| (it, entries.iter().map(Entry::bytes).sum()));
 
         // An adjustment competes with no write, so the rank of its counter's claim must not pass to the change.
-        let writes = writes.filter(|it| command.claim > 0 || it.state.stock().is_none());
+        let writes =
+            writes.filter(|write| command.claim > 0 || !write.state.data_type().has_floor());
         let latest = writes.filter_map(|it| it.state.latest_stamp());
         let floor = latest.map(|stamp| stamp.in_epoch(epoch)).max();
         let floor = floor.unwrap_or_default().in_epoch(epoch);

@@ -1,9 +1,7 @@
 //! A client sees an item as a version and a resolved value, whatever its data type.
 
-use std::collections::BTreeMap;
-
-use tombolo_causality::{RegionId, VersionVector};
-use tombolo_datatypes::{CounterState, ItemState, JsonText, Stock, WriteId};
+use tombolo_causality::VersionVector;
+use tombolo_datatypes::{Bounds, ItemState, JsonText, WriteId};
 use tombolo_resolvers::{ResolverKind, VisibleItem, VisibleValue};
 
 use crate::{ConflictRecord, ItemKey, conflicts};
@@ -34,28 +32,6 @@ pub struct Item {
     pub expires_at_ms: Option<u64>,
     /// The floor and the shares, if a bounded counter is read.
     pub bounds: Option<Box<Bounds>>,
-}
-
-/// The floor of a bounded counter, and the division of the rest.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Bounds {
-    /// The least value.
-    pub floor: i64,
-    /// The share of each region that has one, with those of its earlier incarnations.
-    pub shares: BTreeMap<RegionId, i64>,
-}
-
-impl Bounds {
-    /// Describes `stock`. A share is clamped to the range of a counter's value.
-    pub fn new(stock: &Stock) -> Self {
-        let max = i128::from(CounterState::VALUE_MAX);
-        let clamped = |share: i128| i64::try_from(share.clamp(-max, max)).unwrap_or_default();
-        let shares = stock.shares_by_region().into_iter();
-        Self {
-            floor: stock.floor,
-            shares: shares.map(|(it, share)| (it, clamped(share))).collect(),
-        }
-    }
 }
 
 /// A resolved value with the write that produced it.
@@ -90,7 +66,7 @@ impl Item {
             return Self { version: state.context().clone(), ..Self::absent(id) };
         }
         let value = ItemValue::new(resolver.resolver().visible(state), Returns::Value);
-        let bounds = state.stock().map(|stock| Box::new(Bounds::new(stock)));
+        let bounds = state.bounds().map(Box::new);
         Self { value, bounds, ..Self::without_value(id, state, resolver) }
     }
 

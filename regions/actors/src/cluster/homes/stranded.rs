@@ -71,9 +71,7 @@ pub(super) fn search(
         write.item_expires = state.is_some_and(|state| state.may_expire());
         write.change_writes = counts.get(&write.change).copied().unwrap_or(0);
     }
-    if table.shape.data_type.is_redis() {
-        redis::restrict(view, table.id, &mut writes)?;
-    }
+    redis::restrict(view, table, &mut writes)?;
     Ok((writes, is_whole))
 }
 

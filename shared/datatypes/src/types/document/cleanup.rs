@@ -6,17 +6,18 @@
 use tombolo_causality::{Dot, VersionVector};
 
 use super::field::Field;
-use super::{DocumentState, FieldWrite, Tree};
-use crate::{CellMap, Delta, DeltaBody, Live, Outcome, Path};
+use super::{FieldWrite, Tree};
+use crate::{CellMap, Crdt, Delta, DeltaBody, ItemState, Live, Outcome, Path};
 
 /// The size of the cells that one delta cleans besides those that it touches. The next delta continues.
 const CLEANED_BYTES: usize = 16 << 10;
 
-impl DocumentState {
+impl ItemState {
     /// Extends `delta` to replace the hidden writes that are no conflicts, and what an undone restore created.
     pub fn clean_up(&self, delta: &mut Delta) {
         let DeltaBody::Document(body) = &delta.body else { return };
-        let tree = &*self.tree;
+        let Some(document) = self.document() else { return };
+        let tree = &*document.tree;
         let mut needless = Vec::new();
         if delta.decisions.is_some() && !body.exists {
             for (path, touch) in &body.touched {
@@ -39,10 +40,16 @@ impl DocumentState {
 
     /// Extends `delta` to replace all hidden writes, listed as conflicts or not.
     pub fn supersede_hidden(&self, delta: &mut Delta) {
-        for path in self.tree.hidden.keys() {
-            let entries = self.tree.cells.get(path).into_iter().flat_map(Live::all);
+        let Some(document) = self.document() else { return };
+        for path in document.tree.hidden.keys() {
+            let entries = document.tree.cells.get(path).into_iter().flat_map(Live::all);
             entries.for_each(|entry| delta.supersede(Some(path), entry.dot));
         }
+    }
+
+    /// True if the item may have a tombstone that stays only while it hides a write.
+    pub fn has_hiding_tombstones(&self) -> bool {
+        self.document().is_some_and(Crdt::hides_writes)
     }
 }
 

@@ -2,7 +2,7 @@
 //!
 //! So a Redis key keeps its deadline in its root cell, and not in the [`Deadlines`](crate::Deadlines) of its item.
 
-use crate::{Delta, DeltaBody, ItemState, TypeState};
+use crate::{Delta, DeltaBody, ItemState, Operation, TypeState};
 
 impl ItemState {
     /// Returns the deadline that the item keeps in its cells.
@@ -20,5 +20,12 @@ impl Delta {
             write.deadline = Some(at_ms);
         }
         true
+    }
+}
+
+impl Operation {
+    /// True if it carries its own deadline, and itself removes what has expired.
+    pub fn handles_expiry(&self) -> bool {
+        matches!(self, Self::Redis(_))
     }
 }

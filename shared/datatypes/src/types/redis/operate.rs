@@ -6,7 +6,7 @@ use super::draft::ElementEdit;
 use super::{Action, Bytes, Edit, ElementWrite, KeyWrite, Kind, Part, RedisDelta, RedisState};
 use crate::json::string;
 use crate::{
-    Basis, CellDelta, CellDeltas, Content, DataType, Delta, ItemLimits, Live, Operation,
+    Basis, CellDelta, CellDeltas, Content, DataType, Delta, ItemLimits, ItemState, Live, Operation,
     OperationError, Path, Presence,
 };
 
@@ -27,6 +27,23 @@ impl Edit {
         } else {
             Err(operation.unsupported_by(data_type))
         }
+    }
+}
+
+impl ItemState {
+    /// True if the item holds data that a concurrent write of another kind hides, as a string can hide a hash.
+    pub fn has_hidden_data(&self) -> bool {
+        self.redis().is_some_and(|key| key.hidden_kinds().next().is_some())
+    }
+
+    /// Returns the delta that removes the item's [hidden data](Self::has_hidden_data), if it has any.
+    pub fn clear_hidden_data(&self) -> Option<Delta> {
+        if !self.has_hidden_data() {
+            return None;
+        }
+        let key = self.redis()?;
+        let touched = key.clear_all_but(key.kind());
+        Some(Delta::new(Vec::new(), RedisDelta { key: None, touched }.into()))
     }
 }
 
@@ -57,17 +74,6 @@ impl RedisState {
         let deadline = edit.deadline.map(|at_ms| at_ms.max(1));
         let key = Some(Box::new(KeyWrite { action, kind: edit.kind, deadline, deleted }));
         Ok(Delta::new(self.replaced_by(edit, kept), RedisDelta { key, touched }.into()))
-    }
-
-    /// True if the key holds data of another kind than the one that it shows.
-    pub fn has_hidden_kinds(&self) -> bool {
-        self.hidden_kinds().next().is_some()
-    }
-
-    /// Returns the delta that removes the data of all hidden kinds.
-    pub fn clear_hidden_kinds(&self) -> Delta {
-        let touched = self.clear_all_but(self.kind());
-        Delta::new(Vec::new(), RedisDelta { key: None, touched }.into())
     }
 
     /// Returns the writes of the root cell that `edit` replaces.

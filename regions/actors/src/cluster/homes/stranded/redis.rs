@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use tombolo_datatypes::ItemState;
 use tombolo_datatypes::redis::Draft;
 use tombolo_replication::leader::Condition;
-use tombolo_replication::{ItemKey, TableId};
+use tombolo_replication::{ItemKey, TableDefinition};
 use tombolo_storage::{StorageError, View};
 
 use super::StrandedWrite;
@@ -18,16 +18,19 @@ const NO_REQUEST: &str = "the change does more than delete keys and set texts wi
 const KEY_CHANGED: &str =
     "a key of the change is no longer as its command found it, and the command is not recorded";
 
-/// Lets a change be repeated only as a whole, and only while its keys are as it found them.
+/// Lets a change of Redis keys be repeated only as a whole, and only while its keys are as it found them.
 pub(super) fn restrict(
     view: &View,
-    table: TableId,
+    table: &TableDefinition,
     writes: &mut [StrandedWrite],
 ) -> Result<(), StorageError> {
+    if !table.shape.data_type.is_redis() {
+        return Ok(());
+    }
     let now_ms = view.catalog().expiry_ms(wall_ms());
     let mut refusals = BTreeMap::new();
     for write in &mut *writes {
-        let state = view.get(&ItemKey { table, key: write.key.clone() })?;
+        let state = view.get(&ItemKey { table: table.id, key: write.key.clone() })?;
         if write.operation.is_none() {
             refusals.insert(write.change, NO_REQUEST);
         } else if !is_as_found(write, state.as_deref()) {
