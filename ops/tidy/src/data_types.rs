@@ -1,16 +1,36 @@
 //! Checks that only a data type's own files name it.
 //!
 //! Code that names one data type treats all others alike: in a wildcard arm, an `if let`, a `matches!` or a
-//! comparison. The compiler would not show it to the author of a new type. Such code belongs in `Crdt`.
+//! comparison. The compiler would not show it to the author of a new type. Such code belongs in `Crdt`, or in a
+//! file or folder that is named for the type, such as `texts.rs` or `text_status.rs`.
 
 use crate::code::{code, is_word, line_of, without_tests};
 use crate::{Finding, Tree};
 
-const ENUMS: [&str; 3] = ["DataType::", "TypeState::", "DeltaBody::"];
+/// Each file directly in this folder defines the data type of its name.
+const TYPES: &str = "shared/datatypes/src/types/";
 
-/// The paths that may name a data type.
-const ALLOWED: [&str; 12] = [
-    "shared/datatypes/src/types/",
+/// In these crates an accessor counts as a name too: `state.text()` says as much as `TypeState::Text`.
+const WITHOUT_ACCESSORS: [&str; 3] = ["shared/replication/", "regions/storage/", "regions/actors/"];
+
+/// The accessors that do not follow from their type's name.
+const OTHER_ACCESSORS: [(&str, &[&str]); 2] = [
+    ("bounded_counter", &[".stock()", "ItemState::stock", "Operation::Transfer"]),
+    ("revisions", &["Operation::Revise", "RevisionId"]),
+];
+
+/// The other names of a type's files.
+const OTHER_FILE_NAMES: [(&str, &[&str]); 2] = [
+    ("bounded_counter", &["bounded", "escrow"]),
+    ("revisions", &["attachments", "local_documents"]),
+];
+
+/// The paths that may name any data type.
+const ALLOWED: [&str; 14] = [
+    TYPES,
+    // These hand a write or a read to the type that needs more than the common path.
+    "regions/actors/src/client/batch.rs",
+    "regions/actors/src/rendering.rs",
     // It lists each type's resolvers in an exhaustive `match`.
     "shared/resolvers/src/kind.rs",
     // It describes each type's deltas in an exhaustive `match`.
@@ -30,20 +50,67 @@ const ALLOWED: [&str; 12] = [
     "services/yjs/",
 ];
 
-/// Checks that the product names no variant of the enums over data types, apart from the allowed paths.
+/// Checks that the product names a data type only in that type's files and in the allowed paths.
 pub fn data_types_stay_in_their_files(tree: &Tree) -> Vec<Finding> {
+    let data_types: Vec<_> =
+        tree.texts_ending(".rs").filter_map(|(path, _)| type_defined_by(path)).collect();
     let mut findings = Vec::new();
     for (path, text) in tree.texts_ending(".rs").filter(|(path, _)| is_checked(path)) {
         let code = without_tests(&code(text));
-        for (at, name) in ENUMS.iter().flat_map(|name| code.match_indices(name)) {
-            let member = code[at + name.len()..].split(|c| !is_word(c)).next().unwrap_or_default();
-            if member.starts_with(char::is_uppercase) && member.contains(char::is_lowercase) {
-                let what = format!("`{name}{member}`: add a method to `Crdt` instead");
-                findings.push(Finding::at(path, line_of(&code, at), what));
+        let foreign = data_types.iter().filter(|data_type| !is_named_for(path, data_type));
+        for name in foreign.flat_map(|data_type| banned_names(path, data_type)) {
+            for (at, _) in code.match_indices(&name) {
+                if !code[at + name.len()..].starts_with(is_word) {
+                    let what = format!("`{name}`: move this to the type's files, or ask `Crdt`");
+                    findings.push(Finding::at(path, line_of(&code, at), what));
+                }
             }
         }
     }
     findings
+}
+
+fn type_defined_by(path: &str) -> Option<&str> {
+    path.strip_prefix(TYPES)?.strip_suffix(".rs").filter(|name| !name.contains('/'))
+}
+
+/// Returns the ways to name `data_type` that the file at `path` must not use.
+fn banned_names(path: &str, data_type: &str) -> Vec<String> {
+    let variant: String =
+        data_type.split('_').map(|word| word[..1].to_uppercase() + &word[1..]).collect();
+    let mut names = vec![
+        format!("DataType::{variant}"),
+        format!("TypeState::{variant}"),
+        format!("DeltaBody::{variant}"),
+    ];
+    if WITHOUT_ACCESSORS.iter().any(|folder| path.starts_with(folder)) {
+        names.extend([
+            format!(".{data_type}()"),
+            format!(".{data_type}_mut()"),
+            format!(".is_{data_type}()"),
+            format!("ItemState::{data_type}"),
+            format!("DataType::is_{data_type}"),
+            format!("Operation::{variant}"),
+        ]);
+        names.extend(listed(&OTHER_ACCESSORS, data_type).map(str::to_owned));
+    }
+    names
+}
+
+/// True if a file or folder of `path` begins with a name of `data_type`, in the singular or the plural.
+fn is_named_for(path: &str, data_type: &str) -> bool {
+    listed(&OTHER_FILE_NAMES, data_type).chain([data_type]).any(|name| {
+        let mut endings = path.split(['/', '.']).filter_map(|part| part.strip_prefix(name));
+        endings.any(|ending| matches!(ending, "" | "s") || ending.starts_with('_'))
+    })
+}
+
+fn listed<'a>(
+    table: &'a [(&str, &[&'a str])],
+    data_type: &'a str,
+) -> impl Iterator<Item = &'a str> {
+    let rows = table.iter().filter(move |(name, _)| *name == data_type);
+    rows.flat_map(|(_, names)| names.iter().copied())
 }
 
 fn is_checked(path: &str) -> bool {
@@ -58,7 +125,15 @@ mod tests {
     use super::*;
 
     fn found(path: &str, text: &str) -> usize {
-        data_types_stay_in_their_files(&Tree::sample([(path, text)])).len()
+        let tree = Tree::sample([
+            ("shared/datatypes/src/types/bounded_counter.rs", ""),
+            ("shared/datatypes/src/types/counter.rs", ""),
+            ("shared/datatypes/src/types/register.rs", ""),
+            ("shared/datatypes/src/types/set.rs", ""),
+            ("shared/datatypes/src/types/text.rs", ""),
+            (path, text),
+        ]);
+        data_types_stay_in_their_files(&tree).len()
     }
 
     #[test]
@@ -73,6 +148,20 @@ mod tests {
             assert_eq!(found("shared/datatypes/src/types/a.rs", text), 0, "{text}");
             assert_eq!(found("regions/x/tests/a.rs", text), 0, "{text}");
         }
+    }
+
+    #[test]
+    fn an_accessor_is_found_outside_the_files_of_its_type() {
+        for text in
+            ["state.text()", "data_type.is_text()", "map(ItemState::text)", "Operation::Text(_)"]
+        {
+            assert_eq!(found("regions/storage/src/context.rs", text), 1, "{text}");
+            assert_eq!(found("regions/actors/src/escrow.rs", text), 1, "{text}");
+            assert_eq!(found("regions/actors/src/texts/cache.rs", text), 0, "{text}");
+            assert_eq!(found("shared/replication/src/text_compaction.rs", text), 0, "{text}");
+        }
+        assert_eq!(found("regions/actors/src/client/write.rs", "state.stock()"), 1);
+        assert_eq!(found("regions/actors/src/escrow.rs", "state.stock()"), 0);
     }
 
     #[test]
