@@ -45,7 +45,7 @@ use tombolo_storage::{
 
 pub(crate) use self::answer::AnsweredItems;
 pub use self::answer::WriteAnswer;
-pub(crate) use self::batches::{AnsweredRun, SubmitBatch};
+pub(crate) use self::batches::{AnsweredSubBatch, SubmitBatch};
 pub(crate) use self::drafts::{CheckWritable, DraftChange, Drafted};
 use self::fetching::FetchQueue;
 use self::group_commit::PendingGroup;

@@ -49,7 +49,9 @@ use crate::cluster::tables::TableAnswer;
 use crate::error::{StartError, SubmitError, TableError};
 use crate::folding::NoEngine;
 use crate::host::{clock, node};
-use crate::leader::{AnsweredRun, LeaderActor, Recall, Stop, Submit, SubmitBatch, WriteAnswer};
+use crate::leader::{
+    AnsweredSubBatch, LeaderActor, Recall, Stop, Submit, SubmitBatch, WriteAnswer,
+};
 use crate::peers::pubsub::PubSub;
 use crate::recovery::backups::{CompletedBackup, RecordedBy, RegionBackupError};
 use crate::status::health::Impairment;
@@ -245,13 +247,13 @@ impl Region {
         &self,
         mut commands: Vec<WriteCommand>,
         deadline: tokio::time::Instant,
-    ) -> Result<Vec<Vec<AnsweredRun>>, SubmitError> {
+    ) -> Result<Vec<Vec<AnsweredSubBatch>>, SubmitError> {
         self.wait_for_state_file(deadline).await;
         let clock_ms = self.clock_ms();
         for command in &mut commands {
             command.clock_ms = clock_ms;
         }
-        let prefetched = self.prefetch(&commands, |request| request.of_run(0));
+        let prefetched = self.prefetch(&commands, |request| request.of_sub_batch(0));
         let enqueued =
             self.enqueue(|enqueued, reply| SubmitBatch { commands, prefetched, enqueued, reply });
         enqueued?.await.unwrap_or(Err(SubmitError::Unknown))

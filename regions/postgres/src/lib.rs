@@ -23,8 +23,8 @@ use std::time::Duration;
 
 use tombolo_settings::Settings;
 use tombolo_storage::database::{
-    Batch, Database, DatabaseError, DatabaseReader, Entry, Fence, LeaseRecord, Page, Selection,
-    Space,
+    Database, DatabaseError, DatabaseReader, Fence, KeyValue, LeaseRecord, Page, Selection, Space,
+    WriteSet,
 };
 
 use crate::dialer::Dialer;
@@ -76,7 +76,7 @@ impl Database for Postgres {
         self.pool.take(Lane::Lease)?.transfer(expected, holder)
     }
 
-    fn append(&self, fence: Fence<'_>, entries: &[Entry]) -> Result<(), DatabaseError> {
+    fn append(&self, fence: Fence<'_>, entries: &[KeyValue]) -> Result<(), DatabaseError> {
         let connection = self.pool.take(Lane::Append)?;
         Transaction { connection: &connection, fence, space: Space::Journal, idle_max: self.lease }
             .append(entries)
@@ -87,7 +87,7 @@ impl Database for Postgres {
         fence: Fence<'_>,
         space: Space,
         revision: u64,
-        batch: &Batch,
+        batch: &WriteSet,
     ) -> Result<(), DatabaseError> {
         let (lane, idle_max) = match space {
             Space::Nodes => (Lane::Lease, self.lease),

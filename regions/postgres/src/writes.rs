@@ -6,7 +6,7 @@
 use std::ops::Range;
 use std::time::Duration;
 
-use tombolo_storage::database::{Batch, DatabaseError, Entry, Fence, LeaseRecord, Space};
+use tombolo_storage::database::{DatabaseError, Fence, KeyValue, LeaseRecord, Space, WriteSet};
 
 use crate::connection::{Connection, column};
 use crate::schema::table;
@@ -20,7 +20,7 @@ const ENTRIES: &str = "unnest($1::bytea[], $2::bytea[]) AS entry (key, value)";
 const REPLACE: &str = "ON CONFLICT (key) DO UPDATE SET value = excluded.value";
 
 /// Returns the keys and the values of the first entries, as many as fit one statement.
-fn chunk(entries: &[Entry]) -> (Vec<&[u8]>, Vec<&[u8]>) {
+fn chunk(entries: &[KeyValue]) -> (Vec<&[u8]>, Vec<&[u8]>) {
     let mut keys = Vec::new();
     let mut values = Vec::new();
     let mut bytes = 0;
@@ -48,7 +48,11 @@ impl Connection {
         self.confirm()
     }
 
-    pub(crate) fn upsert(&self, space: Space, mut entries: &[Entry]) -> Result<(), DatabaseError> {
+    pub(crate) fn upsert(
+        &self,
+        space: Space,
+        mut entries: &[KeyValue],
+    ) -> Result<(), DatabaseError> {
         let sql = format!(
             "INSERT INTO {}.{} SELECT key, value FROM {ENTRIES} {REPLACE}",
             self.schema,
@@ -100,7 +104,7 @@ pub(crate) struct Transaction<'a> {
 
 impl Transaction<'_> {
     /// Takes one round trip, unless the entries exceed a statement.
-    pub(crate) fn append(&self, entries: &[Entry]) -> Result<(), DatabaseError> {
+    pub(crate) fn append(&self, entries: &[KeyValue]) -> Result<(), DatabaseError> {
         let Self { connection, fence, .. } = self;
         let (keys, values) = chunk(entries);
         if keys.len() < entries.len() {
@@ -122,7 +126,7 @@ impl Transaction<'_> {
         connection.confirm()
     }
 
-    pub(crate) fn commit(&self, revision: u64, batch: &Batch) -> Result<(), DatabaseError> {
+    pub(crate) fn commit(&self, revision: u64, batch: &WriteSet) -> Result<(), DatabaseError> {
         let Self { connection, space, .. } = *self;
         let [before, revision] = [revision.saturating_sub(1), revision].map(u64::cast_signed);
         self.run(&format!("revision IN ({before}, {revision})"), &revision.to_string(), &|| {

@@ -8,8 +8,8 @@ use tombolo_postgres::Postgres;
 use tombolo_postgres_fixture::Server;
 use tombolo_settings::Settings;
 use tombolo_storage::database::{
-    Batch, Database as _, DatabaseError, DatabaseReader as _, Fence, LeaseRecord, Selection, Space,
-    contract,
+    Database as _, DatabaseError, DatabaseReader as _, Fence, LeaseRecord, Selection, Space,
+    WriteSet, contract,
 };
 use tombolo_tls::{Authority, Validity};
 
@@ -102,7 +102,7 @@ fn a_write_succeeds_only_with_a_standby() {
     standby.crash().unwrap();
 
     let append = || database.append(FENCE, &[(vec![1], vec![2])]);
-    let commit = || database.commit(FENCE, Space::State, 1, &Batch::default());
+    let commit = || database.commit(FENCE, Space::State, 1, &WriteSet::default());
     let cancel = "SELECT pg_cancel_backend(pid) FROM pg_stat_activity WHERE wait_event = 'SyncRep' AND application_name = 'tombolo'";
     thread::scope(|scope| {
         for write in [scope.spawn(append), scope.spawn(commit)] {
@@ -135,7 +135,7 @@ fn a_stalled_commit_delays_no_transfer_and_is_fenced_by_it() {
         BEGIN WHILE (SELECT min(holder) FROM tombolo_tombolo_a.spaces) = 1 LOOP PERFORM pg_sleep(0.02); END LOOP; \
         RETURN NULL; END $$; CREATE TRIGGER stall AFTER INSERT ON state EXECUTE FUNCTION stall()";
     server.query(stall).unwrap();
-    let batch = Batch { written: vec![(vec![1], vec![2])], ..Batch::default() };
+    let batch = WriteSet { written: vec![(vec![1], vec![2])], ..WriteSet::default() };
     thread::scope(|scope| {
         let commit = scope.spawn(|| database.commit(FENCE, Space::State, 1, &batch));
         eventually(|| {
@@ -169,7 +169,7 @@ fn threads_share_a_pin_which_ends_without_another_call() {
     let server = Server::new().unwrap();
     let database = holder(&settings(&server.url()));
     let written: Vec<_> = (0..4).map(|key| (vec![key], vec![key; 1 << 20])).collect();
-    let batch = Batch { written, ..Batch::default() };
+    let batch = WriteSet { written, ..WriteSet::default() };
     database.commit(FENCE, Space::State, 1, &batch).unwrap();
     let pin = database.pin().unwrap();
     thread::scope(|scope| {

@@ -9,8 +9,8 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use tokio::time::Instant;
 use tombolo_actors::host::is_simulated;
 use tombolo_storage::database::{
-    Batch, Database, DatabaseError, DatabaseReader, Entry, Fence, LeaseRecord, MemoryDatabase,
-    Page, Selection, Space,
+    Database, DatabaseError, DatabaseReader, Fence, KeyValue, LeaseRecord, MemoryDatabase, Page,
+    Selection, Space, WriteSet,
 };
 
 use crate::Random;
@@ -184,7 +184,7 @@ impl Database for SimulatedDatabase {
         self.write(Box::new(move |memory| memory.transfer(expected, holder)))
     }
 
-    fn append(&self, fence: Fence<'_>, entries: &[Entry]) -> Result<(), DatabaseError> {
+    fn append(&self, fence: Fence<'_>, entries: &[KeyValue]) -> Result<(), DatabaseError> {
         let (holder, key) = self.own(fence)?;
         let entries = entries.to_vec();
         self.write(Box::new(move |memory| {
@@ -197,7 +197,7 @@ impl Database for SimulatedDatabase {
         fence: Fence<'_>,
         space: Space,
         revision: u64,
-        batch: &Batch,
+        batch: &WriteSet,
     ) -> Result<(), DatabaseError> {
         let (holder, key) = self.own(fence)?;
         let batch = batch.clone();

@@ -35,7 +35,7 @@ impl Space {
 }
 
 /// A key with its value.
-pub type Entry = (Vec<u8>, Vec<u8>);
+pub type KeyValue = (Vec<u8>, Vec<u8>);
 
 /// The stored lease. A new region has the default.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -57,16 +57,16 @@ pub struct Fence<'a> {
 
 /// The edits of one commit, in the order in which they apply.
 #[derive(Clone, Debug, Default)]
-pub struct Batch {
+pub struct WriteSet {
     /// The ranges of keys to remove.
     pub cleared: Vec<Range<Vec<u8>>>,
     /// The keys to remove.
     pub removed: Vec<Vec<u8>>,
     /// The entries to insert or replace. Their keys are distinct.
-    pub written: Vec<Entry>,
+    pub written: Vec<KeyValue>,
 }
 
-impl Batch {
+impl WriteSet {
     pub(crate) fn is_empty(&self) -> bool {
         self.cleared.is_empty() && self.removed.is_empty() && self.written.is_empty()
     }
@@ -96,7 +96,7 @@ pub struct Page {
     /// The revision of the space in which the entries were found.
     pub revision: u64,
     /// The entries, in the order of the selection.
-    pub entries: Vec<Entry>,
+    pub entries: Vec<KeyValue>,
 }
 
 /// The read side of a database.
@@ -121,7 +121,7 @@ pub trait Database: DatabaseReader {
     fn transfer(&self, expected: LeaseRecord, holder: u64) -> Result<(), DatabaseError>;
 
     /// Inserts or replaces `entries` in the journal, and leaves its revision.
-    fn append(&self, fence: Fence<'_>, entries: &[Entry]) -> Result<(), DatabaseError>;
+    fn append(&self, fence: Fence<'_>, entries: &[KeyValue]) -> Result<(), DatabaseError>;
 
     /// Applies `batch` and sets the revision. It is fenced unless `space` is at `revision` or at the one before.
     fn commit(
@@ -129,7 +129,7 @@ pub trait Database: DatabaseReader {
         fence: Fence<'_>,
         space: Space,
         revision: u64,
-        batch: &Batch,
+        batch: &WriteSet,
     ) -> Result<(), DatabaseError>;
 
     /// Writes or removes an entry of [`Space::Nodes`]. It needs no lease, and leaves the revision.

@@ -36,7 +36,9 @@ pub use disk::exhausted::Exhausted;
 pub use disk::space::{DiskSpace, SPACE_RETRY_INTERVAL, Shortage};
 pub use error::{StorageError, with_causes};
 pub use keys::key_range::KeyRange;
-pub use log::{ChangeRun, FeedRead, FeedReader, LogRead, LogReader, LogWriter, RetainedChange};
+pub use log::{
+    ConsecutiveChanges, FeedRead, FeedReader, LogRead, LogReader, LogWriter, RetainedChange,
+};
 pub use materializer::{MaterializedLayer, Materializer, SealedLayer};
 pub use overlay::{ChangedItems, CommitGroup, Overlay, RetiredLayer};
 pub use records::amnesia::Amnesia;

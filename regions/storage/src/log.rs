@@ -23,7 +23,7 @@ use crate::journal::{JournalPosition, JournalReader, ReadError, StoredFrame};
 
 /// Consecutive changes of one stream.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct ChangeRun {
+pub struct ConsecutiveChanges {
     /// The running hash before the first change.
     pub hash_before: RunningHash,
     /// The encoded changes.
@@ -38,7 +38,7 @@ pub struct ChangeRun {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum LogRead {
     /// The requested changes, or a prefix of them.
-    ChangeRun(ChangeRun),
+    Changes(ConsecutiveChanges),
     /// The journal no longer holds the first requested change.
     Released,
     /// The journal does not reach that far.
@@ -95,7 +95,7 @@ impl LogReader {
         seq: u64,
     ) -> Result<Option<RunningHash>, StorageError> {
         match self.read(origin, seq, u64::MAX, 0)? {
-            LogRead::ChangeRun(run) => Ok(Some(run.hash_before)),
+            LogRead::Changes(run) => Ok(Some(run.hash_before)),
             LogRead::Released => Ok(None),
             // The search reached the end of the stream and left the cursor there.
             LogRead::Nothing => {
@@ -130,7 +130,7 @@ impl LogReader {
             }
         }
         self.cursors.insert(origin, cursor);
-        Ok(search.run.map_or(LogRead::Nothing, LogRead::ChangeRun))
+        Ok(search.run.map_or(LogRead::Nothing, LogRead::Changes))
     }
 
     /// Finds a cursor for reading `origin` after `after`, or returns `None` if that part was released.
@@ -174,7 +174,7 @@ struct Search {
     after: u64,
     up_to: u64,
     bytes_max: usize,
-    run: Option<ChangeRun>,
+    run: Option<ConsecutiveChanges>,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -238,7 +238,7 @@ impl Search {
         if full || seq > self.up_to {
             return false;
         }
-        let run = self.run.get_or_insert_with(|| ChangeRun {
+        let run = self.run.get_or_insert_with(|| ConsecutiveChanges {
             hash_before: at.hash,
             changes: Vec::new(),
             bytes: 0,

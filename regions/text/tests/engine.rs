@@ -6,7 +6,7 @@ use proptest::collection::vec;
 use proptest::option;
 use proptest::prelude::*;
 use tombolo_causality::{Dot, HybridTimestamp};
-use tombolo_datatypes::{Entry, TextEdit, TextState, TextUpdate, UpdateKind, WriteId};
+use tombolo_datatypes::{CellEntry, TextEdit, TextState, TextUpdate, UpdateKind, WriteId};
 use tombolo_resolvers::{TextDocument, TextEngine, TextError};
 use tombolo_text::Yrs;
 use yrs::updates::decoder::Decode;
@@ -16,7 +16,7 @@ fn state(updates: &[&[u8]]) -> TextState {
     let entries = (1..).zip(updates).map(|(seq, bytes)| {
         let dot = Dot::new("a:0000000000000001:0".parse().unwrap(), seq);
         let update = TextUpdate { bytes: (*bytes).into(), kind: UpdateKind::Edit };
-        Entry::new(WriteId { stamp: HybridTimestamp::new(seq, 0), dot }, update)
+        CellEntry::new(WriteId { stamp: HybridTimestamp::new(seq, 0), dot }, update)
     });
     TextState { updates: entries.collect(), ..TextState::default() }
 }

@@ -13,7 +13,7 @@ pub(crate) mod settled;
 use tombolo_causality::{Dot, VersionVector};
 
 use crate::{
-    DecidedWrite, Entry, Live, Operation, Outcome, Path, Restoration, VisibleValue, WriteId,
+    CellEntry, DecidedWrite, Live, Operation, Outcome, Path, Restoration, VisibleValue, WriteId,
 };
 
 /// The side that a write takes in its cell. A resolver names the side that wins.
@@ -111,7 +111,7 @@ pub struct CellWrite<'a> {
     pub side: Presence,
 }
 
-impl<T: Content> Entry<T> {
+impl<T: Content> CellEntry<T> {
     pub(crate) fn at<'a>(&'a self, path: Option<&'a Path>) -> CellWrite<'a> {
         let effect = self.value.effect(path);
         let side = self.value.side();
@@ -174,7 +174,7 @@ impl<T: Content> Cell for Live<T> {
     }
 
     fn outcome(&self, dot: &Dot) -> Option<Outcome> {
-        self.find(dot).filter(|_| T::CAN_LOSE).map(Entry::outcome)
+        self.find(dot).filter(|_| T::CAN_LOSE).map(CellEntry::outcome)
     }
 
     fn operation(&self, path: Option<&Path>, dot: &Dot) -> Option<Operation> {

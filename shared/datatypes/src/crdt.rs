@@ -12,7 +12,7 @@ use core::any::Any;
 use tombolo_causality::{Dot, ReplicaId, VersionVector};
 
 use crate::{
-    Basis, CellConflict, CellDeltas, CellMap, Content, Delta, DeltaHeader, Disputed, Entry,
+    Basis, CellConflict, CellDeltas, CellEntry, CellMap, Content, Delta, DeltaHeader, Disputed,
     Footprint, ItemLimits, Live, Operation, OperationError, Patch, PatchError, Path, Presence,
     Renaming, Repair, TableFeature, Tally, VisibleValue, WriteId,
 };
@@ -196,7 +196,7 @@ pub trait Crdt: Clone + Default + Eq + 'static {
     }
 
     /// Returns a winning write that the state keeps beside its root cell.
-    fn kept(&self) -> Option<&Entry<Self::Root>> {
+    fn kept(&self) -> Option<&CellEntry<Self::Root>> {
         None
     }
 

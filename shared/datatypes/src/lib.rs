@@ -33,7 +33,7 @@ mod types;
 mod undo;
 mod value;
 
-pub use cell::live::{Entry, Live, WriteId};
+pub use cell::live::{CellEntry, Live, WriteId};
 pub use cell::map::{CellDelta, CellDeltas, CellMap};
 pub use cell::path::Path;
 pub use cell::repair::{Disputed, Repair, Side};

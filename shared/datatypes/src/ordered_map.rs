@@ -11,18 +11,18 @@ const FANOUT: usize = 16;
 
 /// A persistent map, or a set if it has no values.
 #[derive(Clone)]
-pub(crate) struct OrderedMap<K, V = ()>(Option<Arc<Node<K, V>>>);
+pub(crate) struct OrderedMap<K, V = ()>(Option<Arc<TreeNode<K, V>>>);
 
 /// A node that is not empty.
 #[derive(Clone)]
-enum Node<K, V> {
+enum TreeNode<K, V> {
     Leaf(Vec<(K, V)>),
     Branch { first: K, len: usize, children: Vec<Arc<Self>> },
 }
 
 /// The entries of consecutive ranks.
 pub(crate) struct Iter<'a, K, V> {
-    root: Option<&'a Node<K, V>>,
+    root: Option<&'a TreeNode<K, V>>,
     ranks: Range<usize>,
     /// The rest of the leaf at each end.
     front: &'a [(K, V)],
@@ -39,23 +39,25 @@ impl<K: Ord + Clone, V: Clone> OrderedMap<K, V> {
             }
             return map;
         }
-        let mut level = Node::level(entries, Node::Leaf);
+        let mut level = TreeNode::level(entries, TreeNode::Leaf);
         while level.len() > 1 {
-            level = Node::level(level, Node::branch);
+            level = TreeNode::level(level, TreeNode::branch);
         }
         Self(level.pop())
     }
 
     pub(crate) fn len(&self) -> usize {
-        self.0.as_deref().map_or(0, Node::len)
+        self.0.as_deref().map_or(0, TreeNode::len)
     }
 
     pub(crate) fn get(&self, key: &K) -> Option<&V> {
         let mut node = self.0.as_deref()?;
         loop {
             match node {
-                Node::Leaf(entries) => return Some(&entries[find(entries, key).ok()?].1),
-                Node::Branch { children, .. } => node = &children[Node::child_for(children, key)],
+                TreeNode::Leaf(entries) => return Some(&entries[find(entries, key).ok()?].1),
+                TreeNode::Branch { children, .. } => {
+                    node = &children[TreeNode::child_for(children, key)];
+                }
             }
         }
     }
@@ -66,10 +68,10 @@ impl<K: Ord + Clone, V: Clone> OrderedMap<K, V> {
         let mut rank = 0;
         while let Some(node) = next {
             match &**node {
-                Node::Leaf(entries) => {
+                TreeNode::Leaf(entries) => {
                     return rank + entries.partition_point(|it| is_before(&it.0));
                 }
-                Node::Branch { children, .. } => {
+                TreeNode::Branch { children, .. } => {
                     let at = children[1..].partition_point(|child| is_before(child.first()));
                     rank += children[..at].iter().map(|child| child.len()).sum::<usize>();
                     next = children.get(at);
@@ -100,12 +102,12 @@ impl<K: Ord + Clone, V: Clone> OrderedMap<K, V> {
     /// Returns the value that it replaces.
     pub(crate) fn insert(&mut self, key: K, value: V) -> Option<V> {
         let Some(root) = &mut self.0 else {
-            self.0 = Some(Arc::new(Node::Leaf(vec![(key, value)])));
+            self.0 = Some(Arc::new(TreeNode::Leaf(vec![(key, value)])));
             return None;
         };
         let before = Arc::make_mut(root).put(key, Some(value));
         if let Some(upper) = Arc::make_mut(root).split() {
-            *root = Arc::new(Node::branch(vec![Arc::clone(root), upper]));
+            *root = Arc::new(TreeNode::branch(vec![Arc::clone(root), upper]));
         }
         before
     }
@@ -114,9 +116,9 @@ impl<K: Ord + Clone, V: Clone> OrderedMap<K, V> {
         let root = Arc::make_mut(self.0.as_mut()?);
         let before = root.put(key.clone(), None);
         match root {
-            Node::Leaf(entries) if entries.is_empty() => self.0 = None,
-            Node::Branch { children, .. } if children.len() == 1 => self.0 = children.pop(),
-            Node::Leaf(_) | Node::Branch { .. } => {}
+            TreeNode::Leaf(entries) if entries.is_empty() => self.0 = None,
+            TreeNode::Branch { children, .. } if children.len() == 1 => self.0 = children.pop(),
+            TreeNode::Leaf(_) | TreeNode::Branch { .. } => {}
         }
         before
     }
@@ -132,7 +134,7 @@ fn find<K: Ord, V>(entries: &[(K, V)], key: &K) -> Result<usize, usize> {
     entries.binary_search_by(|(other, _)| other.cmp(key))
 }
 
-impl<K: Ord + Clone, V: Clone> Node<K, V> {
+impl<K: Ord + Clone, V: Clone> TreeNode<K, V> {
     fn branch(children: Vec<Arc<Self>>) -> Self {
         let len = children.iter().map(|child| child.len()).sum();
         Self::Branch { first: children[0].first().clone(), len, children }

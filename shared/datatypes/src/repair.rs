@@ -10,7 +10,7 @@
 use tombolo_causality::ReplicaId;
 
 use crate::cell::repair::Rule;
-use crate::{Crdt, Disputed, Entry, ItemState, Repair, Side, WriteId};
+use crate::{CellEntry, Crdt, Disputed, ItemState, Repair, Side, WriteId};
 
 impl ItemState {
     /// Makes both states agree on the writes that both hold. `authority` returns the side that is right about
@@ -74,7 +74,8 @@ impl Repair<'_> {
 
 fn write_ids<T: Crdt>(state: &T) -> Vec<WriteId> {
     let (root, leaves) = state.cells();
-    let mut write_ids: Vec<_> = root.write_ids().chain(state.kept().map(Entry::written)).collect();
+    let mut write_ids: Vec<_> =
+        root.write_ids().chain(state.kept().map(CellEntry::written)).collect();
     if let Some(leaves) = leaves {
         write_ids.extend(leaves.iter().flat_map(|(_, cell)| cell.write_ids()));
     }

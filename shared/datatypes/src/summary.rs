@@ -2,7 +2,7 @@
 
 use tombolo_causality::HybridTimestamp;
 
-use crate::{CellMap, Content, Crdt, Entry, ItemState};
+use crate::{CellEntry, CellMap, Content, Crdt, ItemState};
 
 /// The memory that one write is assumed to copy from the leaves: a chunk and the way to it.
 const COPIED_BYTES: usize = 2 << 10;
@@ -56,14 +56,14 @@ impl ItemState {
     /// Returns the largest stamp of any write or decision. That of a collected tombstone may still count.
     pub fn latest_stamp(&self) -> Option<HybridTimestamp> {
         dispatch!(&self.value, TypeState(state) => {
-            let root = root_writes(state).flat_map(Entry::write_ids).map(|it| it.stamp).max();
+            let root = root_writes(state).flat_map(CellEntry::write_ids).map(|it| it.stamp).max();
             root.max(state.cells().1.and_then(CellMap::latest_stamp))
         })
     }
 }
 
 /// Returns the writes of the root cell, and the one that the state keeps beside it.
-fn root_writes<T: Crdt>(state: &T) -> impl Iterator<Item = &Entry<T::Root>> {
+fn root_writes<T: Crdt>(state: &T) -> impl Iterator<Item = &CellEntry<T::Root>> {
     state.cells().0.all().chain(state.kept())
 }
 

@@ -35,11 +35,11 @@ const END: u64 = 0;
 pub struct BaseVector {
     vector: VersionVector,
     id: [u8; 8],
-    entries: Vec<Entry>,
+    entries: Vec<BaseEntry>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-struct Entry {
+struct BaseEntry {
     /// The encoded replica. No such encoding is a prefix of another.
     replica: Box<[u8]>,
     seq: u64,
@@ -59,7 +59,7 @@ impl BaseVector {
         for (replica, seq) in encode_vector(&vector)? {
             let replica = append(WHAT, Vec::new(), &replica)?.into_boxed_slice();
             hasher.update(&replica).update(&seq.to_le_bytes());
-            entries.push(Entry { replica, seq });
+            entries.push(BaseEntry { replica, seq });
         }
         let mut id = [0; 8];
         hasher.finalize_xof().fill(&mut id);
@@ -192,7 +192,7 @@ impl BaseVector {
     }
 
     /// Returns the entries apart from the author's, with their places.
-    fn others(&self, author: usize) -> impl Iterator<Item = (usize, &Entry)> {
+    fn others(&self, author: usize) -> impl Iterator<Item = (usize, &BaseEntry)> {
         self.entries.iter().enumerate().filter(move |(place, _)| *place != author)
     }
 

@@ -27,7 +27,7 @@ use tombolo_replication::{RunningHash, StreamPosition};
 pub use self::codec::{FRAME_HEADER_BYTES, FrameError, FrameHeader, decode_frame, encode_frame};
 pub use self::forward::{Forward, Forwarded};
 pub use self::members::{MemberAction, MemberReply};
-pub use self::part::{FrameAssembler, Part, split_frame};
+pub use self::part::{FrameAssembler, FramePart, split_frame};
 pub use self::tables::{TableAction, TableReply, TableRequest};
 
 /// A message from one region to another.
@@ -180,7 +180,7 @@ pub enum Frame {
     /// An agreement packet, for the receiver to handle or relay.
     Agreement(Box<Packet>),
     /// A piece of a larger frame, since [`Protocols::WITH_PARTS`](crate::Protocols::WITH_PARTS).
-    Part(Part),
+    Part(FramePart),
     /// A message for subscribers, since [`Protocols::WITH_PUBSUB`](crate::Protocols::WITH_PUBSUB).
     Publication(Publication),
     /// Begins or ends a hold on collection, since [`Protocols::WITH_HOLDS`](crate::Protocols::WITH_HOLDS).
@@ -257,12 +257,12 @@ pub enum Purpose {
 }
 
 impl Purpose {
-    /// Returns true if the dialer sends whole items, which may need [parts](Part).
+    /// Returns true if the dialer sends whole items, which may need [parts](FramePart).
     pub fn dialer_sends_items(self) -> bool {
         self == Self::Verify
     }
 
-    /// Returns true if the listener sends whole items, which may need [parts](Part).
+    /// Returns true if the listener sends whole items, which may need [parts](FramePart).
     pub fn listener_sends_items(self) -> bool {
         matches!(self, Self::Forward | Self::Verify | Self::CatchUp)
     }

@@ -32,7 +32,7 @@ impl Protocols {
     /// The first protocol with [agreement](crate::Frame::Agreement).
     pub const WITH_AGREEMENT: u8 = Gate::WITH_AGREEMENT;
 
-    /// The first protocol in which large frames travel in [parts](crate::Part).
+    /// The first protocol in which large frames travel in [parts](crate::FramePart).
     pub const WITH_PARTS: u8 = 4;
 
     /// The first protocol with [publications](crate::Publication).

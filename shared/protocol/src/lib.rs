@@ -65,7 +65,7 @@ pub use error::{DecodeError, EncodeError};
 pub use exceptions::{decode_exceptions, encode_exceptions};
 pub use frame::{
     BatchFrame, Echo, FRAME_HEADER_BYTES, Forward, Forwarded, Frame, FrameAssembler, FrameError,
-    FrameHeader, Hello, MemberAction, MemberReply, Part, Publication, Purpose, RefusalCode,
+    FrameHeader, FramePart, Hello, MemberAction, MemberReply, Publication, Purpose, RefusalCode,
     TableAction, TableReply, TableRequest, Welcome, decode_frame, encode_frame, split_frame,
 };
 pub use handshake::{

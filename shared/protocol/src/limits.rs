@@ -27,7 +27,7 @@ pub const HEADERS_MAX: usize = 64;
 /// The most items that one frame lists or offers.
 pub const LISTED_MAX: usize = 1024;
 
-/// The largest payload of a frame that travels in [parts](crate::Part). It bounds an item that regions can
+/// The largest payload of a frame that travels in [parts](crate::FramePart). It bounds an item that regions can
 /// transfer or repair, and a forwarded answer.
 pub const SPLIT_BYTES_MAX: usize = 512 << 20;
 

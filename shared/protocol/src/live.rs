@@ -1,7 +1,7 @@
 //! This module encodes live entries in ascending (stamp, dot) order.
 
 use tombolo_causality::HybridTimestamp;
-use tombolo_datatypes::{Entry, Live, WriteId};
+use tombolo_datatypes::{CellEntry, Live, WriteId};
 
 use crate::envelope::collect_exact;
 use crate::replica_table::{ReplicaLookup, ReplicaTable, WireDot};
@@ -24,7 +24,7 @@ pub(crate) fn decode_write_id(
 }
 
 pub(crate) fn encode_entry<'a, T, W>(
-    entry: &'a Entry<T>,
+    entry: &'a CellEntry<T>,
     replicas: &mut ReplicaTable,
     value: impl FnOnce(&'a T, &mut ReplicaTable) -> Result<W, EncodeError>,
 ) -> Result<EntryV1<W>, EncodeError> {
@@ -36,8 +36,8 @@ pub(crate) fn decode_entry<T, W>(
     (dot, stamp, wire): EntryV1<W>,
     replicas: ReplicaLookup<'_>,
     value: impl FnOnce(W) -> Result<T, DecodeError>,
-) -> Result<Entry<T>, DecodeError> {
-    Ok(Entry::new(decode_write_id((dot, stamp), replicas)?, value(wire)?))
+) -> Result<CellEntry<T>, DecodeError> {
+    Ok(CellEntry::new(decode_write_id((dot, stamp), replicas)?, value(wire)?))
 }
 
 pub(crate) fn encode_live<'a, T, W>(
@@ -62,8 +62,8 @@ pub(crate) fn decode_live<T, W>(
 
 /// Checks the order, and that each change has at most one entry.
 fn check<'a, T: 'a>(
-    entries: impl Iterator<Item = &'a Entry<T>> + Clone,
+    entries: impl Iterator<Item = &'a CellEntry<T>> + Clone,
 ) -> Result<(), FormatViolation> {
-    ascending("live entries", entries.clone().map(Entry::written))?;
+    ascending("live entries", entries.clone().map(CellEntry::written))?;
     distinct("live entries", entries.map(|entry| entry.dot))
 }

@@ -32,12 +32,12 @@ use tombolo_datatypes::{ItemLimits, ItemState};
 use tombolo_resolvers::WriteId;
 
 pub use self::applier::Applier;
-pub use self::batch::{Batch, Run};
+pub use self::batch::{BatchEntries, SubBatch};
 pub use self::decision::{
     AppliedChange, ApplyError, Condition, Decided, DecidedItem, Effect, ItemCommand, PerItem,
     WriteCommand, WriteRefusal,
 };
-pub use self::draft::{CatalogCommand, Draft};
+pub use self::draft::{CatalogCommand, CatalogDraft};
 pub use self::functions::{FunctionCommand, FunctionRefusal};
 pub use self::members::MemberDecision;
 pub use self::prune::ExpiredConflicts;

@@ -74,13 +74,13 @@ pub use membership::{
     RemovedIncarnation,
 };
 pub use reign::{
-    Cut, GroupRefusal, GroupRule, Holder, Opening, Reconfiguration, Redundancy, Reign, ReignEnd,
-    Takeover, successor,
+    Cut, Holder, Opening, Reconfiguration, Redundancy, Reign, ReignEnd, TableGroupRefusal,
+    TableGroupRule, Takeover, successor,
 };
 pub use schema::{INDEXES_MAX, IndexDefinition, Schema, SchemaError};
 pub use span_context::SpanContext;
 pub use strategy::{
-    AckPolicy, Acks, GroupName, LeaderFollower, Preset, Quorum, SemiSync, Strategy, majority,
+    AckPolicy, Acks, LeaderFollower, Preset, Quorum, SemiSync, Strategy, TableGroupName, majority,
 };
 pub use table::{TableDefinition, TableShape};
 pub use timeline::{Timeline, TimelineMark};

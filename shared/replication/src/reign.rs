@@ -20,7 +20,7 @@ use tombolo_causality::{Dot, RegionId, ReplicaId};
 
 pub use self::cut::Cut;
 pub use self::failure_detector::successor;
-pub use self::group::{GroupRefusal, GroupRule};
+pub use self::group::{TableGroupRefusal, TableGroupRule};
 pub use self::reconfiguration::{Opening, Reconfiguration};
 use crate::{Acks, Membership};
 

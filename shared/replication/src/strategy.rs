@@ -10,7 +10,7 @@ mod quorum;
 use tombolo_causality::RegionId;
 
 pub use self::acks::{AckPolicy, Acks, SemiSync};
-pub use self::group_name::GroupName;
+pub use self::group_name::TableGroupName;
 pub use self::quorum::{Preset, Quorum, majority};
 
 /// The replication strategy of a table.
@@ -35,7 +35,7 @@ pub struct LeaderFollower {
     /// The silence of the home after which another region takes over. `None` leaves that to operators.
     pub failover_after_ms: Option<u64>,
     /// The group whose tables share these settings and one reign.
-    pub group: Option<GroupName>,
+    pub group: Option<TableGroupName>,
 }
 
 impl LeaderFollower {

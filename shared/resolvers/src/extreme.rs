@@ -8,7 +8,7 @@ use core::cmp::Ordering;
 
 use tombolo_causality::Dot;
 use tombolo_datatypes::{
-    Basis, Delta, Entry, Fields, ItemState, JsonText, Presence, Write, WriteId,
+    Basis, CellEntry, Delta, Fields, ItemState, JsonText, Presence, Write, WriteId,
 };
 
 use crate::visible::has_lost;
@@ -29,14 +29,14 @@ impl Extreme {
         }
     }
 
-    fn winner(self, state: &ItemState) -> Option<&Entry<Write>> {
+    fn winner(self, state: &ItemState) -> Option<&CellEntry<Write>> {
         permanent_winner::winner(state, self.order())
     }
 }
 
 fn order(
-    one: &Entry<Write>,
-    other: &Entry<Write>,
+    one: &CellEntry<Write>,
+    other: &CellEntry<Write>,
     values: impl Fn(&JsonText, &JsonText) -> Ordering,
 ) -> Ordering {
     let generations = one.generation().cmp(&other.generation());
@@ -92,7 +92,7 @@ impl Resolver for Extreme {
         };
         let kept = WriteView::new(winner);
         let current = winner.generation();
-        let differs = |write: &Entry<Write>| !are_equivalent(&write.value, &winner.value);
+        let differs = |write: &CellEntry<Write>| !are_equivalent(&write.value, &winner.value);
         let all = register.live.outcomes();
         let losers = all.filter(|(write, outcome)| has_lost(*outcome, differs(write)));
         losers
@@ -108,7 +108,7 @@ impl Resolver for Extreme {
         Basis {
             ctx: self.replaces(state),
             is_visible: self.visible(state).exists(),
-            generation: self.winner(state).and_then(Entry::generation),
+            generation: self.winner(state).and_then(CellEntry::generation),
             wins: Presence::Added,
             version: None,
             fields: Fields::default(),

@@ -5,7 +5,7 @@
 
 use tombolo_causality::Dot;
 use tombolo_datatypes::{
-    Basis, Delta, Entry, ItemLimits, ItemState, Operation, OperationError, Write, WriteId,
+    Basis, CellEntry, Delta, ItemLimits, ItemState, Operation, OperationError, Write, WriteId,
 };
 
 use crate::{LostWrite, Resolver, VisibleItem, WriteView, permanent_winner};
@@ -17,7 +17,7 @@ const ORDER: permanent_winner::WriteOrder = |one, other| {
     one.stamp.epoch().cmp(&other.stamp.epoch()).then(other.written().cmp(&one.written()))
 };
 
-fn winner(state: &ItemState) -> Option<&Entry<Write>> {
+fn winner(state: &ItemState) -> Option<&CellEntry<Write>> {
     permanent_winner::winner(state, ORDER)
 }
 

@@ -4,14 +4,14 @@
 //! Clocks decide which value wins, never which values are kept.
 
 use tombolo_causality::Dot;
-use tombolo_datatypes::{Entry, ItemState, Write};
+use tombolo_datatypes::{CellEntry, ItemState, Write};
 
 use crate::{LostWrite, Resolver, VisibleItem, WriteView};
 
 #[derive(Debug)]
 pub(crate) struct LastWriteWins;
 
-fn winner(state: &ItemState) -> Option<&Entry<Write>> {
+fn winner(state: &ItemState) -> Option<&CellEntry<Write>> {
     state.register()?.live.latest()
 }
 

@@ -5,12 +5,12 @@
 
 use core::cmp::Ordering;
 
-use tombolo_datatypes::{Delta, Entry, ItemState, Write, WriteId};
+use tombolo_datatypes::{CellEntry, Delta, ItemState, Write, WriteId};
 
 /// A total order of writes, in which the greater wins.
-pub(crate) type WriteOrder = fn(&Entry<Write>, &Entry<Write>) -> Ordering;
+pub(crate) type WriteOrder = fn(&CellEntry<Write>, &CellEntry<Write>) -> Ordering;
 
-pub(crate) fn winner(state: &ItemState, order: WriteOrder) -> Option<&Entry<Write>> {
+pub(crate) fn winner(state: &ItemState, order: WriteOrder) -> Option<&CellEntry<Write>> {
     state.register()?.writes().max_by(|a, b| order(a, b))
 }
 
@@ -36,7 +36,7 @@ pub(crate) fn join_states(state: &mut ItemState, order: WriteOrder, other: &Item
     keep(state, order, &before);
 }
 
-fn keep(state: &mut ItemState, order: WriteOrder, before: &[Option<Entry<Write>>]) {
+fn keep(state: &mut ItemState, order: WriteOrder, before: &[Option<CellEntry<Write>>]) {
     let Some(register) = state.register_mut() else { return };
     let all = register.live.iter().chain(before.iter().flatten());
     let greatest = all.max_by(|a, b| order(a, b)).cloned();

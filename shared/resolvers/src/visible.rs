@@ -1,7 +1,7 @@
 //! These types describe an item's visible value and its conflicts.
 
 use tombolo_datatypes::{
-    CellConflict, CellWrite, Effect, Entry, JsonText, Live, LossReason, Outcome, Path,
+    CellConflict, CellEntry, CellWrite, Effect, JsonText, Live, LossReason, Outcome, Path,
     RegisterState, VisibleValue, Write, WriteId,
 };
 
@@ -46,9 +46,9 @@ pub struct LostWrite<'a> {
 
 impl<'a> LostWrite<'a> {
     /// Returns a register's conflicts with `winner`. Two deletions do not conflict.
-    pub(crate) fn against(winner: &'a Entry<Write>, register: &'a RegisterState) -> Vec<Self> {
+    pub(crate) fn against(winner: &'a CellEntry<Write>, register: &'a RegisterState) -> Vec<Self> {
         let kept = WriteView::new(winner);
-        let has_lost_to = |write: &Entry<Write>| {
+        let has_lost_to = |write: &CellEntry<Write>| {
             let delete_both = write.value.value.is_none() && winner.value.value.is_none();
             write.dot != winner.dot && !delete_both
         };
@@ -98,7 +98,8 @@ impl<'a> Siblings<'a> {
     /// Builds a register that holds only these values.
     pub fn to_register(self) -> RegisterState {
         let values = self.values();
-        let writes = values.map(|(value, written)| Entry::new(written, Some(value.clone()).into()));
+        let writes =
+            values.map(|(value, written)| CellEntry::new(written, Some(value.clone()).into()));
         RegisterState { live: Live::from_entries(writes.collect()), kept: None }
     }
 
@@ -130,7 +131,7 @@ impl<'a> From<CellWrite<'a>> for WriteView<'a> {
 }
 
 impl<'a> WriteView<'a> {
-    pub(crate) fn new(write: &'a Entry<Write>) -> Self {
+    pub(crate) fn new(write: &'a CellEntry<Write>) -> Self {
         let value = write.value.value.as_ref().map(VisibleValue::Json);
         Self { written: write.written(), value }
     }

@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 
 use actix::prelude::*;
 use tokio::sync::oneshot;
-use tombolo_replication::leader::{Batch, Effect, Run, WriteCommand, WriteRefusal};
+use tombolo_replication::leader::{BatchEntries, Effect, SubBatch, WriteCommand, WriteRefusal};
 use tombolo_replication::request::ErrorCode;
 use tombolo_storage::Prefetched;
 
@@ -22,7 +22,7 @@ use crate::status::metrics::WriteTimes;
 /// and the workers and the leader would wait for each other in turn.
 const SYNC_TIMES_PER_GROUP: u32 = 5;
 
-/// The entries of a batch. The reply comes when they are durable, and lists the runs of each table.
+/// The entries of a batch. The reply comes when they are durable, and lists the sub-batches of each table.
 #[derive(Debug, Message)]
 #[rtype(result = "()")]
 pub(crate) struct SubmitBatch {
@@ -31,12 +31,12 @@ pub(crate) struct SubmitBatch {
     pub(crate) prefetched: Prefetched,
     /// The time at which the batch entered the mailbox.
     pub(crate) enqueued: Instant,
-    pub(crate) reply: oneshot::Sender<Result<Vec<Vec<AnsweredRun>>, SubmitError>>,
+    pub(crate) reply: oneshot::Sender<Result<Vec<Vec<AnsweredSubBatch>>, SubmitError>>,
 }
 
 /// The result of consecutive entries of one table.
 #[derive(Debug)]
-pub(crate) enum AnsweredRun {
+pub(crate) enum AnsweredSubBatch {
     /// A change, new or repeated, has written some of them.
     Written(WriteAnswer),
     /// All are checks, or are refused.
@@ -64,7 +64,7 @@ impl ReadsItems for SubmitBatch {
     }
 
     fn requests(&self) -> Requests<'_> {
-        Box::new(self.commands.iter().filter_map(|command| Some(command.request?.of_run(0))))
+        Box::new(self.commands.iter().filter_map(|command| Some(command.request?.of_sub_batch(0))))
     }
 
     fn resume(self: Box<Self>, leader: &mut LeaderActor, ctx: &mut Context<LeaderActor>) {
@@ -93,15 +93,16 @@ impl LeaderActor {
             Ok(batches) => batches,
             Err(error) => return self.decline(error, reply),
         };
-        let mut tables: Vec<_> = batches.into_iter().map(|it| self.decide_runs(it, ctx)).collect();
+        let mut tables: Vec<_> =
+            batches.into_iter().map(|it| self.decide_sub_batches(it, ctx)).collect();
         if self.is_failed {
             return send_reply(reply, Err(SubmitError::Unknown));
         }
         let staged = instant();
         let metrics = Arc::clone(&self.metrics);
         self.when_durable(move |result| {
-            let last = tables.iter_mut().flatten().rev().find_map(|run| match run {
-                AnsweredRun::Written(answer) if answer.repetition().is_none() => Some(answer),
+            let last = tables.iter_mut().flatten().rev().find_map(|sub_batch| match sub_batch {
+                AnsweredSubBatch::Written(answer) if answer.repetition().is_none() => Some(answer),
                 _ => None,
             });
             if let (Ok(()), Some(answer)) = (&result, last) {
@@ -126,50 +127,59 @@ impl LeaderActor {
         &mut self,
         command: WriteCommand,
         prefetched: &Prefetched,
-    ) -> Result<Batch, SubmitError> {
+    ) -> Result<BatchEntries, SubmitError> {
         let (command, states) = self.admit(command, prefetched)?;
         if command.tables().any(|id| self.machine.catalog().by_id(&id).is_none()) {
             return Err(WriteRefusal::NoSuchTable.into());
         }
-        if self.repeated(command.request.map(|request| request.of_run(0)))?.is_none() {
+        if self.repeated(command.request.map(|request| request.of_sub_batch(0)))?.is_none() {
             self.check_unconfirmed(&command, &states)?;
         }
-        Ok(Batch::new(command, states))
+        Ok(BatchEntries::new(command, states))
     }
 
-    fn decide_runs(&mut self, mut batch: Batch, ctx: &mut Context<Self>) -> Vec<AnsweredRun> {
-        let mut runs = Vec::new();
+    fn decide_sub_batches(
+        &mut self,
+        mut batch: BatchEntries,
+        ctx: &mut Context<Self>,
+    ) -> Vec<AnsweredSubBatch> {
+        let mut sub_batches = Vec::new();
         while !batch.is_done() {
-            match self.decide_run(&mut batch, ctx) {
-                Ok(run) => runs.push(run),
+            match self.decide_sub_batch(&mut batch, ctx) {
+                Ok(sub_batch) => sub_batches.push(sub_batch),
                 Err(error) => {
-                    runs.push(AnsweredRun::Undecided(error));
+                    sub_batches.push(AnsweredSubBatch::Undecided(error));
                     break;
                 }
             }
         }
-        runs
+        sub_batches
     }
 
-    fn decide_run(
+    fn decide_sub_batch(
         &mut self,
-        batch: &mut Batch,
+        batch: &mut BatchEntries,
         ctx: &mut Context<Self>,
-    ) -> Result<AnsweredRun, SubmitError> {
+    ) -> Result<AnsweredSubBatch, SubmitError> {
         self.admission_error().map_or(Ok(()), Err)?;
         if let Some((record, _)) = self.repeated(batch.next_identity())? {
             self.metrics.repeated.inc();
-            return Ok(AnsweredRun::Written(WriteAnswer::repeated(batch.repeat(&record), record)));
+            return Ok(AnsweredSubBatch::Written(WriteAnswer::repeated(
+                batch.repeat(&record),
+                record,
+            )));
         }
         let mut deletions = Vec::new();
-        let run = self.machine.decide_run(wall_ms(), batch, &mut deletions);
+        let sub_batch = self.machine.decide_sub_batch(wall_ms(), batch, &mut deletions);
         for deletion in deletions {
             self.stage_ahead(deletion, ctx);
         }
-        let (dot, items) = match run? {
+        let (dot, items) = match sub_batch? {
             _ if self.is_failed => return Err(SubmitError::Unknown),
-            Run::Unwritten(items) => (None, items),
-            Run::Written(decided) => (Some(decided.change.dot), self.stage_ahead(*decided, ctx)),
+            SubBatch::Unwritten(items) => (None, items),
+            SubBatch::Written(decided) => {
+                (Some(decided.change.dot), self.stage_ahead(*decided, ctx))
+            }
         };
         let unmet = items.iter().filter(
             |it| matches!(&it.effect, Effect::Refused(no) if no.code == ErrorCode::VersionMismatch),
@@ -177,8 +187,8 @@ impl LeaderActor {
         self.metrics.conditions_unmet.inc_by(unmet.count() as u64);
         let items = AnsweredItems::Decided(items);
         Ok(match dot {
-            Some(dot) => AnsweredRun::Written(WriteAnswer { dot, items, times: None }),
-            None => AnsweredRun::Unwritten(items),
+            Some(dot) => AnsweredSubBatch::Written(WriteAnswer { dot, items, times: None }),
+            None => AnsweredSubBatch::Unwritten(items),
         })
     }
 }

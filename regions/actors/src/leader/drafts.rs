@@ -3,7 +3,7 @@
 use actix::prelude::*;
 use tokio::sync::oneshot;
 use tombolo_causality::{ReplicaId, VersionVector};
-use tombolo_replication::leader::{CatalogCommand, Draft, WriteRefusal};
+use tombolo_replication::leader::{CatalogCommand, CatalogDraft, WriteRefusal};
 use tombolo_replication::{Catalog, RunningHash};
 
 use super::LeaderActor;
@@ -23,7 +23,7 @@ pub(crate) struct DraftChange {
 /// A decision that is valid only if no change outside `basis` is agreed before it.
 #[derive(Debug)]
 pub(crate) struct Drafted {
-    pub(crate) draft: Result<Draft, WriteRefusal>,
+    pub(crate) draft: Result<CatalogDraft, WriteRefusal>,
     pub(crate) basis: VersionVector,
     pub(crate) hash_before: RunningHash,
 }
@@ -49,7 +49,7 @@ impl Handler<DraftChange> for LeaderActor {
             Ok(None) => {
                 self.machine.draft(wall_ms(), stream, &basis, self.membership.founding(), command)
             }
-            Ok(Some((record, _))) => Ok(Draft::Unchanged(Some(record.dot))),
+            Ok(Some((record, _))) => Ok(CatalogDraft::Unchanged(Some(record.dot))),
             Err(SubmitError::Refused(refusal)) => Err(refusal),
             Err(error) => return super::send_reply(reply, Err(error)),
         };

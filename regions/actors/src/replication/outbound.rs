@@ -420,7 +420,7 @@ impl SendHalf<'_> {
             log.lock().unwrap_or_else(PoisonError::into_inner).read(origin, after, up_to, bytes_max)
         });
         let run = match read.await? {
-            LogRead::ChangeRun(run) => run,
+            LogRead::Changes(run) => run,
             // Treat an applied change that the log lacks as released, or it would be read for ever.
             LogRead::Released | LogRead::Nothing => return Ok(Input::Released { origin, after }),
         };

@@ -4,7 +4,7 @@ use tombolo_datatypes::{DataType, Fields, Operation};
 use tombolo_replication::leader::Condition;
 use tombolo_replication::request::{ErrorCode, Guarantees, Item, ItemWrite, WriteOptions};
 use tombolo_replication::{
-    Acks, Consistency, GroupName, LeaderFollower, Schema, SemiSync, Strategy,
+    Acks, Consistency, LeaderFollower, Schema, SemiSync, Strategy, TableGroupName,
 };
 use tombolo_resolvers::ResolverKind;
 
@@ -35,7 +35,7 @@ impl Application<'_> {
         let acks =
             random.pick([Acks::Sync, Acks::SemiSync(SemiSync { followers: plan.regions / 2 })]);
         let home = random.pick(names);
-        let group = GroupName::new("bank");
+        let group = TableGroupName::new("bank");
         let led = Strategy::LeaderFollower(LeaderFollower {
             home,
             acks,

@@ -11,7 +11,7 @@ use tombolo_replication::idempotency::LedgerLimits;
 
 use super::restoring::MARKER;
 use super::{BackupManifest, CHUNK_BYTES, RestoreError, is_half_restored};
-use crate::database::{Batch, Space, pages};
+use crate::database::{Space, WriteSet, pages};
 use crate::disk::Disk;
 use crate::journal::RemoteJournal;
 use crate::keys::byte_range::ByteRange;
@@ -57,7 +57,11 @@ fn clear_state(lease: &Lease) -> Result<(), StorageError> {
         let Some((last, _)) = page.entries.last() else { return Ok(()) };
         rest.pass(last);
         let removed = page.entries.into_iter().map(|(key, _)| key).collect();
-        lease.commit(Space::State, &mut page.revision, &Batch { removed, ..Batch::default() })?;
+        lease.commit(
+            Space::State,
+            &mut page.revision,
+            &WriteSet { removed, ..WriteSet::default() },
+        )?;
     }
 }
 

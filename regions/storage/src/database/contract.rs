@@ -7,8 +7,8 @@ use std::sync::mpsc;
 use std::thread;
 
 use super::{
-    Batch, Database, DatabaseError, DatabaseReader, Entry, Fence, LeaseRecord, Page, Selection,
-    Space,
+    Database, DatabaseError, DatabaseReader, Fence, KeyValue, LeaseRecord, Page, Selection, Space,
+    WriteSet,
 };
 
 const ATTEMPTS: usize = 20;
@@ -76,15 +76,18 @@ fn all(reader: &dyn DatabaseReader, space: Space) -> Result<Page, DatabaseError>
     reader.read(space, EVERYTHING, usize::MAX)
 }
 
-fn entries(keys: &[&[u8]], value: &[u8]) -> Vec<Entry> {
+fn entries(keys: &[&[u8]], value: &[u8]) -> Vec<KeyValue> {
     keys.iter().map(|key| (key.to_vec(), value.to_vec())).collect()
 }
 
 /// Replaces all entries of `space`, and returns its new revision.
-fn fill(database: &dyn Database, space: Space, written: &[Entry]) -> Result<u64, Violation> {
+fn fill(database: &dyn Database, space: Space, written: &[KeyValue]) -> Result<u64, Violation> {
     let revision = database.read(space, Selection::Keys(&[]), 1)?.revision + 1;
-    let batch =
-        Batch { cleared: vec![vec![]..vec![0xFF; 9]], removed: vec![], written: written.to_vec() };
+    let batch = WriteSet {
+        cleared: vec![vec![]..vec![0xFF; 9]],
+        removed: vec![],
+        written: written.to_vec(),
+    };
     succeeds(&|| database.commit(HOLDER, space, revision, &batch)).map(|()| revision)
 }
 
@@ -107,7 +110,7 @@ fn lease(database: &dyn Database) -> Outcome {
     }
     let holder = HOLDER.holder;
     succeeds(&|| database.transfer(LeaseRecord::default(), holder))?;
-    succeeds(&|| database.commit(HOLDER, Space::Nodes, 2, &Batch::default()))?;
+    succeeds(&|| database.commit(HOLDER, Space::Nodes, 2, &WriteSet::default()))?;
     for stale in [LeaseRecord { holder, revision: 1 }, LeaseRecord { holder: 0, revision: 2 }] {
         ensure(!lands(&|| database.transfer(stale, 7))?, "a stale transfer is fenced")?;
     }
@@ -151,7 +154,7 @@ fn edits(database: &dyn Database) -> Outcome {
     for space in Space::ALL {
         let revision =
             fill(database, space, &entries(&[b"a", b"b", b"c", b"d", b"e", b"f"], b"old"))? + 1;
-        let batch = Batch {
+        let batch = WriteSet {
             cleared: vec![b"a".to_vec()..b"c".to_vec()],
             removed: vec![b"d".to_vec(), b"e".to_vec()],
             written: entries(&[b"b", b"e", b"f"], b""),
@@ -173,7 +176,7 @@ fn fences(database: &dyn Database) -> Outcome {
     let space = Space::Journal;
     let old = entries(&[b"m"], b"old");
     let revision = fill(database, space, &old)?;
-    let batch = Batch { written: entries(&[b"m", b"z"], b"new"), ..Batch::default() };
+    let batch = WriteSet { written: entries(&[b"m", b"z"], b"new"), ..WriteSet::default() };
     for fence in [Fence { holder: 7, ..HOLDER }, Fence { journal_key: b"n", ..HOLDER }] {
         ensure(!lands(&|| database.append(fence, &batch.written))?, "an append is fenced")?;
         ensure(!lands(&|| database.append(fence, &[]))?, "an empty append is fenced")?;
@@ -280,7 +283,8 @@ fn racing_writes(database: &dyn Database) -> Outcome {
         let mut write = || {
             let mut starting = starting.take();
             for nth in 1..=u8::MAX {
-                let batch = Batch { written: entries(&[&[round, nth]], b""), ..Batch::default() };
+                let batch =
+                    WriteSet { written: entries(&[&[round, nth]], b""), ..WriteSet::default() };
                 if !lands(&|| match space {
                     Space::Journal => database.append(fence, &batch.written),
                     _ => database.commit(fence, space, before.revision + u64::from(nth), &batch),

@@ -21,8 +21,8 @@ use tombolo_causality::Incarnation;
 pub use self::candidate::Candidate;
 use crate::StorageError;
 use crate::database::{
-    Batch, Database, DatabaseError, DatabaseReader, Entry, Fence, LeaseRecord, Page, Selection,
-    Space,
+    Database, DatabaseError, DatabaseReader, Fence, KeyValue, LeaseRecord, Page, Selection, Space,
+    WriteSet,
 };
 use crate::disk::Disk;
 
@@ -83,11 +83,11 @@ impl Renewal {
         })
     }
 
-    fn batch(&self) -> Batch {
+    fn batch(&self) -> WriteSet {
         let duration_ms = u64::try_from(self.duration.as_millis()).unwrap_or(u64::MAX);
         let numbers = [duration_ms, self.revision, self.incarnation.map_or(0, |it| it.0)];
         let value = [numbers.map(u64::to_be_bytes).as_flattened(), &self.journal_key].concat();
-        Batch { written: vec![(RENEWAL_KEY.to_vec(), value)], ..Batch::default() }
+        WriteSet { written: vec![(RENEWAL_KEY.to_vec(), value)], ..WriteSet::default() }
     }
 }
 
@@ -239,7 +239,7 @@ impl Lease {
         self.status().journal_key = key;
     }
 
-    pub(crate) fn append(&self, entries: &[Entry]) -> Result<(), DatabaseError> {
+    pub(crate) fn append(&self, entries: &[KeyValue]) -> Result<(), DatabaseError> {
         self.write(&|fence| self.database.append(fence, entries))
     }
 
@@ -248,7 +248,7 @@ impl Lease {
         &self,
         space: Space,
         revision: &mut u64,
-        batch: &Batch,
+        batch: &WriteSet,
     ) -> Result<(), DatabaseError> {
         self.write(&|fence| self.database.commit(fence, space, *revision + 1, batch))?;
         *revision += 1;

@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 
 use super::{
-    Batch, Database, DatabaseError, DatabaseReader, Entry, Fence, LeaseRecord, Page, Selection,
-    Space,
+    Database, DatabaseError, DatabaseReader, Fence, KeyValue, LeaseRecord, Page, Selection, Space,
+    WriteSet,
 };
 
 /// A database in memory.
@@ -76,7 +76,7 @@ impl Content {
 }
 
 impl SpaceContent {
-    fn write(&mut self, entries: &[Entry]) {
+    fn write(&mut self, entries: &[KeyValue]) {
         self.entries.extend(entries.iter().map(|(key, value)| (key[..].into(), value[..].into())));
     }
 }
@@ -146,7 +146,7 @@ impl Database for MemoryDatabase {
         Ok(())
     }
 
-    fn append(&self, fence: Fence<'_>, entries: &[Entry]) -> Result<(), DatabaseError> {
+    fn append(&self, fence: Fence<'_>, entries: &[KeyValue]) -> Result<(), DatabaseError> {
         let mut content = self.lock();
         content.check(fence)?;
         content.space(Space::Journal).write(entries);
@@ -158,7 +158,7 @@ impl Database for MemoryDatabase {
         fence: Fence<'_>,
         space: Space,
         revision: u64,
-        batch: &Batch,
+        batch: &WriteSet,
     ) -> Result<(), DatabaseError> {
         let mut content = self.lock();
         content.check(fence)?;

@@ -2,7 +2,7 @@
 
 use tombolo_replication::index::Direction;
 
-use super::{DatabaseError, DatabaseReader, Entry, Page, Selection, Space};
+use super::{DatabaseError, DatabaseReader, KeyValue, Page, Selection, Space};
 use crate::keys::byte_range::ByteRange;
 
 /// The entries of a scan's first page. It serves a client's page of the default size.
@@ -36,7 +36,7 @@ pub(crate) fn get(
     reader: &dyn DatabaseReader,
     space: Space,
     mut keys: &[Vec<u8>],
-) -> Result<Vec<Entry>, DatabaseError> {
+) -> Result<Vec<KeyValue>, DatabaseError> {
     let mut found = Vec::new();
     while !keys.is_empty() {
         let page = reader.read(space, Selection::Keys(keys), PAGE_BYTES)?;
@@ -59,7 +59,7 @@ pub(crate) fn scan(
     reader: &dyn DatabaseReader,
     space: Space,
     range: ByteRange,
-) -> impl Iterator<Item = Result<Entry, DatabaseError>> {
+) -> impl Iterator<Item = Result<KeyValue, DatabaseError>> {
     let mut rest = Some(range);
     let mut limit = FIRST_PAGE_ENTRIES;
     let mut entries = Vec::new().into_iter();

@@ -10,7 +10,7 @@ use std::time::Instant;
 
 use serde::{Deserialize, Serialize};
 
-use crate::database::{Database, DatabaseError, Entry, Selection, Space};
+use crate::database::{Database, DatabaseError, KeyValue, Selection, Space};
 
 /// The first byte of an entry's key. It is the number of the format.
 const FORMAT: u8 = 1;
@@ -63,7 +63,7 @@ pub struct Registry {
     lease: Duration,
     own: Option<(Announcement, Instant)>,
     /// Each entry, and the time since which every read has found it.
-    seen: BTreeMap<Entry, Instant>,
+    seen: BTreeMap<KeyValue, Instant>,
 }
 
 impl Registry {

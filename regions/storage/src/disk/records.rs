@@ -9,7 +9,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use super::{Disk, DiskFile};
 use crate::Lease;
-use crate::database::{Batch, DatabaseError, DatabaseReader, Space, pages};
+use crate::database::{DatabaseError, DatabaseReader, Space, WriteSet, pages};
 use crate::keys::byte_range::ByteRange;
 use crate::records::audit;
 
@@ -87,7 +87,7 @@ impl RecordDisk {
     fn sync(&self) -> io::Result<()> {
         let lease = self.0.lease.as_ref().ok_or(io::ErrorKind::ReadOnlyFilesystem)?;
         let mut stored = lock(&self.0.stored);
-        let mut batch = Batch::default();
+        let mut batch = WriteSet::default();
         let files: BTreeMap<_, _> = lock(&self.0.files)
             .iter()
             .map(|(name, it)| (name.clone(), Arc::clone(&lock(it))))

@@ -11,7 +11,7 @@ use super::preparer::Preparation;
 use super::rows::{self, FrameRows, frame_key, head_key, start_of};
 use super::view::JournalView;
 use super::{AppendError, JournalOptions, JournalPosition, JournalReader, JournalStore, Preparer};
-use crate::database::{Batch, DatabaseError, DatabaseReader, Space};
+use crate::database::{DatabaseError, DatabaseReader, Space, WriteSet};
 use crate::{Lease, StorageError};
 
 /// The journal of the holder.
@@ -52,7 +52,8 @@ impl RemoteJournal {
         let (None, mut revision) = rows::last_frame(lease, start_of(1))? else {
             return Err(StorageError::Lost { what: "identity" });
         };
-        let batch = Batch { written: vec![rows::encode_head(1, 0, head)], ..Batch::default() };
+        let batch =
+            WriteSet { written: vec![rows::encode_head(1, 0, head)], ..WriteSet::default() };
         Ok(lease.commit(Space::Journal, &mut revision, &batch)?)
     }
 
@@ -95,7 +96,7 @@ impl JournalStore for RemoteJournal {
             None => self.lease.append(&[frame]),
             // With a revision, no late attempt can bring back the head of a deleted segment.
             Some(head) => {
-                let batch = Batch { written: vec![head, frame], ..Batch::default() };
+                let batch = WriteSet { written: vec![head, frame], ..WriteSet::default() };
                 self.lease.commit(Space::Journal, &mut self.deletion.revision(), &batch)
             }
         };
@@ -157,7 +158,8 @@ impl Preparation for Deletion {
         // The ranges start at 0, since a late attempt of an append may have brought a frame back.
         let end = self.first_stored.load(Ordering::Relaxed) + 1;
         let frames = frame_key(start_of(0))..frame_key(start_of(end));
-        let batch = Batch { cleared: vec![head_key(0)..head_key(end), frames], ..Batch::default() };
+        let batch =
+            WriteSet { cleared: vec![head_key(0)..head_key(end), frames], ..WriteSet::default() };
         self.lease.commit(Space::Journal, &mut revision, &batch).map_err(|it| failure(it, end))?;
         self.first_stored.store(end, Ordering::Relaxed);
         Ok(true)

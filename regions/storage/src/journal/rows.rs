@@ -18,7 +18,7 @@ use super::reader::FrameSource;
 use super::view::{FrameLocation, JournalView};
 use super::{JournalPosition, ReadError, SegmentInfo, StoredFrame};
 use crate::StorageError;
-use crate::database::{DatabaseReader, Entry, Space, pages};
+use crate::database::{DatabaseReader, KeyValue, Space, pages};
 use crate::keys::byte_range::ByteRange;
 
 const HEAD: u8 = 0;
@@ -34,11 +34,11 @@ pub(super) fn frame_key(at: JournalPosition) -> Vec<u8> {
     [&[FRAME][..], &at.segment.to_be_bytes(), &at.offset.to_be_bytes()].concat()
 }
 
-pub(super) fn encode_head(segment: u64, previous_end: u64, head: &[u8]) -> Entry {
+pub(super) fn encode_head(segment: u64, previous_end: u64, head: &[u8]) -> KeyValue {
     (head_key(segment), [&previous_end.to_be_bytes(), head].concat())
 }
 
-pub(super) fn encode_frame(at: JournalPosition, pieces: &[&[u8]]) -> Entry {
+pub(super) fn encode_frame(at: JournalPosition, pieces: &[&[u8]]) -> KeyValue {
     let crc = pieces.iter().fold(0, |crc, piece| crc32c::crc32c_append(crc, piece)).to_be_bytes();
     (frame_key(at), [pieces, &[&crc]].concat().concat())
 }
@@ -47,7 +47,7 @@ fn number(bytes: &[u8], at: usize) -> Option<u64> {
     Some(u64::from_be_bytes(*bytes.get(at..)?.first_chunk()?))
 }
 
-fn decode_frame((key, mut value): Entry) -> Option<StoredFrame> {
+fn decode_frame((key, mut value): KeyValue) -> Option<StoredFrame> {
     let position = JournalPosition { segment: number(&key, 1)?, offset: number(&key, 9)? };
     let next = JournalPosition { offset: position.offset + value.len() as u64, ..position };
     let (payload, crc) = value.split_last_chunk()?;

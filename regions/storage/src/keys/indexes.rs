@@ -14,7 +14,7 @@ pub(crate) struct Indexes(BTreeMap<[u8; TABLE_BYTES], Vec<Index>>);
 
 /// The effect of a write on an entry.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Edit {
+pub(crate) enum IndexEdit {
     Insert,
     Remove,
 }
@@ -40,13 +40,13 @@ impl Indexes {
         &self,
         key: &[u8],
         states: [Option<&ItemState>; 2],
-        mut visit: impl FnMut(IndexId, Edit, &[u8]),
+        mut visit: impl FnMut(IndexId, IndexEdit, &[u8]),
     ) {
         for index in self.of_table(key) {
             let entries = |state| index.entries(&key[TABLE_BYTES..], state);
             let [before, after] = states.map(|state| state.map(entries).unwrap_or_default());
             for (edit, these, others) in
-                [(Edit::Remove, &before, &after), (Edit::Insert, &after, &before)]
+                [(IndexEdit::Remove, &before, &after), (IndexEdit::Insert, &after, &before)]
             {
                 for entry in these.iter().filter(|entry| others.binary_search(entry).is_err()) {
                     visit(index.id(), edit, entry);

@@ -37,7 +37,7 @@ fn hash_after(changes: &[SealedChange]) -> RunningHash {
 /// Returns the expected run of `count` changes after sequence `after`.
 fn run(changes: &[SealedChange], after: usize, count: usize) -> LogRead {
     let taken = bytes(&changes[after..after + count]);
-    LogRead::ChangeRun(ChangeRun {
+    LogRead::Changes(ConsecutiveChanges {
         hash_before: hash_after(&changes[..after]),
         bytes: taken.iter().map(Vec::len).sum(),
         changes: taken,

@@ -10,7 +10,7 @@ use tombolo_replication::Catalog;
 use tombolo_replication::index::{Index, IndexId};
 
 use super::Overlay;
-use crate::keys::indexes::{Edit, Indexes};
+use crate::keys::indexes::{IndexEdit, Indexes};
 use crate::{KeyRange, StorageError};
 
 /// The active layer's hints that no newest version has, each with the commit that removed its entry.
@@ -31,11 +31,11 @@ impl Overlay {
         self.indexes.compare(key, [before.as_deref(), Some(state)], |index, edit, entry| {
             let hint = (index, entry.into());
             match edit {
-                Edit::Insert => {
+                IndexEdit::Insert => {
                     self.active.add_hint(index, entry);
                     self.stale.hints.remove(&hint)
                 }
-                Edit::Remove => self.stale.hints.insert(hint, self.commit),
+                IndexEdit::Remove => self.stale.hints.insert(hint, self.commit),
             };
         });
     }

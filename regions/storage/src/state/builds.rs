@@ -12,9 +12,9 @@ use tombolo_replication::index::{Index, IndexId};
 
 use super::edits::{Edits, List};
 use super::{StateSource, open_if_present};
-use crate::database::Entry;
+use crate::database::KeyValue;
 use crate::keys::byte_range::ByteRange;
-use crate::keys::indexes::{Edit, Indexes};
+use crate::keys::indexes::{IndexEdit, Indexes};
 use crate::keys::item_bytes::TABLE_BYTES;
 use crate::layer::{Layer, weight};
 use crate::{IndexProgress, KeyRange, StorageError};
@@ -56,7 +56,7 @@ impl Builds {
     }
 
     pub(super) fn decode(
-        entries: impl Iterator<Item = Result<Entry, StorageError>>,
+        entries: impl Iterator<Item = Result<KeyValue, StorageError>>,
     ) -> Result<Self, StorageError> {
         let builds = entries.map(|entry| {
             let (id, build) = entry?;
@@ -181,7 +181,7 @@ impl Build {
             let (key, state) = row?;
             let waiting = edits.bytes();
             for entry in index.entries(&key[TABLE_BYTES..], &state) {
-                edits.add(List::Index(index.id()), entry, Edit::Insert);
+                edits.add(List::Index(index.id()), entry, IndexEdit::Insert);
             }
             let cost_bytes = weight(&state) + edits.bytes() - waiting;
             *budget_bytes = budget_bytes.saturating_sub(cost_bytes);

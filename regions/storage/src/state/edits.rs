@@ -9,7 +9,7 @@ use tombolo_replication::index::IndexId;
 
 use super::deadlines::{DEADLINES, deadline_entry};
 use crate::StorageError;
-use crate::keys::indexes::{Edit, Indexes};
+use crate::keys::indexes::{IndexEdit, Indexes};
 
 /// The memory of an edit beside its entry.
 const EDIT_BYTES: usize = 64;
@@ -35,7 +35,7 @@ impl List {
 }
 
 /// An edit of one entry of a list.
-pub(super) type ListEdit = (List, Box<[u8]>, Edit);
+pub(super) type ListEdit = (List, Box<[u8]>, IndexEdit);
 
 /// The edits that written rows have caused.
 #[derive(Debug)]
@@ -66,14 +66,14 @@ impl<'a> Edits<'a> {
         indexes
             .compare(key, states, |id, edit, entry| self.add(List::Index(id), entry.into(), edit));
         let [before, after] = states.map(|state| state?.collectable_at());
-        for (deadline, edit) in [(before, Edit::Remove), (after, Edit::Insert)] {
+        for (deadline, edit) in [(before, IndexEdit::Remove), (after, IndexEdit::Insert)] {
             if let Some(deadline) = deadline.filter(|_| before != after) {
                 self.add(List::Deadlines, deadline_entry(deadline, key), edit);
             }
         }
     }
 
-    pub(super) fn add(&mut self, list: List, entry: Box<[u8]>, edit: Edit) {
+    pub(super) fn add(&mut self, list: List, entry: Box<[u8]>, edit: IndexEdit) {
         self.bytes += EDIT_BYTES + entry.len();
         self.waiting.push((list, entry, edit));
     }
@@ -95,8 +95,8 @@ pub(super) fn apply(
         let mut list = of_list[0].0.with(|definition| transaction.open_table(definition))?;
         for (_, entry, edit) in of_list {
             match edit {
-                Edit::Insert => list.insert(&**entry, ())?,
-                Edit::Remove => list.remove(&**entry)?,
+                IndexEdit::Insert => list.insert(&**entry, ())?,
+                IndexEdit::Remove => list.remove(&**entry)?,
             };
         }
     }

@@ -4,8 +4,8 @@
 //! commit the writer pins the database for the views that still read the revision before.
 
 mod cache;
-mod draft;
 mod fetching;
+mod pending_commit;
 mod slices;
 mod snapshot;
 
@@ -15,14 +15,14 @@ use std::sync::Arc;
 use tombolo_protocol::encode_void_write;
 use tombolo_replication::Catalog;
 
-use self::draft::Draft;
 pub use self::fetching::{DatabaseReads, allow_database_reads};
+use self::pending_commit::PendingCommit;
 use self::slices::Passes;
 pub(crate) use self::snapshot::RemoteSnapshot;
 use super::builds::Builds;
 use super::ledger::{self, LedgerEdit};
 use super::{Checkpoint, StateSource, StateStore, tentative};
-use crate::database::{Batch, Space, pages};
+use crate::database::{Space, WriteSet, pages};
 use crate::keys::byte_range::ByteRange;
 use crate::keys::indexes::Indexes;
 use crate::keys::item_bytes::table_bytes;
@@ -85,7 +85,7 @@ impl RemoteState {
         })
     }
 
-    fn commit(&mut self, batch: &Batch) -> Result<(), StorageError> {
+    fn commit(&mut self, batch: &WriteSet) -> Result<(), StorageError> {
         if batch.is_empty() {
             return Ok(());
         }
@@ -102,7 +102,7 @@ impl RemoteState {
     /// Adds the items of `layer`. Returns the number of those that were collected entirely.
     fn add_items(
         &self,
-        draft: &mut Draft<'_>,
+        pending: &mut PendingCommit<'_>,
         layer: &Layer,
         catalog: &Catalog,
     ) -> Result<u64, StorageError> {
@@ -122,17 +122,17 @@ impl RemoteState {
             if table.collects_tombstones()
                 && state.as_ref().is_some_and(|it| it.may_have_tombstones())
             {
-                draft.set(Section::Tombstones, &key, Some(Vec::new()));
+                pending.set(Section::Tombstones, &key, Some(Vec::new()));
             }
             // The row before matters only if a list may name it.
-            if has_lists || draft.edits.is_indexed(&key) {
+            if has_lists || pending.edits.is_indexed(&key) {
                 listed.insert(key, state);
             } else {
-                draft.replace(&key, None, state.as_deref())?;
+                pending.replace(&key, None, state.as_deref())?;
             }
         }
         self.latest.visit(listed.keys().map(|key| &**key).collect(), &mut |key, before| {
-            draft
+            pending
                 .replace(key, before.as_deref(), listed.get(key).and_then(Option::as_deref))
                 .map(|()| true)
         })?;
@@ -142,14 +142,14 @@ impl RemoteState {
     /// Adds the idempotency records of `layer`, and removes expired ones.
     fn add_requests(
         &self,
-        draft: &mut Draft<'_>,
+        pending: &mut PendingCommit<'_>,
         layer: &Layer,
         after: &Checkpoint,
     ) -> Result<(), StorageError> {
         ledger::update(&*self.latest, layer, after.replay_from, &mut |edit| {
             match edit {
-                LedgerEdit::Record(key, record) => draft.set(Section::Requests, &key, record),
-                LedgerEdit::Row(key, row) => draft.set(Section::Ledger, &key, row),
+                LedgerEdit::Record(key, record) => pending.set(Section::Requests, &key, record),
+                LedgerEdit::Row(key, row) => pending.set(Section::Ledger, &key, row),
             }
             Ok(())
         })
@@ -173,35 +173,35 @@ impl StateStore for RemoteState {
     ) -> Result<u64, StorageError> {
         let catalog = &after.catalog;
         let indexes = Indexes::of(&after.catalog);
-        let mut draft = Draft::new(&indexes);
-        let collected = self.add_items(&mut draft, layer, catalog)?;
-        draft.set_builds(self.latest.builds(), &Builds::of(&indexes, &*self.latest, layer)?)?;
+        let mut pending = PendingCommit::new(&indexes);
+        let collected = self.add_items(&mut pending, layer, catalog)?;
+        pending.set_builds(self.latest.builds(), &Builds::of(&indexes, &*self.latest, layer)?)?;
         for table in before.iter().filter(|table| catalog.by_id(&table.id).is_none()) {
-            draft.set(
+            pending.set(
                 Section::Garbage,
                 &Section::Items.key(&table_bytes(&table.id)),
                 Some(Vec::new()),
             );
         }
-        self.add_requests(&mut draft, layer, after)?;
+        self.add_requests(&mut pending, layer, after)?;
         for void in layer.void_writes(u64::MAX).iter().filter(|it| tentative::is_kept(it, catalog))
         {
-            draft.set(Section::Void, &tentative::void_key(void), Some(encode_void_write(void)?));
+            pending.set(Section::Void, &tentative::void_key(void), Some(encode_void_write(void)?));
         }
         for (name, value) in after.values(before)? {
-            draft.set(Section::Meta, name.as_bytes(), value);
+            pending.set(Section::Meta, name.as_bytes(), value);
         }
         let forgotten = tentative::forgotten_keys(before, catalog);
         let cleared = forgotten.map(|it| Section::Void.key(&it.start)..Section::Void.key(&it.end));
-        self.commit(&Batch { cleared: cleared.collect(), ..draft.finish() })?;
+        self.commit(&WriteSet { cleared: cleared.collect(), ..pending.finish() })?;
         Ok(collected + self.slice(catalog, layer)?)
     }
 
     fn write_slice(&mut self, checkpoint: &Checkpoint) -> Result<u64, StorageError> {
         let indexes = Indexes::default();
-        let mut draft = Draft::new(&indexes);
-        self.add_requests(&mut draft, &Layer::default(), checkpoint)?;
-        self.commit(&draft.finish())?;
+        let mut pending = PendingCommit::new(&indexes);
+        self.add_requests(&mut pending, &Layer::default(), checkpoint)?;
+        self.commit(&pending.finish())?;
         self.slice(&checkpoint.catalog, &Layer::default())
     }
 }

@@ -25,7 +25,7 @@ use super::{
     requests,
 };
 use crate::StorageError;
-use crate::database::Entry;
+use crate::database::KeyValue;
 use crate::keys::byte_range::ByteRange;
 use crate::keys::merge::{Row, Source};
 
@@ -201,7 +201,7 @@ impl StateSource for StateSnapshot {
         })
     }
 
-    fn ledger_range(&self, range: &ByteRange) -> Result<Scan<'_, Entry>, StorageError> {
+    fn ledger_range(&self, range: &ByteRange) -> Result<Scan<'_, KeyValue>, StorageError> {
         let Some(rows) = &self.ledger_rows else { return Ok(Box::new(core::iter::empty())) };
         let entries = catch_damage(|| Ok(rows.range::<&[u8]>(range.bounds())?))?;
         Ok(Box::new(guard_scan(Some(entries.map(|entry| {

@@ -15,7 +15,7 @@ use super::builds::Builds;
 use super::ledger::StoredLedger;
 use super::{Checkpoint, RemoteSnapshot, StateSnapshot};
 use crate::StorageError;
-use crate::database::Entry;
+use crate::database::KeyValue;
 use crate::keys::byte_range::ByteRange;
 use crate::keys::merge::Source;
 use crate::layer::Layer;
@@ -67,7 +67,7 @@ pub(crate) trait StateSource: Send + Sync + Debug {
     fn ledger_rows(&self, keys: &[&[u8]], visit: RowVisitor<'_>) -> Result<(), StorageError>;
 
     /// Iterates over the rows of the ledger within `range`.
-    fn ledger_range(&self, range: &ByteRange) -> Result<Scan<'_, Entry>, StorageError>;
+    fn ledger_range(&self, range: &ByteRange) -> Result<Scan<'_, KeyValue>, StorageError>;
 
     /// Iterates in order over the keys of contested items, starting at `from`.
     fn contested(&self, from: Bound<&[u8]>) -> Result<Scan<'_, Box<[u8]>>, StorageError>;

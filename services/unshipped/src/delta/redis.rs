@@ -4,7 +4,7 @@
 
 use serde::Serialize;
 use serde_json::value::RawValue;
-use tombolo_datatypes::redis::{Action, ElementWrite, Kind, Part, Share, Value, key_text};
+use tombolo_datatypes::redis::{Action, ElementWrite, Kind, LeafRole, Share, Value, key_text};
 use tombolo_datatypes::{JsonText, Path, RedisDelta, VisibleValue};
 use tombolo_storage::View;
 
@@ -60,7 +60,7 @@ pub(super) fn effects(
         }
         let element = match &touch.content {
             Some(content) => Element::written(element_kind, &name, content)?,
-            None if is_cleared || part == Part::Increments => None,
+            None if is_cleared || part == LeafRole::Increments => None,
             None if key.kind.is_some() && keeps_earlier_value(write, path, view)? => None,
             None => Some(Element { deleted: true, ..Element::named(element_kind, &name) }),
         };

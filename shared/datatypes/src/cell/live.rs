@@ -29,7 +29,7 @@ impl WriteId {
 
 /// One live write.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Entry<T> {
+pub struct CellEntry<T> {
     /// The change that made the write.
     pub dot: Dot,
     /// The author's hybrid time.
@@ -40,7 +40,7 @@ pub struct Entry<T> {
     pub settled: Option<Box<ConflictDecision>>,
 }
 
-impl<T> Entry<T> {
+impl<T> CellEntry<T> {
     /// Creates an entry with no decision.
     pub fn new(written: WriteId, value: T) -> Self {
         let WriteId { stamp, dot } = written;
@@ -78,7 +78,7 @@ impl<T> Entry<T> {
 
 /// The live entries, sorted by (stamp, dot): the last one is the latest write.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Live<T>(Vec<Entry<T>>);
+pub struct Live<T>(Vec<CellEntry<T>>);
 
 impl<T> Default for Live<T> {
     fn default() -> Self {
@@ -88,24 +88,26 @@ impl<T> Default for Live<T> {
 
 impl<T> Live<T> {
     /// Builds the store from entries in any order.
-    pub fn from_entries(mut entries: Vec<Entry<T>>) -> Self {
+    pub fn from_entries(mut entries: Vec<CellEntry<T>>) -> Self {
         // This sorts only the keys, so all types of content share its code.
-        entries.sort_by_cached_key(Entry::written);
+        entries.sort_by_cached_key(CellEntry::written);
         Self(entries)
     }
 
     /// Returns the entries in effect, earliest first.
-    pub fn iter(&self) -> impl DoubleEndedIterator<Item = &Entry<T>> + Clone {
+    pub fn iter(&self) -> impl DoubleEndedIterator<Item = &CellEntry<T>> + Clone {
         self.0.iter().filter(|entry| entry.is_in_effect())
     }
 
     /// Returns all entries, including those out of effect, earliest first.
-    pub fn all(&self) -> impl DoubleEndedIterator<Item = &Entry<T>> + ExactSizeIterator + Clone {
+    pub fn all(
+        &self,
+    ) -> impl DoubleEndedIterator<Item = &CellEntry<T>> + ExactSizeIterator + Clone {
         self.0.iter()
     }
 
     /// Returns the latest entry in effect.
-    pub fn latest(&self) -> Option<&Entry<T>> {
+    pub fn latest(&self) -> Option<&CellEntry<T>> {
         self.iter().next_back()
     }
 
@@ -121,7 +123,7 @@ impl<T> Live<T> {
 
     /// True if the entry of `dot` is in effect.
     pub fn holds(&self, dot: &Dot) -> bool {
-        self.find(dot).is_some_and(Entry::is_in_effect)
+        self.find(dot).is_some_and(CellEntry::is_in_effect)
     }
 
     /// True if any entry is out of effect.
@@ -129,13 +131,13 @@ impl<T> Live<T> {
         self.0.iter().any(|entry| !entry.is_in_effect())
     }
 
-    pub(crate) fn find(&self, dot: &Dot) -> Option<&Entry<T>> {
+    pub(crate) fn find(&self, dot: &Dot) -> Option<&CellEntry<T>> {
         self.0.iter().find(|entry| entry.dot == *dot)
     }
 
     /// Returns the changes behind all entries and their decisions.
     pub(crate) fn write_ids(&self) -> impl Iterator<Item = WriteId> {
-        self.0.iter().flat_map(Entry::write_ids)
+        self.0.iter().flat_map(CellEntry::write_ids)
     }
 
     /// Returns the sorted dots of the matching entries in effect: a `ctx` that replaces them.
@@ -144,7 +146,7 @@ impl<T> Live<T> {
     }
 
     /// Returns the sorted dots of the matching entries, in effect or not.
-    pub(crate) fn dots_of(&self, predicate: &dyn Fn(&Entry<T>) -> bool) -> Vec<Dot> {
+    pub(crate) fn dots_of(&self, predicate: &dyn Fn(&CellEntry<T>) -> bool) -> Vec<Dot> {
         let matching = self.all().filter(|entry| predicate(entry));
         let mut dots: Vec<_> = matching.map(|entry| entry.dot).collect();
         dots.sort_unstable();
@@ -156,7 +158,7 @@ impl<T> Live<T> {
         self.0.retain(|entry| replaced.binary_search(&entry.dot).is_err());
     }
 
-    pub(crate) fn retain(&mut self, keep: impl FnMut(&Entry<T>) -> bool) {
+    pub(crate) fn retain(&mut self, keep: impl FnMut(&CellEntry<T>) -> bool) {
         self.0.retain(keep);
     }
 
@@ -164,12 +166,12 @@ impl<T> Live<T> {
     pub(crate) fn write(&mut self, header: &DeltaHeader<'_>, content: Option<T>) {
         self.remove(header.ctx);
         if let Some(content) = content {
-            self.insert(Entry::new(WriteId { stamp: header.stamp, dot: header.dot }, content));
+            self.insert(CellEntry::new(WriteId { stamp: header.stamp, dot: header.dot }, content));
         }
     }
 
     /// Adds a live entry.
-    pub fn insert(&mut self, entry: Entry<T>) {
+    pub fn insert(&mut self, entry: CellEntry<T>) {
         let key = entry.written();
         let at = self.0.partition_point(|other| other.written() < key);
         // Most cells hold one entry for good, and an item may have 100,000 cells.
@@ -180,7 +182,7 @@ impl<T> Live<T> {
 
 impl<T: Content> Live<T> {
     /// Returns the latest entry in effect on the side `wins`, or else on the other side.
-    pub fn winner(&self, wins: Presence) -> Option<&Entry<T>> {
+    pub fn winner(&self, wins: Presence) -> Option<&CellEntry<T>> {
         self.iter().rfind(|entry| entry.value.side() == wins).or_else(|| self.latest())
     }
 
@@ -239,6 +241,6 @@ impl<T: Content> Live<T> {
         });
         let new = other.all().filter(|entry| !seen.contains(&entry.dot));
         self.0.extend(new.cloned());
-        self.0.sort_by_cached_key(Entry::written);
+        self.0.sort_by_cached_key(CellEntry::written);
     }
 }

@@ -16,7 +16,7 @@ use std::sync::Arc;
 use tombolo_causality::{Dot, HybridTimestamp, VersionVector};
 
 use crate::ordered_map::OrderedMap;
-use crate::{Content, DeltaHeader, Entry, Live, Path, Presence, StoredDecision};
+use crate::{CellEntry, Content, DeltaHeader, Live, Path, Presence, StoredDecision};
 
 /// The memory overhead of a cell, besides its path and its entries.
 const CELL_BYTES: usize = 128;
@@ -141,7 +141,7 @@ impl<T: Content> CellMap<T> {
     }
 
     /// Keeps only the writes for which `keep` holds.
-    pub(crate) fn retain(&mut self, keep: impl Fn(&Path, &Entry<T>) -> bool) {
+    pub(crate) fn retain(&mut self, keep: impl Fn(&Path, &CellEntry<T>) -> bool) {
         for (path, cell) in self.clone().iter() {
             if !cell.all().all(|entry| keep(path, entry)) {
                 self.update(path, |cell| cell.retain(|entry| keep(path, entry)));

@@ -12,7 +12,7 @@ use core::fmt;
 
 use tombolo_causality::{Dot, ReplicaId, VersionVector};
 
-use crate::{CellMap, Content, Entry, Live};
+use crate::{CellEntry, CellMap, Content, Live};
 
 /// One of the two states in a join.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -55,7 +55,7 @@ impl Repair<'_> {
         &self,
         ours: &mut Live<T>,
         theirs: &mut Live<T>,
-        kept: [Option<&mut Entry<T>>; 2],
+        kept: [Option<&mut CellEntry<T>>; 2],
     ) -> Result<(), Disputed> {
         match self.rule {
             Rule::Contents(authority) => reconcile_live(ours, theirs, kept, &authority),
@@ -131,13 +131,13 @@ impl Repair<'_> {
 fn reconcile_live<T: Clone + PartialEq>(
     ours: &mut Live<T>,
     theirs: &mut Live<T>,
-    kept: [Option<&mut Entry<T>>; 2],
+    kept: [Option<&mut CellEntry<T>>; 2],
     authority: &impl Fn(&ReplicaId) -> Option<Side>,
 ) -> Result<(), Disputed> {
     if ours == theirs && kept[0] == kept[1] {
         return Ok(());
     }
-    let all = |live: &Live<T>| -> Vec<Entry<T>> { live.all().cloned().collect() };
+    let all = |live: &Live<T>| -> Vec<CellEntry<T>> { live.all().cloned().collect() };
     let (mut local, mut remote) = (all(ours), all(theirs));
     let [our_kept, their_kept] = kept;
     let agreed = reconcile_entries(
@@ -152,8 +152,8 @@ fn reconcile_live<T: Clone + PartialEq>(
 }
 
 fn reconcile_entries<'a, T: Clone + PartialEq + 'a>(
-    ours: impl Iterator<Item = &'a mut Entry<T>>,
-    mut theirs: Vec<&'a mut Entry<T>>,
+    ours: impl Iterator<Item = &'a mut CellEntry<T>>,
+    mut theirs: Vec<&'a mut CellEntry<T>>,
     authority: &impl Fn(&ReplicaId) -> Option<Side>,
 ) -> Result<(), Disputed> {
     theirs.sort_by_cached_key(|entry| entry.dot);
@@ -169,8 +169,8 @@ fn reconcile_entries<'a, T: Clone + PartialEq + 'a>(
 
 /// Reconciles a write and its decision separately, because each has its own author.
 fn reconcile_entry<T: Clone + PartialEq>(
-    ours: &mut Entry<T>,
-    theirs: &mut Entry<T>,
+    ours: &mut CellEntry<T>,
+    theirs: &mut CellEntry<T>,
     authority: &impl Fn(&ReplicaId) -> Option<Side>,
 ) -> Result<(), Disputed> {
     let author = ours.dot.replica;

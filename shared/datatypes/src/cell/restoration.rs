@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 
 use tombolo_causality::Dot;
 
-use crate::{Content, Entry, Live, Outcome, Path, WriteId};
+use crate::{CellEntry, Content, Live, Outcome, Path, WriteId};
 
 /// A lost write and the write that restored its value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -24,7 +24,7 @@ pub struct Restoration<'a> {
 impl<T: Content> Live<T> {
     /// Returns all entries with their outcomes, earliest first. An entry counts as restored while its
     /// restoring write is in effect, despite any concurrent decision.
-    pub fn outcomes(&self) -> impl Iterator<Item = (&Entry<T>, Outcome)> + Clone {
+    pub fn outcomes(&self) -> impl Iterator<Item = (&CellEntry<T>, Outcome)> + Clone {
         let in_effect = self.outdated_restorations().filter(|(_, by)| by.is_in_effect());
         let restored: BTreeSet<Dot> = set_of(in_effect.map(|(lost, _)| lost.dot));
         self.all().map(move |entry| {
@@ -41,7 +41,7 @@ impl<T: Content> Live<T> {
     }
 
     /// Returns the entries with `outcome`, each with the deciding change.
-    fn settled_as(&self, outcome: Outcome) -> impl Iterator<Item = (&Entry<T>, WriteId)> {
+    fn settled_as(&self, outcome: Outcome) -> impl Iterator<Item = (&CellEntry<T>, WriteId)> {
         self.all().filter_map(move |entry| {
             let settled = entry.settled.as_ref().filter(|settled| settled.outcome == outcome)?;
             Some((entry, settled.by))
@@ -49,7 +49,7 @@ impl<T: Content> Live<T> {
     }
 
     /// Returns the restored writes whose decision was later overwritten, each with its restoring write.
-    fn outdated_restorations(&self) -> impl Iterator<Item = (&Entry<T>, &Entry<T>)> {
+    fn outdated_restorations(&self) -> impl Iterator<Item = (&CellEntry<T>, &CellEntry<T>)> {
         let deciding = |outcome| set_of(self.settled_as(outcome).map(|(_, by)| by));
         let outdated = &deciding(Outcome::Covered) - &deciding(Outcome::Restored);
         outdated.into_iter().filter_map(|by| {

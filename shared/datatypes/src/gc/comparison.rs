@@ -2,7 +2,7 @@
 
 use tombolo_causality::VersionVector;
 
-use crate::{Content, Crdt, Entry, Horizon, ItemState, Outcome, WriteId};
+use crate::{CellEntry, Content, Crdt, Horizon, ItemState, Outcome, WriteId};
 
 impl ItemState {
     /// Returns a form that converged regions share, whether or not they have collected up to `horizon`, or
@@ -73,7 +73,7 @@ fn normalize<T: Crdt>(state: &mut T, horizon: &VersionVector) {
 }
 
 /// A region that dropped the conflict before seeing it settled has collected such a tombstone.
-fn is_covered_removal<T: Content>(entry: &Entry<T>, horizon: &VersionVector) -> bool {
+fn is_covered_removal<T: Content>(entry: &CellEntry<T>, horizon: &VersionVector) -> bool {
     entry.value.is_removal() && entry.outcome() == Outcome::Covered && horizon.contains(&entry.dot)
 }
 

@@ -3,7 +3,7 @@
 use tombolo_causality::{Dot, HybridTimestamp, Incarnation, RegionId, VersionVector};
 
 use super::*;
-use crate::redis::{ElementWrite, Kind, Part};
+use crate::redis::{ElementWrite, Kind, LeafRole};
 use crate::{
     BoundedCounterDelta, CellDelta, ConflictDecision, CounterDelta, DataType, Delta, DeltaBody,
     DocumentDelta, Element, ElementDelta, FieldKind, FieldWrite, FlagDelta, JsonText, Outcome,
@@ -47,7 +47,7 @@ fn state(data_type: DataType, of_a: i64, of_b: i64) -> ItemState {
             }
             DataType::Redis => {
                 let content = Some(ElementWrite::Value(value.as_str().as_bytes().into()));
-                let path = Path::redis(Kind::Hash, b"f", Part::Values);
+                let path = Path::redis(Kind::Hash, b"f", LeafRole::Values);
                 let touched = [(path, CellDelta { replaced: vec![], content })].into();
                 crate::RedisDelta { key: None, touched }.into()
             }

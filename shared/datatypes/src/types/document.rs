@@ -9,7 +9,7 @@
 
 mod cleanup;
 mod conflicts;
-mod draft;
+mod delta_builder;
 mod edit;
 mod field;
 mod operate;
@@ -112,7 +112,7 @@ impl Crdt for DocumentState {
     fn parse_patch(patch: &Patch<'_>) -> Result<Operation, PatchError> {
         let text = JsonText::parse(crate::json::object(patch).as_bytes());
         let text = text.map_err(|error| PatchError::Json(error.fault))?;
-        edit::Edit::parse(text.as_str())?;
+        edit::FieldEdit::parse(text.as_str())?;
         Ok(Operation::Patch(text))
     }
 
@@ -123,7 +123,8 @@ impl Crdt for DocumentState {
         basis: Basis,
         limits: &ItemLimits,
     ) -> Result<Delta, OperationError> {
-        let delta = draft::Draft::new(&self.tree, author, &basis, limits).operate(&operation)?;
+        let delta = delta_builder::DeltaBuilder::new(&self.tree, author, &basis, limits)
+            .operate(&operation)?;
         Ok(Delta::new(basis.ctx, delta.into()))
     }
 
@@ -152,7 +153,7 @@ impl Crdt for DocumentState {
 
     fn value(&self, _: Presence) -> Option<(VisibleValue<'_>, WriteId)> {
         let top = self.tree.top();
-        let latest = self.live.latest().map_or(top.winner?.written(), crate::Entry::written);
+        let latest = self.live.latest().map_or(top.winner?.written(), crate::CellEntry::written);
         Some((top.value()?, latest))
     }
 

@@ -27,7 +27,7 @@ pub use self::draft::{Draft, Edit};
 use self::elements::BoxedElements;
 pub use self::elements::Element;
 pub use self::increments::{Increments, Reset, Share};
-pub use self::path::Part;
+pub use self::path::LeafRole;
 pub use self::position::position_between;
 pub use self::text::{key_bytes, key_prefix, key_text};
 pub use self::value::Value;

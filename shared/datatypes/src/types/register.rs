@@ -7,8 +7,8 @@
 use tombolo_causality::{Dot, ReplicaId};
 
 use crate::{
-    Basis, CellDeltas, CellMap, Content, Crdt, DataType, Delta, DeltaHeader, Disputed, Effect,
-    Entry, ItemLimits, ItemState, JsonText, Live, Operation, OperationError, Patch, PatchError,
+    Basis, CellDeltas, CellEntry, CellMap, Content, Crdt, DataType, Delta, DeltaHeader, Disputed,
+    Effect, ItemLimits, ItemState, JsonText, Live, Operation, OperationError, Patch, PatchError,
     Path, Presence, Renaming, Repair, Tally, VisibleValue, WriteId,
 };
 
@@ -27,7 +27,7 @@ pub struct RegisterState {
     /// The writes that no other has replaced.
     pub live: Live<Write>,
     /// The winning write if another has replaced it; `None` while it is live.
-    pub kept: Option<Box<Entry<Write>>>,
+    pub kept: Option<Box<CellEntry<Write>>>,
 }
 
 /// One change's write, or `None` if the change only removes the writes in its `ctx`.
@@ -40,7 +40,7 @@ impl From<Option<JsonText>> for Write {
     }
 }
 
-impl Entry<Write> {
+impl CellEntry<Write> {
     /// Returns the write's generation, if the resolver uses them. A deletion opens its own.
     pub fn generation(&self) -> Option<WriteId> {
         match self.value.value {
@@ -52,15 +52,15 @@ impl Entry<Write> {
 
 impl RegisterState {
     /// Returns the live writes in effect, earliest first, then the kept one.
-    pub fn writes(&self) -> impl Iterator<Item = &Entry<Write>> {
+    pub fn writes(&self) -> impl Iterator<Item = &CellEntry<Write>> {
         self.live.iter().chain(self.kept.as_deref())
     }
 
     /// Keeps `winner`, unless it is live and in effect.
-    pub fn keep(&mut self, winner: Option<Entry<Write>>) {
+    pub fn keep(&mut self, winner: Option<CellEntry<Write>>) {
         let kept = winner.filter(|write| !self.live.holds(&write.dot));
         // Drop the decision: only some regions record one for a replaced write.
-        self.kept = kept.map(|write| Box::new(Entry { settled: None, ..write }));
+        self.kept = kept.map(|write| Box::new(CellEntry { settled: None, ..write }));
     }
 }
 
@@ -195,7 +195,7 @@ impl Crdt for RegisterState {
         }
     }
 
-    fn kept(&self) -> Option<&Entry<Write>> {
+    fn kept(&self) -> Option<&CellEntry<Write>> {
         self.kept.as_deref()
     }
 

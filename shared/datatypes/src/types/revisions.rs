@@ -37,9 +37,10 @@ pub use self::revision::{Attachment, Revision, RevisionBody, RevisionError};
 pub use self::tree::Leaf;
 pub use self::write::RevisionWrite;
 use crate::{
-    Basis, CellConflict, CellDeltas, CellMap, Content, Crdt, DataType, Delta, DeltaHeader,
-    Disputed, Entry, Footprint, ItemLimits, ItemState, Live, LossReason, Operation, OperationError,
-    Outcome, Patch, PatchError, Path, Presence, Repair, TableFeature, VisibleValue, WriteId,
+    Basis, CellConflict, CellDeltas, CellEntry, CellMap, Content, Crdt, DataType, Delta,
+    DeltaHeader, Disputed, Footprint, ItemLimits, ItemState, Live, LossReason, Operation,
+    OperationError, Outcome, Patch, PatchError, Path, Presence, Repair, TableFeature, VisibleValue,
+    WriteId,
 };
 
 /// A document's revision tree, or a checkpoint.
@@ -91,7 +92,7 @@ impl RevisionsState {
             }
             let entries = cell.all().map(|entry| {
                 let value = entry.value.map_blobs(|it| other.find_blob(it).unwrap_or(it).clone());
-                Entry { value, ..entry.clone() }
+                CellEntry { value, ..entry.clone() }
             });
             self.update(path, |cell| *cell = Live::from_entries(entries.collect()));
         }

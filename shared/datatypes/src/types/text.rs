@@ -14,8 +14,8 @@ use tombolo_causality::{Dot, ReplicaId, VersionVector};
 pub use self::operation::{EditError, TextEdit, TextOperation};
 pub use self::updates::{TextUpdate, TextUpdates, UpdateKind};
 use crate::{
-    Basis, CellDeltas, CellMap, Content, Crdt, DataType, Delta, DeltaHeader, Disputed, Effect,
-    Entry, Footprint, ItemLimits, ItemState, Live, Operation, OperationError, Patch, PatchError,
+    Basis, CellDeltas, CellEntry, CellMap, Content, Crdt, DataType, Delta, DeltaHeader, Disputed,
+    Effect, Footprint, ItemLimits, ItemState, Live, Operation, OperationError, Patch, PatchError,
     Path, Presence, Renaming, Repair, TableFeature, Tally, VisibleValue, WriteId,
 };
 
@@ -199,7 +199,7 @@ impl Crdt for TextState {
         }
         if let Some(update) = delta.update() {
             self.updates
-                .insert(Entry::new(WriteId { stamp: header.stamp, dot: header.dot }, update));
+                .insert(CellEntry::new(WriteId { stamp: header.stamp, dot: header.dot }, update));
         }
         let write = match delta {
             TextDelta::Edited(_) | TextDelta::Created(..) => Some(TextWrite::Edit),

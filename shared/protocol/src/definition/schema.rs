@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 use tombolo_datatypes::{Fields, Pointer};
-use tombolo_replication::{GroupName, IndexDefinition, Schema, Strategy, TableDefinition};
+use tombolo_replication::{IndexDefinition, Schema, Strategy, TableDefinition, TableGroupName};
 
 use crate::DecodeError;
 use crate::function::decode_function_name;
@@ -59,7 +59,7 @@ impl ExtensionV4 {
         let strategies = [Some(&mut table.shape.strategy), created];
         for (strategy, group) in strategies.into_iter().zip([&self.group, &self.created_in]) {
             if let (Some(Strategy::LeaderFollower(settings)), Some(group)) = (strategy, group) {
-                settings.group = Some(GroupName::new(group).ok_or(MALFORMED)?);
+                settings.group = Some(TableGroupName::new(group).ok_or(MALFORMED)?);
             }
         }
         Ok(())

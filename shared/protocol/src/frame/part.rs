@@ -21,7 +21,7 @@ const WHOLE_BYTES: &str = "bytes of a frame in parts";
 
 /// A piece of a larger frame's payload.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Part {
+pub struct FramePart {
     /// The length and checksum of the larger frame.
     pub header: [u8; FRAME_HEADER_BYTES],
     /// The place of `bytes` in its payload.
@@ -41,7 +41,7 @@ pub fn split_frame(
     at_most(WHOLE_BYTES, payload.len(), SPLIT_BYTES_MAX)?;
     let pieces = (0..).step_by(part_bytes.get()).zip(payload.chunks(part_bytes.get()));
     Ok(pieces.map(|(offset, bytes)| {
-        Frame::Part(Part { header: *header, offset, bytes: bytes.to_vec() })
+        Frame::Part(FramePart { header: *header, offset, bytes: bytes.to_vec() })
     }))
 }
 
@@ -54,7 +54,7 @@ pub struct FrameAssembler {
 
 impl FrameAssembler {
     /// Adds the next part. Returns true if it was the last.
-    pub fn add(&mut self, part: &Part) -> Result<bool, DecodeError> {
+    pub fn add(&mut self, part: &FramePart) -> Result<bool, DecodeError> {
         let whole_bytes = FrameHeader::decode(part.header, usize::MAX)?.payload_bytes;
         at_most(WHOLE_BYTES, whole_bytes, SPLIT_BYTES_MAX)?;
         let is_next = *self.header.get_or_insert(part.header) == part.header
@@ -75,17 +75,17 @@ impl FrameAssembler {
     }
 }
 
-pub(super) fn encode_part(out: Vec<u8>, part: &Part) -> Result<Vec<u8>, EncodeError> {
+pub(super) fn encode_part(out: Vec<u8>, part: &FramePart) -> Result<Vec<u8>, EncodeError> {
     require(WHAT, !part.bytes.is_empty())?;
     let mut out = append(WHAT, out, &(part.header, part.offset))?;
     out.extend_from_slice(&part.bytes);
     Ok(out)
 }
 
-pub(super) fn decode_part(body: &[u8]) -> Result<Part, DecodeError> {
+pub(super) fn decode_part(body: &[u8]) -> Result<FramePart, DecodeError> {
     let ((header, offset), bytes) = take(WHAT, body)?;
     require(WHAT, !bytes.is_empty())?;
-    Ok(Part { header, offset, bytes: bytes.to_vec() })
+    Ok(FramePart { header, offset, bytes: bytes.to_vec() })
 }
 
 #[cfg(test)]
@@ -97,13 +97,13 @@ mod tests {
         Frame::Refused { code: RefusalCode::Paused, detail: detail.to_owned() }
     }
 
-    fn parts(frame: &Frame, part_bytes: usize) -> Vec<Part> {
+    fn parts(frame: &Frame, part_bytes: usize) -> Vec<FramePart> {
         let encoded = encode_frame(frame).unwrap();
         let parts = split_frame(&encoded, part_bytes.try_into().unwrap()).unwrap();
         parts.map(|part| if let Frame::Part(part) = part { part } else { panic!() }).collect()
     }
 
-    fn assemble<'a>(parts: impl IntoIterator<Item = &'a Part>) -> Result<Frame, FrameError> {
+    fn assemble<'a>(parts: impl IntoIterator<Item = &'a FramePart>) -> Result<Frame, FrameError> {
         let mut assembler = FrameAssembler::default();
         for part in parts {
             if assembler.add(part)? {
@@ -156,7 +156,7 @@ mod tests {
         let first = |bytes: usize| {
             let mut header = [0; FRAME_HEADER_BYTES];
             header[..4].copy_from_slice(&u32::try_from(bytes).unwrap().to_le_bytes());
-            FrameAssembler::default().add(&Part { header, offset: 0, bytes: vec![1] })
+            FrameAssembler::default().add(&FramePart { header, offset: 0, bytes: vec![1] })
         };
         assert_eq!(first(max), Ok(false));
         assert_eq!(first(max + 1), Err(DecodeError::TooLarge { what, actual: max + 1, max }));

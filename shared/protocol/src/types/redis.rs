@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 use tombolo_causality::HybridTimestamp;
 use tombolo_datatypes::redis::{
-    Action, Amount, ElementWrite, Increments, KeyWrite, Kind, Part, Reset, Share, score_bytes,
+    Action, Amount, ElementWrite, Increments, KeyWrite, Kind, LeafRole, Reset, Share, score_bytes,
     score_of,
 };
 use tombolo_datatypes::{CellDelta, CellMap, Crdt, Path, RedisDelta, RedisState};
@@ -117,16 +117,16 @@ fn decode_kind(number: u8) -> Result<Kind, DecodeError> {
     Kind::ALL.get(usize::from(number)).copied().ok_or(DecodeError::Malformed { what: WHAT })
 }
 
-fn encode_path(kind: Kind, name: &[u8], part: Part) -> PathV1<'_> {
-    PathV1(2 * kind as u8 + u8::from(part == Part::Increments), name)
+fn encode_path(kind: Kind, name: &[u8], part: LeafRole) -> PathV1<'_> {
+    PathV1(2 * kind as u8 + u8::from(part == LeafRole::Increments), name)
 }
 
 fn decode_path(
     PathV1(leaf, name): &PathV1<'_>,
     before: Option<&Path>,
-) -> Result<(Path, (Kind, Part)), DecodeError> {
+) -> Result<(Path, (Kind, LeafRole)), DecodeError> {
     let kind = decode_kind(leaf / 2)?;
-    let part = if leaf % 2 == 0 { Part::Values } else { Part::Increments };
+    let part = if leaf % 2 == 0 { LeafRole::Values } else { LeafRole::Increments };
     let path = Path::redis(kind, name, part);
     require(WHAT, before < Some(&path) && (kind != Kind::String || name.is_empty()))?;
     Ok((path, (kind, part)))
@@ -166,16 +166,19 @@ fn decode_key((action, kind, deadline, deleted): KeyV1<'_>) -> Result<KeyWrite, 
     Ok(write)
 }
 
-fn check_element((kind, part): (Kind, Part), write: &ElementWrite) -> Result<(), FormatViolation> {
+fn check_element(
+    (kind, part): (Kind, LeafRole),
+    write: &ElementWrite,
+) -> Result<(), FormatViolation> {
     let fits = match (kind, part, write) {
-        (Kind::Hash | Kind::List, Part::Values, ElementWrite::Value(_)) => true,
-        (Kind::Set, Part::Values, ElementWrite::Value(value)) => value.is_empty(),
-        (Kind::SortedSet, Part::Values, ElementWrite::Value(value)) => {
+        (Kind::Hash | Kind::List, LeafRole::Values, ElementWrite::Value(_)) => true,
+        (Kind::Set, LeafRole::Values, ElementWrite::Value(value)) => value.is_empty(),
+        (Kind::SortedSet, LeafRole::Values, ElementWrite::Value(value)) => {
             !score_of(value).is_nan() && score_bytes(score_of(value)) == *value
         }
         (
             Kind::String | Kind::Hash | Kind::SortedSet,
-            Part::Increments,
+            LeafRole::Increments,
             ElementWrite::Increments(it),
         ) => {
             ascending(WHAT, it.resets.iter().map(|reset| reset.share.replica))?;
@@ -187,7 +190,7 @@ fn check_element((kind, part): (Kind, Part), write: &ElementWrite) -> Result<(),
 }
 
 fn encode_element<'a>(
-    leaf: (Kind, Part),
+    leaf: (Kind, LeafRole),
     write: &'a ElementWrite,
     replicas: &mut ReplicaTable,
 ) -> Result<ElementV1<'a>, EncodeError> {
@@ -208,7 +211,7 @@ fn encode_element<'a>(
 }
 
 fn decode_element(
-    leaf: (Kind, Part),
+    leaf: (Kind, LeafRole),
     wire: ElementV1<'_>,
     replicas: ReplicaLookup<'_>,
 ) -> Result<ElementWrite, DecodeError> {

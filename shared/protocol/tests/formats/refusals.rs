@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use tombolo_causality::{Dot, HybridTimestamp, Incarnation, RegionId, ReplicaId};
 use tombolo_datatypes::{
-    DataType, Delta, DeltaBody, Element, Entry, ItemState, JsonText, Live, Outcome, RegisterDelta,
-    RegisterState, TypeState, Write, WriteId,
+    CellEntry, DataType, Delta, DeltaBody, Element, ItemState, JsonText, Live, Outcome,
+    RegisterDelta, RegisterState, TypeState, Write, WriteId,
 };
 use tombolo_protocol::{
     DecodeError, EncodeError, Frame, FrameError, FrameHeader, JournalFrame, change_dot,
@@ -251,7 +251,7 @@ fn an_alteration_needs_a_valid_table_and_a_known_consistency() {
 fn a_duplicate_live_dot_is_refused() {
     let entry = |stamp: u64| {
         let stamp = HybridTimestamp::from_bits(stamp);
-        Entry::new(WriteId { dot: Dot::new(replica(1), 1), stamp }, Write::from(None))
+        CellEntry::new(WriteId { dot: Dot::new(replica(1), 1), stamp }, Write::from(None))
     };
     let live = Live::from_entries(vec![entry(1), entry(2)]);
     let twice = TypeState::Register(RegisterState { live, kept: None });
@@ -390,7 +390,7 @@ fn a_peer_row_is_validated_like_client_input() {
     let written = |text: &str| {
         let value = Some(JsonText::from_checked(text)).into();
         let dot = Dot::new(replica(1), 1);
-        let entry = Entry::new(WriteId { stamp: HybridTimestamp::ZERO, dot }, value);
+        let entry = CellEntry::new(WriteId { stamp: HybridTimestamp::ZERO, dot }, value);
         let live = Live::from_entries(vec![entry]);
         let state = TypeState::Register(RegisterState { live, kept: None });
         encode_row(&ItemState::from_parts([(replica(1), 1)].into_iter().collect(), state)).unwrap()

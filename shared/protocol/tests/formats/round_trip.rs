@@ -4,7 +4,7 @@ use proptest::collection::vec;
 use proptest::prelude::*;
 use tombolo_causality::ReplicaId;
 use tombolo_datatypes::{
-    CounterState, Entry, FlagState, ItemState, Live, RegisterState, SetState, Tally, TypeState,
+    CellEntry, CounterState, FlagState, ItemState, Live, RegisterState, SetState, Tally, TypeState,
 };
 use tombolo_protocol::{
     BatchFrame, JoinedItem, JournalFrame, JournalFrameBuilder, JournalRecord, RowReplicas,
@@ -19,7 +19,7 @@ use crate::arbitrary::{frames, values};
 /// Rebuilds the state from its parts in reverse order.
 fn rebuilt(state: &ItemState) -> ItemState {
     fn live<T: Clone>(live: &Live<T>) -> Live<T> {
-        let mut entries: Vec<Entry<T>> = live.all().cloned().collect();
+        let mut entries: Vec<CellEntry<T>> = live.all().cloned().collect();
         entries.reverse();
         Live::from_entries(entries)
     }

@@ -53,9 +53,9 @@ impl RequestIdentity {
         self.derived(IdempotentRequest { key, hash })
     }
 
-    /// Derives the identity of the run that begins after `start` entries of its table.
+    /// Derives the identity of the sub-batch that begins after `start` entries of its table.
     #[must_use]
-    pub fn of_run(self, start: usize) -> Self {
+    pub fn of_sub_batch(self, start: usize) -> Self {
         let key = RunningHash(self.request.key.0).after(&(start as u64).to_le_bytes());
         self.derived(IdempotentRequest { key: IdempotencyKeyHash(key.0), ..self.request })
     }

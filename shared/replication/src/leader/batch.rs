@@ -1,14 +1,14 @@
-//! The leader decides a batch's entries of one table in runs. Each run is at most one change.
+//! The leader decides a batch's entries of one table in sub-batches. Each sub-batch is at most one change.
 //!
-//! A run ends before a key that it has written, before an item of another epoch, and at the size limit. Under an
-//! idempotency key it never ends early without a write, so only the last run can lack a change and its record.
+//! A sub-batch ends before a key that it has written, before an item of another epoch, and at the size limit. Under an
+//! idempotency key it never ends early without a write, so only the last sub-batch can lack a change and its record.
 
 use std::sync::Arc;
 
 use tombolo_causality::Epoch;
 use tombolo_datatypes::{ItemState, OperationError};
 
-use super::write::Entry;
+use super::write::PreparedEntry;
 use super::{
     Decided, DecidedItem, Effect, ItemCommand, Leader, PerItem, WriteCommand, WriteRefusal,
 };
@@ -18,11 +18,11 @@ use crate::request::Failure;
 
 /// The entries of one table that a batch has yet to decide.
 #[derive(Debug)]
-pub struct Batch {
-    /// The command, without its items. Its identity is that of the current run.
+pub struct BatchEntries {
+    /// The command, without its items. Its identity is that of the current sub-batch.
     command: WriteCommand,
     identity: Option<RequestIdentity>,
-    /// True once a run had no record. No earlier attempt has reached the later ones then.
+    /// True once a sub-batch had no record. No earlier attempt has reached the later ones then.
     is_new: bool,
     items: PerItem<ItemCommand>,
     /// The number of decided entries.
@@ -35,14 +35,14 @@ pub struct Batch {
 
 /// Consecutive entries of a batch, each accepted or refused.
 #[derive(Debug)]
-pub enum Run {
+pub enum SubBatch {
     /// Some entries are written. The caller stages the change.
     Written(Box<Decided>),
     /// All entries are checks, or are refused.
     Unwritten(PerItem<DecidedItem>),
 }
 
-impl Batch {
+impl BatchEntries {
     /// Begins `command`, whose items are of one table and may repeat. `states` has the current state of each.
     pub fn new(mut command: WriteCommand, states: PerItem<Option<Arc<ItemState>>>) -> Self {
         let items = core::mem::take(&mut command.items);
@@ -71,12 +71,12 @@ impl Batch {
         self.decided == self.items.len()
     }
 
-    /// Returns the identity of the next run, if an earlier attempt may have decided that.
+    /// Returns the identity of the next sub-batch, if an earlier attempt may have decided that.
     pub fn next_identity(&self) -> Option<RequestIdentity> {
-        self.identity.filter(|_| !self.is_new).map(|identity| identity.of_run(self.decided))
+        self.identity.filter(|_| !self.is_new).map(|identity| identity.of_sub_batch(self.decided))
     }
 
-    /// Passes the entries that the next run's `record` answers, and returns their items.
+    /// Passes the entries that the next sub-batch's `record` answers, and returns their items.
     pub fn repeat(&mut self, record: &LedgerRecord) -> Vec<ItemKey> {
         let entries = self.items[self.decided..].iter().take(record.responses().len().max(1));
         let items: Vec<_> = entries.map(|entry| entry.item.clone()).collect();
@@ -99,41 +99,43 @@ impl Batch {
 }
 
 impl Leader {
-    /// Decides the next run of `batch`. After an error, the entries from that run on are undecided.
+    /// Decides the next sub-batch of `batch`. After an error, the entries from that sub-batch on are undecided.
     ///
-    /// The caller has ruled out [`Self::is_fenced`], and a record of [`Batch::next_identity`]. It first stages the
+    /// The caller has ruled out [`Self::is_fenced`], and a record of [`BatchEntries::next_identity`]. It first stages the
     /// `deletions` of expired items, also after an error.
-    pub fn decide_run(
+    pub fn decide_sub_batch(
         &mut self,
         now_ms: u64,
-        batch: &mut Batch,
+        batch: &mut BatchEntries,
         deletions: &mut Vec<Decided>,
-    ) -> Result<Run, WriteRefusal> {
+    ) -> Result<SubBatch, WriteRefusal> {
         if !self.is_member() {
             return Err(WriteRefusal::NotAMember);
         }
-        batch.command.request = batch.identity.map(|it| it.of_run(batch.decided));
+        batch.command.request = batch.identity.map(|it| it.of_sub_batch(batch.decided));
         batch.is_new = true;
         let entries = self.take_entries(now_ms, batch, deletions)?;
         batch.decided += entries.len();
         if entries.iter().all(|entry| entry.prepared().is_none()) {
-            return Ok(Run::Unwritten(entries.into_iter().filter_map(Entry::unwritten).collect()));
+            return Ok(SubBatch::Unwritten(
+                entries.into_iter().filter_map(PreparedEntry::unwritten).collect(),
+            ));
         }
         let decided = self.conclude(now_ms, &batch.command, entries)?;
         if !batch.is_done() {
             batch.learn(batch.decided - decided.items.len(), &decided);
         }
-        Ok(Run::Written(Box::new(decided)))
+        Ok(SubBatch::Written(Box::new(decided)))
     }
 
     /// Prepares as many of the next entries as one change holds.
     fn take_entries(
         &mut self,
         now_ms: u64,
-        batch: &mut Batch,
+        batch: &mut BatchEntries,
         deletions: &mut Vec<Decided>,
-    ) -> Result<PerItem<Entry>, WriteRefusal> {
-        // Only the first run is likely to take all entries.
+    ) -> Result<PerItem<PreparedEntry>, WriteRefusal> {
+        // Only the first sub-batch is likely to take all entries.
         let mut entries =
             PerItem::with_capacity(if batch.decided == 0 { batch.items.len() } else { 0 });
         let mut is_written = vec![false; batch.items.len()];
@@ -175,10 +177,10 @@ impl Leader {
     fn batch_entry(
         &mut self,
         now_ms: u64,
-        batch: &mut Batch,
+        batch: &mut BatchEntries,
         at: usize,
         deletions: &mut Vec<Decided>,
-    ) -> Result<Entry, WriteRefusal> {
+    ) -> Result<PreparedEntry, WriteRefusal> {
         let item = batch.items[at].clone();
         if batch.state(at).is_none_or(|state| !state.may_expire()) {
             return self.entry(item, batch.state(at), &batch.command);
@@ -193,14 +195,14 @@ impl Leader {
 
     fn refused(
         &self,
-        batch: &Batch,
+        batch: &BatchEntries,
         at: usize,
         refusal: &WriteRefusal,
-    ) -> Result<Entry, WriteRefusal> {
+    ) -> Result<PreparedEntry, WriteRefusal> {
         let item = batch.items[at].item.clone();
         let state = batch.state(at);
         let effect = Effect::Refused(Box::new(Failure::new(refusal.into(), refusal.to_string())));
-        self.unwritten(item, state, batch.command.clock_ms, effect).map(Entry::Unwritten)
+        self.unwritten(item, state, batch.command.clock_ms, effect).map(PreparedEntry::Unwritten)
     }
 
     /// Returns the epoch that a write of `item` alone would have.

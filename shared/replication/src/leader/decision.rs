@@ -61,8 +61,8 @@ pub struct WriteCommand {
 impl WriteCommand {
     /// Returns the tables of its items, without consecutive repetitions.
     pub fn tables(&self) -> impl Iterator<Item = TableId> {
-        let runs = self.items.chunk_by(|one, next| one.item.table == next.item.table);
-        runs.map(|items| items[0].item.table)
+        let by_table = self.items.chunk_by(|one, next| one.item.table == next.item.table);
+        by_table.map(|items| items[0].item.table)
     }
 
     /// Returns the operation, if there is exactly one.
@@ -286,7 +286,7 @@ pub enum WriteRefusal {
     },
     /// The call breaks a rule of the table's group.
     #[error(transparent)]
-    Group(#[from] Box<crate::GroupRefusal>),
+    Group(#[from] Box<crate::TableGroupRefusal>),
     /// The call breaks a rule of functions.
     #[error(transparent)]
     Function(#[from] super::FunctionRefusal),

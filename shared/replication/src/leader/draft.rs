@@ -39,7 +39,7 @@ pub enum CatalogCommand {
 
 /// The result of a call on the present catalog.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Draft {
+pub enum CatalogDraft {
     /// This change would perform the call.
     Change(Box<Change>),
     /// The call has no effect. The dot identifies the change that already performed it, if any.
@@ -57,7 +57,7 @@ impl Leader {
         basis: &VersionVector,
         founding: &Membership,
         command: CatalogCommand,
-    ) -> Result<Draft, WriteRefusal> {
+    ) -> Result<CatalogDraft, WriteRefusal> {
         if !self.is_member() {
             return Err(WriteRefusal::NotAMember);
         }
@@ -68,28 +68,30 @@ impl Leader {
                 match scratch.decide_table(now_ms, *command)? {
                     Some(change) => Box::new(change),
                     None => {
-                        return Ok(Draft::Unchanged(present.map(|table| table.last_changed_by())));
+                        return Ok(CatalogDraft::Unchanged(
+                            present.map(|table| table.last_changed_by()),
+                        ));
                     }
                 }
             }
             CatalogCommand::Function(command) => match scratch.draft_function(now_ms, command)? {
-                Draft::Change(change) => change,
-                unchanged @ Draft::Unchanged(_) => return Ok(unchanged),
+                CatalogDraft::Change(change) => change,
+                unchanged @ CatalogDraft::Unchanged(_) => return Ok(unchanged),
             },
             CatalogCommand::Reigns(steps) => match scratch.decide_reigns(now_ms, steps)? {
                 Some(change) => Box::new(change),
-                None => return Ok(Draft::Unchanged(None)),
+                None => return Ok(CatalogDraft::Unchanged(None)),
             },
             CatalogCommand::Members(command) => {
                 match scratch.decide_members(now_ms, founding, command)? {
                     MemberDecision::Change(change) => change,
-                    MemberDecision::Unchanged(by) => return Ok(Draft::Unchanged(by)),
+                    MemberDecision::Unchanged(by) => return Ok(CatalogDraft::Unchanged(by)),
                 }
             }
             CatalogCommand::CaughtUp { region, version } => {
                 let present = self.catalog().members().filter(|it| it.version() == version);
                 let Some(members) = present.and_then(|it| it.with_caught_up(region)) else {
-                    return Ok(Draft::Unchanged(None));
+                    return Ok(CatalogDraft::Unchanged(None));
                 };
                 let written = scratch.allocate_dot(now_ms, None)?;
                 Box::new(scratch.change(written, Body::Members(Box::new(members))))
@@ -98,7 +100,7 @@ impl Leader {
                 let members = self.catalog().members().map_or(founding, |members| &**members);
                 let all_read = members.listed().iter().all(|it| readers.contains(&it.region));
                 if !all_read || self.catalog().protocol() >= protocol {
-                    return Ok(Draft::Unchanged(None));
+                    return Ok(CatalogDraft::Unchanged(None));
                 }
                 let written = scratch.allocate_dot(now_ms, None)?;
                 Box::new(scratch.change(written, Body::Upgrade(protocol)))
@@ -111,7 +113,7 @@ impl Leader {
             return Err(WriteRefusal::UpgradeNeeded { protocol_min });
         }
         change.deps = Arc::new(basis.iter().filter(|(replica, _)| *replica != stream).collect());
-        Ok(Draft::Change(change))
+        Ok(CatalogDraft::Change(change))
     }
 }
 

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use tombolo_causality::Dot;
 
-use super::{Draft, Leader, WriteRefusal};
+use super::{CatalogDraft, Leader, WriteRefusal};
 use crate::{Body, Catalog, Function, FunctionName, TableDefinition, TableName};
 
 /// A client's operation on one function.
@@ -36,19 +36,19 @@ impl Leader {
         &mut self,
         now_ms: u64,
         command: FunctionCommand,
-    ) -> Result<Draft, WriteRefusal> {
+    ) -> Result<CatalogDraft, WriteRefusal> {
         let catalog = Arc::clone(self.catalog());
         let written = self.allocate_dot(now_ms, None)?;
         let body = match command {
             FunctionCommand::Install(name, source) => match catalog.function(name.as_str()) {
                 Some(present) if present.source == source => {
-                    return Ok(Draft::Unchanged(Some(present.installed_by)));
+                    return Ok(CatalogDraft::Unchanged(Some(present.installed_by)));
                 }
                 _ => catalog.installation(name, source, written.dot)?,
             },
             FunctionCommand::Delete(name) => catalog.deletion(name)?,
         };
-        Ok(Draft::Change(Box::new(self.change(written, body))))
+        Ok(CatalogDraft::Change(Box::new(self.change(written, body))))
     }
 }
 

@@ -15,7 +15,7 @@ use tombolo_resolvers::{Resolver, VisibleItem};
 
 use super::expiry::has_wholly_expired;
 use super::prepare::{ALWAYS_FITTING_BYTES, Prepared};
-use super::write::{Entry, ITEM_BYTES};
+use super::write::{ITEM_BYTES, PreparedEntry};
 use super::{Decided, Leader, PerItem, WriteCommand, WriteRefusal, prune};
 use crate::{Catalog, ItemKey, TableShape};
 
@@ -187,7 +187,7 @@ impl Leader {
             let state = state.as_deref();
             if let Some(prepared) = state.and_then(|it| self.prepare_pruning(pruning, it, command))
             {
-                entries.push(Entry::Write(prepared, 0));
+                entries.push(PreparedEntry::Write(prepared, 0));
                 conflicts += ended;
             }
         }

@@ -7,7 +7,7 @@ use tombolo_datatypes::OperationError;
 use tombolo_resolvers::{VisibleItem, VisibleValue};
 
 use super::prepare::Prepared;
-use super::write::Entry;
+use super::write::PreparedEntry;
 use super::{Decided, DecidedItem, Effect, Leader, PerItem, WriteRefusal};
 use crate::idempotency::{
     IdempotencyRecord, RecordedBody, RecordedConflict, RecordedResponse, RequestIdentity,
@@ -20,11 +20,12 @@ impl Leader {
     }
 
     /// Refuses a request whose record an older member could not read or receive.
-    pub(super) fn check_recordable(&self, entries: &[Entry]) -> Result<(), WriteRefusal> {
+    pub(super) fn check_recordable(&self, entries: &[PreparedEntry]) -> Result<(), WriteRefusal> {
         if self.may_omit_values() {
             return Ok(());
         }
-        let [Entry::Write(Prepared { state, delta, resolver, returns_value, .. }, _)] = entries
+        let [PreparedEntry::Write(Prepared { state, delta, resolver, returns_value, .. }, _)] =
+            entries
         else {
             let protocol_min = RecordedBody::EXTENDED_PROTOCOL_MIN;
             return Err(WriteRefusal::UpgradeNeeded { protocol_min });

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use tombolo_datatypes::ItemState;
 use tombolo_resolvers::ResolverKind;
 
-use super::write::Entry;
+use super::write::PreparedEntry;
 use super::{DecidedItem, Effect, ItemCommand, Leader, WriteCommand, WriteRefusal, condition};
 use crate::{Catalog, Change, ItemKey, Quorum, Strategy, TableDefinition};
 
@@ -72,7 +72,7 @@ impl Leader {
         ItemCommand { item, condition, .. }: ItemCommand,
         state: Option<&ItemState>,
         clock_ms: u64,
-    ) -> Result<Entry, WriteRefusal> {
+    ) -> Result<PreparedEntry, WriteRefusal> {
         let reign = &self.catalog().by_id(&item.table).ok_or(WriteRefusal::NoSuchTable)?.reign;
         let horizon = self.catalog().horizon_in(&item.table);
         let checked = self.unwritten(item, state, clock_ms, Effect::Checked)?;
@@ -81,7 +81,7 @@ impl Leader {
         let present = (checked.state.context(), &is_present as condition::IsPresent<'_>);
         // A write among siblings accepts any version. A check must compare it.
         condition::check(condition, ResolverKind::LastWriteWins, present, checked.existed)?;
-        Ok(Entry::Unwritten(checked))
+        Ok(PreparedEntry::Unwritten(checked))
     }
 
     /// Describes an item that stays as it is.

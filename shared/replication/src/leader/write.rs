@@ -22,14 +22,14 @@ pub(super) const ITEM_BYTES: usize = 256;
 
 /// One entry of a command that has yet to get its dot.
 #[expect(clippy::large_enum_variant, reason = "nearly every entry is a write")]
-pub(super) enum Entry {
+pub(super) enum PreparedEntry {
     /// A write, and the amount that it adds to a counter.
     Write(Prepared, i64),
     /// A check, or a refused entry of a batch.
     Unwritten(DecidedItem),
 }
 
-impl Entry {
+impl PreparedEntry {
     pub(super) fn prepared(&self) -> Option<&Prepared> {
         match self {
             Self::Write(prepared, _) => Some(prepared),
@@ -96,7 +96,7 @@ impl Leader {
         }
         // One item has its own limits.
         let bytes_max = self.change_bytes_max();
-        if count > 1 && entries.iter().map(Entry::bytes).sum::<usize>() > bytes_max {
+        if count > 1 && entries.iter().map(PreparedEntry::bytes).sum::<usize>() > bytes_max {
             return Err(OperationError::TooLarge { bytes_max }.into());
         }
         self.conclude(now_ms, &command, entries)
@@ -108,14 +108,14 @@ impl Leader {
         item: ItemCommand,
         state: Option<&ItemState>,
         command: &WriteCommand,
-    ) -> Result<Entry, WriteRefusal> {
+    ) -> Result<PreparedEntry, WriteRefusal> {
         let increment = match item.operation {
             Operation::Check => return self.check(item, state, command.clock_ms),
             Operation::Increment(by) => by,
             _ => 0,
         };
         let prepared = self.prepare(item, state, command)?;
-        Ok(Entry::Write(prepared, increment))
+        Ok(PreparedEntry::Write(prepared, increment))
     }
 
     /// Makes one change of `entries`. `command` supplies all but the items.
@@ -123,9 +123,9 @@ impl Leader {
         &mut self,
         now_ms: u64,
         command: &WriteCommand,
-        entries: PerItem<Entry>,
+        entries: PerItem<PreparedEntry>,
     ) -> Result<Decided, WriteRefusal> {
-        let writes = entries.iter().filter_map(Entry::prepared);
+        let writes = entries.iter().filter_map(PreparedEntry::prepared);
         let first = writes.clone().next().ok_or(WriteRefusal::ItemCount { count: 0 })?;
         let table = self.catalog().by_id(&first.item.table).ok_or(WriteRefusal::NoSuchTable)?;
         let epoch = Epoch { reign: table.reign.epoch, claim: command.claim };
@@ -137,7 +137,8 @@ impl Leader {
         if command.request.is_some() {
             self.check_recordable(&entries)?;
         }
-        let recorded = command.request.map(|it| (it, entries.iter().map(Entry::bytes).sum()));
+        let recorded =
+            command.request.map(|it| (it, entries.iter().map(PreparedEntry::bytes).sum()));
 
         // An adjustment competes with no write, so the rank of its counter's claim must not pass to the change.
         let writes =
@@ -155,8 +156,8 @@ impl Leader {
         let mut tentative = committed.map(Tentative::new);
         for entry in entries {
             items.push(match entry {
-                Entry::Unwritten(item) => item,
-                Entry::Write(prepared, increment) => {
+                PreparedEntry::Unwritten(item) => item,
+                PreparedEntry::Write(prepared, increment) => {
                     let mark = tentative.as_mut().map(|it| it.add(deltas.len(), increment));
                     let (delta, item) = self.join_prepared(prepared, written, mark);
                     deltas.push(delta);

@@ -12,7 +12,7 @@ use tombolo_causality::RegionId;
 
 use super::{Reconfiguration, Reign, Takeover};
 use crate::leader::WriteRefusal;
-use crate::{Catalog, GroupName, LeaderFollower, Strategy, TableDefinition};
+use crate::{Catalog, LeaderFollower, Strategy, TableDefinition, TableGroupName};
 
 /// The most tables of a group. This limit and the next two let their definitions fit one agreed change.
 const GROUP_TABLES_MAX: usize = 16;
@@ -24,16 +24,16 @@ const GROUP_CUTS_MAX: usize = 320;
 /// The reason why a table cannot be in a group, or cannot leave it.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("group {group:?} {cause}")]
-pub struct GroupRefusal {
+pub struct TableGroupRefusal {
     /// The group.
-    pub group: GroupName,
+    pub group: TableGroupName,
     /// The rule that the call breaks.
-    pub cause: GroupRule,
+    pub cause: TableGroupRule,
 }
 
 /// A rule of groups that a call breaks.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum GroupRule {
+pub enum TableGroupRule {
     /// The table's strategy differs from the group's.
     #[error("has {setting}; all its tables must have the same strategy")]
     OtherStrategy {
@@ -62,7 +62,7 @@ pub enum GroupRule {
 
 impl TableDefinition {
     /// Returns its group, if it has one.
-    pub fn group(&self) -> Option<GroupName> {
+    pub fn group(&self) -> Option<TableGroupName> {
         self.shape.strategy.leader_follower()?.group
     }
 
@@ -87,7 +87,7 @@ impl Reign {
 
 impl Catalog {
     /// Iterates over the tables of `group` in name order.
-    pub fn tables_of(&self, group: GroupName) -> impl Iterator<Item = &Arc<TableDefinition>> {
+    pub fn tables_of(&self, group: TableGroupName) -> impl Iterator<Item = &Arc<TableDefinition>> {
         self.iter().filter(move |table| table.group() == Some(group))
     }
 
@@ -140,7 +140,7 @@ impl Catalog {
             others = self.others_of(&next);
             join(&mut next, &mut others)?;
         } else {
-            refuse(table, GroupRule::Shared)?;
+            refuse(table, TableGroupRule::Shared)?;
         }
         if matches!(change, Reconfiguration::Strategy(..) | Reconfiguration::Schema { .. }) {
             check_size(&next, &others)?;
@@ -176,7 +176,7 @@ fn join(table: &mut TableDefinition, others: &mut [TableDefinition]) -> Result<(
     };
     check_strategy(table, first)?;
     if table.reign.takeover.is_some() || !table.reign.is_served_like(&first.reign) {
-        return refuse(table, GroupRule::OtherReign);
+        return refuse(table, TableGroupRule::OtherReign);
     }
     let latest = table.reign.epoch.max(first.reign.epoch);
     for member in others.iter_mut().chain([table]) {
@@ -207,7 +207,7 @@ fn check_strategy(table: &TableDefinition, member: &TableDefinition) -> Result<(
     } else {
         format!("`failover_after_ms` {}", delay.map_or("null".to_owned(), |ms| ms.to_string()))
     };
-    refuse(table, GroupRule::OtherStrategy { setting })
+    refuse(table, TableGroupRule::OtherStrategy { setting })
 }
 
 fn check_size(table: &TableDefinition, others: &[TableDefinition]) -> Result<(), WriteRefusal> {
@@ -218,11 +218,11 @@ fn check_size(table: &TableDefinition, others: &[TableDefinition]) -> Result<(),
     if table.group().is_none() {
         Ok(())
     } else if others.len() >= GROUP_TABLES_MAX {
-        refuse(table, GroupRule::TooManyTables)
+        refuse(table, TableGroupRule::TooManyTables)
     } else if schemas.sum::<usize>() > GROUP_SCHEMA_BYTES_MAX {
-        refuse(table, GroupRule::TooLarge)
+        refuse(table, TableGroupRule::TooLarge)
     } else if cuts(table, others) > GROUP_CUTS_MAX {
-        refuse(table, GroupRule::TooManyCuts)
+        refuse(table, TableGroupRule::TooManyCuts)
     } else {
         Ok(())
     }
@@ -234,8 +234,8 @@ fn cuts(table: &TableDefinition, others: &[TableDefinition]) -> usize {
 }
 
 /// Refuses on behalf of the group of `table`, if it has one.
-fn refuse(table: &TableDefinition, cause: GroupRule) -> Result<(), WriteRefusal> {
-    table.group().map_or(Ok(()), |group| Err(Box::new(GroupRefusal { group, cause }).into()))
+fn refuse(table: &TableDefinition, cause: TableGroupRule) -> Result<(), WriteRefusal> {
+    table.group().map_or(Ok(()), |group| Err(Box::new(TableGroupRefusal { group, cause }).into()))
 }
 
 #[cfg(test)]

@@ -6,9 +6,9 @@ use crate::TableName;
 
 /// The name of a group of tables. It follows the rules of a table's name.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub struct GroupName([u8; TableName::BYTES_MAX]);
+pub struct TableGroupName([u8; TableName::BYTES_MAX]);
 
-impl GroupName {
+impl TableGroupName {
     /// Validates `text` as a group's name.
     pub fn new(text: &str) -> Option<Self> {
         TableName::new(text).ok()?;
@@ -24,13 +24,13 @@ impl GroupName {
     }
 }
 
-impl fmt::Display for GroupName {
+impl fmt::Display for TableGroupName {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.pad(self.as_str())
     }
 }
 
-impl fmt::Debug for GroupName {
+impl fmt::Debug for TableGroupName {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{:?}", self.as_str())
     }

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use tombolo_causality::{Dot, HybridTimestamp, Incarnation, RegionId, ReplicaId, VersionVector};
 use tombolo_datatypes::{
-    DataType, Delta, Element, Entry, ItemLimits, ItemState, JsonText, Live, Operation,
+    CellEntry, DataType, Delta, Element, ItemLimits, ItemState, JsonText, Live, Operation,
     OperationError, RegisterState, TypeState, WriteId,
 };
 use tombolo_replication::idempotency::{IdempotencyKeyHash, IdempotentRequest, RequestHash};
@@ -76,7 +76,7 @@ fn a_write_replaces_a_bounded_number_of_siblings() {
     let siblings = |count| {
         let written = (1..=count).map(|seq| {
             let written = WriteId { stamp: HybridTimestamp::ZERO, dot: Dot::new(replica(2), seq) };
-            Entry::new(written, Some(JsonText::from(1)).into())
+            CellEntry::new(written, Some(JsonText::from(1)).into())
         });
         let live = Live::from_entries(written.collect());
         let value = TypeState::Register(RegisterState { live, kept: None });

@@ -21,7 +21,7 @@ use crate::client::home::{MOVING, survives_failover};
 use crate::client::response::respond;
 use crate::client::write::{item_command, named_by};
 use crate::error::{RequestError, SubmitError};
-use crate::leader::{AnsweredItems, AnsweredRun, WriteAnswer};
+use crate::leader::{AnsweredItems, AnsweredSubBatch, WriteAnswer};
 
 /// The entries of a part, by table.
 #[derive(Default)]
@@ -153,11 +153,11 @@ impl Call<'_> {
     async fn confirm_runs(
         &mut self,
         entries: &mut Entries,
-        runs: Vec<Vec<AnsweredRun>>,
+        runs: Vec<Vec<AnsweredSubBatch>>,
         deadline: Instant,
     ) -> bool {
         // A run without a change is a read, and must be as strong as a write would have been.
-        let is_read = |run: &AnsweredRun| matches!(run, AnsweredRun::Unwritten(_));
+        let is_read = |run: &AnsweredSubBatch| matches!(run, AnsweredSubBatch::Unwritten(_));
         let read = zip(&entries.tables, &runs).filter(|(_, runs)| runs.iter().any(is_read));
         let read: Vec<_> = read.map(|(table, _)| Arc::clone(table)).collect();
         let unread = match self.confirm_reading(&read, None, deadline).await {
@@ -172,18 +172,18 @@ impl Call<'_> {
             let mut results = Vec::with_capacity(entries.indices[nth].len());
             for run in runs {
                 let (items, failure) = match run {
-                    AnsweredRun::Written(answer) => {
+                    AnsweredSubBatch::Written(answer) => {
                         answer.record_in(&mut self.client.session);
                         self.client.times = answer.times.or(self.client.times);
                         let is_idempotent = command.request.is_some();
                         let held = self.confirm_run(table, &answer, is_idempotent, deadline).await;
                         (answer.items, held.err().map(|error| error.failure()))
                     }
-                    AnsweredRun::Unwritten(items) => {
+                    AnsweredSubBatch::Unwritten(items) => {
                         items.record_in(&mut self.client.session);
                         (items, unread.clone())
                     }
-                    AnsweredRun::Undecided(error) => {
+                    AnsweredSubBatch::Undecided(error) => {
                         results.resize(entries.indices[nth].len(), Err(error.failure()));
                         continue;
                     }

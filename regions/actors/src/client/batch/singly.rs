@@ -86,7 +86,7 @@ impl Client<'_> {
     ) -> Result<WrittenItem, RequestError> {
         let identity = options
             .identity
-            .map(|it| it.of_table(&write.table, [&write.key].into_iter()).of_run(index));
+            .map(|it| it.of_table(&write.table, [&write.key].into_iter()).of_sub_batch(index));
         let guarantees = Guarantees { timeout: deadline - Instant::now(), ..options.guarantees };
         let options = WriteOptions { guarantees, identity, ..*options };
         let written = Box::pin(self.write(core::slice::from_ref(write), &options)).await?;

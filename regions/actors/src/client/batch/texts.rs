@@ -18,7 +18,7 @@ use crate::client::claim::ONLY_SINGLE;
 use crate::client::folds::FOLDED_BYTES_MAX;
 use crate::client::text::{Draft, Strings, refusal};
 use crate::error::{RequestError, SubmitError};
-use crate::leader::{AnsweredItems, AnsweredRun};
+use crate::leader::{AnsweredItems, AnsweredSubBatch};
 
 /// An entry with its place in the part.
 type Entry<'a> = (usize, &'a ItemWrite);
@@ -78,14 +78,14 @@ impl Client<'_> {
             draft.edit(entries.iter().filter_map(plain_edit).cloned().collect()).await?;
         let verdicts = fits.into_iter().map(|it| it.map_or_else(refusal, |()| Operation::Check));
         let items = verdicts.chain([update]).map(|it| ItemCommand::new(item.clone(), it)).collect();
-        let request =
-            identity.map(|it| it.of_table(&first.table, [&first.key].into_iter()).of_run(index));
+        let request = identity
+            .map(|it| it.of_table(&first.table, [&first.key].into_iter()).of_sub_batch(index));
         let command = WriteCommand { items, request, returns, span, ..WriteCommand::default() };
         let run = region.submit_batch(vec![command], deadline).await?.into_iter().flatten().next();
 
         let mut strings = Strings::default();
         let (items, unconfirmed) = match run.ok_or(SubmitError::Unknown)? {
-            AnsweredRun::Written(answer) => {
+            AnsweredSubBatch::Written(answer) => {
                 match &answer.items {
                     AnsweredItems::Decided(items) => {
                         draft.finish(&items[entries.len()], strings.wanted(returns)).await;
@@ -97,8 +97,8 @@ impl Client<'_> {
                 let held = call.confirm_run(&table, &answer, request.is_some(), deadline).await;
                 (answer.items, held.err().map(|error| error.failure()))
             }
-            AnsweredRun::Unwritten(items) => (items, None),
-            AnsweredRun::Undecided(error) => return Err(error.into()),
+            AnsweredSubBatch::Unwritten(items) => (items, None),
+            AnsweredSubBatch::Undecided(error) => return Err(error.into()),
         };
         items.record_in(&mut call.client.session);
         let mut results = call.results(&table, items, unconfirmed, returns);

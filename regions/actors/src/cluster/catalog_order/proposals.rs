@@ -12,7 +12,7 @@ use tombolo_agreement::{Proposal, RaftSnapshot, Status};
 use tombolo_causality::{Dot, ReplicaId};
 use tombolo_protocol::seal;
 use tombolo_replication::Prerequisite;
-use tombolo_replication::leader::{CatalogCommand, Draft};
+use tombolo_replication::leader::{CatalogCommand, CatalogDraft};
 
 use super::{CatalogOrder, OrderError};
 use crate::cluster::agreement::Input;
@@ -80,7 +80,7 @@ impl CatalogOrder {
             // The draft may rest on this call's own change, which the log can bring before Raft does.
             let may_be_done = call.proposed_on.is_some() && !state.frontier.descends(&basis);
             let mut is_current = true;
-            if may_be_done || !matches!(draft, Ok(Draft::Change(_))) {
+            if may_be_done || !matches!(draft, Ok(CatalogDraft::Change(_))) {
                 guard = None;
                 is_current = basis.descends(&self.confirm_leader().await?.frontier);
             }
@@ -92,8 +92,10 @@ impl CatalogOrder {
                 continue;
             }
             let sealed = match draft? {
-                Draft::Unchanged(by) => return Ok(Some(Agreed::Unchanged(by))),
-                Draft::Change(change) => seal(*change).map_err(|error| unreadable(&error))?,
+                CatalogDraft::Unchanged(by) => return Ok(Some(Agreed::Unchanged(by))),
+                CatalogDraft::Change(change) => {
+                    seal(*change).map_err(|error| unreadable(&error))?
+                }
             };
             if guard.is_none() {
                 guard = Some(self.agreement.proposal_lock.lock().await);

@@ -57,7 +57,7 @@ impl Homes {
 }
 
 fn read_epoch(mut log: LogReader, dot: Dot) -> Result<Option<Epoch>, StorageError> {
-    let LogRead::ChangeRun(run) =
+    let LogRead::Changes(run) =
         log.read(dot.replica, dot.seq.saturating_sub(1), dot.seq, usize::MAX)?
     else {
         return Ok(None);

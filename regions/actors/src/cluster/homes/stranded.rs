@@ -153,9 +153,9 @@ impl Search {
         let mut after = end.accepted;
         loop {
             let run = match log.read(end.replica, after, u64::MAX, RUN_BYTES)? {
-                LogRead::ChangeRun(run) if self.read_bytes < STRANDED_SEARCH_BYTES_MAX => run,
+                LogRead::Changes(run) if self.read_bytes < STRANDED_SEARCH_BYTES_MAX => run,
                 LogRead::Nothing => return Ok(true),
-                LogRead::ChangeRun(_) | LogRead::Released => return Ok(false),
+                LogRead::Changes(_) | LogRead::Released => return Ok(false),
             };
             (after, self.read_bytes) = (run.last, self.read_bytes + run.bytes);
             for bytes in run.changes {

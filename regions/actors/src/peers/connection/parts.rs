@@ -9,7 +9,7 @@ use core::time::Duration;
 
 use tombolo_protocol::limits::SPLIT_BYTES_MAX;
 use tombolo_protocol::{
-    FRAME_HEADER_BYTES, Frame, FrameAssembler, Part, Protocols, encode_frame, split_frame,
+    FRAME_HEADER_BYTES, Frame, FrameAssembler, FramePart, Protocols, encode_frame, split_frame,
 };
 
 use super::{ConnectionError, FrameReader, FrameWriter, HELLO_BYTES_MAX};
@@ -34,7 +34,7 @@ impl FrameReader {
     /// Reads the parts that follow `part`, and returns the whole frame or the refusal that interrupts it.
     pub(super) async fn read_parts(
         &mut self,
-        mut part: Part,
+        mut part: FramePart,
         content_bytes_max: usize,
         silence_max: Duration,
     ) -> Result<Frame, ConnectionError> {

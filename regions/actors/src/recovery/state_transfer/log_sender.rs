@@ -117,7 +117,7 @@ impl LogSender {
         let read = read_view(self.source.views.load_full(), move |_| {
             log.lock().unwrap_or_else(PoisonError::into_inner).read(origin, after, up_to, bytes_max)
         });
-        let LogRead::ChangeRun(run) = read.await? else {
+        let LogRead::Changes(run) = read.await? else {
             self.released.insert(origin);
             return Ok(Frame::OutOfLog { origin, after });
         };

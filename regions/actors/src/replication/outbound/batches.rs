@@ -5,7 +5,7 @@
 
 use tombolo_causality::{ReplicaId, VersionVector};
 use tombolo_protocol::{BaseVector, BatchFrame, EncodeError, Frame, Protocols};
-use tombolo_storage::ChangeRun;
+use tombolo_storage::ConsecutiveChanges;
 
 pub(super) struct BatchPacker {
     compression_level: i32,
@@ -23,7 +23,7 @@ impl BatchPacker {
     pub(super) fn pack(
         &mut self,
         origin: ReplicaId,
-        run: &ChangeRun,
+        run: &ConsecutiveChanges,
         applied: &VersionVector,
     ) -> Result<Vec<Frame>, EncodeError> {
         let changes = run.changes.iter().map(Vec::as_slice);
@@ -56,8 +56,12 @@ mod tests {
 
     /// Packs a run while the region has `streams` streams at `seq`.
     fn pack(packer: &mut BatchPacker, streams: u64, seq: u64) -> Vec<Frame> {
-        let run =
-            ChangeRun { hash_before: RunningHash::default(), changes: vec![], bytes: 0, last: 0 };
+        let run = ConsecutiveChanges {
+            hash_before: RunningHash::default(),
+            changes: vec![],
+            bytes: 0,
+            last: 0,
+        };
         let applied = (0..streams).map(|nth| (replica(nth), seq)).collect();
         packer.pack(replica(0), &run, &applied).unwrap()
     }

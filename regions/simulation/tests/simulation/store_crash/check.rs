@@ -7,7 +7,7 @@ use tombolo_datatypes::{ItemState, TypeState};
 use tombolo_protocol::encode_row;
 use tombolo_replication::{ItemKey, Key, RunningHash, SealedChange, TableId};
 use tombolo_simulation::Random;
-use tombolo_storage::{ChangeRun, KeyRange, LogRead, LogReader, View};
+use tombolo_storage::{ConsecutiveChanges, KeyRange, LogRead, LogReader, View};
 
 use super::{
     failure::Failure,
@@ -157,7 +157,7 @@ impl LogQuery {
     ) -> Result<Option<u64>, Failure> {
         let rest = &changes[usize::try_from(self.after).unwrap()..];
         match (found, rest.first()) {
-            (LogRead::ChangeRun(run), Some(_)) => {
+            (LogRead::Changes(run), Some(_)) => {
                 let expected = self.expected(rest, hash_after(changes, self.after));
                 Failure::unless(*run == expected, || {
                     format!("{self} gave {run:?} instead of {expected:?}")
@@ -172,8 +172,9 @@ impl LogQuery {
     }
 
     /// Returns as many changes of `rest` as fit, and at least one.
-    fn expected(&self, rest: &[&SealedChange], hash_before: RunningHash) -> ChangeRun {
-        let mut run = ChangeRun { hash_before, changes: Vec::new(), bytes: 0, last: self.after };
+    fn expected(&self, rest: &[&SealedChange], hash_before: RunningHash) -> ConsecutiveChanges {
+        let mut run =
+            ConsecutiveChanges { hash_before, changes: Vec::new(), bytes: 0, last: self.after };
         for sealed in rest.iter().take_while(|sealed| sealed.change.dot.seq <= self.up_to) {
             if !run.changes.is_empty() && run.bytes + sealed.bytes.len() > self.bytes_max {
                 break;

@@ -34,7 +34,7 @@ impl Database for Lossy {
         self.memory.transfer(expected, holder)
     }
 
-    fn append(&self, fence: Fence<'_>, entries: &[Entry]) -> Result<(), DatabaseError> {
+    fn append(&self, fence: Fence<'_>, entries: &[KeyValue]) -> Result<(), DatabaseError> {
         self.memory.append(fence, entries)
     }
 
@@ -43,7 +43,7 @@ impl Database for Lossy {
         fence: Fence<'_>,
         space: Space,
         revision: u64,
-        batch: &Batch,
+        batch: &WriteSet,
     ) -> Result<(), DatabaseError> {
         self.memory.commit(fence, space, revision, batch)?;
         let lost = self
@@ -110,9 +110,9 @@ fn a_write_is_repeated_until_the_lease_ends() {
     let (database, lease, _) = held();
     let mut revision = 0;
     database.lost_answers.store(5, Ordering::Relaxed);
-    lease.commit(Space::State, &mut revision, &Batch::default()).unwrap();
+    lease.commit(Space::State, &mut revision, &WriteSet::default()).unwrap();
     database.lost_answers.store(u32::MAX, Ordering::Relaxed);
-    assert_eq!(lease.commit(Space::State, &mut revision, &Batch::default()), Err(reset()));
+    assert_eq!(lease.commit(Space::State, &mut revision, &WriteSet::default()), Err(reset()));
     assert_eq!((revision, lease.has_ended()), (1, true));
 }
 

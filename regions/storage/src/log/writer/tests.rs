@@ -116,7 +116,7 @@ fn readers_get_the_authors_bytes_after_earlier_segments_are_released() {
             hash = hash.after(&sealed.bytes);
         }
         let read = region.reader.log().read(origin, last.change.dot.seq - 1, u64::MAX, 0);
-        let Ok(LogRead::ChangeRun(run)) = read else { panic!("{read:?}") };
+        let Ok(LogRead::Changes(run)) = read else { panic!("{read:?}") };
         assert_eq!(run.changes, [last.bytes.to_vec()]);
         assert_eq!(run.hash_before, hash);
     });

@@ -33,12 +33,12 @@ const STAMP_END: usize = KEY_BYTES + size_of::<u64>();
 const ENTRY_BYTES: usize = STAMP_END + size_of::<u32>();
 
 /// The start of a key, the stamp of its record, and its deadline.
-type Entry = [u8; ENTRY_BYTES];
+type IndexEntry = [u8; ENTRY_BYTES];
 
 /// [`PREFIX`], the number of leading bits, and those bits.
 type BucketKey = [u8; 6];
 
-fn entry(new: &NewRecord) -> Entry {
+fn entry(new: &NewRecord) -> IndexEntry {
     let mut entry = [0; ENTRY_BYTES];
     entry[..KEY_BYTES].copy_from_slice(&new.record.record.request.key.0[..KEY_BYTES]);
     entry[KEY_BYTES..STAMP_END].copy_from_slice(&new.record.stamp.to_bits().to_be_bytes());
@@ -46,12 +46,12 @@ fn entry(new: &NewRecord) -> Entry {
     entry
 }
 
-fn stamp(entry: &Entry) -> HybridTimestamp {
+fn stamp(entry: &IndexEntry) -> HybridTimestamp {
     let bits = u64::from_be_bytes(core::array::from_fn(|at| entry[KEY_BYTES + at]));
     HybridTimestamp::from_bits(bits)
 }
 
-fn deadline_s(entry: &Entry) -> u32 {
+fn deadline_s(entry: &IndexEntry) -> u32 {
     u32::from_be_bytes(core::array::from_fn(|at| entry[STAMP_END + at]))
 }
 
@@ -72,7 +72,7 @@ fn capacity(bucket: BucketKey) -> usize {
     BUCKET_ENTRIES_MAX - usize::from(u16::from_be_bytes([high, low])) % (BUCKET_ENTRIES_MAX / 2)
 }
 
-fn entries(row: &[u8]) -> Result<&[Entry], StorageError> {
+fn entries(row: &[u8]) -> Result<&[IndexEntry], StorageError> {
     let (entries, []) = row.as_chunks() else { return Err(StorageError::StateDamaged) };
     Ok(entries)
 }
@@ -124,12 +124,12 @@ pub(super) fn add(
 /// Adds `arriving` to the buckets of one level. Returns the entries that go on to the next.
 fn add_to_level(
     snapshot: &dyn StateSource,
-    arriving: &[Entry],
+    arriving: &[IndexEntry],
     bits: u8,
     clock_s: u32,
     sink: Sink<'_>,
-) -> Result<Vec<Entry>, StorageError> {
-    let mut buckets = BTreeMap::<_, Vec<Entry>>::new();
+) -> Result<Vec<IndexEntry>, StorageError> {
+    let mut buckets = BTreeMap::<_, Vec<IndexEntry>>::new();
     for entry in arriving {
         buckets.entry(bucket_key(entry, bits)).or_default().push(*entry);
     }

@@ -11,8 +11,8 @@ use tombolo_datatypes::Horizon;
 use tombolo_replication::index::Direction;
 use tombolo_replication::{AgreedHorizon, Catalog};
 
-use super::draft::Draft;
 use super::fetching::decode;
+use super::pending_commit::PendingCommit;
 use super::{RemoteSnapshot, RemoteState, Section};
 use crate::StorageError;
 use crate::database::{Space, pages};
@@ -68,16 +68,16 @@ impl RemoteState {
         for part in
             [Self::remove_garbage, Self::remove_expired, Self::build, Self::collect_tombstones]
         {
-            let mut draft = Draft::new(&indexes);
-            collected += part(self, &mut draft, Slice { catalog, keys, bytes })?;
-            self.commit(&draft.finish())?;
+            let mut pending = PendingCommit::new(&indexes);
+            collected += part(self, &mut pending, Slice { catalog, keys, bytes })?;
+            self.commit(&pending.finish())?;
         }
         Ok(collected)
     }
 
     fn remove_garbage(
         &mut self,
-        draft: &mut Draft<'_>,
+        pending: &mut PendingCommit<'_>,
         slice: Slice<'_>,
     ) -> Result<u64, StorageError> {
         let removed = core::mem::take(&mut self.passes.removed);
@@ -90,8 +90,8 @@ impl RemoteState {
         for (count, entry) in pages::scan(&*self.latest, Space::State, rest).enumerate() {
             let (key, row) = entry?;
             match key.strip_prefix(&[Section::Items as u8]) {
-                Some(key) => draft.replace(key, Some(&*decode(&row)?), None)?,
-                None => drop(draft.entries.insert(key.clone(), None)),
+                Some(key) => pending.replace(key, Some(&*decode(&row)?), None)?,
+                None => drop(pending.entries.insert(key.clone(), None)),
             }
             bytes += row.len();
             if count >= slice.keys || bytes >= slice.bytes {
@@ -99,19 +99,23 @@ impl RemoteState {
                 return Ok(0);
             }
         }
-        draft.set(Section::Garbage, prefix, None);
+        pending.set(Section::Garbage, prefix, None);
         Ok(0)
     }
 
-    fn build(&mut self, draft: &mut Draft<'_>, slice: Slice<'_>) -> Result<u64, StorageError> {
+    fn build(
+        &mut self,
+        pending: &mut PendingCommit<'_>,
+        slice: Slice<'_>,
+    ) -> Result<u64, StorageError> {
         let mut builds = self.latest.builds().clone();
-        builds.advance(&*self.latest, &mut draft.edits, slice.bytes)?;
-        draft.set_builds(self.latest.builds(), &builds).map(|()| 0)
+        builds.advance(&*self.latest, &mut pending.edits, slice.bytes)?;
+        pending.set_builds(self.latest.builds(), &builds).map(|()| 0)
     }
 
     fn remove_expired(
         &mut self,
-        draft: &mut Draft<'_>,
+        pending: &mut PendingCommit<'_>,
         slice: Slice<'_>,
     ) -> Result<u64, StorageError> {
         let vector = slice.catalog.horizon();
@@ -130,7 +134,7 @@ impl RemoteState {
                 .clone()
                 .is_some_and(|it| it.without_tombstones(Horizon { vector, expired_ms }).is_none())
             {
-                draft.replace(key, state.as_deref(), None)?;
+                pending.replace(key, state.as_deref(), None)?;
                 deleted += 1;
             }
             Ok(true)
@@ -140,7 +144,7 @@ impl RemoteState {
 
     fn collect_tombstones(
         &mut self,
-        draft: &mut Draft<'_>,
+        pending: &mut PendingCommit<'_>,
         slice: Slice<'_>,
     ) -> Result<u64, StorageError> {
         let horizon = slice.catalog.horizon();
@@ -156,12 +160,12 @@ impl RemoteState {
         self.latest.visit(unvisited.iter().copied().collect(), &mut |key, before| {
             let after = before.clone().and_then(|state| state.without_tombstones(horizon.into()));
             if after != before {
-                draft.replace(key, before.as_deref(), after.as_deref())?;
+                pending.replace(key, before.as_deref(), after.as_deref())?;
                 deleted += u64::from(after.is_none());
                 bytes += after.as_deref().map_or(0, weight);
             }
             if !after.is_some_and(|state| state.may_have_tombstones()) {
-                draft.set(Section::Tombstones, key, None);
+                pending.set(Section::Tombstones, key, None);
             }
             unvisited.remove(key);
             Ok(bytes < slice.bytes)

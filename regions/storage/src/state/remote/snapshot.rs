@@ -20,7 +20,9 @@ use super::Section;
 use super::cache::RowCache;
 use super::fetching::{Fetcher, decode};
 use crate::StorageError;
-use crate::database::{Batch, DatabaseError, DatabaseReader, Entry, Page, Selection, Space, pages};
+use crate::database::{
+    DatabaseError, DatabaseReader, KeyValue, Page, Selection, Space, WriteSet, pages,
+};
 use crate::keys::byte_range::ByteRange;
 use crate::keys::item_bytes::{key_of, table_bytes};
 use crate::keys::merge::Source;
@@ -61,7 +63,7 @@ impl RemoteSnapshot {
     }
 
     /// Returns the state after this node has committed `batch`.
-    pub(super) fn after(&self, batch: &Batch) -> Result<Self, StorageError> {
+    pub(super) fn after(&self, batch: &WriteSet) -> Result<Self, StorageError> {
         let revision = self.revision + 1;
         self.fetcher.cache().revision = revision;
         let removed = batch.removed.iter().map(|key| (key, &[][..]));
@@ -250,7 +252,7 @@ impl StateSource for RemoteSnapshot {
         Ok(())
     }
 
-    fn ledger_range(&self, range: &ByteRange) -> Result<Scan<'_, Entry>, StorageError> {
+    fn ledger_range(&self, range: &ByteRange) -> Result<Scan<'_, KeyValue>, StorageError> {
         let range = range.under(&Section::Ledger.key(&[]));
         Ok(self.entries(range, |key, row| Ok((key.to_vec(), row.to_vec()))))
     }

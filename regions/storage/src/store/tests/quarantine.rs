@@ -66,7 +66,7 @@ fn a_quarantined_change_is_journaled_verbatim() {
     region.commit();
     let dot = sealed.change.dot;
     let found = region.reader.log().read(dot.replica, dot.seq - 1, dot.seq, 1 << 20).unwrap();
-    let LogRead::ChangeRun(run) = found else { unreachable!("{found:?}") };
+    let LogRead::Changes(run) = found else { unreachable!("{found:?}") };
     assert_eq!(run.changes, [sealed.bytes.to_vec()]);
 }
 

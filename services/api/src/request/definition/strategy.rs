@@ -6,7 +6,9 @@ use serde::Serialize;
 use serde_json::{Map, Value};
 use tombolo_causality::RegionId;
 use tombolo_replication::access::{Denial, Grant};
-use tombolo_replication::{Acks, GroupName, LeaderFollower, Preset, Quorum, SemiSync, Strategy};
+use tombolo_replication::{
+    Acks, LeaderFollower, Preset, Quorum, SemiSync, Strategy, TableGroupName,
+};
 
 use super::{bad, mode_of, text_of};
 use crate::problem::{Problem, excerpt};
@@ -116,7 +118,7 @@ fn leader_follower(
     let group = match requested.get("group") {
         None => current.and_then(|it| it.group),
         Some(Value::Null) => None,
-        Some(name) => Some(name.as_str().and_then(GroupName::new).ok_or_else(|| {
+        Some(name) => Some(name.as_str().and_then(TableGroupName::new).ok_or_else(|| {
             bad("`strategy.group` must be null, or 1 to 63 characters of a-z, 0-9, _ and -, starting \
                  with a letter")
         })?),

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use tombolo_causality::{Dot, HybridTimestamp, Incarnation, RegionId, ReplicaId, VersionVector};
 use tombolo_datatypes::{
-    DataType, Entry, ItemState, JsonText, Live, RegisterState, TypeState, WriteId,
+    CellEntry, DataType, ItemState, JsonText, Live, RegisterState, TypeState, WriteId,
 };
 use tombolo_protocol::{
     BatchFrame, Echo, FRAME_HEADER_BYTES, Frame, FrameHeader, Hello, Protocols, Purpose,
@@ -143,7 +143,7 @@ fn invalid_frames_disconnect_a_fake_peer_and_the_real_one_reconnects() {
 fn written(of: ReplicaId, seq: u64, stamp_ms: u64) -> ItemCopy {
     let dot = Dot::new(of, seq);
     let value = Some(JsonText::from(2)).into();
-    let entry = Entry::new(WriteId { stamp: HybridTimestamp::new(stamp_ms, 0), dot }, value);
+    let entry = CellEntry::new(WriteId { stamp: HybridTimestamp::new(stamp_ms, 0), dot }, value);
     let live = Live::from_entries(vec![entry]);
     let state = TypeState::Register(RegisterState { live, kept: None });
     ItemCopy::State(Arc::new(ItemState::from_parts([(of, seq)].into_iter().collect(), state)))

@@ -4,7 +4,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use tombolo_causality::{Dot, VersionVector};
-use tombolo_datatypes::{Entry, ItemState, JsonText, Live, RegisterState, TypeState};
+use tombolo_datatypes::{CellEntry, ItemState, JsonText, Live, RegisterState, TypeState};
 use tombolo_replication::idempotency::LedgerLimits;
 use tombolo_replication::{ItemKey, Key, QuarantineReason};
 use tombolo_storage::disk::{Disk, RealDisk};
@@ -32,7 +32,7 @@ pub(super) fn without_context(state: &ItemState) -> ItemState {
 pub(super) fn with_nothing_settled(state: &ItemState) -> ItemState {
     let TypeState::Register(register) = state.value() else { panic!("not a register: {state:?}") };
     assert!(register.live.has_settled(), "nothing is settled");
-    let entries = register.live.all().cloned().map(|entry| Entry { settled: None, ..entry });
+    let entries = register.live.all().cloned().map(|entry| CellEntry { settled: None, ..entry });
     let live = Live::from_entries(entries.collect());
     let value = TypeState::Register(RegisterState { live, kept: register.kept.clone() });
     ItemState::from_parts(state.context().clone(), value)

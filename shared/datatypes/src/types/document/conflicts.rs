@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 use super::field::Field;
 use super::{DocumentState, FieldKind, FieldWrite, Step, Tree};
 use crate::{
-    CellConflict, CellWrite, Content, Effect, Entry, Live, LossReason, Outcome, Path, Presence,
+    CellConflict, CellEntry, CellWrite, Content, Effect, Live, LossReason, Outcome, Path, Presence,
 };
 
 impl DocumentState {
@@ -35,12 +35,12 @@ impl DocumentState {
 
 impl<'a> Field<'a> {
     /// True if `entry` is hidden, and no conflict.
-    pub(super) fn is_needless(&self, entry: &Entry<FieldWrite>) -> bool {
+    pub(super) fn is_needless(&self, entry: &CellEntry<FieldWrite>) -> bool {
         let kind = &entry.value.kind;
         self.hides(entry) && (entry.value.is_removal() || kind.is_container() && self.is(kind))
     }
 
-    fn loses(&self, entry: &Entry<FieldWrite>) -> bool {
+    fn loses(&self, entry: &CellEntry<FieldWrite>) -> bool {
         let is_listed_beneath = || {
             let beneath = self.tree.hidden_within(&self.path).filter(|path| **path != self.path);
             let mut cells = beneath.filter_map(|path| self.tree.cells.get(path));
@@ -52,7 +52,7 @@ impl<'a> Field<'a> {
     }
 
     /// Returns the write to which `entry` loses, and the reason.
-    fn cause(&self, entry: &'a Entry<FieldWrite>) -> (CellWrite<'a>, LossReason) {
+    fn cause(&self, entry: &'a CellEntry<FieldWrite>) -> (CellWrite<'a>, LossReason) {
         let way: Vec<_> = [Path::document()].into_iter().chain(self.path.descent()).collect();
         let above = &way[..way.len() - usize::from(!entry.value.kind.needs_deletion())];
         let deletions = above.iter().flat_map(|path| self.tree.deletions(path));
@@ -102,7 +102,7 @@ impl Tree {
     }
 
     /// Returns the winner of the deepest field on the `way` that has one and cannot be collected.
-    fn last_winner(&self, way: &[Path]) -> Option<&Entry<FieldWrite>> {
+    fn last_winner(&self, way: &[Path]) -> Option<&CellEntry<FieldWrite>> {
         let mut fields = way.iter().rev().map(|path| self.field(path));
         fields.find(|field| field.winning_write().is_some())?.winner
     }

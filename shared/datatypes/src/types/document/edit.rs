@@ -12,7 +12,7 @@ use crate::{Element, JsonText, PatchError, Pointer};
 
 /// The change of one field.
 #[derive(Debug)]
-pub(super) enum Edit<'a> {
+pub(super) enum FieldEdit<'a> {
     /// The field takes this value.
     Put(&'a str),
     Unset,
@@ -23,7 +23,7 @@ pub(super) enum Edit<'a> {
     },
     /// Members change. A merge makes the field an object, whatever it was.
     Members {
-        members: BTreeMap<String, Edit<'a>>,
+        members: BTreeMap<String, FieldEdit<'a>>,
         is_merge: bool,
     },
 }
@@ -43,7 +43,7 @@ impl<'a> Misfit<'a> {
     }
 }
 
-impl<'a> Edit<'a> {
+impl<'a> FieldEdit<'a> {
     /// Parses an object of operations.
     pub(super) fn parse(patch: &'a str) -> Result<Self, PatchError> {
         let mut operations: BTreeMap<_, _> = operand_members("patch", patch)?.collect();

@@ -12,7 +12,7 @@ use tombolo_causality::Dot;
 
 use super::write::sorted;
 use super::{FieldKind, FieldWrite, Step, Tree};
-use crate::{Entry, Live, Path};
+use crate::{CellEntry, Live, Path};
 
 /// A cell with all that the fields above it decide. The cell need not exist.
 #[derive(Clone)]
@@ -20,7 +20,7 @@ pub(super) struct Field<'a> {
     pub(super) tree: &'a Tree,
     pub(super) path: Path,
     pub(super) cell: Option<&'a Live<FieldWrite>>,
-    pub(super) winner: Option<&'a Entry<FieldWrite>>,
+    pub(super) winner: Option<&'a CellEntry<FieldWrite>>,
     /// True if the field above is this cell's container.
     is_reachable: bool,
     /// The deletions above the field that a write must have seen.
@@ -67,7 +67,7 @@ impl Tree {
     pub(super) fn deletions<'a>(
         &'a self,
         path: &Path,
-    ) -> impl Iterator<Item = &'a Entry<FieldWrite>> + use<'a> {
+    ) -> impl Iterator<Item = &'a CellEntry<FieldWrite>> + use<'a> {
         let cell = self.cells.has_tombstones().then(|| self.cells.get(&path.deletions()));
         cell.flatten().into_iter().flat_map(Live::all)
     }
@@ -162,22 +162,22 @@ impl<'a> Field<'a> {
     }
 
     /// Returns all writes of the cell, earliest first.
-    pub(super) fn entries(&self) -> impl Iterator<Item = &'a Entry<FieldWrite>> + use<'a> {
+    pub(super) fn entries(&self) -> impl Iterator<Item = &'a CellEntry<FieldWrite>> + use<'a> {
         self.cell.into_iter().flat_map(Live::all)
     }
 
     /// Returns the writes that are in effect and not hidden, earliest first.
-    pub(super) fn visible(&self) -> impl Iterator<Item = &'a Entry<FieldWrite>> {
+    pub(super) fn visible(&self) -> impl Iterator<Item = &'a CellEntry<FieldWrite>> {
         self.entries().filter(|entry| entry.is_in_effect() && !self.hides(entry))
     }
 
-    pub(super) fn hides(&self, entry: &Entry<FieldWrite>) -> bool {
+    pub(super) fn hides(&self, entry: &CellEntry<FieldWrite>) -> bool {
         let deletions = if entry.value.kind.needs_deletion() { &self.within } else { &self.above };
         !self.is_reachable || !entry.has_seen_all(deletions)
     }
 
     /// True if `entry` is visible, and is the winner or agrees with it.
-    pub(super) fn shows(&self, entry: &Entry<FieldWrite>) -> bool {
+    pub(super) fn shows(&self, entry: &CellEntry<FieldWrite>) -> bool {
         !self.hides(entry) && self.kind().is_some_and(|kind| kind.agrees_with(&entry.value.kind))
     }
 }

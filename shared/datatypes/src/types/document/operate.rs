@@ -2,8 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use super::draft::{Draft, Target};
-use super::edit::{Edit, Misfit};
+use super::delta_builder::{DeltaBuilder, Target};
+use super::edit::{FieldEdit, Misfit};
 use super::field::Field;
 use super::{DocumentDelta, FieldKind, NEUTRAL, Step};
 use crate::fields::{Declaration, FieldType};
@@ -33,7 +33,7 @@ impl Declared<'_> {
 
 type Drafted = Result<(), OperationError>;
 
-impl<'a> Draft<'a> {
+impl<'a> DeltaBuilder<'a> {
     #[expect(clippy::wildcard_enum_match_arm, reason = "it refuses the operations of other types")]
     pub(super) fn operate(
         mut self,
@@ -60,7 +60,9 @@ impl<'a> Draft<'a> {
             Operation::Put(_) => {
                 return Err(OperationError::WrongValue { data_type: DataType::Document });
             }
-            Operation::Patch(patch) => self.edit(&top, &declared, &Edit::parse(patch.as_str())?)?,
+            Operation::Patch(patch) => {
+                self.edit(&top, &declared, &FieldEdit::parse(patch.as_str())?)?;
+            }
             Operation::Delete if value.is_none() => return Err(OperationError::NoSuchItem),
             Operation::Delete => self.delete(&top.field.path),
             Operation::Settle(settlement) => self.restore(settlement)?,
@@ -111,19 +113,26 @@ impl<'a> Draft<'a> {
         Ok(())
     }
 
-    fn edit(&mut self, target: &Target<'a>, declared: &Declared<'_>, edit: &Edit<'_>) -> Drafted {
+    fn edit(
+        &mut self,
+        target: &Target<'a>,
+        declared: &Declared<'_>,
+        edit: &FieldEdit<'_>,
+    ) -> Drafted {
         let field = &target.field;
         let wrong = |cause| OperationError::WrongField { pointer: named(&field.path), cause };
         let text = field.kind().and_then(FieldKind::text).map(JsonText::as_str);
         match (edit, declared.field_type()) {
-            (Edit::Put(value), _) => self.put(target, declared, value),
-            (Edit::Unset, _) => {
+            (FieldEdit::Put(value), _) => self.put(target, declared, value),
+            (FieldEdit::Unset, _) => {
                 self.unset(target);
                 Ok(())
             }
-            (Edit::Increment(by), Some(FieldType::Counter)) => self.increment(target, (*by).into()),
-            (Edit::Increment(_), _) => Err(wrong("is not declared as a counter")),
-            (Edit::Elements { added, removed }, Some(FieldType::Set)) => {
+            (FieldEdit::Increment(by), Some(FieldType::Counter)) => {
+                self.increment(target, (*by).into())
+            }
+            (FieldEdit::Increment(_), _) => Err(wrong("is not declared as a counter")),
+            (FieldEdit::Elements { added, removed }, Some(FieldType::Set)) => {
                 let set = self.open_for(target, edit, FieldKind::Set);
                 for element in removed.iter().flat_map(|it| field.spellings(it)) {
                     let element = self.child(&set, element)?;
@@ -131,21 +140,24 @@ impl<'a> Draft<'a> {
                 }
                 added.iter().try_for_each(|element| self.add(&set, element))
             }
-            (Edit::Elements { .. }, _) => Err(wrong("is not declared as a set")),
-            (Edit::Members { is_merge: false, .. }, None) if text.is_some() => {
+            (FieldEdit::Elements { .. }, _) => Err(wrong("is not declared as a set")),
+            (FieldEdit::Members { is_merge: false, .. }, None) if text.is_some() => {
                 Err(wrong("is not an object"))
             }
-            (Edit::Members { members, .. }, None) => {
+            (FieldEdit::Members { members, .. }, None) => {
                 let object = self.open_for(target, edit, FieldKind::Object);
                 members.iter().try_for_each(|(name, edit)| {
                     let member = self.child(&object, field.path.member(name))?;
                     self.edit(&member, &declared.member(name), edit)
                 })
             }
-            (Edit::Members { .. }, Some(FieldType::Counter | FieldType::Set)) => {
+            (FieldEdit::Members { .. }, Some(FieldType::Counter | FieldType::Set)) => {
                 Err(wrong("is not an object"))
             }
-            (Edit::Members { .. }, Some(FieldType::Register | FieldType::Max | FieldType::Min)) => {
+            (
+                FieldEdit::Members { .. },
+                Some(FieldType::Register | FieldType::Max | FieldType::Min),
+            ) => {
                 let after = edit.apply_to(text).map_err(|Misfit { names, cause }| {
                     let path =
                         names.iter().fold(field.path.clone(), |path, name| path.member(name));
@@ -156,7 +168,12 @@ impl<'a> Draft<'a> {
         }
     }
 
-    fn open_for(&mut self, target: &Target<'a>, edit: &Edit<'_>, kind: FieldKind) -> Target<'a> {
+    fn open_for(
+        &mut self,
+        target: &Target<'a>,
+        edit: &FieldEdit<'_>,
+        kind: FieldKind,
+    ) -> Target<'a> {
         if edit.creates() { self.open(target, kind) } else { self.enter(target) }
     }
 

@@ -5,7 +5,7 @@ use std::sync::{Arc, LazyLock};
 use tombolo_causality::Dot;
 
 use super::Step;
-use crate::{Content, Effect, Entry, JsonText, Operation, Path, Presence, VisibleValue};
+use crate::{CellEntry, Content, Effect, JsonText, Operation, Path, Presence, VisibleValue};
 
 /// The content of one write to a cell of a document.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -123,7 +123,7 @@ impl FieldKind {
     }
 }
 
-impl Entry<FieldWrite> {
+impl CellEntry<FieldWrite> {
     /// True if the write follows the deletion `dot`, or belongs to the same change.
     pub(super) fn has_seen(&self, dot: &Dot) -> bool {
         self.dot == *dot || self.value.seen.binary_search(dot).is_ok()
@@ -160,7 +160,7 @@ impl Content for FieldWrite {
     }
 
     fn memory_bytes(&self) -> usize {
-        size_of::<Entry<Self>>() + self.json_bytes()
+        size_of::<CellEntry<Self>>() + self.json_bytes()
     }
 
     /// Counts the dots and the numbers too, since they travel with the value.

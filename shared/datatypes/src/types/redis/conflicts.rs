@@ -1,9 +1,9 @@
 //! A Redis key has three kinds of conflict: a value that another has beaten, increments to a value that is no number,
 //! and the data of a kind that another hides. The latest write of that kind stands for all its data.
 
-use super::{Action, ElementWrite, KeyWrite, Kind, Part, RedisDelta, RedisState, Value};
+use super::{Action, ElementWrite, KeyWrite, Kind, LeafRole, RedisDelta, RedisState, Value};
 use crate::{
-    CellConflict, CellDelta, CellWrite, Delta, Effect, Entry, Live, LossReason, Outcome, Path,
+    CellConflict, CellDelta, CellEntry, CellWrite, Delta, Effect, Live, LossReason, Outcome, Path,
     Settlement, VisibleValue,
 };
 
@@ -70,7 +70,7 @@ impl RedisState {
         let mut delta = RedisDelta::default();
         let mut ctx = Vec::new();
         if let Some(path) = element {
-            let cell = self.elements.cells.get(path).filter(|_| path.part() == Part::Values)?;
+            let cell = self.elements.cells.get(path).filter(|_| path.part() == LeafRole::Values)?;
             let kind = Some(self.kind().filter(|kind| *kind == path.kind())?);
             // Without a write to the root cell, a concurrent deletion would hide the element for good.
             let deadline = self.deadline();
@@ -109,7 +109,7 @@ impl RedisState {
         Some(showing(winner.at(None), Value::Key(kind, self)))
     }
 
-    fn latest_of(&self, kind: Kind) -> Option<&Entry<KeyWrite>> {
+    fn latest_of(&self, kind: Kind) -> Option<&CellEntry<KeyWrite>> {
         self.root.all().rfind(|entry| entry.value.kind == Some(kind))
     }
 

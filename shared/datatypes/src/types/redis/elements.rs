@@ -7,7 +7,7 @@ use core::ops::{Deref, DerefMut, Range};
 use std::sync::LazyLock;
 
 use super::path::COUNTER;
-use super::{Bytes, ElementWrite, Kind, Part, score_of};
+use super::{Bytes, ElementWrite, Kind, LeafRole, score_of};
 use crate::ordered_map::OrderedMap;
 use crate::{CellDeltas, CellMap, DeltaHeader, Live, Path};
 
@@ -60,8 +60,8 @@ impl Element {
 impl<'a> Leaves<'a> {
     fn add(&mut self, path: &'a Path, cell: &'a Live<ElementWrite>) {
         match path.part() {
-            Part::Values => self.values = Some(cell),
-            Part::Increments => self.increments = Some((path, cell)),
+            LeafRole::Values => self.values = Some(cell),
+            LeafRole::Increments => self.increments = Some((path, cell)),
         }
     }
 

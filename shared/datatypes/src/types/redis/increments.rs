@@ -8,7 +8,7 @@ use std::sync::Arc;
 use tombolo_causality::{Dot, ReplicaId};
 
 use super::{Amount, Bytes, ElementWrite, Kind};
-use crate::{CellDelta, Content, Entry, Live, Path, Renaming};
+use crate::{CellDelta, CellEntry, Content, Live, Path, Renaming};
 
 /// A write to the increments of an element.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -48,7 +48,7 @@ impl Share {
     }
 }
 
-impl Entry<ElementWrite> {
+impl CellEntry<ElementWrite> {
     pub(super) fn share(&self) -> Option<&Share> {
         self.value.increments()?.share.as_ref()
     }
@@ -68,10 +68,10 @@ impl Entry<ElementWrite> {
 
 impl Live<ElementWrite> {
     /// Returns the latest reset of the share in `entry`.
-    pub(super) fn reset_of(&self, entry: &Entry<ElementWrite>) -> Option<&Reset> {
+    pub(super) fn reset_of(&self, entry: &CellEntry<ElementWrite>) -> Option<&Reset> {
         let own = entry.to_reset()?;
         let is_own = |it: &&Reset| (it.share.replica, it.start) == (own.share.replica, own.start);
-        self.all().flat_map(Entry::resets).filter(is_own).max_by_key(|it| it.share.seq)
+        self.all().flat_map(CellEntry::resets).filter(is_own).max_by_key(|it| it.share.seq)
     }
 
     pub(super) fn has_shares(&self) -> bool {
@@ -96,7 +96,7 @@ impl Live<ElementWrite> {
 
     /// Returns the write that resets all shares, and then adds `by`. There may be nothing to write.
     pub(super) fn reset(&self, by: Option<Amount>) -> Option<CellDelta<ElementWrite>> {
-        let resets: Vec<_> = self.all().filter_map(Entry::to_reset).collect();
+        let resets: Vec<_> = self.all().filter_map(CellEntry::to_reset).collect();
         let share = by.map(|by| Share { start: 0, total: by, by });
         (share.is_some() || !resets.is_empty()).then(|| self.replace(&|_| true, share, resets))
     }
@@ -107,21 +107,23 @@ impl Live<ElementWrite> {
         author: ReplicaId,
         by: Amount,
     ) -> CellDelta<ElementWrite> {
-        let own = self.iter().rfind(|entry| entry.dot.replica == author).and_then(Entry::to_reset);
+        let own =
+            self.iter().rfind(|entry| entry.dot.replica == author).and_then(CellEntry::to_reset);
         let (start, total) = own.map_or((0, by), |own| (own.start, kind.sum(own.total, by)));
         // Other regions may have collected the tombstones.
-        let replaces =
-            |entry: &Entry<ElementWrite>| entry.dot.replica == author || entry.share().is_none();
+        let replaces = |entry: &CellEntry<ElementWrite>| {
+            entry.dot.replica == author || entry.share().is_none()
+        };
         self.replace(&replaces, Some(Share { start, total, by }), Vec::new())
     }
 
     fn replace(
         &self,
-        replaces: &dyn Fn(&Entry<ElementWrite>) -> bool,
+        replaces: &dyn Fn(&CellEntry<ElementWrite>) -> bool,
         share: Option<Share>,
         mut resets: Vec<Reset>,
     ) -> CellDelta<ElementWrite> {
-        resets.extend(self.all().filter(|entry| replaces(entry)).flat_map(Entry::resets));
+        resets.extend(self.all().filter(|entry| replaces(entry)).flat_map(CellEntry::resets));
         let increments = Increments { share, resets: latest(resets) };
         CellDelta {
             replaced: self.dots_of(replaces),

@@ -3,8 +3,8 @@
 use tombolo_causality::HybridTimestamp;
 
 use super::elements::Leaves;
-use super::{Action, Bytes, KeyWrite, Kind, Part, RedisState};
-use crate::{Entry, Path};
+use super::{Action, Bytes, KeyWrite, Kind, LeafRole, RedisState};
+use crate::{CellEntry, Path};
 
 impl RedisState {
     /// Returns the kind of the latest write whose data is left, or `None` if the key does not exist.
@@ -28,19 +28,19 @@ impl RedisState {
         if kind == Kind::String {
             return self.string();
         }
-        self.elements.leaves(Path::redis(kind, name, Part::Values).stem()).value()
+        self.elements.leaves(Path::redis(kind, name, LeafRole::Values).stem()).value()
     }
 
     /// Returns the stamp of the latest deletion.
     pub(super) fn deleted(&self) -> HybridTimestamp {
-        let stamp = |it: &Entry<KeyWrite>| {
+        let stamp = |it: &CellEntry<KeyWrite>| {
             if it.value.action == Action::Delete { it.stamp } else { it.value.deleted }
         };
         self.root.all().map(stamp).max().unwrap_or_default()
     }
 
     /// Returns the latest `SET`, unless a deletion is later.
-    pub(super) fn winner(&self) -> Option<&Entry<KeyWrite>> {
+    pub(super) fn winner(&self) -> Option<&CellEntry<KeyWrite>> {
         self.root
             .iter()
             .rfind(|it| it.value.value().is_some())
@@ -64,7 +64,7 @@ impl RedisState {
     }
 
     /// True if `entry` sets the deadline of a key of `kind`. One that has missed the winning `SET` does not.
-    pub(super) fn sets_deadline(&self, entry: &Entry<KeyWrite>, kind: Kind) -> bool {
+    pub(super) fn sets_deadline(&self, entry: &CellEntry<KeyWrite>, kind: Kind) -> bool {
         let Action::Expire(of) = entry.value.action else { return false };
         let winner = self.winner().filter(|_| kind == Kind::String);
         entry.is_in_effect()
@@ -75,7 +75,7 @@ impl RedisState {
     /// Returns the time at which the key expires, in ms since 1970. A deleted key has that of its lost values.
     pub(super) fn deadline(&self) -> Option<u64> {
         self.root.all().find(|entry| entry.value.deadline.is_some())?;
-        let longest = |counts: &dyn Fn(&Entry<KeyWrite>) -> bool| {
+        let longest = |counts: &dyn Fn(&CellEntry<KeyWrite>) -> bool| {
             self.root
                 .all()
                 .filter(|it| counts(it))
@@ -87,7 +87,7 @@ impl RedisState {
         };
         let winner = self.winner().filter(|_| kind == Kind::String).map(|it| it.dot);
         let updates =
-            |it: &Entry<KeyWrite>| it.value.kind == Some(kind) && it.value.value().is_none();
+            |it: &CellEntry<KeyWrite>| it.value.kind == Some(kind) && it.value.value().is_none();
         let set = longest(&|it| self.sets_deadline(it, kind))
             .or_else(|| longest(&|it| Some(it.dot) == winner))
             .or_else(|| longest(&updates))

@@ -3,7 +3,7 @@
 use tombolo_causality::{Dot, HybridTimestamp, ReplicaId};
 
 use super::draft::ElementEdit;
-use super::{Action, Bytes, Edit, ElementWrite, KeyWrite, Kind, Part, RedisDelta, RedisState};
+use super::{Action, Bytes, Edit, ElementWrite, KeyWrite, Kind, LeafRole, RedisDelta, RedisState};
 use crate::json::string;
 use crate::{
     Basis, CellDelta, CellDeltas, Content, DataType, Delta, ItemLimits, ItemState, Live, Operation,
@@ -98,10 +98,10 @@ impl RedisState {
         for (path, cell) in self.elements.cells.iter().filter(|(path, _)| Some(path.kind()) != kept)
         {
             let cleared = match path.part() {
-                Part::Values => {
+                LeafRole::Values => {
                     Some(CellDelta { replaced: cell.dots_of(&|_| true), content: None })
                 }
-                Part::Increments => cell.reset(None),
+                LeafRole::Increments => cell.reset(None),
             };
             touched.extend(cleared.map(|cleared| (path.clone(), cleared)));
         }
@@ -116,8 +116,11 @@ impl RedisState {
         kept: Option<Kind>,
         touched: &mut Touched,
     ) {
-        let path =
-            Path::redis(kind, name, if edit.assigns { Part::Values } else { Part::Increments });
+        let path = Path::redis(
+            kind,
+            name,
+            if edit.assigns { LeafRole::Values } else { LeafRole::Increments },
+        );
         let leaves = self.elements.leaves(path.stem());
         let empty = Live::default();
         let cell = leaves.increments.map_or(&empty, |(_, cell)| cell);
@@ -131,7 +134,7 @@ impl RedisState {
         if !edit.assigns {
             return touched.extend(increments.map(|it| (path, it)));
         }
-        touched.extend(increments.map(|it| (Path::redis(kind, name, Part::Increments), it)));
+        touched.extend(increments.map(|it| (Path::redis(kind, name, LeafRole::Increments), it)));
         // Lost values would win after a removal, so they go with the element.
         let removes = edit.base.is_none() || kept.is_none();
         let replaced = leaves

@@ -17,7 +17,7 @@ pub(super) static COUNTER: LazyLock<Path> = LazyLock::new(|| Path::from_checked(
 
 /// One of the two leaves of an element.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Part {
+pub enum LeafRole {
     /// Its values.
     Values,
     /// Its increments.
@@ -26,18 +26,18 @@ pub enum Part {
 
 impl Path {
     /// Returns the path of a leaf of a Redis key.
-    pub fn redis(kind: Kind, name: &[u8], part: Part) -> Self {
-        if (kind, part) == (Kind::String, Part::Increments) && name.is_empty() {
+    pub fn redis(kind: Kind, name: &[u8], part: LeafRole) -> Self {
+        if (kind, part) == (Kind::String, LeafRole::Increments) && name.is_empty() {
             return COUNTER.clone();
         }
         let letter = &LETTERS[kind as usize..][..1];
         let quoted = escaped(&escape(name));
-        let end = if part == Part::Values { ":0}" } else { ":1}" };
+        let end = if part == LeafRole::Values { ":0}" } else { ":1}" };
         Self::from_checked(&["{\"", letter, &quoted[1..], end].concat())
     }
 
     /// The inverse of [`Self::redis`].
-    pub fn redis_parts(&self) -> (Kind, Bytes, Part) {
+    pub fn redis_parts(&self) -> (Kind, Bytes, LeafRole) {
         (
             self.kind(),
             key_bytes(self.tagged_name().get(1..).unwrap_or_default()).into(),
@@ -71,8 +71,8 @@ impl Path {
         Kind::ALL[LETTERS.bytes().position(|it| Some(&it) == letter).unwrap_or(0)]
     }
 
-    pub(super) fn part(&self) -> Part {
-        if self.0.as_str().ends_with("1}") { Part::Increments } else { Part::Values }
+    pub(super) fn part(&self) -> LeafRole {
+        if self.0.as_str().ends_with("1}") { LeafRole::Increments } else { LeafRole::Values }
     }
 
     /// Returns the text that both leaves of an element share.

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use tombolo_causality::HybridTimestamp;
 
 use super::{Bytes, Increments, Value};
-use crate::{Content, Effect, Entry, Operation, Path, Presence, VisibleValue};
+use crate::{CellEntry, Content, Effect, Operation, Path, Presence, VisibleValue};
 
 /// The largest encoded size of a write to the root cell, without its value.
 pub(super) const KEY_BYTES: usize = 56;
@@ -117,7 +117,7 @@ impl Content for KeyWrite {
     }
 
     fn memory_bytes(&self) -> usize {
-        size_of::<Entry<Self>>() + self.json_bytes()
+        size_of::<CellEntry<Self>>() + self.json_bytes()
     }
 
     fn json_bytes(&self) -> usize {
@@ -162,7 +162,7 @@ impl Content for ElementWrite {
     }
 
     fn memory_bytes(&self) -> usize {
-        size_of::<Entry<Self>>() + INDEXED_BYTES + self.json_bytes()
+        size_of::<CellEntry<Self>>() + INDEXED_BYTES + self.json_bytes()
     }
 
     fn json_bytes(&self) -> usize {

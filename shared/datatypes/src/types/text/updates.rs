@@ -8,7 +8,7 @@ use std::sync::Arc;
 use tombolo_causality::{Dot, ReplicaId, VersionVector};
 
 use crate::ordered_map::OrderedMap;
-use crate::{Content, Effect, Entry, Live, Operation, Path, Presence};
+use crate::{CellEntry, Content, Effect, Live, Operation, Path, Presence};
 
 /// The size of an update's dot, stamp and length in a row.
 const ENTRY_BYTES: usize = 24;
@@ -70,7 +70,7 @@ impl Content for TextUpdate {
 /// A text's live updates.
 #[derive(Clone, Debug, PartialEq, Eq, Default)]
 pub struct TextUpdates {
-    entries: OrderedMap<(ReplicaId, u64), Arc<Entry<TextUpdate>>>,
+    entries: OrderedMap<(ReplicaId, u64), Arc<CellEntry<TextUpdate>>>,
     update_bytes: usize,
 }
 
@@ -86,7 +86,7 @@ impl TextUpdates {
     }
 
     /// Returns the updates by replica, and then by sequence.
-    pub fn iter(&self) -> impl Iterator<Item = &Entry<TextUpdate>> {
+    pub fn iter(&self) -> impl Iterator<Item = &CellEntry<TextUpdate>> {
         self.entries.iter().map(|(_, entry)| &**entry)
     }
 
@@ -114,7 +114,7 @@ impl TextUpdates {
     pub(super) fn after<'a>(
         &'a self,
         seen: &VersionVector,
-    ) -> impl Iterator<Item = &'a Entry<TextUpdate>> {
+    ) -> impl Iterator<Item = &'a CellEntry<TextUpdate>> {
         let first = self.iter().next().map(|entry| entry.dot.replica);
         let replicas = successors(first, |replica| {
             let mut later = self.entries.seek(&|(other, _)| other <= replica);
@@ -127,15 +127,15 @@ impl TextUpdates {
         })
     }
 
-    pub(super) fn insert(&mut self, entry: Entry<TextUpdate>) {
+    pub(super) fn insert(&mut self, entry: CellEntry<TextUpdate>) {
         self.update_bytes += entry.value.bytes.len();
         let before = self.entries.insert((entry.dot.replica, entry.dot.seq), Arc::new(entry));
         self.update_bytes -= before.map_or(0, |entry| entry.value.bytes.len());
     }
 }
 
-impl FromIterator<Entry<TextUpdate>> for TextUpdates {
-    fn from_iter<I: IntoIterator<Item = Entry<TextUpdate>>>(entries: I) -> Self {
+impl FromIterator<CellEntry<TextUpdate>> for TextUpdates {
+    fn from_iter<I: IntoIterator<Item = CellEntry<TextUpdate>>>(entries: I) -> Self {
         let mut updates = Self::default();
         entries.into_iter().for_each(|entry| updates.insert(entry));
         updates

@@ -5,7 +5,7 @@ use proptest::option;
 use proptest::prelude::*;
 use proptest::sample::select;
 use tombolo_datatypes::redis::{
-    Action, Amount, ElementWrite, Increments, KeyWrite, Kind, Part, Reset, Share, score_bytes,
+    Action, Amount, ElementWrite, Increments, KeyWrite, Kind, LeafRole, Reset, Share, score_bytes,
 };
 use tombolo_datatypes::{CellDelta, Path, RedisDelta, RedisState};
 
@@ -30,10 +30,10 @@ fn key() -> BoxedStrategy<KeyWrite> {
 }
 
 fn path() -> impl Strategy<Value = Path> {
-    let part = select(&[Part::Values, Part::Increments][..]);
+    let part = select(&[LeafRole::Values, LeafRole::Increments][..]);
     (select(&Kind::ALL[..]), select(BYTES), part).prop_map(|(kind, name, part)| match kind {
-        Kind::String => Path::redis(kind, b"", Part::Increments),
-        Kind::Set | Kind::List => Path::redis(kind, name, Part::Values),
+        Kind::String => Path::redis(kind, b"", LeafRole::Increments),
+        Kind::Set | Kind::List => Path::redis(kind, name, LeafRole::Values),
         Kind::Hash | Kind::SortedSet => Path::redis(kind, name, part),
     })
 }
@@ -45,9 +45,9 @@ fn element(path: &Path) -> BoxedStrategy<ElementWrite> {
     let write =
         parts.prop_map(move |(value, score, start, amounts, mut seen)| match (kind, part) {
             (Kind::Set, _) => ElementWrite::Value([].into()),
-            (Kind::SortedSet, Part::Values) => ElementWrite::Value(score_bytes(score)),
-            (_, Part::Values) => ElementWrite::Value(value.into()),
-            (_, Part::Increments) => {
+            (Kind::SortedSet, LeafRole::Values) => ElementWrite::Value(score_bytes(score)),
+            (_, LeafRole::Values) => ElementWrite::Value(value.into()),
+            (_, LeafRole::Increments) => {
                 let [total, by] = amounts.map(Amount);
                 seen.dedup_by_key(|dot| dot.replica);
                 let resets = seen

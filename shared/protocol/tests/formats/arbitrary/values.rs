@@ -9,8 +9,8 @@ use tombolo_causality::{
     Dot, Epoch, HybridTimestamp, Incarnation, Partition, RegionId, ReplicaId, VersionVector,
 };
 use tombolo_datatypes::{
-    ConflictDecision, CounterDelta, CounterState, DataType, Deadline, Delta, DeltaBody, Element,
-    ElementDelta, Entry, FlagDelta, FlagState, ItemState, JsonText, Live, Outcome, Presence,
+    CellEntry, ConflictDecision, CounterDelta, CounterState, DataType, Deadline, Delta, DeltaBody,
+    Element, ElementDelta, FlagDelta, FlagState, ItemState, JsonText, Live, Outcome, Presence,
     RegisterDelta, RegisterState, SetDelta, SetState, Tally, TypeState, Write, WriteId,
 };
 use tombolo_protocol::RegionPosition;
@@ -356,7 +356,7 @@ pub(crate) fn live<T: Clone + core::fmt::Debug>(
     btree_map(dot(), (stamp(), value), 0..5).prop_map(|entries| {
         let entries = entries.into_iter();
         let entries =
-            entries.map(|(dot, (stamp, value))| Entry::new(WriteId { stamp, dot }, value));
+            entries.map(|(dot, (stamp, value))| CellEntry::new(WriteId { stamp, dot }, value));
         Live::from_entries(entries.collect())
     })
 }
@@ -367,13 +367,13 @@ pub(crate) fn live_with_decisions<T: Clone + core::fmt::Debug>(
     (live(value), vec(option::of(settled()), 5)).prop_map(|(live, settled)| {
         let decided = settled.into_iter().map(|settled| settled.map(Box::new));
         let entries = live.all().cloned().zip(decided);
-        Live::from_entries(entries.map(|(entry, settled)| Entry { settled, ..entry }).collect())
+        Live::from_entries(entries.map(|(entry, settled)| CellEntry { settled, ..entry }).collect())
     })
 }
 
 pub(crate) fn state() -> impl Strategy<Value = ItemState> {
     let kept = (dot(), stamp(), write())
-        .prop_map(|(dot, stamp, value)| Box::new(Entry::new(WriteId { stamp, dot }, value)));
+        .prop_map(|(dot, stamp, value)| Box::new(CellEntry::new(WriteId { stamp, dot }, value)));
     let register = (live_with_decisions(write()), option::of(kept)).prop_map(|(live, kept)| {
         let kept = kept.filter(|kept| !live.holds(&kept.dot));
         TypeState::Register(RegisterState { live, kept })

@@ -6,8 +6,9 @@ use tombolo_causality::{
     Dot, HybridTimestamp, Incarnation, Partition, RegionId, ReplicaId, VersionVector,
 };
 use tombolo_datatypes::{
-    CounterDelta, DataType, Delta, DeltaBody, Element, ElementDelta, Entry, FlagDelta, JsonText,
-    Live, Outcome, Presence, RegisterDelta, RegisterState, SetDelta, Tally, Write, WriteId,
+    CellEntry, CounterDelta, DataType, Delta, DeltaBody, Element, ElementDelta, FlagDelta,
+    JsonText, Live, Outcome, Presence, RegisterDelta, RegisterState, SetDelta, Tally, Write,
+    WriteId,
 };
 use tombolo_replication::idempotency::{
     IdempotencyKeyHash, IdempotentRequest, RecordedBody, RecordedConflict, RecordedResponse,
@@ -221,7 +222,7 @@ pub(crate) fn idempotent_put(body: RecordedBody) -> Change {
 
 fn idempotent_put_with_siblings() -> Change {
     let value =
-        |text, dot| Entry::new(WriteId { stamp: stamp(3), dot }, Write::from(Some(json(text))));
+        |text, dot| CellEntry::new(WriteId { stamp: stamp(3), dot }, Write::from(Some(json(text))));
     let values = vec![value("[1.0]", Dot::new(eu(), 70_000)), value("1", Dot::new(us(), 20))];
     let register = RegisterState { live: Live::from_entries(values), kept: None };
     idempotent_put(RecordedBody::Siblings(Box::new(register)))

@@ -10,8 +10,9 @@ use tombolo_datatypes::{
 use tombolo_replication::idempotency::LedgerRecord;
 use tombolo_replication::tentative::{Tentative, VoidWrite};
 use tombolo_replication::{
-    Body, Catalog, Change, Consistency, Cut, GroupName, IndexDefinition, ItemDelta, ItemKey, Key,
-    LeaderFollower, Membership, Preset, Quorum, Schema, Strategy, TableDefinition, TableId,
+    Body, Catalog, Change, Consistency, Cut, IndexDefinition, ItemDelta, ItemKey, Key,
+    LeaderFollower, Membership, Preset, Quorum, Schema, Strategy, TableDefinition, TableGroupName,
+    TableId,
 };
 
 use super::changes::{change, definition, eu, members, us};
@@ -44,8 +45,9 @@ pub(super) fn with_schema() -> TableDefinition {
     };
     let mut table = extended();
     let settings = table.shape.strategy.leader_follower().unwrap();
-    let grouped =
-        |name| Strategy::LeaderFollower(LeaderFollower { group: GroupName::new(name), ..settings });
+    let grouped = |name| {
+        Strategy::LeaderFollower(LeaderFollower { group: TableGroupName::new(name), ..settings })
+    };
     table.shape.strategy = grouped("shop");
     table.shape.schema = schema(Some(60_000), &[("a", &["/x", "/y~1z"]), ("b", &[""])]);
     table.created_with = Some((grouped("old"), Consistency::Session));

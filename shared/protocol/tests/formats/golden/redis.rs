@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use tombolo_causality::{Dot, ReplicaId};
-use tombolo_datatypes::redis::{Draft, Kind, Part, position_between, score_bytes};
+use tombolo_datatypes::redis::{Draft, Kind, LeafRole, position_between, score_bytes};
 use tombolo_datatypes::{DataType, Delta, ItemLimits, ItemState, Outcome, Path};
 use tombolo_protocol::{RedisMessage, decode_change, decode_row, encode_row, seal};
 use tombolo_replication::{Body, Change, ItemDelta, Key, TableId};
@@ -66,7 +66,7 @@ fn changes_and_rows() {
         begin(it, Kind::Hash, [0xff].into(), bytes("v"));
     }));
     let mut dismissal = Delta::empty(DataType::Redis).unwrap();
-    let field = Path::redis(Kind::Hash, &[0xff], Part::Values);
+    let field = Path::redis(Kind::Hash, &[0xff], LeafRole::Values);
     dismissal.settle(Some(&field), Dot::new(eu(), 1), Outcome::Dismissed);
     state.join(&other);
     state.apply(Dot::new(eu(), 2), stamp(2), &dismissal);

@@ -2,23 +2,24 @@
 
 use tombolo_causality::{Dot, ReplicaId, VersionVector};
 use tombolo_datatypes::{
-    ConflictDecision, CounterState, Element, Entry, FlagState, ItemState, JsonText, Live, Outcome,
-    Presence, RegisterState, SetState, Tally, TypeState, Write, WriteId,
+    CellEntry, ConflictDecision, CounterState, Element, FlagState, ItemState, JsonText, Live,
+    Outcome, Presence, RegisterState, SetState, Tally, TypeState, Write, WriteId,
 };
 
 use super::changes::{ap, eu, json, stamp, us};
 
-fn entry<T>(replica: ReplicaId, seq: u64, counter: u16, value: T) -> Entry<T> {
-    Entry::new(WriteId { dot: Dot::new(replica, seq), stamp: stamp(counter) }, value)
+fn entry<T>(replica: ReplicaId, seq: u64, counter: u16, value: T) -> CellEntry<T> {
+    CellEntry::new(WriteId { dot: Dot::new(replica, seq), stamp: stamp(counter) }, value)
 }
 
 fn context(entries: &[(ReplicaId, u64)]) -> VersionVector {
     entries.iter().copied().collect()
 }
 
-fn register(seen: &[(ReplicaId, u64)], live: Vec<Entry<Option<JsonText>>>) -> ItemState {
-    let write =
-        |entry: Entry<Option<JsonText>>| Entry::new(entry.written(), Write::from(entry.value));
+fn register(seen: &[(ReplicaId, u64)], live: Vec<CellEntry<Option<JsonText>>>) -> ItemState {
+    let write = |entry: CellEntry<Option<JsonText>>| {
+        CellEntry::new(entry.written(), Write::from(entry.value))
+    };
     let live = Live::from_entries(live.into_iter().map(write).collect());
     ItemState::from_parts(context(seen), TypeState::Register(RegisterState { live, kept: None }))
 }
@@ -72,8 +73,8 @@ fn undone() -> ItemState {
 
 fn set(
     seen: &[(ReplicaId, u64)],
-    elements: Vec<(&str, Vec<Entry<Presence>>)>,
-    live: Vec<Entry<()>>,
+    elements: Vec<(&str, Vec<CellEntry<Presence>>)>,
+    live: Vec<CellEntry<()>>,
 ) -> ItemState {
     let elements = elements
         .into_iter()
@@ -82,7 +83,7 @@ fn set(
     ItemState::from_parts(context(seen), TypeState::Set(state))
 }
 
-fn flag(seen: &[(ReplicaId, u64)], live: Vec<Entry<bool>>) -> ItemState {
+fn flag(seen: &[(ReplicaId, u64)], live: Vec<CellEntry<bool>>) -> ItemState {
     let state = FlagState { live: Live::from_entries(live) };
     ItemState::from_parts(context(seen), TypeState::Flag(state))
 }
@@ -91,7 +92,7 @@ fn counter(
     seen: &[(ReplicaId, u64)],
     totals: &[(ReplicaId, Tally)],
     bases: &[(ReplicaId, Tally)],
-    live: Vec<Entry<()>>,
+    live: Vec<CellEntry<()>>,
 ) -> ItemState {
     let state = CounterState {
         totals: totals.iter().copied().collect(),

@@ -2,7 +2,7 @@
 
 use tombolo_causality::{Dot, Epoch, HybridTimestamp};
 use tombolo_datatypes::{
-    DataType, Entry, ItemState, Live, RegisterState, TypeState, Write, WriteId,
+    CellEntry, DataType, ItemState, Live, RegisterState, TypeState, Write, WriteId,
 };
 use tombolo_protocol::{Forward, Forwarded, Frame, Probe, ProbeReply};
 use tombolo_replication::{
@@ -90,7 +90,7 @@ pub(crate) fn catalog() -> Catalog {
 /// A write without an epoch beside one in the last epoch.
 pub(crate) fn row() -> ItemState {
     let entry = |replica, stamp, text| {
-        Entry::new(WriteId { stamp, dot: Dot::new(replica, 5) }, Write::from(Some(json(text))))
+        CellEntry::new(WriteId { stamp, dot: Dot::new(replica, 5) }, Write::from(Some(json(text))))
     };
     let entries = vec![entry(eu(), stamp(9), "1"), entry(us(), in_epoch(u32::MAX, u32::MAX), "2")];
     let state = RegisterState { live: Live::from_entries(entries), kept: None };

@@ -1,4 +1,4 @@
-//! These tests check checks, and the runs into which the leader splits a batch.
+//! These tests check checks, and the sub-batches into which the leader splits a batch.
 
 use std::collections::BTreeMap;
 
@@ -36,11 +36,16 @@ fn on(condition: Condition, item: ItemCommand) -> ItemCommand {
     ItemCommand { condition: Some(condition), ..item }
 }
 
-/// Decides at most `limit` runs. Spells a written entry `w`, a check `c`, a refusal `x`, a repeated entry `r` and
+/// Decides at most `limit` sub-batches. Spells a written entry `w`, a check `c`, a refusal `x`, a repeated entry `r` and
 /// the deletion of an expired item `d`.
-fn runs(leader: &mut Leader, states: &mut States, command: &WriteCommand, limit: usize) -> String {
+fn sub_batches(
+    leader: &mut Leader,
+    states: &mut States,
+    command: &WriteCommand,
+    limit: usize,
+) -> String {
     let found = command.items.iter().map(|it| states.items.get(&it.item).cloned()).collect();
-    let mut batch = Batch::new(command.clone(), found);
+    let mut batch = BatchEntries::new(command.clone(), found);
     let mut spelled = Vec::new();
     let letter = |item: &DecidedItem| match item.effect {
         Effect::Written => 'w',
@@ -55,16 +60,16 @@ fn runs(leader: &mut Leader, states: &mut States, command: &WriteCommand, limit:
             continue;
         }
         let mut deletions = Vec::new();
-        let run = leader.decide_run(1, &mut batch, &mut deletions).unwrap();
+        let sub_batch = leader.decide_sub_batch(1, &mut batch, &mut deletions).unwrap();
         for deletion in &deletions {
             states.stage(deletion);
         }
-        let entries: String = match run {
-            Run::Written(decided) => {
+        let entries: String = match sub_batch {
+            SubBatch::Written(decided) => {
                 states.stage(&decided);
                 decided.items.iter().map(letter).collect()
             }
-            Run::Unwritten(items) => items.iter().map(letter).collect(),
+            SubBatch::Unwritten(items) => items.iter().map(letter).collect(),
         };
         spelled.push("d".repeat(deletions.len()) + &entries);
     }
@@ -72,7 +77,7 @@ fn runs(leader: &mut Leader, states: &mut States, command: &WriteCommand, limit:
 }
 
 #[test]
-fn a_run_ends_before_a_key_that_it_has_written_and_a_repetition_follows_the_first_attempt() {
+fn a_sub_batch_ends_before_a_key_that_it_has_written_and_a_repetition_follows_the_first_attempt() {
     let mut a = upgraded("a");
     let mut states = States::new();
     let n = TableId(define(&mut a, "n", DataType::Counter).dot);
@@ -86,18 +91,18 @@ fn a_run_ends_before_a_key_that_it_has_written_and_a_repetition_follows_the_firs
         on(Condition::Absent, add("m")),
     ];
     let write = WriteCommand { request: Some(identity()), ..batch(items) };
-    assert_eq!(runs(&mut a, &mut states, &write, 1), "xww");
-    assert_eq!(runs(&mut a, &mut states, &write, 9), "rrr cw x");
-    assert_eq!(runs(&mut a, &mut states, &write, 9), "rrr rr x");
+    assert_eq!(sub_batches(&mut a, &mut states, &write, 1), "xww");
+    assert_eq!(sub_batches(&mut a, &mut states, &write, 9), "rrr cw x");
+    assert_eq!(sub_batches(&mut a, &mut states, &write, 9), "rrr rr x");
 }
 
 #[test]
-fn a_run_ends_at_the_size_of_a_change() {
+fn a_sub_batch_ends_at_the_size_of_a_change() {
     let mut a = leader("a");
     let t = TableId(define(&mut a, "t", DataType::Register).dot);
     let large = put(&format!("\"{}\"", "x".repeat(1_000_000)));
     let write = batch((0..10).map(|nth| command(t, &nth.to_string(), large.clone())));
-    assert_eq!(runs(&mut a, &mut States::new(), &write, 9), "wwwwwwww ww");
+    assert_eq!(sub_batches(&mut a, &mut States::new(), &write, 9), "wwwwwwww ww");
 }
 
 #[test]
@@ -106,7 +111,7 @@ fn an_entry_that_fills_a_change_may_follow_a_refusal() {
     let t = TableId(define(&mut a, "t", DataType::Register).dot);
     let large = put(&format!("\"{}\"", "x".repeat(8 << 20)));
     let write = batch([command(t, "none", Operation::Delete), command(t, "k", large)]);
-    assert_eq!(runs(&mut a, &mut States::new(), &write, 9), "x w");
+    assert_eq!(sub_batches(&mut a, &mut States::new(), &write, 9), "x w");
 }
 
 #[test]
@@ -117,7 +122,7 @@ fn a_batch_passes_the_term_of_a_claim_to_no_other_item() {
     let mut states = States::new();
     states.stage(&a.decide(1, claim, &[None]).unwrap());
     let write = batch(["claimed", "k", "m"].map(|key| command(t, key, put("2"))));
-    assert_eq!(runs(&mut a, &mut states, &write, 9), "w ww");
+    assert_eq!(sub_batches(&mut a, &mut states, &write, 9), "w ww");
     let terms = states.items.values().map(|state| state.latest_stamp().unwrap().epoch().claim);
     assert_eq!(terms.collect::<Vec<_>>(), [3, 0, 0]);
 }
@@ -130,7 +135,7 @@ fn an_expired_item_is_absent_for_a_check_and_is_deleted_before_a_write() {
     let add = |key| command(n, key, Operation::Increment(1));
     let check = |key| on(Condition::Absent, command(n, key, Operation::Check));
     let expiring = batch(["k", "m"].map(|key| ItemCommand { ttl: Ttl::After(5), ..add(key) }));
-    assert_eq!(runs(&mut a, &mut states, &expiring, 9), "ww");
+    assert_eq!(sub_batches(&mut a, &mut states, &expiring, 9), "ww");
 
     let transaction = WriteCommand { clock_ms: 9, ..batch([check("k"), add("m")]) };
     let mut found: Vec<_> = states.items.values().cloned().map(Some).collect();
@@ -140,7 +145,7 @@ fn an_expired_item_is_absent_for_a_check_and_is_deleted_before_a_write() {
 
     let items = [check("k"), on(Condition::Present, add("k")), add("k"), add("k")];
     let write = WriteCommand { clock_ms: 9, ..batch(items) };
-    assert_eq!(runs(&mut a, &mut states, &write, 9), "dcxw w");
+    assert_eq!(sub_batches(&mut a, &mut states, &write, 9), "dcxw w");
     let visible = ResolverKind::Merge.resolver().visible(&states.items[&add("k").item]);
     assert_eq!(visible.value().unwrap().to_json(), JsonText::from(2));
 }

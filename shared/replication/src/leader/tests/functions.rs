@@ -11,7 +11,8 @@ fn name(text: &str) -> FunctionName {
 fn agree(leader: &mut Leader, command: CatalogCommand) -> Result<Option<Change>, WriteRefusal> {
     let basis = leader.applied().clone();
     let founding = Membership::founding([]);
-    let Draft::Change(change) = leader.draft(1_000, replica("raft"), &basis, &founding, command)?
+    let CatalogDraft::Change(change) =
+        leader.draft(1_000, replica("raft"), &basis, &founding, command)?
     else {
         return Ok(None);
     };

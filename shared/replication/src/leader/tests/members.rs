@@ -78,12 +78,12 @@ fn a_protocol_is_recorded_once_and_only_if_every_member_reads_it() {
             .draft(1_000, replica("b"), &VersionVector::new(), &founding(&["a", "b"]), command)
             .unwrap()
     };
-    assert_eq!(draft(&mut a, &["a"]), Draft::Unchanged(None));
-    let Draft::Change(change) = draft(&mut a, &["a", "b"]) else { panic!("no change") };
+    assert_eq!(draft(&mut a, &["a"]), CatalogDraft::Unchanged(None));
+    let CatalogDraft::Change(change) = draft(&mut a, &["a", "b"]) else { panic!("no change") };
     assert_eq!(a.catalog().protocol(), 0);
     a.apply(&change, no_state).unwrap();
     assert_eq!(a.catalog().protocol(), 4);
-    assert_eq!(draft(&mut a, &["a", "b"]), Draft::Unchanged(None));
+    assert_eq!(draft(&mut a, &["a", "b"]), CatalogDraft::Unchanged(None));
 }
 
 fn names(members: &[crate::Member]) -> String {
@@ -101,9 +101,9 @@ fn an_added_region_counts_once_it_has_caught_up_with_the_present_list() {
         let command = CatalogCommand::CaughtUp { region: region(name), version };
         a.draft(1_000, replica("b"), &VersionVector::new(), &list, command).unwrap()
     };
-    assert_eq!(caught_up("d", (1, 0)), Draft::Unchanged(None));
-    assert_eq!(caught_up("b", (2, 0)), Draft::Unchanged(None));
-    let Draft::Change(change) = caught_up("d", (2, 0)) else { panic!("no change") };
+    assert_eq!(caught_up("d", (1, 0)), CatalogDraft::Unchanged(None));
+    assert_eq!(caught_up("b", (2, 0)), CatalogDraft::Unchanged(None));
+    let CatalogDraft::Change(change) = caught_up("d", (2, 0)) else { panic!("no change") };
     a.apply(&change, no_state).unwrap();
     let list = a.catalog().members().unwrap();
     assert_eq!([names(list.members()), names(list.joining())], ["abd", "c"]);

@@ -17,7 +17,7 @@ const COPIES: Redundancy = Redundancy { copies: 3, members: 3 };
 
 fn strategy(home: &str, acks: Acks, group: &str) -> Strategy {
     let home = region(home);
-    let group = GroupName::new(group);
+    let group = TableGroupName::new(group);
     Strategy::LeaderFollower(LeaderFollower { home, acks, failover_after_ms: None, group })
 }
 

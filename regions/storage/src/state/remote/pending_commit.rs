@@ -1,4 +1,4 @@
-//! A draft gathers the edits of one commit, and keeps the lists in step with the items.
+//! A pending commit gathers its edits, and keeps the lists in step with the items.
 
 use std::collections::BTreeMap;
 
@@ -7,18 +7,18 @@ use tombolo_protocol::encode_row;
 
 use super::Section;
 use crate::StorageError;
-use crate::database::Batch;
-use crate::keys::indexes::{Edit, Indexes};
+use crate::database::WriteSet;
+use crate::keys::indexes::{IndexEdit, Indexes};
 use crate::state::builds::Builds;
 use crate::state::edits::{Edits, List};
 
-pub(super) struct Draft<'a> {
+pub(super) struct PendingCommit<'a> {
     /// The new value of each key. A removed key has none.
     pub(super) entries: BTreeMap<Vec<u8>, Option<Vec<u8>>>,
     pub(super) edits: Edits<'a>,
 }
 
-impl<'a> Draft<'a> {
+impl<'a> PendingCommit<'a> {
     pub(super) fn new(indexes: &'a Indexes) -> Self {
         Self { entries: BTreeMap::new(), edits: Edits::new(indexes) }
     }
@@ -65,15 +65,15 @@ impl<'a> Draft<'a> {
         Ok(())
     }
 
-    pub(super) fn finish(mut self) -> Batch {
+    pub(super) fn finish(mut self) -> WriteSet {
         for (list, entry, edit) in self.edits.take() {
-            let value = (edit == Edit::Insert).then(Vec::new);
+            let value = (edit == IndexEdit::Insert).then(Vec::new);
             match list {
                 List::Deadlines => self.set(Section::Deadlines, &entry, value),
                 List::Index(id) => self.set(Section::Indexes, &[&id.0[..], &entry].concat(), value),
             }
         }
-        let mut batch = Batch::default();
+        let mut batch = WriteSet::default();
         for (key, value) in self.entries {
             match value {
                 Some(value) => batch.written.push((key, value)),

@@ -1,4 +1,4 @@
-//! A draft gathers the writes of one operation on a document, and decides what each replaces.
+//! A builder gathers the writes of one operation on a document, and decides what each replaces.
 
 use std::sync::Arc;
 
@@ -13,7 +13,7 @@ use crate::{
 };
 
 /// The delta of an operation while it is computed.
-pub(super) struct Draft<'a> {
+pub(super) struct DeltaBuilder<'a> {
     pub(super) tree: &'a Tree,
     pub(super) author: ReplicaId,
     pub(super) basis: &'a Basis,
@@ -23,17 +23,17 @@ pub(super) struct Draft<'a> {
     visited_bytes: usize,
 }
 
-/// A cell that the draft may write.
+/// A cell that the builder may write.
 #[derive(Clone)]
 pub(super) struct Target<'a> {
     pub(super) field: Field<'a>,
     /// The tombstones above the cell. Once a container is open, they include its own.
     seen: Arc<[Dot]>,
-    /// True if the draft creates this container, or one above it.
+    /// True if the builder creates this container, or one above it.
     is_new: bool,
 }
 
-impl<'a> Draft<'a> {
+impl<'a> DeltaBuilder<'a> {
     pub(super) fn new(
         tree: &'a Tree,
         author: ReplicaId,
@@ -64,7 +64,7 @@ impl<'a> Draft<'a> {
     pub(super) fn enter(&self, target: &Target<'a>) -> Target<'a> {
         let path = &target.field.path;
         let mut own = self.tree.deletions(path).map(|deletion| deletion.dot).peekable();
-        // The draft's own tombstone replaces the others.
+        // The builder's own tombstone replaces the others.
         if own.peek().is_none() || self.touched.contains_key(&path.deletions()) {
             return target.clone();
         }
