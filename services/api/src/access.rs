@@ -35,7 +35,7 @@ use self::limits::Limits;
 pub(crate) use self::limits::Usage;
 use self::logins::Logins;
 use self::penalties::Penalties;
-use crate::http::route::{ListenerKind, Route, Rule};
+use crate::http::route::{ListenerKind, Rule, Variable};
 use crate::problem::{AccessRefusal, BadCredential, Problem};
 use crate::request::{ApiRequest, Source};
 
@@ -107,7 +107,7 @@ impl Access {
             audit.identify(&principal);
         }
         let connection = request.connection();
-        let table = request.route.filter(|it| it.has_table());
+        let table = request.path_value(Variable::Table);
         // A name that cannot be decoded is no table's, and the handler says so.
         let table = table.and_then(|_| request.name().ok());
         let principal = request.context.principal.insert(principal);
@@ -202,19 +202,4 @@ pub(crate) fn forwarded_principal(
     let Some(value) = headers.get(PRINCIPAL_HEADER) else { return Ok(None) };
     let principal = value.to_str().ok().and_then(|text| decode_principal(text).ok());
     Ok(Some(Arc::new(principal.ok_or(TokenRefusal::Malformed)?)))
-}
-
-impl Route<'_> {
-    fn has_table(self) -> bool {
-        matches!(
-            self,
-            Self::Table { .. }
-                | Self::Item { .. }
-                | Self::Items { .. }
-                | Self::History { .. }
-                | Self::Indexes { .. }
-                | Self::Index { .. }
-                | Self::Home { .. }
-        )
-    }
 }

@@ -40,7 +40,7 @@ use self::guard::Guard;
 use self::query::Query;
 use crate::http::connections::{ClientConnection, Relayed};
 use crate::http::percent::{Plus, decode};
-use crate::http::route::{KeyLocation, ListenerKind, Route};
+use crate::http::route::{ListenerKind, MatchedPath, Property, Route, Variable};
 use crate::problem::{Expected, Problem, Subject};
 use crate::telemetry::traces::RequestSpan;
 
@@ -60,7 +60,7 @@ pub(crate) struct ApiRequest<'a> {
     pub(crate) listener: ListenerKind,
     pub(crate) method: &'a Method,
     pub(crate) uri: &'a Uri,
-    pub(crate) route: Option<Route<'a>>,
+    pub(crate) path: Option<MatchedPath<'a>>,
     pub(crate) headers: &'a HeaderMap,
     pub(crate) payload: Payload,
     /// It watches the credential once a client's request is admitted.
@@ -83,6 +83,15 @@ impl<'a> ApiRequest<'a> {
     /// Returns the path and the query as they were sent.
     pub(crate) fn target(&self) -> &'a str {
         self.uri.path_and_query().map_or("/", PathAndQuery::as_str)
+    }
+
+    pub(crate) fn route(&self) -> Option<Route> {
+        self.path.map(|path| path.route)
+    }
+
+    /// Returns the encoded value of a variable, if the path has it.
+    pub(crate) fn path_value(&self, variable: Variable) -> Option<&'a str> {
+        self.path?.value(variable)
     }
 
     pub(crate) fn query(&self) -> Query<'a> {
@@ -111,19 +120,16 @@ impl<'a> ApiRequest<'a> {
 
     /// Decodes the name of the table, resolver, peer or member in the path.
     pub(crate) fn name(&self) -> Result<Cow<'a, str>, Problem> {
-        let (raw, what) =
-            self.route.and_then(Route::name).ok_or(Problem::NoSuchRoute { escaped: None })?;
+        let name = self.path.as_ref().and_then(MatchedPath::name);
+        let (raw, what) = name.ok_or(Problem::NoSuchRoute { escaped: None })?;
         decode(raw, Plus::Literal).map_err(|source| Problem::BadEncoding { what, source })
     }
 
     /// Decodes the item's key from the path or the query.
     pub(crate) fn key(&self) -> Result<Key, Problem> {
-        let text = match self.route {
-            Some(
-                Route::Item { key: KeyLocation::Path(raw), .. }
-                | Route::History { key: KeyLocation::Path(raw), .. },
-            ) => decode(raw, Plus::Literal).map_err(Problem::UnreadableKey)?,
-            _ => self.query().key()?.ok_or(Problem::NoKey)?,
+        let text = match self.path_value(Variable::Key) {
+            Some(raw) => decode(raw, Plus::Literal).map_err(Problem::UnreadableKey)?,
+            None => self.query().key()?.ok_or(Problem::NoKey)?,
         };
         Ok(Key::new(&text)?)
     }
@@ -134,24 +140,20 @@ impl<'a> ApiRequest<'a> {
         let expected = condition.map_or(Expected::Version, |it| Expected::by(it.as_ref()));
         let name = self.name().ok();
         let key = self.key().ok();
-        let subject = match (self.route, name.as_deref(), &key) {
-            (Some(Route::Item { .. } | Route::History { .. }), Some(table), Some(key)) => {
+        let names_item = self.path_value(Variable::Key).is_some()
+            || self.route().is_some_and(|route| route.has(Property::KeyInQuery));
+        let first_variable = self.route().and_then(|route| route.variables().next());
+        let subject = match (first_variable, name.as_deref(), &key) {
+            (Some(Variable::Table), Some(table), _) if !names_item => {
+                Subject::Table { table, expected }
+            }
+            (Some(Variable::Table), Some(table), Some(key)) => {
                 Subject::Item { table, key: key.as_str(), expected }
             }
-            (
-                Some(
-                    Route::Table { .. }
-                    | Route::Items { .. }
-                    | Route::Indexes { .. }
-                    | Route::Index { .. }
-                    | Route::Rehearsal { .. }
-                    | Route::Home { .. },
-                ),
-                Some(table),
-                _,
-            ) => Subject::Table { table, expected },
-            (Some(Route::Conflict { id, .. }), ..) => Subject::Conflict { id },
-            (Some(Route::Member { .. }), Some(region), _) => Subject::Member { region },
+            (Some(Variable::Member), Some(region), _) => Subject::Member { region },
+            (Some(Variable::Conflict), ..) => {
+                Subject::Conflict { id: self.path_value(Variable::Conflict).unwrap_or_default() }
+            }
             _ => Subject::Other,
         };
         problem.reply_about(subject, &cx.responses)

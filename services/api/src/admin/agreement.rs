@@ -68,7 +68,7 @@ pub(crate) async fn promote(cx: &ApiContext) -> Result<HttpResponse, Problem> {
 /// Answers a request to a witness. Its `/readyz` is 200 while it knows a leader.
 pub(crate) fn answer_for_witness(
     witness: &Witness,
-    route: Option<Route<'_>>,
+    route: Option<Route>,
     method: &Method,
 ) -> HttpResponse {
     match route.filter(|_| Verb::from_method(method) == Some(Verb::Get)) {

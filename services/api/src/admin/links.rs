@@ -11,7 +11,6 @@ use tombolo_replication::clock_skew::WrongClock;
 
 use self::breakers::Breaker;
 use crate::http::rfc3339;
-use crate::http::route::LinkAction;
 use crate::problem::{Problem, excerpt};
 use crate::request::ApiRequest;
 use crate::request::context::ApiContext;
@@ -102,6 +101,15 @@ pub(crate) fn list(cx: &ApiContext) -> HttpResponse {
     let region = &cx.region;
     let links = region.links().into_iter().map(|link| Link::new(region.name(), link)).collect();
     cx.responses.serialize(StatusCode::OK, &LinksBody { links })
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum LinkAction {
+    /// Stops all traffic between the two regions.
+    Pause,
+    Resume,
+    /// Compares the two regions' data and repairs differences.
+    Resync,
 }
 
 /// Answers `POST /v1/links/{peer}/{action}`. Pause and resume are idempotent; a resync starts anew.

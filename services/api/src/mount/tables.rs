@@ -7,7 +7,7 @@ use tombolo_replication::access::Scope;
 use tombolo_replication::leader::{TableCommand, TableOperation};
 
 use super::{Admission, MountRequest, Refusal};
-use crate::http::route::{RouteClass, Rule, Verb};
+use crate::http::route::{CHANGE_TABLE, Rule};
 use crate::problem::{BadCredential, Problem};
 use crate::request::audit::AuditTrail;
 use crate::request::body::parse_json;
@@ -44,7 +44,7 @@ impl MountRequest<'_> {
                 None if self.access.is_on => return Err(BadCredential::Missing.into()),
                 None => {}
             }
-            RouteClass::Table.rule(Verb::Put).check(context.grant(), Some(name))?;
+            CHANGE_TABLE.check(context.grant(), Some(name))?;
             audit.allow();
             let name = TableName::new(name)?;
             let command = TableCommand { name, operation, condition: None, request: None };

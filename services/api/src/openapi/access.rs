@@ -3,11 +3,11 @@
 use super::operations::{OperationSpec, ResponseSpec, json, json_body, read};
 use super::parameters::{AUDIT, TOKEN};
 use super::problems::JSON_BODY;
-use crate::http::route::{RouteClass, Verb};
+use crate::http::route::{Route, Verb};
 
 pub(super) static OPERATIONS: [OperationSpec; 4] = [
     read(
-        RouteClass::Tokens,
+        Route::Tokens,
         "list_tokens",
         "access",
         "List the cluster's tokens, without their secrets",
@@ -18,7 +18,7 @@ pub(super) static OPERATIONS: [OperationSpec; 4] = [
         verb: Verb::Post,
         body: Some(json_body("The token's name, grant and limits.", "TokenRequest")),
         ..read(
-            RouteClass::Tokens,
+            Route::Tokens,
             "create_token",
             "access",
             "Issue a token that holds in every region",
@@ -43,7 +43,7 @@ pub(super) static OPERATIONS: [OperationSpec; 4] = [
         verb: Verb::Delete,
         parameters: &[&[&TOKEN]],
         ..read(
-            RouteClass::Token,
+            Route::Token,
             "revoke_token",
             "access",
             "Revoke a token; a region that is cut off honours it until it hears of that",
@@ -59,7 +59,7 @@ pub(super) static OPERATIONS: [OperationSpec; 4] = [
     OperationSpec {
         parameters: &[&AUDIT],
         ..read(
-            RouteClass::Audit,
+            Route::Audit,
             "list_audit",
             "access",
             "List the operators' actions in all regions, and their refusals, newest first",

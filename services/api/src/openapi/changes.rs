@@ -10,7 +10,7 @@ use super::operations::{OperationSpec, json, read};
 use super::parameters::{LIMIT, Param, READ, TABLE_IN_QUERY, header, in_query, text};
 use super::problems::{BEHIND, GUARANTEES, READ_ROWS, TABLE_QUERY};
 use super::schemas::items::{RedisEncoding, RedisType, Sibling, yes};
-use crate::http::route::RouteClass;
+use crate::http::route::Route;
 
 /// The schema of a page. The response that has it can also be a stream.
 pub(super) const PAGE: &str = "Changes";
@@ -31,7 +31,7 @@ static SELECTION: [&Param; 5] = [
 pub(super) static OPERATIONS: [OperationSpec; 1] = [OperationSpec {
     parameters: &[&SELECTION, &READ],
     ..read(
-        RouteClass::Changes,
+        Route::Changes,
         "list_changes",
         "items",
         "List or stream the changes of items, in causal order",

@@ -8,7 +8,7 @@ use super::parameters::{
 use super::problems::{
     BEHIND, CONCERN, CONDITIONS, GUARANTEES, ITEM_KEY, READ_ROWS, UNANSWERED, UNMET, WRITE_ITEM,
 };
-use crate::http::route::{RouteClass, Verb};
+use crate::http::route::{Route, Verb};
 
 static SETTLE_PARAMS: &[&[&Param]] =
     &[&[&CONFLICT], &CONFLICT_HINTS, &WRITE, &ORDERED, &WRITE_CONDITIONS];
@@ -18,7 +18,7 @@ static SETTLED: &[ResponseSpec] = &[ResponseSpec {
 }];
 
 const fn settle(
-    class: RouteClass,
+    route: Route,
     id: &'static str,
     summary: &'static str,
     problems: &'static [&'static [&'static str]],
@@ -26,7 +26,7 @@ const fn settle(
     OperationSpec {
         verb: Verb::Post,
         parameters: SETTLE_PARAMS,
-        ..read(class, id, "conflicts", summary, SETTLED, problems)
+        ..read(route, id, "conflicts", summary, SETTLED, problems)
     }
 }
 
@@ -34,7 +34,7 @@ pub(super) static OPERATIONS: [OperationSpec; 4] = [
     OperationSpec {
         parameters: &[&CONFLICTS, &READ],
         ..read(
-            RouteClass::Conflicts,
+            Route::Conflicts,
             "list_conflicts",
             "conflicts",
             "List open and settled conflicts, one for each losing write",
@@ -49,7 +49,7 @@ pub(super) static OPERATIONS: [OperationSpec; 4] = [
         )
     },
     settle(
-        RouteClass::ConflictRestore,
+        Route::ConflictRestore,
         "restore_conflict",
         "Restore the losing value",
         &[
@@ -65,7 +65,7 @@ pub(super) static OPERATIONS: [OperationSpec; 4] = [
         ],
     ),
     settle(
-        RouteClass::ConflictDismiss,
+        Route::ConflictDismiss,
         "dismiss_conflict",
         "Dismiss the losing value",
         &[
@@ -80,7 +80,7 @@ pub(super) static OPERATIONS: [OperationSpec; 4] = [
         ],
     ),
     settle(
-        RouteClass::ConflictUndo,
+        Route::ConflictUndo,
         "undo_conflict",
         "Reopen a settled conflict, and withdraw its value if it was restored",
         &[

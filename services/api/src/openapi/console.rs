@@ -3,7 +3,7 @@
 use super::operations::{BodySpec, OperationSpec, ResponseSpec, json, read};
 use super::parameters::{EVENTS, LOCATION, PAGE};
 use crate::admin::console::FORM;
-use crate::http::route::{RouteClass, Verb};
+use crate::http::route::{Route, Verb};
 
 const fn html(status: u16, meaning: &'static str) -> ResponseSpec {
     ResponseSpec { status, meaning, body: Some(("text/html", "Text")), headers: &[] }
@@ -22,7 +22,7 @@ static PAGES: &[ResponseSpec] = &[
 
 pub(super) static OPERATIONS: [OperationSpec; 9] = [
     read(
-        RouteClass::Cluster,
+        Route::Cluster,
         "get_cluster",
         "region",
         "Get the state, links, members and settings of every region that this one reaches",
@@ -30,7 +30,7 @@ pub(super) static OPERATIONS: [OperationSpec; 9] = [
         &[],
     ),
     read(
-        RouteClass::Settings,
+        Route::Settings,
         "list_settings",
         "region",
         "List the region's settings and their sources, without secrets",
@@ -38,7 +38,7 @@ pub(super) static OPERATIONS: [OperationSpec; 9] = [
         &[],
     ),
     read(
-        RouteClass::Counts,
+        Route::Counts,
         "get_counts",
         "tables",
         "Get each table's cached size, and its counts of items and open conflicts",
@@ -46,7 +46,7 @@ pub(super) static OPERATIONS: [OperationSpec; 9] = [
         &[],
     ),
     read(
-        RouteClass::Series,
+        Route::Series,
         "get_series",
         "region",
         "Get the last hour's latency by route and lag by link",
@@ -54,7 +54,7 @@ pub(super) static OPERATIONS: [OperationSpec; 9] = [
         &[],
     ),
     read(
-        RouteClass::Capacity,
+        Route::Capacity,
         "get_capacity",
         "region",
         "Get the use of everything that can fill up, and the recent refusals for lack of room",
@@ -62,7 +62,7 @@ pub(super) static OPERATIONS: [OperationSpec; 9] = [
         &[],
     ),
     read(
-        RouteClass::Verifications,
+        Route::Verifications,
         "list_verifications",
         "region",
         "List the latest verifications since the region started, newest first",
@@ -72,7 +72,7 @@ pub(super) static OPERATIONS: [OperationSpec; 9] = [
     OperationSpec {
         parameters: &[&EVENTS],
         ..read(
-            RouteClass::Events,
+            Route::Events,
             "list_events",
             "region",
             "List the changes of links, homes, members and alarms in all regions, newest first",
@@ -83,7 +83,7 @@ pub(super) static OPERATIONS: [OperationSpec; 9] = [
     OperationSpec {
         parameters: &[&[&PAGE]],
         ..read(
-            RouteClass::ConsolePage,
+            Route::ConsolePage,
             "get_console_page",
             "pages",
             "Get a console page, file or event stream (for browsers; not a stable interface)",
@@ -96,7 +96,7 @@ pub(super) static OPERATIONS: [OperationSpec; 9] = [
         parameters: &[&[&PAGE]],
         body: Some(BodySpec { meaning: "The form's fields.", media: &[FORM], schema: "Value" }),
         ..read(
-            RouteClass::ConsolePage,
+            Route::ConsolePage,
             "post_console_form",
             "pages",
             "Submit a console form (for browsers; not a stable interface)",

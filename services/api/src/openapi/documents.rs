@@ -11,7 +11,7 @@ use actix_web::http::StatusCode;
 use serde::Deserialize;
 use tombolo_datatypes::JsonText;
 
-use crate::http::route::{ListenerKind, RouteClass, Verb};
+use crate::http::route::{ListenerKind, Route, Verb};
 use crate::request::ApiRequest;
 use crate::request::context::ApiContext;
 
@@ -30,10 +30,10 @@ pub(crate) fn get(cx: &ApiContext, request: &ApiRequest<'_>) -> HttpResponse {
 }
 
 /// Returns the query parameters of a call, for the error about an unknown one. The route must accept `verb`.
-pub(crate) fn parameters_read(class: RouteClass, verb: Verb) -> Vec<&'static str> {
+pub(crate) fn parameters_read(route: Route, verb: Verb) -> Vec<&'static str> {
     // The admin listener serves every call.
     static CALLS: LazyLock<Calls<'static>> = LazyLock::new(|| Calls::parse(ADMIN));
-    CALLS.query_parameters(class, verb)
+    CALLS.query_parameters(route, verb)
 }
 
 #[expect(clippy::expect_used, reason = "a test parses the same text")]
@@ -69,9 +69,9 @@ impl<'a> Calls<'a> {
     }
 
     #[expect(clippy::expect_used, reason = "a test looks up every call")]
-    fn query_parameters(&self, class: RouteClass, verb: Verb) -> Vec<&'a str> {
+    fn query_parameters(&self, route: Route, verb: Verb) -> Vec<&'a str> {
         let method = verb.name().to_ascii_lowercase();
-        let operation = self.paths.get(class.template()).and_then(|path| path.get(method.as_str()));
+        let operation = self.paths.get(route.template()).and_then(|path| path.get(method.as_str()));
         let operation = operation.expect("the OpenAPI document describes every call");
         let in_query =
             operation.parameters.iter().filter(|parameter| parameter.location == "query");

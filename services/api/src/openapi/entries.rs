@@ -8,10 +8,10 @@ use super::problems::{
     BEHIND, CONCERN, CONDITIONS, ENTRIES, GUARANTEES, JSON_BODY, PATCH_ITEM, PUT_ITEM, READ_ROWS,
     UNANSWERED, UNMET, WRITE_ITEM,
 };
-use crate::http::route::{RouteClass, Verb};
+use crate::http::route::{Route, Verb};
 
 const TRANSACT: OperationSpec = OperationSpec {
-    class: RouteClass::Transactions,
+    route: Route::Transactions,
     verb: Verb::Post,
     id: "transact",
     tag: "items",
@@ -49,7 +49,7 @@ const TRANSACT: OperationSpec = OperationSpec {
 pub(super) static OPERATIONS: [OperationSpec; 3] = [
     TRANSACT,
     OperationSpec {
-        class: RouteClass::Batch,
+        route: Route::Batch,
         id: "write_batch",
         summary: "Write several items, each of which succeeds or fails alone",
         body: Some(json_body("The writes. Those to one item apply in their order.", "Writes")),
@@ -65,7 +65,7 @@ pub(super) static OPERATIONS: [OperationSpec; 3] = [
         parameters: &[&READ],
         body: Some(json_body("The items to read.", "Reads")),
         ..read(
-            RouteClass::Reads,
+            Route::Reads,
             "read_items",
             "items",
             "Read several items from one view",

@@ -4,7 +4,7 @@
 
 use super::operations::{JSON, OperationSpec};
 use super::parameters::{Param, ParamLocation};
-use crate::http::route::{ListenerKind, RouteClass, Verb};
+use crate::http::route::{ListenerKind, Route, Verb};
 use crate::request::javascript::JAVASCRIPT;
 
 /// Returns the shell commands that show `operation`, one a line.
@@ -14,7 +14,7 @@ pub(super) fn curl(operation: &OperationSpec, listener: ListenerKind) -> String 
         ListenerKind::Admin => "http://127.0.0.1:7402",
     };
     let (table, definition) = table(operation);
-    let mut url = format!("{base}{}", operation.class.template());
+    let mut url = format!("{base}{}", operation.route.template());
     let required = operation.parameters.iter().copied().flatten().filter(|it| it.is_required);
     for Param { name, location, .. } in required {
         let value = if *name == "table" { table } else { value(name, operation) };
@@ -26,12 +26,12 @@ pub(super) fn curl(operation: &OperationSpec, listener: ListenerKind) -> String 
             ParamLocation::Header => {}
         }
     }
-    if operation.class == RouteClass::Index {
+    if operation.route == Route::Index {
         url.push_str("?equal=Oslo");
     }
     let body = operation.body.and_then(|it| Some((*it.media.first()?, body_of(it.schema))));
     let call = command(operation.verb, &url, body);
-    if operation.class == RouteClass::Resolver && operation.verb != Verb::Put {
+    if operation.route == Route::Resolver && operation.verb != Verb::Put {
         return format!(
             "{}\n{call}",
             command(Verb::Put, &url, Some((JAVASCRIPT, body_of("Text"))))
@@ -47,12 +47,12 @@ fn table(operation: &OperationSpec) -> (&'static str, Option<&'static str>) {
     const LED: &str =
         r#"{"type":"register","strategy":{"mode":"leader_follower","home":"us-east"}}"#;
     const INDEXED: &str = r#"{"type":"register","indexes":{"by_city":{"fields":["/city"]}}}"#;
-    match (operation.class, operation.verb) {
-        (RouteClass::Index | RouteClass::Indexes, _) => ("customers", Some(INDEXED)),
-        (RouteClass::Item | RouteClass::ItemByQuery, Verb::Patch) => {
+    match (operation.route, operation.verb) {
+        (Route::Index | Route::Indexes, _) => ("customers", Some(INDEXED)),
+        (Route::Item | Route::ItemByQuery, Verb::Patch) => {
             ("visits", Some(r#"{"type":"counter"}"#))
         }
-        (RouteClass::Home, _) => ("orders", Some(LED)),
+        (Route::Home, _) => ("orders", Some(LED)),
         _ => ("users", None),
     }
 }
@@ -60,9 +60,9 @@ fn table(operation: &OperationSpec) -> (&'static str, Option<&'static str>) {
 fn value(parameter: &str, operation: &OperationSpec) -> &'static str {
     match parameter {
         "key" => "alice",
-        "id" if operation.class == RouteClass::Token => "TOKEN_ID",
+        "id" if operation.route == Route::Token => "TOKEN_ID",
         "id" => "CONFLICT_ID",
-        "name" if operation.class == RouteClass::Resolver => "oldest",
+        "name" if operation.route == Route::Resolver => "oldest",
         "name" => "by_city",
         "peer" => "eu-west",
         "region" => "sa-east",

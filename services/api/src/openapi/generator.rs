@@ -17,7 +17,7 @@ use super::operations::{self, BodySpec, MERGE_PATCH, OperationSpec, ResponseSpec
 use super::parameters::{self, Param};
 use super::{changes, examples, problems, schemas};
 use crate::data::changes::EVENT_STREAM;
-use crate::http::route::{ListenerKind, RouteClass, Rule, Verb};
+use crate::http::route::{ListenerKind, Property, Route, Rule, Verb};
 
 const ABOUT: &str = "\
 Tombolo is a geo-replicated store with multi-leader, leader-follower and quorum tables. Every route that \
@@ -49,9 +49,9 @@ const TAGS: [(&str, &str); 8] = [
 
 pub(super) fn document(listener: ListenerKind) -> OpenApi {
     let mut paths = PathsBuilder::new();
-    for class in listener.classes() {
+    for route in Route::ALL.into_iter().filter(|route| listener.serves(*route)) {
         let mut item = PathItem::default();
-        for operation in operations::for_class(class) {
+        for operation in operations::for_route(route) {
             let described = Some(describe(operation, listener));
             match operation.verb {
                 Verb::Get => item.get = described,
@@ -61,7 +61,7 @@ pub(super) fn document(listener: ListenerKind) -> OpenApi {
                 Verb::Post => item.post = described,
             }
         }
-        paths = paths.path(class.template(), item);
+        paths = paths.path(route.template(), item);
     }
     let title = match listener {
         ListenerKind::Api => "Tombolo API",
@@ -94,7 +94,7 @@ fn describe(operation: &OperationSpec, listener: ListenerKind) -> Operation {
         .summary(Some(operation.summary))
         .extensions(Some([("x-codeSamples", samples)].into_iter().collect()))
         .tag(operation.tag);
-    let rule = operation.class.rule(operation.verb);
+    let rule = operation.route.rule(operation.verb).unwrap();
     if rule != Rule::Open {
         // A region without `security.tokens` needs none.
         let either = [SecurityRequirement::new(BEARER, [""; 0]), SecurityRequirement::default()];
@@ -102,7 +102,7 @@ fn describe(operation: &OperationSpec, listener: ListenerKind) -> Operation {
         described = described.securities(Some(either)).description(Some(needs));
     }
     let traced: &[&Param] =
-        if operation.class.is_read(operation.verb) { &[] } else { &[&parameters::TRACEPARENT] };
+        if operation.route.is_read(operation.verb) { &[] } else { &[&parameters::TRACEPARENT] };
     let common = parameters::ON_EVERY_CALL.iter().chain(traced);
     for parameter in operation.parameters.iter().copied().flatten().chain(common) {
         described = described.parameter(parameter.describe());
@@ -123,18 +123,19 @@ fn describe(operation: &OperationSpec, listener: ListenerKind) -> Operation {
     let operators: &[&str] = if is_checked { problems::ADMIN_CALL } else { &[] };
     let access: &[&str] = if rule == Rule::Open { &[] } else { problems::GUARDED_CALL };
     let contract: &[&str] =
-        if operation.class.refuses_unknown_parameters() { problems::V1_CALL } else { &[] };
-    let data: &[&str] = if operation.class.needs_data() { problems::DATA_CALL } else { &[] };
+        if operation.route.refuses_unknown_parameters() { problems::V1_CALL } else { &[] };
+    let data: &[&str] =
+        if operation.route.has(Property::NeedsData) { problems::DATA_CALL } else { &[] };
     // Any node may have to relay the call.
-    let relayed: &[&str] = match operation.class {
-        RouteClass::Live | RouteClass::Ready => &[],
-        class if class.is_read(operation.verb) => &["starting", "storage_unavailable"],
+    let relayed: &[&str] = match operation.route {
+        Route::Live | Route::Ready => &[],
+        route if route.is_read(operation.verb) => &["starting", "storage_unavailable"],
         _ => &["starting", "storage_unavailable", "forward_unanswered"],
     };
     let common = problems::EVERY_CALL.iter().chain(contract).chain(operators);
     let common = common.chain(problems::PAGE_CALL).chain(access).chain(data);
     let codes = operation.problems.iter().copied().flatten().chain(common).chain(relayed).copied();
-    for (status, meaning) in problems::by_status(operation.class, codes) {
+    for (status, meaning) in problems::by_status(operation.route, codes) {
         described = described
             .response(status.to_string(), error_response(operation.verb, status, &meaning));
     }

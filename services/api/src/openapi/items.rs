@@ -12,7 +12,7 @@ use super::problems::{
     BEHIND, CONCERN, CONDITIONS, GUARANTEES, ITEM_KEY, JSON_BODY, PATCH_ITEM, PUT_ITEM, READ_ITEM,
     READ_ROWS, TABLE_PATH, UNANSWERED, UNMET, WRITE_ITEM,
 };
-use crate::http::route::{RouteClass, Verb};
+use crate::http::route::{Route, Verb};
 
 const READ_HEADERS: &[&Param] = &[&ETAG, &SCOPE];
 const WRITE_HEADERS: &[&Param] = &[&ETAG, &ACKS, &SCOPE, &PREFERENCE_APPLIED, &CURRENT_VALUE];
@@ -59,7 +59,7 @@ macro_rules! items {
                 )
             },
             OperationSpec {
-                class: $item,
+                route: $item,
                 verb: Verb::Put,
                 id: $put,
                 tag: "items",
@@ -92,7 +92,7 @@ macro_rules! items {
                 ],
             },
             OperationSpec {
-                class: $item,
+                route: $item,
                 verb: Verb::Patch,
                 id: $patch,
                 tag: "items",
@@ -119,7 +119,7 @@ macro_rules! items {
                 ],
             },
             OperationSpec {
-                class: $item,
+                route: $item,
                 verb: Verb::Delete,
                 id: $delete,
                 tag: "items",
@@ -164,8 +164,8 @@ macro_rules! items {
 }
 
 pub(super) static BY_PATH: [OperationSpec; 5] = items!(
-    RouteClass::Item,
-    RouteClass::History,
+    Route::Item,
+    Route::History,
     KEY,
     "get_item",
     "put_item",
@@ -175,8 +175,8 @@ pub(super) static BY_PATH: [OperationSpec; 5] = items!(
 );
 
 pub(super) static BY_QUERY: [OperationSpec; 5] = items!(
-    RouteClass::ItemByQuery,
-    RouteClass::HistoryByQuery,
+    Route::ItemByQuery,
+    Route::HistoryByQuery,
     KEY_IN_QUERY,
     "get_item_by_query",
     "put_item_by_query",
@@ -195,7 +195,7 @@ pub(super) static SCANS: [OperationSpec; 3] = [
     OperationSpec {
         parameters: &[&[&TABLE], &RANGE, &PAGING, &READ],
         ..read(
-            RouteClass::Items,
+            Route::Items,
             "scan_items",
             "items",
             "List a table's items in key order, a page at a time",
@@ -206,7 +206,7 @@ pub(super) static SCANS: [OperationSpec; 3] = [
     OperationSpec {
         parameters: &[&[&TABLE, &INDEX], &INDEX_RANGE, &PAGING, &READ],
         ..read(
-            RouteClass::Index,
+            Route::Index,
             "query_index",
             "items",
             "List a table's items in the order of an index, a page at a time",
@@ -223,7 +223,7 @@ pub(super) static SCANS: [OperationSpec; 3] = [
     OperationSpec {
         parameters: &[&[&TABLE]],
         ..read(
-            RouteClass::Indexes,
+            Route::Indexes,
             "list_indexes",
             "tables",
             "List a table's indexes, and how far this region has built them",

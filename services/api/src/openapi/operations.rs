@@ -2,11 +2,11 @@
 
 use super::parameters::{ON_EVERY_CALL, Param, ParamLocation};
 use super::{access, changes, conflicts, console, entries, items, operators, tables};
-use crate::http::route::{RouteClass, Verb};
+use crate::http::route::{Route, Verb};
 
 #[derive(Debug)]
 pub(super) struct OperationSpec {
-    pub(super) class: RouteClass,
+    pub(super) route: Route,
     pub(super) verb: Verb,
     pub(super) id: &'static str,
     pub(super) tag: &'static str,
@@ -57,7 +57,7 @@ pub(super) const fn json(status: u16, meaning: &'static str, schema: &'static st
 
 /// Describes a read without parameters.
 pub(super) const fn read(
-    class: RouteClass,
+    route: Route,
     id: &'static str,
     tag: &'static str,
     summary: &'static str,
@@ -65,10 +65,10 @@ pub(super) const fn read(
     problems: &'static [&'static [&'static str]],
 ) -> OperationSpec {
     let verb = Verb::Get;
-    OperationSpec { class, verb, id, tag, summary, parameters: &[], body: None, replies, problems }
+    OperationSpec { route, verb, id, tag, summary, parameters: &[], body: None, replies, problems }
 }
 
-pub(super) fn for_class(class: RouteClass) -> impl Iterator<Item = &'static OperationSpec> {
+pub(super) fn for_route(route: Route) -> impl Iterator<Item = &'static OperationSpec> {
     let items = items::BY_PATH.iter().chain(&items::BY_QUERY).chain(&items::SCANS);
     let items = items.chain(&entries::OPERATIONS).chain(&changes::OPERATIONS);
     let applications = tables::OPERATIONS.iter().chain(items).chain(&conflicts::OPERATIONS);
@@ -77,5 +77,5 @@ pub(super) fn for_class(class: RouteClass) -> impl Iterator<Item = &'static Oper
         .chain(&super::resolvers::OPERATIONS)
         .chain(&access::OPERATIONS)
         .chain(&console::OPERATIONS);
-    all.filter(move |operation| operation.class == class)
+    all.filter(move |operation| operation.route == route)
 }

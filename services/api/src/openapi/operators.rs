@@ -5,7 +5,7 @@ use super::parameters::{LOST, MEMBER, PEER, Param, TABLE_IN_QUERY};
 use super::problems::{
     ADD_MEMBER, BACK_UP, JSON_BODY, LINK_ACTION, MEMBERS, REMOVE_MEMBER, TABLE_QUERY,
 };
-use crate::http::route::{RouteClass, Verb};
+use crate::http::route::{Route, Verb};
 
 const fn page(meaning: &'static str, media: &'static str) -> ResponseSpec {
     ResponseSpec { status: 200, meaning, body: Some((media, "Text")), headers: &[] }
@@ -14,17 +14,17 @@ const fn page(meaning: &'static str, media: &'static str) -> ResponseSpec {
 static LINK_PARAMS: &[&[&Param]] = &[&[&PEER]];
 static UPDATED_LINK: &[ResponseSpec] = &[json(200, "The updated link.", "Link")];
 
-const fn link_action(class: RouteClass, id: &'static str, summary: &'static str) -> OperationSpec {
+const fn link_action(route: Route, id: &'static str, summary: &'static str) -> OperationSpec {
     OperationSpec {
         verb: Verb::Post,
         parameters: LINK_PARAMS,
-        ..read(class, id, "links", summary, UPDATED_LINK, LINK_ACTION)
+        ..read(route, id, "links", summary, UPDATED_LINK, LINK_ACTION)
     }
 }
 
 pub(super) static OPERATIONS: [OperationSpec; 21] = [
     read(
-        RouteClass::Region,
+        Route::Region,
         "get_region",
         "region",
         "Get the region's identity and replication progress",
@@ -32,7 +32,7 @@ pub(super) static OPERATIONS: [OperationSpec; 21] = [
         &[],
     ),
     read(
-        RouteClass::Live,
+        Route::Live,
         "get_livez",
         "region",
         "Check that the process is alive",
@@ -40,7 +40,7 @@ pub(super) static OPERATIONS: [OperationSpec; 21] = [
         &[],
     ),
     read(
-        RouteClass::Ready,
+        Route::Ready,
         "get_readyz",
         "region",
         "Check that the region accepts writes, regardless of other regions",
@@ -50,7 +50,7 @@ pub(super) static OPERATIONS: [OperationSpec; 21] = [
     OperationSpec {
         parameters: &[&[&TABLE_IN_QUERY]],
         ..read(
-            RouteClass::Digests,
+            Route::Digests,
             "get_digests",
             "region",
             "Get a hash of the region's data; regions that applied the same changes have the same hash",
@@ -61,7 +61,7 @@ pub(super) static OPERATIONS: [OperationSpec; 21] = [
     OperationSpec {
         verb: Verb::Post,
         ..read(
-            RouteClass::Verify,
+            Route::Verify,
             "verify",
             "region",
             "Compare data with every other region, and repair differences",
@@ -73,7 +73,7 @@ pub(super) static OPERATIONS: [OperationSpec; 21] = [
         verb: Verb::Post,
         body: Some(json_body("The destination on the region's machine.", "BackupRequest")),
         ..read(
-            RouteClass::Backups,
+            Route::Backups,
             "write_backup",
             "region",
             "Back up the visible data while writes continue",
@@ -82,7 +82,7 @@ pub(super) static OPERATIONS: [OperationSpec; 21] = [
         )
     },
     read(
-        RouteClass::Links,
+        Route::Links,
         "list_links",
         "links",
         "List the links to other regions",
@@ -90,21 +90,21 @@ pub(super) static OPERATIONS: [OperationSpec; 21] = [
         &[],
     ),
     link_action(
-        RouteClass::LinkPause,
+        Route::LinkPause,
         "pause_link",
         "Pause all traffic to and from a region, even across restarts",
     ),
-    link_action(RouteClass::LinkResume, "resume_link", "Resume a paused link"),
+    link_action(Route::LinkResume, "resume_link", "Resume a paused link"),
     OperationSpec {
         problems: &[&["bad_path", "no_such_peer"], &["verify_running", "catching_up", "stopping"]],
         ..link_action(
-            RouteClass::LinkResync,
+            Route::LinkResync,
             "resync_link",
             "Start comparing data with one region and repairing differences",
         )
     },
     read(
-        RouteClass::Members,
+        Route::Members,
         "list_members",
         "members",
         "List current and removed members, and the state of their Raft group",
@@ -112,7 +112,7 @@ pub(super) static OPERATIONS: [OperationSpec; 21] = [
         &[],
     ),
     OperationSpec {
-        class: RouteClass::Members,
+        route: Route::Members,
         verb: Verb::Post,
         id: "add_member",
         tag: "members",
@@ -130,7 +130,7 @@ pub(super) static OPERATIONS: [OperationSpec; 21] = [
         problems: &[JSON_BODY, ADD_MEMBER, MEMBERS],
     },
     OperationSpec {
-        class: RouteClass::Member,
+        route: Route::Member,
         verb: Verb::Delete,
         id: "remove_member",
         tag: "members",
@@ -146,7 +146,7 @@ pub(super) static OPERATIONS: [OperationSpec; 21] = [
         problems: &[REMOVE_MEMBER, MEMBERS],
     },
     OperationSpec {
-        class: RouteClass::Promotion,
+        route: Route::Promotion,
         verb: Verb::Post,
         id: "promote",
         tag: "members",
@@ -157,7 +157,7 @@ pub(super) static OPERATIONS: [OperationSpec; 21] = [
         problems: &[MEMBERS],
     },
     read(
-        RouteClass::Metrics,
+        Route::Metrics,
         "get_metrics",
         "region",
         "Get metrics for Prometheus",
@@ -165,7 +165,7 @@ pub(super) static OPERATIONS: [OperationSpec; 21] = [
         &[],
     ),
     read(
-        RouteClass::Root,
+        Route::Root,
         "get_root",
         "pages",
         "Get links to this API reference and the console",
@@ -173,7 +173,7 @@ pub(super) static OPERATIONS: [OperationSpec; 21] = [
         &[],
     ),
     read(
-        RouteClass::OpenApi,
+        Route::OpenApi,
         "get_openapi",
         "pages",
         "Get this API reference as OpenAPI",
@@ -181,7 +181,7 @@ pub(super) static OPERATIONS: [OperationSpec; 21] = [
         &[],
     ),
     read(
-        RouteClass::Docs,
+        Route::Docs,
         "get_docs",
         "pages",
         "Browse this API reference",
@@ -189,7 +189,7 @@ pub(super) static OPERATIONS: [OperationSpec; 21] = [
         &[],
     ),
     read(
-        RouteClass::DocsScript,
+        Route::DocsScript,
         "get_docs_script",
         "pages",
         "Get the API reference's script",
@@ -197,7 +197,7 @@ pub(super) static OPERATIONS: [OperationSpec; 21] = [
         &[],
     ),
     read(
-        RouteClass::Console,
+        Route::Console,
         "get_console",
         "pages",
         "Get the console's overview of the cluster",
@@ -205,7 +205,7 @@ pub(super) static OPERATIONS: [OperationSpec; 21] = [
         &[],
     ),
     read(
-        RouteClass::ConsoleScript,
+        Route::ConsoleScript,
         "get_console_script",
         "pages",
         "Get the console's script",

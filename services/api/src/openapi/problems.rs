@@ -18,7 +18,7 @@ use tombolo_storage::backup::BackupTargetError;
 use tombolo_storage::database::DatabaseError;
 
 use crate::http::percent::{Plus, decode};
-use crate::http::route::RouteClass;
+use crate::http::route::Route;
 use crate::problem::{BadCredential, Limit, Problem, ProblemEntry};
 
 type Codes = &'static [&'static str];
@@ -193,13 +193,13 @@ pub(super) const LINK_ACTION: &[Codes] =
 
 /// Groups `codes` by status, and describes each status.
 pub(super) fn by_status(
-    class: RouteClass,
+    route: Route,
     codes: impl Iterator<Item = &'static str>,
 ) -> BTreeMap<u16, String> {
     let mut grouped = BTreeMap::<u16, Vec<String>>::new();
     let mut entries = entries();
     // An unknown resolver is 404 in a path, and 422 in a table's definition.
-    let fits = |it: &ProblemEntry| (it.status == 404) == (class == RouteClass::Resolver);
+    let fits = |it: &ProblemEntry| (it.status == 404) == (route == Route::Resolver);
     entries.retain(|it| it.code != ErrorCode::NoSuchResolver.name() || fits(it));
     for code in codes {
         let Some(entry) = entries.iter().find(|entry| entry.code == code) else { continue };

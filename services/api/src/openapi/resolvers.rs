@@ -3,7 +3,7 @@
 use super::operations::{BodySpec, OperationSpec, ResponseSpec, json, read};
 use super::parameters::{LIMIT, Param, RESOLVER, TABLE, in_query, text};
 use super::problems::{SOURCE_BODY, TABLE_CHANGE, TABLE_PATH, TABLE_QUERY};
-use crate::http::route::{RouteClass, Verb};
+use crate::http::route::{Route, Verb};
 use crate::request::javascript::JAVASCRIPT;
 
 pub(super) const SOURCE: BodySpec = BodySpec {
@@ -18,7 +18,7 @@ const CHANGE: &[&str] = &["bad_path", "not_supported_yet", "upgrade_needed"];
 
 pub(super) static OPERATIONS: [OperationSpec; 5] = [
     read(
-        RouteClass::Resolvers,
+        Route::Resolvers,
         "list_resolvers",
         "conflicts",
         "List the custom resolvers by name",
@@ -28,7 +28,7 @@ pub(super) static OPERATIONS: [OperationSpec; 5] = [
     OperationSpec {
         parameters: &[&[&RESOLVER]],
         ..read(
-            RouteClass::Resolver,
+            Route::Resolver,
             "get_resolver",
             "conflicts",
             "Get a custom resolver with its source",
@@ -37,7 +37,7 @@ pub(super) static OPERATIONS: [OperationSpec; 5] = [
         )
     },
     OperationSpec {
-        class: RouteClass::Resolver,
+        route: Route::Resolver,
         verb: Verb::Put,
         id: "install_resolver",
         tag: "conflicts",
@@ -55,7 +55,7 @@ pub(super) static OPERATIONS: [OperationSpec; 5] = [
         problems: &[CHANGE, SOURCE_BODY, TABLE_CHANGE, &["too_many_resolvers"]],
     },
     OperationSpec {
-        class: RouteClass::Resolver,
+        route: Route::Resolver,
         verb: Verb::Delete,
         id: "delete_resolver",
         tag: "conflicts",
@@ -71,7 +71,7 @@ pub(super) static OPERATIONS: [OperationSpec; 5] = [
         problems: &[CHANGE, TABLE_CHANGE, &["no_such_resolver", "resolver_in_use"]],
     },
     OperationSpec {
-        class: RouteClass::Rehearsal,
+        route: Route::Rehearsal,
         verb: Verb::Post,
         id: "rehearse_resolver",
         tag: "conflicts",

@@ -8,7 +8,7 @@ use super::problems::{
     ALTER, BEHIND, CONCERN, CONDITIONS, DEFINE, GUARANTEES, JSON_BODY, TABLE_CHANGE, TABLE_PATH,
     UNMET,
 };
-use crate::http::route::{RouteClass, Verb};
+use crate::http::route::{Route, Verb};
 
 const READ_HEADERS: &[&Param] = &[&TABLE_ETAG, &SCOPE];
 const HOME: &[ResponseSpec] = &[json(200, "The table's home region.", "Home")];
@@ -18,7 +18,7 @@ pub(super) static OPERATIONS: [OperationSpec; 8] = [
     OperationSpec {
         parameters: &[&[&TABLE]],
         ..read(
-            RouteClass::Home,
+            Route::Home,
             "get_home",
             "tables",
             "Get a table's home region, its epoch, and the writes that failovers left unreplicated",
@@ -27,7 +27,7 @@ pub(super) static OPERATIONS: [OperationSpec; 8] = [
         )
     },
     OperationSpec {
-        class: RouteClass::Home,
+        route: Route::Home,
         verb: Verb::Post,
         id: "move_home",
         tag: "tables",
@@ -44,7 +44,7 @@ pub(super) static OPERATIONS: [OperationSpec; 8] = [
         ],
     },
     OperationSpec {
-        class: RouteClass::Failover,
+        route: Route::Failover,
         verb: Verb::Post,
         id: "move_homes",
         tag: "tables",
@@ -62,7 +62,7 @@ pub(super) static OPERATIONS: [OperationSpec; 8] = [
     OperationSpec {
         parameters: &[&READ],
         ..read(
-            RouteClass::Tables,
+            Route::Tables,
             "list_tables",
             "tables",
             "List all tables by name",
@@ -73,7 +73,7 @@ pub(super) static OPERATIONS: [OperationSpec; 8] = [
     OperationSpec {
         parameters: &[&[&TABLE], &READ, &READ_CONDITIONS],
         ..read(
-            RouteClass::Table,
+            Route::Table,
             "get_table",
             "tables",
             "Get a table's definition",
@@ -93,7 +93,7 @@ pub(super) static OPERATIONS: [OperationSpec; 8] = [
         )
     },
     OperationSpec {
-        class: RouteClass::Table,
+        route: Route::Table,
         verb: Verb::Put,
         id: "define_table",
         tag: "tables",
@@ -113,7 +113,7 @@ pub(super) static OPERATIONS: [OperationSpec; 8] = [
         problems: &[GUARANTEES, CONCERN, CONDITIONS, JSON_BODY, DEFINE, TABLE_CHANGE],
     },
     OperationSpec {
-        class: RouteClass::Table,
+        route: Route::Table,
         verb: Verb::Patch,
         id: "change_table",
         tag: "tables",
@@ -127,7 +127,7 @@ pub(super) static OPERATIONS: [OperationSpec; 8] = [
         problems: &[GUARANTEES, CONCERN, CONDITIONS, JSON_BODY, TABLE_PATH, ALTER, TABLE_CHANGE],
     },
     OperationSpec {
-        class: RouteClass::Table,
+        route: Route::Table,
         verb: Verb::Delete,
         id: "drop_table",
         tag: "tables",

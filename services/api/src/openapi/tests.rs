@@ -6,12 +6,12 @@ use tombolo_replication::request::ErrorCode;
 
 use super::generator::document;
 use super::{operations, problems};
-use crate::http::route::{ListenerKind, Route, RouteClass, Verb};
+use crate::http::route::{ListenerKind, Route, Verb};
 use crate::http::vocabulary::PARAMETERS;
 
-/// Returns a path of `class` with its variables filled in.
-fn sample(class: RouteClass) -> String {
-    class.template().replace(['{', '}'], "")
+/// Returns a path of `route` with its variables filled in.
+fn sample(route: Route) -> String {
+    route.template().replace(['{', '}'], "")
 }
 
 #[test]
@@ -19,11 +19,11 @@ fn exactly_the_served_routes_and_methods_are_documented() {
     for listener in [ListenerKind::Api, ListenerKind::Admin] {
         let document = document(listener);
         let mut served = BTreeSet::new();
-        for class in RouteClass::ALL {
-            let path = sample(class);
+        for route in Route::ALL {
+            let path = sample(route);
             let Some(route) = Route::parse(&path, listener) else { continue };
-            for verb in Verb::ALL.into_iter().filter(|verb| route.accepts(*verb)) {
-                served.insert((class.template(), verb.name()));
+            for verb in Verb::ALL.into_iter().filter(|verb| route.rule(*verb).is_some()) {
+                served.insert((route.template(), verb.name()));
             }
         }
         let mut documented = BTreeSet::new();
@@ -68,9 +68,9 @@ fn every_code_is_documented_and_refuses_something() {
         problems::ADMIN_CALL.iter().chain(problems::GUARDED_CALL).chain(problems::EVERY_CALL);
     let common =
         common.chain(problems::V1_CALL).chain(problems::DATA_CALL).chain(problems::PAGE_CALL);
-    let refusing: BTreeSet<_> = RouteClass::ALL
+    let refusing: BTreeSet<_> = Route::ALL
         .into_iter()
-        .flat_map(operations::for_class)
+        .flat_map(operations::for_route)
         .flat_map(|operation| operation.problems.iter().copied().flatten())
         .chain(common)
         // These belong to no operation. The document's introduction describes them.
@@ -83,8 +83,8 @@ fn every_code_is_documented_and_refuses_something() {
 #[test]
 fn every_parameter_that_is_documented_is_a_word_of_the_contract() {
     let mut documented = BTreeSet::new();
-    for class in RouteClass::ALL {
-        for operation in operations::for_class(class) {
+    for route in Route::ALL {
+        for operation in operations::for_route(route) {
             let read = operation.query_parameters();
             for name in &read {
                 assert!(PARAMETERS.contains(name), "{}: {name}", operation.id);
@@ -110,8 +110,8 @@ fn referenced_schemas_exist_and_ids_are_unique() {
             assert!(schemas.contains_key(name), "{name}");
         }
         let tags = document["tags"].as_array().unwrap();
-        for class in listener.classes() {
-            for operation in operations::for_class(class) {
+        for route in Route::ALL {
+            for operation in operations::for_route(route) {
                 assert!(tags.iter().any(|tag| tag["name"] == operation.tag), "{}", operation.id);
             }
         }

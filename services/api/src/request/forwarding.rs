@@ -8,7 +8,7 @@ use core::time::Duration;
 use tombolo_actors::{Client, ForwardReply, ForwardRequest, HttpForm};
 
 use crate::http::entity_tags;
-use crate::http::route::{Route, RouteClass};
+use crate::http::route::{Property, Route};
 use crate::http::vocabulary::PROTOCOL_4_PARAMETERS;
 use crate::problem::Shortage;
 use crate::request::ApiRequest;
@@ -35,7 +35,7 @@ const FORWARDED_HEADERS: [&str; 6] = [
 struct Sent<'a> {
     method: &'a Method,
     target: &'a str,
-    class: Option<RouteClass>,
+    route: Option<Route>,
     headers: &'a HeaderMap,
     joined_token: Option<&'a str>,
     body: &'a [u8],
@@ -48,7 +48,7 @@ impl ApiRequest<'_> {
         let sent = Sent {
             method: self.method,
             target: self.target(),
-            class: self.route.map(Route::class),
+            route: self.route(),
             headers: self.headers,
             joined_token: self.joined_token.as_deref(),
             body,
@@ -93,23 +93,15 @@ impl HttpForm for Sent<'_> {
 
     fn is_typed_only(&self) -> bool {
         let query = Query(self.target.split_once('?').unwrap_or_default().1);
-        let is_new_route = matches!(
-            self.class,
-            Some(
-                RouteClass::Transactions
-                    | RouteClass::Batch
-                    | RouteClass::Reads
-                    | RouteClass::Index
-            )
-        );
+        let is_new_route = self.route.is_some_and(|route| route.has(Property::SinceProtocol4));
         is_new_route || PROTOCOL_4_PARAMETERS.iter().any(|name| query.has(name))
     }
 
     fn trace_headers(&self) -> Vec<(String, String)> {
         let mut headers = self.trace_context();
         headers.retain(|(_, value)| value.len() <= TRACE_HEADER_BYTES_MAX);
-        let name = |class: RouteClass| format!("{} {}", self.method, class.template());
-        headers.extend(self.class.map(|class| (SPAN_NAME.to_owned(), name(class))));
+        let name = |route: Route| format!("{} {}", self.method, route.template());
+        headers.extend(self.route.map(|route| (SPAN_NAME.to_owned(), name(route))));
         headers
     }
 }

@@ -15,7 +15,7 @@ use tombolo_replication::idempotency::{
 };
 
 use crate::http::percent::{Plus, decode, encode};
-use crate::http::route::{KeyLocation, ListenerKind, Route};
+use crate::http::route::{ListenerKind, MatchedPath, Route, Variable};
 use crate::problem::Problem;
 use crate::request::body::Media;
 use crate::request::query::Query;
@@ -93,8 +93,9 @@ fn joined(headers: &HeaderMap, name: &HeaderName) -> Vec<u8> {
 /// clients may send `/items/user:17` for `/items/user%3A17`.
 fn canonical_path(target: &str) -> Result<String, Problem> {
     let (path, query) = target.split_once('?').unwrap_or((target, ""));
-    if let Some(Route::Item { table, key: KeyLocation::Query }) =
-        Route::parse(path, ListenerKind::Api)
+    if let Some(matched) = MatchedPath::parse(path, ListenerKind::Api)
+        && matched.route == Route::ItemByQuery
+        && let Some(table) = matched.value(Variable::Table)
     {
         let key = Query(query).key()?.ok_or(Problem::NoKey)?;
         return Ok(format!("/v1/tables/{}/items/{}", normalized(table), encode(&key)));

@@ -60,13 +60,13 @@ impl<'a> Query<'a> {
         }
     }
 
-    /// Returns the first parameter that no call of the contract has. `own` are those that only this call accepts.
-    pub(crate) fn unknown(self, own: &[&str]) -> Option<Cow<'a, str>> {
+    /// Returns the first parameter that no call of the contract has.
+    pub(crate) fn unknown(self) -> Option<Cow<'a, str>> {
         let pairs = self.0.split('&').filter(|pair| !pair.is_empty());
         let raw = pairs.map(|pair| pair.split_once('=').map_or(pair, |(name, _)| name));
         // A name that cannot be decoded is unknown.
         let mut names = raw.map(|name| decode(name, Plus::Space).unwrap_or(Cow::Borrowed(name)));
-        names.find(|name| !PARAMETERS.contains(&&**name) && !own.contains(&&**name))
+        names.find(|name| !PARAMETERS.contains(&&**name))
     }
 
     /// Returns the first selector, even if it is malformed.
@@ -120,7 +120,7 @@ mod tests {
     #[test]
     fn an_unknown_parameter_is_found_in_any_encoding() {
         for known in ["", "&", "w=2&&key=a%2Fb&from=&%6Bey=x", "session=unknown&since"] {
-            assert_eq!(Query(known).unknown(&[]), None, "{known}");
+            assert_eq!(Query(known).unknown(), None, "{known}");
         }
         for (query, unknown) in [
             ("ttl=5", "ttl"),
@@ -132,7 +132,7 @@ mod tests {
             ("%ff=1", "%ff"),
             ("key=a&%=b", "%"),
         ] {
-            assert_eq!(Query(query).unknown(&[]).as_deref(), Some(unknown), "{query}");
+            assert_eq!(Query(query).unknown().as_deref(), Some(unknown), "{query}");
         }
     }
 

@@ -6,6 +6,7 @@
 mod admission;
 mod capacity;
 mod console_backend;
+mod dispatch;
 mod follower;
 mod forwarded;
 mod mounts;
@@ -27,40 +28,19 @@ use tombolo_causality::Session;
 use tombolo_replication::read_router::Hop;
 use tombolo_settings::{AdminUrl, Listener};
 
-use self::console_backend::ConsoleBackend;
 use crate::access::Access;
-use crate::admin::agreement;
-use crate::admin::audit;
-use crate::admin::backups;
-use crate::admin::cluster;
 use crate::admin::console::ConsoleMount;
 use crate::admin::counts::Counts;
-use crate::admin::digests;
 use crate::admin::events::{self, EventLog};
-use crate::admin::homes;
-use crate::admin::links;
-use crate::admin::members;
-use crate::admin::region;
-use crate::admin::rehearsal;
-use crate::admin::resolvers;
-use crate::admin::settings;
-use crate::admin::tokens;
-use crate::admin::verify;
-use crate::data::changes::{self, Streams};
-use crate::data::conflicts;
-use crate::data::entries;
-use crate::data::history;
-use crate::data::indexes;
-use crate::data::items;
-use crate::data::scan;
-use crate::data::tables;
+use crate::data::changes::Streams;
 use crate::http::connections::{ClientConnection, Connections};
 use crate::http::reply::{add_accept_patch, set_served_by};
-use crate::http::route::{self, ListenerKind, PATH_BYTES_MAX, Route, RouteClass, Verb};
+use crate::http::route::{
+    self, ListenerKind, MatchedPath, PATH_BYTES_MAX, Property, Route, Rule, Verb,
+};
 use crate::http::unread;
 use crate::mount::{Mount, SocketService};
 use crate::openapi;
-use crate::openapi::pages;
 use crate::problem::{Problem, excerpt};
 use crate::request::context::ApiContext;
 use crate::request::forwarding::from_forward_reply;
@@ -88,7 +68,7 @@ pub(crate) struct RequestHead<'a> {
 impl<'a> RequestHead<'a> {
     fn request(
         self,
-        route: Option<Route<'a>>,
+        path: Option<MatchedPath<'a>>,
         payload: Payload,
         guard: &'a Guard,
         trace: Option<&'a RequestSpan<'a>>,
@@ -99,7 +79,7 @@ impl<'a> RequestHead<'a> {
             listener: connection.listener,
             method,
             uri,
-            route,
+            path,
             headers,
             payload,
             guard,
@@ -111,6 +91,14 @@ impl<'a> RequestHead<'a> {
             reservation: None,
         }
     }
+}
+
+/// A route with a method that it accepts.
+#[derive(Clone, Copy, Debug)]
+struct RoutedCall {
+    route: Route,
+    verb: Verb,
+    rule: Rule,
 }
 
 /// The REST API of one region. Cloning shares it.
@@ -178,18 +166,18 @@ impl Api {
         let RequestHead { connection, method, uri, headers } = head;
         let cx = self.cx();
         let listener = connection.listener;
-        let route = Route::parse(uri.path(), listener);
-        if route.is_none()
+        let path = MatchedPath::parse(uri.path(), listener);
+        if path.is_none()
             && let Some(mount) = self.find_mount(head)
         {
             return Box::pin(self.answer_mounted(mount, head, payload)).await;
         }
-        let class = route.map(Route::class);
+        let route = path.map(|path| path.route);
         let verb = Verb::from_method(method);
         let span =
-            cx.tracer.begin(class.zip(verb), connection.scheme(), uri, headers, Hop::First, began);
+            cx.tracer.begin(route.zip(verb), connection.scheme(), uri, headers, Hop::First, began);
         let guard = Guard::default();
-        let mut request = head.request(route, payload, &guard, span.as_ref());
+        let mut request = head.request(path, payload, &guard, span.as_ref());
         let cors = (listener == ListenerKind::Api).then_some(&self.0.cors);
         let preflight = cors.and_then(|cors| {
             cors.preflight(route.map(Route::allow), method, headers, &cx.responses)
@@ -212,8 +200,8 @@ impl Api {
             span.end(reply.status(), request.context.times, now);
         }
         let duration = now.saturating_duration_since(began);
-        self.0.requests.record_request(class, verb, reply.status(), duration);
-        self.0.requests.record_shortage(class, &reply);
+        self.0.requests.record_request(route, verb, reply.status(), duration);
+        self.0.requests.record_shortage(route, &reply);
         unread::close_if_unread(reply, request.payload)
     }
 
@@ -242,18 +230,18 @@ impl Api {
         let token = token.map(|session| request.context.session = session.unwrap_or_default());
         request.joined_token =
             self.0.sessions.joined(headers, &request.context.session, &self.cx().region);
-        let (route, verb) = match find_call(request) {
+        let call @ RoutedCall { route, verb, .. } = match find_call(request) {
             Ok(call) => call,
             // The preflight of an unlisted page ends here, and its refusal must name the setting.
             Err(problem) => return self.check_origin(request).and(Err(problem)),
         };
-        self.admit(request, route, verb).await?;
+        self.admit(request, call).await?;
         // Check the session token last, so that unknown routes stay 404.
         token?;
-        let needs_data = route.needs_data();
+        let needs_data = route.has(Property::NeedsData);
         self.check_caught_up(needs_data)?;
-        check_parameters(request.query(), route.class(), verb)?;
-        let is_read = route.class().is_read(verb);
+        check_parameters(request.query(), route, verb)?;
+        let is_read = route.is_read(verb);
         let handler = pin!(async {
             let result = match self.dispatch(request, route, verb).await {
                 Err(Problem::Request(RequestError::Relayed(reply))) => {
@@ -274,84 +262,6 @@ impl Api {
             return Err(SubmitError::CatchingUp.into());
         }
         Ok(())
-    }
-
-    /// Calls the handler. Rare calls are boxed, so that a call on an item does not carry their state.
-    async fn dispatch(
-        &self,
-        request: &mut ApiRequest<'_>,
-        route: Route<'_>,
-        verb: Verb,
-    ) -> Result<HttpResponse, Problem> {
-        let Shared { cx, access, console, counts, series, .. } = &*self.0;
-        let is_read = verb.is_safe();
-        match route {
-            Route::Item { .. } if is_read => items::get(cx, request).await,
-            Route::Item { .. } => items::write(cx, request).await,
-            Route::Items { .. } => Box::pin(scan::list(cx, request)).await,
-            Route::Index { name, .. } => Box::pin(scan::query(cx, request, name)).await,
-            Route::Indexes { .. } => indexes::list(cx, request),
-            Route::Transactions => Box::pin(entries::transact(cx, request, access)).await,
-            Route::Batch => Box::pin(entries::batch(cx, request, access)).await,
-            Route::Reads => Box::pin(entries::read(cx, request, access)).await,
-            Route::Changes => Box::pin(changes::get(cx, request, &self.0.streams)).await,
-            Route::History { .. } => Box::pin(history::get(cx, request)).await,
-            Route::Tables => Box::pin(tables::list(cx, request)).await,
-            Route::Table { .. } if is_read => Box::pin(tables::get(cx, request)).await,
-            Route::Table { .. } => Box::pin(tables::write(cx, request)).await,
-            Route::Home { .. } if is_read => Box::pin(homes::get(cx, request)).await,
-            Route::Home { .. } => Box::pin(homes::fail_over(cx, request)).await,
-            Route::Conflicts => Box::pin(conflicts::list(cx, request)).await,
-            Route::Conflict { id, action } => {
-                Box::pin(conflicts::settle(cx, request, id, action)).await
-            }
-            Route::Region => Ok(region::get(cx, request, self.admin_url(), series.load())),
-            Route::Cluster => {
-                Ok(Box::pin(cluster::get(cx, ConsoleBackend::new(self.clone(), request.headers)))
-                    .await)
-            }
-            Route::Live => Ok(region::live(&cx.responses)),
-            Route::Ready => region::ready(cx, request),
-            Route::OpenApi => Ok(openapi::get(cx, request)),
-            Route::Root => Ok(pages::root(cx, request.listener, self.0.admin_address)),
-            Route::Docs => Ok(pages::docs(cx)),
-            Route::DocsScript => Ok(pages::docs_script(cx)),
-            Route::Console | Route::ConsoleScript | Route::ConsolePage => {
-                let backend = Arc::new(ConsoleBackend::new(self.clone(), request.headers));
-                Box::pin(console.answer((cx, access), request, backend)).await
-            }
-            Route::Settings => Ok(settings::list(cx)),
-            Route::Counts => Ok(Box::pin(counts.get(cx, request.context.grant())).await),
-            Route::Series => Ok(cx.responses.serialize(StatusCode::OK, &series.body())),
-            Route::Capacity => Ok(cx.responses.serialize(StatusCode::OK, &self.capacity())),
-            Route::Metrics => Ok(self.metrics()),
-            Route::Digests => Box::pin(digests::get(cx, request)).await,
-            Route::Verify => Box::pin(verify::run(cx)).await,
-            Route::Events => {
-                let backend = ConsoleBackend::new(self.clone(), request.headers);
-                Box::pin(events::list(cx, request.query(), &self.0.events, backend)).await
-            }
-            Route::Verifications => Ok(verify::history(cx)),
-            Route::Backups => Box::pin(backups::write(cx, request)).await,
-            Route::Links => Ok(links::list(cx)),
-            Route::Link { action, .. } => Box::pin(links::act(cx, request, action)).await,
-            Route::Members if is_read => Ok(members::list(cx)),
-            Route::Members => Box::pin(members::add(cx, request)).await,
-            Route::Member { .. } => Box::pin(members::remove(cx, request)).await,
-            Route::Rehearsal { .. } => Box::pin(rehearsal::post(cx, request)).await,
-            Route::Resolvers => Ok(resolvers::list(cx)),
-            Route::Resolver { .. } if is_read => resolvers::get(cx, request),
-            Route::Resolver { .. } if verb == Verb::Put => {
-                Box::pin(resolvers::install(cx, request)).await
-            }
-            Route::Resolver { .. } => Box::pin(resolvers::delete(cx, request)).await,
-            Route::Tokens if is_read => Ok(tokens::list(cx)),
-            Route::Tokens => Box::pin(tokens::create(cx, request)).await,
-            Route::Token { id } => Box::pin(tokens::revoke(cx, request, id)).await,
-            Route::Audit => Box::pin(audit::list(cx, request)).await,
-            Route::Failover => Box::pin(homes::fail_over_all(cx, request)).await,
-            Route::Promotion => Box::pin(agreement::promote(cx)).await,
-        }
     }
 
     /// Samples the series and the capacity, records events and counts on demand, until the future is dropped.
@@ -390,41 +300,51 @@ impl Api {
     }
 }
 
-/// Returns the route and the verb of a request that has both.
-fn find_call<'a>(request: &ApiRequest<'a>) -> Result<(Route<'a>, Verb), Problem> {
+/// Returns the call that a request makes, or explains why there is no such call.
+fn find_call(request: &ApiRequest<'_>) -> Result<RoutedCall, Problem> {
     let path = request.uri.path();
     if path.len() > PATH_BYTES_MAX {
         return Err(Problem::PathTooLong { bytes_max: PATH_BYTES_MAX });
     }
     let verb = Verb::from_method(request.method);
     let escaped = || route::escaped(path, verb);
-    let route = request.route.ok_or_else(|| Problem::NoSuchRoute { escaped: escaped() })?;
-    let accepted = verb.filter(|verb| route.accepts(*verb));
-    let accepted = accepted.ok_or_else(|| Problem::MethodNotAllowed {
+    let route = request.route().ok_or_else(|| Problem::NoSuchRoute { escaped: escaped() })?;
+    if let Some(verb) = verb
+        && let Some(rule) = route.rule(verb)
+    {
+        return Ok(RoutedCall { route, verb, rule });
+    }
+    Err(Problem::MethodNotAllowed {
         method: request.method.clone(),
         allow: route.allow(),
         escaped: escaped(),
-    })?;
-    Ok((route, accepted))
+    })
 }
 
 /// Refuses unknown parameters, and those of other calls that would do harm if they were ignored.
-fn check_parameters(query: Query<'_>, class: RouteClass, verb: Verb) -> Result<(), Problem> {
-    let given = |name| query.has(name).then_some(name);
-    let misplaced = match class {
-        RouteClass::Table if !verb.is_safe() => query.selector().or_else(|| given("ttl_ms")),
-        RouteClass::Items => given("equal"),
-        _ => None,
-    };
-    let takes_after = class == RouteClass::Rehearsal || !class.refuses_unknown_parameters();
-    let misplaced = misplaced.or_else(|| given("after").filter(|_| !takes_after));
-    let takes_kind = class == RouteClass::Events || !class.refuses_unknown_parameters();
-    let misplaced = misplaced.or_else(|| given("kind").filter(|_| !takes_kind));
-    let own: &[&str] = if class == RouteClass::Audit { &["region"] } else { &[] };
-    let unknown = query.unknown(own).filter(|_| class.refuses_unknown_parameters());
-    if let Some(name) = unknown.or(misplaced.map(Cow::Borrowed)) {
-        let read = openapi::parameters_read(class, verb);
+fn check_parameters(query: Query<'_>, route: Route, verb: Verb) -> Result<(), Problem> {
+    if !route.refuses_unknown_parameters() {
+        return Ok(());
+    }
+    let misplaced = || misplaced_parameter(query, route, verb).map(Cow::Borrowed);
+    if let Some(name) = query.unknown().or_else(misplaced) {
+        let read = openapi::parameters_read(route, verb);
         return Err(Problem::UnknownParameter { name: excerpt(&name), read });
     }
     Ok(())
+}
+
+fn misplaced_parameter(query: Query<'_>, route: Route, verb: Verb) -> Option<&'static str> {
+    let changes_table = route == Route::Table && !verb.is_safe();
+    if changes_table && let Some(selector) = query.selector() {
+        return Some(selector);
+    }
+    let refused: &[&str] = match route {
+        Route::Table if changes_table => &["ttl_ms", "after", "kind"],
+        Route::Items => &["equal", "after", "kind"],
+        Route::Rehearsal => &["kind"],
+        Route::Events => &["after"],
+        _ => &["after", "kind"],
+    };
+    refused.iter().copied().find(|name| query.has(name))
 }

@@ -98,7 +98,7 @@ mod tests {
     use actix_web::http::StatusCode;
 
     use super::*;
-    use crate::http::route::{RouteClass, Verb};
+    use crate::http::route::{Route, Verb};
 
     fn reply(length: usize) -> HttpResponse {
         HttpResponse::with_body(StatusCode::OK, Bytes::from(vec![7; length]).boxed())
@@ -107,7 +107,7 @@ mod tests {
     #[actix_rt::test]
     async fn unsent_responses_are_bounded() {
         let budget = SendBudget::new(3 * CHUNK_BYTES);
-        let admit = |length, verb| budget.admit(reply(length), RouteClass::Item.is_read(verb));
+        let admit = |length, verb| budget.admit(reply(length), Route::Item.is_read(verb));
         let long = 2 * CHUNK_BYTES + 1;
         let first = admit(long, Verb::Get).unwrap();
         let refused = admit(long, Verb::Get).err().unwrap();

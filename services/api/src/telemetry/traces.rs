@@ -40,7 +40,7 @@ use self::queue::SpanQueue;
 use self::replication::ReplicationSpans;
 pub(crate) use self::request::RequestSpan;
 pub(crate) use self::tally::TraceTally;
-use crate::http::route::{RouteClass, Verb};
+use crate::http::route::{Route, Verb};
 
 #[derive(Debug, Default)]
 pub(crate) struct Tracer {
@@ -106,7 +106,7 @@ impl Tracer {
     /// Begins the span of a request, if there is a collector and the request is a write to a known route.
     pub(crate) fn begin(
         &self,
-        call: Option<(RouteClass, Verb)>,
+        call: Option<(Route, Verb)>,
         scheme: &'static str,
         uri: &Uri,
         headers: &HeaderMap,

@@ -18,7 +18,7 @@ use super::ConflictBody;
 use super::page::{self, FoundConflict};
 use crate::data::items;
 use crate::http::reply::{with_etag, with_region_scope};
-use crate::http::route::ConflictAction;
+use crate::http::route::Variable;
 use crate::problem::Problem;
 use crate::request::ApiRequest;
 use crate::request::conditions;
@@ -29,12 +29,12 @@ use crate::request::query::Query;
 pub(crate) async fn settle(
     cx: &ApiContext,
     request: &mut ApiRequest<'_>,
-    id: &str,
-    action: ConflictAction,
+    action: SettleAction,
 ) -> Result<HttpResponse, Problem> {
     let guarantees = request.write_guarantees(cx)?;
     let condition = conditions::for_write(request.headers)?;
     let identity = request.identity(cx, &[])?;
+    let id = request.path_value(Variable::Conflict).ok_or(Problem::NoSuchConflict)?;
     let id: ConflictId = id.parse().map_err(|_| Problem::NoSuchConflict)?;
     let query = request.query();
     let span = request.span;
@@ -55,7 +55,7 @@ pub(crate) async fn settle(
         let operation = Operation::Settle(Settlement {
             element: found.record.element,
             dot: found.record.lost.written.dot,
-            action: action.settle_action(),
+            action,
         });
         let table = found.table.name.as_str().to_owned();
         let write = ItemWrite { table, key: found.key, operation, condition, ttl: Ttl::Unnamed };
@@ -93,16 +93,6 @@ async fn find(
     let found = run_blocking(permit, move || page::find(&view, &grant, id, None, None, expiry_ms))
         .await??;
     found.ok_or(Problem::NoSuchConflict)
-}
-
-impl ConflictAction {
-    fn settle_action(self) -> SettleAction {
-        match self {
-            Self::Restore => SettleAction::Restore,
-            Self::Undo => SettleAction::Undo,
-            Self::Dismiss => SettleAction::Dismiss,
-        }
-    }
 }
 
 fn answer(cx: &ApiContext, written: &Written) -> Result<HttpResponse, Problem> {

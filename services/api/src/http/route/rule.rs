@@ -1,10 +1,11 @@
-//! Each call has one rule that says who may make it. The match has no wildcard, so a new route needs one.
+//! Each call has one rule that says who may make it. The [table of routes](super::table) assigns them.
 //!
 //! A rule sees only the path. The region's `Client` checks keys, and lists leave out what is not granted.
 
 use tombolo_replication::access::{Denial, Grant, Scope};
 
-use super::{RouteClass, Verb};
+/// The rule for defining, altering or dropping a table, in any protocol.
+pub(crate) const CHANGE_TABLE: Rule = Rule::Table(Scope::Administer);
 
 /// The grant that a call needs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -25,68 +26,6 @@ pub(crate) enum Rule {
     Table(Scope),
     /// This scope, for all tables and keys.
     Cluster(Scope),
-}
-
-impl RouteClass {
-    pub(crate) fn rule(self, verb: Verb) -> Rule {
-        let either = |read, write| if verb.is_safe() { read } else { write };
-        let read = Rule::Scope(Scope::Read);
-        let administer = Rule::Cluster(Scope::Administer);
-        match self {
-            Self::Live | Self::Ready => Rule::Open,
-            // The console makes its own calls with the same token.
-            Self::Root
-            | Self::OpenApi
-            | Self::Docs
-            | Self::DocsScript
-            | Self::Console
-            | Self::ConsoleScript
-            | Self::ConsolePage => Rule::Page,
-            Self::Tables | Self::Table => either(Rule::Any, Rule::Table(Scope::Administer)),
-            Self::Item | Self::ItemByQuery => either(read, Rule::Scope(Scope::Write)),
-            Self::Transactions | Self::Batch => Rule::Scope(Scope::Write),
-            Self::Indexes => Rule::Any,
-            Self::Rehearsal => Rule::Table(Scope::Administer),
-            Self::Items
-            | Self::Index
-            | Self::Reads
-            | Self::Changes
-            | Self::History
-            | Self::HistoryByQuery
-            | Self::Conflicts => read,
-            Self::ConflictRestore | Self::ConflictDismiss | Self::ConflictUndo => Rule::Settle,
-            Self::Region | Self::Links | Self::Verifications => Rule::State,
-            Self::Cluster
-            | Self::Digests
-            | Self::Settings
-            | Self::Counts
-            | Self::Series
-            | Self::Capacity
-            | Self::Metrics => Rule::Scope(Scope::Monitor),
-            // Messages name tables.
-            Self::Events => Rule::Cluster(Scope::Monitor),
-            Self::Home => either(Rule::State, Rule::Table(Scope::Operate)),
-            Self::Verify
-            | Self::Backups
-            | Self::LinkPause
-            | Self::LinkResume
-            | Self::LinkResync
-            | Self::Promotion
-            | Self::Failover => Rule::Cluster(Scope::Operate),
-            Self::Members | Self::Member => either(Rule::State, administer),
-            Self::Resolvers | Self::Resolver | Self::Tokens | Self::Token | Self::Audit => {
-                administer
-            }
-        }
-    }
-
-    /// Returns true if the call is an operator's action. A write of an item is not, and a form of the console
-    /// is recorded as the calls that it makes.
-    pub(crate) fn is_audited(self, verb: Verb) -> bool {
-        let is_on_items =
-            matches!(self, Self::Item | Self::ItemByQuery | Self::Transactions | Self::Batch);
-        !self.is_read(verb) && !is_on_items && self != Self::ConsolePage
-    }
 }
 
 impl Rule {

@@ -2,37 +2,41 @@
 
 use super::*;
 
+/// Returns the route of a path below the table `t`, and the key in that path.
+fn route_and_key(path: &str) -> Option<(Route, Option<&str>)> {
+    let matched = MatchedPath::parse(path, ListenerKind::Api)?;
+    assert_eq!(matched.value(Variable::Table), Some("t"));
+    Some((matched.route, matched.value(Variable::Key)))
+}
+
 #[test]
 fn a_key_keeps_its_escapes_and_ends_at_a_bare_slash() {
-    let key = |path| match Route::parse(path, ListenerKind::Api) {
-        Some(Route::Item { table: "t", key }) => Some(key),
-        _ => None,
-    };
-    assert_eq!(key("/v1/tables/t/items/a%2Fb"), Some(KeyLocation::Path("a%2Fb")));
-    assert_eq!(key("/v1/tables/t/items/.."), Some(KeyLocation::Path("..")));
-    assert_eq!(key("/v1/tables/t/items/"), Some(KeyLocation::Path("")));
-    assert_eq!(key("/v1/tables/t/item"), Some(KeyLocation::Query));
-    assert_eq!(key("/v1/tables/t/items/a/b"), None);
-    assert_eq!(key("/v1/tables/t/item/a"), None);
+    assert_eq!(route_and_key("/v1/tables/t/items/a%2Fb"), Some((Route::Item, Some("a%2Fb"))));
+    assert_eq!(route_and_key("/v1/tables/t/items/.."), Some((Route::Item, Some(".."))));
+    assert_eq!(route_and_key("/v1/tables/t/item"), Some((Route::ItemByQuery, None)));
+    assert_eq!(route_and_key("/v1/tables/t/items/a/b"), None);
+    assert_eq!(route_and_key("/v1/tables/t/item/a"), None);
 }
 
 #[test]
 fn items_without_a_key_is_the_scan_route() {
-    let items = Some(Route::Items { table: "t" });
-    assert_eq!(Route::parse("/v1/tables/t/items", ListenerKind::Api), items);
-    assert_ne!(Route::parse("/v1/tables/t/items/", ListenerKind::Api), items);
+    assert_eq!(route_and_key("/v1/tables/t/items"), Some((Route::Items, None)));
+    assert_eq!(route_and_key("/v1/tables/t/items/"), Some((Route::Item, Some(""))));
 }
 
 #[test]
 fn a_history_is_below_its_item_and_a_key_may_be_called_history() {
-    let parse = |path| Route::parse(path, ListenerKind::Api);
-    let history = |key| Some(Route::History { table: "t", key });
-    assert_eq!(parse("/v1/tables/t/items/k/history"), history(KeyLocation::Path("k")));
-    assert_eq!(parse("/v1/tables/t/item/history"), history(KeyLocation::Query));
-    let item = Route::Item { table: "t", key: KeyLocation::Path("history") };
-    assert_eq!(parse("/v1/tables/t/items/history"), Some(item));
-    assert_eq!(parse("/v1/tables/t/items/k/history/x"), None);
-    assert_eq!(parse("/v1/conflicts/1/forget"), None);
+    assert_eq!(route_and_key("/v1/tables/t/items/k/history"), Some((Route::History, Some("k"))));
+    assert_eq!(route_and_key("/v1/tables/t/item/history"), Some((Route::HistoryByQuery, None)));
+    assert_eq!(route_and_key("/v1/tables/t/items/history"), Some((Route::Item, Some("history"))));
+    assert_eq!(route_and_key("/v1/tables/t/items/k/history/x"), None);
+    assert_eq!(route_and_key("/v1/conflicts/1/forget"), None);
+}
+
+#[test]
+fn a_page_of_the_console_may_have_slashes() {
+    let page = MatchedPath::parse("/console/links/resume", ListenerKind::Admin).unwrap();
+    assert_eq!(page.value(Variable::Page), Some("links/resume"));
 }
 
 #[test]
@@ -47,8 +51,8 @@ fn nothing_but_the_exact_path_matches() {
 
 #[test]
 fn the_api_listener_has_no_admin_routes() {
-    let link = Route::Link { peer: "eu-west", action: LinkAction::Pause };
-    assert_eq!(Route::parse("/v1/links/eu-west/pause", ListenerKind::Admin), Some(link));
+    let link = MatchedPath::parse("/v1/links/eu-west/pause", ListenerKind::Admin).unwrap();
+    assert_eq!((link.route, link.value(Variable::Peer)), (Route::LinkPause, Some("eu-west")));
     for path in [
         "/v1/links/eu-west/pause",
         "/v1/links",
@@ -63,38 +67,31 @@ fn the_api_listener_has_no_admin_routes() {
 
 #[test]
 fn allow_lists_exactly_the_accepted_methods() {
-    let verbs = [
-        (Verb::Get, "GET, HEAD"),
-        (Verb::Put, "PUT"),
-        (Verb::Patch, "PATCH"),
-        (Verb::Delete, "DELETE"),
-        (Verb::Post, "POST"),
-    ];
-    let paths = [
-        "/v1/tables",
-        "/v1/tables/t",
-        "/v1/tables/t/item",
-        "/v1/tables/t/items",
-        "/v1/tables/t/item/history",
-        "/v1/tables/t/indexes",
-        "/v1/tables/t/indexes/i",
-        "/v1/transactions",
-        "/v1/batch",
-        "/v1/reads",
-        "/v1/changes",
-        "/v1/conflicts",
-        "/v1/conflicts/1/undo",
-        "/v1/links/a/pause",
-        "/v1/verify",
-        "/v1/backups",
-        "/v1/members",
-        "/v1/members/a",
-        "/v1/tokens",
-        "/v1/tokens/a",
-    ];
-    for path in paths {
-        let route = Route::parse(path, ListenerKind::Admin).unwrap();
-        let taken = verbs.iter().filter(|(verb, _)| route.accepts(*verb)).map(|(_, name)| *name);
-        assert_eq!(taken.collect::<Vec<_>>().join(", "), route.allow(), "{path}");
+    assert_eq!(Route::Tables.allow(), "GET, HEAD");
+    assert_eq!(Route::Item.allow(), "GET, HEAD, PUT, PATCH, DELETE");
+    assert_eq!(Route::Resolver.allow(), "GET, HEAD, PUT, DELETE");
+    assert_eq!(Route::Members.allow(), "GET, HEAD, POST");
+    assert_eq!(Route::Member.allow(), "DELETE");
+    assert_eq!(Route::Batch.allow(), "POST");
+}
+
+#[test]
+fn peers_may_write_to_no_admin_route_but_those_of_links() {
+    for route in Route::ALL {
+        for verb in Verb::ALL.into_iter().filter(|verb| !verb.is_safe()) {
+            let is_closed = route.is_admin_only() || route == Route::Changes;
+            let is_on_link = verb == Verb::Post && route.template().starts_with("/v1/links/");
+            assert_eq!(route.is_open_to_peers(Some(verb)), !is_closed || is_on_link);
+        }
+    }
+    assert!(Route::Members.is_open_to_peers(Some(Verb::Get)));
+    assert!(!Route::ConsolePage.is_open_to_peers(Some(Verb::Get)));
+}
+
+#[test]
+fn no_row_hides_a_later_one() {
+    for route in Route::ALL {
+        let path = route.template().replace(['{', '}'], "");
+        assert_eq!(Route::parse(&path, ListenerKind::Admin), Some(route), "{path}");
     }
 }

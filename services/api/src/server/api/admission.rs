@@ -6,10 +6,10 @@ use actix_web::HttpResponse;
 use actix_web::http::header;
 use tombolo_settings::HostName;
 
-use super::Api;
 use super::peer_calls::CONSOLE_HEADER;
+use super::{Api, RoutedCall};
 use crate::http::connections::ClientConnection;
-use crate::http::route::{ListenerKind, Route, RouteClass, Rule, Verb};
+use crate::http::route::{ListenerKind, Property, Route, Rule};
 use crate::problem::{AccessRefusal, Problem};
 use crate::request::audit::AuditTrail;
 use crate::request::{ApiRequest, Source};
@@ -21,19 +21,16 @@ impl Api {
     pub(super) async fn admit(
         &self,
         request: &mut ApiRequest<'_>,
-        route: Route<'_>,
-        verb: Verb,
+        RoutedCall { route, verb, rule }: RoutedCall,
     ) -> Result<(), Problem> {
         let region = &self.cx().region;
         let access = &self.0.access;
-        let class = route.class();
-        let rule = class.rule(verb);
-        let is_action = class.is_audited(verb);
+        let is_action = route.is_audited(verb);
         let is_from_peer = matches!(request.source, Source::Peer);
-        let is_remote_action = is_from_peer && class.is_remote_action();
+        let is_remote_action = is_from_peer && route.has(Property::PeersAct);
         // Reading tokens or the audit log is no action, but an attempt without the right is recorded.
         if (is_action || matches!(rule, Rule::Cluster(_))) && !is_from_peer || is_remote_action {
-            let action = format!("{} {}", verb.name(), class.template());
+            let action = format!("{} {}", verb.name(), route.template());
             request.audit =
                 Some(Box::new(AuditTrail::begin(region.audit(), action, request.uri.path())));
         }
@@ -48,8 +45,7 @@ impl Api {
             host_check::check(request.headers, connection, &self.admin_hosts())?;
         }
         self.check_origin(request)?;
-        // The console admits its requests itself, because its login and its files need no token.
-        if !is_console(class) {
+        if !route.has(Property::Console) {
             access.admit(region, request, rule).await?;
         }
         if is_remote_action {
@@ -103,12 +99,12 @@ impl Api {
 
     /// Answers with `problem`. Counts and logs it if it refuses access.
     pub(super) fn refuse(&self, request: &ApiRequest<'_>, problem: &Problem) -> HttpResponse {
-        let class = request.route.map(Route::class);
+        let route = request.route();
         if let Some(kind) = problem.refusal() {
-            self.record_refusal(request, class.map(RouteClass::template), kind, problem);
+            self.record_refusal(request, route.map(Route::template), kind, problem);
         }
         let reply = request.refuse(problem, self.cx());
-        if class.is_some_and(is_console) {
+        if route.is_some_and(|route| route.has(Property::Console)) {
             return self.0.console.login_page(self.cx(), request, problem, reply);
         }
         reply
@@ -125,8 +121,4 @@ impl Api {
         let principal = request.context.principal.as_deref();
         self.0.requests.record_refusal(from, principal, route, kind, error);
     }
-}
-
-fn is_console(class: RouteClass) -> bool {
-    matches!(class, RouteClass::Console | RouteClass::ConsoleScript | RouteClass::ConsolePage)
 }

@@ -101,10 +101,10 @@ async fn call_local(api: Api, request: ForwardRequest) -> Result<ForwardReply, C
 fn is_dry_run(request: &ForwardRequest) -> bool {
     let path = request.target.split('?').next().unwrap_or_default();
     match Route::parse(path, ListenerKind::Admin) {
-        Some(Route::Home { .. }) => {
+        Some(Route::Home) => {
             serde_json::from_slice(&request.body).is_ok_and(|body: Value| body["dry_run"] == true)
         }
-        route => matches!(route, Some(Route::Rehearsal { .. })),
+        route => route == Some(Route::Rehearsal),
     }
 }
 

@@ -7,7 +7,7 @@ use actix_web::dev::Payload;
 use tombolo_replication::read_router::Hop;
 
 use super::{Api, RequestHead};
-use crate::http::route::{ListenerKind, Route, Verb};
+use crate::http::route::{ListenerKind, MatchedPath, Verb};
 use crate::problem::Problem;
 use crate::request::guarantees;
 use crate::request::guard::Guard;
@@ -17,7 +17,7 @@ impl Api {
     pub(crate) async fn answer_as_follower(
         &self,
         head: RequestHead<'_>,
-        route: Option<Route<'_>>,
+        path: Option<MatchedPath<'_>>,
         payload: Payload,
     ) -> Option<HttpResponse> {
         let cx = self.cx();
@@ -27,7 +27,7 @@ impl Api {
         }
         let began = Instant::now();
         let guard = Guard::default();
-        let mut request = head.request(route, payload, &guard, None);
+        let mut request = head.request(path, payload, &guard, None);
         let mut reply = match self.handle(&mut request).await {
             Ok(reply) => reply,
             Err(problem @ Problem::Limited { .. }) => self.refuse(&request, &problem),
@@ -38,7 +38,7 @@ impl Api {
         if connection.listener == ListenerKind::Api {
             self.0.cors.add_headers(headers, &mut reply);
         }
-        let call = route.map(Route::class).zip(Verb::from_method(method));
+        let call = request.route().zip(Verb::from_method(method));
         if let Some(span) =
             cx.tracer.begin(call, connection.scheme(), uri, headers, Hop::First, began)
         {

@@ -20,7 +20,7 @@ use tombolo_replication::read_router::Hop;
 
 use super::Api;
 use super::peer_calls::{self, RELAY_PREFIX};
-use crate::http::route::{ListenerKind, Route, Verb};
+use crate::http::route::{ListenerKind, MatchedPath, Verb};
 use crate::problem::Problem;
 use crate::request::forwarding::to_forward_reply;
 use crate::request::guard::Guard;
@@ -101,13 +101,13 @@ impl Api {
             let problem = Problem::NoSuchRoute { escaped: None };
             return to_forward_reply(problem.reply(&self.cx().responses)).await;
         };
-        let is_open = |route: &Route<'_>| {
+        let is_open = |path: &MatchedPath<'_>| {
             listener == ListenerKind::Admin
-                || route.class().is_open_to_peers(Verb::from_method(&method))
+                || path.route.is_open_to_peers(Verb::from_method(&method))
         };
         let headers = header_map(sent);
-        let route = Route::parse(uri.path(), ListenerKind::Admin).filter(is_open);
-        let call = route.map(Route::class).zip(Verb::from_method(&method));
+        let path = MatchedPath::parse(uri.path(), ListenerKind::Admin).filter(is_open);
+        let call = path.map(|path| path.route).zip(Verb::from_method(&method));
         let span = self.cx().tracer.begin(call, "http", &uri, &headers, hop, began);
         let guard = Guard::default();
         let mut request = ApiRequest {
@@ -119,7 +119,7 @@ impl Api {
             payload: Payload::from(Bytes::from(body)),
             guard: &guard,
             context: ClientContext::new(hop, Session::new()),
-            route,
+            path,
             span: span.as_ref().and_then(RequestSpan::context),
             trace: span.as_ref(),
             joined_token: None,

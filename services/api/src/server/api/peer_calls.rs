@@ -11,7 +11,7 @@ use tombolo_replication::access::Principal;
 
 use super::forwarded::header_map;
 use crate::access::forwarded_principal;
-use crate::http::route::{ListenerKind, Route, Verb};
+use crate::http::route::{ListenerKind, Property, Route, Verb};
 
 /// A relayed call's path is this prefix, the target region and the call's own path. An earlier release would
 /// ignore a header, and answer in the target's place.
@@ -93,9 +93,9 @@ async fn call_directly(
 
 fn is_allowed(method: &str, target: &str) -> bool {
     let route = Route::parse(target.split('?').next().unwrap_or_default(), ListenerKind::Admin);
-    route.map(Route::class).is_some_and(|class| match method {
-        "GET" => class.is_open_to_peers(Some(Verb::Get)),
-        "POST" => class.is_remote_action(),
+    route.is_some_and(|route| match method {
+        "GET" => route.is_open_to_peers(Some(Verb::Get)),
+        "POST" => route.has(Property::PeersAct),
         _ => false,
     })
 }

@@ -15,7 +15,7 @@ use tombolo_actors::SubmitError;
 
 use super::exchange::content_length;
 use super::relay::{RELAY, Relay, read_mark};
-use crate::http::route::{Route, Verb};
+use crate::http::route::{MatchedPath, Property, Route, Verb};
 use crate::problem::Problem;
 use crate::request::body::{self, BodyLimits};
 use crate::server::api::{Api, RequestHead};
@@ -54,7 +54,8 @@ impl NodeGate {
         }
         let absent =
             || nodes.outage().map_or(Problem::Takeover, |cause| SubmitError::from(cause).into());
-        match (Route::parse(head.uri.path(), head.connection.listener), api) {
+        let path = MatchedPath::parse(head.uri.path(), head.connection.listener);
+        match (path.map(|path| path.route), api) {
             _ if mark.is_some() => Err(absent()),
             // These two describe the process, so they are never relayed.
             (Some(Route::Live | Route::Metrics), Some(api)) => {
@@ -64,8 +65,8 @@ impl NodeGate {
                 Ok(metrics::get_for_node(nodes, &self.tls))
             }
             (Some(Route::Live | Route::Metrics), None) => Err(absent()),
-            (route, api) => {
-                let answered = Box::pin(self.answer_without_lease(api, route, head, payload)).await;
+            (_, api) => {
+                let answered = Box::pin(self.answer_without_lease(api, path, head, payload)).await;
                 answered.inspect_err(|_| nodes.metrics.failed.inc())
             }
         }
@@ -106,19 +107,19 @@ impl NodeGate {
     async fn answer_without_lease(
         &self,
         follower: Option<Arc<Api>>,
-        route: Option<Route<'_>>,
+        path: Option<MatchedPath<'_>>,
         head: RequestHead<'_>,
         payload: &mut Payload,
     ) -> Result<HttpResponse, Problem> {
         let nodes = &self.relay.nodes;
-        if let Some(api) = follower.filter(|_| is_local(route, head, payload)) {
+        if let Some(api) = follower.filter(|_| is_local(path, head, payload)) {
             let mut copy = Payload::None;
             if !matches!(payload, Payload::None) {
                 let limits = BodyLimits { bytes_max: LOCAL_BODY_BYTES_MAX, ..api.cx().body_limits };
                 let body = body::read(head.headers, payload, limits).await?;
                 (*payload, copy) = (body.clone().into(), body.into());
             }
-            if let Some(reply) = api.answer_as_follower(head, route, copy).await {
+            if let Some(reply) = api.answer_as_follower(head, path, copy).await {
                 nodes.metrics.local_reads.inc();
                 *payload = Payload::None;
                 return Ok(reply);
@@ -132,13 +133,13 @@ impl NodeGate {
 }
 
 /// Returns true if a follower tries to answer the request.
-fn is_local(route: Option<Route<'_>>, head: RequestHead<'_>, payload: &Payload) -> bool {
-    match (route, Verb::from_method(head.method)) {
-        (
-            Some(Route::Item { .. } | Route::Items { .. } | Route::Index { .. } | Route::Changes),
-            Some(verb),
-        ) => verb.is_safe() && matches!(payload, Payload::None),
-        (Some(Route::Reads), Some(Verb::Post)) => {
+fn is_local(path: Option<MatchedPath<'_>>, head: RequestHead<'_>, payload: &Payload) -> bool {
+    let Some(path) = path.filter(|path| path.route.has(Property::FollowersRead)) else {
+        return false;
+    };
+    match Verb::from_method(head.method).filter(|verb| path.route.rule(*verb).is_some()) {
+        Some(Verb::Get) => matches!(payload, Payload::None),
+        Some(verb) if path.route.is_read(verb) => {
             content_length(head.headers).is_some_and(|bytes| bytes <= LOCAL_BODY_BYTES_MAX as u64)
         }
         _ => false,

@@ -10,7 +10,7 @@ use tombolo_actors::metrics::{Histogram, Instrument as _, IntCounter};
 use tombolo_replication::access::Principal;
 use tombolo_tls::Throttle;
 
-use crate::http::route::{RouteClass, Verb};
+use crate::http::route::{Route, Verb};
 use crate::problem::{AccessRefusal, Shortage};
 
 pub(super) const STATUS_CLASSES: [&str; 5] = ["1xx", "2xx", "3xx", "4xx", "5xx"];
@@ -60,7 +60,7 @@ impl EndpointMetrics {
 
 impl RequestMetrics {
     pub(crate) fn new() -> Self {
-        let routes = RouteClass::ALL.map(RouteClass::template).into_iter().chain(["none"]);
+        let routes = Route::ALL.map(Route::template).into_iter().chain(["none"]);
         Self {
             commands: None,
             refusals: Default::default(),
@@ -101,12 +101,12 @@ impl RequestMetrics {
     /// Records an answered request. An unknown route or method is `None`.
     pub(crate) fn record_request(
         &self,
-        class: Option<RouteClass>,
+        class: Option<Route>,
         verb: Option<Verb>,
         status: StatusCode,
         duration: Duration,
     ) {
-        let route = class.map_or(RouteClass::ALL.len(), |class| class as usize);
+        let route = class.map_or(Route::ALL.len(), |class| class as usize);
         self.record(route, verb, status, duration);
     }
 
@@ -134,9 +134,9 @@ impl RequestMetrics {
     }
 
     /// Counts an application's request if `response` refuses it for lack of room. A mount has no `class`.
-    pub(crate) fn record_shortage(&self, class: Option<RouteClass>, response: &HttpResponse) {
+    pub(crate) fn record_shortage(&self, class: Option<Route>, response: &HttpResponse) {
         if let Some(shortage) = Shortage::of_response(response)
-            && class.is_none_or(RouteClass::is_for_applications)
+            && class.is_none_or(Route::is_for_applications)
         {
             self.shortages[shortage.index()].inc();
             if !response.status().is_server_error() {
@@ -157,9 +157,9 @@ impl RequestMetrics {
             errors: self.shortages_below_500.get(),
             refused: self.shortages.each_ref().map(IntCounter::get),
         };
-        let routes = RouteClass::ALL.iter().zip(&self.endpoints);
+        let routes = Route::ALL.iter().zip(&self.endpoints);
         let routes = routes.filter(|(class, _)| class.is_for_applications());
-        let mounts = &self.endpoints[RouteClass::ALL.len() + 1..];
+        let mounts = &self.endpoints[Route::ALL.len() + 1..];
         for endpoint in routes.map(|(_, endpoints)| endpoints).chain(mounts).flatten() {
             let [.., failed] = &endpoint.by_class;
             counts.requests += endpoint.durations.get_sample_count();
@@ -182,9 +182,9 @@ mod tests {
     fn requests_are_told_apart_by_route_method_and_status_class() {
         let requests = RequestMetrics::new();
         let took = Duration::from_millis(250);
-        requests.record_request(Some(RouteClass::Item), Some(Verb::Put), StatusCode::CREATED, took);
-        requests.record_request(Some(RouteClass::Item), Some(Verb::Put), StatusCode::OK, took);
-        requests.record_request(Some(RouteClass::Item), None, StatusCode::METHOD_NOT_ALLOWED, took);
+        requests.record_request(Some(Route::Item), Some(Verb::Put), StatusCode::CREATED, took);
+        requests.record_request(Some(Route::Item), Some(Verb::Put), StatusCode::OK, took);
+        requests.record_request(Some(Route::Item), None, StatusCode::METHOD_NOT_ALLOWED, took);
         requests.record_request(None, Some(Verb::Get), StatusCode::NOT_FOUND, took);
         let read: Vec<_> = requests
             .used()

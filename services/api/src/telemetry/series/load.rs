@@ -49,7 +49,7 @@ mod tests {
     use tombolo_actors::metrics::{Instrument as _, IntCounter};
 
     use super::*;
-    use crate::http::route::RouteClass::{Batch, ConsolePage, Item, Ready};
+    use crate::http::route::Route::{Batch, ConsolePage, Item, Ready};
     use crate::problem::Shortage;
     use crate::telemetry::metrics::RequestMetrics;
 

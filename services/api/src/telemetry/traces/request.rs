@@ -11,7 +11,7 @@ use tombolo_replication::SpanContext;
 
 use super::wall_clock::WallClock;
 use super::{propagation, redaction};
-use crate::http::route::{RouteClass, Verb};
+use crate::http::route::{Route, Verb};
 
 /// The spans of an acknowledged write: the request and its steps.
 pub(super) const SPANS_PER_WRITE: usize = 6;
@@ -28,7 +28,7 @@ pub(crate) struct RequestSpan<'a> {
 
 /// Describes a request by the conventions for HTTP servers.
 pub(super) fn describe(
-    class: RouteClass,
+    class: Route,
     verb: Verb,
     scheme: &'static str,
     query: Option<&str>,

@@ -159,6 +159,18 @@ async fn a_confined_administrator_cannot_widen_its_grant() {
 }
 
 #[actix_rt::test]
+async fn an_administrator_of_some_tables_may_rehearse_on_those_only() {
+    let (secured, _) = start(&["read"]).await;
+    let holder = secured.holder(json!({"scopes": ["administer"], "tables": ["app_*"]})).await;
+    // The handler runs, and finds that the body is not JavaScript.
+    let granted = holder.send("POST", "/v1/tables/app_notes/rehearsal", "{}").await;
+    assert_eq!(granted.refusal(), refused(415, "unsupported_media_type"));
+    let foreign = holder.send("POST", "/v1/tables/secrets/rehearsal", "{}").await;
+    assert_eq!(foreign.refusal(), refused(403, "forbidden"));
+    secured.stop().await;
+}
+
+#[actix_rt::test]
 async fn each_entry_is_checked_against_the_grant() {
     let (secured, holder) = start(&["read", "write"]).await;
     for (table, key) in [("app_notes", "bo"), ("secrets", "al/1"), ("absent", "al/1")] {
