@@ -1,12 +1,12 @@
 //! A problem explains why a request failed.
 //!
-//! [`table`] maps each variant to its status and code, [`detail`] words it, and [`reply`] writes the response.
+//! [`codes`] maps each variant to its code, [`detail`] words it, and [`reply`] writes the response.
 
 mod access;
+mod codes;
 mod detail;
 mod reply;
 mod shortage;
-mod table;
 
 use core::time::Duration;
 
@@ -28,8 +28,6 @@ pub(crate) use self::detail::{Expected, Subject};
 #[cfg(test)]
 pub(crate) use self::reply::ProblemBody;
 pub use self::shortage::Shortage;
-#[cfg(test)]
-pub(crate) use self::table::ProblemEntry;
 use crate::http::percent::PercentError;
 
 /// An error of this crate, or one passed up from the region.
@@ -263,7 +261,7 @@ pub(crate) enum Problem {
 }
 
 impl Problem {
-    /// Creates a problem with one of the region's codes.
+    /// Creates a problem that needs no variant of its own.
     pub(crate) fn coded(code: ErrorCode, detail: String) -> Self {
         Failure::new(code, detail).into()
     }

@@ -13,7 +13,7 @@ use tombolo_causality::{Dot, RegionId, VersionVector};
 pub use tombolo_datatypes::Bounds;
 use tombolo_datatypes::Operation;
 
-pub use self::code::ErrorCode;
+pub use self::code::{CodeExplanation, ErrorCode};
 pub use self::failure::{Failure, RequestOutcome, Shortfall};
 pub use self::item::{Item, ItemValue, Returns, WrittenItem};
 use crate::idempotency::RequestIdentity;

@@ -1,5 +1,7 @@
 //! This module describes the calls on tokens and the audit log.
 
+use tombolo_replication::request::ErrorCode as Code;
+
 use super::operations::{OperationSpec, ResponseSpec, json, json_body, read};
 use super::parameters::{AUDIT, TOKEN};
 use super::problems::JSON_BODY;
@@ -30,11 +32,11 @@ pub(super) static OPERATIONS: [OperationSpec; 4] = [
             &[
                 JSON_BODY,
                 &[
-                    "bad_token_request",
-                    "too_many_tokens",
-                    "upgrade_needed",
-                    "storage_full",
-                    "storage_failed",
+                    Code::BadTokenRequest,
+                    Code::TooManyTokens,
+                    Code::UpgradeNeeded,
+                    Code::StorageFull,
+                    Code::StorageFailed,
                 ],
             ],
         )
@@ -53,7 +55,7 @@ pub(super) static OPERATIONS: [OperationSpec; 4] = [
                 body: None,
                 headers: &[],
             }],
-            &[&["no_such_token", "too_many_tokens", "storage_failed"]],
+            &[&[Code::NoSuchToken, Code::TooManyTokens, Code::StorageFailed]],
         )
     },
     OperationSpec {
@@ -64,7 +66,13 @@ pub(super) static OPERATIONS: [OperationSpec; 4] = [
             "access",
             "List the operators' actions in all regions, and their refusals, newest first",
             &[json(200, "A page of entries.", "Audit")],
-            &[&["bad_cursor", "no_such_member", "overloaded", "stopping", "storage_unreadable"]],
+            &[&[
+                Code::BadCursor,
+                Code::NoSuchMember,
+                Code::Overloaded,
+                Code::Stopping,
+                Code::StorageUnreadable,
+            ]],
         )
     },
 ];

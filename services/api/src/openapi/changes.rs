@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use serde::Serialize;
 use serde_json::Value as Json;
+use tombolo_replication::request::ErrorCode as Code;
 use utoipa::ToSchema;
 
 use super::operations::{OperationSpec, json, read};
@@ -46,7 +47,7 @@ pub(super) static OPERATIONS: [OperationSpec; 1] = [OperationSpec {
             BEHIND,
             TABLE_QUERY,
             READ_ROWS,
-            &["bad_position", "position_expired", "value_too_large"],
+            &[Code::BadPosition, Code::PositionExpired, Code::ValueTooLarge],
         ],
     )
 }];

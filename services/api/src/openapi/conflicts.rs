@@ -1,5 +1,7 @@
 //! This module describes the calls on conflicts.
 
+use tombolo_replication::request::ErrorCode as Code;
+
 use super::operations::{OperationSpec, ResponseSpec, json, read};
 use super::parameters::{
     ACKS, CONFLICT, CONFLICT_HINTS, CONFLICTS, CURRENT_VALUE, ETAG, ORDERED, Param, READ, SCOPE,
@@ -21,7 +23,7 @@ const fn settle(
     route: Route,
     id: &'static str,
     summary: &'static str,
-    problems: &'static [&'static [&'static str]],
+    problems: &'static [&'static [Code]],
 ) -> OperationSpec {
     OperationSpec {
         verb: Verb::Post,
@@ -44,7 +46,7 @@ pub(super) static OPERATIONS: [OperationSpec; 4] = [
                 BEHIND,
                 ITEM_KEY,
                 READ_ROWS,
-                &["bad_cursor", "bad_table_name", "no_such_table"],
+                &[Code::BadCursor, Code::BadTableName, Code::NoSuchTable],
             ],
         )
     },
@@ -60,8 +62,8 @@ pub(super) static OPERATIONS: [OperationSpec; 4] = [
             BEHIND,
             UNANSWERED,
             WRITE_ITEM,
-            &["no_such_conflict", "no_such_table", "would_lose_again", "value_too_large"],
-            &["already_settled", "already_written", "immutable"],
+            &[Code::NoSuchConflict, Code::NoSuchTable, Code::WouldLoseAgain, Code::ValueTooLarge],
+            &[Code::AlreadySettled, Code::AlreadyWritten, Code::Immutable],
         ],
     ),
     settle(
@@ -76,7 +78,7 @@ pub(super) static OPERATIONS: [OperationSpec; 4] = [
             BEHIND,
             UNANSWERED,
             WRITE_ITEM,
-            &["no_such_conflict", "no_such_table", "already_settled"],
+            &[Code::NoSuchConflict, Code::NoSuchTable, Code::AlreadySettled],
         ],
     ),
     settle(
@@ -91,7 +93,7 @@ pub(super) static OPERATIONS: [OperationSpec; 4] = [
             BEHIND,
             UNANSWERED,
             WRITE_ITEM,
-            &["no_such_conflict", "no_such_table", "not_settled", "not_undoable"],
+            &[Code::NoSuchConflict, Code::NoSuchTable, Code::NotSettled, Code::NotUndoable],
         ],
     ),
 ];

@@ -1,5 +1,7 @@
 //! This module describes the console's pages and the reports that it uses.
 
+use tombolo_replication::request::ErrorCode as Code;
+
 use super::operations::{BodySpec, OperationSpec, ResponseSpec, json, read};
 use super::parameters::{EVENTS, LOCATION, PAGE};
 use crate::admin::console::FORM;
@@ -77,7 +79,7 @@ pub(super) static OPERATIONS: [OperationSpec; 9] = [
             "region",
             "List the changes of links, homes, members and alarms in all regions, newest first",
             &[json(200, "A page of events.", "Events")],
-            &[&["bad_cursor", "no_such_member"]],
+            &[&[Code::BadCursor, Code::NoSuchMember]],
         )
     },
     OperationSpec {
@@ -88,7 +90,7 @@ pub(super) static OPERATIONS: [OperationSpec; 9] = [
             "pages",
             "Get a console page, file or event stream (for browsers; not a stable interface)",
             PAGES,
-            &[&["overloaded"]],
+            &[&[Code::Overloaded]],
         )
     },
     OperationSpec {

@@ -1,5 +1,7 @@
 //! This module describes the calls on several items.
 
+use tombolo_replication::request::ErrorCode as Code;
+
 use super::operations::{OperationSpec, ResponseSpec, json, json_body, read};
 use super::parameters::{
     ACKS, CURRENT_VALUE, IDEMPOTENCY_KEY, IDEMPOTENCY_TTL, ORDERED, READ, SCOPE, TTL, WRITE,
@@ -42,7 +44,7 @@ const TRANSACT: OperationSpec = OperationSpec {
         WRITE_ITEM,
         PUT_ITEM,
         PATCH_ITEM,
-        &["duplicate_key", "immutable"],
+        &[Code::DuplicateKey, Code::Immutable],
     ],
 };
 
@@ -76,7 +78,7 @@ pub(super) static OPERATIONS: [OperationSpec; 3] = [
                 ENTRIES,
                 BEHIND,
                 READ_ROWS,
-                &["bad_header", "strategy_mismatch", "upgrade_needed"],
+                &[Code::BadHeader, Code::StrategyMismatch, Code::UpgradeNeeded],
             ],
         )
     },

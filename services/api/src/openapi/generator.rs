@@ -3,6 +3,7 @@
 //! Calls come from [`operations`], bodies from the serialized types, and statuses from the error table. Tests
 //! check that the document has exactly the routes, methods and codes that are served.
 
+use tombolo_replication::request::ErrorCode as Code;
 use utoipa::openapi::path::{Operation, OperationBuilder};
 use utoipa::openapi::request_body::RequestBodyBuilder;
 use utoipa::openapi::schema::{AnyOfBuilder, Schema};
@@ -120,17 +121,17 @@ fn describe(operation: &OperationSpec, listener: ListenerKind) -> Operation {
         described = described.response(reply.status.to_string(), success_response(reply));
     }
     let is_checked = listener == ListenerKind::Admin && rule != Rule::Open;
-    let operators: &[&str] = if is_checked { problems::ADMIN_CALL } else { &[] };
-    let access: &[&str] = if rule == Rule::Open { &[] } else { problems::GUARDED_CALL };
-    let contract: &[&str] =
+    let operators: &[Code] = if is_checked { problems::ADMIN_CALL } else { &[] };
+    let access: &[Code] = if rule == Rule::Open { &[] } else { problems::GUARDED_CALL };
+    let contract: &[Code] =
         if operation.route.refuses_unknown_parameters() { problems::V1_CALL } else { &[] };
-    let data: &[&str] =
+    let data: &[Code] =
         if operation.route.has(Property::NeedsData) { problems::DATA_CALL } else { &[] };
     // Any node may have to relay the call.
-    let relayed: &[&str] = match operation.route {
+    let relayed: &[Code] = match operation.route {
         Route::Live | Route::Ready => &[],
-        route if route.is_read(operation.verb) => &["starting", "storage_unavailable"],
-        _ => &["starting", "storage_unavailable", "forward_unanswered"],
+        route if route.is_read(operation.verb) => &[Code::Starting, Code::StorageUnavailable],
+        _ => &[Code::Starting, Code::StorageUnavailable, Code::ForwardUnanswered],
     };
     let common = problems::EVERY_CALL.iter().chain(contract).chain(operators);
     let common = common.chain(problems::PAGE_CALL).chain(access).chain(data);

@@ -1,5 +1,7 @@
 //! This module describes the calls on items.
 
+use tombolo_replication::request::ErrorCode as Code;
+
 use super::operations::{
     BodySpec, JSON, MERGE_PATCH, OperationSpec, ResponseSpec, json, json_body, read,
 };
@@ -54,7 +56,7 @@ macro_rules! items {
                         TABLE_PATH,
                         BEHIND,
                         READ_ITEM,
-                        &["bad_header", "version_mismatch"],
+                        &[Code::BadHeader, Code::VersionMismatch],
                     ],
                 )
             },
@@ -142,7 +144,7 @@ macro_rules! items {
                     BEHIND,
                     UNANSWERED,
                     WRITE_ITEM,
-                    &["no_such_item", "immutable"],
+                    &[Code::NoSuchItem, Code::Immutable],
                 ],
             },
             OperationSpec {
@@ -200,7 +202,7 @@ pub(super) static SCANS: [OperationSpec; 3] = [
             "items",
             "List a table's items in key order, a page at a time",
             PAGE,
-            &[GUARANTEES, TABLE_PATH, BEHIND, READ_ROWS, &["bad_cursor", "upgrade_needed"]],
+            &[GUARANTEES, TABLE_PATH, BEHIND, READ_ROWS, &[Code::BadCursor, Code::UpgradeNeeded]],
         )
     },
     OperationSpec {
@@ -216,7 +218,7 @@ pub(super) static SCANS: [OperationSpec; 3] = [
                 TABLE_PATH,
                 BEHIND,
                 READ_ROWS,
-                &["bad_cursor", "no_such_index", "index_building", "upgrade_needed"],
+                &[Code::BadCursor, Code::NoSuchIndex, Code::IndexBuilding, Code::UpgradeNeeded],
             ],
         )
     },

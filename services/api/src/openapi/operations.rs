@@ -1,5 +1,7 @@
 //! An operation describes one method of one route. The sibling modules list them by resource.
 
+use tombolo_replication::request::ErrorCode as Code;
+
 use super::parameters::{ON_EVERY_CALL, Param, ParamLocation};
 use super::{access, changes, conflicts, console, entries, items, operators, tables};
 use crate::http::route::{Route, Verb};
@@ -15,7 +17,7 @@ pub(super) struct OperationSpec {
     pub(super) body: Option<BodySpec>,
     pub(super) replies: &'static [ResponseSpec],
     /// The possible error codes.
-    pub(super) problems: &'static [&'static [&'static str]],
+    pub(super) problems: &'static [&'static [Code]],
 }
 
 impl OperationSpec {
@@ -62,7 +64,7 @@ pub(super) const fn read(
     tag: &'static str,
     summary: &'static str,
     replies: &'static [ResponseSpec],
-    problems: &'static [&'static [&'static str]],
+    problems: &'static [&'static [Code]],
 ) -> OperationSpec {
     let verb = Verb::Get;
     OperationSpec { route, verb, id, tag, summary, parameters: &[], body: None, replies, problems }

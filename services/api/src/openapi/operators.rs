@@ -1,5 +1,7 @@
 //! This module describes the calls on the region: health, links, members, digests and pages.
 
+use tombolo_replication::request::ErrorCode as Code;
+
 use super::operations::{OperationSpec, ResponseSpec, json, json_body, read};
 use super::parameters::{LOST, MEMBER, PEER, Param, TABLE_IN_QUERY};
 use super::problems::{
@@ -45,7 +47,7 @@ pub(super) static OPERATIONS: [OperationSpec; 21] = [
         "region",
         "Check that the region accepts writes, regardless of other regions",
         &[json(200, "The check passed.", "Health")],
-        &[&["not_ready"]],
+        &[&[Code::NotReady]],
     ),
     OperationSpec {
         parameters: &[&[&TABLE_IN_QUERY]],
@@ -66,7 +68,7 @@ pub(super) static OPERATIONS: [OperationSpec; 21] = [
             "region",
             "Compare data with every other region, and repair differences",
             &[json(200, "The results, by region.", "Verification")],
-            &[&["verify_running", "stopping"]],
+            &[&[Code::VerifyRunning, Code::Stopping]],
         )
     },
     OperationSpec {
@@ -96,7 +98,10 @@ pub(super) static OPERATIONS: [OperationSpec; 21] = [
     ),
     link_action(Route::LinkResume, "resume_link", "Resume a paused link"),
     OperationSpec {
-        problems: &[&["bad_path", "no_such_peer"], &["verify_running", "catching_up", "stopping"]],
+        problems: &[
+            &[Code::BadPath, Code::NoSuchPeer],
+            &[Code::VerifyRunning, Code::CatchingUp, Code::Stopping],
+        ],
         ..link_action(
             Route::LinkResync,
             "resync_link",

@@ -1,5 +1,7 @@
 //! This module describes the calls on custom resolvers.
 
+use tombolo_replication::request::ErrorCode as Code;
+
 use super::operations::{BodySpec, OperationSpec, ResponseSpec, json, read};
 use super::parameters::{LIMIT, Param, RESOLVER, TABLE, in_query, text};
 use super::problems::{SOURCE_BODY, TABLE_CHANGE, TABLE_PATH, TABLE_QUERY};
@@ -14,7 +16,7 @@ pub(super) const SOURCE: BodySpec = BodySpec {
 
 static AFTER: Param = in_query("after", "The `next` value of the previous page.", text);
 
-const CHANGE: &[&str] = &["bad_path", "not_supported_yet", "upgrade_needed"];
+const CHANGE: &[Code] = &[Code::BadPath, Code::NotSupportedYet, Code::UpgradeNeeded];
 
 pub(super) static OPERATIONS: [OperationSpec; 5] = [
     read(
@@ -33,7 +35,7 @@ pub(super) static OPERATIONS: [OperationSpec; 5] = [
             "conflicts",
             "Get a custom resolver with its source",
             &[json(200, "The latest version.", "Resolver")],
-            &[&["bad_path", "no_such_resolver"]],
+            &[&[Code::BadPath, Code::NoSuchResolver]],
         )
     },
     OperationSpec {
@@ -52,7 +54,7 @@ pub(super) static OPERATIONS: [OperationSpec; 5] = [
             ),
             json(201, "The resolver is created in every region.", "Resolver"),
         ],
-        problems: &[CHANGE, SOURCE_BODY, TABLE_CHANGE, &["too_many_resolvers"]],
+        problems: &[CHANGE, SOURCE_BODY, TABLE_CHANGE, &[Code::TooManyResolvers]],
     },
     OperationSpec {
         route: Route::Resolver,
@@ -68,7 +70,7 @@ pub(super) static OPERATIONS: [OperationSpec; 5] = [
             body: None,
             headers: &[],
         }],
-        problems: &[CHANGE, TABLE_CHANGE, &["no_such_resolver", "resolver_in_use"]],
+        problems: &[CHANGE, TABLE_CHANGE, &[Code::NoSuchResolver, Code::ResolverInUse]],
     },
     OperationSpec {
         route: Route::Rehearsal,
@@ -79,6 +81,6 @@ pub(super) static OPERATIONS: [OperationSpec; 5] = [
         parameters: &[&[&TABLE, &AFTER, &LIMIT]],
         body: Some(SOURCE),
         replies: &[json(200, "A page of this region's items. Nothing has changed.", "Rehearsal")],
-        problems: &[TABLE_PATH, TABLE_QUERY, SOURCE_BODY, &["bad_key", "strategy_mismatch"]],
+        problems: &[TABLE_PATH, TABLE_QUERY, SOURCE_BODY, &[Code::BadKey, Code::StrategyMismatch]],
     },
 ];

@@ -1,5 +1,7 @@
 //! This module describes the calls on tables.
 
+use tombolo_replication::request::ErrorCode as Code;
+
 use super::operations::{OperationSpec, ResponseSpec, json, json_body, read};
 use super::parameters::{
     ACKS, Param, READ, READ_CONDITIONS, SCOPE, TABLE, TABLE_ETAG, WRITE, WRITE_CONDITIONS,
@@ -23,7 +25,7 @@ pub(super) static OPERATIONS: [OperationSpec; 8] = [
             "tables",
             "Get a table's home region, its epoch, and the writes that failovers left unreplicated",
             HOME,
-            &[TABLE_PATH, &["strategy_mismatch", "storage_unreadable", "stopping"]],
+            &[TABLE_PATH, &[Code::StrategyMismatch, Code::StorageUnreadable, Code::Stopping]],
         )
     },
     OperationSpec {
@@ -39,8 +41,8 @@ pub(super) static OPERATIONS: [OperationSpec; 8] = [
             TABLE_PATH,
             JSON_BODY,
             TABLE_CHANGE,
-            &["bad_home", "regions_mismatch", "strategy_mismatch"],
-            &["home_unavailable", "quorum_unavailable"],
+            &[Code::BadHome, Code::RegionsMismatch, Code::StrategyMismatch],
+            &[Code::HomeUnavailable, Code::QuorumUnavailable],
         ],
     },
     OperationSpec {
@@ -55,8 +57,8 @@ pub(super) static OPERATIONS: [OperationSpec; 8] = [
         problems: &[
             JSON_BODY,
             TABLE_CHANGE,
-            &["bad_home", "regions_mismatch"],
-            &["home_unavailable", "quorum_unavailable"],
+            &[Code::BadHome, Code::RegionsMismatch],
+            &[Code::HomeUnavailable, Code::QuorumUnavailable],
         ],
     },
     OperationSpec {
@@ -89,7 +91,7 @@ pub(super) static OPERATIONS: [OperationSpec; 8] = [
                     headers: READ_HEADERS,
                 },
             ],
-            &[GUARANTEES, TABLE_PATH, BEHIND, &["bad_header", "version_mismatch"]],
+            &[GUARANTEES, TABLE_PATH, BEHIND, &[Code::BadHeader, Code::VersionMismatch]],
         )
     },
     OperationSpec {

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use tombolo_replication::request::ErrorCode;
+use tombolo_replication::request::ErrorCode as Code;
 
 use super::generator::document;
 use super::{operations, problems};
@@ -43,41 +43,19 @@ fn exactly_the_served_routes_and_methods_are_documented() {
     }
 }
 
-/// Extracts the codes from the error table's source. Each needs a sample and an operation that returns it.
-fn codes_in_the_table() -> BTreeSet<String> {
-    let source = include_str!("../problem/table.rs");
-    let code = source.split("#[cfg(test)]").next().unwrap_or_default();
-    let literals = code.split('"').skip(1).step_by(2);
-    let all = literals.chain(ErrorCode::ALL.iter().map(|code| code.name()));
-    // No call is meant to get the fallback code.
-    let is_code = |text: &&str| {
-        text.bytes().all(|b| b.is_ascii_lowercase() || b == b'_') && !["", "refused"].contains(text)
-    };
-    all.filter(is_code).map(str::to_owned).collect()
-}
-
 #[test]
-fn every_code_is_documented_and_refuses_something() {
-    let table = codes_in_the_table();
-    assert!(table.len() > 30, "{table:?}");
-    let sampled: BTreeSet<_> =
-        problems::entries().iter().map(|entry| entry.code.to_owned()).collect();
-    assert_eq!(sampled, table);
-
-    let common =
-        problems::ADMIN_CALL.iter().chain(problems::GUARDED_CALL).chain(problems::EVERY_CALL);
-    let common =
-        common.chain(problems::V1_CALL).chain(problems::DATA_CALL).chain(problems::PAGE_CALL);
-    let refusing: BTreeSet<_> = Route::ALL
-        .into_iter()
-        .flat_map(operations::for_route)
-        .flat_map(|operation| operation.problems.iter().copied().flatten())
-        .chain(common)
-        // These belong to no operation. The document's introduction describes them.
-        .chain(&["no_such_route", "method_not_allowed", "path_too_long"])
-        .map(|code| (*code).to_owned())
-        .collect();
-    assert_eq!(refusing, table);
+fn every_code_is_documented() {
+    let document = serde_json::to_value(document(ListenerKind::Admin)).unwrap();
+    let calls = document["paths"].to_string();
+    for &code in Code::ALL {
+        // The introduction describes the first three, and no call is meant to get the fallback code.
+        let has_no_call = matches!(
+            code,
+            Code::NoSuchRoute | Code::MethodNotAllowed | Code::PathTooLong | Code::Refused
+        );
+        let is_listed = calls.contains(&format!("`{}`: {}", code.name(), code.title()));
+        assert_eq!(is_listed, !has_no_call, "list {code:?} among the problems of its calls");
+    }
 }
 
 #[test]

@@ -4,6 +4,7 @@
 
 use tombolo_actors::TableError;
 use tombolo_replication::leader::Condition;
+use tombolo_replication::request::ErrorCode as Code;
 
 use super::{Problem, excerpt};
 
@@ -52,56 +53,56 @@ impl Problem {
         use Expected::{Absent, Present, Version};
         use Subject::{Conflict, Item, Member, Table};
         let quoted = |text| format!("{:?}", excerpt(text));
-        Some(match (self.entry().code, subject) {
-            ("no_such_item", Item { table, key, .. })
-            | ("version_mismatch", Item { table, key, expected: Present }) => {
+        Some(match (self.code(), subject) {
+            (Code::NoSuchItem, Item { table, key, .. })
+            | (Code::VersionMismatch, Item { table, key, expected: Present }) => {
                 format!("Key {} not found in table {}", quoted(key), quoted(table))
             }
-            ("version_mismatch", Item { key, expected: Absent, .. }) => {
+            (Code::VersionMismatch, Item { key, expected: Absent, .. }) => {
                 format!("Key {} already exists", quoted(key))
             }
-            ("version_mismatch", Item { key, expected: Version, .. }) => {
+            (Code::VersionMismatch, Item { key, expected: Version, .. }) => {
                 format!("Key {} has changed since that version", quoted(key))
             }
             (
-                "allowance_exhausted"
-                | "already_written"
-                | "bad_pointer"
-                | "below_floor"
-                | "counter_overflow"
-                | "expiry_unsupported"
-                | "immutable"
-                | "too_many_siblings"
-                | "value_too_large"
-                | "wrong_type_operation"
-                | "wrong_value",
+                Code::AllowanceExhausted
+                | Code::AlreadyWritten
+                | Code::BadPointer
+                | Code::BelowFloor
+                | Code::CounterOverflow
+                | Code::ExpiryUnsupported
+                | Code::Immutable
+                | Code::TooManySiblings
+                | Code::ValueTooLarge
+                | Code::WrongTypeOperation
+                | Code::WrongValue,
                 Item { table, key, .. },
             ) => format!("Key {} in table {}: {self}", quoted(key), quoted(table)),
             (_, Table { table, .. }) if matches!(self, Self::Table(TableError::Gone)) => {
                 format!("Table {} was dropped by a concurrent request", quoted(table))
             }
-            ("no_such_table", Item { table, .. } | Table { table, .. })
-            | ("version_mismatch", Table { table, expected: Present }) => {
+            (Code::NoSuchTable, Item { table, .. } | Table { table, .. })
+            | (Code::VersionMismatch, Table { table, expected: Present }) => {
                 format!("Table {} not found", quoted(table))
             }
-            ("version_mismatch", Table { table, expected: Absent }) => {
+            (Code::VersionMismatch, Table { table, expected: Absent }) => {
                 format!("Table {} already exists", quoted(table))
             }
-            ("version_mismatch", Table { table, expected: Version }) => {
+            (Code::VersionMismatch, Table { table, expected: Version }) => {
                 format!("Table {} has changed since that version", quoted(table))
             }
-            ("table_exists", Table { table, .. }) => {
+            (Code::TableExists, Table { table, .. }) => {
                 format!("Table {} already exists with a different definition", quoted(table))
             }
-            ("strong_needs_home", Item { table, .. } | Table { table, .. }) => format!(
+            (Code::StrongNeedsHome, Item { table, .. } | Table { table, .. }) => format!(
                 "Table {} has no home region; this request needs a leader_follower table",
                 quoted(table)
             ),
-            ("no_such_conflict", Conflict { id }) => format!("Conflict {} not found", quoted(id)),
-            ("no_such_member", Member { region }) => {
+            (Code::NoSuchConflict, Conflict { id }) => format!("Conflict {} not found", quoted(id)),
+            (Code::NoSuchMember, Member { region }) => {
                 format!("Region {} is not a member of this cluster", quoted(region))
             }
-            ("last_member", Member { region }) => {
+            (Code::LastMember, Member { region }) => {
                 format!("Region {} is the last member and cannot be removed", quoted(region))
             }
             _ => return None,
@@ -111,8 +112,10 @@ impl Problem {
 
 /// Capitalizes the first word, unless it is code such as `w=5`.
 fn capitalized(mut text: String) -> String {
-    let is_word =
-        text.split(' ').next().is_some_and(|it| it.bytes().all(|b| b.is_ascii_lowercase()));
+    let is_word = text
+        .split(' ')
+        .next()
+        .is_some_and(|word| word.bytes().all(|byte| byte.is_ascii_lowercase()));
     if let Some(first) = text.get_mut(..1).filter(|_| is_word) {
         first.make_ascii_uppercase();
     }

@@ -10,7 +10,7 @@ use tombolo_actors::{MemberError, TokenError};
 use tombolo_causality::RegionId;
 use tombolo_replication::request::{ErrorCode, Failure};
 
-use super::table::{ProblemEntry, Retry};
+use super::codes::{ProblemEntry, Retry};
 use super::{BadCredential, Limit, Problem, Shortage, Subject};
 use crate::http::reply::{ResponseHeaders, set_acks, with_global_scope, with_region_scope};
 
@@ -138,7 +138,7 @@ impl Problem {
     }
 
     /// Returns the region's own description, if the problem comes from there.
-    fn failure(&self) -> Option<Failure> {
+    pub(super) fn failure(&self) -> Option<Failure> {
         match self {
             Self::Request(error) => Some(error.failure()),
             Self::Submit(error) => Some(error.failure()),

@@ -3,6 +3,7 @@
 //! So a response carries its shortage as a mark, and the server counts the marks of all protocols in one place.
 
 use actix_web::HttpResponse;
+use tombolo_replication::request::ErrorCode;
 
 /// The cause of a refusal for lack of room.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -10,11 +11,11 @@ pub struct Shortage(usize);
 
 impl Shortage {
     pub(crate) const CODES: [&str; 5] = [
-        "overloaded",
-        "rate_limited",
-        "storage_full",
-        "too_many_connections",
-        "too_many_idempotency_keys",
+        ErrorCode::Overloaded.name(),
+        ErrorCode::RateLimited.name(),
+        ErrorCode::StorageFull.name(),
+        ErrorCode::TooManyConnections.name(),
+        ErrorCode::TooManyIdempotencyKeys.name(),
     ];
 
     /// Returns the shortage that an error's `code` means, if any.

@@ -1,95 +1,43 @@
 //! An error code names the kind of a failure. Programs rely on codes, so none is ever renamed.
 
+mod table;
+
 use tombolo_datatypes::{OperationError, RevisionError};
 
+pub use self::table::ErrorCode;
 use super::RequestOutcome;
 use crate::leader::{FunctionRefusal, WriteRefusal};
 
-macro_rules! error_codes {
-    ($($variant:ident = $name:literal,)*) => {
-        /// The kind of a region's failure, in every protocol.
-        #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-        pub enum ErrorCode {
-            $(#[doc = concat!("`", $name, "`")] $variant,)*
-        }
+/// HTTP's status for a request that cannot be served now.
+const SERVICE_UNAVAILABLE: u16 = 503;
 
-        impl ErrorCode {
-            /// All codes.
-            pub const ALL: &[Self] = &[$(Self::$variant,)*];
-
-            /// Returns the word that clients get.
-            pub const fn name(self) -> &'static str {
-                match self {
-                    $(Self::$variant => $name,)*
-                }
-            }
-        }
-    };
+/// The part of a row of the [table] that answers need.
+struct CodeRow {
+    name: &'static str,
+    statuses: &'static [u16],
+    outcomes: &'static [RequestOutcome],
+    persistence: Persistence,
+    title: &'static str,
 }
 
-error_codes! {
-    AllowanceExhausted = "allowance_exhausted",
-    AlreadySettled = "already_settled",
-    AlreadyWritten = "already_written",
-    BadCursor = "bad_cursor",
-    BadParameter = "bad_parameter",
-    BadPointer = "bad_pointer",
-    BadPosition = "bad_position",
-    BadTableName = "bad_table_name",
-    BelowFloor = "below_floor",
-    CatchingUp = "catching_up",
-    ClaimUndecided = "claim_undecided",
-    ClockAhead = "clock_ahead",
-    CounterOverflow = "counter_overflow",
-    DefinitionPending = "definition_pending",
-    DuplicateKey = "duplicate_key",
-    ExpiryUnsupported = "expiry_unsupported",
-    Forbidden = "forbidden",
-    ForwardUnanswered = "forward_unanswered",
-    HomeUnavailable = "home_unavailable",
-    IdempotencyKeyReused = "idempotency_key_reused",
-    Immutable = "immutable",
-    IndexBuilding = "index_building",
-    LastMember = "last_member",
-    MemberExists = "member_exists",
-    NoSuchConflict = "no_such_conflict",
-    NoSuchIndex = "no_such_index",
-    NoSuchItem = "no_such_item",
-    NoSuchMember = "no_such_member",
-    NoSuchResolver = "no_such_resolver",
-    NoSuchTable = "no_such_table",
-    NotAMember = "not_a_member",
-    NotSettled = "not_settled",
-    NotUndoable = "not_undoable",
-    Overloaded = "overloaded",
-    PositionExpired = "position_expired",
-    QuorumUnavailable = "quorum_unavailable",
-    Refused = "refused",
-    ResolverInUse = "resolver_in_use",
-    SettingsDiffer = "settings_differ",
-    StaleReplica = "stale_replica",
-    Starting = "starting",
-    Stopping = "stopping",
-    StorageFailed = "storage_failed",
-    StorageFull = "storage_full",
-    StorageUnavailable = "storage_unavailable",
-    StorageUnreadable = "storage_unreadable",
-    StrategyMismatch = "strategy_mismatch",
-    StrongNeedsHome = "strong_needs_home",
-    TableExists = "table_exists",
-    TooManyIdempotencyKeys = "too_many_idempotency_keys",
-    TooManyMembers = "too_many_members",
-    TooManyResolvers = "too_many_resolvers",
-    TooManySiblings = "too_many_siblings",
-    TooManyTables = "too_many_tables",
-    Unauthenticated = "unauthenticated",
-    UpgradeNeeded = "upgrade_needed",
-    ValueTooLarge = "value_too_large",
-    VersionMismatch = "version_mismatch",
-    WouldLoseAgain = "would_lose_again",
-    WriteConcernUnmet = "write_concern_unmet",
-    WrongTypeOperation = "wrong_type_operation",
-    WrongValue = "wrong_value",
+/// The prospect of repeating the exact request.
+#[derive(PartialEq, Eq)]
+enum Persistence {
+    /// A retry is safe, and may succeed.
+    Transient,
+    /// A retry would fail again, or might take effect twice.
+    Final,
+}
+
+/// The manual's text on a code, in Markdown.
+#[derive(Debug)]
+pub struct CodeExplanation {
+    /// The heading under which the code is listed.
+    pub section: &'static str,
+    /// The cause of the error.
+    pub meaning: &'static str,
+    /// The advice to the client or the operator.
+    pub remedy: &'static str,
 }
 
 impl ErrorCode {
@@ -98,43 +46,52 @@ impl ErrorCode {
         Self::ALL.iter().copied().find(|code| code.name() == name).unwrap_or(Self::Refused)
     }
 
+    /// Returns the word that clients get.
+    pub const fn name(self) -> &'static str {
+        self.row().name
+    }
+
+    /// Returns the code in words.
+    pub fn title(self) -> &'static str {
+        self.row().title
+    }
+
+    /// Returns the usual HTTP status.
+    pub fn status(self) -> u16 {
+        self.statuses()[0]
+    }
+
+    /// Returns every HTTP status with which the code is sent.
+    pub fn statuses(self) -> &'static [u16] {
+        self.row().statuses
+    }
+
+    /// Returns the usual outcome.
+    pub(super) fn outcome(self) -> RequestOutcome {
+        self.outcomes()[0]
+    }
+
+    /// Returns every outcome with which the code is sent.
+    pub fn outcomes(self) -> &'static [RequestOutcome] {
+        self.row().outcomes
+    }
+
+    /// Returns the manual's text.
+    pub fn explanation(self) -> &'static CodeExplanation {
+        &table::EXPLANATIONS[self as usize]
+    }
+
     /// Returns true if the region cannot serve the request now. Another region may.
     pub fn is_unavailable(self) -> bool {
-        matches!(
-            self,
-            Self::CatchingUp
-                | Self::ClaimUndecided
-                | Self::ClockAhead
-                | Self::DefinitionPending
-                | Self::HomeUnavailable
-                | Self::IndexBuilding
-                | Self::Overloaded
-                | Self::QuorumUnavailable
-                | Self::StaleReplica
-                | Self::Starting
-                | Self::Stopping
-                | Self::StorageUnavailable
-                | Self::UpgradeNeeded
-        )
+        self.status() == SERVICE_UNAVAILABLE
     }
 
-    /// Returns true if the region's storage or its share is the obstacle, and may cease to be.
     pub(super) fn is_transient(self) -> bool {
-        matches!(
-            self,
-            Self::AllowanceExhausted
-                | Self::StorageFull
-                | Self::StorageUnreadable
-                | Self::TooManyIdempotencyKeys
-        )
+        self.row().persistence == Persistence::Transient
     }
 
-    pub(super) fn outcome(self) -> RequestOutcome {
-        match self {
-            Self::ForwardUnanswered | Self::StorageFailed => RequestOutcome::Unknown,
-            Self::WriteConcernUnmet => RequestOutcome::AppliedLocally,
-            _ => RequestOutcome::NotApplied,
-        }
+    const fn row(self) -> &'static CodeRow {
+        &table::ROWS[self as usize]
     }
 }
 

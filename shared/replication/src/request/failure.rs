@@ -60,7 +60,7 @@ impl Failure {
             code,
             detail,
             outcome: code.outcome(),
-            is_retryable: code.is_unavailable() || code.is_transient(),
+            is_retryable: code.is_transient(),
             retry_after_ms: 0,
             regions: None,
             shortfall: None,

@@ -8,7 +8,10 @@ use tombolo_replication::leader::WriteRefusal;
 use super::*;
 
 fn row(problem: impl Into<Problem>) -> (u16, &'static str, Retry, RequestOutcome) {
-    let ProblemEntry { status, code, retry, outcome, .. } = problem.into().entry();
+    let problem = problem.into();
+    let ProblemEntry { status, code, retry, outcome, .. } = problem.entry();
+    assert!(problem.code().statuses().contains(&status.as_u16()), "{code} lacks {status}");
+    assert!(problem.code().outcomes().contains(&outcome), "{code} lacks {outcome:?}");
     (status.as_u16(), code, retry, outcome)
 }
 
@@ -155,10 +158,20 @@ fn a_pending_definition_is_retryable() {
     assert_eq!(row(TableError::SequencerUnreachable { region }), pending(RequestOutcome::Unknown));
 }
 
-/// A region that forwards a request tries another peer after exactly these.
 #[test]
-fn the_codes_that_mean_unavailable_are_those_with_status_503() {
-    for &code in ErrorCode::ALL {
-        assert_eq!(code.is_unavailable(), usual(code).status == 503, "{code:?}");
+fn an_unconfirmed_quorum_write_has_an_unknown_outcome() {
+    let shortfall = Shortfall::default();
+    let unmet = RequestError::ConcernUnmet { shortfall, is_leaderless: true, is_idempotent: false };
+    assert_eq!(row(unmet), (504, "write_concern_unmet", Retry::No, RequestOutcome::Unknown));
+}
+
+/// A region that forwards a request tries another peer after a 503, so that retry must be safe.
+#[test]
+fn every_code_has_its_own_name_and_a_status_that_fits() {
+    for &code in Code::ALL {
+        let (status, name, retry, _) = row(Problem::coded(code, String::new()));
+        assert_eq!(Code::named(name), code);
+        assert_eq!(code.is_unavailable(), status == 503, "{name}");
+        assert!(status != 503 || retry == Retry::Later, "{name}");
     }
 }
