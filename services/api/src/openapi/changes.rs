@@ -7,7 +7,7 @@ use serde_json::Value as Json;
 use tombolo_replication::request::ErrorCode as Code;
 use utoipa::ToSchema;
 
-use super::operations::{OperationSpec, json, read};
+use super::operations::{OperationSpec, describe, json};
 use super::parameters::{LIMIT, Param, READ, TABLE_IN_QUERY, header, in_query, text};
 use super::problems::{BEHIND, GUARANTEES, READ_ROWS, TABLE_QUERY};
 use super::schemas::items::{RedisEncoding, RedisType, Sibling, yes};
@@ -29,28 +29,21 @@ static SELECTION: [&Param; 5] = [
     &header("Last-Event-ID", "The position from which a stream resumes. It replaces `since`."),
 ];
 
-pub(super) static OPERATIONS: [OperationSpec; 1] = [OperationSpec {
-    parameters: &[&SELECTION, &READ],
-    ..read(
-        Route::Changes,
-        "list_changes",
-        "items",
-        "List or stream the changes of items, in causal order",
-        &[json(
-            200,
-            "One page. With `wait_ms`, the call waits that long for a first entry. With `Accept: \
-             text/event-stream`, it sends one event for each entry: `id` is its position, and `data` the entry.",
-            PAGE,
-        )],
-        &[
-            GUARANTEES,
-            BEHIND,
-            TABLE_QUERY,
-            READ_ROWS,
-            &[Code::BadPosition, Code::PositionExpired, Code::ValueTooLarge],
-        ],
-    )
-}];
+pub(super) fn operations() -> Vec<OperationSpec> {
+    vec![
+        describe(Route::Changes, "list_changes", "items")
+            .summary("List or stream the changes of items, in causal order")
+            .parameters(&[&SELECTION, &READ])
+            .reply(json(
+                200,
+                "One page. With `wait_ms`, the call waits that long for a first entry. With `Accept: \
+                 text/event-stream`, it sends one event for each entry: `id` is its position, and `data` the entry.",
+                PAGE,
+            ))
+            .problems(&[GUARANTEES, BEHIND, TABLE_QUERY, READ_ROWS])
+            .codes(&[Code::BadPosition, Code::PositionExpired, Code::ValueTooLarge]),
+    ]
+}
 
 /// A page of the change feed. It holds whole transactions.
 #[derive(Serialize, ToSchema)]

@@ -2,98 +2,51 @@
 
 use tombolo_replication::request::ErrorCode as Code;
 
-use super::operations::{OperationSpec, ResponseSpec, json, read};
+use super::operations::{OperationSpec, ResponseSpec, describe, json};
 use super::parameters::{
-    ACKS, CONFLICT, CONFLICT_HINTS, CONFLICTS, CURRENT_VALUE, ETAG, ORDERED, Param, READ, SCOPE,
-    WRITE, WRITE_CONDITIONS,
+    ACKS, CONFLICT_HINTS, CONFLICTS, CURRENT_VALUE, ETAG, ORDERED, Param, READ, SCOPE, WRITE,
+    WRITE_CONDITIONS,
 };
 use super::problems::{
     BEHIND, CONCERN, CONDITIONS, GUARANTEES, ITEM_KEY, READ_ROWS, UNANSWERED, UNMET, WRITE_ITEM,
 };
-use crate::http::route::{Route, Verb};
+use crate::http::route::Route;
 
-static SETTLE_PARAMS: &[&[&Param]] =
-    &[&[&CONFLICT], &CONFLICT_HINTS, &WRITE, &ORDERED, &WRITE_CONDITIONS];
-static SETTLED: &[ResponseSpec] = &[ResponseSpec {
-    headers: &[&ACKS, &ETAG, &SCOPE, &CURRENT_VALUE],
-    ..json(200, "The updated conflict.", "Conflict")
-}];
+static SETTLE_PARAMS: &[&[&Param]] = &[&CONFLICT_HINTS, &WRITE, &ORDERED, &WRITE_CONDITIONS];
+const SETTLED: ResponseSpec = json(200, "The updated conflict.", "Conflict")
+    .headers(const { &[&ACKS, &ETAG, &SCOPE, &CURRENT_VALUE] });
 
-const fn settle(
-    route: Route,
-    id: &'static str,
-    summary: &'static str,
-    problems: &'static [&'static [Code]],
-) -> OperationSpec {
-    OperationSpec {
-        verb: Verb::Post,
-        parameters: SETTLE_PARAMS,
-        ..read(route, id, "conflicts", summary, SETTLED, problems)
-    }
+pub(super) fn operations() -> Vec<OperationSpec> {
+    vec![
+        describe(Route::Conflicts, "list_conflicts", "conflicts")
+            .summary("List open and settled conflicts, one for each losing write")
+            .parameters(&[&CONFLICTS, &READ])
+            .reply(json(200, "One page. `next` is null on the last page.", "Conflicts"))
+            .problems(&[GUARANTEES, BEHIND, ITEM_KEY, READ_ROWS])
+            .codes(&[Code::BadCursor, Code::BadTableName, Code::NoSuchTable]),
+        describe(Route::ConflictRestore, "restore_conflict", "conflicts")
+            .summary("Restore the losing value")
+            .parameters(SETTLE_PARAMS)
+            .reply(SETTLED)
+            .problems(&[GUARANTEES, CONCERN, UNMET, CONDITIONS, BEHIND, UNANSWERED, WRITE_ITEM])
+            .codes(&[
+                Code::NoSuchConflict,
+                Code::NoSuchTable,
+                Code::WouldLoseAgain,
+                Code::ValueTooLarge,
+            ])
+            .codes(&[Code::AlreadySettled, Code::AlreadyWritten, Code::Immutable]),
+        describe(Route::ConflictDismiss, "dismiss_conflict", "conflicts")
+            .summary("Dismiss the losing value")
+            .parameters(SETTLE_PARAMS)
+            .reply(SETTLED)
+            .problems(&[GUARANTEES, CONCERN, UNMET, CONDITIONS, BEHIND, UNANSWERED, WRITE_ITEM])
+            .codes(&[Code::NoSuchConflict, Code::NoSuchTable, Code::AlreadySettled]),
+        describe(Route::ConflictUndo, "undo_conflict", "conflicts")
+            .summary("Reopen a settled conflict, and withdraw its value if it was restored")
+            .parameters(SETTLE_PARAMS)
+            .reply(SETTLED)
+            .problems(&[GUARANTEES, CONCERN, UNMET, CONDITIONS, BEHIND, UNANSWERED, WRITE_ITEM])
+            .codes(&[Code::NoSuchConflict, Code::NoSuchTable, Code::NotSettled, Code::NotUndoable]),
+    ]
 }
-
-pub(super) static OPERATIONS: [OperationSpec; 4] = [
-    OperationSpec {
-        parameters: &[&CONFLICTS, &READ],
-        ..read(
-            Route::Conflicts,
-            "list_conflicts",
-            "conflicts",
-            "List open and settled conflicts, one for each losing write",
-            &[json(200, "One page. `next` is null on the last page.", "Conflicts")],
-            &[
-                GUARANTEES,
-                BEHIND,
-                ITEM_KEY,
-                READ_ROWS,
-                &[Code::BadCursor, Code::BadTableName, Code::NoSuchTable],
-            ],
-        )
-    },
-    settle(
-        Route::ConflictRestore,
-        "restore_conflict",
-        "Restore the losing value",
-        &[
-            GUARANTEES,
-            CONCERN,
-            UNMET,
-            CONDITIONS,
-            BEHIND,
-            UNANSWERED,
-            WRITE_ITEM,
-            &[Code::NoSuchConflict, Code::NoSuchTable, Code::WouldLoseAgain, Code::ValueTooLarge],
-            &[Code::AlreadySettled, Code::AlreadyWritten, Code::Immutable],
-        ],
-    ),
-    settle(
-        Route::ConflictDismiss,
-        "dismiss_conflict",
-        "Dismiss the losing value",
-        &[
-            GUARANTEES,
-            CONCERN,
-            UNMET,
-            CONDITIONS,
-            BEHIND,
-            UNANSWERED,
-            WRITE_ITEM,
-            &[Code::NoSuchConflict, Code::NoSuchTable, Code::AlreadySettled],
-        ],
-    ),
-    settle(
-        Route::ConflictUndo,
-        "undo_conflict",
-        "Reopen a settled conflict, and withdraw its value if it was restored",
-        &[
-            GUARANTEES,
-            CONCERN,
-            UNMET,
-            CONDITIONS,
-            BEHIND,
-            UNANSWERED,
-            WRITE_ITEM,
-            &[Code::NoSuchConflict, Code::NoSuchTable, Code::NotSettled, Code::NotUndoable],
-        ],
-    ),
-];

@@ -15,7 +15,7 @@ pub(super) fn curl(operation: &OperationSpec, listener: ListenerKind) -> String 
     };
     let (table, definition) = table(operation);
     let mut url = format!("{base}{}", operation.route.template());
-    let required = operation.parameters.iter().copied().flatten().filter(|it| it.is_required);
+    let required = operation.parameters.iter().filter(|parameter| parameter.is_required);
     for Param { name, location, .. } in required {
         let value = if *name == "table" { table } else { value(name, operation) };
         match location {
@@ -29,7 +29,7 @@ pub(super) fn curl(operation: &OperationSpec, listener: ListenerKind) -> String 
     if operation.route == Route::Index {
         url.push_str("?equal=Oslo");
     }
-    let body = operation.body.and_then(|it| Some((*it.media.first()?, body_of(it.schema))));
+    let body = operation.body.and_then(|body| Some((*body.media.first()?, body_of(body.schema))));
     let call = command(operation.verb, &url, body);
     if operation.route == Route::Resolver && operation.verb != Verb::Put {
         return format!(

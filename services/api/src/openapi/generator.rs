@@ -1,9 +1,8 @@
 //! The generator builds each listener's `OpenAPI` 3.1 document. Only tests compile it.
 //!
-//! Calls come from [`operations`], bodies from the serialized types, and statuses from the error table. Tests
+//! Calls come from [`operations`], bodies from the serialized types, and statuses from the table of codes. Tests
 //! check that the document has exactly the routes, methods and codes that are served.
 
-use tombolo_replication::request::ErrorCode as Code;
 use utoipa::openapi::path::{Operation, OperationBuilder};
 use utoipa::openapi::request_body::RequestBodyBuilder;
 use utoipa::openapi::schema::{AnyOfBuilder, Schema};
@@ -18,7 +17,7 @@ use super::operations::{self, BodySpec, MERGE_PATCH, OperationSpec, ResponseSpec
 use super::parameters::{self, Param};
 use super::{changes, examples, problems, schemas};
 use crate::data::changes::EVENT_STREAM;
-use crate::http::route::{ListenerKind, Property, Route, Rule, Verb};
+use crate::http::route::{ListenerKind, Route, Rule, Verb};
 
 const ABOUT: &str = "\
 Tombolo is a geo-replicated store with multi-leader, leader-follower and quorum tables. Every route that \
@@ -52,8 +51,8 @@ pub(super) fn document(listener: ListenerKind) -> OpenApi {
     let mut paths = PathsBuilder::new();
     for route in Route::ALL.into_iter().filter(|route| listener.serves(*route)) {
         let mut item = PathItem::default();
-        for operation in operations::for_route(route) {
-            let described = Some(describe(operation, listener));
+        for operation in operations::all().filter(|operation| operation.route == route) {
+            let described = Some(describe(&operation, listener));
             match operation.verb {
                 Verb::Get => item.get = described,
                 Verb::Put => item.put = described,
@@ -91,7 +90,7 @@ fn describe(operation: &OperationSpec, listener: ListenerKind) -> Operation {
     let source = examples::curl(operation, listener);
     let samples = serde_json::json!([{"lang": "Shell", "label": "curl", "source": source}]);
     let mut described = OperationBuilder::new()
-        .operation_id(Some(operation.id))
+        .operation_id(Some(&operation.id))
         .summary(Some(operation.summary))
         .extensions(Some([("x-codeSamples", samples)].into_iter().collect()))
         .tag(operation.tag);
@@ -105,7 +104,7 @@ fn describe(operation: &OperationSpec, listener: ListenerKind) -> Operation {
     let traced: &[&Param] =
         if operation.route.is_read(operation.verb) { &[] } else { &[&parameters::TRACEPARENT] };
     let common = parameters::ON_EVERY_CALL.iter().chain(traced);
-    for parameter in operation.parameters.iter().copied().flatten().chain(common) {
+    for parameter in operation.parameters.iter().chain(common) {
         described = described.parameter(parameter.describe());
     }
     if let Some(BodySpec { meaning, media, schema }) = operation.body {
@@ -117,25 +116,11 @@ fn describe(operation: &OperationSpec, listener: ListenerKind) -> Operation {
         }
         described = described.request_body(Some(body.build()));
     }
-    for reply in operation.replies {
+    for reply in &operation.replies {
         described = described.response(reply.status.to_string(), success_response(reply));
     }
-    let is_checked = listener == ListenerKind::Admin && rule != Rule::Open;
-    let operators: &[Code] = if is_checked { problems::ADMIN_CALL } else { &[] };
-    let access: &[Code] = if rule == Rule::Open { &[] } else { problems::GUARDED_CALL };
-    let contract: &[Code] =
-        if operation.route.refuses_unknown_parameters() { problems::V1_CALL } else { &[] };
-    let data: &[Code] =
-        if operation.route.has(Property::NeedsData) { problems::DATA_CALL } else { &[] };
-    // Any node may have to relay the call.
-    let relayed: &[Code] = match operation.route {
-        Route::Live | Route::Ready => &[],
-        route if route.is_read(operation.verb) => &[Code::Starting, Code::StorageUnavailable],
-        _ => &[Code::Starting, Code::StorageUnavailable, Code::ForwardUnanswered],
-    };
-    let common = problems::EVERY_CALL.iter().chain(contract).chain(operators);
-    let common = common.chain(problems::PAGE_CALL).chain(access).chain(data);
-    let codes = operation.problems.iter().copied().flatten().chain(common).chain(relayed).copied();
+    let implied = problems::implied(operation.route, operation.verb, listener);
+    let codes = operation.problems.iter().copied().chain(implied);
     for (status, meaning) in problems::by_status(operation.route, codes) {
         described = described
             .response(status.to_string(), error_response(operation.verb, status, &meaning));

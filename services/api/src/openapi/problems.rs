@@ -4,15 +4,12 @@ use std::collections::BTreeMap;
 
 use tombolo_replication::request::ErrorCode as Code;
 
-use crate::http::route::Route;
+use crate::http::route::{ListenerKind, Property, Route, Rule, Verb};
 
 type Codes = &'static [Code];
 
-pub(super) const ADMIN_CALL: Codes = &[Code::ForeignHost];
-/// The error of any call that a web page makes.
-pub(super) const PAGE_CALL: Codes = &[Code::ForeignOrigin];
 /// The errors of any call that may need a token.
-pub(super) const GUARDED_CALL: Codes = &[
+const GUARDED_CALL: Codes = &[
     Code::Unauthenticated,
     Code::Forbidden,
     Code::RateLimited,
@@ -20,12 +17,6 @@ pub(super) const GUARDED_CALL: Codes = &[
     Code::CatchingUp,
     Code::JwksUnavailable,
 ];
-/// The errors of any call, since each may carry a session token.
-pub(super) const EVERY_CALL: Codes =
-    &[Code::BadSessionToken, Code::BadParameter, Code::TlsRequired];
-/// The errors of any call that needs the region's data.
-pub(super) const DATA_CALL: Codes = &[Code::CatchingUp, Code::Overloaded, Code::StorageUnavailable];
-pub(super) const V1_CALL: Codes = &[Code::UnknownParameter];
 pub(super) const TABLE_PATH: Codes = &[Code::BadPath, Code::BadTableName, Code::NoSuchTable];
 pub(super) const TABLE_QUERY: Codes =
     &[Code::BadTableName, Code::NoSuchTable, Code::Stopping, Code::StorageUnreadable];
@@ -179,8 +170,36 @@ pub(super) const ADD_MEMBER: Codes =
     &[Code::BadMember, Code::UnknownMember, Code::MemberExists, Code::TooManyMembers];
 pub(super) const REMOVE_MEMBER: Codes =
     &[Code::BadPath, Code::NoSuchMember, Code::LastMember, Code::AskedToLeave];
-pub(super) const LINK_ACTION: &[Codes] =
-    &[&[Code::BadPath, Code::NoSuchPeer, Code::Stopping, Code::StorageFailed]];
+pub(super) const LINK_ACTION: Codes =
+    &[Code::BadPath, Code::NoSuchPeer, Code::Stopping, Code::StorageFailed];
+
+/// Returns the errors that follow from a route's row, whatever its handler does.
+pub(super) fn implied(route: Route, verb: Verb, listener: ListenerKind) -> Vec<Code> {
+    let may_need_token = route.rule(verb) != Some(Rule::Open);
+    // Every call may carry a session token.
+    let mut codes = vec![Code::BadSessionToken, Code::BadParameter, Code::TlsRequired];
+    if route.refuses_unknown_parameters() {
+        codes.push(Code::UnknownParameter);
+    }
+    if may_need_token && listener == ListenerKind::Admin {
+        codes.push(Code::ForeignHost);
+    }
+    codes.push(Code::ForeignOrigin);
+    if may_need_token {
+        codes.extend(GUARDED_CALL);
+    }
+    if route.has(Property::NeedsData) {
+        codes.extend([Code::CatchingUp, Code::Overloaded, Code::StorageUnavailable]);
+    }
+    // Any node may have to relay the call.
+    if !matches!(route, Route::Live | Route::Ready) {
+        codes.extend([Code::Starting, Code::StorageUnavailable]);
+    }
+    if !route.is_read(verb) {
+        codes.push(Code::ForwardUnanswered);
+    }
+    codes
+}
 
 /// Groups `codes` by status, and describes each status.
 pub(super) fn by_status(route: Route, codes: impl Iterator<Item = Code>) -> BTreeMap<u16, String> {

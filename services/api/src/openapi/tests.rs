@@ -5,24 +5,17 @@ use std::collections::BTreeSet;
 use tombolo_replication::request::ErrorCode as Code;
 
 use super::generator::document;
-use super::{operations, problems};
+use super::operations;
 use crate::http::route::{ListenerKind, Route, Verb};
 use crate::http::vocabulary::PARAMETERS;
-
-/// Returns a path of `route` with its variables filled in.
-fn sample(route: Route) -> String {
-    route.template().replace(['{', '}'], "")
-}
 
 #[test]
 fn exactly_the_served_routes_and_methods_are_documented() {
     for listener in [ListenerKind::Api, ListenerKind::Admin] {
         let document = document(listener);
         let mut served = BTreeSet::new();
-        for route in Route::ALL {
-            let path = sample(route);
-            let Some(route) = Route::parse(&path, listener) else { continue };
-            for verb in Verb::ALL.into_iter().filter(|verb| route.rule(*verb).is_some()) {
+        for route in Route::ALL.into_iter().filter(|route| listener.serves(*route)) {
+            for verb in route.verbs() {
                 served.insert((route.template(), verb.name()));
             }
         }
@@ -61,15 +54,13 @@ fn every_code_is_documented() {
 #[test]
 fn every_parameter_that_is_documented_is_a_word_of_the_contract() {
     let mut documented = BTreeSet::new();
-    for route in Route::ALL {
-        for operation in operations::for_route(route) {
-            let read = operation.query_parameters();
-            for name in &read {
-                assert!(PARAMETERS.contains(name), "{}: {name}", operation.id);
-            }
-            assert!(read.contains(&"session"), "{}", operation.id);
-            documented.extend(read);
+    for operation in operations::all() {
+        let read = operation.query_parameters();
+        for name in &read {
+            assert!(PARAMETERS.contains(name), "{}: {name}", operation.id);
         }
+        assert!(read.contains(&"session"), "{}", operation.id);
+        documented.extend(read);
     }
     let undocumented: Vec<_> =
         PARAMETERS.iter().filter(|name| !documented.contains(*name)).collect();
@@ -88,10 +79,13 @@ fn referenced_schemas_exist_and_ids_are_unique() {
             assert!(schemas.contains_key(name), "{name}");
         }
         let tags = document["tags"].as_array().unwrap();
-        for route in Route::ALL {
-            for operation in operations::for_route(route) {
-                assert!(tags.iter().any(|tag| tag["name"] == operation.tag), "{}", operation.id);
-            }
+        for operation in operations::all() {
+            assert!(tags.iter().any(|tag| tag["name"] == operation.tag), "{}", operation.id);
+            assert!(
+                !operation.summary.is_empty() && !operation.replies.is_empty(),
+                "{}",
+                operation.id
+            );
         }
         let ids: Vec<_> = text.split("\"operationId\":\"").skip(1).collect();
         let distinct: BTreeSet<_> = ids.iter().map(|id| id.split('"').next()).collect();

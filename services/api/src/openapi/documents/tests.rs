@@ -5,7 +5,7 @@
 use tombolo_generated::assert_file_current;
 
 use super::{Calls, compact};
-use crate::http::route::{ListenerKind, Route};
+use crate::http::route::ListenerKind;
 use crate::openapi::{generator, operations};
 
 const FILES: [(ListenerKind, &str); 2] = [
@@ -38,7 +38,7 @@ fn compacting_a_document_drops_only_its_indentation() {
 fn the_admin_document_has_the_query_parameters_of_every_call_in_order() {
     let document = generated(ListenerKind::Admin);
     let calls = Calls::parse(&document);
-    for operation in Route::ALL.into_iter().flat_map(operations::for_route) {
+    for operation in operations::all() {
         let found = calls.query_parameters(operation.route, operation.verb);
         assert_eq!(found, operation.query_parameters(), "{}", operation.id);
     }

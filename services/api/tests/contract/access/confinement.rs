@@ -162,9 +162,9 @@ async fn a_confined_administrator_cannot_widen_its_grant() {
 async fn an_administrator_of_some_tables_may_rehearse_on_those_only() {
     let (secured, _) = start(&["read"]).await;
     let holder = secured.holder(json!({"scopes": ["administer"], "tables": ["app_*"]})).await;
-    // The handler runs, and finds that the body is not JavaScript.
+    // The handler runs, and finds that the source defines no function.
     let granted = holder.send("POST", "/v1/tables/app_notes/rehearsal", "{}").await;
-    assert_eq!(granted.refusal(), refused(415, "unsupported_media_type"));
+    assert_eq!(granted.refusal(), refused(422, "bad_resolver"));
     let foreign = holder.send("POST", "/v1/tables/secrets/rehearsal", "{}").await;
     assert_eq!(foreign.refusal(), refused(403, "forbidden"));
     secured.stop().await;
