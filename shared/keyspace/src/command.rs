@@ -1,4 +1,7 @@
-//! A command describes itself: its arity, its keys, and whether it writes, scans or blocks.
+//! The server must know a command's keys, and whether it writes, scans or blocks, before it runs the command.
+//!
+//! So each command has a row. `SECTION.write("mset", -3, mset).keys(KeyArguments::EveryOther)` says that `MSET`
+//! writes, that its request has at least three words, and that every other argument is a key.
 
 use std::sync::LazyLock;
 
@@ -7,11 +10,15 @@ use tombolo_resp::{Bytes, Reply};
 
 use crate::Transaction;
 use crate::arguments::{Request, key_count};
-use crate::commands::GROUPS;
+use crate::commands::SECTIONS;
 use crate::fault::{Outcome, wrong_arity};
 
-type Run = fn(&mut Transaction, &Request) -> Outcome;
-type Wait = fn(&Request) -> Outcome<Blocking>;
+/// The bytes of a name that fit into its packed form. No command has a longer name.
+const PACKED_NAME_BYTES: usize = size_of::<u128>();
+
+type Handler = fn(&mut Transaction, &Request) -> Outcome;
+/// Reads from a request what it waits for.
+type WaitParser = fn(&Request) -> Outcome<Blocking>;
 
 /// A command's use of the keys.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -22,6 +29,51 @@ pub enum Access {
     Read,
     /// It may write.
     Write,
+}
+
+/// The arguments of a command that are keys.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum KeyArguments {
+    None,
+    First,
+    FirstTwo,
+    All,
+    /// The last argument is a timeout.
+    AllButLast,
+    /// Keys and values alternate.
+    EveryOther,
+    /// The word at this position of the request counts the keys, which follow it.
+    CountedAt(usize),
+}
+
+impl KeyArguments {
+    /// Returns the first key, the last key and the step, as in `COMMAND INFO`.
+    const fn positions(self) -> [i8; 3] {
+        match self {
+            Self::None | Self::CountedAt(_) => [0, 0, 0],
+            Self::First => [1, 1, 1],
+            Self::FirstTwo => [1, 2, 1],
+            Self::All => [1, -1, 1],
+            Self::AllButLast => [1, -2, 1],
+            Self::EveryOther => [1, -1, 2],
+        }
+    }
+
+    /// Returns the words from the first key to the last, if the request has them.
+    fn span(self, request: &Request) -> Option<&[Bytes]> {
+        let (_name, arguments) = request.split_first()?;
+        match self {
+            Self::None => None,
+            Self::First => arguments.get(..1),
+            Self::FirstTwo => arguments.get(..2),
+            Self::All | Self::EveryOther => Some(arguments),
+            Self::AllButLast => arguments.split_last().map(|(_timeout, keys)| keys),
+            Self::CountedAt(position) => {
+                let (count, rest) = request.get(position..)?.split_first()?;
+                rest.get(..key_count(count).ok()?)
+            }
+        }
+    }
 }
 
 /// One data command.
@@ -39,9 +91,9 @@ pub struct Command {
     pub keys: [i8; 3],
     /// A sentence on how one region differs from Redis, or nothing.
     pub difference: &'static str,
-    key_count_at: Option<usize>,
-    wait: Option<Wait>,
-    pub(crate) run: Run,
+    key_arguments: KeyArguments,
+    wait: Option<WaitParser>,
+    pub(crate) run: Handler,
 }
 
 /// What a blocking command waits for.
@@ -60,29 +112,26 @@ impl Command {
     pub fn find(name: &[u8]) -> Option<&'static Self> {
         static SORTED: LazyLock<Vec<(u128, &Command)>> = LazyLock::new(|| {
             let mut all: Vec<_> =
-                Command::all().map(|it| (packed(it.name.as_bytes()), it)).collect();
-            all.sort_unstable_by_key(|it| it.0);
+                Command::all().map(|command| (packed(command.name.as_bytes()), command)).collect();
+            all.sort_unstable_by_key(|(packed_name, _)| *packed_name);
             all
         });
-        let at = SORTED.binary_search_by_key(&packed(name), |it| it.0).ok()?;
-        Some(SORTED[at].1).filter(|it| it.name.len() == name.len())
+        let at =
+            SORTED.binary_search_by_key(&packed(name), |(packed_name, _)| *packed_name).ok()?;
+        let (_, command) = SORTED[at];
+        // Packing ignores leading zero bytes, and the end of a long name.
+        (command.name.len() == name.len()).then_some(command)
     }
 
-    /// Returns all commands, group by group.
+    /// Returns all commands, section by section.
     pub fn all() -> impl Iterator<Item = &'static Self> {
-        GROUPS.iter().copied().flatten()
+        SECTIONS.iter().copied().flatten()
     }
 
     /// Returns the keys that a request names. The request may be invalid.
     pub fn keys_of<'a>(&self, request: &'a [Bytes]) -> impl Iterator<Item = &'a Bytes> + use<'a> {
-        let [first, last, step] = self.keys.map(|it| usize::from(it.unsigned_abs()));
-        let keys = match self.key_count_at {
-            Some(at) => request.get(at).and_then(|it| request[at + 1..].get(..key_count(it).ok()?)),
-            None if first == 0 => None,
-            None if self.keys[1] < 0 => request.get(first..=request.len().saturating_sub(last)),
-            None => request.get(first..=last),
-        };
-        keys.unwrap_or_default().iter().step_by(step.max(1))
+        let step = if self.key_arguments == KeyArguments::EveryOther { 2 } else { 1 };
+        self.key_arguments.span(request).unwrap_or_default().iter().step_by(step)
     }
 
     /// Returns `None` if the command never blocks, or its arguments are invalid.
@@ -92,24 +141,20 @@ impl Command {
         wait(request).ok()
     }
 
-    /// True if it visits the keys of the whole database.
+    /// Returns true if it visits the keys of the whole database.
     pub fn scans(&self) -> bool {
-        self.access != Access::None && self.keys[0] == 0 && self.key_count_at.is_none()
+        self.access != Access::None && self.key_arguments == KeyArguments::None
     }
 
-    pub(crate) const fn keys(self, first: i8, last: i8, step: i8) -> Self {
-        Self { keys: [first, last, step], ..self }
+    pub(crate) const fn keys(self, key_arguments: KeyArguments) -> Self {
+        Self { keys: key_arguments.positions(), key_arguments, ..self }
     }
 
-    pub(crate) const fn no_keys(self) -> Self {
-        self.keys(0, 0, 0)
+    pub(crate) const fn key_count_at(self, position: usize) -> Self {
+        self.keys(KeyArguments::CountedAt(position))
     }
 
-    pub(crate) const fn key_count_at(self, at: usize) -> Self {
-        Self { key_count_at: Some(at), ..self.no_keys() }
-    }
-
-    pub(crate) const fn waits(self, wait: Wait) -> Self {
+    pub(crate) const fn waits(self, wait: WaitParser) -> Self {
         Self { wait: Some(wait), ..self }
     }
 
@@ -118,44 +163,52 @@ impl Command {
     }
 }
 
-/// A heading, which creates its commands. They have one key unless they say otherwise.
+/// A heading of the manual, which creates the rows of its commands. By default, the first argument is the only key.
 #[derive(Clone, Copy)]
-pub(crate) struct Group(pub(crate) &'static str);
+pub(crate) struct Section(pub(crate) &'static str);
 
-impl Group {
-    pub(crate) const fn read(self, name: &'static str, arity: i8, run: Run) -> Command {
+impl Section {
+    pub(crate) const fn read(self, name: &'static str, arity: i8, run: Handler) -> Command {
         Command {
             name,
             group: self.0,
             arity,
             access: Access::Read,
-            keys: [1; 3],
+            keys: KeyArguments::First.positions(),
             difference: "",
-            key_count_at: None,
+            key_arguments: KeyArguments::First,
             wait: None,
             run,
         }
     }
 
-    pub(crate) const fn write(self, name: &'static str, arity: i8, run: Run) -> Command {
+    pub(crate) const fn write(self, name: &'static str, arity: i8, run: Handler) -> Command {
         Command { access: Access::Write, ..self.read(name, arity, run) }
     }
 
-    pub(crate) const fn plain(self, name: &'static str, arity: i8, run: Run) -> Command {
-        Command { access: Access::None, ..self.read(name, arity, run).no_keys() }
+    pub(crate) const fn without_database(
+        self,
+        name: &'static str,
+        arity: i8,
+        run: Handler,
+    ) -> Command {
+        Command { access: Access::None, ..self.read(name, arity, run).keys(KeyArguments::None) }
     }
 }
 
 /// Checks the length of a request against the arity of the command `name`.
 pub fn check_arity(name: &str, arity: i8, request: &[Bytes]) -> Result<(), Reply> {
-    let least = usize::from(arity.unsigned_abs());
-    if request.len() == least || arity < 0 && request.len() > least {
+    let words = usize::from(arity.unsigned_abs());
+    let fits = if arity < 0 { request.len() >= words } else { request.len() == words };
+    if fits {
         return Ok(());
     }
     Err(Reply::error(wrong_arity(name.as_bytes())))
 }
 
-/// No name has more than 16 bytes.
+/// Packs a name in lower case into one number, which is faster to compare than text.
 fn packed(name: &[u8]) -> u128 {
-    name.iter().take(16).fold(0, |bits, byte| bits << 8 | u128::from(byte.to_ascii_lowercase()))
+    name.iter()
+        .take(PACKED_NAME_BYTES)
+        .fold(0, |bits, byte| bits << 8 | u128::from(byte.to_ascii_lowercase()))
 }

@@ -1,25 +1,30 @@
-//! Each group lists its commands, and then defines them.
+//! Each section lists its commands, and then defines them. A function that serves one command has its name. Where
+//! commands share a function, as `LPOP` and `RPOP` do, their rows pass the difference.
 //!
 //! A command checks its arguments and keys in the order that Redis does, and all before its first write.
 
 mod collections;
+mod conditions;
 mod counters;
+mod element_scans;
 mod expiry;
 mod hashes;
 mod keys;
+mod list_searches;
 mod lists;
 mod pops;
 mod ranges;
 mod scans;
 mod scripts;
 mod server;
+mod set_options;
 mod sets;
 mod sorted_sets;
 mod strings;
 
 use crate::Command;
 
-pub(crate) static GROUPS: &[&[Command]] = &[
+pub(crate) static SECTIONS: &[&[Command]] = &[
     strings::COMMANDS,
     hashes::COMMANDS,
     sets::COMMANDS,

@@ -1,4 +1,7 @@
-//! Patterns have `*`, `?`, `[a-z]`, `[^a]` and `\`. Only the latest star is retried, so no match takes exponential time.
+//! A client chooses the pattern, and a naive match of `*a*a*a*b` takes exponential time.
+//!
+//! This matcher retries only the latest star, and counts its comparisons. Patterns have `*`, `?`, `[a-z]`, `[^a]`
+//! and `\`.
 
 use crate::budget::STEP_BYTES;
 use crate::{Abort, Limits};
@@ -6,18 +9,33 @@ use crate::{Abort, Limits};
 /// The comparisons after which a match gives up. That is four times the square of the longest key.
 const COMPARISONS: usize = 1 << 20;
 
-/// True if `text` matches `pattern` within a million comparisons.
+/// A match has used up its comparisons.
+#[derive(PartialEq, Eq)]
+struct TooManyComparisons;
+
+/// The place to which a match returns after a mismatch.
+struct LatestStar<'a> {
+    /// The pattern after the star.
+    pattern: &'a [u8],
+    /// The text that the star has not consumed.
+    text: &'a [u8],
+}
+
+/// Returns true if `text` matches `pattern` within a million comparisons.
 pub fn matches(pattern: &[u8], text: &[u8]) -> bool {
-    compare(pattern, text, &mut 0) == Some(true)
+    compare(pattern, text, &mut 0) == Ok(true)
 }
 
 impl Limits {
     /// Matches a key or an element. Only a long match costs steps.
     pub(crate) fn matches(&mut self, pattern: &[u8], text: &[u8]) -> Result<bool, Abort> {
-        let mut work = 0;
-        let is_match =
-            pattern == b"*" || compare(pattern, text, &mut work).ok_or(Abort::Exhausted)?;
-        self.spend_steps(work / STEP_BYTES)?;
+        if pattern == b"*" {
+            return Ok(true);
+        }
+        let mut comparisons = 0;
+        let is_match = compare(pattern, text, &mut comparisons)
+            .map_err(|TooManyComparisons| Abort::Exhausted)?;
+        self.spend_steps(comparisons / STEP_BYTES)?;
         Ok(is_match)
     }
 }
@@ -27,47 +45,65 @@ pub(crate) fn literal_prefix(pattern: &[u8]) -> &[u8] {
     pattern.split(|byte| b"*?[\\".contains(byte)).next().unwrap_or(pattern)
 }
 
-fn compare(mut pattern: &[u8], mut text: &[u8], work: &mut usize) -> Option<bool> {
+fn compare<'a>(
+    mut pattern: &'a [u8],
+    mut text: &'a [u8],
+    comparisons: &mut usize,
+) -> Result<bool, TooManyComparisons> {
     // In Redis, not even a star matches the empty text.
     if text.is_empty() {
-        return Some(pattern.is_empty());
+        return Ok(pattern.is_empty());
     }
     let mut star = None;
-    while *work < COMPARISONS {
-        *work += 1;
+    while *comparisons < COMPARISONS {
+        *comparisons += 1;
         match (pattern, text) {
-            (b"*", _) => return Some(true),
-            ([b'*', rest @ ..], _) => (pattern, star) = (rest, Some((rest, text))),
-            (_, []) => return Some(pattern.is_empty()),
-            (_, [byte, tail @ ..]) => match (token(pattern, *byte, work), star) {
-                (Some(rest), _) => (pattern, text) = (rest, tail),
-                (None, Some((rest, [_, tail @ ..]))) => {
-                    (pattern, text, star) = (rest, tail, Some((rest, tail)));
+            (b"*", _) => return Ok(true),
+            ([b'*', rest @ ..], _) => {
+                pattern = rest;
+                star = Some(LatestStar { pattern, text });
+            }
+            (_, []) => return Ok(pattern.is_empty()),
+            (_, [byte, tail @ ..]) => {
+                if let Some(rest) = match_token(pattern, *byte, comparisons) {
+                    pattern = rest;
+                    text = tail;
+                } else if let Some(LatestStar { pattern: after_star, text: [_, unconsumed @ ..] }) =
+                    star
+                {
+                    // The star consumes one more byte, and the match resumes after it.
+                    pattern = after_star;
+                    text = unconsumed;
+                    star = Some(LatestStar { pattern, text });
+                } else {
+                    return Ok(false);
                 }
-                (None, _) => return Some(false),
-            },
+            }
         }
     }
-    None
+    Err(TooManyComparisons)
 }
 
 /// Returns the pattern after its first token, if that matches `byte`.
-fn token<'a>(pattern: &'a [u8], byte: u8, work: &mut usize) -> Option<&'a [u8]> {
+fn match_token<'a>(pattern: &'a [u8], byte: u8, comparisons: &mut usize) -> Option<&'a [u8]> {
     let (mut class, is_negated) = match pattern {
         [] => return None,
         [b'?', rest @ ..] => return Some(rest),
         [b'[', b'^', rest @ ..] => (rest, true),
         [b'[', rest @ ..] => (rest, false),
-        [b'\\', own, rest @ ..] | [own, rest @ ..] => return (*own == byte).then_some(rest),
+        [b'\\', literal, rest @ ..] | [literal, rest @ ..] => {
+            return (*literal == byte).then_some(rest);
+        }
     };
     let mut is_listed = false;
     loop {
         let (one, other, rest) = match class {
             [b']', rest @ ..] | rest @ [] => return (is_listed != is_negated).then_some(rest),
             [one, b'-', other, rest @ ..] if *one != b'\\' => (one, other, rest),
-            [b'\\', own, rest @ ..] | [own, rest @ ..] => (own, own, rest),
+            [b'\\', literal, rest @ ..] | [literal, rest @ ..] => (literal, literal, rest),
         };
         is_listed |= (one.min(other)..=one.max(other)).contains(&&byte);
-        (class, *work) = (rest, *work + 1);
+        class = rest;
+        *comparisons += 1;
     }
 }

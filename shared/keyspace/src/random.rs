@@ -10,6 +10,7 @@ impl Random {
         bits ^ bits >> 31
     }
 
+    /// Returns a number below `end`, or 0 if there is none.
     pub(crate) fn below(&mut self, end: usize) -> usize {
         usize::try_from(self.next() % end.max(1) as u64).unwrap_or(0)
     }

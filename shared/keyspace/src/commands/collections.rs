@@ -6,27 +6,28 @@ use tombolo_datatypes::redis::{Element, Kind, score_of};
 use tombolo_resp::{Bytes, Reply};
 
 use crate::Transaction;
-use crate::arguments::{Request, is, magnitude, signed_count};
+use crate::arguments::{Request, arguments, arguments_and_rest, is, magnitude, signed_count};
 use crate::fault::{Outcome, SYNTAX, ensure};
 use crate::open_key::OpenKey;
 
 pub(super) fn names(elements: Vec<Element>) -> Vec<Reply> {
-    elements.into_iter().map(|it| Reply::Bulk(it.name)).collect()
+    elements.into_iter().map(|element| Reply::Bulk(element.name)).collect()
 }
 
 pub(super) fn values(elements: Vec<Element>) -> Vec<Reply> {
-    elements.into_iter().map(|it| Reply::Bulk(it.value)).collect()
+    elements.into_iter().map(|element| Reply::Bulk(element.value)).collect()
 }
 
 /// Returns names and their values or scores in turn.
 pub(super) fn entries(elements: Vec<Element>, kind: Kind) -> Vec<Reply> {
     elements
         .into_iter()
-        .flat_map(|it| [Reply::Bulk(it.name), shown(Some(it.value), kind)])
+        .flat_map(|element| [Reply::Bulk(element.name), value_reply(Some(element.value), kind)])
         .collect()
 }
 
-fn shown(value: Option<Bytes>, kind: Kind) -> Reply {
+/// Replies with what a lookup has found: membership in a set, a score, or a value.
+fn value_reply(value: Option<Bytes>, kind: Kind) -> Reply {
     match (kind, value) {
         (Kind::Set, value) => Reply::Integer(value.is_some().into()),
         (Kind::SortedSet, Some(score)) => Reply::Double(score_of(&score)),
@@ -35,43 +36,55 @@ fn shown(value: Option<Bytes>, kind: Kind) -> Reply {
 }
 
 pub(super) fn length(tx: &mut Transaction, request: &Request, kind: Kind) -> Outcome {
-    Ok(Reply::count(tx.open(&request[1], kind)?.len()))
+    let [key] = arguments(request)?;
+    Ok(Reply::count(tx.open(key, kind)?.len()))
 }
 
 pub(super) fn get(tx: &mut Transaction, request: &Request, kind: Kind) -> Outcome {
-    Ok(shown(tx.open(&request[1], kind)?.get(&request[2]), kind))
+    let [key, name] = arguments(request)?;
+    Ok(value_reply(tx.open(key, kind)?.get(name), kind))
 }
 
 pub(super) fn get_many(tx: &mut Transaction, request: &Request, kind: Kind) -> Outcome {
-    let key = tx.open(&request[1], kind)?;
-    Ok(Reply::Array(request[2..].iter().map(|name| shown(key.get(name), kind)).collect()))
+    let ([key], names) = arguments_and_rest(request)?;
+    let collection = tx.open(key, kind)?;
+    Ok(Reply::Array(names.iter().map(|name| value_reply(collection.get(name), kind)).collect()))
 }
 
 pub(super) fn remove(tx: &mut Transaction, request: &Request, kind: Kind) -> Outcome {
-    let mut key = tx.open(&request[1], kind)?;
-    let mut count = 0;
-    for name in &request[2..] {
-        count += i64::from(key.remove(name)?);
+    let ([key], names) = arguments_and_rest(request)?;
+    let mut collection = tx.open(key, kind)?;
+    let mut removed = 0;
+    for name in names {
+        removed += i64::from(collection.remove(name)?);
     }
-    Ok(Reply::Integer(count))
+    Ok(Reply::Integer(removed))
 }
 
+/// Runs `HRANDFIELD`, `SRANDMEMBER` or `ZRANDMEMBER`. A negative count allows repeats.
 pub(super) fn random(tx: &mut Transaction, request: &Request, kind: Kind) -> Outcome {
-    ensure(kind != Kind::Set || request.len() <= 3, SYNTAX)?;
-    let count = request.get(2).map_or(Ok(1), |it| signed_count(it))?;
-    if let Some(option) = request.get(3) {
-        let word = if kind == Kind::Hash { "withvalues" } else { "withscores" };
-        ensure(request.len() == 4 && is(option, word), SYNTAX)?;
+    let ([key], rest) = arguments_and_rest(request)?;
+    let Some((count, options)) = rest.split_first() else {
+        let picked = sample(&mut tx.open(key, kind)?, 1)?.pop();
+        return Ok(picked.map(|element| element.name).into());
+    };
+    let with_values = !options.is_empty();
+    if with_values && kind == Kind::Set {
+        return Err(SYNTAX.into());
+    }
+    let count = signed_count(count)?;
+    if with_values {
+        let expected = if kind == Kind::Hash { "withvalues" } else { "withscores" };
+        ensure(matches!(options, [option] if is(option, expected)), SYNTAX)?;
         ensure(count.abs() <= i64::MAX / 2, "ERR value is out of range")?;
     }
-    let mut key = tx.open(&request[1], kind)?;
-    let pick = if count < 0 && !key.is_empty() { sample_with_repeats } else { sample };
-    let picked = pick(&mut key, magnitude(count))?;
-    Ok(match request.len() {
-        2 => names(picked).pop().unwrap_or(Reply::Null),
-        3 => Reply::Array(names(picked)),
-        _ => Reply::Pairs(entries(picked, kind)),
-    })
+    let mut collection = tx.open(key, kind)?;
+    let picked = if count < 0 && !collection.is_empty() {
+        sample_with_repeats(&mut collection, magnitude(count))?
+    } else {
+        sample(&mut collection, magnitude(count))?
+    };
+    Ok(if with_values { Reply::Pairs(entries(picked, kind)) } else { Reply::Array(names(picked)) })
 }
 
 /// Picks distinct elements by Floyd's algorithm (Bentley, 1987).

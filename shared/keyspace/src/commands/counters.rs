@@ -9,13 +9,42 @@ use crate::fault::{NO_FLOAT, NO_INTEGER, Outcome, ensure};
 
 pub(super) const DECIMALS: &str = "Sums are exact to 17 decimal places below 10^19 and are doubles beyond, so the last digits can differ.";
 
-pub(super) fn add(tx: &mut Transaction, key: &[u8], field: Option<&Bytes>, by: i64) -> Outcome {
-    let (kind, error) = field
-        .map_or((Kind::String, NO_INTEGER), |_| (Kind::Hash, "ERR hash value is not an integer"));
-    let mut key = tx.open(key, kind)?;
-    let name = field.cloned().unwrap_or_default();
-    let old = key.get(&name).map_or(Some(0), |old| parse_integer(&old)).ok_or(error)?;
-    let sum = old.checked_add(by).ok_or("ERR increment or decrement would overflow")?;
+/// The place of a counter in its key.
+#[derive(Clone, Copy)]
+pub(super) enum CounterPlace<'a> {
+    String,
+    Field(&'a Bytes),
+}
+
+impl CounterPlace<'_> {
+    fn kind(self) -> Kind {
+        match self {
+            Self::String => Kind::String,
+            Self::Field(_) => Kind::Hash,
+        }
+    }
+
+    /// Returns the element's name. A string is the element with the empty name.
+    fn name(self) -> Bytes {
+        match self {
+            Self::String => Bytes::default(),
+            Self::Field(field) => field.clone(),
+        }
+    }
+}
+
+pub(super) fn add(tx: &mut Transaction, key: &[u8], place: CounterPlace, amount: i64) -> Outcome {
+    let no_integer = match place {
+        CounterPlace::String => NO_INTEGER,
+        CounterPlace::Field(_) => "ERR hash value is not an integer",
+    };
+    let mut key = tx.open(key, place.kind())?;
+    let name = place.name();
+    let old = match key.get(&name) {
+        Some(text) => parse_integer(&text).ok_or(no_integer)?,
+        None => 0,
+    };
+    let sum = old.checked_add(amount).ok_or("ERR increment or decrement would overflow")?;
     key.increment(name, sum.to_string().as_bytes().into())?;
     Ok(Reply::Integer(sum))
 }
@@ -23,20 +52,21 @@ pub(super) fn add(tx: &mut Transaction, key: &[u8], field: Option<&Bytes>, by: i
 pub(super) fn add_float(
     tx: &mut Transaction,
     key: &[u8],
-    field: Option<&Bytes>,
-    by: &[u8],
+    place: CounterPlace,
+    amount: &[u8],
 ) -> Outcome {
-    let (kind, error) =
-        field.map_or((Kind::String, NO_FLOAT), |_| (Kind::Hash, "ERR hash value is not a float"));
-    ensure(field.is_none() || double(by)?.is_finite(), "ERR value is NaN or Infinity")?;
-    let mut key = tx.open(key, kind)?;
-    let name = field.cloned().unwrap_or_default();
+    let no_float = match place {
+        CounterPlace::String => NO_FLOAT,
+        CounterPlace::Field(_) => "ERR hash value is not a float",
+    };
+    let mut key = tx.open(key, place.kind())?;
+    let name = place.name();
     let old = key.get(&name);
     let old = old.as_deref().unwrap_or(b"0");
     key.budget.visit(old)?;
-    let rounded = parse_double(old).ok_or(error)? + double(by)?;
+    let rounded = parse_double(old).ok_or(no_float)? + double(amount)?;
     ensure(rounded.is_finite(), "ERR increment would produce NaN or Infinity")?;
-    let sum = add_decimals(old, by).unwrap_or_else(|| rounded.to_string().as_bytes().into());
+    let sum = add_decimals(old, amount).unwrap_or_else(|| rounded.to_string().as_bytes().into());
     key.increment(name, sum.clone())?;
     Ok(Reply::Bulk(sum))
 }

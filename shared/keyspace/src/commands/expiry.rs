@@ -1,78 +1,110 @@
 //! These commands read and set deadlines. A deadline that has passed deletes its key.
 
-use tombolo_resp::Reply;
+use tombolo_resp::{Bytes, Reply};
 
-use crate::arguments::{Request, flags, integer, is};
-use crate::command::Group;
-use crate::fault::{Outcome, ensure, invalid_deadline};
+use super::conditions::UpdateConditions;
+use crate::arguments::{Request, arguments, arguments_and_rest, command_name, flags, integer, is};
+use crate::command::Section;
+use crate::fault::{Outcome, invalid_deadline};
 use crate::{Command, Transaction};
 
-const GROUP: Group = Group("Expiry");
+const SECTION: Section = Section("Expiry");
+
+/// The reply of `TTL` for a key without a deadline.
+const NO_DEADLINE: i64 = -1;
+/// The reply of `TTL` for a key that does not exist.
+const MISSING_KEY: i64 = -2;
 
 pub(super) const COMMANDS: &[Command] = &[
-    GROUP.write("expire", -3, |tx, it| expire(tx, it, Time::Ex)),
-    GROUP.write("expireat", -3, |tx, it| expire(tx, it, Time::ExAt)),
-    GROUP.read("expiretime", 2, |tx, it| show(tx, it, Time::ExAt)),
-    GROUP.write("persist", 2, persist),
-    GROUP.write("pexpire", -3, |tx, it| expire(tx, it, Time::Px)),
-    GROUP.write("pexpireat", -3, |tx, it| expire(tx, it, Time::PxAt)),
-    GROUP.read("pexpiretime", 2, |tx, it| show(tx, it, Time::PxAt)),
-    GROUP.read("pttl", 2, |tx, it| show(tx, it, Time::Px)),
-    GROUP.read("ttl", 2, |tx, it| show(tx, it, Time::Ex)),
+    SECTION.write("expire", -3, |tx, request| expire(tx, request, TimeForm::Ex)),
+    SECTION.write("expireat", -3, |tx, request| expire(tx, request, TimeForm::ExAt)),
+    SECTION.read("expiretime", 2, |tx, request| show_deadline(tx, request, TimeForm::ExAt)),
+    SECTION.write("persist", 2, persist),
+    SECTION.write("pexpire", -3, |tx, request| expire(tx, request, TimeForm::Px)),
+    SECTION.write("pexpireat", -3, |tx, request| expire(tx, request, TimeForm::PxAt)),
+    SECTION.read("pexpiretime", 2, |tx, request| show_deadline(tx, request, TimeForm::PxAt)),
+    SECTION.read("pttl", 2, |tx, request| show_deadline(tx, request, TimeForm::Px)),
+    SECTION.read("ttl", 2, |tx, request| show_deadline(tx, request, TimeForm::Ex)),
 ];
 
 /// A way to give a deadline, named after the option of `SET`.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Time {
+pub(super) enum TimeForm {
+    /// Seconds from now.
     Ex,
+    /// Milliseconds from now.
     Px,
+    /// Unix time in seconds.
     ExAt,
+    /// Unix time in milliseconds.
     PxAt,
 }
 
-impl Time {
+impl TimeForm {
     pub(super) fn parse(argument: &[u8]) -> Option<Self> {
-        let at = ["ex", "px", "exat", "pxat"].iter().position(|word| is(argument, word))?;
-        Some([Self::Ex, Self::Px, Self::ExAt, Self::PxAt][at])
+        let options =
+            [("ex", Self::Ex), ("px", Self::Px), ("exat", Self::ExAt), ("pxat", Self::PxAt)];
+        options.into_iter().find(|(word, _)| is(argument, word)).map(|(_, form)| form)
     }
 
-    /// Returns `None` on an overflow.
+    /// Returns the deadline as Unix time in milliseconds, or `None` on an overflow.
     pub(super) fn deadline(self, amount: i64, now_ms: u64) -> Option<u64> {
-        let (unit_ms, origin_ms) = self.scale(now_ms);
-        let at_ms = amount.checked_mul(unit_ms.cast_signed())?.checked_add_unsigned(origin_ms)?;
+        let amount_ms = amount.checked_mul(self.unit_ms().cast_signed())?;
+        let at_ms = amount_ms.checked_add_unsigned(self.origin_ms(now_ms))?;
         Some(at_ms.max(0).cast_unsigned())
     }
 
-    fn scale(self, now_ms: u64) -> (u64, u64) {
+    /// Expresses a deadline that has not passed in this form, rounded to the nearest unit.
+    fn amount(self, at_ms: u64, now_ms: u64) -> i64 {
+        let amount_ms = at_ms - self.origin_ms(now_ms);
+        (amount_ms.saturating_add(self.unit_ms() / 2) / self.unit_ms()).cast_signed()
+    }
+
+    fn unit_ms(self) -> u64 {
         match self {
-            Self::Ex => (1000, now_ms),
-            Self::Px => (1, now_ms),
-            Self::ExAt => (1000, 0),
-            Self::PxAt => (1, 0),
+            Self::Ex | Self::ExAt => 1000,
+            Self::Px | Self::PxAt => 1,
+        }
+    }
+
+    fn origin_ms(self, now_ms: u64) -> u64 {
+        match self {
+            Self::Ex | Self::Px => now_ms,
+            Self::ExAt | Self::PxAt => 0,
         }
     }
 }
 
-fn expire(tx: &mut Transaction, request: &Request, time: Time) -> Outcome {
-    let mut options = &request[3..];
-    let [nx, xx, gt, lt] = flags(&mut options, ["nx", "xx", "gt", "lt"]);
+fn parse_conditions(mut options: &[Bytes]) -> Outcome<UpdateConditions> {
+    let [if_absent, if_present, if_greater, if_less] =
+        flags(&mut options, ["nx", "xx", "gt", "lt"]);
+    let conditions = UpdateConditions { if_absent, if_present, if_greater, if_less };
     if let Some(option) = options.first() {
-        return Err(
-            format!("ERR Unsupported option {:.128}", String::from_utf8_lossy(option)).into()
-        );
+        let option = String::from_utf8_lossy(option);
+        return Err(format!("ERR Unsupported option {option:.128}").into());
     }
-    ensure(
-        !(nx && (xx || gt || lt)),
-        "ERR NX and XX, GT or LT options at the same time are not compatible",
-    )?;
-    ensure(!(gt && lt), "ERR GT and LT options at the same time are not compatible")?;
-    let new = time
-        .deadline(integer(&request[2])?, tx.now_ms)
-        .ok_or_else(|| invalid_deadline(&request[0]))?;
-    let mut key = tx.any(&request[1])?;
-    if key.is_empty()
-        || key.deadline().map_or(xx || gt, |old| nx || gt && new <= old || lt && new >= old)
-    {
+    if if_absent && (if_present || conditions.compares()) {
+        return Err("ERR NX and XX, GT or LT options at the same time are not compatible".into());
+    }
+    if if_greater && if_less {
+        return Err("ERR GT and LT options at the same time are not compatible".into());
+    }
+    Ok(conditions)
+}
+
+fn expire(tx: &mut Transaction, request: &Request, form: TimeForm) -> Outcome {
+    let ([key, amount], options) = arguments_and_rest(request)?;
+    let conditions = parse_conditions(options)?;
+    let Some(new) = form.deadline(integer(amount)?, tx.now_ms) else {
+        return Err(invalid_deadline(command_name(request)));
+    };
+    let mut key = tx.any(key)?;
+    let is_allowed = match key.deadline() {
+        Some(old) => conditions.allow_replacing(old, new),
+        // A key without a deadline lives for ever, so no deadline is greater.
+        None => !conditions.if_present && !conditions.if_greater,
+    };
+    if key.is_empty() || !is_allowed {
         return Ok(Reply::Integer(0));
     }
     key.expire(Some(new));
@@ -80,18 +112,19 @@ fn expire(tx: &mut Transaction, request: &Request, time: Time) -> Outcome {
 }
 
 fn persist(tx: &mut Transaction, request: &Request) -> Outcome {
-    let mut key = tx.any(&request[1])?;
+    let [key] = arguments(request)?;
+    let mut key = tx.any(key)?;
     let had_deadline = key.deadline().is_some();
     key.expire(None);
     Ok(Reply::Integer(had_deadline.into()))
 }
 
-fn show(tx: &mut Transaction, request: &Request, time: Time) -> Outcome {
-    let (unit_ms, origin_ms) = time.scale(tx.now_ms);
-    let key = tx.any(&request[1])?;
+fn show_deadline(tx: &mut Transaction, request: &Request, form: TimeForm) -> Outcome {
+    let [key] = arguments(request)?;
+    let key = tx.any(key)?;
     Ok(Reply::Integer(match key.deadline() {
-        Some(at_ms) => ((at_ms - origin_ms).saturating_add(unit_ms / 2) / unit_ms).cast_signed(),
-        None if key.is_empty() => -2,
-        None => -1,
+        Some(at_ms) => form.amount(at_ms, key.now_ms),
+        None if key.is_empty() => MISSING_KEY,
+        None => NO_DEADLINE,
     }))
 }

@@ -1,60 +1,102 @@
 //! These commands read and write hashes.
 
 use tombolo_datatypes::redis::Kind::Hash;
-use tombolo_resp::{Bytes, Reply};
+use tombolo_resp::Reply;
 
 use super::collections::{self, entries, names, values};
-use super::counters::{self, DECIMALS};
-use super::scans::{PAGES, page_of_elements};
-use super::strings::pairs;
-use crate::arguments::{Request, integer};
-use crate::command::Group;
-use crate::fault::Outcome;
+use super::counters::{self, CounterPlace, DECIMALS};
+use super::element_scans::{PAGES, page_of_elements};
+use crate::arguments::{Request, arguments, arguments_and_rest, double, integer, pairs};
+use crate::command::Section;
+use crate::fault::{Outcome, ensure};
 use crate::{Command, Transaction};
 
-const GROUP: Group = Group("Hashes");
+const SECTION: Section = Section("Hashes");
 const SORTED: &str =
     "Fields come in byte order; Redis keeps a small hash in the order of insertion.";
 
 pub(super) const COMMANDS: &[Command] = &[
-    GROUP.write("hdel", -3, |tx, it| collections::remove(tx, it, Hash)),
-    GROUP.read("hexists", 3, |tx, it| Ok(Reply::Integer(field(tx, it)?.is_some().into()))),
-    GROUP.read("hget", 3, |tx, it| collections::get(tx, it, Hash)),
-    GROUP
-        .read("hgetall", 2, |tx, it| Ok(Reply::Map(entries(tx.open(&it[1], Hash)?.all()?, Hash))))
-        .differs(SORTED),
-    GROUP.write("hincrby", 4, |tx, it| counters::add(tx, &it[1], Some(&it[2]), integer(&it[3])?)),
-    GROUP
-        .write("hincrbyfloat", 4, |tx, it| counters::add_float(tx, &it[1], Some(&it[2]), &it[3]))
-        .differs(DECIMALS),
-    GROUP
-        .read("hkeys", 2, |tx, it| Ok(Reply::Array(names(tx.open(&it[1], Hash)?.all()?))))
-        .differs(SORTED),
-    GROUP.read("hlen", 2, |tx, it| collections::length(tx, it, Hash)),
-    GROUP.read("hmget", -3, |tx, it| collections::get_many(tx, it, Hash)),
-    GROUP.write("hmset", -4, |tx, it| set(tx, it).map(|_| Reply::OK)),
-    GROUP.read("hrandfield", -2, |tx, it| collections::random(tx, it, Hash)),
-    GROUP.read("hscan", -3, |tx, it| page_of_elements(tx, it, Hash)).differs(PAGES),
-    GROUP.write("hset", -4, set),
-    GROUP.write("hsetnx", 4, |tx, it| {
-        if field(tx, it)?.is_some() { Ok(Reply::Integer(0)) } else { set(tx, it) }
-    }),
-    GROUP.read("hstrlen", 3, |tx, it| Ok(Reply::count(field(tx, it)?.map_or(0, |it| it.len())))),
-    GROUP
-        .read("hvals", 2, |tx, it| Ok(Reply::Array(values(tx.open(&it[1], Hash)?.all()?))))
-        .differs(SORTED),
+    SECTION.write("hdel", -3, |tx, request| collections::remove(tx, request, Hash)),
+    SECTION.read("hexists", 3, hexists),
+    SECTION.read("hget", 3, |tx, request| collections::get(tx, request, Hash)),
+    SECTION.read("hgetall", 2, hgetall).differs(SORTED),
+    SECTION.write("hincrby", 4, hincrby),
+    SECTION.write("hincrbyfloat", 4, hincrbyfloat).differs(DECIMALS),
+    SECTION.read("hkeys", 2, hkeys).differs(SORTED),
+    SECTION.read("hlen", 2, |tx, request| collections::length(tx, request, Hash)),
+    SECTION.read("hmget", -3, |tx, request| collections::get_many(tx, request, Hash)),
+    SECTION.write("hmset", -4, hmset),
+    SECTION.read("hrandfield", -2, |tx, request| collections::random(tx, request, Hash)),
+    SECTION.read("hscan", -3, |tx, request| page_of_elements(tx, request, Hash)).differs(PAGES),
+    SECTION.write("hset", -4, hset),
+    SECTION.write("hsetnx", 4, hsetnx),
+    SECTION.read("hstrlen", 3, hstrlen),
+    SECTION.read("hvals", 2, hvals).differs(SORTED),
 ];
 
-fn field(tx: &mut Transaction, request: &Request) -> Outcome<Option<Bytes>> {
-    Ok(tx.open(&request[1], Hash)?.get(&request[2]))
+fn hexists(tx: &mut Transaction, request: &Request) -> Outcome {
+    let [key, field] = arguments(request)?;
+    let exists = tx.open(key, Hash)?.get(field).is_some();
+    Ok(Reply::Integer(exists.into()))
 }
 
-fn set(tx: &mut Transaction, request: &Request) -> Outcome {
-    let pairs = pairs(request, 2)?;
-    let mut key = tx.open(&request[1], Hash)?;
+fn hstrlen(tx: &mut Transaction, request: &Request) -> Outcome {
+    let [key, field] = arguments(request)?;
+    let value = tx.open(key, Hash)?.get(field);
+    Ok(Reply::count(value.map_or(0, |value| value.len())))
+}
+
+fn hgetall(tx: &mut Transaction, request: &Request) -> Outcome {
+    let [key] = arguments(request)?;
+    let fields = tx.open(key, Hash)?.all()?;
+    Ok(Reply::Map(entries(fields, Hash)))
+}
+
+fn hkeys(tx: &mut Transaction, request: &Request) -> Outcome {
+    let [key] = arguments(request)?;
+    let fields = tx.open(key, Hash)?.all()?;
+    Ok(Reply::Array(names(fields)))
+}
+
+fn hvals(tx: &mut Transaction, request: &Request) -> Outcome {
+    let [key] = arguments(request)?;
+    let fields = tx.open(key, Hash)?.all()?;
+    Ok(Reply::Array(values(fields)))
+}
+
+fn hincrby(tx: &mut Transaction, request: &Request) -> Outcome {
+    let [key, field, amount] = arguments(request)?;
+    counters::add(tx, key, CounterPlace::Field(field), integer(amount)?)
+}
+
+fn hincrbyfloat(tx: &mut Transaction, request: &Request) -> Outcome {
+    let [key, field, amount] = arguments(request)?;
+    ensure(double(amount)?.is_finite(), "ERR value is NaN or Infinity")?;
+    counters::add_float(tx, key, CounterPlace::Field(field), amount)
+}
+
+fn hset(tx: &mut Transaction, request: &Request) -> Outcome {
+    let ([key], rest) = arguments_and_rest(request)?;
+    let fields = pairs(request, rest)?;
+    let mut hash = tx.open(key, Hash)?;
     let mut added = 0;
-    for [field, value] in pairs {
-        added += i64::from(key.insert(field.clone(), value.clone())?);
+    for [field, value] in fields {
+        added += i64::from(hash.insert(field.clone(), value.clone())?);
     }
     Ok(Reply::Integer(added))
+}
+
+fn hmset(tx: &mut Transaction, request: &Request) -> Outcome {
+    hset(tx, request)?;
+    Ok(Reply::OK)
+}
+
+fn hsetnx(tx: &mut Transaction, request: &Request) -> Outcome {
+    let [key, field, value] = arguments(request)?;
+    let mut hash = tx.open(key, Hash)?;
+    if hash.get(field).is_some() {
+        return Ok(Reply::Integer(0));
+    }
+    hash.insert(field.clone(), value.clone())?;
+    Ok(Reply::Integer(1))
 }

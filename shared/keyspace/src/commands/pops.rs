@@ -1,10 +1,14 @@
 //! A pop takes from the first of several lists or sorted sets that exists.
+//!
+//! `BLPOP a b 5` is read twice: once to run it, and once to tell the caller that it waits five seconds for `a` or `b`.
 
 use tombolo_datatypes::redis::{Element, Kind};
 use tombolo_resp::{Bytes, Reply};
 
 use super::collections::{entries, values};
-use crate::arguments::{End, Request, at_least, is, key_count, timeout_ms};
+use crate::arguments::{
+    End, Request, all_arguments, arguments_and_rest, at_least, is, key_count, timeout_ms,
+};
 use crate::fault::{Outcome, SYNTAX, ensure};
 use crate::{Blocking, Transaction};
 
@@ -21,31 +25,37 @@ pub(super) struct Pop<'a> {
 impl<'a> Pop<'a> {
     /// Reads a request like `BLPOP`.
     pub(super) fn one(request: &'a Request, kind: Kind, from: End) -> Outcome<Self> {
-        let (timeout, keys) = request[1..].split_last().ok_or(SYNTAX)?;
+        let (timeout, keys) = all_arguments(request).split_last().ok_or(SYNTAX)?;
         Ok(Self { keys, kind, from, count: None, timeout_ms: timeout_ms(timeout)? })
     }
 
-    /// Reads the arguments of `LMPOP` or `ZMPOP`.
-    pub(super) fn many(arguments: &'a [Bytes], kind: Kind) -> Outcome<Self> {
-        let Some((keys, [end, options @ ..])) =
-            arguments[1..].split_at_checked(key_count(&arguments[0])?)
-        else {
-            return Err(SYNTAX.into());
-        };
-        let from =
-            End::parse(end, if kind == Kind::List { End::OF_LISTS } else { ["min", "max"] })?;
-        let mut count = None;
-        for pair in options.chunks(2) {
-            ensure(count.is_none() && pair.len() == 2 && is(&pair[0], "count"), SYNTAX)?;
-            count = Some(at_least(1, &pair[1], "ERR count should be greater than 0")?);
-        }
-        Ok(Self { keys, kind, from, count: count.or(Some(1)), timeout_ms: None })
+    /// Reads a request like `LMPOP`.
+    pub(super) fn many(request: &'a Request, kind: Kind) -> Outcome<Self> {
+        let ([number_of_keys], rest) = arguments_and_rest(request)?;
+        Self::parse_many(key_count(number_of_keys)?, rest, kind)
     }
 
     /// Reads a request like `BLMPOP`.
     pub(super) fn many_timed(request: &'a Request, kind: Kind) -> Outcome<Self> {
-        let pop = Self::many(&request[2..], kind)?;
-        Ok(Self { timeout_ms: timeout_ms(&request[1])?, ..pop })
+        let ([timeout, number_of_keys], rest) = arguments_and_rest(request)?;
+        let pop = Self::parse_many(key_count(number_of_keys)?, rest, kind)?;
+        Ok(Self { timeout_ms: timeout_ms(timeout)?, ..pop })
+    }
+
+    /// Reads the keys, the end and the option `COUNT`.
+    fn parse_many(number_of_keys: usize, rest: &'a [Bytes], kind: Kind) -> Outcome<Self> {
+        let Some((keys, [end, options @ ..])) = rest.split_at_checked(number_of_keys) else {
+            return Err(SYNTAX.into());
+        };
+        let ends = if kind == Kind::List { End::OF_LISTS } else { End::OF_SORTED_SETS };
+        let from = End::parse(end, ends)?;
+        let mut count = None;
+        for option in options.chunks(2) {
+            let [name, number] = option else { return Err(SYNTAX.into()) };
+            ensure(count.is_none() && is(name, "count"), SYNTAX)?;
+            count = Some(at_least(1, number, "ERR count should be greater than 0")?);
+        }
+        Ok(Self { keys, kind, from, count: count.or(Some(1)), timeout_ms: None })
     }
 
     pub(super) fn wait(self) -> Blocking {
@@ -53,19 +63,24 @@ impl<'a> Pop<'a> {
     }
 
     pub(super) fn run(self, tx: &mut Transaction) -> Outcome {
-        let pair = |it: Element| Reply::Array(vec![Reply::Bulk(it.name), Reply::Double(it.score)]);
         for key in self.keys {
             let popped = tx.open(key, self.kind)?.pop(self.count.unwrap_or(1), self.from)?;
+            if popped.is_empty() {
+                continue;
+            }
             let mut reply = match (self.kind, self.count) {
-                _ if popped.is_empty() => continue,
                 (Kind::List, None) => values(popped),
                 (Kind::List, Some(_)) => vec![Reply::Array(values(popped))],
                 (_, None) => entries(popped, self.kind),
-                (_, Some(_)) => vec![Reply::Array(popped.into_iter().map(pair).collect())],
+                (_, Some(_)) => vec![Reply::Array(popped.into_iter().map(with_score).collect())],
             };
             reply.insert(0, Reply::Bulk(key.clone()));
             return Ok(Reply::Array(reply));
         }
         Ok(Reply::NullArray)
     }
+}
+
+fn with_score(member: Element) -> Reply {
+    Reply::Array(vec![Reply::Bulk(member.name), Reply::Double(member.score)])
 }

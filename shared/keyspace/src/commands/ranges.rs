@@ -1,4 +1,6 @@
-//! A range of a sorted set is given by rank, score or name. Each becomes ranks in logarithmic time.
+//! A range of a sorted set is given by rank (`0 -1`), by score (`(1 +inf`) or by name (`[a (c`).
+//!
+//! Each form first becomes ranks, in logarithmic time. Reading, counting and removing then work alike.
 
 use core::cmp::Ordering;
 use core::ops::Range;
@@ -9,12 +11,16 @@ use tombolo_resp::{Bytes, Reply};
 
 use super::collections::{entries, names};
 use crate::Transaction;
-use crate::arguments::{End, Request, integer, ranks, word};
+use crate::arguments::{End, Request, arguments, arguments_and_rest, integer, ranks, word};
 use crate::fault::{Outcome, SYNTAX, ensure};
 use crate::open_key::OpenKey;
 
-const OPTIONS: [&str; 5] = ["withscores", "limit", "rev", "byscore", "bylex"];
+const READ_OPTIONS: &[&str] = &["withscores", "limit", "rev", "byscore", "bylex"];
+const STORE_OPTIONS: &[&str] = &["limit", "rev", "byscore", "bylex"];
+/// The count of a range without `LIMIT`.
+const UNLIMITED: i64 = -1;
 
+/// The form of a range's bounds.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum By {
     Rank,
@@ -31,7 +37,7 @@ enum Bound<'a> {
 }
 
 impl<'a> Bound<'a> {
-    /// `inside` is the side of the bound on which the range lies.
+    /// Reads a bound. `inside` is the side of the bound on which the range lies.
     fn parse(argument: &'a [u8], by: By, inside: Ordering) -> Outcome<Self> {
         Ok(match (by, argument) {
             (By::Score, [b'(', text @ ..]) => Self::Score(score(text)?, inside.reverse()),
@@ -44,107 +50,137 @@ impl<'a> Bound<'a> {
         })
     }
 
+    /// Returns the number of members before the bound.
     fn rank(&self, draft: &mut Draft) -> usize {
-        draft.rank(&|it| match *self {
+        draft.rank(&|member| match *self {
             Self::Least => false,
             Self::Greatest => true,
-            Self::Score(score, tie) => (it.score, tie) < (score, Ordering::Equal),
-            Self::Name(name, tie) => (&*it.name, tie) < (name, Ordering::Equal),
+            Self::Score(score, tie) => (member.score, tie) < (score, Ordering::Equal),
+            Self::Name(name, tie) => (&*member.name, tie) < (name, Ordering::Equal),
         })
     }
 }
 
-/// Unlike a score, a bound may be empty, begin with spaces, or overflow.
+/// Reads the score of a bound. Unlike a member's score, it may be empty, begin with spaces, or overflow.
 fn score(text: &[u8]) -> Outcome<f64> {
     let text = if text.is_empty() { b"0" } else { text.trim_ascii_start() };
-    let score = str::from_utf8(text).ok().and_then(|it| it.parse::<f64>().ok());
-    Ok(score.filter(|it| !it.is_nan()).ok_or("ERR min or max is not a float")?)
+    match str::from_utf8(text).map(str::parse::<f64>) {
+        Ok(Ok(score)) if !score.is_nan() => Ok(score),
+        _ => Err("ERR min or max is not a float".into()),
+    }
 }
 
-/// Reads a key and two bounds, the first of which is nearer to `from`.
+/// Opens a sorted set, and returns the ranks between two bounds. `near` is the bound nearer to `from`.
 fn locate<'a>(
     tx: &'a mut Transaction,
-    arguments: &[Bytes],
+    [key, near, far]: &[Bytes; 3],
     by: By,
     from: End,
 ) -> Outcome<(OpenKey<'a>, Range<usize>)> {
-    let near = &arguments[1];
-    let far = &arguments[2];
     if by == By::Rank {
         let first = integer(near)?;
         let last = integer(far)?;
-        let key = tx.open(&arguments[0], SortedSet)?;
-        let len = key.len();
-        let ranks = ranks(first, last, key.len());
-        return Ok((key, from.take(0..len, ranks.start, ranks.len())));
+        let set = tx.open(key, SortedSet)?;
+        let distances = ranks(first, last, set.len());
+        let ranks = from.take(0..set.len(), distances.start, distances.len());
+        return Ok((set, ranks));
     }
     let (min, max) = if from == End::Front { (near, far) } else { (far, near) };
-    let bounds =
-        [Bound::parse(min, by, Ordering::Greater)?, Bound::parse(max, by, Ordering::Less)?];
-    let key = tx.open(&arguments[0], SortedSet)?;
-    let [start, end] = bounds.map(|it| it.rank(key.draft));
-    Ok((key, start..end.max(start)))
+    let min = Bound::parse(min, by, Ordering::Greater)?;
+    let max = Bound::parse(max, by, Ordering::Less)?;
+    let set = tx.open(key, SortedSet)?;
+    let start = min.rank(set.draft);
+    let end = max.rank(set.draft).max(start);
+    Ok((set, start..end))
 }
 
-/// Returns the elements, and whether to show their scores. `fixed` holds what the command's name says.
-fn select(
-    tx: &mut Transaction,
-    arguments: &[Bytes],
-    fixed: Option<(By, End)>,
-    words: &[&'static str],
-) -> Outcome<(Vec<Element>, bool)> {
-    let (mut by, mut from) = fixed.unzip();
-    let mut has_scores = false;
-    let mut limit = [0, -1];
-    let mut options = arguments[3..].iter();
-    while let Some(option) = options.next() {
-        match word(option, words) {
-            Some("withscores") => has_scores = true,
-            Some("limit") => {
-                let (offset, count) = options.next().zip(options.next()).ok_or(SYNTAX)?;
-                limit = [integer(offset)?, integer(count)?];
+/// The options of a range. A command's name may fix `by` and `from`, and then no option may set them again.
+struct RangeOptions {
+    by: Option<By>,
+    from: Option<End>,
+    with_scores: bool,
+    offset: i64,
+    count: i64,
+}
+
+impl RangeOptions {
+    const NONE: Self =
+        Self { by: None, from: None, with_scores: false, offset: 0, count: UNLIMITED };
+
+    /// Adds the options of a request, which must be among `allowed`.
+    fn parse(mut self, options: &[Bytes], allowed: &[&'static str]) -> Outcome<Self> {
+        let mut options = options.iter();
+        while let Some(option) = options.next() {
+            match word(option, allowed) {
+                Some("withscores") => self.with_scores = true,
+                Some("limit") => {
+                    let offset = options.next().ok_or(SYNTAX)?;
+                    let count = options.next().ok_or(SYNTAX)?;
+                    self.offset = integer(offset)?;
+                    self.count = integer(count)?;
+                }
+                Some("rev") if self.from.is_none() => self.from = Some(End::Back),
+                Some("byscore") if self.by.is_none() => self.by = Some(By::Score),
+                Some("bylex") if self.by.is_none() => self.by = Some(By::Name),
+                _ => return Err(SYNTAX.into()),
             }
-            Some("rev") if from.is_none() => from = Some(End::Back),
-            Some("byscore") if by.is_none() => by = Some(By::Score),
-            Some("bylex") if by.is_none() => by = Some(By::Name),
-            _ => return Err(SYNTAX.into()),
         }
+        Ok(self)
     }
-    let by = by.unwrap_or(By::Rank);
-    let from = from.unwrap_or(End::Front);
-    ensure(
-        by != By::Rank || limit[1] == -1,
-        "ERR syntax error, LIMIT is only supported in combination with either BYSCORE or BYLEX",
-    )?;
-    ensure(
-        by != By::Name || !has_scores,
-        "ERR syntax error, WITHSCORES not supported in combination with BYLEX",
-    )?;
-    let (mut key, ranks) = locate(tx, arguments, by, from)?;
-    let [offset, count] = limit.map(|it| usize::try_from(it).unwrap_or(usize::MAX));
-    let ranks = if by == By::Rank { ranks } else { from.take(ranks, offset, count) };
-    Ok((key.elements(ranks, from)?, has_scores))
+
+    fn select(&self, tx: &mut Transaction, key_and_bounds: &[Bytes; 3]) -> Outcome<Vec<Element>> {
+        let by = self.by.unwrap_or(By::Rank);
+        let from = self.from.unwrap_or(End::Front);
+        ensure(
+            by != By::Rank || self.count == UNLIMITED,
+            "ERR syntax error, LIMIT is only supported in combination with either BYSCORE or BYLEX",
+        )?;
+        ensure(
+            by != By::Name || !self.with_scores,
+            "ERR syntax error, WITHSCORES not supported in combination with BYLEX",
+        )?;
+        let (mut set, mut ranks) = locate(tx, key_and_bounds, by, from)?;
+        if by != By::Rank {
+            // A negative offset skips all members, and a negative count takes all.
+            let offset = usize::try_from(self.offset).unwrap_or(usize::MAX);
+            let count = usize::try_from(self.count).unwrap_or(usize::MAX);
+            ranks = from.take(ranks, offset, count);
+        }
+        set.elements(ranks, from)
+    }
 }
 
-pub(super) fn show(tx: &mut Transaction, request: &Request, fixed: Option<(By, End)>) -> Outcome {
-    let (found, has_scores) = select(tx, &request[1..], fixed, &OPTIONS)?;
-    Ok(if has_scores {
-        Reply::Pairs(entries(found, SortedSet))
-    } else {
-        Reply::Array(names(found))
-    })
+pub(super) fn zrange(tx: &mut Transaction, request: &Request) -> Outcome {
+    read_with(tx, request, RangeOptions::NONE)
 }
 
-pub(super) fn store(tx: &mut Transaction, request: &Request) -> Outcome {
-    let (found, _) = select(tx, &request[2..], None, &OPTIONS[1..])?;
-    tx.replace(&request[1], SortedSet, found)
+/// Runs a command whose name fixes the form and the direction, such as `ZREVRANGEBYSCORE`.
+pub(super) fn read(tx: &mut Transaction, request: &Request, by: By, from: End) -> Outcome {
+    read_with(tx, request, RangeOptions { by: Some(by), from: Some(from), ..RangeOptions::NONE })
+}
+
+fn read_with(tx: &mut Transaction, request: &Request, fixed: RangeOptions) -> Outcome {
+    let (key_and_bounds, options) = arguments_and_rest(request)?;
+    let options = fixed.parse(options, READ_OPTIONS)?;
+    let members = options.select(tx, key_and_bounds)?;
+    if options.with_scores {
+        return Ok(Reply::Pairs(entries(members, SortedSet)));
+    }
+    Ok(Reply::Array(names(members)))
+}
+
+pub(super) fn zrangestore(tx: &mut Transaction, request: &Request) -> Outcome {
+    let ([destination, key_and_bounds @ ..], options) = arguments_and_rest::<4>(request)?;
+    let members = RangeOptions::NONE.parse(options, STORE_OPTIONS)?.select(tx, key_and_bounds)?;
+    tx.replace(destination, SortedSet, members)
 }
 
 pub(super) fn count(tx: &mut Transaction, request: &Request, by: By) -> Outcome {
-    Ok(Reply::count(locate(tx, &request[1..], by, End::Front)?.1.len()))
+    let (_, ranks) = locate(tx, arguments(request)?, by, End::Front)?;
+    Ok(Reply::count(ranks.len()))
 }
 
 pub(super) fn remove(tx: &mut Transaction, request: &Request, by: By) -> Outcome {
-    let (mut key, ranks) = locate(tx, &request[1..], by, End::Front)?;
-    Ok(Reply::count(key.drain(ranks, End::Front)?.len()))
+    let (mut set, ranks) = locate(tx, arguments(request)?, by, End::Front)?;
+    Ok(Reply::count(set.drain(ranks, End::Front)?.len()))
 }

@@ -10,11 +10,11 @@ use tombolo_resp::Reply;
 
 use crate::arguments::{Request, integer, is, magnitude};
 use crate::budget::STEP_BYTES;
-use crate::command::Group;
+use crate::command::Section;
 use crate::fault::{Fault, Outcome, ensure};
 use crate::{Abort, Access, Command, Transaction, check_arity};
 
-const GROUP: Group = Group("Scripts");
+const SECTION: Section = Section("Scripts");
 const NOT_IN_SCRIPTS: [&str; 8] =
     ["eval", "eval_ro", "blpop", "brpop", "blmove", "brpoplpush", "bzpopmin", "bzpopmax"];
 const WRITES_NOTHING: &str = "A script writes nothing if it exceeds its limits, or fails for lack of a library or a command.";
@@ -32,11 +32,11 @@ const LACKING_COMMANDS: &str = "asking bitcount bitfield bitfield_ro bitop bitpo
 const IS_LACKING: &str = "is not supported in scripts; nothing was written by this script";
 
 pub(super) const COMMANDS: &[Command] = &[
-    GROUP
+    SECTION
         .write("eval", -3, |tx, it| eval(tx, it, Access::Write))
         .key_count_at(2)
         .differs(WRITES_NOTHING),
-    GROUP
+    SECTION
         .read("eval_ro", -3, |tx, it| eval(tx, it, Access::Read))
         .key_count_at(2)
         .differs(WRITES_NOTHING),

@@ -2,34 +2,36 @@
 
 use tombolo_resp::Reply;
 
-use crate::arguments::Request;
-use crate::command::Group;
-use crate::fault::{Outcome, wrong_arity};
+use crate::arguments::{Request, all_arguments, arguments, arity_error};
+use crate::command::Section;
+use crate::fault::Outcome;
 use crate::{Command, Transaction};
 
 pub(super) const COMMANDS: &[Command] = &[
-    Group("Pub/sub").plain("publish", 3, publish),
-    Group("Connection").plain("echo", 2, ping),
-    Group("Connection").plain("ping", -1, ping),
-    Group("Server")
-        .plain("time", 1, time)
+    Section("Pub/sub").without_database("publish", 3, publish),
+    Section("Connection").without_database("echo", 2, ping),
+    Section("Connection").without_database("ping", -1, ping),
+    Section("Server")
+        .without_database("time", 1, time)
         .differs("It has whole milliseconds, and stands still during a transaction or a script."),
 ];
 
 fn ping(_: &mut Transaction, request: &Request) -> Outcome {
-    match request {
-        [_] => Ok(Reply::Status("PONG".into())),
-        [_, message] => Ok(Reply::Bulk(message.clone())),
-        _ => Err(wrong_arity(&request[0]).into()),
+    match all_arguments(request) {
+        [] => Ok(Reply::Status("PONG".into())),
+        [message] => Ok(Reply::Bulk(message.clone())),
+        _ => Err(arity_error(request)),
     }
 }
 
 fn time(tx: &mut Transaction, _: &Request) -> Outcome {
-    let parts = [tx.now_ms / 1000, tx.now_ms % 1000 * 1000];
-    Ok(Reply::Array(parts.map(|it| Reply::bulk(it.to_string())).into()))
+    let seconds = tx.now_ms / 1000;
+    let microseconds = tx.now_ms % 1000 * 1000;
+    Ok(Reply::Array(vec![Reply::bulk(seconds.to_string()), Reply::bulk(microseconds.to_string())]))
 }
 
 fn publish(tx: &mut Transaction, request: &Request) -> Outcome {
-    tx.budget.spend_bytes(size_of_val(request) + request[1].len() + request[2].len())?;
-    Ok(tx.store.publish(&request[1], &request[2])?)
+    let [channel, message] = arguments(request)?;
+    tx.budget.spend_bytes(size_of_val(request) + channel.len() + message.len())?;
+    Ok(tx.store.publish(channel, message)?)
 }

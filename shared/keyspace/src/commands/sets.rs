@@ -7,89 +7,117 @@ use tombolo_datatypes::redis::Kind::Set;
 use tombolo_resp::{Bytes, Reply};
 
 use super::collections::{self, names, sample};
-use super::scans::{PAGES, page_of_elements};
-use crate::arguments::{Request, at_least, is, key_count, pop_count, unlimited_if_zero};
-use crate::command::Group;
+use super::element_scans::{PAGES, page_of_elements};
+use crate::arguments::{
+    Request, all_arguments, arguments, arguments_and_rest, at_least, is, key_count, pop_count,
+    unlimited_if_zero,
+};
+use crate::command::{KeyArguments, Section};
 use crate::fault::{Outcome, SYNTAX, ensure};
 use crate::{Command, Transaction};
 
-const GROUP: Group = Group("Sets");
+const SECTION: Section = Section("Sets");
 
 pub(super) const COMMANDS: &[Command] = &[
-    GROUP
-        .write("sadd", -3, add)
+    SECTION
+        .write("sadd", -3, sadd)
         .differs("Adding a present member is a write, which `WATCH` notices."),
-    GROUP.read("scard", 2, |tx, it| collections::length(tx, it, Set)),
-    GROUP.read("sdiff", -2, |tx, it| show(tx, it, difference)).keys(1, -1, 1),
-    GROUP.write("sdiffstore", -3, |tx, it| store(tx, it, difference)).keys(1, -1, 1),
-    GROUP.read("sinter", -2, |tx, it| show(tx, it, intersection)).keys(1, -1, 1),
-    GROUP.read("sintercard", -3, count_common).key_count_at(1),
-    GROUP.write("sinterstore", -3, |tx, it| store(tx, it, intersection)).keys(1, -1, 1),
-    GROUP.read("sismember", 3, |tx, it| collections::get(tx, it, Set)),
-    GROUP
-        .read("smembers", 2, |tx, it| show(tx, it, difference))
+    SECTION.read("scard", 2, |tx, request| collections::length(tx, request, Set)),
+    SECTION.read("sdiff", -2, |tx, request| show(tx, request, difference)).keys(KeyArguments::All),
+    SECTION
+        .write("sdiffstore", -3, |tx, request| store(tx, request, difference))
+        .keys(KeyArguments::All),
+    SECTION
+        .read("sinter", -2, |tx, request| show(tx, request, intersection))
+        .keys(KeyArguments::All),
+    SECTION.read("sintercard", -3, sintercard).key_count_at(1),
+    SECTION
+        .write("sinterstore", -3, |tx, request| store(tx, request, intersection))
+        .keys(KeyArguments::All),
+    SECTION.read("sismember", 3, |tx, request| collections::get(tx, request, Set)),
+    SECTION
+        .read("smembers", 2, smembers)
         .differs("Members come in byte order; Redis sorts a small set of integers by value."),
-    GROUP.read("smismember", -3, |tx, it| collections::get_many(tx, it, Set)),
-    GROUP.write("smove", 4, move_member).keys(1, 2, 1),
-    GROUP.write("spop", -2, pop),
-    GROUP.read("srandmember", -2, |tx, it| collections::random(tx, it, Set)),
-    GROUP.write("srem", -3, |tx, it| collections::remove(tx, it, Set)),
-    GROUP.read("sscan", -3, |tx, it| page_of_elements(tx, it, Set)).differs(PAGES),
-    GROUP.read("sunion", -2, |tx, it| show(tx, it, union)).keys(1, -1, 1),
-    GROUP.write("sunionstore", -3, |tx, it| store(tx, it, union)).keys(1, -1, 1),
+    SECTION.read("smismember", -3, |tx, request| collections::get_many(tx, request, Set)),
+    SECTION.write("smove", 4, smove).keys(KeyArguments::FirstTwo),
+    SECTION.write("spop", -2, spop),
+    SECTION.read("srandmember", -2, |tx, request| collections::random(tx, request, Set)),
+    SECTION.write("srem", -3, |tx, request| collections::remove(tx, request, Set)),
+    SECTION.read("sscan", -3, |tx, request| page_of_elements(tx, request, Set)).differs(PAGES),
+    SECTION.read("sunion", -2, |tx, request| show(tx, request, union)).keys(KeyArguments::All),
+    SECTION
+        .write("sunionstore", -3, |tx, request| store(tx, request, union))
+        .keys(KeyArguments::All),
 ];
 
+/// Computes the union, the intersection or the difference of the sets with these keys.
 type Combine = fn(&mut Transaction, &[Bytes]) -> Outcome<Vec<Element>>;
 
-fn add(tx: &mut Transaction, request: &Request) -> Outcome {
-    let mut key = tx.open(&request[1], Set)?;
+fn sadd(tx: &mut Transaction, request: &Request) -> Outcome {
+    let ([key], members) = arguments_and_rest(request)?;
+    let mut set = tx.open(key, Set)?;
     let mut added = 0;
-    for member in &request[2..] {
-        added += i64::from(key.insert(member.clone(), Bytes::default())?);
+    for member in members {
+        added += i64::from(set.insert(member.clone(), Bytes::default())?);
     }
     Ok(Reply::Integer(added))
 }
 
-fn pop(tx: &mut Transaction, request: &Request) -> Outcome {
-    let count = pop_count(request)?;
-    let mut key = tx.open(&request[1], Set)?;
-    let picked = sample(&mut key, count.unwrap_or(1))?;
-    key.remove_all(&picked)?;
-    let mut members = names(picked);
-    Ok(if count.is_some() { Reply::Set(members) } else { members.pop().unwrap_or(Reply::Null) })
+fn smembers(tx: &mut Transaction, request: &Request) -> Outcome {
+    let [key] = arguments(request)?;
+    let members = tx.open(key, Set)?.all()?;
+    Ok(Reply::Set(names(members)))
 }
 
-fn move_member(tx: &mut Transaction, request: &Request) -> Outcome {
-    let source = tx.open(&request[1], Set)?;
-    let member = &request[3];
+fn spop(tx: &mut Transaction, request: &Request) -> Outcome {
+    let ([key], rest) = arguments_and_rest(request)?;
+    let count = pop_count(rest)?;
+    let mut set = tx.open(key, Set)?;
+    let picked = sample(&mut set, count.unwrap_or(1))?;
+    set.remove_all(&picked)?;
+    let mut members = names(picked);
+    Ok(match count {
+        Some(_) => Reply::Set(members),
+        None => members.pop().unwrap_or(Reply::Null),
+    })
+}
+
+fn smove(tx: &mut Transaction, request: &Request) -> Outcome {
+    let [source_key, destination_key, member] = arguments(request)?;
+    let source = tx.open(source_key, Set)?;
     let is_member = source.get(member).is_some();
-    if !source.is_empty() && request[1] != request[2] {
-        let mut target = tx.open(&request[2], Set)?;
+    if !source.is_empty() && source_key != destination_key {
+        // A destination of the wrong kind is an error even if nothing moves.
+        let mut destination = tx.open(destination_key, Set)?;
         if is_member {
-            target.insert(member.clone(), Bytes::default())?;
-            tx.any(&request[1])?.remove(member)?;
+            destination.insert(member.clone(), Bytes::default())?;
+            tx.any(source_key)?.remove(member)?;
         }
     }
     Ok(Reply::Integer(is_member.into()))
 }
 
 fn show(tx: &mut Transaction, request: &Request, combine: Combine) -> Outcome {
-    Ok(Reply::Set(names(combine(tx, &request[1..])?)))
+    let members = combine(tx, all_arguments(request))?;
+    Ok(Reply::Set(names(members)))
 }
 
 fn store(tx: &mut Transaction, request: &Request, combine: Combine) -> Outcome {
-    let members = combine(tx, &request[2..])?;
-    tx.replace(&request[1], Set, members)
+    let ([destination], keys) = arguments_and_rest(request)?;
+    let members = combine(tx, keys)?;
+    tx.replace(destination, Set, members)
 }
 
-fn count_common(tx: &mut Transaction, request: &Request) -> Outcome {
-    let (keys, options) = request[2..]
-        .split_at_checked(key_count(&request[1])?)
+fn sintercard(tx: &mut Transaction, request: &Request) -> Outcome {
+    let ([number_of_keys], rest) = arguments_and_rest(request)?;
+    let (keys, options) = rest
+        .split_at_checked(key_count(number_of_keys)?)
         .ok_or("ERR Number of keys can't be greater than number of args")?;
     let mut limit = 0;
-    for pair in options.chunks(2) {
-        ensure(pair.len() == 2 && is(&pair[0], "limit"), SYNTAX)?;
-        limit = at_least(0, &pair[1], "ERR LIMIT can't be negative")?;
+    for option in options.chunks(2) {
+        let [name, number] = option else { return Err(SYNTAX.into()) };
+        ensure(is(name, "limit"), SYNTAX)?;
+        limit = at_least(0, number, "ERR LIMIT can't be negative")?;
     }
     Ok(Reply::count(intersection(tx, keys)?.len().min(unlimited_if_zero(limit))))
 }
@@ -97,10 +125,10 @@ fn count_common(tx: &mut Transaction, request: &Request) -> Outcome {
 fn union(tx: &mut Transaction, keys: &[Bytes]) -> Outcome<Vec<Element>> {
     let mut members = BTreeSet::new();
     for key in keys {
-        let key = tx.open(key, Set)?;
-        for member in key.draft.range(0..usize::MAX) {
-            key.budget.visit(&member.name)?;
-            key.budget.check_room(members.len() * size_of::<Element>())?;
+        let set = tx.open(key, Set)?;
+        for member in set.draft.range(0..usize::MAX) {
+            set.budget.visit(&member.name)?;
+            set.budget.check_room(members.len() * size_of::<Element>())?;
             members.insert(member.clone());
         }
     }
@@ -108,29 +136,47 @@ fn union(tx: &mut Transaction, keys: &[Bytes]) -> Outcome<Vec<Element>> {
 }
 
 fn intersection(tx: &mut Transaction, keys: &[Bytes]) -> Outcome<Vec<Element>> {
-    let mut smallest = (usize::MAX, &keys[0]);
+    // Starting from the smallest set takes the fewest lookups. The key breaks a tie.
+    let mut smallest_key = keys.first().ok_or(SYNTAX)?;
+    let mut smallest_len = usize::MAX;
     for key in keys {
-        smallest = smallest.min((tx.open(key, Set)?.len(), key));
+        let len = tx.open(key, Set)?.len();
+        if (len, key) < (smallest_len, smallest_key) {
+            smallest_key = key;
+            smallest_len = len;
+        }
     }
-    filter(tx, smallest.1, keys, Option::is_some)
+    filter(tx, smallest_key, keys, Keep::InAll)
 }
 
 fn difference(tx: &mut Transaction, keys: &[Bytes]) -> Outcome<Vec<Element>> {
-    filter(tx, &keys[0], &keys[1..], Option::is_none)
+    let (first, others) = keys.split_first().ok_or(SYNTAX)?;
+    filter(tx, first, others, Keep::InNone)
 }
 
-/// Returns the members of `first` whose lookup in all `others` passes.
+#[derive(Clone, Copy)]
+enum Keep {
+    InAll,
+    InNone,
+}
+
+/// Returns the members of `first` that are in all of the `others`, or in none of them.
 fn filter(
     tx: &mut Transaction,
     first: &[u8],
     others: &[Bytes],
-    passes: fn(&Option<Bytes>) -> bool,
+    keep: Keep,
 ) -> Outcome<Vec<Element>> {
     let mut members = tx.open(first, Set)?.all()?;
     for other in others {
         let other = tx.open(other, Set)?;
-        members.iter().try_for_each(|it| other.budget.visit(&it.name))?;
-        members.retain(|it| passes(&other.get(&it.name)));
+        for member in &members {
+            other.budget.visit(&member.name)?;
+        }
+        members.retain(|member| match keep {
+            Keep::InAll => other.get(&member.name).is_some(),
+            Keep::InNone => other.get(&member.name).is_none(),
+        });
     }
     Ok(members)
 }

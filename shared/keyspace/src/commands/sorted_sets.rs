@@ -2,103 +2,164 @@
 
 use tombolo_datatypes::redis::Kind::SortedSet;
 use tombolo_datatypes::redis::{score_bytes, score_of};
-use tombolo_resp::Reply;
+use tombolo_resp::{Bytes, Reply};
 
 use super::collections::{self, entries};
+use super::conditions::UpdateConditions;
+use super::element_scans::{PAGES, page_of_elements};
 use super::pops::Pop;
 use super::ranges::{self, By};
-use super::scans::{PAGES, page_of_elements};
 use crate::arguments::End::{self, Back, Front};
-use crate::arguments::{Request, double, flags, is, pop_count};
-use crate::command::Group;
+use crate::arguments::{Request, arguments, arguments_and_rest, double, flags, pop_count};
+use crate::command::{KeyArguments, Section};
 use crate::fault::{Outcome, SYNTAX, ensure};
 use crate::{Command, Transaction};
 
-const GROUP: Group = Group("Sorted sets");
+const SECTION: Section = Section("Sorted sets");
 
 pub(super) const COMMANDS: &[Command] = &[
-    GROUP
-        .write("bzmpop", -5, |tx, it| Pop::many_timed(it, SortedSet)?.run(tx))
+    SECTION
+        .write("bzmpop", -5, |tx, request| Pop::many_timed(request, SortedSet)?.run(tx))
         .key_count_at(2)
-        .waits(|it| Pop::many_timed(it, SortedSet).map(Pop::wait)),
-    GROUP
-        .write("bzpopmax", -3, |tx, it| Pop::one(it, SortedSet, Back)?.run(tx))
-        .keys(1, -2, 1)
-        .waits(|it| Pop::one(it, SortedSet, Back).map(Pop::wait)),
-    GROUP
-        .write("bzpopmin", -3, |tx, it| Pop::one(it, SortedSet, Front)?.run(tx))
-        .keys(1, -2, 1)
-        .waits(|it| Pop::one(it, SortedSet, Front).map(Pop::wait)),
-    GROUP
-        .write("zadd", -4, add)
+        .waits(|request| Pop::many_timed(request, SortedSet).map(Pop::wait)),
+    SECTION
+        .write("bzpopmax", -3, |tx, request| Pop::one(request, SortedSet, Back)?.run(tx))
+        .keys(KeyArguments::AllButLast)
+        .waits(|request| Pop::one(request, SortedSet, Back).map(Pop::wait)),
+    SECTION
+        .write("bzpopmin", -3, |tx, request| Pop::one(request, SortedSet, Front)?.run(tx))
+        .keys(KeyArguments::AllButLast)
+        .waits(|request| Pop::one(request, SortedSet, Front).map(Pop::wait)),
+    SECTION
+        .write("zadd", -4, zadd)
         .differs("Setting the same score again is a write, which `WATCH` notices."),
-    GROUP.read("zcard", 2, |tx, it| collections::length(tx, it, SortedSet)),
-    GROUP.read("zcount", 4, |tx, it| ranges::count(tx, it, By::Score)),
-    GROUP.write("zincrby", 4, add),
-    GROUP.read("zlexcount", 4, |tx, it| ranges::count(tx, it, By::Name)),
-    GROUP.write("zmpop", -4, |tx, it| Pop::many(&it[1..], SortedSet)?.run(tx)).key_count_at(1),
-    GROUP.read("zmscore", -3, |tx, it| collections::get_many(tx, it, SortedSet)),
-    GROUP.write("zpopmax", -2, |tx, it| pop(tx, it, Back)),
-    GROUP.write("zpopmin", -2, |tx, it| pop(tx, it, Front)),
-    GROUP.read("zrandmember", -2, |tx, it| collections::random(tx, it, SortedSet)),
-    GROUP.read("zrange", -4, |tx, it| ranges::show(tx, it, None)),
-    GROUP.read("zrangebylex", -4, |tx, it| ranges::show(tx, it, Some((By::Name, Front)))),
-    GROUP.read("zrangebyscore", -4, |tx, it| ranges::show(tx, it, Some((By::Score, Front)))),
-    GROUP.write("zrangestore", -5, ranges::store).keys(1, 2, 1),
-    GROUP.read("zrank", 3, |tx, it| rank(tx, it, Front)),
-    GROUP.write("zrem", -3, |tx, it| collections::remove(tx, it, SortedSet)),
-    GROUP.write("zremrangebylex", 4, |tx, it| ranges::remove(tx, it, By::Name)),
-    GROUP.write("zremrangebyrank", 4, |tx, it| ranges::remove(tx, it, By::Rank)),
-    GROUP.write("zremrangebyscore", 4, |tx, it| ranges::remove(tx, it, By::Score)),
-    GROUP.read("zrevrange", -4, |tx, it| ranges::show(tx, it, Some((By::Rank, Back)))),
-    GROUP.read("zrevrangebylex", -4, |tx, it| ranges::show(tx, it, Some((By::Name, Back)))),
-    GROUP.read("zrevrangebyscore", -4, |tx, it| ranges::show(tx, it, Some((By::Score, Back)))),
-    GROUP.read("zrevrank", 3, |tx, it| rank(tx, it, Back)),
-    GROUP.read("zscan", -3, |tx, it| page_of_elements(tx, it, SortedSet)).differs(PAGES),
-    GROUP.read("zscore", 3, |tx, it| collections::get(tx, it, SortedSet)),
+    SECTION.read("zcard", 2, |tx, request| collections::length(tx, request, SortedSet)),
+    SECTION.read("zcount", 4, |tx, request| ranges::count(tx, request, By::Score)),
+    SECTION.write("zincrby", 4, zincrby),
+    SECTION.read("zlexcount", 4, |tx, request| ranges::count(tx, request, By::Name)),
+    SECTION
+        .write("zmpop", -4, |tx, request| Pop::many(request, SortedSet)?.run(tx))
+        .key_count_at(1),
+    SECTION.read("zmscore", -3, |tx, request| collections::get_many(tx, request, SortedSet)),
+    SECTION.write("zpopmax", -2, |tx, request| pop(tx, request, Back)),
+    SECTION.write("zpopmin", -2, |tx, request| pop(tx, request, Front)),
+    SECTION.read("zrandmember", -2, |tx, request| collections::random(tx, request, SortedSet)),
+    SECTION.read("zrange", -4, ranges::zrange),
+    SECTION.read("zrangebylex", -4, |tx, request| ranges::read(tx, request, By::Name, Front)),
+    SECTION.read("zrangebyscore", -4, |tx, request| ranges::read(tx, request, By::Score, Front)),
+    SECTION.write("zrangestore", -5, ranges::zrangestore).keys(KeyArguments::FirstTwo),
+    SECTION.read("zrank", 3, |tx, request| rank(tx, request, Front)),
+    SECTION.write("zrem", -3, |tx, request| collections::remove(tx, request, SortedSet)),
+    SECTION.write("zremrangebylex", 4, |tx, request| ranges::remove(tx, request, By::Name)),
+    SECTION.write("zremrangebyrank", 4, |tx, request| ranges::remove(tx, request, By::Rank)),
+    SECTION.write("zremrangebyscore", 4, |tx, request| ranges::remove(tx, request, By::Score)),
+    SECTION.read("zrevrange", -4, |tx, request| ranges::read(tx, request, By::Rank, Back)),
+    SECTION.read("zrevrangebylex", -4, |tx, request| ranges::read(tx, request, By::Name, Back)),
+    SECTION.read("zrevrangebyscore", -4, |tx, request| ranges::read(tx, request, By::Score, Back)),
+    SECTION.read("zrevrank", 3, |tx, request| rank(tx, request, Back)),
+    SECTION
+        .read("zscan", -3, |tx, request| page_of_elements(tx, request, SortedSet))
+        .differs(PAGES),
+    SECTION.read("zscore", 3, |tx, request| collections::get(tx, request, SortedSet)),
 ];
 
-fn add(tx: &mut Transaction, request: &Request) -> Outcome {
-    let mut rest = &request[2..];
-    let [nx, xx, gt, lt, ch, incr] = flags(&mut rest, ["nx", "xx", "gt", "lt", "ch", "incr"]);
-    let incr = incr || is(&request[0], "zincrby");
-    let (pairs @ [_, ..], []) = rest.as_chunks() else { return Err(SYNTAX.into()) };
-    ensure(!(nx && xx), "ERR XX and NX options at the same time are not compatible")?;
-    ensure(
-        !(nx && (gt || lt) || gt && lt),
-        "ERR GT, LT, and/or NX options at the same time are not compatible",
-    )?;
-    ensure(!incr || pairs.len() == 1, "ERR INCR option supports a single increment-element pair")?;
-    pairs.iter().try_for_each(|[score, _]| double(score).map(drop))?;
-    let mut key = tx.open(&request[1], SortedSet)?;
-    let mut count = 0;
-    for [score, member] in pairs {
-        let old = key.get(member).map(|it| score_of(&it));
-        let new = double(score)? + old.filter(|_| incr).unwrap_or(0.0);
-        if old.map_or(xx, |old| nx || gt && new <= old || lt && new >= old) {
-            continue;
+/// The arguments of `ZADD`.
+struct ScoreUpdate<'a> {
+    key: &'a Bytes,
+    conditions: UpdateConditions,
+    /// `CH`: the reply also counts the members whose score has changed.
+    counts_changes: bool,
+    /// `INCR`: the score is added to the present one.
+    is_increment: bool,
+    scores_and_members: &'a [[Bytes; 2]],
+}
+
+impl<'a> ScoreUpdate<'a> {
+    fn parse(request: &'a Request) -> Outcome<Self> {
+        let ([key], mut rest) = arguments_and_rest(request)?;
+        let [if_absent, if_present, if_greater, if_less, counts_changes, is_increment] =
+            flags(&mut rest, ["nx", "xx", "gt", "lt", "ch", "incr"]);
+        let conditions = UpdateConditions { if_absent, if_present, if_greater, if_less };
+        let (scores_and_members, unpaired) = rest.as_chunks();
+        ensure(!scores_and_members.is_empty() && unpaired.is_empty(), SYNTAX)?;
+        if if_absent && if_present {
+            return Err("ERR XX and NX options at the same time are not compatible".into());
         }
-        if incr {
-            ensure(!new.is_nan(), "ERR resulting score is not a number (NaN)")?;
-            key.increment(member.clone(), score_bytes(new))?;
-            return Ok(Reply::Double(new));
+        if (if_absent && conditions.compares()) || (if_greater && if_less) {
+            return Err("ERR GT, LT, and/or NX options at the same time are not compatible".into());
         }
-        count += i64::from(key.insert(member.clone(), score_bytes(new))? || ch && old != Some(new));
+        Ok(Self { key, conditions, counts_changes, is_increment, scores_and_members })
     }
-    Ok(if incr { Reply::Null } else { Reply::Integer(count) })
+
+    fn allows(&self, old: Option<f64>, new: f64) -> bool {
+        match old {
+            Some(old) => self.conditions.allow_replacing(old, new),
+            None => !self.conditions.if_present,
+        }
+    }
+
+    fn set_scores(&self, tx: &mut Transaction) -> Outcome {
+        // An invalid score must fail the command before its first write.
+        for [score, _] in self.scores_and_members {
+            double(score)?;
+        }
+        let mut set = tx.open(self.key, SortedSet)?;
+        let mut count = 0;
+        for [score, member] in self.scores_and_members {
+            let old = set.get(member).map(|stored| score_of(&stored));
+            // Adding zero turns -0 into 0.
+            let new = double(score)? + 0.0;
+            if !self.allows(old, new) {
+                continue;
+            }
+            let is_added = set.insert(member.clone(), score_bytes(new))?;
+            if is_added || (self.counts_changes && old != Some(new)) {
+                count += 1;
+            }
+        }
+        Ok(Reply::Integer(count))
+    }
+
+    fn increment(&self, tx: &mut Transaction) -> Outcome {
+        let [[amount, member]] = self.scores_and_members else {
+            return Err("ERR INCR option supports a single increment-element pair".into());
+        };
+        let amount = double(amount)?;
+        let mut set = tx.open(self.key, SortedSet)?;
+        let old = set.get(member).map(|stored| score_of(&stored));
+        let new = amount + old.unwrap_or(0.0);
+        if !self.allows(old, new) {
+            return Ok(Reply::Null);
+        }
+        ensure(!new.is_nan(), "ERR resulting score is not a number (NaN)")?;
+        set.increment(member.clone(), score_bytes(new))?;
+        Ok(Reply::Double(new))
+    }
+}
+
+fn zadd(tx: &mut Transaction, request: &Request) -> Outcome {
+    let update = ScoreUpdate::parse(request)?;
+    if update.is_increment { update.increment(tx) } else { update.set_scores(tx) }
+}
+
+/// Redis reads this command like `ZADD`, so an option in place of the amount is a syntax error.
+fn zincrby(tx: &mut Transaction, request: &Request) -> Outcome {
+    ScoreUpdate::parse(request)?.increment(tx)
 }
 
 fn rank(tx: &mut Transaction, request: &Request, from: End) -> Outcome {
-    let key = tx.open(&request[1], SortedSet)?;
-    let member = &request[2];
-    let Some(score) = key.get(member).map(|it| score_of(&it)) else { return Ok(Reply::Null) };
-    let rank = key.draft.rank(&|it| (it.score, &it.name) < (score, member));
-    Ok(Reply::count(if from == Front { rank } else { key.len() - 1 - rank }))
+    let [key, member] = arguments(request)?;
+    let set = tx.open(key, SortedSet)?;
+    let Some(stored) = set.get(member) else { return Ok(Reply::Null) };
+    let score = score_of(&stored);
+    let rank = set.draft.rank(&|other| (other.score, &other.name) < (score, member));
+    Ok(Reply::count(if from == Front { rank } else { set.len() - 1 - rank }))
 }
 
 fn pop(tx: &mut Transaction, request: &Request, from: End) -> Outcome {
-    let count = pop_count(request)?;
-    let popped =
-        entries(tx.open(&request[1], SortedSet)?.pop(count.unwrap_or(1), from)?, SortedSet);
-    Ok(if count.is_some() { Reply::Pairs(popped) } else { Reply::Array(popped) })
+    let ([key], rest) = arguments_and_rest(request)?;
+    let count = pop_count(rest)?;
+    let popped = tx.open(key, SortedSet)?.pop(count.unwrap_or(1), from)?;
+    let replies = entries(popped, SortedSet);
+    Ok(if count.is_some() { Reply::Pairs(replies) } else { Reply::Array(replies) })
 }

@@ -3,176 +3,198 @@
 use tombolo_datatypes::redis::Kind;
 use tombolo_resp::{Bytes, Reply};
 
-use super::counters::{self, DECIMALS};
-use super::expiry::Time;
-use crate::arguments::{Request, integer, magnitude, ranks, word};
-use crate::command::Group;
-use crate::fault::{Outcome, SYNTAX, ensure, invalid_deadline, wrong_arity};
+use super::counters::{self, CounterPlace, DECIMALS};
+use super::expiry::TimeForm;
+use super::set_options::{ExpiryOption, SetCondition, SetOptions};
+use crate::arguments::{
+    Request, all_arguments, arguments, arguments_and_rest, integer, magnitude, pairs, ranks,
+};
+use crate::command::{KeyArguments, Section};
+use crate::fault::{Outcome, ensure};
 use crate::{Command, Transaction};
 
-const GROUP: Group = Group("Strings");
+const SECTION: Section = Section("Strings");
 
 pub(super) const COMMANDS: &[Command] = &[
-    GROUP.write("append", 3, |tx, it| overwrite(tx, &it[1], None, &it[2])),
-    GROUP.write("decr", 2, |tx, it| counters::add(tx, &it[1], None, -1)),
-    GROUP.write("decrby", 3, |tx, it| {
-        let by = integer(&it[2])?.checked_neg().ok_or("ERR decrement would overflow")?;
-        counters::add(tx, &it[1], None, by)
-    }),
-    GROUP.read("get", 2, |tx, it| Ok(get(tx, &it[1])?.into())),
-    GROUP.write("getdel", 2, get_delete),
-    GROUP.write("getex", -2, get_expire),
-    GROUP.read("getrange", 4, get_range),
-    GROUP.write("getset", 3, |tx, it| set(tx, it, &Options { gets: true, ..Options::default() })),
-    GROUP.write("incr", 2, |tx, it| counters::add(tx, &it[1], None, 1)),
-    GROUP.write("incrby", 3, |tx, it| counters::add(tx, &it[1], None, integer(&it[2])?)),
-    GROUP
-        .write("incrbyfloat", 3, |tx, it| counters::add_float(tx, &it[1], None, &it[2]))
-        .differs(DECIMALS),
-    GROUP.read("mget", -2, get_many).keys(1, -1, 1),
-    GROUP.write("mset", -3, set_many).keys(1, -1, 2),
-    GROUP.write("msetnx", -3, set_new).keys(1, -1, 2),
-    GROUP.write("psetex", 4, |tx, it| set_expiring(tx, it, Time::Px)),
-    GROUP.write("set", -3, |tx, it| {
-        set(tx, it, &Options::parse(&it[3..], &["nx", "xx", "get", "keepttl"])?)
-    }),
-    GROUP.write("setex", 4, |tx, it| set_expiring(tx, it, Time::Ex)),
-    GROUP.write("setnx", 3, set_new),
-    GROUP.write("setrange", 4, set_range),
-    GROUP.read("strlen", 2, length),
-    GROUP.read("substr", 4, get_range),
+    SECTION.write("append", 3, append),
+    SECTION.write("decr", 2, decr),
+    SECTION.write("decrby", 3, decrby),
+    SECTION.read("get", 2, get),
+    SECTION.write("getdel", 2, getdel),
+    SECTION.write("getex", -2, getex),
+    SECTION.read("getrange", 4, getrange),
+    SECTION.write("getset", 3, getset),
+    SECTION.write("incr", 2, incr),
+    SECTION.write("incrby", 3, incrby),
+    SECTION.write("incrbyfloat", 3, incrbyfloat).differs(DECIMALS),
+    SECTION.read("mget", -2, mget).keys(KeyArguments::All),
+    SECTION.write("mset", -3, mset).keys(KeyArguments::EveryOther),
+    SECTION.write("msetnx", -3, msetnx).keys(KeyArguments::EveryOther),
+    SECTION.write("psetex", 4, |tx, request| set_expiring(tx, request, TimeForm::Px)),
+    SECTION.write("set", -3, set),
+    SECTION.write("setex", 4, |tx, request| set_expiring(tx, request, TimeForm::Ex)),
+    SECTION.write("setnx", 3, msetnx),
+    SECTION.write("setrange", 4, setrange),
+    SECTION.read("strlen", 2, strlen),
+    SECTION.read("substr", 4, getrange),
 ];
 
-/// The options of `SET` and `GETEX`. Each may be repeated.
-#[derive(Default)]
-struct Options<'a> {
-    must_exist: Option<bool>,
-    gets: bool,
-    /// True after `KEEPTTL` or `PERSIST`.
-    forbids_time: bool,
-    time: Option<(Time, &'a Bytes)>,
-}
-
-impl<'a> Options<'a> {
-    fn parse(arguments: &'a [Bytes], words: &[&'static str]) -> Outcome<Self> {
-        let mut options = Self::default();
-        let mut arguments = arguments.iter();
-        while let Some(argument) = arguments.next() {
-            match word(argument, words) {
-                Some("get") => options.gets = true,
-                Some(it @ ("nx" | "xx")) => {
-                    ensure(options.must_exist.replace(it == "xx") != Some(it == "nx"), SYNTAX)?;
-                }
-                Some(_) => options.forbids_time = true,
-                None => {
-                    let time = Time::parse(argument).zip(arguments.next()).ok_or(SYNTAX)?;
-                    ensure(options.time.replace(time).is_none_or(|old| old.0 == time.0), SYNTAX)?;
-                }
-            }
-        }
-        ensure(!options.forbids_time || options.time.is_none(), SYNTAX)?;
-        Ok(options)
+fn set(tx: &mut Transaction, request: &Request) -> Outcome {
+    let ([key, value], options) = arguments_and_rest(request)?;
+    let options = SetOptions::parse(options, &["nx", "xx", "get", "keepttl"])?;
+    let mut deadline = match options.expiry {
+        Some(expiry) => expiry.deadline(request, tx.now_ms)?,
+        None => None,
+    };
+    let old = if options.returns_old { read_string(tx, key)? } else { None };
+    let mut key = tx.any(key)?;
+    let is_allowed = match options.condition {
+        Some(SetCondition::IfAbsent) => key.is_empty(),
+        Some(SetCondition::IfPresent) => !key.is_empty(),
+        None => true,
+    };
+    if !is_allowed {
+        return Ok(old.into());
     }
-}
-
-fn deadline(name: &[u8], time: Option<(Time, &Bytes)>, now_ms: u64) -> Outcome<Option<u64>> {
-    let Some((time, amount)) = time else { return Ok(None) };
-    let amount = integer(amount)?;
-    time.deadline(amount, now_ms)
-        .filter(|_| amount > 0)
-        .map(Some)
-        .ok_or_else(|| invalid_deadline(name))
-}
-
-fn get(tx: &mut Transaction, key: &[u8]) -> Outcome<Option<Bytes>> {
-    Ok(tx.open(key, Kind::String)?.string())
-}
-
-fn length(tx: &mut Transaction, request: &Request) -> Outcome {
-    Ok(Reply::count(get(tx, &request[1])?.map_or(0, |it| it.len())))
-}
-
-fn get_delete(tx: &mut Transaction, request: &Request) -> Outcome {
-    Ok(tx.open(&request[1], Kind::String)?.draft.remove(&Bytes::default()).into())
-}
-
-fn get_expire(tx: &mut Transaction, request: &Request) -> Outcome {
-    let options = Options::parse(&request[2..], &["persist"])?;
-    let mut key = tx.open(&request[1], Kind::String)?;
-    let value = key.string();
-    if value.is_some() && request.len() > 2 {
-        key.expire(deadline(&request[0], options.time, key.now_ms)?);
+    if let Some(ExpiryOption::Keep) = options.expiry {
+        deadline = key.deadline();
     }
-    Ok(value.into())
+    key.set(value.clone(), deadline)?;
+    Ok(if options.returns_old { old.into() } else { Reply::OK })
 }
 
-fn get_range(tx: &mut Transaction, request: &Request) -> Outcome {
-    let first = integer(&request[2])?;
-    let last = integer(&request[3])?;
-    let value = get(tx, &request[1])?.unwrap_or_default();
-    // Unlike in a list, an end before the start of the string means its first byte.
-    let is_before = last < 0 && magnitude(last) > value.len() && (first >= 0 || first <= last);
-    let part = &value[ranks(first, if is_before { 0 } else { last }, value.len())];
-    tx.budget.check_room(part.len())?;
-    Ok(Reply::bulk(part))
-}
-
-fn get_many(tx: &mut Transaction, request: &Request) -> Outcome {
-    let mut values = Vec::with_capacity(request.len());
-    for key in &request[1..] {
-        values.push(tx.any(key)?.string().into());
-    }
-    Ok(Reply::Array(values))
-}
-
-fn set(tx: &mut Transaction, request: &Request, options: &Options) -> Outcome {
-    let deadline = deadline(&request[0], options.time, tx.now_ms)?;
-    let old = if options.gets { get(tx, &request[1])? } else { None };
-    let mut key = tx.any(&request[1])?;
-    let applies = options.must_exist != Some(key.is_empty());
-    if applies {
-        key.set(request[2].clone(), if options.forbids_time { key.deadline() } else { deadline })?;
-    }
-    Ok(if applies && !options.gets { Reply::OK } else { old.into() })
-}
-
-fn set_expiring(tx: &mut Transaction, request: &Request, time: Time) -> Outcome {
-    let deadline = deadline(&request[0], Some((time, &request[2])), tx.now_ms)?;
-    tx.any(&request[1])?.set(request[3].clone(), deadline)?;
+fn set_expiring(tx: &mut Transaction, request: &Request, form: TimeForm) -> Outcome {
+    let [key, amount, value] = arguments(request)?;
+    let deadline = ExpiryOption::Time(form, amount).deadline(request, tx.now_ms)?;
+    tx.any(key)?.set(value.clone(), deadline)?;
     Ok(Reply::OK)
 }
 
-/// Returns the arguments from `start` on, which must be names and values in turn.
-pub(super) fn pairs(request: &Request, start: usize) -> Outcome<&[[Bytes; 2]]> {
-    match request[start..].as_chunks() {
-        (pairs, []) => Ok(pairs),
-        _ => Err(wrong_arity(&request[0]).into()),
-    }
-}
-
-fn set_many(tx: &mut Transaction, request: &Request) -> Outcome {
-    for [key, value] in pairs(request, 1)? {
+fn mset(tx: &mut Transaction, request: &Request) -> Outcome {
+    for [key, value] in pairs(request, all_arguments(request))? {
         tx.any(key)?.set(value.clone(), None)?;
     }
     Ok(Reply::OK)
 }
 
-fn set_new(tx: &mut Transaction, request: &Request) -> Outcome {
-    for [key, _] in pairs(request, 1)? {
+fn msetnx(tx: &mut Transaction, request: &Request) -> Outcome {
+    for [key, _] in pairs(request, all_arguments(request))? {
         if !tx.any(key)?.is_empty() {
             return Ok(Reply::Integer(0));
         }
     }
-    set_many(tx, request).map(|_| Reply::Integer(1))
+    mset(tx, request)?;
+    Ok(Reply::Integer(1))
 }
 
-fn set_range(tx: &mut Transaction, request: &Request) -> Outcome {
-    let offset = integer(&request[2])?;
-    ensure(offset >= 0, "ERR offset is out of range")?;
-    if request[3].is_empty() {
-        return length(tx, request);
+fn read_string(tx: &mut Transaction, key: &[u8]) -> Outcome<Option<Bytes>> {
+    Ok(tx.open(key, Kind::String)?.string())
+}
+
+fn get(tx: &mut Transaction, request: &Request) -> Outcome {
+    let [key] = arguments(request)?;
+    Ok(read_string(tx, key)?.into())
+}
+
+fn mget(tx: &mut Transaction, request: &Request) -> Outcome {
+    let keys = all_arguments(request);
+    let mut values = Vec::with_capacity(keys.len());
+    for key in keys {
+        values.push(tx.any(key)?.string().into());
     }
-    overwrite(tx, &request[1], Some(magnitude(offset)), &request[3])
+    Ok(Reply::Array(values))
+}
+
+fn getset(tx: &mut Transaction, request: &Request) -> Outcome {
+    let [key, value] = arguments(request)?;
+    let mut key = tx.open(key, Kind::String)?;
+    let old = key.string();
+    key.set(value.clone(), None)?;
+    Ok(old.into())
+}
+
+fn getdel(tx: &mut Transaction, request: &Request) -> Outcome {
+    let [key] = arguments(request)?;
+    // A string is the element with the empty name.
+    let old = tx.open(key, Kind::String)?.draft.remove(&Bytes::default());
+    Ok(old.into())
+}
+
+fn getex(tx: &mut Transaction, request: &Request) -> Outcome {
+    let ([key], options) = arguments_and_rest(request)?;
+    let options = SetOptions::parse(options, &["persist"])?;
+    let mut key = tx.open(key, Kind::String)?;
+    let Some(value) = key.string() else { return Ok(Reply::Null) };
+    if let Some(expiry) = options.expiry {
+        key.expire(expiry.deadline(request, key.now_ms)?);
+    }
+    Ok(Reply::Bulk(value))
+}
+
+fn getrange(tx: &mut Transaction, request: &Request) -> Outcome {
+    let [key, first, last] = arguments(request)?;
+    let first = integer(first)?;
+    let mut last = integer(last)?;
+    let value = read_string(tx, key)?.unwrap_or_default();
+    // Unlike in a list, an end before the start of the string means its first byte.
+    let ends_before_start = last < 0 && magnitude(last) > value.len();
+    let is_reversed = first < 0 && first > last;
+    if ends_before_start && !is_reversed {
+        last = 0;
+    }
+    let part = &value[ranks(first, last, value.len())];
+    tx.budget.check_room(part.len())?;
+    Ok(Reply::bulk(part))
+}
+
+fn strlen(tx: &mut Transaction, request: &Request) -> Outcome {
+    let [key] = arguments(request)?;
+    length(tx, key)
+}
+
+fn length(tx: &mut Transaction, key: &[u8]) -> Outcome {
+    Ok(Reply::count(read_string(tx, key)?.map_or(0, |value| value.len())))
+}
+
+fn incr(tx: &mut Transaction, request: &Request) -> Outcome {
+    let [key] = arguments(request)?;
+    counters::add(tx, key, CounterPlace::String, 1)
+}
+
+fn decr(tx: &mut Transaction, request: &Request) -> Outcome {
+    let [key] = arguments(request)?;
+    counters::add(tx, key, CounterPlace::String, -1)
+}
+
+fn incrby(tx: &mut Transaction, request: &Request) -> Outcome {
+    let [key, amount] = arguments(request)?;
+    counters::add(tx, key, CounterPlace::String, integer(amount)?)
+}
+
+fn decrby(tx: &mut Transaction, request: &Request) -> Outcome {
+    let [key, amount] = arguments(request)?;
+    let negated = integer(amount)?.checked_neg().ok_or("ERR decrement would overflow")?;
+    counters::add(tx, key, CounterPlace::String, negated)
+}
+
+fn incrbyfloat(tx: &mut Transaction, request: &Request) -> Outcome {
+    let [key, amount] = arguments(request)?;
+    counters::add_float(tx, key, CounterPlace::String, amount)
+}
+
+fn append(tx: &mut Transaction, request: &Request) -> Outcome {
+    let [key, part] = arguments(request)?;
+    overwrite(tx, key, None, part)
+}
+
+fn setrange(tx: &mut Transaction, request: &Request) -> Outcome {
+    let [key, offset, part] = arguments(request)?;
+    let offset = integer(offset)?;
+    ensure(offset >= 0, "ERR offset is out of range")?;
+    if part.is_empty() {
+        return length(tx, key);
+    }
+    overwrite(tx, key, Some(magnitude(offset)), part)
 }
 
 /// Writes `part` at an offset, or else at the end.
