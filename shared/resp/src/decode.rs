@@ -1,6 +1,10 @@
-//! A region decodes the replies of a home, and an import those of a Redis server.
+//! A region reads replies too: those of a home to which it has forwarded commands, and those of a Redis server that
+//! it imports. `$5\r\nhel` is incomplete and `$x\r\n` is malformed, so the caller knows whether to read on.
 
-use crate::{Reply, parse_integer};
+use crate::{LINE_BREAK, Reply, VERBATIM_FORMAT, parse_integer};
+
+/// The levels of arrays that a transaction and its forwarding may add around a reply.
+const ENVELOPE_DEPTH: usize = 4;
 
 /// The reason why bytes are no reply.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
@@ -16,43 +20,57 @@ pub enum DecodeError {
 impl Reply {
     /// Takes one reply from the start of `input`. After an error, the position of `input` is undefined.
     pub fn decode(input: &mut &[u8]) -> Result<Self, DecodeError> {
-        // A transaction and its forwarding add levels.
-        decode(input, Self::DEPTH_MAX + 4)
+        decode(input, Self::DEPTH_MAX + ENVELOPE_DEPTH)
     }
 }
 
-fn decode(input: &mut &[u8], depth: usize) -> Result<Reply, DecodeError> {
+fn decode(input: &mut &[u8], depth_left: usize) -> Result<Reply, DecodeError> {
     let end = memchr::memchr(b'\r', input).ok_or(DecodeError::Incomplete)?;
     let (kind, line) = take(input, end)?.split_first().ok_or(DecodeError::Malformed)?;
-    let text = |bytes| String::from_utf8_lossy(bytes).into_owned();
-    let integer = || parse_integer(line).ok_or(DecodeError::Malformed);
-    let length = || usize::try_from(integer()?).or(Err(DecodeError::Malformed));
-    let mut elements = |count: usize| {
-        let depth = depth.checked_sub(1).ok_or(DecodeError::Malformed)?;
-        (0..count).map(|_| decode(input, depth)).collect::<Result<_, _>>()
-    };
     Ok(match (kind, line) {
         (b'+', _) => Reply::Status(text(line).into()),
         (b'-', _) => Reply::error(text(line)),
-        (b':', _) => Reply::Integer(integer()?),
-        (b',', _) => Reply::Double(text(line).parse().or(Err(DecodeError::Malformed))?),
+        (b':', _) => Reply::Integer(integer(line)?),
+        (b',', _) => Reply::Double(text(line).parse().map_err(|_| DecodeError::Malformed)?),
         (b'#', b"t" | b"f") => Reply::Boolean(line == b"t"),
         (b'_', b"") | (b'$', b"-1") => Reply::Null,
         (b'*', b"-1") => Reply::NullArray,
-        (b'*', _) => Reply::Array(elements(length()?)?),
-        (b'~', _) => Reply::Set(elements(length()?)?),
-        (b'%', _) => Reply::Map(elements(length()?.saturating_mul(2))?),
-        (b'>', _) => Reply::Push(elements(length()?)?),
-        (b'$', _) => Reply::bulk(take(input, length()?)?),
+        (b'*', _) => Reply::Array(elements(input, length(line)?, depth_left)?),
+        (b'~', _) => Reply::Set(elements(input, length(line)?, depth_left)?),
+        (b'%', _) => Reply::Map(elements(input, length(line)?.saturating_mul(2), depth_left)?),
+        (b'>', _) => Reply::Push(elements(input, length(line)?, depth_left)?),
+        (b'$', _) => Reply::bulk(take(input, length(line)?)?),
         (b'=', _) => {
-            Reply::Verbatim(text(take(input, length()?)?.get(4..).ok_or(DecodeError::Malformed)?))
+            let string = take(input, length(line)?)?;
+            let content = string.get(VERBATIM_FORMAT.len()..).ok_or(DecodeError::Malformed)?;
+            Reply::Verbatim(text(content))
         }
         _ => return Err(DecodeError::Malformed),
     })
 }
 
+fn elements(input: &mut &[u8], count: usize, depth_left: usize) -> Result<Vec<Reply>, DecodeError> {
+    if depth_left == 0 {
+        return Err(DecodeError::Malformed);
+    }
+    (0..count).map(|_| decode(input, depth_left - 1)).collect()
+}
+
+fn text(bytes: &[u8]) -> String {
+    String::from_utf8_lossy(bytes).into_owned()
+}
+
+fn integer(line: &[u8]) -> Result<i64, DecodeError> {
+    parse_integer(line).ok_or(DecodeError::Malformed)
+}
+
+fn length(line: &[u8]) -> Result<usize, DecodeError> {
+    usize::try_from(integer(line)?).map_err(|_| DecodeError::Malformed)
+}
+
 /// Takes `length` bytes and the line break after them.
 fn take<'a>(input: &mut &'a [u8], length: usize) -> Result<&'a [u8], DecodeError> {
-    let taken = input.split_off(..length.saturating_add(2)).ok_or(DecodeError::Incomplete)?;
-    taken.strip_suffix(b"\r\n").ok_or(DecodeError::Malformed)
+    let end = length.saturating_add(LINE_BREAK.len());
+    let taken = input.split_off(..end).ok_or(DecodeError::Incomplete)?;
+    taken.strip_suffix(LINE_BREAK).ok_or(DecodeError::Malformed)
 }

@@ -1,6 +1,11 @@
-//! An inline request is a line of words, as a person types it. Quotes work as in `redis-cli`.
+//! An inline request is a line of words, as a person types it: `SET greeting "hello\n"`.
+//!
+//! Quotes work as in `redis-cli`.
 
 use crate::Bytes;
+
+const BELL: u8 = 0x07;
+const BACKSPACE: u8 = 0x08;
 
 /// Splits a line into words. Returns `None` if its quotes do not match.
 pub(crate) fn split(mut line: &[u8]) -> Option<Vec<Bytes>> {
@@ -11,9 +16,10 @@ pub(crate) fn split(mut line: &[u8]) -> Option<Vec<Bytes>> {
             return Some(words);
         }
         let mut word = Vec::new();
-        while let Some(&byte) = line.split_off_first().filter(|it| !it.is_ascii_whitespace()) {
+        while let Some(&byte) = line.split_off_first() {
             match byte {
                 b'"' | b'\'' => unquote(byte, &mut line, &mut word)?,
+                _ if byte.is_ascii_whitespace() => break,
                 _ => word.push(byte),
             }
         }
@@ -21,23 +27,40 @@ pub(crate) fn split(mut line: &[u8]) -> Option<Vec<Bytes>> {
     }
 }
 
+/// Moves the text up to the closing `quote` from `line` to `word`. Returns `None` unless that quote ends the word.
 fn unquote(quote: u8, line: &mut &[u8], word: &mut Vec<u8>) -> Option<()> {
-    let hex = |digits: &[u8]| u8::from_str_radix(str::from_utf8(digits.get(..2)?).ok()?, 16).ok();
     loop {
-        let (byte, length) = match (quote, *line) {
-            (b'"', [b'\\', b'x', digits @ ..]) if let Some(byte) = hex(digits) => (byte, 4),
-            (b'"', [b'\\', letter, ..]) => {
-                let known = b"nrtba".iter().position(|it| it == letter);
-                (known.map_or(*letter, |at| b"\n\r\t\x08\x07"[at]), 2)
+        let (byte, rest) = match (quote, *line) {
+            (b'"', [b'\\', b'x', high, low, rest @ ..]) if let Some(byte) = hex([*high, *low]) => {
+                (byte, rest)
             }
-            (b'\'', [b'\\', b'\'', ..]) => (quote, 2),
+            (b'"', [b'\\', letter, rest @ ..]) => (unescape(*letter), rest),
+            (b'\'', [b'\\', b'\'', rest @ ..]) => (quote, rest),
             (_, [byte, rest @ ..]) if *byte == quote => {
                 *line = rest;
-                return rest.first().is_none_or(u8::is_ascii_whitespace).then_some(());
+                let ends_word = rest.first().is_none_or(u8::is_ascii_whitespace);
+                return ends_word.then_some(());
             }
-            _ => (*line.first()?, 1),
+            (_, [byte, rest @ ..]) => (*byte, rest),
+            (_, []) => return None,
         };
         word.push(byte);
-        *line = &line[length..];
+        *line = rest;
+    }
+}
+
+fn hex(digits: [u8; 2]) -> Option<u8> {
+    u8::from_str_radix(str::from_utf8(&digits).ok()?, 16).ok()
+}
+
+/// Returns the byte that a backslash and `letter` stand for.
+fn unescape(letter: u8) -> u8 {
+    match letter {
+        b'n' => b'\n',
+        b'r' => b'\r',
+        b't' => b'\t',
+        b'b' => BACKSPACE,
+        b'a' => BELL,
+        other => other,
     }
 }

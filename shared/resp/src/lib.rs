@@ -14,5 +14,11 @@ pub use number::{format_double, parse_double, parse_integer};
 pub use reply::{Protocol, Reply};
 pub use request::{Parser, RequestError, RequestLimits, encode_request};
 
+/// The end of every line and of every string.
+const LINE_BREAK: &[u8] = b"\r\n";
+
+/// The format with which a verbatim string begins. All formats have this length.
+const VERBATIM_FORMAT: &str = "txt:";
+
 /// A string of any bytes. Clones share them.
 pub type Bytes = std::sync::Arc<[u8]>;

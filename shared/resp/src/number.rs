@@ -1,31 +1,48 @@
-//! Numbers travel as text, in the spellings of Redis 7.0.
+//! Numbers travel as text, and clients see their spelling. It is that of Redis 7.0: `01` is no integer, and 0.1
+//! is written as `0.10000000000000001`.
+
+/// The length of the longest integer.
+const INTEGER_BYTES: usize = "-9223372036854775808".len();
+
+/// The digits of a double that follow its first one.
+const PRECISION: isize = 16;
+
+/// Below this, Rust and C spell a whole number alike.
+const SHORT_WHOLE_NUMBERS: f64 = 1e15;
 
 /// Parses an integer in its only spelling: no plus sign, no leading zero, no space.
 pub fn parse_integer(text: &[u8]) -> Option<i64> {
     let is_canonical = matches!(text, [b'0'] | [b'1'..=b'9', ..] | [b'-', b'1'..=b'9', ..]);
-    str::from_utf8(Some(text).filter(|it| is_canonical && it.len() <= 20)?).ok()?.parse().ok()
+    if !is_canonical || text.len() > INTEGER_BYTES {
+        return None;
+    }
+    str::from_utf8(text).ok()?.parse().ok()
 }
 
 /// Parses a decimal number or an infinity. It refuses NaN, and a number that overflows.
 pub fn parse_double(text: &[u8]) -> Option<f64> {
     let number: f64 = str::from_utf8(text).ok()?.parse().ok()?;
     let overflows = number.is_infinite() && text.iter().any(u8::is_ascii_digit);
-    (!number.is_nan() && !overflows).then_some(number)
+    if number.is_nan() || overflows {
+        return None;
+    }
+    Some(number)
 }
 
 /// Formats a number as C's `%.17g` does.
 pub fn format_double(number: f64) -> String {
-    if number.fract() == 0.0 && number.abs() < 1e15 {
+    if number.fract() == 0.0 && number.abs() < SHORT_WHOLE_NUMBERS {
         return number.to_string();
     }
-    let scientific = format!("{number:.16e}");
+    let scientific = format!("{number:.*e}", PRECISION.unsigned_abs());
     let Some((digits, exponent)) = scientific.split_once('e') else {
+        // Only an infinity and NaN have no exponent.
         return scientific.to_lowercase();
     };
     let trimmed = |text: &str| text.trim_end_matches('0').trim_end_matches('.').to_owned();
     match exponent.parse::<isize>().unwrap_or_default() {
-        16 => format!("{number:.0}"),
-        exponent @ -4..16 => trimmed(&format!("{number:.*}", exponent.abs_diff(16))),
+        PRECISION => format!("{number:.0}"),
+        exponent @ -4..PRECISION => trimmed(&format!("{number:.*}", exponent.abs_diff(PRECISION))),
         exponent => format!("{}e{exponent:+03}", trimmed(digits)),
     }
 }

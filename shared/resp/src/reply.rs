@@ -1,8 +1,9 @@
-//! A reply has the types of RESP3. RESP2 gets the nearest that it has.
+//! A command must not depend on the protocol of its client. So a reply has the types of RESP3, and RESP2 gets the
+//! nearest that it has: a map, for example, becomes a flat array.
 
 use std::borrow::Cow;
 
-use crate::{Bytes, format_double};
+use crate::{Bytes, LINE_BREAK, VERBATIM_FORMAT, format_double};
 
 /// The version that a connection speaks.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -71,62 +72,72 @@ impl Reply {
 
     /// Returns the approximate memory, which is no less than the encoded size.
     pub fn bytes(&self) -> usize {
-        size_of::<Self>()
-            + match self {
-                Self::Status(line) | Self::Error(line) => line.len(),
-                Self::Bulk(bytes) => bytes.len(),
-                Self::Verbatim(text) => text.len(),
-                Self::Array(all)
-                | Self::Set(all)
-                | Self::Map(all)
-                | Self::Pairs(all)
-                | Self::Push(all) => all.iter().map(Self::bytes).sum(),
-                _ => 0,
-            }
+        let content = match self {
+            Self::Status(line) | Self::Error(line) => line.len(),
+            Self::Bulk(bytes) => bytes.len(),
+            Self::Verbatim(text) => text.len(),
+            Self::Array(elements)
+            | Self::Set(elements)
+            | Self::Map(elements)
+            | Self::Pairs(elements)
+            | Self::Push(elements) => elements.iter().map(Self::bytes).sum(),
+            _ => 0,
+        };
+        size_of::<Self>() + content
     }
 
     /// Appends the encoded reply to `out`.
     pub fn encode(&self, protocol: Protocol, out: &mut Vec<u8>) {
-        let mut aggregate = |kind, count, all: &[Self]| {
-            header(&[kind], count as u64, out);
-            for reply in all {
+        let mut aggregate = |kind, count, elements: &[Self]| {
+            write_header(&[kind], count as u64, out);
+            for reply in elements {
                 reply.encode(protocol, out);
             }
         };
         match (self, protocol) {
-            (Self::Status(text), _) => line(b'+', text, out),
-            (Self::Error(text), _) => line(b'-', text, out),
-            (Self::Integer(it), _) => {
-                header(if *it < 0 { b":-" } else { b":" }, it.unsigned_abs(), out);
+            (Self::Status(text), _) => write_line(b'+', text, out),
+            (Self::Error(text), _) => write_line(b'-', text, out),
+            (Self::Integer(number), _) => {
+                write_header(if *number < 0 { b":-" } else { b":" }, number.unsigned_abs(), out);
             }
-            (Self::Bulk(bytes), _) => string(b'$', bytes, out),
-            (Self::Double(it), Protocol::Resp2) => string(b'$', format_double(*it).as_bytes(), out),
-            (Self::Double(it), Protocol::Resp3) => line(b',', &format_double(*it), out),
-            (Self::Boolean(it), Protocol::Resp2) => header(b":", u64::from(*it), out),
-            (Self::Boolean(it), Protocol::Resp3) => line(b'#', if *it { "t" } else { "f" }, out),
-            (Self::Verbatim(text), Protocol::Resp2) => string(b'$', text.as_bytes(), out),
+            (Self::Bulk(bytes), _) => write_string(b'$', bytes, out),
+            (Self::Double(number), Protocol::Resp2) => {
+                write_string(b'$', format_double(*number).as_bytes(), out);
+            }
+            (Self::Double(number), Protocol::Resp3) => {
+                write_line(b',', &format_double(*number), out);
+            }
+            (Self::Boolean(is_true), Protocol::Resp2) => {
+                write_header(b":", u64::from(*is_true), out);
+            }
+            (Self::Boolean(is_true), Protocol::Resp3) => {
+                write_line(b'#', if *is_true { "t" } else { "f" }, out);
+            }
+            (Self::Verbatim(text), Protocol::Resp2) => write_string(b'$', text.as_bytes(), out),
             (Self::Verbatim(text), Protocol::Resp3) => {
-                string(b'=', format!("txt:{text}").as_bytes(), out);
+                write_string(b'=', format!("{VERBATIM_FORMAT}{text}").as_bytes(), out);
             }
-            (Self::Null, Protocol::Resp2) => header(b"$-", 1, out),
-            (Self::NullArray, Protocol::Resp2) => header(b"*-", 1, out),
-            (Self::Null | Self::NullArray, Protocol::Resp3) => line(b'_', "", out),
-            (Self::Set(all), Protocol::Resp3) => aggregate(b'~', all.len(), all),
-            (Self::Map(all), Protocol::Resp3) => aggregate(b'%', all.len() / 2, all),
-            (Self::Push(all), Protocol::Resp3) => aggregate(b'>', all.len(), all),
-            (Self::Pairs(all), Protocol::Resp3) => {
-                aggregate(b'*', all.len() / 2, &[]);
-                all.chunks(2).for_each(|pair| aggregate(b'*', 2, pair));
+            (Self::Null, Protocol::Resp2) => out.extend_from_slice(b"$-1\r\n"),
+            (Self::NullArray, Protocol::Resp2) => out.extend_from_slice(b"*-1\r\n"),
+            (Self::Null | Self::NullArray, Protocol::Resp3) => write_line(b'_', "", out),
+            (Self::Set(elements), Protocol::Resp3) => aggregate(b'~', elements.len(), elements),
+            (Self::Map(elements), Protocol::Resp3) => aggregate(b'%', elements.len() / 2, elements),
+            (Self::Push(elements), Protocol::Resp3) => aggregate(b'>', elements.len(), elements),
+            (Self::Pairs(elements), Protocol::Resp3) => {
+                aggregate(b'*', elements.len() / 2, &[]);
+                for pair in elements.chunks(2) {
+                    aggregate(b'*', 2, pair);
+                }
             }
             (
-                Self::Array(all)
-                | Self::Set(all)
-                | Self::Map(all)
-                | Self::Pairs(all)
-                | Self::Push(all),
+                Self::Array(elements)
+                | Self::Set(elements)
+                | Self::Map(elements)
+                | Self::Pairs(elements)
+                | Self::Push(elements),
                 _,
             ) => {
-                aggregate(b'*', all.len(), all);
+                aggregate(b'*', elements.len(), elements);
             }
         }
     }
@@ -138,28 +149,33 @@ impl From<Option<Bytes>> for Reply {
     }
 }
 
-pub(crate) fn header(prefix: &[u8], mut number: u64, out: &mut Vec<u8>) {
+/// Appends a line with `prefix` and a decimal number.
+pub(crate) fn write_header(prefix: &[u8], mut number: u64, out: &mut Vec<u8>) {
     out.extend_from_slice(prefix);
     let start = out.len();
-    while out.len() == start || number > 0 {
+    // The digits come out last first.
+    loop {
         out.push(b'0' + (number % 10) as u8);
         number /= 10;
+        if number == 0 {
+            break;
+        }
     }
     out[start..].reverse();
-    out.extend_from_slice(b"\r\n");
+    out.extend_from_slice(LINE_BREAK);
 }
 
-pub(crate) fn string(kind: u8, bytes: &[u8], out: &mut Vec<u8>) {
-    header(&[kind], bytes.len() as u64, out);
+pub(crate) fn write_string(kind: u8, bytes: &[u8], out: &mut Vec<u8>) {
+    write_header(&[kind], bytes.len() as u64, out);
     out.extend_from_slice(bytes);
-    out.extend_from_slice(b"\r\n");
+    out.extend_from_slice(LINE_BREAK);
 }
 
-/// A line may quote a client, so its breaks become spaces.
-fn line(kind: u8, text: &str, out: &mut Vec<u8>) {
+/// Appends a line. It may quote a client, so its breaks become spaces.
+fn write_line(kind: u8, text: &str, out: &mut Vec<u8>) {
     out.push(kind);
     out.extend(text.bytes().map(|byte| if matches!(byte, b'\r' | b'\n') { b' ' } else { byte }));
-    out.extend_from_slice(b"\r\n");
+    out.extend_from_slice(LINE_BREAK);
 }
 
 #[cfg(test)]

@@ -1,9 +1,10 @@
-//! The parser takes requests from a stream of bytes, however that is split.
+//! A request arrives in any number of pieces: one read may end with `*2\r\n$3\r\nGE`. The parser keeps the arguments
+//! that are complete, and resumes with the next piece.
 //!
 //! It skips a request that exceeds a limit without keeping it, so the client gets an error and can go on.
 
-use crate::reply::{header, string};
-use crate::{Bytes, inline, parse_integer};
+use crate::reply::{write_header, write_string};
+use crate::{Bytes, LINE_BREAK, inline, parse_integer};
 
 /// The longest inline request.
 const INLINE_BYTES_MAX: usize = 64 << 10;
@@ -42,17 +43,19 @@ pub enum RequestError {
 pub struct Parser {
     arguments: Vec<Bytes>,
     /// The arguments whose length is still to come.
-    missing: usize,
+    missing_arguments: usize,
     /// The rest of the current argument, with its line break.
     pending_bytes: usize,
+    /// The memory of `arguments`.
     bytes: usize,
+    /// The reason why the current request is being skipped.
     refusal: Option<RequestError>,
 }
 
 impl Parser {
     /// Returns the memory that `arguments` take.
     pub fn bytes_of(arguments: &[Bytes]) -> usize {
-        arguments.iter().map(|it| ARGUMENT_BYTES + it.len()).sum()
+        arguments.iter().map(|argument| ARGUMENT_BYTES + argument.len()).sum()
     }
 
     /// Returns the memory that it holds.
@@ -70,24 +73,27 @@ impl Parser {
             if self.pending_bytes > 0 {
                 if !self.take_argument(input)? {
                     return Ok(None);
-                } else if self.missing == 0 {
+                }
+                if self.missing_arguments == 0 {
                     let Self { arguments, refusal, .. } = core::mem::take(self);
-                    return refusal.map_or(Ok(Some(arguments)), Err);
+                    return match refusal {
+                        Some(refusal) => Err(refusal),
+                        None => Ok(Some(arguments)),
+                    };
                 }
             }
             let Some(line) = take_line(input)? else { return Ok(None) };
-            if self.missing > 0 {
+            if self.missing_arguments > 0 {
                 self.begin_argument(line, limits)?;
             } else if let [b'*', count @ ..] = line {
-                let count = parse_integer(count).filter(|it| *it <= i32::MAX.into());
-                let count = count.ok_or_else(|| framing("invalid multibulk length"))?;
-                self.missing = usize::try_from(count).unwrap_or(0);
+                self.missing_arguments = argument_count(count)?;
             } else {
                 let words =
                     inline::split(line).ok_or_else(|| framing("unbalanced quotes in request"))?;
                 if words.iter().any(|word| word.len() > limits.argument_bytes_max) {
                     return Err(RequestError::ArgumentTooLarge(limits.argument_bytes_max));
-                } else if !words.is_empty() {
+                }
+                if !words.is_empty() {
                     return Ok(Some(words));
                 }
             }
@@ -95,22 +101,17 @@ impl Parser {
     }
 
     fn begin_argument(&mut self, line: &[u8], limits: RequestLimits) -> Result<(), RequestError> {
-        let [b'$', length @ ..] = line else {
-            let first = line.first().unwrap_or(&b' ').escape_ascii();
-            return Err(framing(&format!("expected '$', got '{first}'")));
-        };
-        let length = parse_integer(length).and_then(|it| usize::try_from(it).ok());
-        let length = length
-            .filter(|it| *it <= FRAMED_BYTES)
-            .ok_or_else(|| framing("invalid bulk length"))?;
-        (self.missing, self.pending_bytes) = (self.missing - 1, length + 2);
+        let length = argument_length(line)?;
+        self.missing_arguments -= 1;
+        self.pending_bytes = length + LINE_BREAK.len();
         if length > limits.argument_bytes_max {
             self.refusal = Some(RequestError::ArgumentTooLarge(limits.argument_bytes_max));
         } else if self.bytes + ARGUMENT_BYTES + length > limits.request_bytes_max {
             self.refusal = Some(RequestError::RequestTooLarge(limits.request_bytes_max));
         }
         if self.refusal.is_some() {
-            (self.arguments, self.bytes) = (Vec::new(), 0);
+            self.arguments = Vec::new();
+            self.bytes = 0;
         }
         Ok(())
     }
@@ -123,9 +124,10 @@ impl Parser {
             self.pending_bytes -= skipped;
         } else if let Some(argument) = input.split_off(..self.pending_bytes) {
             let argument =
-                argument.strip_suffix(b"\r\n").ok_or_else(|| framing("invalid bulk length"))?;
+                argument.strip_suffix(LINE_BREAK).ok_or_else(|| framing("invalid bulk length"))?;
             self.arguments.push(argument.into());
-            (self.bytes, self.pending_bytes) = (self.bytes + ARGUMENT_BYTES + argument.len(), 0);
+            self.bytes += ARGUMENT_BYTES + argument.len();
+            self.pending_bytes = 0;
         }
         Ok(self.pending_bytes == 0)
     }
@@ -133,9 +135,29 @@ impl Parser {
 
 /// Appends a request to `out`.
 pub fn encode_request(arguments: &[impl AsRef<[u8]>], out: &mut Vec<u8>) {
-    header(b"*", arguments.len() as u64, out);
+    write_header(b"*", arguments.len() as u64, out);
     for argument in arguments {
-        string(b'$', argument.as_ref(), out);
+        write_string(b'$', argument.as_ref(), out);
+    }
+}
+
+/// Reads the number after `*`. As in Redis, a negative one means an empty request.
+fn argument_count(digits: &[u8]) -> Result<usize, RequestError> {
+    match parse_integer(digits) {
+        Some(count) if count <= i32::MAX.into() => Ok(usize::try_from(count).unwrap_or(0)),
+        _ => Err(framing("invalid multibulk length")),
+    }
+}
+
+/// Reads a line such as `$3`.
+fn argument_length(line: &[u8]) -> Result<usize, RequestError> {
+    let [b'$', digits @ ..] = line else {
+        let first = line.first().unwrap_or(&b' ').escape_ascii();
+        return Err(framing(&format!("expected '$', got '{first}'")));
+    };
+    match parse_integer(digits).map(usize::try_from) {
+        Some(Ok(length)) if length <= FRAMED_BYTES => Ok(length),
+        _ => Err(framing("invalid bulk length")),
     }
 }
 
