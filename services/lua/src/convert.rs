@@ -1,4 +1,5 @@
-//! Values cross between Lua and RESP by Redis's rules.
+//! Lua and RESP have different types, and scripts rely on Redis's rules between them: a missing string becomes
+//! `false`, and the table `{ok = 'a'}` becomes the status `a`.
 //!
 //! Each value costs a step. Lua shares strings and tables, so their copies count against the memory limit. No
 //! conversion runs a metamethod.
@@ -8,6 +9,16 @@ use tombolo_resp::{Bytes, Protocol, Reply, format_double};
 
 use crate::Stop;
 use crate::meter::Meter;
+
+const NO_ARGUMENTS: &str = "ERR Please specify at least one argument for this redis lib call";
+const BAD_ARGUMENT: &str = "ERR Lua redis lib command arguments must be strings or integers";
+
+/// The arguments of a `redis.call`.
+pub(crate) enum CallArguments {
+    Valid(Vec<Bytes>),
+    /// They make no command, and the script gets this error line.
+    Invalid(&'static str),
+}
 
 /// Converts one command and its reply, or one result.
 pub(crate) struct Converter<'a> {
@@ -23,42 +34,47 @@ impl<'a> Converter<'a> {
     }
 
     /// Creates `KEYS` or `ARGV`.
-    pub(crate) fn strings(&self, all: &[Bytes]) -> Result<Value> {
-        self.list(all.len(), &|index| self.meter.spend(1).and_then(|()| self.string(&all[index])))
+    pub(crate) fn strings(&self, elements: &[Bytes]) -> Result<Value> {
+        self.list(elements.len(), &|index| {
+            self.meter.spend(1)?;
+            self.string(&elements[index])
+        })
     }
 
     /// Converts the reply to a command.
     pub(crate) fn value(&self, reply: &Reply) -> Result<Value> {
         self.meter.spend(1)?;
-        let resp3 = self.protocol == Protocol::Resp3;
+        let is_resp3 = self.protocol == Protocol::Resp3;
         match reply {
             Reply::Status(line) => self.record(&[("ok", self.string(line.as_bytes())?)]),
             Reply::Error(line) => self.record(&[("err", self.string(line.as_bytes())?)]),
-            Reply::Integer(it) => Ok(Value::Integer(*it)),
+            Reply::Integer(number) => Ok(Value::Integer(*number)),
             Reply::Bulk(bytes) => self.string(bytes),
-            Reply::Double(it) if resp3 => self.record(&[("double", Value::Number(*it))]),
-            Reply::Double(it) => self.string(format_double(*it).as_bytes()),
-            Reply::Boolean(it) if resp3 => Ok(Value::Boolean(*it)),
-            Reply::Boolean(it) => Ok(Value::Integer((*it).into())),
-            Reply::Verbatim(text) if resp3 => {
+            Reply::Double(number) if is_resp3 => self.record(&[("double", Value::Number(*number))]),
+            Reply::Double(number) => self.string(format_double(*number).as_bytes()),
+            Reply::Boolean(is_true) if is_resp3 => Ok(Value::Boolean(*is_true)),
+            Reply::Boolean(is_true) => Ok(Value::Integer((*is_true).into())),
+            Reply::Verbatim(text) if is_resp3 => {
                 let format = self.string(b"txt")?;
                 let text = self.string(text.as_bytes())?;
                 let fields = self.record(&[("format", format), ("string", text)])?;
                 self.record(&[("verbatim_string", fields)])
             }
             Reply::Verbatim(text) => self.string(text.as_bytes()),
-            Reply::Null | Reply::NullArray if resp3 => Ok(Value::Nil),
+            Reply::Null | Reply::NullArray if is_resp3 => Ok(Value::Nil),
             Reply::Null | Reply::NullArray => Ok(Value::Boolean(false)),
-            Reply::Set(all) if resp3 => self.record(&[("set", self.entries(all, 1)?)]),
-            Reply::Map(all) if resp3 => self.record(&[("map", self.entries(all, 2)?)]),
-            Reply::Pairs(all) if resp3 => self.list(all.len() / 2, &|pair| {
-                self.list(2, &|part| self.value(&all[2 * pair + part]))
+            Reply::Set(elements) if is_resp3 => self.record(&[("set", self.set(elements)?)]),
+            Reply::Map(elements) if is_resp3 => self.record(&[("map", self.map(elements)?)]),
+            Reply::Pairs(elements) if is_resp3 => self.list(elements.len() / 2, &|pair| {
+                self.list(2, &|part| self.value(&elements[2 * pair + part]))
             }),
-            Reply::Array(all)
-            | Reply::Set(all)
-            | Reply::Map(all)
-            | Reply::Pairs(all)
-            | Reply::Push(all) => self.list(all.len(), &|index| self.value(&all[index])),
+            Reply::Array(elements)
+            | Reply::Set(elements)
+            | Reply::Map(elements)
+            | Reply::Pairs(elements)
+            | Reply::Push(elements) => {
+                self.list(elements.len(), &|index| self.value(&elements[index]))
+            }
         }
     }
 
@@ -82,40 +98,42 @@ impl<'a> Converter<'a> {
         Ok(Value::Table(table))
     }
 
-    /// Creates a set from entries of width 1, or a map from entries of width 2.
-    fn entries(&self, all: &[Reply], width: usize) -> Result<Value> {
+    /// Creates a table that maps each member to `true`.
+    fn set(&self, members: &[Reply]) -> Result<Value> {
         let table = self.lua.create_table()?;
-        for entry in all.chunks(width) {
-            let value = entry.get(1).map_or(Ok(Value::Boolean(true)), |it| self.value(it))?;
-            table.raw_set(self.value(&entry[0])?, value)?;
+        for member in members {
+            table.raw_set(self.value(member)?, Value::Boolean(true))?;
         }
         Ok(Value::Table(table))
     }
 
-    /// Returns the arguments of `redis.call`, or the error line.
-    pub(crate) fn command(
-        &mut self,
-        words: &Table,
-        count: usize,
-    ) -> Result<std::result::Result<Vec<Bytes>, &'static str>> {
+    fn map(&self, keys_and_values: &[Reply]) -> Result<Value> {
+        let table = self.lua.create_table()?;
+        let (pairs, _) = keys_and_values.as_chunks();
+        for [key, value] in pairs {
+            table.raw_set(self.value(key)?, self.value(value)?)?;
+        }
+        Ok(Value::Table(table))
+    }
+
+    /// Converts the arguments of `redis.call`.
+    pub(crate) fn command(&mut self, words: &Table, count: usize) -> Result<CallArguments> {
         if count == 0 {
-            return Ok(Err("ERR Please specify at least one argument for this redis lib call"));
+            return Ok(CallArguments::Invalid(NO_ARGUMENTS));
         }
         let mut command = Vec::with_capacity(count);
         for index in 1..=count {
             self.meter.spend(1)?;
             let word: Value = words.raw_get(index)?;
-            command.push(match (&word, number(&word)) {
-                (Value::String(text), _) => self.bytes(text)?,
-                (_, Some(number)) => format_double(number).as_bytes().into(),
-                _ => {
-                    return Ok(Err(
-                        "ERR Lua redis lib command arguments must be strings or integers",
-                    ));
-                }
-            });
+            if let Value::String(text) = &word {
+                command.push(self.bytes(text)?);
+            } else if let Some(number) = number(&word) {
+                command.push(format_double(number).as_bytes().into());
+            } else {
+                return Ok(CallArguments::Invalid(BAD_ARGUMENT));
+            }
         }
-        Ok(Ok(command))
+        Ok(CallArguments::Valid(command))
     }
 
     /// Converts a result that lies inside `depth` tables.
@@ -123,11 +141,11 @@ impl<'a> Converter<'a> {
         self.meter.spend(1)?;
         self.reserve(size_of::<Reply>())?;
         Ok(match value {
-            Value::Boolean(it) if self.protocol == Protocol::Resp3 => Reply::Boolean(*it),
+            Value::Boolean(is_true) if self.protocol == Protocol::Resp3 => Reply::Boolean(*is_true),
             Value::Boolean(true) => Reply::Integer(1),
-            Value::Integer(it) => Reply::Integer(*it),
+            Value::Integer(number) => Reply::Integer(*number),
             #[expect(clippy::cast_possible_truncation, reason = "Redis drops the fraction")]
-            Value::Number(it) => Reply::Integer(*it as i64),
+            Value::Number(number) => Reply::Integer(*number as i64),
             Value::String(text) => Reply::Bulk(self.bytes(text)?),
             Value::Table(_) if depth == Reply::DEPTH_MAX => {
                 Reply::error("ERR reached lua stack limit")
@@ -137,36 +155,45 @@ impl<'a> Converter<'a> {
         })
     }
 
+    /// Converts a table. The first field that names a type of reply decides, and without one it is an array.
     fn table(&mut self, table: &Table, depth: usize) -> Result<Reply> {
-        let mut all = Vec::new();
-        for name in ["err", "ok", "double", "big_number", "verbatim_string", "map", "set"] {
-            let field: Value = table.raw_get(name)?;
-            return Ok(match (name, &field, number(&field)) {
-                ("err", Value::String(line), _) => Reply::error(self.text(line)?),
-                ("ok", Value::String(line), _) => Reply::Status(self.text(line)?.into()),
-                ("double", _, Some(number)) => Reply::Double(number),
-                ("big_number", Value::String(digits), _) => Reply::Bulk(self.bytes(digits)?),
-                ("verbatim_string", Value::Table(fields), _) => match fields.raw_get("string")? {
-                    Value::String(text) => Reply::Verbatim(self.text(&text)?),
-                    _ => continue,
-                },
-                ("map" | "set", Value::Table(entries), _) => {
-                    entries.for_each(|key: Value, value: Value| {
-                        all.push(self.reply(&key, depth)?);
-                        if name == "map" {
-                            all.push(self.reply(&value, depth)?);
-                        }
-                        Ok(())
-                    })?;
-                    if name == "map" { Reply::Map(all) } else { Reply::Set(all) }
-                }
-                _ => continue,
-            });
+        if let Value::String(line) = table.raw_get("err")? {
+            return Ok(Reply::error(self.text(&line)?));
+        }
+        if let Value::String(line) = table.raw_get("ok")? {
+            return Ok(Reply::Status(self.text(&line)?.into()));
+        }
+        if let Some(number) = number(&table.raw_get("double")?) {
+            return Ok(Reply::Double(number));
+        }
+        if let Value::String(digits) = table.raw_get("big_number")? {
+            return Ok(Reply::Bulk(self.bytes(&digits)?));
+        }
+        if let Value::Table(fields) = table.raw_get("verbatim_string")?
+            && let Value::String(text) = fields.raw_get("string")?
+        {
+            return Ok(Reply::Verbatim(self.text(&text)?));
+        }
+        let mut elements = Vec::new();
+        if let Value::Table(map) = table.raw_get("map")? {
+            map.for_each(|key: Value, value: Value| {
+                elements.push(self.reply(&key, depth)?);
+                elements.push(self.reply(&value, depth)?);
+                Ok(())
+            })?;
+            return Ok(Reply::Map(elements));
+        }
+        if let Value::Table(set) = table.raw_get("set")? {
+            set.for_each(|member: Value, _: Value| {
+                elements.push(self.reply(&member, depth)?);
+                Ok(())
+            })?;
+            return Ok(Reply::Set(elements));
         }
         loop {
-            match table.raw_get(all.len() + 1)? {
-                Value::Nil => return Ok(Reply::Array(all)),
-                element => all.push(self.reply(&element, depth)?),
+            match table.raw_get(elements.len() + 1)? {
+                Value::Nil => return Ok(Reply::Array(elements)),
+                element => elements.push(self.reply(&element, depth)?),
             }
         }
     }
@@ -184,8 +211,10 @@ impl<'a> Converter<'a> {
     }
 
     fn reserve(&mut self, bytes: usize) -> Result<()> {
-        let left = self.left_bytes.checked_sub(bytes);
-        self.left_bytes = left.ok_or_else(|| self.meter.stop(Stop::Memory))?;
+        if bytes > self.left_bytes {
+            return Err(self.meter.stop(Stop::Memory));
+        }
+        self.left_bytes -= bytes;
         Ok(())
     }
 }
@@ -193,8 +222,8 @@ impl<'a> Converter<'a> {
 fn number(value: &Value) -> Option<f64> {
     match value {
         #[expect(clippy::cast_precision_loss, reason = "it was a double in Lua")]
-        Value::Integer(it) => Some(*it as f64),
-        Value::Number(it) => Some(*it),
+        Value::Integer(number) => Some(*number as f64),
+        Value::Number(number) => Some(*number),
         _ => None,
     }
 }

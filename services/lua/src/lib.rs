@@ -10,7 +10,7 @@ mod vm;
 pub use meter::{Limits, Stop};
 use ring::digest::{SHA1_FOR_LEGACY_USE_ONLY, digest};
 use tombolo_resp::{Bytes, Reply};
-use vm::Vm;
+use vm::{Compiled, Vm};
 
 /// Runs a script. Compile and runtime errors are `Ok(Reply::Error(..))`, in Redis's words.
 ///
@@ -25,14 +25,17 @@ pub fn run(
     lack: &dyn Fn(&str) -> Option<String>,
 ) -> Result<Reply, Stop> {
     Vm::with(limits, &mut |vm| match vm.compile(source)? {
-        Ok(script) => vm.run(script, source, keys, arguments, call, lack),
-        Err(line) => Ok(Reply::error(line)),
+        Compiled::Script(script) => vm.run(script, source, keys, arguments, call, lack),
+        Compiled::Error(line) => Ok(Reply::error(line)),
     })
 }
 
 /// Compiles a script without running it. The error is the reply line.
 pub fn check(source: &Bytes, limits: Limits) -> Result<(), String> {
-    let compile = &mut |vm: &mut Vm| Ok(vm.compile(source)?.err().map_or(Reply::OK, Reply::error));
+    let compile = &mut |vm: &mut Vm| match vm.compile(source)? {
+        Compiled::Script(_) => Ok(Reply::OK),
+        Compiled::Error(line) => Ok(Reply::error(line)),
+    };
     let limit = match Vm::with(limits, compile) {
         Ok(Reply::Error(line)) => return Err(line.into_owned()),
         Ok(_) => return Ok(()),
@@ -46,6 +49,6 @@ pub fn check(source: &Bytes, limits: Limits) -> Result<(), String> {
 /// Returns the SHA-1 digest as 40 lowercase digits.
 pub fn sha1_hex(bytes: &[u8]) -> String {
     let digest = digest(&SHA1_FOR_LEGACY_USE_ONLY, bytes);
-    let digits = digest.as_ref().iter().flat_map(|byte| [byte >> 4, byte & 15]);
+    let digits = digest.as_ref().iter().flat_map(|byte| [byte >> 4, byte & 0x0f]);
     digits.filter_map(|digit| char::from_digit(digit.into(), 16)).collect()
 }

@@ -1,9 +1,11 @@
-//! The meter counts the steps and time of one run, and remembers why it stopped.
+//! A script such as `while true do end` must end, even inside `pcall`.
+//!
+//! The meter counts the steps and the time of one script, and remembers why it stopped it.
 
 use std::cell::Cell;
 use std::time::{Duration, Instant};
 
-/// What one run may use, compilation included.
+/// The resources that one script may use, compilation included.
 #[derive(Clone, Copy, Debug)]
 pub struct Limits {
     /// Lua instructions, plus the values that enter or leave the VM.
@@ -14,7 +16,7 @@ pub struct Limits {
     pub time: Duration,
 }
 
-/// Why a script ended early. The script cannot catch it.
+/// The reason why a script ended early. The script cannot catch it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Stop {
     /// It exceeded [`Limits::steps`].
@@ -29,7 +31,7 @@ pub enum Stop {
 
 #[derive(Default)]
 pub(crate) struct Meter {
-    steps: Cell<u64>,
+    steps_left: Cell<u64>,
     deadline: Cell<Option<Instant>>,
     pub(crate) memory_bytes: Cell<usize>,
     pub(crate) stopped: Cell<Option<Stop>>,
@@ -37,7 +39,7 @@ pub(crate) struct Meter {
 
 impl Meter {
     pub(crate) fn start(&self, limits: Limits) {
-        self.steps.set(limits.steps);
+        self.steps_left.set(limits.steps);
         self.deadline.set(Instant::now().checked_add(limits.time));
         self.memory_bytes.set(limits.memory_bytes);
         self.stopped.set(None);
@@ -45,18 +47,24 @@ impl Meter {
 
     /// Counts steps and reads the clock. After one failure it always fails.
     pub(crate) fn spend(&self, steps: u32) -> mlua::Result<()> {
-        let left = self.steps.get().checked_sub(steps.into());
-        self.steps.set(left.ok_or_else(|| self.stop(Stop::Steps))?);
-        let late = self.deadline.get().is_some_and(|deadline| Instant::now() >= deadline);
-        match self.stopped.get().or(late.then_some(Stop::Time)) {
-            Some(stop) => Err(self.stop(stop)),
-            None => Ok(()),
+        if let Some(stop) = self.stopped.get() {
+            return Err(self.stop(stop));
         }
+        let Some(steps_left) = self.steps_left.get().checked_sub(steps.into()) else {
+            return Err(self.stop(Stop::Steps));
+        };
+        self.steps_left.set(steps_left);
+        if self.deadline.get().is_some_and(|deadline| Instant::now() >= deadline) {
+            return Err(self.stop(Stop::Time));
+        }
+        Ok(())
     }
 
     /// Keeps the first cause, and returns the error that unwinds the script.
     pub(crate) fn stop(&self, stop: Stop) -> mlua::Error {
-        self.stopped.set(self.stopped.get().or(Some(stop)));
+        if self.stopped.get().is_none() {
+            self.stopped.set(Some(stop));
+        }
         mlua::Error::RuntimeError(String::new())
     }
 }

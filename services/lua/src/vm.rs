@@ -1,4 +1,5 @@
-//! A thread's VM holds the library and a cache of compiled scripts.
+//! Creating a VM and loading the library costs more than a typical script. So each thread keeps one VM, with a cache
+//! of compiled scripts, and drops it only if a script has left it large.
 
 use std::cell::Cell;
 use std::collections::HashMap;
@@ -8,11 +9,11 @@ use std::rc::Rc;
 use mlua::{Function, HookTriggers, Lua, LuaOptions, LuaString, StdLib, Table, Value, VmState};
 use tombolo_resp::{Bytes, Protocol, Reply};
 
-use crate::convert::Converter;
+use crate::convert::{CallArguments, Converter};
 use crate::meter::Meter;
 use crate::{Limits, Stop, sha1_hex};
 
-/// One chunk, so the later files see the locals of the first.
+/// The files form one chunk, so each sees the locals of those before it.
 const LIBRARY: &str = concat!(
     include_str!("library/base.lua"),
     include_str!("library/bounded.lua"),
@@ -27,8 +28,9 @@ const STEPS_PER_HOOK: u32 = 16;
 const IDLE_BYTES: usize = 1 << 20;
 /// The cache is emptied when its sources exceed this size.
 const CACHE_BYTES: usize = 256 << 10;
-/// The least that an entry counts for. mlua can hold only 8,000 references.
+/// A cached script counts for at least this size, because mlua can hold only 8,000 references.
 const ENTRY_BYTES: usize = 512;
+const NO_MEMORY_LIMIT: usize = 0;
 
 thread_local! {
     static IDLE: Cell<Option<Box<Vm>>> = const { Cell::new(None) };
@@ -43,18 +45,31 @@ pub(crate) struct Vm {
     lua: Lua,
 }
 
+pub(crate) enum Compiled {
+    Script(Function),
+    /// The source is invalid, and the client gets this error line.
+    Error(String),
+}
+
 type Job<'a> = &'a mut dyn FnMut(&mut Vm) -> mlua::Result<Reply>;
 
 impl Vm {
     /// Does a job in this thread's VM.
     pub(crate) fn with(limits: Limits, job: Job) -> Result<Reply, Stop> {
-        let mut vm = IDLE.take().map_or_else(Self::new, Ok).map_err(|error| {
-            tracing::error!("cannot create a Lua VM: {error}");
-            Stop::Memory
-        })?;
-        // A script's own errors are replies, so only a lack of memory fails without a recorded cause.
-        let reply = vm.limit(limits).and_then(|()| job(&mut vm)).or(Err(Stop::Memory));
-        let reply = vm.meter.stopped.get().map_or(reply, Err);
+        let mut vm = match IDLE.take() {
+            Some(vm) => vm,
+            None => Self::new().map_err(|error| {
+                tracing::error!("cannot create a Lua VM: {error}");
+                Stop::Memory
+            })?,
+        };
+        let result = vm.limit(limits).and_then(|()| job(&mut vm));
+        let reply = match (vm.meter.stopped.get(), result) {
+            (Some(stop), _) => Err(stop),
+            // A script's own errors are replies, so only a lack of memory fails without a recorded cause.
+            (None, Err(_)) => Err(Stop::Memory),
+            (None, Ok(reply)) => Ok(reply),
+        };
         if matches!(vm.shrink(), Ok(true)) {
             IDLE.set(Some(vm));
         }
@@ -86,9 +101,9 @@ impl Vm {
         })
     }
 
-    /// Returns whether the VM is small enough to keep.
+    /// Frees memory after a job. Returns true if the VM is small enough to keep.
     fn shrink(&mut self) -> mlua::Result<bool> {
-        self.lua.set_memory_limit(0)?;
+        self.lua.set_memory_limit(NO_MEMORY_LIMIT)?;
         if self.cache_bytes > CACHE_BYTES {
             self.cache.clear();
             self.cache_bytes = 0;
@@ -100,21 +115,22 @@ impl Vm {
         Ok(self.lua.used_memory() <= IDLE_BYTES / 2)
     }
 
-    /// Returns the compiled script, or the error line.
-    pub(crate) fn compile(&mut self, source: &Bytes) -> mlua::Result<Result<Function, String>> {
+    /// Compiles a script, unless the cache has it.
+    pub(crate) fn compile(&mut self, source: &Bytes) -> mlua::Result<Compiled> {
         if source.len() > self.meter.memory_bytes.get() {
             return Err(self.meter.stop(Stop::Memory));
         }
         if let Some(script) = self.cache.get(source) {
-            return Ok(Ok(script.clone()));
+            return Ok(Compiled::Script(script.clone()));
         }
         match self.compile.call(self.lua.create_string(&source[..])?)? {
             Value::Function(script) => {
                 self.cache_bytes += source.len().max(ENTRY_BYTES);
                 self.cache.insert(source.clone(), script.clone());
-                Ok(Ok(script))
+                Ok(Compiled::Script(script))
             }
-            line => Ok(Err(line.as_string().map(LuaString::to_string_lossy).unwrap_or_default())),
+            Value::String(line) => Ok(Compiled::Error(line.to_string_lossy())),
+            _ => Ok(Compiled::Error(String::new())),
         }
     }
 
@@ -127,27 +143,29 @@ impl Vm {
         call: &mut dyn FnMut(Vec<Bytes>) -> Option<Reply>,
         lack: &dyn Fn(&str) -> Option<String>,
     ) -> mlua::Result<Reply> {
-        let converter = |version: u32| {
-            let protocol = if version == 3 { Protocol::Resp3 } else { Protocol::Resp2 };
-            Converter::new(&self.lua, &self.meter, protocol)
-        };
-        let keys = converter(2).strings(keys)?;
-        let arguments = converter(2).strings(arguments)?;
+        let converter = |protocol| Converter::new(&self.lua, &self.meter, protocol);
+        let keys = converter(Protocol::Resp2).strings(keys)?;
+        let arguments = converter(Protocol::Resp2).strings(arguments)?;
+        // A number of Lua holds these 32 random bits exactly.
         let seed = RandomState::new().hash_one(()) >> 32;
         let execute = |_: &Lua, (words, count, version): (Table, usize, u32)| {
-            let mut converter = converter(version);
+            let mut converter = converter(protocol_of(version));
             let reply = match converter.command(&words, count)? {
-                Ok(command) => call(command).ok_or_else(|| self.meter.stop(Stop::Host))?,
-                Err(line) => Reply::error(line),
+                CallArguments::Valid(command) => {
+                    call(command).ok_or_else(|| self.meter.stop(Stop::Host))?
+                }
+                CallArguments::Invalid(line) => Reply::error(line),
             };
-            Ok((converter.value(&reply)?, matches!(reply, Reply::Error(_))))
+            let has_failed = matches!(reply, Reply::Error(_));
+            Ok((converter.value(&reply)?, has_failed))
         };
         let report = |_: &Lua, name: String| lack(&name).ok_or_else(|| self.meter.stop(Stop::Host));
         let (result, version, place): (Value, u32, Value) = self.lua.scope(|scope| {
             let execute = scope.create_function_mut(execute)?;
-            self.run.call((script, keys, arguments, execute, scope.create_function(report)?, seed))
+            let report = scope.create_function(report)?;
+            self.run.call((script, keys, arguments, execute, report, seed))
         })?;
-        Ok(match (converter(version).reply(&result, 0)?, place) {
+        Ok(match (converter(protocol_of(version)).reply(&result, 0)?, place) {
             (Reply::Error(line), Value::String(place)) => {
                 let sha1 = sha1_hex(source);
                 let place = place.to_string_lossy();
@@ -156,6 +174,11 @@ impl Vm {
             (reply, _) => reply,
         })
     }
+}
+
+/// Returns the protocol that a script has chosen with `redis.setresp`.
+fn protocol_of(version: u32) -> Protocol {
+    if version == 3 { Protocol::Resp3 } else { Protocol::Resp2 }
 }
 
 #[cfg(test)]
@@ -171,10 +194,11 @@ mod tests {
         for source in small.chain(["KEYS[1] = ('x'):rep(4e6)".to_owned()]) {
             crate::run(&source.as_bytes().into(), &[], &[], limits, &mut |_| None, &|_| None)
                 .unwrap();
-            IDLE.set(IDLE.take().inspect(|vm| {
+            if let Some(vm) = IDLE.take() {
                 assert!(vm.lua.used_memory() <= IDLE_BYTES);
                 assert!(vm.cache.len() <= CACHE_BYTES / ENTRY_BYTES);
-            }));
+                IDLE.set(Some(vm));
+            }
         }
     }
 }

@@ -1,12 +1,28 @@
--- The globals of a script, and what the other files share.
+-- All scripts of a thread share one VM, so `string.len = nil` in one of them must not harm the next.
 --
+-- This file builds their globals, and the helpers of the other files.
 -- Scripts reach shared tables only through empty read-only proxies. They never see the real globals.
 
 local sha1, log = ...
-local error, pcall, rawget, rawset, select, tonumber, type = error, pcall, rawget, rawset, select, tonumber, type
-local byte, sub, concat, floor, modf, unpack = string.byte, string.sub, table.concat, math.floor, math.modf, unpack
-local find, format = string.find, string.format
-local NO_MEMORY, READONLY = "not enough memory", "Attempt to modify a readonly table"
+
+local error = error
+local pcall = pcall
+local rawget = rawget
+local rawset = rawset
+local select = select
+local tonumber = tonumber
+local type = type
+local byte = string.byte
+local sub = string.sub
+local concat = table.concat
+local floor = math.floor
+local modf = math.modf
+local unpack = unpack
+local find = string.find
+local format = string.format
+
+local NO_MEMORY = "not enough memory"
+local READONLY = "Attempt to modify a readonly table"
 
 -- Lua 5.1 does not collect when an allocation fails, so it must collect early.
 collectgarbage("setpause", 150)
@@ -98,7 +114,7 @@ local lack
 -- The name of the last such function that the script has looked up.
 local missed
 
--- Such a function is nil, so that a script can test for it.
+-- Records each lookup of a function that only Redis has. The function stays nil, so that a script can test for it.
 local function lacks_functions(library, prefix, names)
   setmetatable(library, {
     __index = function(_, name)
@@ -107,7 +123,7 @@ local function lacks_functions(library, prefix, names)
   })
 end
 
--- Returns the message about that function, if the problem is a call of nil.
+-- Returns the message about the function in `missed`, if the problem is a call of nil.
 local function missed_call(problem)
   return missed and type(problem) == "string" and find(problem, "attempt to call", 1, true)
     and find(problem, "a nil value", 1, true) and lack(missed)
@@ -132,11 +148,14 @@ function globals.pcall(...) return protect(nil, ...) end
 
 function globals.xpcall(body, handler) return protect(handler, body) end
 
-globals._G, globals.math = readonly(globals), readonly(math)
-globals.string, globals.table = readonly(strings), readonly(tables)
+globals._G = readonly(globals)
+globals.math = readonly(math)
+globals.string = readonly(strings)
+globals.table = readonly(tables)
 
 local string_meta = getmetatable("")
-string_meta.__index, string_meta.__metatable = strings, readonly({ __index = globals.string })
+string_meta.__index = strings
+string_meta.__metatable = readonly({ __index = globals.string })
 
 lacks_functions(strings, "string.", { dump = true })
 

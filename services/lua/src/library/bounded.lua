@@ -1,4 +1,5 @@
--- These replace the C functions that loop without a bound, write to raw tables, or keep state.
+-- The hook cannot stop a C function. This file replaces those that loop without a bound, write to raw tables, or
+-- keep state.
 --
 -- Memory does not bound `#t`: a table with 31 entries can have a length of 2^30.
 
@@ -7,7 +8,8 @@ local RESULTS = 7997
 
 function globals.unpack(t, first, last)
   expect("table", t, 1, "unpack")
-  first, last = integer(first, 2, "unpack", 1), integer(last, 3, "unpack", #t)
+  first = integer(first, 2, "unpack", 1)
+  last = integer(last, 3, "unpack", #t)
   if first > last then return end
   if last - first >= RESULTS or first <= -2 ^ 31 or last >= 2 ^ 31 - 1 then fail("too many results to unpack") end
   return unpack(t, first, last)
@@ -30,11 +32,12 @@ end
 function strings.rep(s, count) return repeated(text(s, 1, "rep"), math.min(integer(count, 2, "rep"), 2 ^ 53)) end
 
 -- Formatting a number is slow, so C gets this many values at a time.
-local BATCH = 64
+local VALUES_PER_CALL = 64
 
 function strings.format(template, ...)
-  if select("#", ...) <= BATCH then return format(template, ...) end
-  local values, used = { ... }, 0
+  if select("#", ...) <= VALUES_PER_CALL then return format(template, ...) end
+  local values = { ... }
+  local used = 0
   return (string.gsub(template, "%%[-+ #.%d]*.?", function(directive)
     if directive == "%%" then return "%" end
     used = used + 1
@@ -44,10 +47,13 @@ end
 
 function tables.concat(t, separator, first, last)
   expect("table", t, 1, "concat")
-  first, last = integer(first, 3, "concat", 1), integer(last, 4, "concat", #t)
+  first = integer(first, 3, "concat", 1)
+  last = integer(last, 4, "concat", #t)
   if first <= -2 ^ 31 or last >= 2 ^ 31 then fail("invalid range for 'concat'") end
   local parts = {}
-  for i = first, last, BATCH do parts[#parts + 1] = concat(t, separator, i, math.min(i + BATCH - 1, last)) end
+  for i = first, last, VALUES_PER_CALL do
+    parts[#parts + 1] = concat(t, separator, i, math.min(i + VALUES_PER_CALL - 1, last))
+  end
   return concat(parts, separator)
 end
 
@@ -60,9 +66,11 @@ local function shift(t, first, last, step)
 end
 
 function tables.insert(...)
-  local count, t, position, value = select("#", ...), ...
+  local count = select("#", ...)
+  local t, position, value = ...
   local last = #writable(t, "insert") + 1
   if count == 2 then
+    -- Without a position, the second argument is the value.
     rawset(t, last, position)
   elseif count == 3 then
     position = integer(position, 2, "insert")
@@ -106,14 +114,19 @@ function tables.foreachi(t, visit)
 end
 
 -- Park and Miller's generator. Each run gets a new seed.
-local PERIOD, seed = 2 ^ 31 - 2, 0
+local PERIOD = 2 ^ 31 - 2
+local seed = 0
 
 function math.random(low, high)
   seed = (seed % PERIOD + 1) * 48271 % (PERIOD + 1) - 1
   if low == nil then return seed / PERIOD end
   local count = high == nil and 1 or 2
-  if count == 1 then low, high = 1, low end
-  low, high = integer(low, 1, "random"), integer(high, count, "random")
+  if count == 1 then
+    high = low
+    low = 1
+  end
+  low = integer(low, 1, "random")
+  high = integer(high, count, "random")
   if low > high then bad_argument(count, "random", "interval is empty") end
   return low + floor(seed / PERIOD * (high - low + 1))
 end

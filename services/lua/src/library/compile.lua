@@ -24,7 +24,8 @@ local function reader(source, at)
   local following = " "
   return function()
     local piece = following
-    following, at = sub(source, at, at + 127), at + 128
+    following = sub(source, at, at + 127)
+    at = at + 128
     return piece
   end
 end

@@ -1,4 +1,5 @@
--- Lua's patterns (manual, section 5.4.1), matched in Lua so that backtracking costs steps and no C stack.
+-- A pattern such as `a*a*a*b` can backtrack for a long time, and the hook cannot stop a match in C. So this file
+-- matches Lua's patterns (manual, section 5.4.1) in Lua, where backtracking costs steps and no C stack.
 --
 -- A pattern becomes a list of items. C only tests one character against one class, or measures a run of them.
 
@@ -6,7 +7,8 @@ local QUANTIFIERS = { ["*"] = true, ["+"] = true, ["-"] = true, ["?"] = true }
 
 -- Returns the class at `i` as an anchored pattern, and the position after it.
 local function class_at(pattern, i)
-  local char, last = sub(pattern, i, i), i
+  local char = sub(pattern, i, i)
+  local last = i
   if char == "%" then
     last = i + 1
     if last > #pattern then fail("malformed pattern (ends with '%')") end
@@ -27,28 +29,46 @@ local function parse(pattern)
   -- In Lua 5.1 a zero byte ends the pattern.
   pattern = sub(pattern, 1, (find(pattern, "\0", 1, true) or 0) - 1)
   local items = { anchored = sub(pattern, 1, 1) == "^", count = 0, starts = {}, ends = {} }
-  local i, open, closed = items.anchored and 2 or 1, {}, {}
+  local i = items.anchored and 2 or 1
+  local open = {}
+  local closed = {}
   while i <= #pattern do
-    local char, pair = sub(pattern, i, i), sub(pattern, i, i + 1)
+    local char = sub(pattern, i, i)
+    local pair = sub(pattern, i, i + 1)
     local kind, operand
     if char == "(" then
-      kind, operand, i = "(", items.count + 1, i + 1
+      kind = "("
+      operand = items.count + 1
+      i = i + 1
       if operand > 32 then fail("too many captures") end
       items.count = operand
-      if pair == "()" then closed[operand], i = true, i + 1 else open[#open + 1] = operand end
+      if pair == "()" then
+        closed[operand] = true
+        i = i + 1
+      else
+        open[#open + 1] = operand
+      end
     elseif char == ")" then
-      kind, operand, i = ")", table.remove(open) or fail("invalid pattern capture"), i + 1
+      kind = ")"
+      operand = table.remove(open) or fail("invalid pattern capture")
+      i = i + 1
       closed[operand] = true
     elseif pair == "$" then
-      kind, i = "$", i + 1
+      kind = "$"
+      i = i + 1
     elseif pair == "%b" then
       if i + 3 > #pattern then fail("unbalanced pattern") end
-      kind, operand, i = pair, sub(pattern, i + 2, i + 3), i + 4
+      kind = pair
+      operand = sub(pattern, i + 2, i + 3)
+      i = i + 4
     elseif pair == "%f" then
       if sub(pattern, i + 2, i + 2) ~= "[" then fail("missing '[' after '%f' in pattern") end
-      kind, operand, i = pair, class_at(pattern, i + 2)
+      kind = pair
+      operand, i = class_at(pattern, i + 2)
     elseif find(pair, "^%%%d") then
-      kind, operand, i = "copy", tonumber(sub(pair, 2)), i + 2
+      kind = "copy"
+      operand = tonumber(sub(pair, 2))
+      i = i + 2
       if not closed[operand] then fail("invalid capture index") end
     else
       operand, i = class_at(pattern, i)
@@ -71,7 +91,8 @@ local function after_balanced(s, at, opening, closing)
   end
 end
 
--- C's work is the product of both lengths, so it gets only short classes.
+-- Returns the position after the characters of `class` that begin at `at`. The work in C is their number times
+-- the length of the class, so C gets only short classes.
 local function after_run(s, at, class)
   if #class <= 8 then return select(2, find(s, class .. "*", at)) + 1 end
   while find(s, class, at) do at = at + 1 end
@@ -82,7 +103,8 @@ end
 local function match(items, first, s, at)
   for i = first, #items do
     local item = items[i]
-    local kind, operand = item[1], item[2]
+    local kind = item[1]
+    local operand = item[2]
     if kind == "one" then
       at = find(s, operand, at) and at + 1
     elseif kind == "(" then
@@ -138,13 +160,17 @@ end
 -- Lists the captures, or the whole match if the pattern has none.
 local function captures(items, s, first, last)
   if items.count == 0 then return { sub(s, first, last) } end
-  local all, starts, ends = {}, items.starts, items.ends
+  local all = {}
+  local starts = items.starts
+  local ends = items.ends
   for i = 1, items.count do all[i] = ends[i] and sub(s, starts[i], ends[i]) or starts[i] end
   return all
 end
 
 local function search_arguments(name, s, pattern, from)
-  s, pattern, from = text(s, 1, name), text(pattern, 2, name), integer(from, 3, name, 1)
+  s = text(s, 1, name)
+  pattern = text(pattern, 2, name)
+  from = integer(from, 3, name, 1)
   return s, pattern, math.max(1, math.min(from < 0 and #s + 1 + from or from, #s + 1))
 end
 
@@ -168,7 +194,8 @@ end
 
 function strings.gmatch(s, pattern)
   s, pattern = search_arguments("gmatch", s, pattern)
-  local items, from = parse(sub(pattern, 1, 1) == "^" and "%" .. pattern or pattern), 1
+  local items = parse(sub(pattern, 1, 1) == "^" and "%" .. pattern or pattern)
+  local from = 1
   return function()
     local first, last = search(items, s, from)
     if not first then return end
@@ -202,13 +229,19 @@ function strings.gsub(s, pattern, with, most)
   s, pattern = search_arguments("gsub", s, pattern)
   most = integer(most, 4, "gsub", #s + 1)
   if not with or with == true then bad_argument(3, "gsub", "string/function/table expected") end
-  local items, parts, count, from, copied = parse(pattern), {}, 0, 1, 0
+  local items = parse(pattern)
+  local parts = {}
+  local count = 0
+  local from = 1
+  local copied = 0
   while count < most do
     local first, last = search(items, s, from)
     if not first then break end
     count = count + 1
-    parts[count] = sub(s, copied + 1, first - 1) .. substitute(with, sub(s, first, last), captures(items, s, first, last))
-    from, copied = math.max(first, last) + 1, last
+    local replacement = substitute(with, sub(s, first, last), captures(items, s, first, last))
+    parts[count] = sub(s, copied + 1, first - 1) .. replacement
+    from = math.max(first, last) + 1
+    copied = last
     if items.anchored then break end
   end
   return concat(parts) .. sub(s, copied + 1), count

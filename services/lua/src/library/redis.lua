@@ -1,6 +1,11 @@
--- The `redis` table, and the entry point that resets all state for each run.
+-- This file defines the `redis` table, and the entry point that resets all state for each script.
 
-local execute, version, place
+-- The host's function that runs a command.
+local execute
+-- The version of RESP that the script has chosen.
+local version
+-- The line at which the script has raised an error.
+local place
 
 local redis = {
   LOG_DEBUG = 0, LOG_VERBOSE = 1, LOG_NOTICE = 2, LOG_WARNING = 3,
@@ -39,7 +44,8 @@ function redis.sha1hex(...)
 end
 
 function redis.log(...)
-  local words, count = { ... }, select("#", ...)
+  local words = { ... }
+  local count = select("#", ...)
   if count < 2 then error({ err = "ERR redis.log() requires two arguments or more." }) end
   local level = tonumber(words[1]) or error({ err = "ERR First argument must be a number (log level)." })
   if level < 0 or level > 3 then error({ err = "ERR Invalid debug level." }) end
@@ -79,10 +85,17 @@ end
 
 -- Returns the result and the RESP version. If the script raised an error, its place follows.
 local function run(script, keys, arguments, host, report, random)
-  lack, missed = report, nil
-  globals.KEYS, globals.ARGV, execute, seed, version, place = keys, arguments, host, random, 2, ""
+  lack = report
+  missed = nil
+  globals.KEYS = keys
+  globals.ARGV = arguments
+  execute = host
+  seed = random
+  version = 2
+  place = ""
   local ok, result = xpcall(function() return (script()) end, locate)
-  globals.KEYS, globals.ARGV = false, false
+  globals.KEYS = false
+  globals.ARGV = false
   if ok then return result, version end
   return { err = describe(result) }, version, place ~= "" and ", on @" .. sub(place, 1, -3) or ""
 end
