@@ -127,7 +127,8 @@ impl Crdt for RedisState {
                 data_type: DataType::Redis,
                 operation: "global claims",
             });
-        } else if let Operation::Settle(settlement) = &operation {
+        }
+        if let Operation::Settle(settlement) = &operation {
             // Increments, and the elements of a hidden kind, cannot be restored.
             return self
                 .restore(settlement)
@@ -146,8 +147,10 @@ impl Crdt for RedisState {
         if write.kind.is_none() {
             return Some(Operation::Delete);
         }
-        let value =
-            write.value().filter(|_| write.deadline.is_none() && delta.touched.is_empty())?;
+        if write.deadline.is_some() || !delta.touched.is_empty() {
+            return None;
+        }
+        let value = write.value()?;
         Some(Operation::Put(JsonText::string(str::from_utf8(value).ok()?)))
     }
 
@@ -182,7 +185,9 @@ impl Crdt for RedisState {
             part(&element.name);
             part(&element.value);
         }
-        if let Some(string) = self.string().filter(|_| self.is_counter()) {
+        if self.is_counter()
+            && let Some(string) = self.string()
+        {
             part(&string);
         }
     }
@@ -215,7 +220,7 @@ impl Crdt for RedisState {
 
     fn references_only(delta: &RedisDelta, has_seen: &dyn Fn(&Dot) -> bool) -> bool {
         let all = delta.touched.values().filter_map(|touch| touch.content.as_ref()?.increments());
-        all.flat_map(|it| &it.resets).all(|reset| has_seen(&reset.share))
+        all.flat_map(|increments| &increments.resets).all(|reset| has_seen(&reset.share))
     }
 
     fn rename(delta: &mut RedisDelta, author: ReplicaId, to: &dyn Renaming) -> Result<(), Tally> {

@@ -1,4 +1,5 @@
-//! An amount is a number that increments add to.
+//! Regions add the same increments in different orders, and `0.1 + 0.2 + 0.3` depends on the order in doubles. An
+//! amount is a number that every region sums alike.
 //!
 //! For strings and fields it has 17 decimal places, so sums are exact in any order. For scores it is the sum of two
 //! doubles (Dekker, 1971), so that a base and its increments give the double that Redis would have.
@@ -46,15 +47,18 @@ impl Kind {
 
     pub(super) fn value_of(self, amount: Amount) -> Bytes {
         if self == Self::SortedSet {
-            return score_bytes(Some(amount.doubles().0).filter(|it| !it.is_nan()).unwrap_or(0.0));
+            let (score, _) = amount.doubles();
+            return score_bytes(if score.is_nan() { 0.0 } else { score });
         }
         let whole = amount.0 / ONE;
         let fraction = (amount.0 - whole * ONE).abs();
         if fraction == 0 {
-            return i64::try_from(whole)
-                .map_or_else(|_| whole.to_string(), |it| it.to_string())
-                .as_bytes()
-                .into();
+            // An i64 prints faster.
+            let text = match i64::try_from(whole) {
+                Ok(small) => small.to_string(),
+                Err(_) => whole.to_string(),
+            };
+            return text.as_bytes().into();
         }
         let sign = if amount.0 < 0 { "-" } else { "" };
         format!("{sign}{}.{fraction:0PLACES$}", whole.abs()).trim_end_matches('0').as_bytes().into()
@@ -65,22 +69,20 @@ impl Kind {
             // A running total may wrap. The sum of all is still right.
             return Amount(one.0.wrapping_add(other.0));
         }
-        let (one, other) = (one.doubles(), other.doubles());
-        let (high, error) = two_sum(one.0, other.0);
-        Amount::of_doubles(two_sum(high, error + one.1 + other.1))
+        let (one_high, one_low) = one.doubles();
+        let (other_high, other_low) = other.doubles();
+        let (high, error) = two_sum(one_high, other_high);
+        Amount::of_doubles(two_sum(high, error + one_low + other_low))
     }
 
     pub(super) fn difference(self, one: Amount, other: Amount) -> Amount {
-        let (high, low) = other.doubles();
-        let is_score = self == Self::SortedSet;
-        self.sum(
-            one,
-            if is_score {
-                Amount::of_doubles((-high, -low))
-            } else {
-                Amount(other.0.wrapping_neg())
-            },
-        )
+        let negated = if self == Self::SortedSet {
+            let (high, low) = other.doubles();
+            Amount::of_doubles((-high, -low))
+        } else {
+            Amount(other.0.wrapping_neg())
+        };
+        self.sum(one, negated)
     }
 }
 
@@ -109,7 +111,10 @@ fn two_sum(one: f64, other: f64) -> (f64, f64) {
 }
 
 fn decimal(value: &[u8]) -> Option<i128> {
-    let text = str::from_utf8(Some(value).filter(|it| it.len() <= NUMBER_BYTES)?).ok()?;
+    if value.len() > NUMBER_BYTES {
+        return None;
+    }
+    let text = str::from_utf8(value).ok()?;
     if let Ok(integer) = text.parse::<i64>() {
         return Some(i128::from(integer) * ONE);
     }
@@ -120,10 +125,13 @@ fn decimal(value: &[u8]) -> Option<i128> {
 
 fn plain_decimal(text: &str) -> Option<i128> {
     let (whole, fraction) = text.split_once('.').unwrap_or((text, ""));
-    let is_plain = fraction.bytes().all(|byte| byte.is_ascii_digit());
+    if !fraction.bytes().all(|byte| byte.is_ascii_digit()) {
+        return None;
+    }
     // One more place decides the rounding.
-    let tenths: i128 = format!("{whole}{fraction:0<18.18}").parse().ok().filter(|_| is_plain)?;
-    Some(tenths / 10 + tenths % 10 / 5).filter(|it| it.abs() < DECIMAL_RANGE)
+    let tenths: i128 = format!("{whole}{fraction:0<18.18}").parse().ok()?;
+    let rounded = tenths / 10 + tenths % 10 / 5;
+    (rounded.abs() < DECIMAL_RANGE).then_some(rounded)
 }
 
 #[cfg(test)]

@@ -22,7 +22,7 @@ impl RedisState {
                 });
             }
         };
-        let base = self.base().filter(|_| self.kind() == Some(Kind::String));
+        let base = if self.kind() == Some(Kind::String) { self.base() } else { None };
         for (entry, outcome) in self.root.outcomes() {
             match (entry.value.value(), entry.value.kind) {
                 (Some(value), _) => add(entry.at(None), key, outcome, Some(value) != base),
@@ -37,7 +37,7 @@ impl RedisState {
             let leaves = self.elements.leaves(path.stem());
             let removal = CellWrite { effect: Effect::Removal, ..key };
             let winner =
-                leaves.values.and_then(Live::latest).map_or(removal, |it| it.at(Some(path)));
+                leaves.values.and_then(Live::latest).map_or(removal, |entry| entry.at(Some(path)));
             let kept = if path.kind() == Kind::String { key } else { winner };
             for (entry, outcome) in cell.outcomes() {
                 if let Some(share) = entry.share() {
@@ -54,10 +54,14 @@ impl RedisState {
     /// True if there is a conflict that no single cell shows.
     pub(super) fn may_have_lost(&self) -> bool {
         let base = self.base();
-        self.root.iter().any(|entry| entry.value.value().is_some_and(|value| Some(value) != base))
-            || self.elements.unadded.len() > 0
-            || !self.elements.cells.is_empty()
-                && (self.unadded_counter().is_some() || self.hidden_kinds().next().is_some())
+        let mut values = self.root.iter().filter_map(|entry| entry.value.value());
+        if values.any(|value| Some(value) != base) || self.elements.unadded.len() > 0 {
+            return true;
+        }
+        if self.elements.cells.is_empty() {
+            return false;
+        }
+        self.unadded_counter().is_some() || self.hidden_kinds().next().is_some()
     }
 
     pub(super) fn hidden_kinds(&self) -> impl Iterator<Item = Kind> {
@@ -70,25 +74,31 @@ impl RedisState {
         let mut delta = RedisDelta::default();
         let mut ctx = Vec::new();
         if let Some(path) = element {
-            let cell = self.elements.cells.get(path).filter(|_| path.part() == LeafRole::Values)?;
-            let kind = Some(self.kind().filter(|kind| *kind == path.kind())?);
+            let kind = self.kind();
+            if path.role() != LeafRole::Values || kind != Some(path.kind()) {
+                return None;
+            }
+            let cell = self.elements.cells.get(path)?;
             // Without a write to the root cell, a concurrent deletion would hide the element for good.
             let deadline = self.deadline();
             let deleted = self.deleted();
             delta.key =
                 Some(Box::new(KeyWrite { action: Action::Update, kind, deadline, deleted }));
-            ctx = self.root.dots(|it| it.action == Action::Update && it.kind == kind);
-            let winner = cell.latest().map(|it| &it.value);
+            ctx = self.root.dots(|write| write.action == Action::Update && write.kind == kind);
+            let winner = cell.latest().map(|entry| &entry.value);
             let lost = cell.find(dot)?.value.clone();
             delta.touched.insert(
                 path.clone(),
-                CellDelta { replaced: cell.dots(|it| Some(it) == winner), content: Some(lost) },
+                CellDelta {
+                    replaced: cell.dots(|write| Some(write) == winner),
+                    content: Some(lost),
+                },
             );
         } else {
             let lost = &self.root.find(dot)?.value;
             let action = lost.value().cloned().map_or(Action::Update, Action::Set);
             if let (Some(_), Some(base)) = (lost.value(), self.base()) {
-                ctx = self.root.dots(|it| it.value() == Some(base));
+                ctx = self.root.dots(|write| write.value() == Some(base));
             }
             delta.key =
                 Some(Box::new(KeyWrite { action, deadline: self.deadline(), ..lost.clone() }));
@@ -104,8 +114,7 @@ impl RedisState {
                 ..self.root.all().next_back()?.at(None)
             });
         };
-        let winner =
-            self.winner().filter(|_| kind == Kind::String).or_else(|| self.latest_of(kind))?;
+        let winner = self.winner_as(kind).or_else(|| self.latest_of(kind))?;
         Some(showing(winner.at(None), Value::Key(kind, self)))
     }
 
@@ -114,7 +123,7 @@ impl RedisState {
     }
 
     fn unadded_counter(&self) -> Option<&Path> {
-        self.base().and_then(|base| self.counter().resolve(Some(base)).1)
+        self.base().and_then(|base| self.counter().resolve(Some(base)).unadded)
     }
 
     fn is_unadded(&self, path: &Path) -> bool {

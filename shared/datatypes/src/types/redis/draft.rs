@@ -1,9 +1,12 @@
-//! Commands read and change a key through a draft. It shows their writes at once, and sums them up in one edit.
+//! `HSET k a 1` and then `HLEN k` may run before any change is made, and the second must see the first.
+//!
+//! So commands read and change a key through a draft. It shows their writes at once, and sums them up in one edit.
 
 use core::ops::Range;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use super::elements::ValueChange;
 use super::{Amount, Bytes, Element, Kind, RedisState};
 use crate::ordered_map::OrderedMap;
 use crate::{ItemState, Operation};
@@ -44,8 +47,8 @@ pub struct Draft {
     /// The elements in order, from the rank `start` on.
     index: OrderedMap<Element>,
     start: usize,
-    /// The names, old values and new values that the index lacks. Most commands never read it.
-    unindexed: Vec<(Bytes, [Option<Bytes>; 2])>,
+    /// The changes that the index lacks, by name. Most commands never read it.
+    unindexed: Vec<(Bytes, ValueChange)>,
 }
 
 impl Draft {
@@ -55,11 +58,14 @@ impl Draft {
         let Some(key) = state.as_deref().and_then(ItemState::redis) else { return draft };
         let deadline = key.deadline();
         draft.edit.has_expired = deadline.is_some_and(|at_ms| at_ms <= now_ms);
-        if let Some(kind) = key.kind().filter(|_| !draft.edit.has_expired) {
-            (draft.edit.kind, draft.edit.deadline, draft.len) =
-                (Some(kind), deadline, key.len(kind));
-            (draft.index, draft.start) =
-                (key.elements.index.clone(), key.elements.ranks(kind).start);
+        if let Some(kind) = key.kind()
+            && !draft.edit.has_expired
+        {
+            draft.edit.kind = Some(kind);
+            draft.edit.deadline = deadline;
+            draft.len = key.len(kind);
+            draft.index = key.elements.index.clone();
+            draft.start = key.elements.ranks(kind).start;
             draft.state = state;
         }
         draft
@@ -106,7 +112,8 @@ impl Draft {
     /// Returns the elements of a collection with these ranks. They sort by score, and then by name.
     pub fn range(&mut self, ranks: Range<usize>) -> impl DoubleEndedIterator<Item = &Element> {
         self.update_index();
-        let [start, end] = [ranks.start, ranks.end].map(|rank| self.start + rank.min(self.len));
+        let start = self.start + ranks.start.min(self.len);
+        let end = self.start + ranks.end.min(self.len);
         self.index.range(start..end).map(|(element, ())| element)
     }
 
@@ -114,7 +121,9 @@ impl Draft {
     pub fn rank(&mut self, is_before: &dyn Fn(&Element) -> bool) -> usize {
         self.update_index();
         let Some(kind) = self.kind() else { return 0 };
-        self.index.rank(&|it| it.kind < kind || it.kind == kind && is_before(it)) - self.start
+        let precedes =
+            |element: &Element| element.kind < kind || element.kind == kind && is_before(element);
+        self.index.rank(&precedes) - self.start
     }
 
     /// Deletes the key. Returns true if it existed.
@@ -129,14 +138,18 @@ impl Draft {
     /// Replaces a key of any kind by a string.
     pub fn set(&mut self, value: Bytes, deadline: Option<u64>) {
         self.clear();
-        (self.edit.kind, self.edit.string) = (Some(Kind::String), Some(value));
-        (self.edit.deadline, self.len) = (deadline, 1);
+        self.edit.kind = Some(Kind::String);
+        self.edit.string = Some(value);
+        self.edit.deadline = deadline;
+        self.len = 1;
     }
 
     /// Sets or removes the deadline, if the key exists.
     pub fn set_deadline(&mut self, deadline: Option<u64>) {
         if self.kind().is_some() {
-            (self.edit.deadline, self.edit.sets_deadline, self.is_changed) = (deadline, true, true);
+            self.edit.deadline = deadline;
+            self.edit.sets_deadline = true;
+            self.is_changed = true;
         }
     }
 
@@ -146,8 +159,11 @@ impl Draft {
         if kind == Kind::String {
             self.set(value, self.deadline());
         } else {
-            let edit = self.change(kind, name, [old.clone(), Some(value.clone())]);
-            (edit.assigns, edit.base, edit.by) = (true, Some(value), None);
+            let change = ValueChange { old: old.clone(), new: Some(value.clone()) };
+            let edit = self.change(kind, name, change);
+            edit.assigns = true;
+            edit.base = Some(value);
+            edit.by = None;
         }
         old
     }
@@ -161,7 +177,7 @@ impl Draft {
             self.insert(kind, name, result);
             return;
         };
-        let edit = self.change(kind, name, [old, Some(result)]);
+        let edit = self.change(kind, name, ValueChange { old, new: Some(result) });
         edit.by = Some(kind.sum(edit.by.unwrap_or_default(), kind.difference(after, before)));
     }
 
@@ -172,8 +188,11 @@ impl Draft {
         if self.len == 1 {
             self.clear();
         } else {
-            let edit = self.change(kind, name.clone(), [Some(old.clone()), None]);
-            (edit.assigns, edit.base, edit.by) = (true, None, None);
+            let change = ValueChange { old: Some(old.clone()), new: None };
+            let edit = self.change(kind, name.clone(), change);
+            edit.assigns = true;
+            edit.base = None;
+            edit.by = None;
         }
         Some(old)
     }
@@ -191,13 +210,14 @@ impl Draft {
         &mut self,
         kind: Kind,
         name: Bytes,
-        [old, new]: [Option<Bytes>; 2],
+        ValueChange { old, new }: ValueChange,
     ) -> &mut ElementEdit {
         debug_assert!(self.kind().is_none_or(|own| own == kind));
-        (self.edit.kind, self.is_changed) = (Some(kind), true);
+        self.edit.kind = Some(kind);
+        self.is_changed = true;
         self.len = self.len + usize::from(new.is_some()) - usize::from(old.is_some());
         if kind != Kind::String && old != new {
-            self.unindexed.push((name.clone(), [old, new.clone()]));
+            self.unindexed.push((name.clone(), ValueChange { old, new: new.clone() }));
         }
         let edit = self.edit.elements.entry(name).or_default();
         edit.result = new;
@@ -206,8 +226,8 @@ impl Draft {
 
     fn update_index(&mut self) {
         let Some(kind) = self.kind() else { return };
-        for (name, values) in self.unindexed.drain(..) {
-            self.index.change(kind, name, values);
+        for (name, change) in self.unindexed.drain(..) {
+            self.index.change(kind, name, change);
         }
     }
 }

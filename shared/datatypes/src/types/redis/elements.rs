@@ -1,4 +1,5 @@
-//! An index lists the elements that the leaves resolve to, by kind, score and name.
+//! `ZRANGE` needs elements by rank, but leaves sort by name and hold concurrent writes. So an index lists the elements
+//! that the leaves resolve to, by kind, score and name.
 //!
 //! The latest value of an element wins, and its increments add to it.
 
@@ -46,6 +47,20 @@ pub(super) struct Leaves<'a> {
     pub(super) increments: Option<(&'a Path, &'a Live<ElementWrite>)>,
 }
 
+/// The result of an element's writes.
+pub(super) struct Resolved<'a> {
+    pub(super) value: Option<Bytes>,
+    /// The leaf of its increments, if they have met a value that is no number.
+    pub(super) unadded: Option<&'a Path>,
+}
+
+/// An element's value before and after a write. An absent element has none.
+#[derive(Clone, Debug)]
+pub(super) struct ValueChange {
+    pub(super) old: Option<Bytes>,
+    pub(super) new: Option<Bytes>,
+}
+
 impl Element {
     pub(super) fn new(kind: Kind, name: Bytes, value: Bytes) -> Self {
         Self {
@@ -59,7 +74,7 @@ impl Element {
 
 impl<'a> Leaves<'a> {
     fn add(&mut self, path: &'a Path, cell: &'a Live<ElementWrite>) {
-        match path.part() {
+        match path.role() {
             LeafRole::Values => self.values = Some(cell),
             LeafRole::Increments => self.increments = Some((path, cell)),
         }
@@ -69,19 +84,19 @@ impl<'a> Leaves<'a> {
         self.values?.latest()?.value.value()
     }
 
-    /// Adds the increments to `base`. Also returns their path if it is no number.
-    pub(super) fn resolve(self, base: Option<&Bytes>) -> (Option<Bytes>, Option<&'a Path>) {
+    /// Adds the increments to `base`.
+    pub(super) fn resolve(self, base: Option<&Bytes>) -> Resolved<'a> {
         let Some((path, cell)) = self.increments.filter(|(_, cell)| cell.has_shares()) else {
-            return (base.cloned(), None);
+            return Resolved { value: base.cloned(), unadded: None };
         };
-        cell.added_to(path.kind(), base).map_or_else(
-            || (base.cloned(), Some(path)),
-            |sum| (Some(path.kind().value_of(sum)), None),
-        )
+        match cell.added_to(path.kind(), base) {
+            Some(sum) => Resolved { value: Some(path.kind().value_of(sum)), unadded: None },
+            None => Resolved { value: base.cloned(), unadded: Some(path) },
+        }
     }
 
     pub(super) fn value(self) -> Option<Bytes> {
-        self.resolve(self.base()).0
+        self.resolve(self.base()).value
     }
 }
 
@@ -95,7 +110,7 @@ impl Elements {
             while let Some((path, cell)) = rest.next_if(|(path, _)| path.stem() == first.stem()) {
                 leaves.add(path, cell);
             }
-            let (value, unadded) = leaves.resolve(leaves.base());
+            let Resolved { value, unadded } = leaves.resolve(leaves.base());
             let (kind, name, _) = first.redis_parts();
             elements.counts[kind as usize] += usize::from(value.is_some());
             index.extend(value.map(|value| (Element::new(kind, name, value), ())));
@@ -105,7 +120,8 @@ impl Elements {
         }
         drop(rest);
         index.sort_unstable();
-        (elements.cells, elements.index) = (cells, OrderedMap::from_entries(index));
+        elements.cells = cells;
+        elements.index = OrderedMap::from_entries(index);
         elements.update_counter();
         elements
     }
@@ -141,20 +157,22 @@ impl Elements {
             *self = Self::new(core::mem::take(&mut self.cells));
             return;
         }
-        let mut done = "";
+        // The two leaves of an element are adjacent, and need one update.
+        let mut last_stem = "";
         for path in touched.keys() {
             if path.kind() == Kind::String {
                 self.update_counter();
-            } else if core::mem::replace(&mut done, path.stem()) != path.stem() {
-                self.update(path, leaves(&before, done));
+            } else if path.stem() != last_stem {
+                last_stem = path.stem();
+                self.update(path, leaves(&before, last_stem));
             }
         }
     }
 
     fn update(&mut self, path: &Path, before: Leaves<'_>) {
         let after = leaves(&self.cells, path.stem());
-        let ((old, was_unadded), (new, unadded)) =
-            (before.resolve(before.base()), after.resolve(after.base()));
+        let Resolved { value: old, unadded: was_unadded } = before.resolve(before.base());
+        let Resolved { value: new, unadded } = after.resolve(after.base());
         if let Some(path) = was_unadded {
             self.unadded.remove(path);
         }
@@ -165,7 +183,7 @@ impl Elements {
             let (kind, name, _) = path.redis_parts();
             self.counts[kind as usize] += usize::from(new.is_some());
             self.counts[kind as usize] -= usize::from(old.is_some());
-            self.index.change(kind, name, [old, new]);
+            self.index.change(kind, name, ValueChange { old, new });
         }
     }
 }
@@ -180,8 +198,16 @@ fn leaves<'a>(cells: &'a CellMap<ElementWrite>, stem: &str) -> Leaves<'a> {
 
 impl OrderedMap<Element> {
     /// Takes an element from its `old` value to its `new` one.
-    pub(super) fn change(&mut self, kind: Kind, name: Bytes, [old, new]: [Option<Bytes>; 2]) {
-        if let Some(old) = old.filter(|_| new.is_none() || kind == Kind::SortedSet) {
+    pub(super) fn change(
+        &mut self,
+        kind: Kind,
+        name: Bytes,
+        ValueChange { old, new }: ValueChange,
+    ) {
+        // Only a score moves an element. Any other new value takes the place of the old one.
+        if let Some(old) = old
+            && (new.is_none() || kind == Kind::SortedSet)
+        {
             self.remove(&Element::new(kind, name.clone(), old));
         }
         if let Some(new) = new {

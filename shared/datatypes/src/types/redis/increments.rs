@@ -1,4 +1,6 @@
-//! Each replica keeps one running total of its increments to an element: its *share*.
+//! Two regions run `INCR` on one key at once, and both increments must count.
+//!
+//! So each replica keeps one running total of its increments to an element: its *share*.
 //!
 //! A `SET` or a removal replaces the shares that it has seen, and records their totals as *resets*. If a share has gone
 //! on meanwhile, only its part beyond the reset counts. Every write passes on the resets of those that it replaces.
@@ -54,7 +56,7 @@ impl CellEntry<ElementWrite> {
     }
 
     fn resets(&self) -> &[Reset] {
-        self.value.increments().map_or(&[], |it| &it.resets)
+        self.value.increments().map_or(&[], |increments| &increments.resets)
     }
 
     /// Returns the reset of its whole share.
@@ -70,8 +72,9 @@ impl Live<ElementWrite> {
     /// Returns the latest reset of the share in `entry`.
     pub(super) fn reset_of(&self, entry: &CellEntry<ElementWrite>) -> Option<&Reset> {
         let own = entry.to_reset()?;
-        let is_own = |it: &&Reset| (it.share.replica, it.start) == (own.share.replica, own.start);
-        self.all().flat_map(CellEntry::resets).filter(is_own).max_by_key(|it| it.share.seq)
+        let is_own =
+            |reset: &&Reset| reset.share.replica == own.share.replica && reset.start == own.start;
+        self.all().flat_map(CellEntry::resets).filter(is_own).max_by_key(|reset| reset.share.seq)
     }
 
     pub(super) fn has_shares(&self) -> bool {
@@ -88,17 +91,23 @@ impl Live<ElementWrite> {
         Some(sum)
     }
 
-    /// Returns the part of that sum which a score does not show. An increment removes it, to give the score of its reply.
+    /// Returns the part of the sum that a score's double cannot show. An increment subtracts it, so that the stored
+    /// score equals the one in its reply.
     pub(super) fn rounded_off(&self, kind: Kind, base: Option<&Bytes>) -> Amount {
-        let sum = (kind == Kind::SortedSet).then(|| self.added_to(kind, base)).flatten();
-        sum.unwrap_or_default().low()
+        if kind != Kind::SortedSet {
+            return Amount::default();
+        }
+        self.added_to(kind, base).unwrap_or_default().low()
     }
 
     /// Returns the write that resets all shares, and then adds `by`. There may be nothing to write.
     pub(super) fn reset(&self, by: Option<Amount>) -> Option<CellDelta<ElementWrite>> {
         let resets: Vec<_> = self.all().filter_map(CellEntry::to_reset).collect();
         let share = by.map(|by| Share { start: 0, total: by, by });
-        (share.is_some() || !resets.is_empty()).then(|| self.replace(&|_| true, share, resets))
+        if share.is_none() && resets.is_empty() {
+            return None;
+        }
+        Some(self.replace(&|_| true, share, resets))
     }
 
     pub(super) fn increment(
@@ -109,12 +118,15 @@ impl Live<ElementWrite> {
     ) -> CellDelta<ElementWrite> {
         let own =
             self.iter().rfind(|entry| entry.dot.replica == author).and_then(CellEntry::to_reset);
-        let (start, total) = own.map_or((0, by), |own| (own.start, kind.sum(own.total, by)));
+        let share = match own {
+            Some(own) => Share { start: own.start, total: kind.sum(own.total, by), by },
+            None => Share { start: 0, total: by, by },
+        };
         // Other regions may have collected the tombstones.
         let replaces = |entry: &CellEntry<ElementWrite>| {
             entry.dot.replica == author || entry.share().is_none()
         };
-        self.replace(&replaces, Some(Share { start, total, by }), Vec::new())
+        self.replace(&replaces, Some(share), Vec::new())
     }
 
     fn replace(
@@ -136,7 +148,7 @@ impl Live<ElementWrite> {
 fn latest(resets: Vec<Reset>) -> Vec<Reset> {
     let mut kept: Vec<Reset> = Vec::new();
     for reset in resets {
-        match kept.binary_search_by_key(&reset.share.replica, |it| it.share.replica) {
+        match kept.binary_search_by_key(&reset.share.replica, |other| other.share.replica) {
             Ok(at) if kept[at].share.seq < reset.share.seq => kept[at] = reset,
             Ok(_) => {}
             Err(at) => kept.insert(at, reset),
@@ -157,12 +169,14 @@ pub(super) fn rename(
     let Increments { share, resets } = Arc::make_mut(increments);
     let kind = path.kind();
     let is_shared = |dot: Dot| to.dot(dot) == dot;
-    if let Some(share) = share.as_mut().filter(|it| it.start > 0 && to.successor(author).is_some())
+    if let Some(share) = share
+        && share.start > 0
+        && to.successor(author).is_some()
     {
         let start = Dot::new(author, share.start);
         share.start = if is_shared(start) {
             let before =
-                touch.replaced.iter().position(|it| it.replica == author && is_shared(*it));
+                touch.replaced.iter().position(|dot| dot.replica == author && is_shared(*dot));
             let total = kind.difference(share.total, share.by);
             let found = before.map(|at| Reset {
                 share: touch.replaced.remove(at),
@@ -181,19 +195,18 @@ pub(super) fn rename(
         if is_shared(share) {
             to.share_at_fork(path, share.replica, Some(reset));
             renamed.push(reset);
-            continue;
         } else if !is_shared(start) {
             // The share from before the fork has ended only in this history, so its reset must stay.
             renamed.extend(to.share_at_fork(path, share.replica, None));
             renamed.push(Reset { share: to.dot(share), start: to.dot(start).seq, total });
-            continue;
+        } else {
+            let base = to.share_at_fork(path, share.replica, None)?;
+            renamed.extend([
+                base,
+                Reset { share: to.dot(share), start: 1, total: kind.difference(total, base.total) },
+            ]);
+            touch.replaced.push(base.share);
         }
-        let base = to.share_at_fork(path, share.replica, None)?;
-        renamed.extend([
-            base,
-            Reset { share: to.dot(share), start: 1, total: kind.difference(total, base.total) },
-        ]);
-        touch.replaced.push(base.share);
     }
     *resets = latest(renamed);
     Some(())

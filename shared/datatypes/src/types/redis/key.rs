@@ -6,6 +6,9 @@ use super::elements::Leaves;
 use super::{Action, Bytes, KeyWrite, Kind, LeafRole, RedisState};
 use crate::{CellEntry, Path};
 
+/// The deadline of a write that does not expire. It outlasts all others.
+const NEVER: u64 = u64::MAX;
+
 impl RedisState {
     /// Returns the kind of the latest write whose data is left, or `None` if the key does not exist.
     pub fn kind(&self) -> Option<Kind> {
@@ -33,18 +36,21 @@ impl RedisState {
 
     /// Returns the stamp of the latest deletion.
     pub(super) fn deleted(&self) -> HybridTimestamp {
-        let stamp = |it: &CellEntry<KeyWrite>| {
-            if it.value.action == Action::Delete { it.stamp } else { it.value.deleted }
+        let stamp = |entry: &CellEntry<KeyWrite>| {
+            if entry.value.action == Action::Delete { entry.stamp } else { entry.value.deleted }
         };
         self.root.all().map(stamp).max().unwrap_or_default()
     }
 
     /// Returns the latest `SET`, unless a deletion is later.
     pub(super) fn winner(&self) -> Option<&CellEntry<KeyWrite>> {
-        self.root
-            .iter()
-            .rfind(|it| it.value.value().is_some())
-            .filter(|it| it.stamp >= self.deleted())
+        let latest = self.root.iter().rfind(|entry| entry.value.value().is_some())?;
+        (latest.stamp >= self.deleted()).then_some(latest)
+    }
+
+    /// Returns the winning `SET` of a key of `kind`. Only a string has one.
+    pub(super) fn winner_as(&self, kind: Kind) -> Option<&CellEntry<KeyWrite>> {
+        if kind == Kind::String { self.winner() } else { None }
     }
 
     pub(super) fn base(&self) -> Option<&Bytes> {
@@ -60,41 +66,56 @@ impl RedisState {
     }
 
     pub(super) fn string(&self) -> Option<Bytes> {
-        self.counter().resolve(self.base()).0
+        self.counter().resolve(self.base()).value
     }
 
     /// True if `entry` sets the deadline of a key of `kind`. One that has missed the winning `SET` does not.
     pub(super) fn sets_deadline(&self, entry: &CellEntry<KeyWrite>, kind: Kind) -> bool {
-        let Action::Expire(of) = entry.value.action else { return false };
-        let winner = self.winner().filter(|_| kind == Kind::String);
-        entry.is_in_effect()
-            && entry.value.kind == Some(kind)
-            && winner.map_or_else(|| entry.stamp > self.deleted(), |winner| winner.stamp == of)
+        let Action::Expire(set_stamp) = entry.value.action else { return false };
+        if !entry.is_in_effect() || entry.value.kind != Some(kind) {
+            return false;
+        }
+        match self.winner_as(kind) {
+            Some(winner) => winner.stamp == set_stamp,
+            None => entry.stamp > self.deleted(),
+        }
     }
 
     /// Returns the time at which the key expires, in ms since 1970. A deleted key has that of its lost values.
     pub(super) fn deadline(&self) -> Option<u64> {
-        self.root.all().find(|entry| entry.value.deadline.is_some())?;
-        let longest = |counts: &dyn Fn(&CellEntry<KeyWrite>) -> bool| {
-            self.root
-                .all()
-                .filter(|it| counts(it))
-                .map(|it| it.value.deadline.unwrap_or(u64::MAX))
-                .max()
+        if self.root.all().all(|entry| entry.value.deadline.is_none()) {
+            return None;
+        }
+        let deadline = match self.kind() {
+            Some(kind) => self.deadline_as(kind)?,
+            None => self.latest_deadline(&|entry| entry.value.value().is_some())?,
         };
-        let Some(kind) = self.kind() else {
-            return longest(&|it| it.value.value().is_some()).filter(|it| *it < u64::MAX);
+        (deadline != NEVER).then_some(deadline)
+    }
+
+    /// Returns the deadline of a key of `kind`. An `EXPIRE` decides first, then the winning `SET`, then other writes.
+    fn deadline_as(&self, kind: Kind) -> Option<u64> {
+        let winner = self.winner_as(kind).map(|winner| winner.dot);
+        let is_update = |entry: &CellEntry<KeyWrite>| {
+            entry.value.kind == Some(kind) && entry.value.value().is_none()
         };
-        let winner = self.winner().filter(|_| kind == Kind::String).map(|it| it.dot);
-        let updates =
-            |it: &CellEntry<KeyWrite>| it.value.kind == Some(kind) && it.value.value().is_none();
-        let set = longest(&|it| self.sets_deadline(it, kind))
-            .or_else(|| longest(&|it| Some(it.dot) == winner))
-            .or_else(|| longest(&updates))
-            .or_else(|| longest(&|it| it.value.kind == Some(kind)))?;
+        let deadline = self
+            .latest_deadline(&|entry| self.sets_deadline(entry, kind))
+            .or_else(|| self.latest_deadline(&|entry| Some(entry.dot) == winner))
+            .or_else(|| self.latest_deadline(&is_update))
+            .or_else(|| self.latest_deadline(&|entry| entry.value.kind == Some(kind)))?;
+        if kind == Kind::String && !self.is_counter() {
+            return Some(deadline);
+        }
         // An element that was written after the deadline must not expire with it: its author knew another.
-        let late = longest(&|it| updates(it) && it.stamp.millis() >= set);
-        let late = late.filter(|_| kind != Kind::String || self.is_counter());
-        late.max(Some(set)).filter(|it| *it < u64::MAX)
+        let later =
+            self.latest_deadline(&|entry| is_update(entry) && entry.stamp.millis() >= deadline);
+        later.max(Some(deadline))
+    }
+
+    /// Returns the latest deadline among the writes that `counts` accepts, if there are any.
+    fn latest_deadline(&self, counts: &dyn Fn(&CellEntry<KeyWrite>) -> bool) -> Option<u64> {
+        let entries = self.root.all().filter(|entry| counts(entry));
+        entries.map(|entry| entry.value.deadline.unwrap_or(NEVER)).max()
     }
 }

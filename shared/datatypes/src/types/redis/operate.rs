@@ -54,22 +54,24 @@ impl RedisState {
         edit: &Edit,
         limits: &ItemLimits,
     ) -> Result<Delta, OperationError> {
-        let kept = self.kind().filter(|_| !edit.clears && !edit.has_expired);
+        let kept = if edit.clears || edit.has_expired { None } else { self.kind() };
         let mut touched = self.clear_all_but(kept);
         for (name, element) in &edit.elements {
             let kind = edit.kind.ok_or(OperationError::NoSuchItem)?;
-            self.edit_element(author, (kind, name), element, kept, &mut touched);
+            self.edit_element(author, kind, name, element, kept, &mut touched);
         }
         self.check_size(&touched, limits)?;
-        let (action, deleted) = match &edit.string {
-            Some(value) => (Action::Set(value.clone()), self.deleted()),
-            None if edit.clears => (Action::Delete, HybridTimestamp::default()),
+        let action = match &edit.string {
+            Some(value) => Action::Set(value.clone()),
+            None if edit.clears => Action::Delete,
             None if edit.sets_deadline => {
-                let winner = self.winner().filter(|_| kept == Some(Kind::String));
-                (Action::Expire(winner.map(|it| it.stamp).unwrap_or_default()), self.deleted())
+                let winner = kept.and_then(|kind| self.winner_as(kind));
+                Action::Expire(winner.map(|winner| winner.stamp).unwrap_or_default())
             }
-            None => (Action::Update, self.deleted()),
+            None => Action::Update,
         };
+        let deleted =
+            if action == Action::Delete { HybridTimestamp::default() } else { self.deleted() };
         // The format has no deadline 0.
         let deadline = edit.deadline.map(|at_ms| at_ms.max(1));
         let key = Some(Box::new(KeyWrite { action, kind: edit.kind, deadline, deleted }));
@@ -97,7 +99,7 @@ impl RedisState {
         }
         for (path, cell) in self.elements.cells.iter().filter(|(path, _)| Some(path.kind()) != kept)
         {
-            let cleared = match path.part() {
+            let cleared = match path.role() {
                 LeafRole::Values => {
                     Some(CellDelta { replaced: cell.dots_of(&|_| true), content: None })
                 }
@@ -111,16 +113,14 @@ impl RedisState {
     fn edit_element(
         &self,
         author: ReplicaId,
-        (kind, name): (Kind, &Bytes),
+        kind: Kind,
+        name: &Bytes,
         edit: &ElementEdit,
         kept: Option<Kind>,
         touched: &mut Touched,
     ) {
-        let path = Path::redis(
-            kind,
-            name,
-            if edit.assigns { LeafRole::Values } else { LeafRole::Increments },
-        );
+        let role = if edit.assigns { LeafRole::Values } else { LeafRole::Increments };
+        let path = Path::redis(kind, name, role);
         let leaves = self.elements.leaves(path.stem());
         let empty = Live::default();
         let cell = leaves.increments.map_or(&empty, |(_, cell)| cell);
@@ -132,30 +132,36 @@ impl RedisState {
             by => cell.reset(by),
         };
         if !edit.assigns {
-            return touched.extend(increments.map(|it| (path, it)));
+            if let Some(increments) = increments {
+                touched.insert(path, increments);
+            }
+            return;
         }
-        touched.extend(increments.map(|it| (Path::redis(kind, name, LeafRole::Increments), it)));
+        if let Some(increments) = increments {
+            touched.insert(Path::redis(kind, name, LeafRole::Increments), increments);
+        }
         // Lost values would win after a removal, so they go with the element.
         let removes = edit.base.is_none() || kept.is_none();
-        let replaced = leaves
-            .values
-            .unwrap_or(&empty)
-            .dots_of(&|it| removes || it.is_in_effect() && it.value.value() == leaves.base());
+        let replaced = leaves.values.unwrap_or(&empty).dots_of(&|entry| {
+            removes || entry.is_in_effect() && entry.value.value() == leaves.base()
+        });
         touched.insert(
             path,
             CellDelta { replaced, content: edit.base.clone().map(ElementWrite::Value) },
         );
     }
 
-    /// Concurrent writes may have oversized the key, so it takes every write that does not grow it.
+    /// Refuses growth beyond the limit. Concurrent writes may have oversized the key, so other writes pass.
     fn check_size(&self, touched: &Touched, limits: &ItemLimits) -> Result<(), OperationError> {
         let cells = &self.elements.cells;
         let bytes_max = limits.item_bytes_max;
         let bytes = |path: &Path, write: &ElementWrite| {
             if write.is_removal() { 0 } else { path.bytes() + write.json_bytes() }
         };
-        let added: usize =
-            touched.iter().filter_map(|(path, it)| Some(bytes(path, it.content.as_ref()?))).sum();
+        let added: usize = touched
+            .iter()
+            .filter_map(|(path, touch)| Some(bytes(path, touch.content.as_ref()?)))
+            .sum();
         let room = bytes_max.saturating_sub(cells.present_bytes(Presence::Added));
         let removed = || {
             touched.keys().filter_map(|path| Some(bytes(path, &cells.get(path)?.latest()?.value)))

@@ -26,29 +26,27 @@ pub enum LeafRole {
 
 impl Path {
     /// Returns the path of a leaf of a Redis key.
-    pub fn redis(kind: Kind, name: &[u8], part: LeafRole) -> Self {
-        if (kind, part) == (Kind::String, LeafRole::Increments) && name.is_empty() {
+    pub fn redis(kind: Kind, name: &[u8], role: LeafRole) -> Self {
+        if kind == Kind::String && role == LeafRole::Increments && name.is_empty() {
             return COUNTER.clone();
         }
         let letter = &LETTERS[kind as usize..][..1];
         let quoted = escaped(&escape(name));
-        let end = if part == LeafRole::Values { ":0}" } else { ":1}" };
+        let end = if role == LeafRole::Values { ":0}" } else { ":1}" };
         Self::from_checked(&["{\"", letter, &quoted[1..], end].concat())
     }
 
     /// The inverse of [`Self::redis`].
     pub fn redis_parts(&self) -> (Kind, Bytes, LeafRole) {
-        (
-            self.kind(),
-            key_bytes(self.tagged_name().get(1..).unwrap_or_default()).into(),
-            self.part(),
-        )
+        let name = key_bytes(self.tagged_name().get(1..).unwrap_or_default()).into();
+        (self.kind(), name, self.role())
     }
 
     /// Validates a peer's path of such a leaf, which must be canonical.
     pub fn parse_redis(text: &str) -> Option<Self> {
-        let (kind, name, part) = Self(crate::JsonText::parse(text.as_bytes()).ok()?).redis_parts();
-        Some(Self::redis(kind, &name, part)).filter(|path| path.0.as_str() == text)
+        let (kind, name, role) = Self(crate::JsonText::parse(text.as_bytes()).ok()?).redis_parts();
+        let canonical = Self::redis(kind, &name, role);
+        (canonical.0.as_str() == text).then_some(canonical)
     }
 
     /// True if the path belongs to a Redis key.
@@ -68,16 +66,16 @@ impl Path {
 
     pub(super) fn kind(&self) -> Kind {
         let letter = self.0.as_str().as_bytes().get(2);
-        Kind::ALL[LETTERS.bytes().position(|it| Some(&it) == letter).unwrap_or(0)]
+        Kind::ALL[LETTERS.bytes().position(|known| Some(&known) == letter).unwrap_or(0)]
     }
 
-    pub(super) fn part(&self) -> LeafRole {
+    pub(super) fn role(&self) -> LeafRole {
         if self.0.as_str().ends_with("1}") { LeafRole::Increments } else { LeafRole::Values }
     }
 
     /// Returns the text that both leaves of an element share.
     pub(super) fn stem(&self) -> &str {
         let text = self.0.as_str();
-        text.get(..text.len().saturating_sub(3)).unwrap_or_default()
+        text.get(..text.len().saturating_sub(":0}".len())).unwrap_or_default()
     }
 }

@@ -142,15 +142,15 @@ impl Content for ElementWrite {
         let kind = path.map_or(Kind::String, Path::kind);
         let value = match self {
             Self::Value(value) => Some(Value::Element(kind, value)),
-            Self::Increments(it) => {
-                it.share.as_ref().map(|share| Value::Increments(kind, share, None))
+            Self::Increments(increments) => {
+                increments.share.as_ref().map(|share| Value::Increments(kind, share, None))
             }
         };
         value.map_or(Effect::Removal, |value| Effect::Value(VisibleValue::Redis(value)))
     }
 
     fn side(&self) -> Presence {
-        if self.increments().is_some_and(|it| it.share.is_none()) {
+        if self.increments().is_some_and(|increments| increments.share.is_none()) {
             Presence::Removed
         } else {
             Presence::Added
@@ -168,8 +168,8 @@ impl Content for ElementWrite {
     fn json_bytes(&self) -> usize {
         match self {
             Self::Value(value) => value.len(),
-            Self::Increments(it) => {
-                SHARE_BYTES * (it.resets.len() + usize::from(it.share.is_some()))
+            Self::Increments(increments) => {
+                SHARE_BYTES * (increments.resets.len() + usize::from(increments.share.is_some()))
             }
         }
     }
