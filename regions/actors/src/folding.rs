@@ -19,7 +19,7 @@ use tombolo_datatypes::JsonText;
 use tombolo_replication::Digest;
 use tombolo_resolvers::{Engine, FoldError, Input, SourceError, Watchdog};
 
-use self::cache::Cache;
+use self::cache::FoldCache;
 use self::failures::Failures;
 pub use self::failures::ResolverFailure;
 pub use self::fold::{Fold, Folded};
@@ -35,7 +35,7 @@ const FOLD_WAIT_MAX: Duration = Duration::from_secs(25);
 #[derive(Debug)]
 pub(crate) struct Folding {
     pub(crate) pool: Pool,
-    cache: Arc<Cache>,
+    cache: Arc<FoldCache>,
     pub(crate) failures: Arc<Failures>,
     pub(crate) metrics: FoldMetrics,
 }
@@ -57,7 +57,7 @@ metrics! {
 impl Folding {
     pub(crate) fn new(engine: Arc<dyn Engine>, cache_bytes: usize) -> Self {
         let metrics = FoldMetrics::default();
-        let cache = Arc::new(Cache::new(cache_bytes));
+        let cache = Arc::new(FoldCache::new(cache_bytes));
         Self { pool: Pool::new(engine), cache, failures: Arc::default(), metrics }
     }
 

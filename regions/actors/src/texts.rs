@@ -1,4 +1,5 @@
-//! The text engine works on cached documents, and on another thread unless the text is small.
+//! A text stores opaque updates, and a `GET` needs its string. Loading all updates for each call would be slow.
+//! So the text engine works on cached documents, and on another thread unless the text is small.
 //!
 //! A caller takes a document out of the cache, and puts it back only if all its edits are stored. So after a
 //! failure or a cancellation the next caller loads it again, with a new client id.
@@ -12,7 +13,7 @@ use tombolo_causality::VersionVector;
 use tombolo_datatypes::{ItemState, JsonText, UpdateKind};
 use tombolo_resolvers::{TextDocument, TextEngine, TextError};
 
-use self::cache::Cache;
+use self::cache::TextCache;
 pub(crate) use self::cache::Turn;
 use crate::error::SubmitError;
 use crate::host::{self, clock};
@@ -27,7 +28,7 @@ const INLINE_BYTES: usize = 4 << 10;
 #[derive(Debug)]
 pub(crate) struct Texts {
     pub(crate) engine: OnceLock<Arc<dyn TextEngine>>,
-    pub(crate) cache: Cache,
+    pub(crate) cache: TextCache,
     pub(crate) metrics: TextMetrics,
     threads: Arc<Semaphore>,
 }
@@ -60,7 +61,7 @@ impl Texts {
     pub(crate) fn new(cache_bytes: usize) -> Self {
         Self {
             engine: OnceLock::new(),
-            cache: Cache::new(cache_bytes),
+            cache: TextCache::new(cache_bytes),
             metrics: TextMetrics::default(),
             threads: Arc::new(Semaphore::new(TEXT_THREADS_MAX)),
         }
@@ -77,8 +78,8 @@ impl Texts {
     ) -> Result<(Loaded, T), SubmitError> {
         let state = Arc::clone(state);
         let loads = self.metrics.loads.clone();
-        let random =
-            clock::random().map_err(|it| SubmitError::Unreadable { detail: it.to_string() })?;
+        let random = clock::random()
+            .map_err(|error| SubmitError::Unreadable { detail: error.to_string() })?;
         let text = state.text().filter(|text| text.exists()).cloned().unwrap_or_default();
         self.run(text.updates.bytes() + input_bytes, move |engine| {
             let mut document = match cached.and_then(|cached| cached.advance(&state)) {
@@ -97,8 +98,9 @@ impl Texts {
         slot: &mut Option<Loaded>,
         state: &Arc<ItemState>,
     ) -> Result<JsonText, SubmitError> {
-        let read =
-            self.with_document(slot.take(), state, 0, |it| Ok(JsonText::string(&it.string()?)));
+        let read = self.with_document(slot.take(), state, 0, |document| {
+            Ok(JsonText::string(&document.string()?))
+        });
         let (loaded, value) = read.await?;
         *slot = Some(loaded);
         Ok(value)
@@ -145,16 +147,22 @@ impl Loaded {
 
     /// Applies the edits that lead to `state`. Returns `None` if more than edits has happened.
     fn advance(mut self, state: &Arc<ItemState>) -> Option<Box<dyn TextDocument>> {
-        self.state.text().filter(|text| text.exists())?;
-        let text = state.text().filter(|text| text.exists())?;
+        let text = state.text()?;
+        if !text.exists() || !self.state.text()?.exists() {
+            return None;
+        }
         let is_repaired = state.context() == self.state.context() && *state != self.state;
         if is_repaired || !state.context().descends(&self.version) {
             return None;
         }
-        let new = text.updates_after(self.state.context()).into_iter();
-        let edits: Option<Vec<_>> =
-            new.map(|it| (it.kind == UpdateKind::Edit).then_some(&*it.bytes)).collect();
-        // The load that follows a failure reports it.
-        self.document.apply(&edits?).is_ok().then_some(self.document)
+        let mut edits = Vec::new();
+        for update in text.updates_after(self.state.context()) {
+            if update.kind != UpdateKind::Edit {
+                return None;
+            }
+            edits.push(&*update.bytes);
+        }
+        // After a failure the caller loads the document again, and that load reports the error.
+        self.document.apply(&edits).is_ok().then_some(self.document)
     }
 }

@@ -18,10 +18,10 @@ const PAUSE_BYTES: usize = 1 << 10;
 
 /// The time without a change after which large edits are compacted, and after which all are.
 const PAUSE: Duration = Duration::from_secs(2);
-const REST: Duration = Duration::from_secs(30);
+const LONG_PAUSE: Duration = Duration::from_secs(30);
 
 /// The factor by which the other regions' sizes and times exceed those of the first.
-const DEFERENCE: u8 = 3;
+const STANDBY_FACTOR: u8 = 3;
 
 /// Returns the time without a change after which `own` compacts `text`, or `None` if it never does.
 pub fn delay(text: &TextState, own: RegionId, item_bytes_max: usize) -> Option<Duration> {
@@ -32,7 +32,7 @@ pub fn delay(text: &TextState, own: RegionId, item_bytes_max: usize) -> Option<D
     if !text.exists() || updates.count() == 1 || !is_first && !has_edits {
         return None;
     }
-    let factor = if is_first { 1 } else { DEFERENCE };
+    let factor = if is_first { 1 } else { STANDBY_FACTOR };
     let base = largest.value.bytes.len();
     let edits = updates.bytes() - base;
     let room = item_bytes_max.saturating_sub(base);
@@ -44,7 +44,8 @@ pub fn delay(text: &TextState, own: RegionId, item_bytes_max: usize) -> Option<D
     }
     // A small update may free much of a text that is nearly full.
     let is_worthwhile = edits >= (base / 8).max(PAUSE_BYTES) || room < base / 4;
-    Some(if is_worthwhile { PAUSE } else { REST } * u32::from(factor))
+    let pause = if is_worthwhile { PAUSE } else { LONG_PAUSE };
+    Some(pause * u32::from(factor))
 }
 
 #[cfg(test)]
@@ -66,7 +67,7 @@ mod tests {
             let dot = Dot::new(ReplicaId::new(regions[0], Incarnation(1)), seq);
             state.apply(dot, HybridTimestamp::new(seq, 0), &Delta::new(ctx, delta.into()));
         }
-        regions.map(|own| delay(state.text().unwrap(), own, 8 << 20).map(|it| it.as_secs()))
+        regions.map(|own| delay(state.text().unwrap(), own, 8 << 20).map(|delay| delay.as_secs()))
     }
 
     fn edit(bytes: usize) -> TextDelta {

@@ -17,7 +17,7 @@ const SLOT_BYTES: usize = 256;
 type Slot = Arc<tokio::sync::Mutex<Option<Folded>>>;
 
 #[derive(Debug)]
-pub(super) struct Cache(Mutex<Slots>);
+pub(super) struct FoldCache(Mutex<Slots>);
 
 #[derive(Debug)]
 struct Slots {
@@ -27,7 +27,7 @@ struct Slots {
     bytes_max: usize,
 }
 
-impl Cache {
+impl FoldCache {
     /// Creates a cache that stays within its share of the region's memory.
     pub(super) fn new(share_bytes: usize) -> Self {
         let bytes_max = share_bytes.min(FOLD_CACHE_BYTES_MAX);
@@ -81,7 +81,7 @@ mod tests {
     fn the_least_recently_used_results_give_way() {
         let replica = "a:0000000000000001:0".parse().unwrap();
         let id = |seq| FoldId { function: Dot::new(replica, seq), writes: Vec::new() };
-        let cache = Cache::new(usize::MAX);
+        let cache = FoldCache::new(usize::MAX);
         let result = Err(FoldError("x".repeat(12 << 20)));
         let slots = [1, 2, 3].map(|seq| cache.slot(&id(seq)));
         for seq in [2, 1, 3] {

@@ -18,7 +18,7 @@ const MEMORY_PER_BYTE: usize = 16;
 type Slot = Arc<tokio::sync::Mutex<Option<Loaded>>>;
 
 #[derive(Debug)]
-pub(crate) struct Cache(Mutex<Slots>);
+pub(crate) struct TextCache(Mutex<Slots>);
 
 #[derive(Debug)]
 struct Slots {
@@ -31,12 +31,12 @@ struct Slots {
 /// The sole use of a text's place in the cache.
 #[derive(Debug)]
 pub(crate) struct Turn<'a> {
-    cache: &'a Cache,
+    cache: &'a TextCache,
     item: ItemKey,
     pub(crate) slot: OwnedMutexGuard<Option<Loaded>>,
 }
 
-impl Cache {
+impl TextCache {
     /// Creates a cache that stays within its share of the region's memory.
     pub(super) fn new(share_bytes: usize) -> Self {
         let bytes_max = share_bytes.min(TEXT_CACHE_BYTES_MAX);
@@ -98,13 +98,13 @@ mod tests {
     async fn a_full_cache_evicts_only_texts_that_are_not_in_use() {
         let table = TableId(Dot::new("a:0000000000000001:0".parse().unwrap(), 1));
         let item = |nth: usize| ItemKey { table, key: Key::new(&nth.to_string()).unwrap() };
-        let cache = Cache::new(3 * SLOT_BYTES);
+        let cache = TextCache::new(3 * SLOT_BYTES);
         let _oldest = cache.turn(&item(0)).await;
         for nth in 1..10 {
             cache.turn(&item(nth)).await;
         }
         assert_eq!(cache.bytes(), 3 * SLOT_BYTES);
         assert!(cache.turn(&item(0)).now_or_never().is_none());
-        assert_eq!(Cache::new(usize::MAX).slots().bytes_max, TEXT_CACHE_BYTES_MAX);
+        assert_eq!(TextCache::new(usize::MAX).slots().bytes_max, TEXT_CACHE_BYTES_MAX);
     }
 }

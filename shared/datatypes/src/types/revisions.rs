@@ -87,11 +87,12 @@ impl RevisionsState {
     /// Takes the bytes that this state has lost from `other`. They match their hash, so no authority is needed.
     fn recover_blobs(&mut self, other: &Self) {
         for (path, cell) in self.cells.clone().iter() {
-            if cell.all().flat_map(|it| it.value.blobs()).all(|blob| blob.bytes().is_some()) {
+            if cell.all().flat_map(|entry| entry.value.blobs()).all(|blob| blob.bytes().is_some()) {
                 continue;
             }
             let entries = cell.all().map(|entry| {
-                let value = entry.value.map_blobs(|it| other.find_blob(it).unwrap_or(it).clone());
+                let value =
+                    entry.value.map_blobs(|blob| other.find_blob(blob).unwrap_or(blob).clone());
                 CellEntry { value, ..entry.clone() }
             });
             self.update(path, |cell| *cell = Live::from_entries(entries.collect()));

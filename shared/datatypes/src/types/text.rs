@@ -80,8 +80,10 @@ impl TextState {
     /// Returns the updates that a reader of version `seen` lacks, in causal order. The cost does not grow with
     /// the others.
     pub fn updates_after(&self, seen: &VersionVector) -> Vec<&TextUpdate> {
-        let is_known = |update: &TextUpdate| update.merged().is_some_and(|it| seen.descends(it));
-        let mut new: Vec<_> = self.updates.after(seen).filter(|it| !is_known(&it.value)).collect();
+        let is_known =
+            |update: &TextUpdate| update.merged().is_some_and(|merged| seen.descends(merged));
+        let mut new: Vec<_> =
+            self.updates.after(seen).filter(|entry| !is_known(&entry.value)).collect();
         // Edits that were made during a compaction precede it in time, but build on its content.
         new.sort_by_key(|entry| (entry.value.merged().is_none(), entry.written()));
         new.into_iter().map(|entry| &entry.value).collect()
@@ -166,6 +168,7 @@ impl Crdt for TextState {
         Ok(Operation::Text(TextOperation::Edit(TextEdit::parse(patch)?.into())))
     }
 
+    #[expect(clippy::wildcard_enum_match_arm, reason = "it refuses the operations of other types")]
     fn operate(
         &self,
         _: ReplicaId,
@@ -173,12 +176,11 @@ impl Crdt for TextState {
         _: Basis,
         limits: &ItemLimits,
     ) -> Result<Delta, OperationError> {
-        let delta = if let Operation::Text(operation) = operation {
-            operation.delta(self, limits)?
-        } else if operation == Operation::Delete {
-            self.exists().then_some(TextDelta::Deleted).ok_or(OperationError::NoSuchItem)?
-        } else {
-            return Err(operation.unsupported_by(DataType::Text));
+        let delta = match operation {
+            Operation::Text(operation) => operation.delta(self, limits)?,
+            Operation::Delete if self.exists() => TextDelta::Deleted,
+            Operation::Delete => return Err(OperationError::NoSuchItem),
+            _ => return Err(operation.unsupported_by(DataType::Text)),
         };
         let writes_root = !matches!(delta, TextDelta::Compacted(..));
         Ok(Delta::new(self.live.dots(|_| writes_root), delta.into()))
@@ -244,7 +246,8 @@ impl Crdt for TextState {
         if self.updates == other.updates || !self.exists() && !other.exists() {
             return Ok(());
         }
-        let (mut ours, mut theirs) = (self.updates.to_cell(), other.updates.to_cell());
+        let mut ours = self.updates.to_cell();
+        let mut theirs = other.updates.to_cell();
         rules.cell(&mut ours, &mut theirs, [None, None])?;
         self.updates = ours.all().cloned().collect();
         other.updates = theirs.all().cloned().collect();
@@ -263,7 +266,8 @@ impl Crdt for TextState {
 
     fn extra_delta_bytes(delta: &TextDelta) -> usize {
         let replaced = delta.replaced().map_or(0, VersionVector::len);
-        delta.update().map_or(0, |it| it.bytes.len()) + replaced * Delta::supersede_bytes(None)
+        delta.update().map_or(0, |update| update.bytes.len())
+            + replaced * Delta::supersede_bytes(None)
     }
 
     fn references_only(delta: &TextDelta, has_seen: &dyn Fn(&Dot) -> bool) -> bool {

@@ -1,4 +1,5 @@
-//! Reauthored changes take the attachments that they only name from the forked region's items.
+//! A revision names an attachment that its document already has only by a stub. After a fork, the peers may lack the
+//! bytes. So a reauthored change takes them from the forked region's items.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -10,7 +11,7 @@ use crate::{Body, Change, ItemKey};
 /// The size that an item adds to a change beside its delta, from above.
 const ITEM_BYTES: usize = 1 << 10;
 
-/// It adds each attachment of an item to the first change that needs it and has room.
+/// An embedder adds each attachment of an item to the first change that needs it and has room.
 #[derive(Debug)]
 pub struct AttachmentEmbedder {
     change_bytes_max: usize,
@@ -30,16 +31,20 @@ impl AttachmentEmbedder {
         state_of: impl Fn(&ItemKey) -> Result<Option<Arc<ItemState>>, E>,
     ) -> Result<(), E> {
         let Body::Items(items) = &mut change.body else { return Ok(()) };
-        let mut bytes: usize = items.iter().map(|it| ITEM_BYTES + it.delta.bytes()).sum();
-        for it in items.iter_mut().filter(|it| it.delta.body.data_type().is_synced()) {
-            let item = ItemKey { table: it.table, key: it.key.clone() };
+        let mut bytes: usize = items.iter().map(|write| ITEM_BYTES + write.delta.bytes()).sum();
+        for write in items.iter_mut().filter(|write| write.delta.body.data_type().is_synced()) {
+            let item = ItemKey { table: write.table, key: write.key.clone() };
             let state = state_of(&item)?;
             let Some(tree) = state.as_deref().and_then(ItemState::revisions) else { continue };
-            tree.embed_blobs(&mut it.delta, |blob| {
-                let is_added = bytes + blob.length() <= self.change_bytes_max
-                    && self.embedded.insert((item.clone(), *blob.hash()));
-                bytes += if is_added { blob.length() } else { 0 };
-                is_added
+            tree.embed_blobs(&mut write.delta, |blob| {
+                if bytes + blob.length() > self.change_bytes_max {
+                    return false;
+                }
+                let is_new = self.embedded.insert((item.clone(), *blob.hash()));
+                if is_new {
+                    bytes += blob.length();
+                }
+                is_new
             });
         }
         Ok(())

@@ -15,6 +15,9 @@ use crate::{JsonText, json};
 /// The most ids of a replicated path that count. Those beyond the tree's depth only find the leaf that it continues.
 const PATH_IDS_MAX: usize = 10_000;
 
+/// An error quotes this much of a name.
+const QUOTED_CHARS: usize = 80;
+
 /// The content of a revision, as a client sends it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RevisionDraft {
@@ -66,13 +69,16 @@ impl RevisionsState {
         parent: Option<&RevisionId>,
         draft: RevisionDraft,
     ) -> Result<(RevisionId, Revise), RevisionError> {
-        let (leaf, revise): (_, fn(_) -> _) = match parent {
-            Some(id) => (Some(self.leaf(id).ok_or(RevisionError::Conflict)?), Revise::Edit),
-            None if self.live_winner().is_some() => return Err(RevisionError::Conflict),
-            None => (self.winner(), Revise::Create),
-        };
-        let revision = self.child(leaf.map(|leaf| &leaf.id), draft)?;
-        Ok((revision.id.clone(), revise(revision)))
+        if let Some(parent) = parent {
+            let leaf = self.leaf(parent).ok_or(RevisionError::Conflict)?;
+            let revision = self.child(Some(&leaf.id), draft)?;
+            return Ok((revision.id.clone(), Revise::Edit(revision)));
+        }
+        if self.live_winner().is_some() {
+            return Err(RevisionError::Conflict);
+        }
+        let revision = self.on_winner(draft)?;
+        Ok((revision.id.clone(), Revise::Create(revision)))
     }
 
     /// Builds a revision that another replica has made. `path` lists its id, then its ancestors.
@@ -82,7 +88,9 @@ impl RevisionsState {
         draft: RevisionDraft,
     ) -> Result<Revision, RevisionError> {
         path.truncate(PATH_IDS_MAX);
-        if path.is_empty() || !path.is_sorted_by(|a, b| a.generation() == b.generation() + 1) {
+        let is_consecutive =
+            path.is_sorted_by(|child, parent| child.generation() == parent.generation() + 1);
+        if path.is_empty() || !is_consecutive {
             return Err(RevisionError::InvalidPath);
         }
         let id = path.remove(0);
@@ -113,20 +121,23 @@ impl RevisionsState {
         check_fields(&json)?;
         let base = LazyCell::new(|| ancestors.iter().find_map(|id| self.body(id)));
         let by_digest = LazyCell::new(|| {
-            let all = self.index.bodies().flat_map(|it| it.body.attachments.values());
-            all.map(|it| (&it.digest, it)).collect::<BTreeMap<_, _>>()
+            let all = self.index.bodies().flat_map(|revision| revision.body.attachments.values());
+            all.map(|attachment| (&attachment.digest, attachment)).collect::<BTreeMap<_, _>>()
         });
         let find = |name: &str, digest: Option<String>| {
-            let inherited = base.and_then(|body| body.attachments.get(name));
-            let inherited = inherited.filter(|it| digest.iter().all(|sent| *sent == it.digest));
-            inherited.cloned().or_else(|| {
-                let other = *by_digest.get(&digest?)?;
-                Some(Attachment { revpos: revpos(0), ..other.clone() })
-            })
+            if let Some(inherited) = base.and_then(|body| body.attachments.get(name))
+                && digest.as_ref().is_none_or(|sent| *sent == inherited.digest)
+            {
+                return Some(inherited.clone());
+            }
+            let other = *by_digest.get(&digest?)?;
+            Some(Attachment { revpos: revpos(0), ..other.clone() })
         };
         let attachments = attachments.into_iter().map(|(name, sent)| {
             let attachment = match sent {
-                DraftAttachment::Inline(it) => Attachment { revpos: revpos(it.revpos), ..it },
+                DraftAttachment::Inline(inline) => {
+                    Attachment { revpos: revpos(inline.revpos), ..inline }
+                }
                 DraftAttachment::Stub { digest } => find(&name, digest)
                     .ok_or_else(|| RevisionError::MissingStub { name: shortened(&name) })?,
             };
@@ -139,11 +150,12 @@ impl RevisionsState {
 
 fn check_fields(json: &JsonText) -> Result<(), RevisionError> {
     let mut fields = json::members(json.as_str()).ok_or(RevisionError::NotAnObject)?;
-    let reserved = fields.find(|(name, _)| name.starts_with('_'));
-    reserved
-        .map_or(Ok(()), |(name, _)| Err(RevisionError::ReservedField { name: shortened(&name) }))
+    match fields.find(|(name, _)| name.starts_with('_')) {
+        Some((name, _)) => Err(RevisionError::ReservedField { name: shortened(&name) }),
+        None => Ok(()),
+    }
 }
 
 fn shortened(name: &str) -> String {
-    name.chars().take(80).collect()
+    name.chars().take(QUOTED_CHARS).collect()
 }

@@ -12,14 +12,17 @@ impl RevisionsState {
     pub fn embed_blobs(&self, delta: &mut Delta, mut admit: impl FnMut(&Blob) -> bool) {
         let DeltaBody::Revisions(delta) = &mut delta.body else { return };
         let writes = delta.touched.values().filter_map(|touch| touch.content.as_ref());
-        let kept =
-            writes.filter(|it| matches!(it, RevisionWrite::Body(id, _) if self.body(id).is_some()));
+        let kept = writes
+            .filter(|write| matches!(write, RevisionWrite::Body(id, _) if self.body(id).is_some()));
         let mut needed: BTreeSet<_> =
-            kept.flat_map(RevisionWrite::blobs).map(|it| *it.hash()).collect();
+            kept.flat_map(RevisionWrite::blobs).map(|blob| *blob.hash()).collect();
         for write in delta.touched.values_mut().filter_map(|touch| touch.content.as_mut()) {
             *write = write.map_blobs(|blob| {
                 let is_missing = needed.remove(blob.hash()) && blob.bytes().is_none();
-                self.index.blob(blob).filter(|it| is_missing && admit(it)).unwrap_or(blob).clone()
+                match self.index.blob(blob) {
+                    Some(whole) if is_missing && admit(whole) => whole.clone(),
+                    _ => blob.clone(),
+                }
             });
         }
     }

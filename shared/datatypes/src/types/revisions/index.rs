@@ -54,27 +54,27 @@ impl Index {
 
     /// Returns all revisions that have a body, the winner first.
     pub(super) fn bodies(&self) -> impl Iterator<Item = &Leaf> {
-        self.bodies.iter().rev().map(|(_, it)| &**it)
+        self.bodies.iter().rev().map(|(_, revision)| &**revision)
     }
 
     /// Returns the leaves, the winner first.
     pub(super) fn leaves(&self) -> impl Iterator<Item = &Leaf> {
         let bodies = self.bodies.iter().rev();
-        bodies.map_while(|((rank, _), it)| (*rank > Rank::Replaced).then_some(&**it))
+        bodies.map_while(|((rank, _), revision)| (*rank > Rank::Replaced).then_some(&**revision))
     }
 
     /// Returns the revisions that have a body and a child, in the order of their ids.
     pub(super) fn replaced(&self) -> impl Iterator<Item = &Leaf> {
         let bodies = self.bodies.iter();
-        bodies.map_while(|((rank, _), it)| (*rank == Rank::Replaced).then_some(&**it))
+        bodies.map_while(|((rank, _), revision)| (*rank == Rank::Replaced).then_some(&**revision))
     }
 
     pub(super) fn body(&self, id: &RevisionId) -> Option<&Leaf> {
-        self.find(id).map(|(_, it)| it)
+        self.find(id).map(|(_, revision)| revision)
     }
 
     pub(super) fn leaf(&self, id: &RevisionId) -> Option<&Leaf> {
-        self.find(id).filter(|(rank, _)| *rank > Rank::Replaced).map(|(_, it)| it)
+        self.find(id).filter(|(rank, _)| *rank > Rank::Replaced).map(|(_, revision)| revision)
     }
 
     pub(super) fn children<'a>(

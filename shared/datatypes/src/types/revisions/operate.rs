@@ -78,14 +78,19 @@ impl RevisionsState {
                 return Err(RevisionError::Conflict.into());
             }
             Revise::Create(revision) | Revise::Edit(revision) => {
-                let parent = revision.ancestors.first();
-                if parent.map_or(self.winner().is_some(), |id| self.leaf(id).is_none()) {
+                let fits = match revision.ancestors.first() {
+                    Some(parent) => self.leaf(parent).is_some(),
+                    None => self.winner().is_none(),
+                };
+                if !fits {
                     return Err(RevisionError::Conflict.into());
                 }
                 writer.add(revision)?;
             }
             Revise::Merge(revisions) => {
-                revisions.into_iter().try_for_each(|it| writer.merge(it))?;
+                for revision in revisions {
+                    writer.merge(revision)?;
+                }
             }
             Revise::Compact => writer.keep_replaced_bodies(0),
             Revise::Checkpoint { replaces, json } => {
@@ -101,8 +106,11 @@ impl RevisionsState {
         draft: RevisionDraft,
         basis: &Basis,
     ) -> Result<Vec<Revision>, RevisionError> {
-        let losers = basis.version.iter().flat_map(|_| self.conflicts());
-        losers.map(|leaf| self.deletion(leaf)).chain([self.on_winner(draft)]).collect()
+        if basis.version.is_none() {
+            return Ok(vec![self.on_winner(draft)?]);
+        }
+        let deletions = self.conflicts().map(|leaf| self.deletion(leaf));
+        deletions.chain([self.on_winner(draft)]).collect()
     }
 
     fn settle(&self, settlement: &Settlement) -> Result<Vec<Revision>, OperationError> {
@@ -111,17 +119,17 @@ impl RevisionsState {
         match settlement.action {
             SettleAction::Dismiss => Ok(vec![self.deletion(lost)?]),
             SettleAction::Restore => {
-                let attachments = lost.body.attachments.clone().into_iter();
-                let attachments = attachments.map(|(name, it)| (name, DraftAttachment::Inline(it)));
                 let mut copy = RevisionDraft::new(lost.body.json.clone());
-                copy.attachments.extend(attachments);
+                for (name, attachment) in lost.body.attachments.clone() {
+                    copy.attachments.insert(name, DraftAttachment::Inline(attachment));
+                }
                 Ok(vec![self.deletion(lost)?, self.on_winner(copy)?])
             }
             SettleAction::Undo => Err(OperationError::NotSettled),
         }
     }
 
-    fn on_winner(&self, draft: RevisionDraft) -> Result<Revision, RevisionError> {
+    pub(super) fn on_winner(&self, draft: RevisionDraft) -> Result<Revision, RevisionError> {
         self.child(self.winner().map(|winner| &winner.id), draft)
     }
 
@@ -132,7 +140,8 @@ impl RevisionsState {
 
 /// Keeps checkpoints and documents apart, and refuses the ids at which a client would stop replicating.
 pub(super) fn check_key(key: &str, operation: &Operation) -> Result<(), RevisionError> {
-    let fits = if matches!(operation, Operation::Revise(it) if matches!(**it, Revise::Checkpoint { .. }))
+    let fits = if let Operation::Revise(revise) = operation
+        && let Revise::Checkpoint { .. } = **revise
     {
         Checkpoint::is_key(key)
     } else {

@@ -109,8 +109,8 @@ impl RevisionBody {
 
     /// Does [`Self::bytes`] without the blobs.
     pub(super) fn text_bytes(&self) -> usize {
-        let attachments = self.attachments.iter().map(|(name, it)| {
-            ATTACHMENT_BYTES + name.len() + it.content_type.len() + it.digest.len()
+        let attachments = self.attachments.iter().map(|(name, attachment)| {
+            ATTACHMENT_BYTES + name.len() + attachment.content_type.len() + attachment.digest.len()
         });
         self.json.as_str().len() + attachments.sum::<usize>()
     }

@@ -89,11 +89,16 @@ impl<'a> Writer<'a> {
 
     /// Drops the bodies of replaced revisions, except for the deepest `count` that fit.
     pub(super) fn keep_replaced_bodies(&mut self, mut count: usize) {
-        let replaced = self.after.index.replaced().map(|it| (it.path.clone(), it.body.bytes()));
+        let replaced = self
+            .after
+            .index
+            .replaced()
+            .map(|revision| (revision.path.clone(), revision.body.bytes()));
         let mut room = REPLACED_BYTES_MAX;
         for (path, bytes) in replaced.collect::<Vec<_>>().into_iter().rev() {
             if count > 0 && bytes <= room {
-                (count, room) = (count - 1, room - bytes);
+                count -= 1;
+                room -= bytes;
             } else {
                 self.set(path, None);
             }
@@ -112,13 +117,15 @@ impl<'a> Writer<'a> {
         self.check_size()?;
         let before = self.before;
         let mut sent = BTreeSet::new();
-        let mut once = |blob: &Blob| {
+        let mut stub_if_known = |blob: &Blob| {
             let is_new = before.index.blob(blob).is_none() && sent.insert(*blob.hash());
             if is_new { blob.clone() } else { Blob::stub(*blob.hash(), blob.length()) }
         };
         let touched = self.writes.into_iter().filter_map(|(path, write)| {
-            let replaced = before.cells.get(&path).map_or_else(Vec::new, |it| it.dots(|_| true));
-            let touch = CellDelta { replaced, content: write.map(|it| it.map_blobs(&mut once)) };
+            let replaced =
+                before.cells.get(&path).map_or_else(Vec::new, |cell| cell.dots(|_| true));
+            let content = write.map(|write| write.map_blobs(&mut stub_if_known));
+            let touch = CellDelta { replaced, content };
             (touch != CellDelta::default()).then_some((path, touch))
         });
         Ok(RevisionsDelta { touched: touched.collect(), root: Some(None) })
@@ -129,7 +136,9 @@ impl<'a> Writer<'a> {
         let tree = self.after.clone();
         let mut depths: BTreeMap<_, _> = tree.leaves().map(|leaf| (&leaf.id, 1)).collect();
         for (parent, child) in tree.index.links() {
-            if let Some(&depth) = depths.get(child).filter(|it| **it < RevisionsState::DEPTH_MAX) {
+            if let Some(&depth) = depths.get(child)
+                && depth < RevisionsState::DEPTH_MAX
+            {
                 let least = depths.entry(parent).or_insert(usize::MAX);
                 *least = (depth + 1).min(*least);
             } else {

@@ -1,4 +1,4 @@
-//! Editors send a text updates. Other clients send edits, which become updates before the leader sees them.
+//! Editors send Yjs updates. Other clients send edits, which become updates before the leader sees them.
 
 use std::sync::Arc;
 
@@ -77,23 +77,20 @@ impl TextOperation {
                 check_size(update.len(), 1)?;
                 Ok(TextDelta::Created(update, text.updates.vector()))
             }
-            Self::Create(update) | Self::Append(update) | Self::Shorten(update)
-                if text.exists() =>
-            {
+            _ if !text.exists() => Err(OperationError::NoSuchItem),
+            Self::Create(update) | Self::Append(update) | Self::Shorten(update) => {
                 // An update begins with the number of clients whose insertions it holds.
                 let shortens = shortens || update.first() == Some(&0);
                 let factor = if shortens { SHORTENING_FACTOR } else { 1 };
                 check_size(text.updates.bytes() + update.len(), factor)?;
                 Ok(TextDelta::Edited(update))
             }
-            // If none of the merged updates is left, the item may have been deleted and created again.
-            Self::Compact(update, merged)
-                if text.exists() && text.updates.after(&merged).count() < text.updates.count() =>
-            {
+            Self::Compact(update, merged) => {
+                // If none of the merged updates is left, the item may have been deleted and created again.
+                if text.updates.after(&merged).count() == text.updates.count() {
+                    return Err(OperationError::NoSuchItem);
+                }
                 Ok(TextDelta::Compacted(update, *merged))
-            }
-            Self::Create(_) | Self::Append(_) | Self::Shorten(_) | Self::Compact(..) => {
-                Err(OperationError::NoSuchItem)
             }
         }
     }
@@ -116,13 +113,14 @@ impl TextEdit {
 
     pub(super) fn parse(patch: &Patch<'_>) -> Result<Self, PatchError> {
         let delete = patch.get("delete").map(|operand| {
-            let parsed = placed(operand, "count").and_then(|(at, it)| Some((at, it.parse().ok()?)));
+            let parsed = position_and(operand, "count")
+                .and_then(|(at, count)| Some((at, count.parse().ok()?)));
             let expected = r#"an object like {"at":3,"count":2}, with integers from 0"#;
             parsed.ok_or_else(|| PatchError::operand("delete", expected, operand))
         });
         let insert = patch.get("insert").map(|operand| {
-            let parsed =
-                placed(operand, "text").and_then(|(at, it)| Some((at, string(it)?.into())));
+            let parsed = position_and(operand, "text")
+                .and_then(|(at, text)| Some((at, string(text)?.into())));
             let expected = r#"an object like {"at":0,"text":"a"}, with an integer from 0"#;
             parsed.ok_or_else(|| PatchError::operand("insert", expected, operand))
         });
@@ -131,7 +129,7 @@ impl TextEdit {
 }
 
 /// Returns the members `at` and `name` of an object that has no others.
-fn placed<'a>(operand: &'a str, name: &str) -> Option<(u32, &'a str)> {
+fn position_and<'a>(operand: &'a str, name: &str) -> Option<(u32, &'a str)> {
     let mut at = None;
     let mut named = None;
     for (member, value) in members(operand)? {
