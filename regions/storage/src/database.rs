@@ -123,13 +123,13 @@ pub trait Database: DatabaseReader {
     /// Inserts or replaces `entries` in the journal, and leaves its revision.
     fn append(&self, fence: Fence<'_>, entries: &[KeyValue]) -> Result<(), DatabaseError>;
 
-    /// Applies `batch` and sets the revision. It is fenced unless `space` is at `revision` or at the one before.
+    /// Applies `writes` and sets the revision. It is fenced unless `space` is at `revision` or at the one before.
     fn commit(
         &self,
         fence: Fence<'_>,
         space: Space,
         revision: u64,
-        batch: &WriteSet,
+        writes: &WriteSet,
     ) -> Result<(), DatabaseError>;
 
     /// Writes or removes an entry of [`Space::Nodes`]. It needs no lease, and leaves the revision.

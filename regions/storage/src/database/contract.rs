@@ -83,12 +83,12 @@ fn entries(keys: &[&[u8]], value: &[u8]) -> Vec<KeyValue> {
 /// Replaces all entries of `space`, and returns its new revision.
 fn fill(database: &dyn Database, space: Space, written: &[KeyValue]) -> Result<u64, Violation> {
     let revision = database.read(space, Selection::Keys(&[]), 1)?.revision + 1;
-    let batch = WriteSet {
+    let writes = WriteSet {
         cleared: vec![vec![]..vec![0xFF; 9]],
         removed: vec![],
         written: written.to_vec(),
     };
-    succeeds(&|| database.commit(HOLDER, space, revision, &batch)).map(|()| revision)
+    succeeds(&|| database.commit(HOLDER, space, revision, &writes)).map(|()| revision)
 }
 
 /// Runs `background` on another thread while `foreground` runs.
@@ -154,15 +154,15 @@ fn edits(database: &dyn Database) -> Outcome {
     for space in Space::ALL {
         let revision =
             fill(database, space, &entries(&[b"a", b"b", b"c", b"d", b"e", b"f"], b"old"))? + 1;
-        let batch = WriteSet {
+        let writes = WriteSet {
             cleared: vec![b"a".to_vec()..b"c".to_vec()],
             removed: vec![b"d".to_vec(), b"e".to_vec()],
             written: entries(&[b"b", b"e", b"f"], b""),
         };
-        let mut page = Page { revision, entries: batch.written.clone() };
+        let mut page = Page { revision, entries: writes.written.clone() };
         page.entries.insert(1, (b"c".to_vec(), b"old".to_vec()));
         for _ in 0..2 {
-            succeeds(&|| database.commit(HOLDER, space, revision, &batch))?;
+            succeeds(&|| database.commit(HOLDER, space, revision, &writes))?;
             ensure(
                 all(database, space)? == page,
                 "a commit and its repetition leave the same entries",
@@ -176,18 +176,18 @@ fn fences(database: &dyn Database) -> Outcome {
     let space = Space::Journal;
     let old = entries(&[b"m"], b"old");
     let revision = fill(database, space, &old)?;
-    let batch = WriteSet { written: entries(&[b"m", b"z"], b"new"), ..WriteSet::default() };
+    let writes = WriteSet { written: entries(&[b"m", b"z"], b"new"), ..WriteSet::default() };
     for fence in [Fence { holder: 7, ..HOLDER }, Fence { journal_key: b"n", ..HOLDER }] {
-        ensure(!lands(&|| database.append(fence, &batch.written))?, "an append is fenced")?;
+        ensure(!lands(&|| database.append(fence, &writes.written))?, "an append is fenced")?;
         ensure(!lands(&|| database.append(fence, &[]))?, "an empty append is fenced")?;
         ensure(
-            !lands(&|| database.commit(fence, space, revision + 1, &batch))?,
+            !lands(&|| database.commit(fence, space, revision + 1, &writes))?,
             "a commit is fenced",
         )?;
     }
     for wrong in [revision - 1, revision + 2] {
         ensure(
-            !lands(&|| database.commit(HOLDER, space, wrong, &batch))?,
+            !lands(&|| database.commit(HOLDER, space, wrong, &writes))?,
             "another revision is fenced",
         )?;
     }
@@ -196,10 +196,10 @@ fn fences(database: &dyn Database) -> Outcome {
         "fenced writes leave nothing",
     )?;
     for journal_key in [b"m", b"n"] {
-        succeeds(&|| database.append(Fence { journal_key, ..HOLDER }, &batch.written))?;
+        succeeds(&|| database.append(Fence { journal_key, ..HOLDER }, &writes.written))?;
     }
     ensure(
-        all(database, space)? == Page { revision, entries: batch.written },
+        all(database, space)? == Page { revision, entries: writes.written },
         "an append replaces entries and leaves the revision",
     )
 }
@@ -283,15 +283,15 @@ fn racing_writes(database: &dyn Database) -> Outcome {
         let mut write = || {
             let mut starting = starting.take();
             for nth in 1..=u8::MAX {
-                let batch =
+                let writes =
                     WriteSet { written: entries(&[&[round, nth]], b""), ..WriteSet::default() };
                 if !lands(&|| match space {
-                    Space::Journal => database.append(fence, &batch.written),
-                    _ => database.commit(fence, space, before.revision + u64::from(nth), &batch),
+                    Space::Journal => database.append(fence, &writes.written),
+                    _ => database.commit(fence, space, before.revision + u64::from(nth), &writes),
                 })? {
                     break;
                 }
-                acknowledged.extend(batch.written);
+                acknowledged.extend(writes.written);
                 drop(starting.take());
             }
             Ok(())

@@ -78,14 +78,18 @@ impl Renewal {
         Some(Self {
             duration: Duration::from_millis(number()?),
             revision: number()?,
-            incarnation: Some(Incarnation(number()?)).filter(|it| it.0 != 0),
+            incarnation: match number()? {
+                0 => None,
+                id => Some(Incarnation(id)),
+            },
             journal_key: bytes.to_vec(),
         })
     }
 
-    fn batch(&self) -> WriteSet {
+    fn to_writes(&self) -> WriteSet {
         let duration_ms = u64::try_from(self.duration.as_millis()).unwrap_or(u64::MAX);
-        let numbers = [duration_ms, self.revision, self.incarnation.map_or(0, |it| it.0)];
+        let numbers =
+            [duration_ms, self.revision, self.incarnation.map_or(0, |Incarnation(id)| id)];
         let value = [numbers.map(u64::to_be_bytes).as_flattened(), &self.journal_key].concat();
         WriteSet { written: vec![(RENEWAL_KEY.to_vec(), value)], ..WriteSet::default() }
     }
@@ -191,11 +195,12 @@ impl Lease {
         let renewal =
             Renewal { duration: self.options.duration, revision, incarnation, journal_key };
         let fence = Fence { holder: self.holder, journal_key: &renewal.journal_key };
-        let result = self.database.commit(fence, Space::Nodes, revision, &renewal.batch());
+        let result = self.database.commit(fence, Space::Nodes, revision, &renewal.to_writes());
         let mut status = self.status();
         match &result {
             Ok(()) => {
-                (status.revision, status.renewing_since) = (revision, None);
+                status.revision = revision;
+                status.renewing_since = None;
                 status.valid_until = since + (RENEWALS_PER_DURATION - 1) * self.options.interval();
                 status.failure = None;
                 self.renewed.notify_all();
@@ -230,8 +235,10 @@ impl Lease {
             _ => Ok(()),
         };
         // A last renewal may come between the two calls.
-        Ok(free()
-            .or_else(|error| if error == DatabaseError::Fenced { free() } else { Err(error) })?)
+        match free() {
+            Err(DatabaseError::Fenced) => Ok(free()?),
+            result => Ok(result?),
+        }
     }
 
     /// Makes every later write depend on the frame with this key.
@@ -243,14 +250,14 @@ impl Lease {
         self.write(&|fence| self.database.append(fence, entries))
     }
 
-    /// Commits `batch` after `revision`, and advances that.
+    /// Commits `writes` after `revision`, and advances that.
     pub(crate) fn commit(
         &self,
         space: Space,
         revision: &mut u64,
-        batch: &WriteSet,
+        writes: &WriteSet,
     ) -> Result<(), DatabaseError> {
-        self.write(&|fence| self.database.commit(fence, space, *revision + 1, batch))?;
+        self.write(&|fence| self.database.commit(fence, space, *revision + 1, writes))?;
         *revision += 1;
         Ok(())
     }
@@ -267,6 +274,7 @@ impl Lease {
         let journal_key = self.journal_key()?;
         let fence = Fence { holder: self.holder, journal_key: &journal_key };
         let result = self.retry(|attempt| match write(fence) {
+            // An earlier attempt may have succeeded, so the outcome is unknown.
             Err(DatabaseError::Full(cause)) if attempt > 1 => {
                 Err(DatabaseError::Unavailable(cause))
             }
@@ -289,7 +297,8 @@ impl Lease {
                 {
                     tracing::debug!(cause, attempt, "repeating a call of the database");
                     (self.options.pause)(self, pause);
-                    (attempt, pause) = (attempt + 1, self.options.interval().min(2 * pause));
+                    attempt += 1;
+                    pause = self.options.interval().min(2 * pause);
                 }
                 result => return result,
             }
@@ -299,7 +308,10 @@ impl Lease {
     /// Returns the key for a fence, unless the lease has ended.
     fn journal_key(&self) -> Result<Vec<u8>, DatabaseError> {
         let status = self.status();
-        status.ended_by.clone().map_or_else(|| Ok(status.journal_key.clone()), Err)
+        match &status.ended_by {
+            Some(cause) => Err(cause.clone()),
+            None => Ok(status.journal_key.clone()),
+        }
     }
 
     fn status(&self) -> MutexGuard<'_, Status> {

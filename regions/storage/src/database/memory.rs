@@ -158,7 +158,7 @@ impl Database for MemoryDatabase {
         fence: Fence<'_>,
         space: Space,
         revision: u64,
-        batch: &WriteSet,
+        writes: &WriteSet,
     ) -> Result<(), DatabaseError> {
         let mut content = self.lock();
         content.check(fence)?;
@@ -167,13 +167,13 @@ impl Database for MemoryDatabase {
             return Err(DatabaseError::Fenced);
         }
         space.revision = revision;
-        for range in &batch.cleared {
+        for range in &writes.cleared {
             space.entries.retain(|key, _| !(&range.start[..]..&range.end[..]).contains(&&**key));
         }
-        for key in &batch.removed {
+        for key in &writes.removed {
             space.entries.remove(&key[..]);
         }
-        space.write(&batch.written);
+        space.write(&writes.written);
         Ok(())
     }
 

@@ -40,9 +40,9 @@ pub(crate) fn get(
     let mut found = Vec::new();
     while !keys.is_empty() {
         let page = reader.read(space, Selection::Keys(keys), PAGE_BYTES)?;
-        keys = match page.entries.last().filter(|_| page.is_full()) {
-            Some((last, _)) => &keys[keys.partition_point(|key| key <= last)..],
-            None => &[],
+        keys = match page.entries.last() {
+            Some((last, _)) if page.is_full() => &keys[keys.partition_point(|key| key <= last)..],
+            _ => &[],
         };
         found.extend(page.entries);
     }
@@ -72,7 +72,8 @@ pub(crate) fn scan(
             };
             range.pass(&page.entries.last()?.0);
             rest = (page.entries.len() == limit || page.is_full()).then_some(range);
-            (limit, entries) = (PAGE_ENTRIES.min(4 * limit), page.entries.into_iter());
+            limit = PAGE_ENTRIES.min(4 * limit);
+            entries = page.entries.into_iter();
         }
         entries.next().map(Ok)
     })

@@ -87,22 +87,22 @@ impl RecordDisk {
     fn sync(&self) -> io::Result<()> {
         let lease = self.0.lease.as_ref().ok_or(io::ErrorKind::ReadOnlyFilesystem)?;
         let mut stored = lock(&self.0.stored);
-        let mut batch = WriteSet::default();
+        let mut writes = WriteSet::default();
         let files: BTreeMap<_, _> = lock(&self.0.files)
             .iter()
             .map(|(name, it)| (name.clone(), Arc::clone(&lock(it))))
             .collect();
         for (name, before) in &stored.files {
             let kept = files.get(name).map_or(0, |bytes| chunks(bytes).count());
-            batch.removed.extend((kept..chunks(before).count()).map(|number| key(name, number)));
+            writes.removed.extend((kept..chunks(before).count()).map(|number| key(name, number)));
         }
         for (name, bytes) in files.iter().filter(|(name, it)| stored.files.get(*name) != Some(it)) {
             let mut before = stored.files.get(name).into_iter().flat_map(|it| chunks(it));
             let changed = chunks(bytes).enumerate().filter(|(_, it)| before.next() != Some(it));
-            batch.written.extend(changed.map(|(number, it)| (key(name, number), it.to_vec())));
+            writes.written.extend(changed.map(|(number, it)| (key(name, number), it.to_vec())));
         }
-        if !batch.is_empty() {
-            lease.commit(Space::Records, &mut stored.revision, &batch)?;
+        if !writes.is_empty() {
+            lease.commit(Space::Records, &mut stored.revision, &writes)?;
         }
         stored.files = files;
         Ok(())

@@ -52,9 +52,9 @@ impl RemoteJournal {
         let (None, mut revision) = rows::last_frame(lease, start_of(1))? else {
             return Err(StorageError::Lost { what: "identity" });
         };
-        let batch =
+        let writes =
             WriteSet { written: vec![rows::encode_head(1, 0, head)], ..WriteSet::default() };
-        Ok(lease.commit(Space::Journal, &mut revision, &batch)?)
+        Ok(lease.commit(Space::Journal, &mut revision, &writes)?)
     }
 
     pub(crate) fn open(
@@ -96,8 +96,8 @@ impl JournalStore for RemoteJournal {
             None => self.lease.append(&[frame]),
             // With a revision, no late attempt can bring back the head of a deleted segment.
             Some(head) => {
-                let batch = WriteSet { written: vec![head, frame], ..WriteSet::default() };
-                self.lease.commit(Space::Journal, &mut self.deletion.revision(), &batch)
+                let writes = WriteSet { written: vec![head, frame], ..WriteSet::default() };
+                self.lease.commit(Space::Journal, &mut self.deletion.revision(), &writes)
             }
         };
         appended.map_err(|error| failure(error, at.segment))?;
@@ -123,7 +123,8 @@ impl JournalStore for RemoteJournal {
 
     fn release_before(&mut self, segment: u64) {
         let mut view = JournalView::clone(&self.view.load());
-        Arc::make_mut(&mut view.segments).retain(|it| it.number >= segment.min(view.end.segment));
+        let first_kept = segment.min(view.end.segment);
+        Arc::make_mut(&mut view.segments).retain(|stored| stored.number >= first_kept);
         self.view.store(Arc::new(view));
     }
 
@@ -158,9 +159,11 @@ impl Preparation for Deletion {
         // The ranges start at 0, since a late attempt of an append may have brought a frame back.
         let end = self.first_stored.load(Ordering::Relaxed) + 1;
         let frames = frame_key(start_of(0))..frame_key(start_of(end));
-        let batch =
+        let writes =
             WriteSet { cleared: vec![head_key(0)..head_key(end), frames], ..WriteSet::default() };
-        self.lease.commit(Space::Journal, &mut revision, &batch).map_err(|it| failure(it, end))?;
+        self.lease
+            .commit(Space::Journal, &mut revision, &writes)
+            .map_err(|error| failure(error, end))?;
         self.first_stored.store(end, Ordering::Relaxed);
         Ok(true)
     }
@@ -180,10 +183,8 @@ impl FollowedJournal {
         database: Arc<dyn DatabaseReader>,
         durable: Option<JournalPosition>,
     ) -> Result<(Self, JournalReader), StorageError> {
-        let view = Arc::new(ArcSwap::from_pointee(rows::view(
-            &*database,
-            durable.unwrap_or(start_of(1)),
-        )?));
+        let view = rows::view(&*database, durable.unwrap_or(start_of(1)))?;
+        let view = Arc::new(ArcSwap::from_pointee(view));
         let reader = reader(Arc::clone(&database), &view, Arc::new(FrameCache::new(0)));
         Ok((Self { database, view, revision: 0 }, reader))
     }
@@ -193,16 +194,18 @@ impl FollowedJournal {
     pub(crate) fn advance(&mut self, confirmed: &[u8]) -> Result<(), StorageError> {
         let view = self.view.load_full();
         let (last, revision) = rows::last_frame(&*self.database, view.end)?;
-        let end = last.map_or(view.end, |last| {
-            if *frame_key(last.position) <= *confirmed { last.next } else { last.position }
-        });
-        self.view.store(Arc::new(
-            if (revision, end.segment) == (self.revision, view.end.segment) {
-                JournalView { segments: Arc::clone(&view.segments), end }
-            } else {
-                rows::view(&*self.database, end)?
-            },
-        ));
+        let end = match last {
+            Some(last) if *frame_key(last.position) <= *confirmed => last.next,
+            Some(last) => last.position,
+            None => view.end,
+        };
+        let has_same_segments = revision == self.revision && end.segment == view.end.segment;
+        let advanced = if has_same_segments {
+            JournalView { segments: Arc::clone(&view.segments), end }
+        } else {
+            rows::view(&*self.database, end)?
+        };
+        self.view.store(Arc::new(advanced));
         self.revision = revision;
         Ok(())
     }

@@ -68,7 +68,8 @@ pub(super) fn add_segment(
     head: &[u8],
 ) {
     if let Some(last) = segments.last_mut() {
-        (last.end.offset, last.file_bytes) = (previous_end, previous_end);
+        last.end.offset = previous_end;
+        last.file_bytes = previous_end;
     }
     let start = start_of(number);
     segments.push(SegmentInfo { number, start, end: start, file_bytes: 0, head: head.into() });
@@ -81,9 +82,9 @@ pub(super) fn last_frame(
 ) -> Result<(Option<StoredFrame>, u64), StorageError> {
     let frames = ByteRange::new(frame_key(position)..vec![FRAME + 1], Direction::Descending);
     let mut page = pages::first_page(reader, Space::Journal, &frames, 1)?;
-    let frame =
-        page.entries.pop().map(|it| decode_frame(it).ok_or(ReadError::FrameDamaged { position }));
-    Ok((frame.transpose()?, page.revision))
+    let Some(row) = page.entries.pop() else { return Ok((None, page.revision)) };
+    let frame = decode_frame(row).ok_or(ReadError::FrameDamaged { position })?;
+    Ok((Some(frame), page.revision))
 }
 
 /// Reads the heads of the segments up to `end`.
@@ -96,7 +97,8 @@ pub(super) fn view(
     let lost = || StorageError::Lost { what: "journal" };
     for entry in pages::scan(reader, Space::Journal, heads) {
         let (key, value) = entry?;
-        let (segment, previous_end) = number(&key, 1).zip(number(&value, 0)).ok_or_else(lost)?;
+        let segment = number(&key, 1).ok_or_else(lost)?;
+        let previous_end = number(&value, 0).ok_or_else(lost)?;
         // A head before a gap was deleted during this scan.
         if segments.last().is_some_and(|last| last.number + 1 != segment) {
             segments.clear();

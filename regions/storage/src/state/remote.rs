@@ -9,6 +9,7 @@ mod pending_commit;
 mod slices;
 mod snapshot;
 
+use core::ops::ControlFlow;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -85,17 +86,17 @@ impl RemoteState {
         })
     }
 
-    fn commit(&mut self, batch: &WriteSet) -> Result<(), StorageError> {
-        if batch.is_empty() {
+    fn commit(&mut self, writes: &WriteSet) -> Result<(), StorageError> {
+        if writes.is_empty() {
             return Ok(());
         }
         if Arc::strong_count(&self.latest) > 1 {
             self.latest.set_pin(self.lease.pin()?);
         }
         let mut revision = self.latest.revision();
-        let commit = || Ok(self.lease.commit(Space::State, &mut revision, batch)?);
+        let commit = || Ok(self.lease.commit(Space::State, &mut revision, writes)?);
         self.disk_space.retry(commit).map_err(StorageError::Disk)?;
-        self.latest = Arc::new(self.latest.after(batch)?);
+        self.latest = Arc::new(self.latest.after(writes)?);
         Ok(())
     }
 
@@ -106,7 +107,8 @@ impl RemoteState {
         layer: &Layer,
         catalog: &Catalog,
     ) -> Result<u64, StorageError> {
-        let tables: BTreeMap<_, _> = catalog.iter().map(|it| (table_bytes(&it.id), it)).collect();
+        let tables: BTreeMap<_, _> =
+            catalog.iter().map(|table| (table_bytes(&table.id), table)).collect();
         let has_lists = self.latest.earliest_deadline().is_some()
             || self.latest.first_key(&Section::Contested.all())?.is_some()
             || self.latest.first_key(&Section::Tentative.all())?.is_some();
@@ -120,7 +122,7 @@ impl RemoteState {
             let state = state.without_tombstones(catalog.horizon_in(&table.id));
             collected += u64::from(state.is_none());
             if table.collects_tombstones()
-                && state.as_ref().is_some_and(|it| it.may_have_tombstones())
+                && state.as_ref().is_some_and(|state| state.may_have_tombstones())
             {
                 pending.set(Section::Tombstones, &key, Some(Vec::new()));
             }
@@ -132,9 +134,9 @@ impl RemoteState {
             }
         }
         self.latest.visit(listed.keys().map(|key| &**key).collect(), &mut |key, before| {
-            pending
-                .replace(key, before.as_deref(), listed.get(key).and_then(Option::as_deref))
-                .map(|()| true)
+            let after = listed.get(key).and_then(Option::as_deref);
+            pending.replace(key, before.as_deref(), after)?;
+            Ok(ControlFlow::Continue(()))
         })?;
         Ok(collected)
     }
@@ -177,14 +179,12 @@ impl StateStore for RemoteState {
         let collected = self.add_items(&mut pending, layer, catalog)?;
         pending.set_builds(self.latest.builds(), &Builds::of(&indexes, &*self.latest, layer)?)?;
         for table in before.iter().filter(|table| catalog.by_id(&table.id).is_none()) {
-            pending.set(
-                Section::Garbage,
-                &Section::Items.key(&table_bytes(&table.id)),
-                Some(Vec::new()),
-            );
+            let prefix = Section::Items.key(&table_bytes(&table.id));
+            pending.set(Section::Garbage, &prefix, Some(Vec::new()));
         }
         self.add_requests(&mut pending, layer, after)?;
-        for void in layer.void_writes(u64::MAX).iter().filter(|it| tentative::is_kept(it, catalog))
+        for void in
+            layer.void_writes(u64::MAX).iter().filter(|void| tentative::is_kept(void, catalog))
         {
             pending.set(Section::Void, &tentative::void_key(void), Some(encode_void_write(void)?));
         }
@@ -192,7 +192,8 @@ impl StateStore for RemoteState {
             pending.set(Section::Meta, name.as_bytes(), value);
         }
         let forgotten = tentative::forgotten_keys(before, catalog);
-        let cleared = forgotten.map(|it| Section::Void.key(&it.start)..Section::Void.key(&it.end));
+        let cleared =
+            forgotten.map(|keys| Section::Void.key(&keys.start)..Section::Void.key(&keys.end));
         self.commit(&WriteSet { cleared: cleared.collect(), ..pending.finish() })?;
         Ok(collected + self.slice(catalog, layer)?)
     }

@@ -72,18 +72,16 @@ impl Follower {
         let replay =
             Replay::new(snapshot.clone(), checkpoint, reader.end(), (overlay, options.requests))?;
         let incomplete_until = Some(database.lease()?.revision + CONFIRMING_RENEWALS);
-        let options = options.clone();
-        let awaited = None;
         let mut follower = Self {
             database,
-            options,
+            options: options.clone(),
             lease,
             records,
             journal,
             reader,
             replay,
             snapshot,
-            awaited,
+            awaited: None,
             incomplete_until,
         };
         follower.catch_up(usize::MAX)?;
@@ -112,7 +110,7 @@ impl Follower {
 
     /// Applies what the holder has written. After an error, such as a new holder, open another follower.
     pub fn poll(&mut self) -> Result<Followed, StorageError> {
-        // This is twice what a holder with these options has.
+        // The overlay may grow to twice the size of a holder's with these options.
         let OverlayOptions { seal_bytes, sealed_layers_max, .. } = self.options.overlay;
         self.catch_up(seal_bytes.saturating_mul(4 * (sealed_layers_max + 1)).max(pages::PAGE_BYTES))
     }
@@ -145,10 +143,8 @@ impl Follower {
             followed.has_new_view = true;
             self.adopt_snapshot();
             if self.replay.overlay.bytes() > overlay_bytes_max {
-                return Err(DatabaseError::Unavailable(
-                    "this node fell behind the journal".to_owned(),
-                )
-                .into());
+                let cause = "this node fell behind the journal".to_owned();
+                return Err(DatabaseError::Unavailable(cause).into());
             }
         }
         // The records are read last, so that they are never older than the view.
@@ -168,9 +164,11 @@ impl Follower {
 
     /// Fails if what was read may belong to another history. A restored database always gets another holder.
     fn check_holder(&self) -> Result<LeaseRecord, DatabaseError> {
-        let is_same =
-            |it: &LeaseRecord| it.holder == self.lease.holder && it.revision >= self.lease.revision;
-        Some(self.database.lease()?).filter(is_same).ok_or(DatabaseError::Fenced)
+        let lease = self.database.lease()?;
+        if lease.holder != self.lease.holder || lease.revision < self.lease.revision {
+            return Err(DatabaseError::Fenced);
+        }
+        Ok(lease)
     }
 
     /// Replaces the pin, which would otherwise hold back the database's vacuum. Returns true for new records.
@@ -194,13 +192,14 @@ impl Follower {
     /// Installs the awaited state if replay has reached it.
     fn adopt_snapshot(&mut self) -> bool {
         let Replay { overlay, sealed, .. } = &mut self.replay;
-        let Some(covered) = self.awaited.take_if(|it| *it <= overlay.durable_end()) else {
+        let Some(covered) = self.awaited.take_if(|position| *position <= overlay.durable_end())
+        else {
             return false;
         };
 
         let mut has_layer = true;
         while has_layer {
-            has_layer = sealed.take_if(|it| it.after.replay_from <= Some(covered)).is_some();
+            has_layer = sealed.take_if(|layer| layer.after.replay_from <= Some(covered)).is_some();
             let snapshot = self.snapshot.clone();
             overlay.install(MaterializedLayer {
                 snapshot,

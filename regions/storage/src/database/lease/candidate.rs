@@ -3,6 +3,7 @@
 //! It also notices a database that was restored to an earlier time: the lease's revision is below one that this node
 //! has seen, or the fence has refused a holder whom nobody replaced. A file in the node's directory keeps that revision.
 
+use core::time::Duration;
 use std::sync::Arc;
 use std::time::Instant;
 
@@ -84,36 +85,48 @@ impl Candidate {
     /// Reads the lease, and takes it under the random `id` if it may. An id serves for one lease.
     pub fn poll(&mut self, id: u64) -> Result<Option<Arc<Lease>>, StorageError> {
         // A failed poll begins the wait again, because the holder could not renew either.
-        let (before, watch) = (self.seen.take(), self.watch.take());
+        let before = self.seen.take();
+        let watch = self.watch.take();
         let record = self.database.lease()?;
         let now = (self.options.now)();
-        let since = before.filter(|(it, _)| *it == record).map_or(now, |(_, since)| since);
+        let since = match before {
+            Some((earlier, since)) if earlier == record => since,
+            _ => now,
+        };
         self.seen = Some((record, since));
         self.watch = Watch::advance(watch, &*self.database, record.revision, self.options)
             .inspect_err(|cause| tracing::debug!(%cause, "the watch of the lease was interrupted"))
             .ok();
         let own = self.own.as_ref().filter(|own| own.holder == record.holder && own.has_ended());
         let is_free = record.holder == 0 || record.holder == id || own.is_some();
-        let is_renewed =
-            |it: LeaseRecord| it.holder == record.holder && it.revision < record.revision;
-        if !is_free && before.is_some_and(|(it, _)| is_renewed(it)) {
+        let is_renewed = before.is_some_and(|(earlier, _)| {
+            earlier.holder == record.holder && earlier.revision < record.revision
+        });
+        if !is_free && is_renewed {
             // Another holder is at work, and has decided about the incarnation.
-            (self.revision, self.is_rolled_back, self.own) = (record.revision, false, None);
+            self.revision = record.revision;
+            self.is_rolled_back = false;
+            self.own = None;
             return Ok(None);
         }
         self.is_rolled_back |= record.revision < self.least_revision()
             || own.is_some_and(|own| own.check() == Err(DatabaseError::Fenced));
-        let waited = now - since;
-        let may_take = is_free
-            || waited >= self.options.duration
-                && waited >= Renewal::read(&*self.database)?.0.duration;
-        if !may_take {
+        if !is_free && !self.has_run_out(now - since)? {
             return Ok(None);
         }
         match self.take(record, id) {
             Err(error) if error.database() == Some(&DatabaseError::Fenced) => Ok(None),
             taken => taken.map(Some),
         }
+    }
+
+    /// True if `waited` covers both this node's duration and the holder's, which may be longer.
+    fn has_run_out(&self, waited: Duration) -> Result<bool, DatabaseError> {
+        if waited < self.options.duration {
+            return Ok(false);
+        }
+        let (renewal, _) = Renewal::read(&*self.database)?;
+        Ok(waited >= renewal.duration)
     }
 
     fn take(&mut self, record: LeaseRecord, id: u64) -> Result<Arc<Lease>, StorageError> {
@@ -125,9 +138,11 @@ impl Candidate {
             record,
             self.options,
         ));
-        match self.watch.take().map_or(Ok(None), |it| it.inherit(&*self.database, self.options)) {
-            Ok(inherited) => lease.status().incarnation = inherited,
-            Err(cause) => tracing::debug!(%cause, "the watch of the lease was interrupted"),
+        if let Some(watch) = self.watch.take() {
+            match watch.inherit(&*self.database, self.options) {
+                Ok(inherited) => lease.status().incarnation = inherited,
+                Err(cause) => tracing::debug!(%cause, "the watch of the lease was interrupted"),
+            }
         }
         if self.is_rolled_back {
             tracing::warn!("the database was restored to an earlier time, or has lost commits");
@@ -136,8 +151,10 @@ impl Candidate {
         }
         // A renewal makes the other candidates forget a restore, so it follows the mark.
         lease.renew()?;
-        (self.revision, self.is_rolled_back) = (record.revision, false);
-        (self.seen, self.own) = (None, Some(Arc::clone(&lease)));
+        self.revision = record.revision;
+        self.is_rolled_back = false;
+        self.seen = None;
+        self.own = Some(Arc::clone(&lease));
         Ok(lease)
     }
 

@@ -43,9 +43,9 @@ impl Database for Lossy {
         fence: Fence<'_>,
         space: Space,
         revision: u64,
-        batch: &WriteSet,
+        writes: &WriteSet,
     ) -> Result<(), DatabaseError> {
-        self.memory.commit(fence, space, revision, batch)?;
+        self.memory.commit(fence, space, revision, writes)?;
         let lost = self
             .lost_answers
             .fetch_update(Ordering::Relaxed, Ordering::Relaxed, |it| it.checked_sub(1));

@@ -28,13 +28,13 @@ impl Watch {
         options: LeaseOptions,
     ) -> Result<Self, DatabaseError> {
         let polled_at = (options.now)();
-        let before = match watch.and_then(|it| it.extend(revision, polled_at)) {
+        let before = match watch.and_then(|watch| watch.extend(revision, polled_at)) {
             Some(watch) if watch.pinned_revision == revision => return Ok(watch),
             before => before,
         };
         let pin = database.pin()?;
         let pinned_revision = pages::revision(&*pin, Space::Nodes)?;
-        let continuity = match before.and_then(|it| it.extend(pinned_revision, polled_at)) {
+        let continuity = match before.and_then(|watch| watch.extend(pinned_revision, polled_at)) {
             Some(before) => before.finish()?,
             None => Continuity::new(pinned_revision, options.duration),
         };
@@ -50,7 +50,7 @@ impl Watch {
         let (renewal, revision) = Renewal::read(database)?;
         let Some(watch) = self.extend(revision, (options.now)()) else { return Ok(None) };
         let continuity = watch.finish()?;
-        Ok(renewal.incarnation.filter(|_| continuity.covers(renewal.revision)))
+        Ok(if continuity.covers(renewal.revision) { renewal.incarnation } else { None })
     }
 
     fn extend(self, revision: u64, now: Instant) -> Option<Self> {

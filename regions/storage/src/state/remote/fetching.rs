@@ -1,8 +1,9 @@
-//! These methods fetch rows in batches, through the cache.
+//! Each statement costs a round trip to the database, so these methods fetch many rows at once, through the cache.
 //!
 //! Threads that each want one row share a statement: while one of them reads, the keys of the others gather.
 
 use core::cell::Cell;
+use core::ops::ControlFlow;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 
@@ -37,8 +38,8 @@ pub struct DatabaseReads {
     pub inline: u64,
 }
 
-/// A callback for a key and its row. It returns false to stop.
-type Visitor<'a, T, E> = &'a mut dyn FnMut(&[u8], T) -> Result<bool, E>;
+/// A callback for a key and its row.
+type Visitor<'a, T, E> = &'a mut dyn FnMut(&[u8], T) -> Result<ControlFlow<()>, E>;
 
 /// The database and the cache that a node's snapshots share.
 #[derive(Debug)]
@@ -89,7 +90,7 @@ pub(super) fn decode(row: &[u8]) -> Result<Arc<ItemState>, StorageError> {
 }
 
 fn decode_cached(row: &[u8]) -> Result<Option<Arc<ItemState>>, StorageError> {
-    (!row.is_empty()).then(|| decode(row)).transpose()
+    if row.is_empty() { Ok(None) } else { decode(row).map(Some) }
 }
 
 impl RemoteSnapshot {
@@ -126,7 +127,7 @@ impl RemoteSnapshot {
         let mut found = None;
         self.visit(vec![key], &mut |_, state| {
             found = state;
-            Ok(true)
+            Ok(ControlFlow::Continue(()))
         })?;
         Ok(found)
     }
@@ -137,7 +138,7 @@ impl RemoteSnapshot {
         self.visit_rows(keys.iter().map(|key| &**key).collect(), &mut |key, row| {
             budget_bytes = budget_bytes.saturating_sub(ENTRY_BYTES + key.len() + row.len());
             self.fetcher.cache().insert(key, row, self.revision());
-            Ok(budget_bytes > 0)
+            Ok(if budget_bytes > 0 { ControlFlow::Continue(()) } else { ControlFlow::Break(()) })
         })
     }
 
@@ -159,23 +160,27 @@ impl RemoteSnapshot {
         keys.dedup();
         let mut missing = Vec::new();
         for key in keys {
-            match self.cached(key).map(|row| visit(key, row)).transpose()? {
-                None => missing.push(Section::Items.key(key)),
-                Some(true) => {}
-                Some(false) => return Ok(()),
+            let Some(row) = self.cached(key) else {
+                missing.push(Section::Items.key(key));
+                continue;
+            };
+            if visit(key, row)?.is_break() {
+                return Ok(());
             }
         }
         let mut rest = &missing[..];
         while !rest.is_empty() {
             let mut asked = &rest[..rest.len().min(PAGE_ENTRIES)];
             let page = self.read(Space::State, Selection::Keys(asked), PAGE_BYTES)?;
-            if let Some((last, _)) = page.entries.last().filter(|_| page.is_full()) {
+            if page.is_full()
+                && let Some((last, _)) = page.entries.last()
+            {
                 asked = &asked[..asked.partition_point(|key| key <= last)];
             }
             let mut found = page.entries.into_iter().peekable();
             for key in asked {
-                let row = found.next_if(|(it, _)| it == key).map(|(_, row)| row.into());
-                if !visit(&key[1..], row.unwrap_or_default())? {
+                let row = found.next_if(|(stored, _)| stored == key).map(|(_, row)| row.into());
+                if visit(&key[1..], row.unwrap_or_default())?.is_break() {
                     return Ok(());
                 }
             }

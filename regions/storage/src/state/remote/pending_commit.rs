@@ -36,15 +36,14 @@ impl<'a> PendingCommit<'a> {
     ) -> Result<(), StorageError> {
         self.set(Section::Items, key, after.map(encode_row).transpose()?);
         self.edits.add_row(key, [before, after]);
-        let contested = [before, after].map(|state| state.is_some_and(ItemState::is_contested));
-        let tentative = [before, after].map(|state| state.and_then(ItemState::undo_log).is_some());
-        for (list, [was_listed, is_listed]) in
-            [(Section::Contested, contested), (Section::Tentative, tentative)]
-        {
-            if was_listed != is_listed {
+        let mut update_list = |list, belongs: fn(&ItemState) -> bool| {
+            let is_listed = after.is_some_and(belongs);
+            if is_listed != before.is_some_and(belongs) {
                 self.set(list, key, is_listed.then(Vec::new));
             }
-        }
+        };
+        update_list(Section::Contested, ItemState::is_contested);
+        update_list(Section::Tentative, |state| state.undo_log().is_some());
         Ok(())
     }
 
@@ -73,13 +72,13 @@ impl<'a> PendingCommit<'a> {
                 List::Index(id) => self.set(Section::Indexes, &[&id.0[..], &entry].concat(), value),
             }
         }
-        let mut batch = WriteSet::default();
+        let mut writes = WriteSet::default();
         for (key, value) in self.entries {
             match value {
-                Some(value) => batch.written.push((key, value)),
-                None => batch.removed.push(key),
+                Some(value) => writes.written.push((key, value)),
+                None => writes.removed.push(key),
             }
         }
-        batch
+        writes
     }
 }

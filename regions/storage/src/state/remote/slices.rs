@@ -1,8 +1,10 @@
+//! Dropping a table of a million items is too much for one commit, so such work proceeds in slices.
 //! A slice removes dropped tables and indexes, expired items and tombstones, and builds indexes.
 //!
 //! It follows the rules of the file's [expiry](crate::state::deadlines) and [tombstone](crate::state::tombstones) sweeps.
 //! Each pass goes on after its last key, so that it does not read the database's dead rows again.
 
+use core::ops::ControlFlow;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
@@ -52,11 +54,9 @@ impl RemoteState {
     }
 
     fn is_expiry_due(&self, catalog: &Catalog) -> bool {
-        self.passes.expiry_horizon.as_ref() != catalog.collected()
-            && self
-                .latest
-                .earliest_deadline()
-                .is_some_and(|it| it <= catalog.expiry_times().expired_ms)
+        let Some(earliest_ms) = self.latest.earliest_deadline() else { return false };
+        let is_new_horizon = self.passes.expiry_horizon.as_ref() != catalog.collected();
+        is_new_horizon && earliest_ms <= catalog.expiry_times().expired_ms
     }
 
     /// Writes a slice that grows with `layer`, so that it keeps pace with writes. Returns the collected rows.
@@ -110,7 +110,8 @@ impl RemoteState {
     ) -> Result<u64, StorageError> {
         let mut builds = self.latest.builds().clone();
         builds.advance(&*self.latest, &mut pending.edits, slice.bytes)?;
-        pending.set_builds(self.latest.builds(), &builds).map(|()| 0)
+        pending.set_builds(self.latest.builds(), &builds)?;
+        Ok(0)
     }
 
     fn remove_expired(
@@ -121,8 +122,8 @@ impl RemoteState {
         let vector = slice.catalog.horizon();
         let expired_ms = slice.catalog.expiry_times().expired_ms;
         if self.passes.expiry.is_none() && self.is_expiry_due(slice.catalog) {
-            let [start, end] = [0, expired_ms.saturating_add(1)]
-                .map(|it| Section::Deadlines.key(&it.to_be_bytes()));
+            let start = Section::Deadlines.key(&0_u64.to_be_bytes());
+            let end = Section::Deadlines.key(&expired_ms.saturating_add(1).to_be_bytes());
             self.passes.expiry = Some(ByteRange::new(start..end, Direction::Ascending));
             self.passes.expiry_horizon = slice.catalog.collected().cloned();
         }
@@ -130,14 +131,12 @@ impl RemoteState {
         let mut deleted = 0;
         let keys = entries.iter().map(|entry| Ok(deadlines::split(&entry[1..])?.1));
         self.latest.visit(keys.collect::<Result<_, StorageError>>()?, &mut |key, state| {
-            if state
-                .clone()
-                .is_some_and(|it| it.without_tombstones(Horizon { vector, expired_ms }).is_none())
-            {
-                pending.replace(key, state.as_deref(), None)?;
+            let Some(state) = state else { return Ok(ControlFlow::Continue(())) };
+            if Arc::clone(&state).without_tombstones(Horizon { vector, expired_ms }).is_none() {
+                pending.replace(key, Some(&state), None)?;
                 deleted += 1;
             }
-            Ok(true)
+            Ok(ControlFlow::Continue(()))
         })?;
         Ok(deleted)
     }
@@ -150,8 +149,8 @@ impl RemoteState {
         let horizon = slice.catalog.horizon();
         let pass = &mut self.passes.tombstones;
         if pass.is_none() && self.passes.tombstone_horizon != *horizon {
-            (*pass, self.passes.tombstone_horizon) =
-                (Some(Section::Tombstones.all()), horizon.clone());
+            *pass = Some(Section::Tombstones.all());
+            self.passes.tombstone_horizon = horizon.clone();
         }
         let entries = next_keys(&self.latest, pass, slice.keys)?;
         let mut deleted = 0;
@@ -168,7 +167,7 @@ impl RemoteState {
                 pending.set(Section::Tombstones, key, None);
             }
             unvisited.remove(key);
-            Ok(bytes < slice.bytes)
+            Ok(if bytes < slice.bytes { ControlFlow::Continue(()) } else { ControlFlow::Break(()) })
         })?;
         if let Some(first) = unvisited.first() {
             *pass = Some(Section::Tombstones.all().starting_at(Section::Tombstones.key(first)));

@@ -54,26 +54,22 @@ impl RemoteSnapshot {
         cache_bytes: usize,
     ) -> Result<Self, StorageError> {
         let revision = pages::revision(pin.as_deref().unwrap_or(&*database), Space::State)?;
-        Self::at(
-            Arc::new(Fetcher::new(database, RowCache::new(revision, cache_bytes))),
-            revision,
-            pin,
-        )?
-        .with_stored_ledger()
+        let fetcher = Fetcher::new(database, RowCache::new(revision, cache_bytes));
+        Self::at(Arc::new(fetcher), revision, pin)?.with_stored_ledger()
     }
 
-    /// Returns the state after this node has committed `batch`.
-    pub(super) fn after(&self, batch: &WriteSet) -> Result<Self, StorageError> {
+    /// Returns the state after this node has committed `writes`.
+    pub(super) fn after(&self, writes: &WriteSet) -> Result<Self, StorageError> {
         let revision = self.revision + 1;
         self.fetcher.cache().revision = revision;
-        let removed = batch.removed.iter().map(|key| (key, &[][..]));
-        for (key, row) in removed.chain(batch.written.iter().map(|(key, row)| (key, &row[..]))) {
+        let removed = writes.removed.iter().map(|key| (key, &[][..]));
+        for (key, row) in removed.chain(writes.written.iter().map(|(key, row)| (key, &row[..]))) {
             if let Some(key) = key.strip_prefix(&[Section::Items as u8]) {
                 self.fetcher.cache().insert(key, row.into(), revision);
             }
         }
         let summary_key = Section::Ledger.key(SUMMARY_KEY);
-        let ledger = match batch.written.iter().find(|(key, _)| *key == summary_key) {
+        let ledger = match writes.written.iter().find(|(key, _)| *key == summary_key) {
             Some((_, summary)) => StoredLedger::decode(Some(summary))?,
             None => self.ledger.unchanged(),
         };
@@ -188,9 +184,9 @@ impl DatabaseReader for RemoteSnapshot {
             }
             self.is_superseded.store(true, Ordering::Relaxed);
         }
-        let page =
-            self.pin.load_full().map(|pin| pin.read(space, selection, bytes_max)).transpose()?;
-        page.filter(|page| page.revision == self.revision).ok_or(DatabaseError::Fenced)
+        let pin = self.pin.load_full().ok_or(DatabaseError::Fenced)?;
+        let page = pin.read(space, selection, bytes_max)?;
+        if page.revision == self.revision { Ok(page) } else { Err(DatabaseError::Fenced) }
     }
 }
 
@@ -220,14 +216,13 @@ impl StateSource for RemoteSnapshot {
     }
 
     fn scan(&self, range: &ByteRange) -> Result<Source<'_, Arc<ItemState>>, StorageError> {
-        Ok(self.entries(range.under(&Section::Items.key(&[])), |key, row| {
-            Ok((key.into(), decode(row)?))
-        }))
+        let range = range.under(&Section::Items.key(&[]));
+        Ok(self.entries(range, |key, row| Ok((key.into(), decode(row)?))))
     }
 
     fn row_sizes(&self, range: &ByteRange) -> Result<Source<'_, usize>, StorageError> {
-        Ok(self
-            .entries(range.under(&Section::Items.key(&[])), |key, row| Ok((key.into(), row.len()))))
+        let range = range.under(&Section::Items.key(&[]));
+        Ok(self.entries(range, |key, row| Ok((key.into(), row.len()))))
     }
 
     fn requests(
