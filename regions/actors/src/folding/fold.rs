@@ -62,7 +62,8 @@ impl Fold {
 
     pub(super) fn id(&self) -> FoldId {
         let digest = |value: &JsonText| Digest::of_row(value.as_str().as_bytes());
-        let writes = self.writes.iter().map(|it| (it.written.dot, it.value.as_ref().map(digest)));
+        let writes =
+            self.writes.iter().map(|write| (write.written.dot, write.value.as_ref().map(digest)));
         FoldId { function: self.function.installed_by, writes: writes.collect() }
     }
 }

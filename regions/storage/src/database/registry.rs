@@ -107,7 +107,9 @@ impl Registry {
         for entry in self.database.read(Space::Nodes, all, NODES_MAX * ENTRY_BYTES)?.entries {
             let since = before.get(&entry).copied().unwrap_or(now);
             match serde_json::from_slice::<Announcement>(&entry.1) {
-                Ok(it) if now - since < Duration::from_millis(it.ttl_ms) => live.push(it.node),
+                Ok(stored) if now - since < Duration::from_millis(stored.ttl_ms) => {
+                    live.push(stored.node);
+                }
                 _ => self.database.announce(&entry.0, None)?,
             }
             self.seen.insert(entry, since);

@@ -73,12 +73,15 @@ impl RecordDisk {
             return Ok(false);
         }
         let mut files = BTreeMap::<String, Arc<Vec<u8>>>::new();
-        for entry in ranges.iter().flat_map(|it| pages::scan(reader, Space::Records, it.clone())) {
+        for entry in
+            ranges.iter().flat_map(|range| pages::scan(reader, Space::Records, range.clone()))
+        {
             let (key, chunk) = entry?;
             let name = String::from_utf8_lossy(key.split(|byte| *byte == 0).next().unwrap_or(&key));
             Arc::make_mut(files.entry(name.into_owned()).or_default()).extend(chunk);
         }
-        let shared = files.iter().map(|(name, it)| (name.clone(), Arc::new(Arc::clone(it).into())));
+        let shared =
+            files.iter().map(|(name, bytes)| (name.clone(), Arc::new(Arc::clone(bytes).into())));
         *lock(&self.0.files) = shared.collect();
         *stored = Stored { revision, files };
         Ok(true)
@@ -90,16 +93,21 @@ impl RecordDisk {
         let mut writes = WriteSet::default();
         let files: BTreeMap<_, _> = lock(&self.0.files)
             .iter()
-            .map(|(name, it)| (name.clone(), Arc::clone(&lock(it))))
+            .map(|(name, file)| (name.clone(), Arc::clone(&lock(file))))
             .collect();
         for (name, before) in &stored.files {
             let kept = files.get(name).map_or(0, |bytes| chunks(bytes).count());
             writes.removed.extend((kept..chunks(before).count()).map(|number| key(name, number)));
         }
-        for (name, bytes) in files.iter().filter(|(name, it)| stored.files.get(*name) != Some(it)) {
-            let mut before = stored.files.get(name).into_iter().flat_map(|it| chunks(it));
-            let changed = chunks(bytes).enumerate().filter(|(_, it)| before.next() != Some(it));
-            writes.written.extend(changed.map(|(number, it)| (key(name, number), it.to_vec())));
+        for (name, bytes) in
+            files.iter().filter(|(name, bytes)| stored.files.get(*name) != Some(bytes))
+        {
+            let mut before = stored.files.get(name).into_iter().flat_map(|bytes| chunks(bytes));
+            let changed =
+                chunks(bytes).enumerate().filter(|(_, chunk)| before.next() != Some(chunk));
+            writes
+                .written
+                .extend(changed.map(|(number, chunk)| (key(name, number), chunk.to_vec())));
         }
         if !writes.is_empty() {
             lease.commit(Space::Records, &mut stored.revision, &writes)?;

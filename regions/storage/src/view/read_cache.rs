@@ -37,7 +37,9 @@ impl ReadCache {
     }
 
     pub(crate) fn get_or_read(&self, key: &[u8], read: &dyn Fn() -> Read) -> Read {
-        if let Some(state) = self.entries.get().and_then(|it| lock(it).states.get(key).cloned()) {
+        if let Some(state) =
+            self.entries.get().and_then(|entries| lock(entries).states.get(key).cloned())
+        {
             return Ok(Some(state));
         }
         Ok(read()?.inspect(|state| self.insert(key, state)))

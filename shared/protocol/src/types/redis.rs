@@ -52,12 +52,13 @@ impl Format for RedisState {
         let key = delta.key.as_deref().map(encode_key).transpose()?;
         let mut out = append(WHAT, Vec::with_capacity(128), &key)?;
         for (path, touch) in &delta.touched {
-            let (kind, name, part) = path.redis_parts();
+            let (kind, name, role) = path.redis_parts();
             let replaced: Vec<_> =
                 touch.replaced.iter().map(|dot| replicas.dot(*dot)).collect::<Result<_, _>>()?;
-            let write = touch.content.as_ref().map(|it| encode_element((kind, part), it, replicas));
+            let write =
+                touch.content.as_ref().map(|write| encode_element((kind, role), write, replicas));
             out =
-                append(WHAT, out, &(encode_path(kind, &name, part), replaced, write.transpose()?))?;
+                append(WHAT, out, &(encode_path(kind, &name, role), replaced, write.transpose()?))?;
         }
         Ok(out)
     }
@@ -66,10 +67,10 @@ impl Format for RedisState {
         let (key, mut rest) = take::<Option<_>>(WHAT, bytes)?;
         let mut touched = BTreeMap::new();
         while !rest.is_empty() {
-            let (path, replaced, write): (_, Vec<_>, Option<_>);
-            ((path, replaced, write), rest) = take(WHAT, rest)?;
+            let ((path, replaced, write), after) = take::<(_, Vec<_>, Option<_>)>(WHAT, rest)?;
+            rest = after;
             let (path, leaf) = decode_path(&path, touched.keys().next_back())?;
-            let content = write.map(|it| decode_element(leaf, it, replicas)).transpose()?;
+            let content = write.map(|write| decode_element(leaf, write, replicas)).transpose()?;
             touched.insert(path, CellDelta { replaced: replicas.dots(&replaced)?, content });
         }
         Ok(RedisDelta { key: key.map(decode_key).transpose()?.map(Box::new), touched })
@@ -77,17 +78,14 @@ impl Format for RedisState {
 
     fn encode_row(&self, replicas: &mut ReplicaTable) -> Result<Vec<u8>, EncodeError> {
         let (root, leaves) = self.cells();
-        let mut out = append(
-            WHAT,
-            Vec::with_capacity(128),
-            &encode_live(root, replicas, |it, _| encode_key(it))?,
-        )?;
+        let root = encode_live(root, replicas, |write, _| encode_key(write))?;
+        let mut out = append(WHAT, Vec::with_capacity(128), &root)?;
         for (path, cell) in leaves.into_iter().flat_map(CellMap::iter) {
-            let (kind, name, part) = path.redis_parts();
-            let cell = encode_live(cell, replicas, |it, replicas| {
-                encode_element((kind, part), it, replicas)
+            let (kind, name, role) = path.redis_parts();
+            let cell = encode_live(cell, replicas, |write, replicas| {
+                encode_element((kind, role), write, replicas)
             })?;
-            out = append(WHAT, out, &(encode_path(kind, &name, part), cell))?;
+            out = append(WHAT, out, &(encode_path(kind, &name, role), cell))?;
         }
         Ok(out)
     }
@@ -100,14 +98,12 @@ impl Format for RedisState {
         let (root, mut rest) = take(WHAT, bytes)?;
         let mut cells = Vec::new();
         while !rest.is_empty() {
-            let (path, cell): (_, Vec<_>);
-            ((path, cell), rest) = take(WHAT, rest)?;
+            let ((path, cell), after) = take::<(_, Vec<_>)>(WHAT, rest)?;
+            rest = after;
             require(WHAT, !cell.is_empty())?;
             let (path, leaf) = decode_path(&path, cells.last().map(|(path, _)| path))?;
-            cells.push((
-                path,
-                decode_live(cell, replicas, |it| decode_element(leaf, it, replicas))?,
-            ));
+            let cell = decode_live(cell, replicas, |write| decode_element(leaf, write, replicas))?;
+            cells.push((path, cell));
         }
         Ok(Self::from_parts(decode_live(root, replicas, decode_key)?, cells.into_iter().collect()))
     }
@@ -117,8 +113,8 @@ fn decode_kind(number: u8) -> Result<Kind, DecodeError> {
     Kind::ALL.get(usize::from(number)).copied().ok_or(DecodeError::Malformed { what: WHAT })
 }
 
-fn encode_path(kind: Kind, name: &[u8], part: LeafRole) -> PathV1<'_> {
-    PathV1(2 * kind as u8 + u8::from(part == LeafRole::Increments), name)
+fn encode_path(kind: Kind, name: &[u8], role: LeafRole) -> PathV1<'_> {
+    PathV1(2 * kind as u8 + u8::from(role == LeafRole::Increments), name)
 }
 
 fn decode_path(
@@ -126,10 +122,10 @@ fn decode_path(
     before: Option<&Path>,
 ) -> Result<(Path, (Kind, LeafRole)), DecodeError> {
     let kind = decode_kind(leaf / 2)?;
-    let part = if leaf % 2 == 0 { LeafRole::Values } else { LeafRole::Increments };
-    let path = Path::redis(kind, name, part);
+    let role = if leaf % 2 == 0 { LeafRole::Values } else { LeafRole::Increments };
+    let path = Path::redis(kind, name, role);
     require(WHAT, before < Some(&path) && (kind != Kind::String || name.is_empty()))?;
-    Ok((path, (kind, part)))
+    Ok((path, (kind, role)))
 }
 
 fn check_key(write: &KeyWrite) -> Result<(), FormatViolation> {
@@ -167,10 +163,10 @@ fn decode_key((action, kind, deadline, deleted): KeyV1<'_>) -> Result<KeyWrite, 
 }
 
 fn check_element(
-    (kind, part): (Kind, LeafRole),
+    (kind, role): (Kind, LeafRole),
     write: &ElementWrite,
 ) -> Result<(), FormatViolation> {
-    let fits = match (kind, part, write) {
+    let fits = match (kind, role, write) {
         (Kind::Hash | Kind::List, LeafRole::Values, ElementWrite::Value(_)) => true,
         (Kind::Set, LeafRole::Values, ElementWrite::Value(value)) => value.is_empty(),
         (Kind::SortedSet, LeafRole::Values, ElementWrite::Value(value)) => {
@@ -179,10 +175,10 @@ fn check_element(
         (
             Kind::String | Kind::Hash | Kind::SortedSet,
             LeafRole::Increments,
-            ElementWrite::Increments(it),
+            ElementWrite::Increments(increments),
         ) => {
-            ascending(WHAT, it.resets.iter().map(|reset| reset.share.replica))?;
-            it.resets.iter().all(|reset| (1..=reset.share.seq).contains(&reset.start))
+            ascending(WHAT, increments.resets.iter().map(|reset| reset.share.replica))?;
+            increments.resets.iter().all(|reset| (1..=reset.share.seq).contains(&reset.start))
         }
         _ => false,
     };
@@ -203,7 +199,7 @@ fn encode_element<'a>(
                 resets.push((replicas.dot(*share)?, *start, total.0));
             }
             ElementV1::Increments(
-                increments.share.map(|it| (it.start, it.total.0, it.by.0)),
+                increments.share.map(|share| (share.start, share.total.0, share.by.0)),
                 resets,
             )
         }

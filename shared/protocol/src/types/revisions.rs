@@ -91,7 +91,8 @@ impl Format for RevisionsState {
         let source = RowSource::Peer;
         let touched = touched.into_iter().map(|(path, replaced, write)| {
             let path = source.element(path)?;
-            let content = write.map(|it| decode_write(&path, it, &blobs, source)).transpose()?;
+            let content =
+                write.map(|write| decode_write(&path, write, &blobs, source)).transpose()?;
             Ok((path, CellDelta { replaced: replicas.dots(&replaced)?, content }))
         });
         let touched: Vec<_> = touched.collect::<Result<_, DecodeError>>()?;
@@ -122,7 +123,8 @@ impl Format for RevisionsState {
         let cells = cells.into_iter().map(|(path, cell)| {
             require(ROW, !cell.is_empty())?;
             let path = source.element(path)?;
-            let cell = decode_live(cell, replicas, |it| decode_write(&path, it, &blobs, source))?;
+            let cell =
+                decode_live(cell, replicas, |write| decode_write(&path, write, &blobs, source))?;
             Ok((path, cell))
         });
         let cells: Vec<_> = cells.collect::<Result<_, DecodeError>>()?;
@@ -143,8 +145,14 @@ fn decode_root(root: RootV1<'_>, source: RowSource) -> Result<Option<Checkpoint>
 fn encode_write<'a>(write: &'a RevisionWrite, blobs: &Blobs) -> Result<WriteV1<'a>, EncodeError> {
     Ok(match write {
         RevisionWrite::Body(_, body) => {
-            let attachments = body.attachments.iter().map(|(name, it)| {
-                Ok((&**name, &*it.content_type, &*it.digest, it.revpos, blobs.encode(&it.data)?))
+            let attachments = body.attachments.iter().map(|(name, attachment)| {
+                Ok((
+                    &**name,
+                    &*attachment.content_type,
+                    &*attachment.digest,
+                    attachment.revpos,
+                    blobs.encode(&attachment.data)?,
+                ))
             });
             let attachments = attachments.collect::<Result<_, EncodeError>>()?;
             WriteV1::Body { is_deleted: body.is_deleted, json: body.json.as_str(), attachments }
@@ -166,15 +174,17 @@ fn decode_write(
         WriteV1::Body { is_deleted, json, attachments } => {
             require(WRITE, json.starts_with('{'))?;
             ascending(WRITE, attachments.iter().map(|(name, ..)| name))?;
-            let attachments =
-                attachments.iter().map(|(name, content_type, digest, revpos, blob)| {
-                    let [name, content_type, digest] =
-                        [*name, content_type, digest].map(String::from);
-                    let data = blobs.decode(blob, source)?;
-                    Ok((name, Attachment { content_type, digest, revpos: *revpos, data }))
-                });
-            let attachments = attachments.collect::<Result<_, DecodeError>>()?;
-            let body = RevisionBody { is_deleted, json: source.json(json)?, attachments };
+            let mut decoded = BTreeMap::new();
+            for (name, content_type, digest, revpos, blob) in attachments {
+                let attachment = Attachment {
+                    content_type: content_type.to_owned(),
+                    digest: digest.to_owned(),
+                    revpos,
+                    data: blobs.decode(&blob, source)?,
+                };
+                decoded.insert(name.to_owned(), attachment);
+            }
+            let body = RevisionBody { is_deleted, json: source.json(json)?, attachments: decoded };
             RevisionWrite::Body(id?, Arc::new(body))
         }
         WriteV1::Link { parent_hash } => {

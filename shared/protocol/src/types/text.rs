@@ -42,8 +42,12 @@ impl Format for TextState {
     ) -> Result<Vec<u8>, EncodeError> {
         let wire = match delta {
             TextDelta::Edited(update) => DeltaV1::Edited(update),
-            TextDelta::Created(update, it) => DeltaV1::Created(update, replicas.vector(it)?),
-            TextDelta::Compacted(update, it) => DeltaV1::Compacted(update, replicas.vector(it)?),
+            TextDelta::Created(update, replaced) => {
+                DeltaV1::Created(update, replicas.vector(replaced)?)
+            }
+            TextDelta::Compacted(update, merged) => {
+                DeltaV1::Compacted(update, replicas.vector(merged)?)
+            }
             TextDelta::Deleted => DeltaV1::Deleted,
         };
         append(DELTA, Vec::new(), &wire)
@@ -52,11 +56,11 @@ impl Format for TextState {
     fn decode_delta(bytes: &[u8], replicas: ReplicaLookup<'_>) -> Result<TextDelta, DecodeError> {
         Ok(match decode_exact(DELTA, bytes)? {
             DeltaV1::Edited(update) => TextDelta::Edited(update.into()),
-            DeltaV1::Created(update, it) => {
-                TextDelta::Created(update.into(), replicas.vector(&it)?)
+            DeltaV1::Created(update, replaced) => {
+                TextDelta::Created(update.into(), replicas.vector(&replaced)?)
             }
-            DeltaV1::Compacted(update, it) => {
-                TextDelta::Compacted(update.into(), replicas.vector(&it)?)
+            DeltaV1::Compacted(update, merged) => {
+                TextDelta::Compacted(update.into(), replicas.vector(&merged)?)
             }
             DeltaV1::Deleted => TextDelta::Deleted,
         })
@@ -87,7 +91,9 @@ impl Format for TextState {
             let kind = match kind {
                 KindV1::Edit => UpdateKind::Edit,
                 KindV1::Creation => UpdateKind::Creation,
-                KindV1::Compaction(it) => UpdateKind::Compaction(replicas.vector(&it)?.into()),
+                KindV1::Compaction(merged) => {
+                    UpdateKind::Compaction(replicas.vector(&merged)?.into())
+                }
             };
             Ok(TextUpdate { bytes: bytes.into(), kind })
         })?;

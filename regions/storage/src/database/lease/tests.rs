@@ -48,7 +48,7 @@ impl Database for Lossy {
         self.memory.commit(fence, space, revision, writes)?;
         let lost = self
             .lost_answers
-            .fetch_update(Ordering::Relaxed, Ordering::Relaxed, |it| it.checked_sub(1));
+            .fetch_update(Ordering::Relaxed, Ordering::Relaxed, |left| left.checked_sub(1));
         if lost.is_ok() { Err(reset()) } else { Ok(()) }
     }
 

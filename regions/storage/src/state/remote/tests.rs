@@ -87,12 +87,12 @@ fn shown(view: &View) -> String {
     };
     let descending = view.scan(&table, &KeyRange::all().in_order(Direction::Descending)).unwrap();
     let keys: Vec<_> =
-        descending.map(|it| it.unwrap().0.as_str().to_owned()).filter(is_live).collect();
+        descending.map(|row| row.unwrap().0.as_str().to_owned()).filter(is_live).collect();
     let found: Vec<_> =
         view.examined(table, &KeyRange::all()).into_iter().flatten().filter(is_live).collect();
     let contested = view.contested(None, None).unwrap().map(Result::unwrap);
     let contested: Vec<_> =
-        contested.filter(|it| it.state.is_some()).map(|it| it.item.key).collect();
+        contested.filter(|row| row.state.is_some()).map(|row| row.item.key).collect();
     format!(
         "{:?} {keys:?} {found:?} {contested:?} {}",
         view.digest(None).unwrap(),
@@ -102,7 +102,7 @@ fn shown(view: &View) -> String {
 
 fn stored(region: &TestStore) -> [u64; 5] {
     ["items", "deadlines", "contested", "indexes", "index-"]
-        .map(|it| region.view().snapshot.count_entries(it))
+        .map(|name| region.view().snapshot.count_entries(name))
 }
 
 #[test]
@@ -130,7 +130,8 @@ fn a_database_and_its_follower_show_what_a_file_shows() {
                 }
                 assert!(follower.views().load().overlay_layers() <= 3, "seed {seed}");
                 lease = take_over(&database);
-                (file, remote) = (file.reopen(OVERLAY), TestStore::leased(&lease, OVERLAY));
+                file = file.reopen(OVERLAY);
+                remote = TestStore::leased(&lease, OVERLAY);
                 assert_eq!(follower.poll().unwrap_err().database(), Some(&DatabaseError::Fenced));
                 follower = follow(&database);
             }
@@ -189,7 +190,7 @@ fn one_statement_fetches_the_rows_of_many_items() {
     commit(&mut region);
     let view = TestStore::leased(&take_over(&database), OVERLAY).view();
     let before = view.database_reads().inline;
-    let keys = items.iter().map(|it| (&it.table, &it.key));
+    let keys = items.iter().map(|item| (&item.table, &item.key));
     view.missing(keys.clone()).unwrap().run().unwrap();
     assert!(view.missing(keys).is_none());
     assert_eq!(items.iter().filter_map(|item| visible(&view, item)).count(), 3);

@@ -59,7 +59,7 @@ impl FromStr for RevisionId {
     type Err = RevisionError;
 
     fn from_str(text: &str) -> Result<Self, RevisionError> {
-        let parts = text.split_once('-').filter(|_| !text.starts_with('+'));
+        let parts = if text.starts_with('+') { None } else { text.split_once('-') };
         let (generation, hash) = parts.ok_or(RevisionError::InvalidId)?;
         Self::new(generation.parse().or(Err(RevisionError::InvalidId))?, hash)
     }

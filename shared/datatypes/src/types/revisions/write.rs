@@ -70,7 +70,9 @@ impl RevisionWrite {
         match self {
             Self::Body(id, body) if !body.attachments.is_empty() => {
                 let mut body = RevisionBody::clone(body);
-                body.attachments.values_mut().for_each(|it| it.data = map(&it.data));
+                body.attachments
+                    .values_mut()
+                    .for_each(|attachment| attachment.data = map(&attachment.data));
                 Self::Body(id.clone(), Arc::new(body))
             }
             Self::Body(..) | Self::Link(..) => self.clone(),
